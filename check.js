@@ -1,18 +1,46 @@
 // Runs the checks side by side, so that all cores work: `npm run check` takes half as long as one after the other.
-import { spawn } from 'node:child_process'
+// With `--changed [REF]`, lint and format look only at the files that differ from REF (default HEAD).
+import { execFileSync, spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
+import { parseArgs } from 'node:util'
 
 /** Scripts of package.json; those that take longest without a cache begin first. */
 const CHECKS = ['format:check', 'lint:text', 'types', 'lint:types']
+const SOURCE = /\.([cm]?js|tsx?)$/
 
 const { scripts } = JSON.parse(readFileSync('package.json', 'utf8'))
+const { values, positionals } = parseArgs({
+  options: { changed: { type: 'boolean' } },
+  allowPositionals: true,
+})
+const changed = values.changed ? changedFiles(positionals[0] ?? 'HEAD') : undefined
 const outcomes = await Promise.all(CHECKS.map(outcomeOf))
 if (outcomes.includes(false)) process.exitCode = 1
 
+/** Lists the files that are new or changed since this branch left `ref`. */
+function changedFiles(ref) {
+  const git = (...args) => execFileSync('git', args, { encoding: 'utf8' }).split('\0')
+  return [
+    ...git('diff', '-z', '--name-only', '--diff-filter=d', '--merge-base', ref),
+    ...git('ls-files', '-z', '--others', '--exclude-standard'),
+  ].filter(Boolean)
+}
+
+/** Puts the changed files in the place of the `.` that a script ends with; without any, there is nothing to run. */
+function commandOf(name) {
+  const script = scripts[name]
+  if (!changed || !script.endsWith(' .')) return script
+  const files = name === 'format:check' ? changed : changed.filter((file) => SOURCE.test(file))
+  if (files.length === 0) return undefined
+  return `${script.slice(0, -1)}${files.map((file) => `"${file}"`).join(' ')}`
+}
+
 /** Resolves to whether the script passed; what it says comes in one piece once it has ended. */
 function outcomeOf(name) {
+  const command = commandOf(name)
+  if (!command) return true
   const env = { ...process.env, ...(process.stdout.isTTY && { FORCE_COLOR: '1' }) }
-  const child = spawn(scripts[name], { shell: true, stdio: ['ignore', 'pipe', 'pipe'], env })
+  const child = spawn(command, { shell: true, stdio: ['ignore', 'pipe', 'pipe'], env })
   const output = []
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (part) => output.push(part))
   return new Promise((resolve) => {
