@@ -40,8 +40,8 @@ async function skerry(): Promise<Pair> {
     write: (value) => writer!.set('live/one', { value }),
     next: () => values.next(),
     stop: async () => {
-      writer!.close()
-      reader!.close()
+      await writer!.close()
+      await reader!.close()
       for (const node of [...followers, leader]) await node.stop()
     },
   }
@@ -58,8 +58,8 @@ async function nats(): Promise<Pair> {
     write: (value) => writer!.put('live/one', value),
     next: () => values.next(),
     stop: async () => {
-      writer!.close()
-      reader!.close()
+      await writer!.close()
+      await reader!.close()
       await servers.stop()
     },
   }

@@ -25,7 +25,7 @@ async function skerry(): Promise<Writer> {
   const { connect } = await builtClient()
   const client = connect(node.url, { WebSocket })
   const stop = async (): Promise<void> => {
-    client.close()
+    await client.close()
     await node.stop()
   }
   return { write: (key, value) => client.set(key, { value }), stop }
@@ -49,7 +49,7 @@ async function nats(): Promise<Writer> {
   const servers = await startNats(1)
   const client = await NatsClient.connect(servers.ports[0]!)
   const stop = async (): Promise<void> => {
-    client.close()
+    await client.close()
     await servers.stop()
   }
   return { write: (key, value) => client.put(key, value), stop }

@@ -46,7 +46,7 @@ test('a shop whose node hangs takes no places of others, and none once it is gon
   const { url } = await runningNode({
     ...{ memory: false, data: `${dir}/data`, tokenFile: `${dir}/tokens.json` },
     peers: [`http://127.0.0.1:${(hanging.address() as AddressInfo).port}`],
-    logger: { error: silent, info: silent, warn } as Logger,
+    logger: { error: silent, info: silent, warn },
   })
   const write = (shop: string) => {
     const target = `${url}/${shop}/till?commit=ALL&timeoutMs=20`

@@ -128,7 +128,7 @@ test(
       const about = ['--id', ids[index]!, '--data', join(dir, ids[index]!), '--json']
       const shared = ['--port', `${ports[index]}`, '--cluster', 'log', '--replication-factor', '3']
       nodes[index] = new SkerryCommand(['serve', ...about, ...shared, ...first])
-      await nodes[index]!.firstLine()
+      await nodes[index].firstLine()
     }
     const put: string[] = []
     /** Puts an event at a node, again and again under its key until enough nodes have it. */

@@ -81,11 +81,11 @@ test.each([
     /^000006\.log is damaged: \d+ bytes of it can't be read/,
     (dir: string) => edit(join(dir, '000006.log'), (bytes) => flipAt(bytes, 3000)),
   ],
-  ['a missing table', /missing files/, (dir: string) => rm(join(dir, file!))],
+  ['a missing table', /missing files/, (dir: string) => rm(join(dir, file))],
   [
     'a table without its end',
     /Corruption|Invalid|IO error/,
-    (dir: string) => truncate(join(dir, file!), 9000),
+    (dir: string) => truncate(join(dir, file), 9000),
   ],
 ] as const)('%s is told as a loss, and the rest is there', async (_, words, damage) => {
   const dir = await laterDirectory()

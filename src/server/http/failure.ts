@@ -49,7 +49,8 @@ export function logFailure(logger: Logger, failure: SkerryError, asked: object):
   if (status === 500) return logger.error({ err: failure, ...asked }, 'a request failed')
   if (status < 500) return
   let told = refusals.get(logger)
-  if (told === undefined) refusals.set(logger, (told = new Map()))
+  if (told === undefined)
+    refusals.set(logger, (told = new Map<string, { toldMs: number; more: number }>()))
   const last = told.get(code)
   const nowMs = performance.now()
   if (last !== undefined && nowMs - last.toldMs < TOLD_ONCE_MS) {

@@ -168,7 +168,7 @@ export class Planner {
       if (isDamaged) throw skerryError('ENTRY_DAMAGED', path)
       this.#assertCondition(request, held)
       if (held === undefined) throw skerryError('NOT_FOUND', path)
-      const patched = made?.base === held.data ? made!.text : apply(held.data!)
+      const patched = made?.base === held.data ? made.text : apply(held.data!)
       rewriting?.writes(patched.length)
       return this.#admitted(path, patched)
     })
