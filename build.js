@@ -43,9 +43,23 @@ if (!existsSync('node_modules/typescript-7')) {
     { stdio: 'inherit' },
   )
   if (status !== 0) process.exit(status ?? 1)
+  await describeOptions()
   await bundle()
   mkdirSync('node_modules/.cache', { recursive: true })
   writeFileSync(STAMP, state)
+}
+
+/** Puts the text of each option above its declaration, where editors find it. */
+async function describeOptions() {
+  const { nodeOptions } = await import('./dist/src/assembly/options.js')
+  const { defaultText } = await import('./dist/src/server/options/option.js')
+  const describe = (line, name) =>
+    `    /** ${nodeOptions[name].text.replaceAll('*/', '*\\/')} Default: ${defaultText(nodeOptions[name])}. */\n${line}`
+  for (const file of readdirSync('dist/src', { recursive: true })) {
+    if (!/server.*table\.d\.ts$/.test(file)) continue
+    const path = join('dist/src', file)
+    writeFileSync(path, read(path).replace(/^ {4}(?:readonly )?(\w+): \{$/gm, describe))
+  }
 }
 
 /**

@@ -32,6 +32,11 @@ const everywhere = {
   plugins: { hard: { rules: { 'function-lines': builtinRules.get('max-lines-per-function') } } },
   rules: {
     eqeqeq: 'error',
+    // Features add members to such interfaces.
+    '@typescript-eslint/no-empty-object-type': [
+      'error',
+      { allowInterfaces: 'with-single-extends' },
+    ],
     'prefer-const': 'error',
     'no-restricted-syntax': ['error', ...houseSyntax],
     '@typescript-eslint/max-params': ['error', { max: 4 }],

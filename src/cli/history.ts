@@ -1,7 +1,6 @@
 import type { Command } from 'commander'
 import { skerryError } from '../core/errors.ts'
 import { jsonElements, jsonMembers } from '../core/json.ts'
-import type { ServerOptions } from '../index.ts'
 import { type ChangesFlags, printChanges } from './changes.ts'
 import {
   addRemoteFlags,
@@ -11,32 +10,7 @@ import {
   targetOf,
   withQuery,
 } from './remote.ts'
-import type { Setting, ValuesOf } from './setting.ts'
 import { table } from './table.ts'
-
-/** The option of `serve` that says what of the past to keep. */
-export const historySettings = [
-  {
-    name: 'history',
-    option: false,
-    type: 'strings',
-    value: '<path=n>',
-    description: 'how many earlier versions to keep, such as docs/*=10; give it again for more',
-    expected: 'a path or glob, =, and a whole number from 0 to 1000; or a list of these',
-    limits: { pattern: '^[^=]+=[0-9]{1,4}$' },
-  },
-] as const satisfies readonly Setting[]
-
-/** What of the past to keep, by path or glob. */
-export function historyOf({ history }: ValuesOf<typeof historySettings>): ServerOptions['history'] {
-  if (history === undefined) return undefined
-  return Object.fromEntries(
-    history.map((text) => {
-      const at = text.indexOf('=')
-      return [text.slice(0, at), Number(text.slice(at + 1))]
-    }),
-  )
-}
 
 interface HistoryFlags extends RemoteFlags, ChangesFlags {
   readonly limit?: string

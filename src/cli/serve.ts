@@ -1,31 +1,35 @@
-import { type Command, Option } from 'commander'
-import { groups } from './groups.ts'
-import type { Setting } from './setting.ts'
-import { type Flags, flagOf, resolveSettings, settingOf } from './settings.ts'
+import { type Command, Option as Flag } from 'commander'
+import { defaultText, type Option } from '../server/options/option.ts'
+import { flagOf, flags } from './options.ts'
+import { type Flags, resolveSettings } from './settings.ts'
 
 export function addServe(program: Command): void {
   const command = program
     .command('serve')
     .description('run a node')
-    .addHelpOption(new Option('-h, --help', 'list all options').helpGroup('Basics:'))
-  for (const [heading, names] of Object.entries(groups)) {
-    for (const name of names) command.addOption(optionOf(settingOf(name)).helpGroup(`${heading}:`))
-  }
+    .addHelpOption(new Flag('-h, --help', 'List all options').helpGroup('Basics:'))
+  for (const [name, option] of flags) command.addOption(flagFor(name, option))
   const about = 'JSON file with options by name, as in docs/config.schema.json'
-  command.addOption(new Option('--config <file>', about).helpGroup('Basics:'))
-  command.action(async (flags: Flags) => {
-    const resolved = resolveSettings(flags, process.env)
+  command.addOption(new Flag('--config <file>', about).helpGroup('Basics:'))
+  command.action(async (given: Flags) => {
+    const settings = resolveSettings(given, process.env)
     const { serve } = await import('./serve/service.ts')
-    await serve(resolved)
+    await serve(settings)
   })
 }
 
-function optionOf({ name, type, value, description, fallback }: Setting): Option {
-  const about = fallback === undefined ? description : `${description} (default: ${fallback})`
-  const option = new Option(value === undefined ? flagOf(name) : `${flagOf(name)} ${value}`, about)
-  if (type !== 'strings') return option
-  return option.argParser((text, before: readonly string[] | undefined) => [
-    ...(before ?? []),
-    text,
-  ])
+function flagFor(name: string, option: Option): Flag {
+  const { placeholder = '', repeats } = option.kind
+  const flag = new Flag(`${flagOf(name)} ${placeholder}`.trim(), helpOf(option))
+  if (repeats) flag.argParser((text, before: string[] = []) => [...before, text])
+  return flag.helpGroup(`${option.group}:`)
+}
+
+/** Shortens the text of an option to its first sentence and its default, without Markdown. */
+function helpOf(option: Option): string {
+  const [sentence] = option.text.split(/\.(?: |$)/)
+  const again = option.kind.repeats ? '; again for more' : ''
+  const unset = defaultText(option)
+  const note = unset === 'none' || unset === 'off' ? '' : ` (default: ${unset})`
+  return `${sentence}${again}${note}`.replace(/\[([^\]]+)\]\([^)]+\)/g, '$1').replaceAll('`', '')
 }

@@ -16,7 +16,7 @@ import { Capacity } from './access/capacity.ts'
 import { HostPolicy } from './access/host.ts'
 import { Limits } from './access/limits.ts'
 import { silent } from './log.ts'
-import type { ResolvedOptions } from './options.ts'
+import type { ResolvedOptions } from './options/resolve.ts'
 import { OriginPolicy } from './access/origin.ts'
 import { addressList, type AddressList } from './access/addresses.ts'
 import { enforceAccess } from './access/policy.ts'
@@ -59,7 +59,7 @@ export class AccessControl {
     this.secrets = secrets
     this.#authentication = authentication
     this.#limits = new Limits(options)
-    const advertised = [options.pivot.advertise, options.cluster?.advertise]
+    const advertised = [options.advertise, options.cluster?.advertise]
     this.#hosts = new HostPolicy(options.host, options.allowedHosts, namesIn(advertised))
     this.#origins = new OriginPolicy(options.allowedOrigins)
     const others = authentication ?? (options.static ? staticAccess : openAccess)

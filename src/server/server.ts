@@ -33,11 +33,11 @@ import { Links } from './links/links.ts'
 import { standingOf } from './links/standing.ts'
 import { type Logger, silent } from './log.ts'
 import { Metrics, type MetricsSource } from './health/metrics.ts'
-import type { ResolvedOptions } from './options.ts'
+import type { ResolvedOptions } from './options/resolve.ts'
 import { Routes } from './openapi/document.ts'
 import { patienceOf } from './http/timeouts.ts'
 import { AccessControl } from './access-control.ts'
-import { pulledKeys } from './pivot/options.ts'
+import { pulledKeys } from './options/keys.ts'
 import { PivotSide } from './pivot/side.ts'
 import { pivotStatus } from './pivot/status.ts'
 import { METHODS, restRoutes } from './rest/rest.ts'
@@ -420,8 +420,8 @@ export class Server {
     })
     this.#clusterNode?.serve(app, this.#metrics.registry)
     const besides = () => this.#clusterNode?.backup() ?? []
-    const { data, pivot } = this.#options
-    const readOnly = pulledKeys(pivot)
+    const { data, allKeys } = this.#options
+    const readOnly = pulledKeys(allKeys)
     void app.register(transferRoutes({ store: this.store, data, besides, readOnly }))
     void app.register(tombstoneRoutes(this.store, this.#links))
     void app.register(leaderRoute(this.#links))

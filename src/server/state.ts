@@ -5,8 +5,8 @@ import { State } from '../state/state.ts'
 import { ValueState } from '../state/values.ts'
 import type { Store } from '../store/store.ts'
 import { silent } from './log.ts'
-import type { ResolvedOptions } from './options.ts'
-import { pulledKeys } from './pivot/options.ts'
+import type { ResolvedOptions } from './options/resolve.ts'
+import { pulledKeys } from './options/keys.ts'
 
 /** Share of the heap that a watched list may take, for each of its characters: objects, its JSON, and room for others. */
 const HEAP_PER_WATCHED_CHARACTER = 12
@@ -28,7 +28,7 @@ export function stateOn(
     maxWatchedCharacters: getHeapStatistics().heap_size_limit / HEAP_PER_WATCHED_CHARACTER,
     filters,
     static: options.static,
-    readOnly: pulledKeys(options.pivot),
+    readOnly: pulledKeys(options.allKeys),
     hookFailed: ({ hook, path, error }) =>
       logger.warn({ err: error, hook, path }, 'a filter refused or failed'),
   })

@@ -8,8 +8,8 @@ import { conflictHook } from './links/conflict.ts'
 import type { Overruled } from './health/overruled.ts'
 import type { LinkLog } from './links/log.ts'
 import type { SteadyClock } from './machine/steady.ts'
-import type { ResolvedOptions } from './options.ts'
-import { directionsOf } from './pivot/options.ts'
+import type { ResolvedOptions } from './options/resolve.ts'
+import { directionsOf } from './options/keys.ts'
 import type { PivotSide } from './pivot/side.ts'
 import { socketTransport } from './sockets/transport.ts'
 
@@ -41,7 +41,7 @@ export function syncOptions(
     env,
     transport: side.choosing(socketTransport(headers, env, accessControl.peerTls)),
     keys,
-    directions: directionsOf(options.pivot),
+    directions: directionsOf(options.allKeys),
     peers,
     tombstoneTtlMs,
     leaderWins,

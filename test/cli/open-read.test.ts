@@ -1,10 +1,8 @@
 import { expect, test } from 'vitest'
-import { filtersOf } from '../../src/cli/filters.ts'
 import { runningNode } from '../server/running.ts'
 
 test('what --open-read names is served to read, and to nothing else', async () => {
-  const filters = filtersOf({ openRead: ['public/*'] })!
-  const { url, store } = await runningNode({ static: true, filters })
+  const { url, store } = await runningNode({ static: true, openRead: ['public/*'] })
   await store.write([{ path: 'public/1', decide: () => '{"id":9007199254740993}' }])
   expect(await (await fetch(`${url}/public/1`)).text()).toContain('{"id":9007199254740993}')
   expect((await fetch(`${url}/public/*`)).status).toBe(200)

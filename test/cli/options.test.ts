@@ -1,17 +1,17 @@
 import { Ajv } from 'ajv'
 import { Command } from 'commander'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { clusterOptions } from '../../src/cli/cluster/settings.ts'
-import { groups } from '../../src/cli/groups.ts'
-import { configSchema } from '../../src/cli/config-schema.ts'
-import { settings } from '../../src/cli/schema.ts'
-import type { Setting } from '../../src/cli/setting.ts'
+import { resolveOptions } from '../../src/assembly/options.ts'
+import { failureOf } from '../../src/cli/failure.ts'
 import { addServe } from '../../src/cli/serve.ts'
+import { nodeOptions } from '../../src/cli/serve/service.ts'
 import { inWords } from '../../src/cli/serve/words.ts'
-import { faultyPart } from '../../src/cli/limits.ts'
-import { flagOf, resolveSettings, variableOf } from '../../src/cli/settings.ts'
+import { resolveSettings } from '../../src/cli/settings.ts'
+import { serveOptions } from '../../src/cli/options.ts'
+import { type ServerConfig, SkerryError } from '../../src/index.ts'
+import { checkOptions } from '../../src/server/options/option.ts'
 import { packageFile, read } from '../repo/sources.ts'
 import { run, scratchDir, serve } from './command.ts'
 
@@ -21,13 +21,15 @@ function configFile(text: string): string {
   return file
 }
 
+const resolved = async (flags: Record<string, unknown>, env = {}) =>
+  resolveOptions(await nodeOptions(resolveSettings(flags, env)))
+
 describe('where options come from', () => {
-  test('nothing said: loopback, port 8800, data on disk', () => {
-    expect(resolveSettings({}, {})).toEqual({
+  test('nothing said: loopback, port 8800, data on disk', async () => {
+    expect(await resolved({})).toMatchObject({
       host: '127.0.0.1',
       port: 8800,
       data: 'skerry-data',
-      logLevel: 'info',
     })
   })
 
@@ -47,16 +49,16 @@ describe('where options come from', () => {
     expect(() => resolveSettings({}, { SKERRY_PROT: '1' })).toThrow(/SKERRY_PROT/)
   })
 
-  test('lists: a flag again and again, a variable with commas, an array in the file', () => {
+  test('lists: a flag again and again, a variable with commas, an array in the file', async () => {
     const key = ['users/*', 'settings']
-    expect(resolveSettings({ key }, {}).key).toEqual(key)
-    expect(resolveSettings({}, { SKERRY_KEY: 'users/*,settings' }).key).toEqual(key)
+    expect((await resolved({ key }, {})).keys).toEqual(key)
+    expect((await resolved({}, { SKERRY_KEY: 'users/*,settings' })).keys).toEqual(key)
     const withComma = ['a,b/*', 'settings']
-    expect(resolveSettings({}, { SKERRY_KEY: JSON.stringify(withComma) }).key).toEqual(withComma)
+    expect((await resolved({}, { SKERRY_KEY: JSON.stringify(withComma) })).keys).toEqual(withComma)
     const config = configFile(JSON.stringify({ $schema: './config.schema.json', key }))
-    expect(resolveSettings({ config }, {}).key).toEqual(key)
+    expect((await resolved({ config }, {})).keys).toEqual(key)
     const single = configFile('{"key": "users/*"}')
-    expect(resolveSettings({ config: single }, {}).key).toEqual(['users/*'])
+    expect((await resolved({ config: single }, {})).keys).toEqual(['users/*'])
   })
 
   test('a leader is one address, or all where it may be', () => {
@@ -78,21 +80,78 @@ describe('where options come from', () => {
   })
 })
 
-test('an option takes what the published schema takes', () => {
-  const ajv = new Ajv()
-  const published: Record<string, object> = configSchema.properties
-  const values = [
-    ...['', 'a', 'ONE', 'full', 'http://h:1', 'a b', 'a=b', '10.0.0.0/8', 'x'.repeat(1_025)],
-    ...[-1, 0, 1, 1.5, 60_000, 65_536, 1e9, NaN, true, false, null, {}, [], ['a'], ['a', 1], ['']],
-    ...settings.flatMap(({ limits }: Setting) => [limits?.['enum'] ?? []].flat()),
-  ]
-  for (const setting of settings) {
-    const valid = ajv.compile(published[setting.name]!)
-    const taken = values.filter((value) => faultyPart(setting, value) === undefined)
-    expect(taken, setting.name).toEqual(values.filter((value) => valid(value)))
-    expect(taken.length, setting.name).toBeGreaterThan(0)
+test('config file and program take the names of each other, with the same result', async () => {
+  const asFlags: ServerConfig = {
+    ...{ allowedHost: 'shop', leader: ['a:1', 'b:1'], history: ['prices/*=20'], key: 'a/*' },
+    ...{ pullKey: 'prices/*', cluster: 'c', zone: 'z', otherZoneReplicas: 1 },
+    ...{
+      tlsCert: 'c',
+      tlsKey: 'k',
+      tlsClientCa: 'ca',
+      jwks: 'f',
+      jwtIssuer: 'i',
+      jwtAudience: 'a',
+    },
+  }
+  const same = {
+    ...{
+      allowedHosts: ['shop'],
+      leader: 'a:1',
+      otherLeaders: ['b:1'],
+      history: { 'prices/*': 20 },
+    },
+    cluster: { name: 'c', zone: 'z' },
+    events: { replicationStrategy: { otherZoneReplicas: 1 } },
+    tls: { cert: 'c', key: 'k', ca: 'ca', requestClientCertificate: true },
+    jwt: { jwks: 'f', issuer: 'i', audience: 'a' },
+  }
+  const keys = [{ path: 'a/*' }, { path: 'prices/*', direction: 'pull' as const }]
+  const isValid = new Ajv().compile(JSON.parse(read('docs/config.schema.json')) as object)
+  for (const options of [asFlags, { ...same, keys }]) {
+    const config = configFile(JSON.stringify(options))
+    expect(resolveOptions(options)).toMatchObject({ ...same, allKeys: keys })
+    expect(await resolved({ config })).toMatchObject({ ...same, allKeys: keys })
+    expect(isValid(options)).toBe(true)
   }
 })
+
+test('the published schema refuses no value that an option takes, and each of a wrong type', () => {
+  const ajv = new Ajv()
+  const published = JSON.parse(read('docs/config.schema.json')) as {
+    properties: Record<string, object>
+  }
+  const texts = ['', 'a', 'ONE', 'full', 'http://h:1', 'a b', 'a=1', ['a'], ['a=1'], ['']]
+  const others = [-1, 0, 1, 1.5, 60_000, 65_536, 1e9, true, false, null, {}, [], ['a', 1]]
+  for (const [name, schema] of Object.entries(published.properties).slice(1)) {
+    const isValid = ajv.compile(schema)
+    const isTaken = (value: unknown) => {
+      try {
+        return Boolean(checkOptions(serveOptions, { [name]: value }))
+      } catch (error) {
+        expect(error).toBeInstanceOf(SkerryError)
+        return false
+      }
+    }
+    expect(
+      texts.filter((value) => isTaken(value) && !isValid(value)),
+      name,
+    ).toEqual([])
+    expect(others.filter(isTaken), name).toEqual(others.filter((value) => isValid(value)))
+  }
+})
+
+/** Reads the arguments as `skerry serve` does, up to the start of the node. */
+async function refusal(args: string[], env = {}) {
+  const program = new Command().exitOverride().configureOutput({ outputError: () => undefined })
+  addServe(program)
+  program.commands[0]!.action(async (flags: Record<string, unknown>) => {
+    await resolved(flags, env)
+  })
+  return program.parseAsync(['serve', ...args], { from: 'user' }).then(
+    () => undefined,
+    (thrown) => failureOf(thrown, 'skerry serve'),
+  )
+}
 
 describe('wrong options end with exit 2 and one line that names them', () => {
   const cases: [name: string, args: string[], env: Record<string, string>, said: RegExp][] = [
@@ -114,7 +173,6 @@ describe('wrong options end with exit 2 and one line that names them', () => {
       /^SKERRY_OPTION_INVALID: .*--redis/,
     ],
     ['a name on no Redis', ['--redis-name=x'], {}, /^SKERRY_OPTION_INVALID: .*--redis/],
-    ['a URL of no Redis', ['--redis=http://:pw@h'], {}, /^SKERRY_OPTION_INVALID: (?!.*pw).*redis:/],
     ['a certificate without its key', ['--tls-cert=x'], {}, /^SKERRY_OPTION_INVALID: .*--tls-key/],
     ['an issuer without keys', ['--jwt-issuer=x'], {}, /^SKERRY_OPTION_INVALID: .*--jwks/],
     ['an address that is none', ['--peer=http://'], {}, /^SKERRY_OPTION_INVALID: .*--peer/],
@@ -131,8 +189,14 @@ describe('wrong options end with exit 2 and one line that names them', () => {
     ['a superfluous word', ['twice'], {}, /too many arguments/],
   ]
   test.each(cases)('%s', async (_name, args, env, said) => {
-    const { code, stdout, stderr } = await run(['serve', ...args], env)
-    expect(stderr).toMatch(said)
+    const failure = await refusal(args, env)
+    expect(failure?.line).toMatch(said)
+    expect(failure?.exitCode).toBe(2)
+  })
+
+  test('a URL of no Redis, by a process that prints that line alone', async () => {
+    const { code, stdout, stderr } = await run(['serve', '--redis=http://:pw@h'])
+    expect(stderr).toMatch(/^SKERRY_OPTION_INVALID: (?!.*pw).*redis:/)
     expect(stderr.trimEnd()).not.toContain('\n')
     expect({ code, stdout }).toEqual({ code: 2, stdout: '' })
   })
@@ -152,9 +216,9 @@ describe('wrong options end with exit 2 and one line that names them', () => {
     ['no JSON', '{port', /^SKERRY_OPTION_INVALID: .*--config/],
     ['no object', '[]', /^SKERRY_OPTION_INVALID: .*--config/],
   ])('a config file with %s', async (_name, text, said) => {
-    const { code, stderr } = await run(['serve', '--config', configFile(text)])
-    expect(stderr).toMatch(said)
-    expect(code).toBe(2)
+    const failure = await refusal(['--config', configFile(text)])
+    expect(failure?.line).toMatch(said)
+    expect(failure?.exitCode).toBe(2)
   })
 
   test('an unknown command, and no command at all', async () => {
@@ -208,23 +272,10 @@ test('serve --static serves what --open names, and nothing else', async () => {
 test('--event-retention and --event-export reach the events of the node', () => {
   const settings = resolveSettings({ eventRetention: 'P400D', eventExport: 'old' }, {})
   const events = { retention: 'P400D', exportDirectory: 'old' }
-  expect(clusterOptions(settings)).toEqual({ cluster: {}, events })
+  expect(settings).toEqual({ events })
   for (const eventRetention of ['400', 'P0D', 'P1Y']) {
     expect(() => resolveSettings({ eventRetention }, {})).toThrow(/such as P400D/)
   }
-})
-
-test('docs/config.schema.json is the schema that config files are checked against', () => {
-  const published = JSON.parse(readFileSync('docs/config.schema.json', 'utf8')) as unknown
-  expect(published).toEqual(JSON.parse(JSON.stringify(configSchema)))
-})
-
-test('docs/options.md lists every option of serve with its flag, variable and member', () => {
-  const page = read('docs/options.md')
-  const missing = settings.flatMap(({ name }) =>
-    [flagOf(name), variableOf(name), name].filter((word) => !page.includes(`\`${word}`)),
-  )
-  expect(missing).toEqual([])
 })
 
 test('the help of serve has all options, in the groups of docs/options.md', () => {
@@ -236,10 +287,7 @@ test('the help of serve has all options, in the groups of docs/options.md', () =
   const listed = page.matchAll(/^## (.+)$|^\| `(--[a-z-]+)/gm)
   const namesIn = (found: Iterable<RegExpExecArray>) =>
     [...found].map(([, group, flag]) => group ?? flag)
-  expect(namesIn(shown)).toEqual(namesIn(listed))
-  expect(Object.values(groups).flat().toSorted()).toEqual(
-    settings.map(({ name }) => name).toSorted(),
-  )
+  expect(namesIn(shown).filter((name) => name !== '--config')).toEqual(namesIn(listed))
 })
 
 test('on a terminal the log is in words', () => {

@@ -15,12 +15,13 @@ const arrows: Record<string, readonly string[]> = {
   redis: ['cluster', 'store', 'core'],
   events: ['cluster', 'store', 'core'],
   server: ['events', 'cluster', 'pivot', 'sync', 'state', 'store', 'redis', 'core'],
+  assembly: ['server', 'state', 'store', 'core'],
   client: ['core'],
   // Virtual time and the suites that every adapter of a port passes: what `skerry/testing` ships.
   testing: ['cluster', 'store', 'core'],
   door: [
     ...['testing', 'server', 'client', 'events', 'cluster', 'pivot', 'sync', 'state'],
-    ...['store', 'redis', 'core'],
+    ...['assembly', 'store', 'redis', 'core'],
   ],
   // A door brings a whole part of the product along; a command that asks a node needs none.
   cli: ['door', 'core'],
@@ -40,6 +41,10 @@ const exceptions: Record<string, readonly string[]> = {
   // Commands that need one file of what lies behind a door.
   'src/cli/events.ts': ['events'],
   'src/cli/event-progress.ts': ['events'],
+  // The flags of a node come from its table of options.
+  'src/cli/options.ts': ['assembly', 'server'],
+  'src/cli/serve.ts': ['server'],
+  'src/cli/settings.ts': ['server'],
   // The command that runs it.
   'src/cli/sim.ts': ['sim'],
 }

@@ -14,14 +14,14 @@ function variables(path: string): Record<string, string> {
 
 test('containers are started with options that exist, and listen with tokens only', () => {
   const image = variables('deploy/Dockerfile')
-  expect(resolveSettings({}, image)).toMatchObject({ host: '0.0.0.0', data: '/data', port: 8800 })
+  expect(resolveSettings({}, image)).toEqual({ host: '0.0.0.0', data: '/data' })
   const tokenFile = '/etc/skerry/tokens.json'
   const compose = resolveSettings({}, { ...image, ...variables('deploy/compose.yaml') })
   expect(compose).toMatchObject({ id: 'office', tokenFile })
   const pods = { ...image, ...variables('deploy/kubernetes.yaml'), SKERRY_ID: 'skerry-1' }
   const pod = resolveSettings({}, { ...pods, SKERRY_ADVERTISE: 'skerry-1.skerry:8800' })
   expect(pod).toMatchObject({ tokenFile, secretFile: '/etc/skerry/secret' })
-  expect(pod.peer).toHaveLength(3)
+  expect(pod.peers).toHaveLength(3)
 })
 
 test('clients in Kubernetes reach nodes that are ready, and nodes find each other before', () => {

@@ -54,9 +54,11 @@ export interface Imports {
   packages: string[]
 }
 
+let graph: Map<string, Imports> | undefined
+
 /** The imports of every source file, by its path. */
 export function importGraph(): Map<string, Imports> {
-  return new Map(sources().map((path) => [path, importsOf(path)]))
+  return (graph ??= new Map(sources().map((path) => [path, importsOf(path)])))
 }
 
 function importsOf(path: string): Imports {

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { createServer, SkerryError, type ServerOptions } from '../../src/index.ts'
-import { resolveOptions } from '../../src/server/resolve.ts'
+import { resolveOptions } from '../../src/assembly/options.ts'
 import { runningNode } from './running.ts'
 
 async function directory(): Promise<string> {
@@ -64,6 +64,8 @@ test.each([
   [{ jwt: { jwks: 'https://x' } }, 'SKERRY_OPTION_INVALID', "'jwt.issuer'"],
   [{ tls: { cert: 'x' } }, 'SKERRY_OPTION_INVALID', "'tls.key'"],
   [{ tls: { cert: '/no/such/file', key: 'x' } }, 'SKERRY_OPTION_INVALID', "'tls'"],
+  [{ peer: 'x:1', peers: ['x:2'] }, 'SKERRY_OPTION_INVALID', 'are one option'],
+  [{ tlsClientCa: 'x' }, 'SKERRY_OPTION_INVALID', "'tlsCert'"],
   [{ logger: 'stderr' }, 'SKERRY_OPTION_INVALID', "'logger'"],
   [{ host: '0.0.0.0' }, 'SKERRY_HOST_INSECURE', "'0.0.0.0'"],
   [{ host: '192.168.0.1' }, 'SKERRY_HOST_INSECURE', "'192.168.0.1'"],

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { MAX_PATH_LENGTH } from '../../src/core/path.ts'
 import { commitAsked } from '../../src/state/writes/commitment.ts'
-import { assertHistory } from '../../src/state/rules/history-retention.ts'
+import { resolveOptions } from '../../src/assembly/options.ts'
 import { applyMergePatch, mergeData } from '../../src/state/writes/merge.ts'
 import { applyOperations } from '../../src/state/writes/operations.ts'
 import { rulesOf } from '../../src/state/rules/rule.ts'
@@ -77,10 +77,15 @@ const bounds: readonly [string, number, (size: number) => unknown, string][] = [
   [
     'paths with a history',
     1024,
-    (size) => assertHistory('history', patterns(size, 1)),
+    (size) => resolveOptions({ history: patterns(size, 1) }),
     'OPTION_INVALID',
   ],
-  ['versions of a path', 1000, (size) => assertHistory('history', { a: size }), 'OPTION_INVALID'],
+  [
+    'versions of a path',
+    1000,
+    (size) => resolveOptions({ history: { a: size } }),
+    'OPTION_INVALID',
+  ],
   [
     'milliseconds that a write waits for other nodes',
     60_000,

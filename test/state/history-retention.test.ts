@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest'
-import { assertHistory, HistoryRetention } from '../../src/state/rules/history-retention.ts'
+import { resolveOptions } from '../../src/assembly/options.ts'
+import type { ServerOptions } from '../../src/index.ts'
+import { HistoryRetention } from '../../src/state/rules/history-retention.ts'
 
 test('of the counts the one of the path itself holds, then that of the most specific glob', () => {
   const counts = { '**': 1, 'docs/*': 5, 'docs/plan': 0, '*/plan': 3 }
@@ -32,10 +34,10 @@ test('a version gets no older than its entry may, by the shorter of both limits'
   expect(paths.map((path) => retention.expires(path))).toEqual([true, true, true, false])
 })
 
-test.each([null, [], 'docs/*', { a: 1.5 }, { a: -1 }, { a: 1001 }, { a: '1' }, { 'a//b': 1 }])(
+test.each([null, [1], 'docs/*', { a: 1.5 }, { a: -1 }, { a: 1001 }, { a: '1' }, { 'a//b': 1 }])(
   'what is no count by path is refused: %j',
   (history) => {
     const refused = expect.objectContaining({ code: 'SKERRY_OPTION_INVALID' }) as unknown
-    expect(() => assertHistory('history', history)).toThrow(refused)
+    expect(() => resolveOptions({ history } as ServerOptions)).toThrow(refused)
   },
 )

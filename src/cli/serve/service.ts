@@ -1,11 +1,6 @@
 import { type Logger, destination, pino } from 'pino'
-import { type ServerOptions, SkerryError, createServer, skerryError } from '../../index.ts'
-import { clusterOptions } from '../cluster/settings.ts'
-import { filtersOf } from '../filters.ts'
-import { historyOf } from '../history.ts'
-import { keysOf } from '../keys.ts'
-import { passedOn, type Settings } from '../schema.ts'
-import { flagOf } from '../settings.ts'
+import { type ServerOptions, createServer } from '../../index.ts'
+import { commandOptions, serveOptions, type Settings } from '../options.ts'
 import { stopRequest } from '../stop.ts'
 import { inWords } from './words.ts'
 
@@ -29,14 +24,13 @@ export async function serve(settings: Settings): Promise<void> {
     setTimeout(() => giveUp(logger), drain + STOP_LIMIT_MS).unref()
     return drain
   })
-  const server = await createServer({ ...(await nodeOptions(settings)), logger }).catch(
-    (thrown: unknown) => namePath(thrown, settings),
-  )
+  const server = await createServer({ ...(await nodeOptions(settings)), logger })
+  const { data = serveOptions.data.default } = settings
   // Nothing is there yet, either, where the disk was not mounted.
-  if (server.store.seq === 0 && server.store.durable) logger.info({ data: settings.data }, NEW_NODE)
+  if (server.store.seq === 0 && server.store.durable) logger.info({ data }, NEW_NODE)
   try {
     await server.listen()
-    announce(settings, server)
+    announce({ ...settings, data }, server)
     logger.info({ url: server.url, id: server.id }, 'serving')
     const drain = await stop
     if (drain > 0) await server.drain(drain)
@@ -46,28 +40,13 @@ export async function serve(settings: Settings): Promise<void> {
   logger.info({}, 'stopped')
 }
 
-/** Only keys and what is open are checked as paths before a node is made. */
-function namePath(thrown: unknown, { open = [] }: Settings): never {
-  if (!(thrown instanceof SkerryError) || !thrown.code.startsWith('SKERRY_PATH_')) throw thrown
-  const { status, message } = thrown
-  const option = open.some((path) => message.includes(`'${path}'`)) ? 'open' : 'key'
-  throw new SkerryError('SKERRY_OPTION_INVALID', status, `option '${option}': ${message}`)
-}
-
-/** The options of a node, from its settings. */
-export async function nodeOptions(settings: Settings) {
-  const [leader, ...otherLeaders] = settings.leader ?? []
-  together('static', settings.static, { open: settings.open })
-  // Given as undefined, an option of a node has its default.
+/** Turns the settings of the command into the options of `createServer`. */
+export async function nodeOptions(settings: Settings): Promise<ServerOptions> {
+  const passed = Object.entries(settings).filter(([name]) => !(name in commandOptions))
+  const { cluster, events, advertise } = settings
   return {
-    ...passedOn(settings),
-    ...{ leader, otherLeaders },
-    keys: keysOf(settings),
-    history: historyOf(settings),
-    filters: filtersOf(settings),
-    jwt: jwtOf(settings),
-    tls: tlsOf(settings),
-    ...clusterOptions(settings),
+    ...Object.fromEntries(passed),
+    ...((cluster || events) && { cluster: { advertise, ...cluster } }),
     store: await storeOf(settings),
   }
 }
@@ -77,52 +56,12 @@ async function storeOf({
   redisName,
   redisDurability,
 }: Settings): Promise<ServerOptions['store']> {
-  if (!together('redis', redis, { redisName, redisDurability })) return undefined
+  if (redis === undefined) return undefined
   const { redisStore } = await import('../../redis.ts')
-  return redisStore(redis!, {
+  return redisStore(redis, {
     ...(redisName !== undefined && { name: redisName }),
     ...(redisDurability !== undefined && { durability: redisDurability }),
   })
-}
-
-function jwtOf(settings: Settings): ServerOptions['jwt'] {
-  const { jwks, jwtIssuer, jwtAudience, jwtAlgorithm, jwtRightsClaim } = settings
-  const related = { jwtIssuer, jwtAudience, jwtAlgorithm, jwtRightsClaim }
-  if (!together('jwks', jwks, related)) return undefined
-  return {
-    jwks: jwks!,
-    issuer: needed('jwtIssuer', jwtIssuer, 'jwks'),
-    audience: needed('jwtAudience', jwtAudience, 'jwks'),
-    ...(jwtAlgorithm !== undefined && { algorithms: jwtAlgorithm }),
-    ...(jwtRightsClaim !== undefined && { rightsClaim: jwtRightsClaim }),
-  }
-}
-
-function tlsOf({ tlsCert, tlsKey, tlsClientCa }: Settings): ServerOptions['tls'] {
-  if (!together('tlsCert', tlsCert, { tlsKey, tlsClientCa })) return undefined
-  return {
-    cert: tlsCert!,
-    key: needed('tlsKey', tlsKey, 'tlsCert'),
-    ...(tlsClientCa !== undefined && { ca: tlsClientCa, requestClientCertificate: true }),
-  }
-}
-
-/** True if the setting is given; without it none of those that belong to it may be. */
-function together(
-  name: string,
-  value: unknown,
-  related: Readonly<Record<string, unknown>>,
-): boolean {
-  if (value !== undefined) return true
-  for (const [other, given] of Object.entries(related)) {
-    if (given !== undefined) needed(name, undefined, other)
-  }
-  return false
-}
-
-function needed(name: string, value: string | undefined, by: string): string {
-  if (value !== undefined) return value
-  throw skerryError('OPTION_INVALID', flagOf(name), 'missing', `${flagOf(by)} needs it`)
 }
 
 function announce(
@@ -139,7 +78,7 @@ function announce(
 }
 
 /** stdout belongs to what the command has to say, stderr to the log: words on a terminal, else JSON. */
-function stderrLogger({ logLevel: level, json }: Settings): Logger {
+function stderrLogger({ logLevel: level = serveOptions.logLevel.default, json }: Settings): Logger {
   const stderr = destination({ dest: process.stderr.fd, sync: true })
   // That nobody reads the log any more is no reason to stop serving.
   stderr.on('error', () => undefined)

@@ -32,7 +32,7 @@ export interface ClusterNodeParts {
   /** Defined: requests are signed, and give no secret away. */
   readonly secretFile: string | undefined
   readonly allowPlainPeerToken: boolean
-  readonly pivot: { readonly allowedPeerNetworks: readonly string[] }
+  readonly allowedPeerNetworks: readonly string[]
   /** The same over TLS. */
   readonly tls: PeerTls | undefined
   readonly cluster: ServerClusterOptions | undefined
@@ -121,7 +121,7 @@ export async function openClusterNode(parts: ClusterNodeParts): Promise<ClusterN
   const { env, logger = silent, id, data, headers, tls } = parts
   const options = resolveServerCluster(parts.cluster ?? {}, id)
   const keptIn = parts.events && resolveServerEvents(parts.events, env)
-  const reach = reachOf(parts.pivot.allowedPeerNetworks)
+  const reach = reachOf(parts.allowedPeerNetworks)
   const shared = { env, logger, headers, tls, reach }
   const isShownToAll = parts.secretFile !== undefined || parts.allowPlainPeerToken
   const toMembers = { headers: isShownToAll ? headers : tokenOverTls(headers, logger) }

@@ -16,7 +16,8 @@ import { addressList } from '../access/addresses.ts'
 import type { PeerHeaders } from '../trust/credentials.ts'
 import type { PeerTls } from '../access/tls.ts'
 import { type Filtering, PivotGate, type PivotGateOptions } from './gate.ts'
-import { isPivotKey, type ResolvedPivot } from './options.ts'
+import { isPivotKey, type ResolvedPivot, resolvePivot } from './options.ts'
+import type { ResolvedOptions } from '../options/resolve.ts'
 import { pivotOperatorRoutes } from './operator.ts'
 import { StatusBoard } from './status.ts'
 import { pivotRoutes } from './routes.ts'
@@ -32,12 +33,6 @@ export interface PivotTrust {
   readonly authenticator: Authenticator
   /** Addresses, as CIDR blocks, of nodes that need neither signature nor token. */
   readonly unsigned: readonly string[]
-}
-
-interface PivotSideOptions {
-  readonly pivot: ResolvedPivot
-  /** For how long what was removed by absence can be brought back. */
-  readonly tombstoneTtlMs: number
 }
 
 interface PivotSideParts {
@@ -61,14 +56,14 @@ export class PivotSide {
   /** Reads what was kept; the store must be open. */
   static async open(
     store: Store,
-    options: PivotSideOptions,
+    options: ResolvedOptions,
     env: Env,
     trust: PivotTrust,
   ): Promise<PivotSide> {
     const peers = new PivotPeers(store)
     // What calls back is made before what it calls.
     const later: { side?: PivotSide } = {}
-    const { pivot: resolved } = options
+    const resolved = resolvePivot(options)
     const { headersFor, signed, tls } = trust
     const networks = resolved.allowedPeerNetworks
     const leaderHttp = resolved.httpClient ?? peerClient({ headersFor, tls })

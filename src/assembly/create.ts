@@ -6,19 +6,19 @@ import { openEngine } from '../store/sqlite.ts'
 import { LocalStore } from '../store/local.ts'
 import { MemoryEngine } from '../store/memory.ts'
 import type { Store } from '../store/store.ts'
-import { peerHeaders } from './trust/credentials.ts'
-import { AccessControl } from './access-control.ts'
-import { warnIfReadable } from './access/secret-file.ts'
-import type { ClusterNode, ClusterNodeParts } from './cluster/node.ts'
-import { guarded, machineEnv } from './machine/env.ts'
-import { SteadyClock } from './machine/steady.ts'
-import { logConversion } from './disk-log.ts'
-import { faultsTo, silent } from './log.ts'
-import type { ResolvedOptions, ServerOptions } from './options.ts'
-import { PivotSide } from './pivot/side.ts'
-import { resolveOptions } from './resolve.ts'
-import { Server } from './server.ts'
-import { warmUp } from './machine/warmup.ts'
+import { peerHeaders } from '../server/trust/credentials.ts'
+import { AccessControl } from '../server/access-control.ts'
+import { warnIfReadable } from '../server/access/secret-file.ts'
+import type { ClusterNode, ClusterNodeParts } from '../server/cluster/node.ts'
+import { guarded, machineEnv } from '../server/machine/env.ts'
+import { SteadyClock } from '../server/machine/steady.ts'
+import { logConversion } from '../server/disk-log.ts'
+import { faultsTo, silent } from '../server/log.ts'
+import type { ResolvedOptions, ServerConfig } from '../server/options/resolve.ts'
+import { PivotSide } from '../server/pivot/side.ts'
+import { resolveOptions } from './options.ts'
+import { Server } from '../server/server.ts'
+import { warmUp } from '../server/machine/warmup.ts'
 
 /**
  * Makes a node; {@link Server.listen} has it serve.
@@ -27,13 +27,13 @@ import { warmUp } from './machine/warmup.ts'
  * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID, SKERRY_HOST_INSECURE for bad options
  * @throws SKERRY_DATA_DIR_IN_USE, SKERRY_DATA_DIR_UNREADABLE, SKERRY_DATA_DIR_NEWER if the data can't be had
  * @example
- * const server = await createServer({ data: './state', port: 8800 })
+ * const server = await createServer({ data: '../server/state', port: 8800 })
  * await server.listen()
  * await server.state.set('settings', { theme: 'dark' })
  * await server.close()
  */
 export async function createServer(
-  options: ServerOptions = {},
+  options: ServerConfig = {},
   time: Env = machineEnv,
 ): Promise<Server> {
   const resolved = resolveOptions(options)
@@ -64,7 +64,7 @@ export async function createServer(
 /** Most nodes are members of no cluster, and load nothing of it. */
 async function clusterNodeOf(parts: ClusterNodeParts): Promise<ClusterNode | undefined> {
   if (parts.cluster === undefined && parts.events === undefined) return undefined
-  const { openClusterNode } = await import('./cluster/node.ts')
+  const { openClusterNode } = await import('../server/cluster/node.ts')
   return openClusterNode(parts)
 }
 

@@ -1,0 +1,181 @@
+import { JWT_ALGORITHMS } from '../access/algorithms.ts'
+import type { JwtOptions } from '../access/jwt.ts'
+import type { TlsOptions } from '../access/tls.ts'
+import { hostPattern, keySource, network, origin } from './addresses.ts'
+import { file, list, object, oneOf, text, toggle, whole } from './kinds.ts'
+import { group } from './option.ts'
+
+const DAY_MS = 86_400_000
+const MIB = 1024 * 1024
+
+const jwt = {
+  jwks: keySource,
+  issuer: text('<text>'),
+  audience: text('<text>'),
+  algorithms: list(oneOf('<name>', JWT_ALGORITHMS)),
+  rightsClaim: text('<name>'),
+}
+const tls = { cert: file, key: file, ca: file, requestClientCertificate: toggle }
+
+/** A bound on open connections; 0 would shut everybody out. */
+const bound = whole('<number>', 1, 10_000_000)
+
+export const access = group('Access', {
+  tokenFile: {
+    kind: file,
+    text: '[Tokens](access.md) and what each may do. Read again when it changes.',
+  },
+  tokenGraceMs: {
+    kind: whole('<ms>', 0, 7 * DAY_MS),
+    text: 'How long an expired token stays valid for open sockets and links, at most a week.',
+    default: 60_000,
+    unset: 'a minute',
+  },
+  allowedOrigins: {
+    kind: list(origin),
+    text: 'Other web origin whose pages may use this node; `*` for any.',
+    flag: 'allowedOrigin',
+    default: [],
+    unset: 'its own only',
+  },
+  allowedHosts: {
+    kind: list(text('<name>', 'a host name without a port, or * for any', /^[^\s/]+$/)),
+    text: 'Name by which the node may be called, such as that of a proxy; `*` for any. [access.md](access.md#where-a-node-listens) has the names that need not be given.',
+    flag: 'allowedHost',
+    default: [],
+    unset: 'on loopback only those of loopback, elsewhere any',
+  },
+  jwt: {
+    kind: object<JwtOptions>(jwt, ['jwks', 'issuer', 'audience']),
+    text: 'The options of JSON Web Tokens as one object.',
+  },
+  jwks: {
+    kind: jwt.jwks,
+    text: 'Keys of JSON Web Tokens: an `https://` address or a file.',
+    into: 'jwt.jwks',
+    needs: ['jwtIssuer', 'jwtAudience'],
+    unset: 'no such tokens',
+  },
+  jwtIssuer: {
+    kind: jwt.issuer,
+    text: 'Required issuer of these tokens. Needed with `--jwks`.',
+    into: 'jwt.issuer',
+    needs: ['jwks'],
+  },
+  jwtAudience: {
+    kind: jwt.audience,
+    text: 'Required audience of these tokens. Needed with `--jwks`.',
+    into: 'jwt.audience',
+    needs: ['jwks'],
+  },
+  jwtAlgorithm: {
+    kind: jwt.algorithms,
+    text: 'Accepted algorithm.',
+    into: 'jwt.algorithms',
+    needs: ['jwks'],
+    unset: 'RS256, ES256, EdDSA',
+  },
+  jwtRightsClaim: {
+    kind: jwt.rightsClaim,
+    text: 'Claim that holds the rights.',
+    into: 'jwt.rightsClaim',
+    needs: ['jwks'],
+    unset: '`skerry`',
+  },
+  secretFile: {
+    kind: file,
+    text: '[Secret](trust.md) that the nodes of a cluster share. Links are sealed and requests signed with it.',
+  },
+  peerTokenFile: { kind: file, text: 'Token to show to leader and peers.' },
+  leaderHosts: {
+    kind: list(hostPattern),
+    text: 'Host that gets that token too if [the leader moves](link.md#a-leader-that-moves) there, such as `office2.example.com`, or `*.example.com` for all below it.',
+    flag: 'leaderHost',
+    default: [],
+    unset: 'hosts in `--leader`',
+  },
+  allowPlainPeerToken: {
+    kind: toggle,
+    text: 'Show that token to members of the cluster over plain HTTP too. Anybody who listens on the way can use it.',
+    default: false,
+  },
+  allowUnsigned: {
+    kind: list(network),
+    text: 'Address of nodes that need neither signature nor token for the pivot protocol, such as Go nodes.',
+    default: [],
+  },
+  allowUnboundSignatures: {
+    kind: toggle,
+    text: 'Accept signed requests that name no address, while a [fleet is upgraded](upgrading.md#from-010).',
+    default: false,
+  },
+  allowedPeerNetworks: {
+    kind: list(network),
+    text: 'Network whose addresses may be called because they joined the cluster, or registered by the pivot protocol.',
+    flag: 'allowedPeerNetwork',
+    default: [],
+    unset: 'all',
+  },
+})
+
+export const https = group('HTTPS', {
+  tls: {
+    kind: object<TlsOptions>(tls, ['cert', 'key']),
+    text: 'The options of HTTPS as one object: `cert`, `key`, `ca` and `requestClientCertificate`.',
+  },
+  tlsCert: {
+    kind: tls.cert,
+    text: 'Certificate to serve HTTPS with, in PEM. Read again when it changes.',
+    into: 'tls.cert',
+    needs: ['tlsKey'],
+    unset: 'HTTP',
+  },
+  tlsKey: {
+    kind: tls.key,
+    text: 'Its private key. Needed with `--tls-cert`.',
+    into: 'tls.key',
+    needs: ['tlsCert'],
+  },
+  tlsClientCa: {
+    kind: tls.ca,
+    text: 'Authorities that every client must have its certificate from (mTLS).',
+    needs: ['tlsCert'],
+  },
+})
+
+export const limits = group('Limits', {
+  bodyLimitBytes: {
+    kind: whole('<bytes>', 1, 256 * MIB),
+    text: 'Largest body of a request.',
+    default: 10 * MIB,
+    unset: '10 MiB',
+  },
+  requestTimeoutMs: {
+    kind: whole('<ms>', 1, DAY_MS),
+    text: 'How long a whole request may take to arrive, at most a day.',
+    default: 300_000,
+    unset: '5 minutes',
+  },
+  maxRequestsPerMinute: {
+    kind: whole('<number>', 0),
+    text: 'Most requests in a minute from one address.',
+    default: 0,
+    unset: 'no limit',
+  },
+  maxConnections: { kind: bound, text: 'Most connections at once.', default: 60_000 },
+  maxConnectionsPerAddress: {
+    kind: bound,
+    text: 'Most connections at once from one address.',
+    default: 16_384,
+  },
+  maxSockets: {
+    kind: bound,
+    text: 'Most WebSockets at once. Keep it below `--max-connections`.',
+    default: 50_000,
+  },
+  maxSocketsPerClient: {
+    kind: bound,
+    text: 'Most WebSockets at once of one principal, or of one address without tokens.',
+    default: 10_000,
+  },
+})

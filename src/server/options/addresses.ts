@@ -1,0 +1,53 @@
+import { httpUrl } from '../../core/address.ts'
+import { addressList } from '../access/addresses.ts'
+import { isKeyFile } from '../access/algorithms.ts'
+import { isLoopback } from '../access/host.ts'
+import { linkUrl } from '../http/address.ts'
+import { text } from './kinds.ts'
+
+const URLS = 'http(s)://host:port, ws(s)://host:port or host:port'
+
+export const nodeUrl = text('<url>', URLS, (given) => linkUrl(given) !== undefined)
+export const keyLeaderUrl = text('<url>', URLS, (given) => httpUrl(given) !== undefined)
+
+export const hostAndPort = text('<address>', 'host:port or http://host:port', (given) =>
+  /^http:\/\/[^/]+:\d+$/.test(httpUrl(given) ?? ''),
+)
+
+export const hostPattern = text(
+  '<name>',
+  'a host name without a port, or *.example.com for all below it',
+  /^(\*\.)?[\w.-]+$|^\[[\dA-Fa-f:.]+\]$/,
+)
+
+export const origin = text(
+  '<origin>',
+  'an origin such as https://app.example, or *',
+  (given) => given === '*' || (URL.canParse(given) && new URL(given).origin === given),
+)
+
+export const network = text('<cidr>', 'a CIDR block such as 10.0.0.0/8 or fd00::/8', (given) => {
+  try {
+    addressList([given])
+    return true
+  } catch {
+    return false
+  }
+})
+
+/** Refuses plain HTTP to other machines: a forged answer would let anybody sign tokens. */
+export const keySource = text(
+  '<url>',
+  'the path of a file, or https:// (http:// on loopback only)',
+  (given) => {
+    if (isKeyFile(given)) return true
+    if (!URL.canParse(given)) return false
+    const { protocol, hostname } = new URL(given)
+    return protocol === 'https:' || isLoopback(withoutBrackets(hostname))
+  },
+)
+
+/** Takes an IPv6 address out of the brackets that URLs put around it. */
+export function withoutBrackets(host: string): string {
+  return host.replace(/^\[(.*)\]$/, '$1')
+}

@@ -1,0 +1,113 @@
+import { httpUrl } from '../../core/address.ts'
+import { intersect } from '../../core/path.ts'
+import type { Store } from '../../store/store.ts'
+import type { Direction, Directions } from '../../sync/protocol/sharing.ts'
+import { keyLeaderUrl } from './addresses.ts'
+import { invalid, object, oneOf, orText, pattern, toggle, value } from './kinds.ts'
+
+/** A key to share, where more is to be said than its path. */
+export interface KeyOptions {
+  /** A path, a glob, or `**` for everything. */
+  readonly path: string
+  /**
+   * Where its entries lie. Default: the store of the node. A key with a store of its own is shared by the pivot
+   * protocol only, and not served to clients; attach it to hear of writes. Whoever opened it closes it.
+   */
+  readonly store?: Store
+  /** The leader of this key, in place of `leader`, which must be set too. Default: `leader`. */
+  readonly clusterUrl?: string
+  /** This node leads the key, though `leader` is set. Default false. */
+  readonly local?: boolean
+  /**
+   * `pull`: the key only comes from its leader, and is read-only here. `push`: it only goes there, and what is deleted
+   * there stays here. Needs a leader that is a Skerry node. Default: it goes both ways.
+   */
+  readonly direction?: Direction
+}
+
+/** A key with all that was said of it. */
+export interface ResolvedKey {
+  readonly path: string
+  /** Undefined: the store of the node. */
+  readonly store: Store | undefined
+  /** The base address of its leader; undefined: this node leads. */
+  readonly leader: string | undefined
+  readonly direction: Direction | undefined
+}
+
+const members = {
+  path: pattern,
+  store: value<Store>('a store', (given) => typeof given?.watch === 'function'),
+  clusterUrl: keyLeaderUrl,
+  local: toggle,
+  direction: oneOf('<direction>', ['pull', 'push']),
+}
+
+export const key = orText(object<KeyOptions>(members, ['path']), 'path', pattern)
+
+/**
+ * Works out the leader of each key.
+ * @throws SKERRY_OPTION_INVALID if keys contradict each other
+ */
+export function resolveKeys(
+  keys: readonly KeyOptions[],
+  leader: string | undefined,
+): readonly ResolvedKey[] {
+  const all = keys.map((one) => Object.freeze(resolveKey(one, leader)))
+  assertApart(all)
+  return Object.freeze(all)
+}
+
+function resolveKey(
+  { path, store, clusterUrl, local = false, direction }: KeyOptions,
+  leader: string | undefined,
+): ResolvedKey {
+  if (local && clusterUrl !== undefined) {
+    invalid('keys', path, "it can't be 'local' and have a 'clusterUrl'; leave one of them out")
+  }
+  if (clusterUrl !== undefined && leader === undefined) {
+    invalid(
+      'keys',
+      path,
+      "its 'clusterUrl' needs a 'leader' for the node; set one, or leave it out",
+    )
+  }
+  const address = local ? undefined : (clusterUrl ?? leader)
+  if (direction !== undefined && (address === undefined || store !== undefined)) {
+    invalid('keys', path, `a key to ${direction} has a leader, and no store of its own`)
+  }
+  return { path, store, leader: address === undefined ? undefined : httpUrl(address), direction }
+}
+
+/** Keys that overlap must agree on where entries lie, who leads them, and which way they go. */
+function assertApart(keys: readonly ResolvedKey[]): void {
+  for (const [i, a] of keys.entries()) {
+    for (const b of keys.slice(i + 1)) {
+      if (intersect(a.path, b.path) === undefined) continue
+      if (a.store !== b.store) {
+        invalid('keys', b.path, `'${a.path}' overlaps with it and has another store`)
+      }
+      if (a.leader !== b.leader) {
+        invalid('keys', b.path, `'${a.path}' overlaps with it and has another leader`)
+      }
+      if (a.direction !== b.direction) {
+        invalid('keys', b.path, `'${a.path}' overlaps with it and goes another way`)
+      }
+    }
+  }
+}
+
+/** The keys that a Sync shares natively: those in the node's own store. */
+export function nativeKeys(keys: readonly ResolvedKey[]): string[] {
+  return keys.filter(({ store }) => store === undefined).map(({ path }) => path)
+}
+
+/** The directions of the keys that go one way. */
+export function directionsOf(keys: readonly ResolvedKey[]): Directions {
+  return new Map(keys.flatMap(({ path, direction }) => (direction ? [[path, direction]] : [])))
+}
+
+/** The keys that come from a leader only, and are read-only here. */
+export function pulledKeys(keys: readonly ResolvedKey[]): string[] {
+  return keys.filter(({ direction }) => direction === 'pull').map(({ path }) => path)
+}

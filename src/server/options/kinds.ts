@@ -1,0 +1,195 @@
+import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
+import { assertKey } from '../../core/path.ts'
+
+/** The type of an option: it is given as `In`, and the node gets it as `Out`. */
+export interface Kind<In = never, Out = unknown> {
+  /**
+   * Checks a value, which may be of any type at run time. Takes its own results too.
+   * @throws SKERRY_OPTION_INVALID naming `name`
+   */
+  readonly read: (name: string, value: In) => Out
+  /** JSON Schema of the value in a config file. Without one, only programs can give it. */
+  readonly schema?: object
+  /** Converts the text of a flag or variable. Without it, the option has neither. */
+  readonly parse?: (text: string) => unknown
+  /** Stands for the value in the help, such as `<dir>`. */
+  readonly placeholder?: string
+  /** The flag may be given several times. */
+  readonly repeats?: true
+}
+
+/** The most elements of a list, and the most paths of a map. */
+const MAX_ELEMENTS = 1024
+
+/** @throws SKERRY_OPTION_INVALID */
+export function invalid(name: string, value: unknown, why: string): never {
+  throw skerryError('OPTION_INVALID', name, shown(value), why)
+}
+
+/** Leaves out the contents of objects, which may hold secrets. */
+function shown(value: unknown): unknown {
+  if (typeof value === 'string') return `'${value}'`
+  if (Array.isArray(value)) return 'this list'
+  return isObject(value) ? 'this object' : value
+}
+
+export function isObject(value: unknown): value is Record<string, unknown> {
+  return typeof value === 'object' && value !== null && !Array.isArray(value)
+}
+
+/** A value that only programs can give, such as a function. */
+export function value<T>(expected: string, holds: (value: T) => boolean): Kind<T, T> {
+  return { read: (name, given) => (holds(given) ? given : invalid(name, given, `use ${expected}`)) }
+}
+
+export const toggle: Kind<boolean, boolean> = {
+  ...value('true or false', (given) => typeof given === 'boolean'),
+  schema: { type: 'boolean' },
+  parse: (given) => (given === 'true' || given === 'false' ? given === 'true' : given),
+}
+
+export function whole(
+  placeholder: string,
+  minimum: number,
+  maximum?: number,
+): Kind<number, number> {
+  const range = maximum === undefined ? `, at least ${minimum}` : ` from ${minimum} to ${maximum}`
+  const holds = (given: number) =>
+    Number.isSafeInteger(given) && given >= minimum && given <= (maximum ?? Infinity)
+  return {
+    ...value(`a whole number${range}`, holds),
+    schema: { type: 'integer', minimum, maximum },
+    parse: (given) => (/^-?\d{1,15}$/.test(given) ? Number(given) : given),
+    placeholder,
+  }
+}
+
+/** A text that is not empty. The config schema can tell of a `rule` only if it is a pattern. */
+export function text(
+  placeholder: string,
+  expected = 'a text that is not empty',
+  rule: RegExp | ((text: string) => boolean) = () => true,
+): Kind<string, string> {
+  const isPattern = rule instanceof RegExp
+  const holds = (given: string) =>
+    typeof given === 'string' && given !== '' && (isPattern ? rule.test(given) : rule(given))
+  return {
+    ...value(expected, holds),
+    schema: { type: 'string', minLength: 1, ...(isPattern && { pattern: rule.source }) },
+    parse: String,
+    placeholder,
+  }
+}
+
+export function oneOf<const T extends string>(placeholder: string, all: readonly T[]): Kind<T, T> {
+  const kind = value<T>(`one of ${all.join(', ')}`, (given) => all.includes(given))
+  return { ...kind, schema: { enum: all }, parse: String, placeholder }
+}
+
+export const file = text('<file>', 'the path of a file')
+export const directory = text('<dir>', 'the path of a directory')
+
+/** A path, a glob or `**`. Faults keep their own codes: SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED. */
+export const pattern = text('<path>', 'a path or glob', (given) => {
+  assertKey(given)
+  return true
+})
+
+export function list<In, Out>(each: Kind<In, Out>): Kind<readonly In[], readonly Out[]> {
+  const expected = `use a list of at most ${MAX_ELEMENTS} elements`
+  return {
+    ...each,
+    repeats: true,
+    schema: { type: 'array', items: each.schema },
+    read(name, given) {
+      if (!Array.isArray(given) || given.length > MAX_ELEMENTS) invalid(name, given, expected)
+      return Object.freeze(given.map((element: In) => each.read(name, element)))
+    },
+  }
+}
+
+/** Values by path or glob: `{ 'docs/*': 10 }`, or as flags have them, `['docs/*=10']`. */
+export function byPath<In, Out>(
+  placeholder: string,
+  each: Kind<In, Out>,
+): Kind<Readonly<Record<string, In>> | readonly string[], Readonly<Record<string, Out>>> {
+  const pairs = list(text(placeholder, `the form ${placeholder}`, /^[^=]+=.+$/))
+  return {
+    ...pairs,
+    schema: { anyOf: [pairs.schema, { type: 'object', additionalProperties: each.schema }] },
+    read(name, given) {
+      const isList = Array.isArray(given)
+      if (!isList && !isObject(given)) invalid(name, given, 'use an object with values by path')
+      const entries = isList ? parsePairs(pairs.read(name, given), each) : Object.entries(given)
+      if (entries.length > MAX_ELEMENTS) invalid(name, given, `use at most ${MAX_ELEMENTS} paths`)
+      const checked = entries.map(([path, one]): [string, Out] => {
+        assertPath(name, path)
+        return [path, each.read(`${name}['${path}']`, one as In)]
+      })
+      return Object.freeze(Object.fromEntries(checked))
+    },
+  }
+}
+
+/** Gathers the values of a path that is named again if `each` is a list; else the last one counts. */
+function parsePairs(pairs: readonly string[], each: Kind): [string, unknown][] {
+  const values = new Map<string, unknown>()
+  for (const pair of pairs) {
+    const path = pair.slice(0, pair.indexOf('='))
+    const one = each.parse?.(pair.slice(path.length + 1))
+    values.set(path, each.repeats ? [values.get(path) ?? [], one].flat() : one)
+  }
+  return [...values]
+}
+
+function assertPath(name: string, path: string): void {
+  try {
+    assertKey(path)
+  } catch (error) {
+    throw skerryErrorFrom(error, 'OPTION_INVALID', name, path, messageOf(error))
+  }
+}
+
+/** An object with these members and no others. */
+export function object<T extends object>(
+  members: { readonly [Name in keyof T]-?: Kind },
+  required: readonly (keyof T & string)[],
+): Kind<T, T> {
+  const kinds = Object.entries<Kind>(members)
+  const properties = Object.fromEntries(kinds.map(([name, { schema }]) => [name, schema ?? false]))
+  return {
+    schema: { type: 'object', properties, required, additionalProperties: false },
+    read(name, given) {
+      const expected = `use an object with ${Object.keys(members).join(', ')}`
+      if (!isObject(given)) invalid(name, given, expected)
+      const unknown = Object.keys(given).find((member) => !Object.hasOwn(members, member))
+      if (unknown !== undefined) throw skerryError('OPTION_UNKNOWN', `${name}.${unknown}`)
+      for (const [member, kind] of kinds) {
+        const isChecked = given[member] !== undefined || required.some((one) => one === member)
+        if (isChecked) kind.read(`${name}.${member}`, given[member] as never)
+      }
+      return Object.freeze({ ...given })
+    },
+  }
+}
+
+/** An object whose members are checked by the feature that gets it. */
+export function nested<T>(): Kind<T, T> {
+  return { ...value<T>('an object with options', isObject), schema: { type: 'object' } }
+}
+
+/** An object, or a text that stands for its main member. */
+export function orText<T>(
+  full: Kind<T, T>,
+  member: keyof T,
+  short: Kind<string, string>,
+): Kind<T | string, T> {
+  return {
+    ...short,
+    schema: { anyOf: [short.schema, full.schema] },
+    read: (name, given) =>
+      typeof given === 'string'
+        ? ({ [member]: short.read(name, given) } as T)
+        : full.read(name, given),
+  }
+}

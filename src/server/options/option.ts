@@ -1,0 +1,122 @@
+import { skerryError } from '../../core/errors.ts'
+import type { Kind } from './kinds.ts'
+
+/** One option of a node. Its type, check, flag, variable, config schema and row in the manual come from this. */
+export interface Option {
+  readonly kind: Kind
+  /** The meaning, in Markdown. The help shows the first sentence. */
+  readonly text: string
+  readonly default?: unknown
+  /** The default in words, where its value does not explain it. */
+  readonly unset?: string
+  /** The name of flag and variable if it differs; files and programs take both. False: there is no flag. */
+  readonly flag?: string | false
+  /** The member of another option that this one sets, such as `tls.cert`. */
+  readonly into?: string
+  /** Options that must be given with this one. */
+  readonly needs?: readonly string[]
+  /** The heading in help and manual; see {@link group}. */
+  readonly group?: string
+}
+
+/** Options by name. */
+export type Table = Readonly<Record<string, Option>>
+
+type Values = Record<string, unknown>
+type In<O> = O extends { kind: Kind<infer T> } ? T : never
+type Out<O> = O extends { kind: Kind<never, infer T> } ? T : never
+type SingleText<O> = string[] extends In<O> ? string : never
+
+/** The options of a table as users give them. */
+export type Given<T> = {
+  readonly [N in keyof T]?: In<T[N]> | (T[N] extends { flag: unknown } ? never : SingleText<T[N]>)
+} & {
+  readonly [N in keyof T as T[N] extends { flag: infer Flag extends string } ? Flag : never]?:
+    In<T[N]> | SingleText<T[N]>
+}
+
+/** The options that were given, checked. */
+export type Checked<T> = { readonly [N in keyof T]?: Out<T[N]> }
+
+/** All options, with their defaults. */
+export type Completed<T> = {
+  readonly [N in keyof T]: T[N] extends { default: unknown } ? Out<T[N]> : Out<T[N]> | undefined
+}
+
+/** Puts options under a heading. */
+export function group<const T extends Table>(heading: string, options: T): T {
+  const rows = Object.entries(options).map(([name, row]) => [name, { ...row, group: heading }])
+  return Object.fromEntries(rows) as T
+}
+
+/** Says the default of an option in Markdown. */
+export function defaultText({ unset, default: value }: Option): string {
+  if (typeof value === 'number') return unset === undefined ? `${value}` : `${value}, ${unset}`
+  if (typeof value === 'boolean') return value ? 'on' : 'off'
+  return unset ?? (typeof value === 'string' ? `\`${value}\`` : 'none')
+}
+
+/**
+ * Checks each value, and returns it under the main name of its option.
+ * @param label names an option in errors, as the user wrote it
+ * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID, SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED
+ */
+export function checkOptions(table: Table, given: object, label = (name: string) => name): Values {
+  const rows = Object.entries(table)
+  const checked: Values = {}
+  for (const [written, value] of Object.entries<unknown>({ ...given })) {
+    const row = rows.find(([name, { flag }]) => name === written || flag === written)
+    if (row === undefined) throw skerryError('OPTION_UNKNOWN', label(written))
+    if (value === undefined) continue
+    const [name, { kind, flag = name }] = row
+    if (name in checked) {
+      const why = `'${name}' and '${flag}' are one option; leave one of them out`
+      throw skerryError('OPTION_INVALID', label(written), 'given twice', why)
+    }
+    const isListOfOne = kind.repeats && written === flag && typeof value === 'string'
+    checked[name] = kind.read(label(written), (isListOfOne ? [value] : value) as never)
+  }
+  return checked
+}
+
+/**
+ * Moves options into the objects that they are members of, such as `tlsCert` into `tls`.
+ * @throws SKERRY_OPTION_INVALID if an option lacks another one that it needs
+ */
+export function nestOptions(table: Table, checked: Values, label = (name: string) => name): Values {
+  const placeOf = (name: string) => (table[name]!.into ?? name).split('.')
+  const outerFirst = Object.keys(checked).sort((a, b) => placeOf(a).length - placeOf(b).length)
+  let nested: Values = {}
+  for (const name of outerFirst) nested = withMember(nested, placeOf(name), checked[name])
+  for (const name of outerFirst) {
+    const missing = table[name]!.needs?.find((other) => !hasMember(nested, placeOf(other)))
+    if (missing === undefined) continue
+    throw skerryError('OPTION_INVALID', label(missing), 'missing', `${label(name)} needs it`)
+  }
+  return nested
+}
+
+function withMember(
+  outer: Values | undefined,
+  [name = '', ...rest]: string[],
+  value: unknown,
+): Values {
+  const inner = rest.length === 0 ? value : withMember(outer?.[name] as Values, rest, value)
+  return { ...outer, [name]: inner }
+}
+
+function hasMember(outer: unknown, [name, ...rest]: string[]): boolean {
+  return outer !== undefined && (name === undefined || hasMember((outer as Values)[name], rest))
+}
+
+/** @throws SKERRY_OPTION_INVALID if more than one of the named options is set */
+export function assertOneOf(
+  names: readonly string[],
+  checked: Values,
+  label = (name: string) => name,
+): void {
+  const [first, second] = names.filter((name) => checked[name])
+  if (first === undefined || second === undefined) return
+  const why = `'${label(second)}' is set too; leave one of them out`
+  throw skerryError('OPTION_INVALID', label(first), 'given', why)
+}

@@ -1,0 +1,120 @@
+import { skerryError } from '../../core/errors.ts'
+import { covers, EVERYTHING } from '../../core/path.ts'
+import type { Filter, Filters } from '../../state/rules/filters.ts'
+import type { HistoryCounts } from '../../state/rules/history-retention.ts'
+import { isLoopback } from '../access/host.ts'
+import { withoutBrackets } from './addresses.ts'
+import { type KeyOptions, nativeKeys, pulledKeys, type ResolvedKey, resolveKeys } from './keys.ts'
+import {
+  assertOneOf,
+  type Checked,
+  checkOptions,
+  type Completed,
+  type Given,
+  nestOptions,
+  type Table,
+} from './option.ts'
+import type { coreOptions } from './table.ts'
+
+/** The options of a node by name. Features add theirs to this interface. */
+export interface OptionTable extends Readonly<typeof coreOptions> {}
+
+/** The options of a node; `docs/options.md` lists them. */
+export interface ServerOptions extends Omit<Checked<OptionTable>, 'keys' | 'leader'> {
+  /** Paths and globs to share with other nodes. Default: `**`, everything. */
+  readonly keys?: readonly (string | KeyOptions)[]
+  /** Node to follow: `http(s)://host:port`, `ws(s)://host:port` or `host:port`. Default: none. */
+  readonly leader?: string
+}
+
+/** The same options in all their spellings, those of flags included. */
+export interface ServerConfig extends Given<OptionTable> {}
+
+/** All options, each checked by itself, with their defaults. */
+export interface AllOptions extends Completed<OptionTable> {
+  readonly keys: readonly KeyOptions[]
+}
+
+/** The options as the parts of a node read them. */
+export interface ResolvedOptions extends Omit<AllOptions, 'data' | 'keys' | 'leader'> {
+  /** Undefined: the data is in memory, or in `store`. */
+  readonly data: string | undefined
+  /** The shared keys in the store of the node. */
+  readonly keys: readonly string[]
+  /** All shared keys, with their stores and leaders. */
+  readonly allKeys: readonly ResolvedKey[]
+  readonly leader: string | undefined
+}
+
+/**
+ * Checks each option and fills in the defaults.
+ * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID, SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED
+ */
+export function completeOptions(table: Table, options: ServerConfig): AllOptions {
+  const given = nestOptions(table, checkOptions(table, options))
+  assertOneOf(['memory', 'store', 'data'], given)
+  const values = Object.entries(table).map(([name, row]) => [name, given[name] ?? row.default])
+  const all = Object.fromEntries(values) as Completed<OptionTable>
+  return { ...all, keys: keysOf(all) }
+}
+
+/**
+ * Checks the options against each other, and works out those that follow from several.
+ * @throws SKERRY_OPTION_INVALID, SKERRY_HOST_INSECURE
+ */
+export function combineOptions(options: AllOptions): ResolvedOptions {
+  const { insecure, tokenFile, jwt, tls, tlsClientCa: ca } = options
+  const host = withoutBrackets(options.host)
+  if (!insecure && !tokenFile && !jwt && !isLoopback(host)) throw skerryError('HOST_INSECURE', host)
+  const [leader, ...otherLeaders] = options.leader ?? []
+  const allKeys = resolveKeys(options.keys, leader)
+  return Object.freeze({
+    ...options,
+    host,
+    data: options.memory || options.store ? undefined : options.data,
+    keys: Object.freeze(nativeKeys(allKeys)),
+    allKeys,
+    leader,
+    otherLeaders: [...otherLeaders, ...options.otherLeaders],
+    tls: tls && ca !== undefined ? { ...tls, ca, requestClientCertificate: true } : tls,
+    filters: filtersOf(options),
+    history: historyOf(allKeys, options),
+  })
+}
+
+/** Gathers the keys of all options that name some. Without any, everything is shared. */
+function keysOf(options: Completed<OptionTable>): readonly KeyOptions[] {
+  const { keys, localKey, keyLeader, pullKey, pushKey } = options
+  if (!keys && !localKey && !keyLeader && !pullKey && !pushKey) return [{ path: EVERYTHING }]
+  const special: KeyOptions[] = [
+    ...(localKey ?? []).map((path) => ({ path, local: true })),
+    ...Object.entries(keyLeader ?? {}).map(([path, clusterUrl]) => ({ path, clusterUrl })),
+    ...(pullKey ?? []).map((path) => ({ path, direction: 'pull' as const })),
+    ...(pushKey ?? []).map((path) => ({ path, direction: 'push' as const })),
+  ]
+  const isRepeated = (key: KeyOptions) =>
+    Object.keys(key).length === 1 && special.some(({ path }) => path === key.path)
+  return [...(keys ?? []).filter((key) => !isRepeated(key)), ...special]
+}
+
+/** Adds a filter for each path of `open` and `openRead`. */
+function filtersOf({ filters, open, openRead }: AllOptions): Filters {
+  const all: Record<string, Filter> = { ...filters }
+  for (const path of openRead) all[path] = { read: (_path, entry) => entry, ...filters[path] }
+  for (const path of open) all[path] = { open: true, ...filters[path] }
+  return Object.freeze(all)
+}
+
+/** Keeps one earlier version of pulled keys, so that a version which the leader replaces is not lost. */
+function historyOf(keys: readonly ResolvedKey[], { history, store }: AllOptions): HistoryCounts {
+  const named = Object.keys(history)
+  for (const pattern of named) {
+    const key = keys.find((one) => one.store !== undefined && covers(one.path, pattern))
+    if (key === undefined) continue
+    const why = `'${key.path}' has a store of its own, of which no history is kept; leave it out`
+    throw skerryError('OPTION_INVALID', 'history', pattern, why)
+  }
+  const pulled = store === undefined ? pulledKeys(keys) : []
+  const unnamed = pulled.filter((key) => !named.some((pattern) => covers(pattern, key)))
+  return Object.freeze({ ...Object.fromEntries(unnamed.map((key) => [key, 1])), ...history })
+}

@@ -1,0 +1,166 @@
+import { DEFAULT_MAX_CLOCK_DRIFT_MS } from '../../core/hlc.ts'
+import type { Filters } from '../../state/rules/filters.ts'
+import { MAX_HISTORY_VERSIONS } from '../../store/archive/policy.ts'
+import type { StoreOpener } from '../../store/opener.ts'
+import {
+  type Conflict,
+  DEFAULT_TOMBSTONE_TTL_MS,
+  MIN_TOMBSTONE_TTL_MS,
+} from '../../sync/options.ts'
+import type { Logger } from '../log.ts'
+import { access, https, limits } from './access.ts'
+import { hostAndPort, keyLeaderUrl, nodeUrl } from './addresses.ts'
+import { key } from './keys.ts'
+import { byPath, directory, isObject, list, pattern, text, toggle, value, whole } from './kinds.ts'
+import { group } from './option.ts'
+
+const basics = group('Basics', {
+  data: {
+    kind: directory,
+    text: 'Directory that keeps the data. It is created if missing. One node at a time can use it.',
+    default: 'skerry-data',
+  },
+  memory: {
+    kind: toggle,
+    text: 'Keep the data in memory only, until the node stops. Not together with `--data`.',
+    default: false,
+  },
+  store: {
+    kind: value<StoreOpener>(
+      'one such as redisStore(url)',
+      (given) => typeof given?.open === 'function',
+    ),
+    text: 'Keeps the data elsewhere, as `redisStore` of `skerry/redis` does.',
+  },
+  id: {
+    kind: text('<name>', '1 to 64 of A-Z a-z 0-9 _ . -', /^[A-Za-z0-9_.-]{1,64}$/),
+    text: 'Name of the node among its peers. It has 1 to 64 of `A-Z a-z 0-9 _ . -`, and no two nodes may have the same.',
+    unset: 'random, kept with the data',
+  },
+  host: {
+    kind: text('<address>', 'an address or host name'),
+    text: 'Address to listen on; any but loopback needs `--token-file`, `--jwks` or `--insecure`.',
+    default: '127.0.0.1',
+  },
+  port: {
+    kind: whole('<number>', 0, 65_535),
+    text: 'Port to listen on; 0 picks a free one.',
+    default: 8800,
+  },
+  insecure: {
+    kind: toggle,
+    text: 'Allow an address that others can reach, although nobody has to authenticate.',
+    default: false,
+  },
+  logger: {
+    kind: value<Logger>('a logger such as pino', isObject),
+    text: 'Takes the log; pino fits.',
+  },
+})
+
+const links = group('Other nodes', {
+  leader: {
+    kind: list(nodeUrl),
+    text: 'Node to follow: `http(s)://host:port`, `ws(s)://host:port` or `host:port`. Its clock is the reference. Give more for [where else it may be](link.md#several-addresses-of-the-leader).',
+  },
+  otherLeaders: {
+    kind: list(nodeUrl),
+    text: 'Further addresses of the leader, tried in order when it does not answer.',
+    flag: false,
+    default: [],
+  },
+  peers: {
+    kind: list(nodeUrl),
+    text: 'Node to keep in step with as an equal, written like the leader.',
+    flag: 'peer',
+    default: [],
+  },
+  keys: {
+    kind: list(key),
+    text: 'Path or glob to share, such as `settings` or `users/*`. Files and programs may give objects with `path`, `local`, `clusterUrl` and `direction`.',
+    flag: 'key',
+    unset: 'every path, at any depth',
+  },
+  localKey: {
+    kind: list(pattern),
+    text: 'Key that this node leads itself, although it has a leader. It need not be named by `--key` too. If keys are named only here, no others are shared.',
+  },
+  keyLeader: {
+    kind: byPath('<path=url>', keyLeaderUrl),
+    text: 'Key with a leader of its own, such as `log/*=http://10.0.0.2:8800`. All other keys need a `--leader`.',
+  },
+  pullKey: {
+    kind: list(pattern),
+    text: 'Key that only comes from the leader, and is read-only here. [link.md](link.md#keys-that-go-one-way) has the rules.',
+  },
+  pushKey: {
+    kind: list(pattern),
+    text: 'Key that only goes to the leader. What is deleted there stays here.',
+  },
+  advertise: {
+    kind: hostAndPort,
+    text: '`host:port` at which other nodes reach this one. It holds for the pivot protocol and the cluster; programs set `cluster.advertise` for the latter.',
+    unset: 'what it listens on',
+  },
+  maxClockDriftMs: {
+    kind: whole('<ms>', 0),
+    text: "How far ahead of this node's clock a peer's write may be stamped before it is [deferred](conflicts.md#clocks).",
+    default: DEFAULT_MAX_CLOCK_DRIFT_MS,
+    unset: 'a minute',
+  },
+  tombstoneTtlMs: {
+    kind: whole('<ms>', MIN_TOMBSTONE_TTL_MS),
+    text: 'How long a [tombstone](deletes.md#when-a-tombstone-is-removed) is kept for a known node that is away, at least a minute.',
+    default: DEFAULT_TOMBSTONE_TTL_MS,
+    unset: '30 days',
+  },
+  leaderWins: {
+    kind: list(pattern),
+    text: 'Path or glob where deletes of this leader hold for nodes that were [away for long](deletes.md#who-decides).',
+    default: [],
+  },
+  waitForSync: {
+    kind: toggle,
+    text: '`/readyz` answers 503 until this node has once had all that its leader shares. Then it is ready at each start, linked or not.',
+    default: false,
+  },
+  onConflict: {
+    kind: value<(conflict: Conflict) => unknown>(
+      'a function',
+      (given) => typeof given === 'function',
+    ),
+    text: 'Called for each [conflict](conflicts.md) that this node finds. Its errors are logged.',
+  },
+})
+
+const data = group('Data', {
+  history: {
+    kind: byPath('<path=n>', whole('<n>', 0, MAX_HISTORY_VERSIONS)),
+    text: 'How many [earlier versions](history.md) to keep of a path, or of each path of a glob, such as `docs/*=10`: 0 to 1,000. The most specific pattern applies.',
+    default: {},
+  },
+  filters: {
+    kind: value<Filters>('filters by path or glob', isObject),
+    text: '[Filters and hooks](filters.md) by path or glob.',
+    default: {},
+  },
+  static: {
+    kind: toggle,
+    text: 'Serve only what `--open` and `--open-read` name, or a filter opens.',
+    default: false,
+  },
+  open: {
+    kind: list(pattern),
+    text: 'Path or glob that a static node serves to read, write and delete. Needs `--static`.',
+    needs: ['static'],
+    default: [],
+  },
+  openRead: {
+    kind: list(pattern),
+    text: 'Path or glob that a static node serves to read only. Needs `--static`.',
+    default: [],
+  },
+})
+
+/** The options of every node. After a change, `npm run docs` writes the manual's page and the config schema. */
+export const coreOptions = { ...basics, ...links, ...data, ...access, ...https, ...limits }
