@@ -8,7 +8,15 @@ function sample(atMs: number, offsetMs: number, roundTripMs: number): ClockSampl
 
 test.each<[string, number | undefined, ClockSample[]]>([
   ['nothing before the first answer', undefined, []],
-  ['the first answer, however long it took', 40, [sample(0, 40, 9000)]],
+  ['the first answer', 40, [sample(0, 40, 900)]],
+  ['0 while a slow first answer allows it', 0, [sample(0, 4000, 9000)]],
+  ['the least that a slow first answer proves', 95_500, [sample(0, 100_000, 9000)]],
+  [
+    'the least jump that a slow answer proves',
+    -5000,
+    [sample(0, 3, 2), sample(1, -70_000, 130_000)],
+  ],
+  ['0 again once a slow answer allows it', 0, [sample(0, 900_000, 2), sample(1, 60_000, 130_000)]],
   [
     'the one that took least',
     3,

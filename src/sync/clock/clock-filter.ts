@@ -13,6 +13,9 @@ export interface ClockSample {
 /** How many answers count: at one every 10 s those of the last 80 s. */
 const MAX_SAMPLES = 8
 
+/** A slower answer has waited in a queue, mostly on one way only. It bounds the offset, but its middle says nothing. */
+const SLOW_ROUND_TRIP_MS = 2000
+
 /** Two wall clocks that are read in whole milliseconds are together off by less than this. */
 export const RESOLUTION_MS = 2
 
@@ -30,22 +33,33 @@ export const DRIFT_RATE = 0.001
  */
 export class ClockFilter {
   #samples: readonly ClockSample[] = []
+  #offsetNs: bigint | undefined
 
   /** The peer's clock minus this node's, in nanoseconds; undefined before the first answer. */
   get offsetNs(): bigint | undefined {
-    const atMs = this.#samples.at(-1)?.atMs ?? 0
-    let best: ClockSample | undefined
-    for (const sample of this.#samples) {
-      if (best === undefined || doubtMs(sample, atMs) <= doubtMs(best, atMs)) best = sample
-    }
-    return best?.offsetNs
+    return this.#offsetNs
   }
 
   /** Takes the latest answer. */
   note(sample: ClockSample): void {
-    const agreeing = this.#samples.filter((before) => agree(before, sample))
-    this.#samples = [...agreeing.slice(1 - MAX_SAMPLES), sample]
+    this.#samples = this.#samples.filter((before) => agree(before, sample))
+    if (sample.roundTripMs > SLOW_ROUND_TRIP_MS) {
+      this.#offsetNs = boundedBy(sample, this.#offsetNs ?? 0n)
+      return
+    }
+    this.#samples = [...this.#samples.slice(1 - MAX_SAMPLES), sample]
+    this.#offsetNs = this.#samples.reduce((best, other) =>
+      doubtMs(other, sample.atMs) <= doubtMs(best, sample.atMs) ? other : best,
+    ).offsetNs
   }
+}
+
+/** Keeps the known offset if the sample allows it. Otherwise takes 0 if that is allowed, or else the nearest bound. */
+function boundedBy({ offsetNs, roundTripMs }: ClockSample, knownNs: bigint): bigint {
+  const errorNs = BigInt(Math.ceil(roundTripMs / 2)) * NS_PER_MS
+  const [least, most] = [offsetNs - errorNs, offsetNs + errorNs]
+  const allowed = [knownNs, 0n].find((each) => least <= each && each <= most)
+  return allowed ?? (knownNs < least ? least : most)
 }
 
 /** How wrong the sample may be at that time. */
