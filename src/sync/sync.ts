@@ -325,8 +325,8 @@ export class Sync {
   /** Also where the link that the peer opened stays, or takes the place of this one: somebody is at the address. */
   async #greeted(link: Link): Promise<void> {
     const dialer = this.#links.get(link)
-    if (dialer === undefined) return
     const { nodeId } = link.peer!
+    if (dialer === undefined) return this.#addresses.seek(nodeId)
     const before = await this.#addresses.note(dialer, nodeId)
     if (before !== undefined) await this.fleet.replaced(before, nodeId)
   }

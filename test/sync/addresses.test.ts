@@ -83,3 +83,20 @@ test('a leader that moved is found at its next address, and at the first one onc
   await pass(loop, 60_000, [shop, back])
   expect(linkedAt()).toEqual([['old', true]])
 })
+
+test('a peer that starts later and links by itself counts once: QUORUM is two of three at once', async () => {
+  const loop = new Loop()
+  const peers = ['a', 'bb', 'ccc']
+  const nodes: LoopNode[] = []
+  for (const id of peers) {
+    nodes.push(await loopNode(loop, id, { peers, engine: disk() }))
+    await loop.settled()
+  }
+  await nodes.pop()!.sync.stop()
+  const [{ store, sync }] = nodes as [LoopNode]
+  const place = await sync.reserve({ level: 'QUORUM', timeoutMs: 4000 })
+  const waiting = place.wait(changesOf(await store.write([{ path: 'users/1', decide: () => '1' }])))
+  await loop.settled()
+  await pass(loop, 5000, nodes)
+  expect(await waiting).toEqual({ reached: true, committed: ['a', 'bb'], missing: ['ccc'] })
+})

@@ -12,6 +12,8 @@ export class Addresses {
   readonly #dialers: Dialer[] = []
   /** Those of peers that turned out to be this node's own. */
   readonly #own = new Set<Dialer>()
+  /** Each node is sought once, so that two nodes can't keep each other dialing. */
+  readonly #sought = new Set<string>()
   #leader: { readonly dialer: Dialer; readonly addresses: LeaderAddresses } | undefined
 
   constructor(store: Store, env: Env, unlinked: UnlinkedPeers) {
@@ -59,9 +61,21 @@ export class Addresses {
 
   /** Addresses that no link has ever reached; of a node that has several, the first one. */
   get unreached(): string[] {
-    return this.linked.flatMap(({ urls }) => {
-      return urls.some((url) => this.#reached.has(url)) ? [] : urls.slice(0, 1)
-    })
+    return this.#unreached.map(({ urls }) => urls[0]!)
+  }
+
+  get #unreached(): Dialer[] {
+    return this.linked.filter(({ urls }) => !urls.some((url) => this.#reached.has(url)))
+  }
+
+  /** Looks for a node that has dialed this one at the addresses never reached. Until it is found, commits count it twice. */
+  async seek(nodeId: string): Promise<void> {
+    if (this.#dialers.length === 0 || this.#sought.has(nodeId)) return
+    await this.load()
+    for (const dialer of this.#unreached) {
+      this.#sought.add(nodeId)
+      dialer.hurry()
+    }
   }
 
   /** The node that was found there last, if any was. */

@@ -72,6 +72,13 @@ export class Dialer {
     this.#dial(attempt).catch((error: unknown) => this.#retry(messageOf(error), { attempt }))
   }
 
+  /** Dials now instead of after the pause, unless there is a link or the first attempt is still under way. */
+  hurry(): void {
+    if (this.#stopped || this.#link !== undefined || this.#failures === 0) return
+    this.#cancel()
+    this.start()
+  }
+
   /** Dials these addresses from now on. A link stays if it is with one of them. */
   readdress(urls: readonly string[]): void {
     const linked = urls.indexOf(this.url)
