@@ -19,6 +19,8 @@ import { Host, type World } from './world.ts'
 const CALL_TIMEOUT_MS = 2_000
 /** Between two keepers. */
 const MESSAGE_TIMEOUT_MS = 800
+/** Made once: a stack trace for each message took a quarter of a run. */
+const NO_ANSWER = skerryError('REGISTRY_UNAVAILABLE', 'no answer in time')
 
 /** One keeper: a process that may be gone, and a disk that stays. */
 interface KeeperProcess {
@@ -40,6 +42,8 @@ export class Keepers {
   readonly faults: RegistryFaults = { loss: 0, slow: 0 }
   /** Names of processes that are cut off from all others. */
   readonly cut = new Set<string>()
+  /** Names of keepers whose disk takes no write. */
+  readonly full = new Set<string>()
   readonly failures: string[] = []
   readonly #options: KeepersOptions
   readonly #disks = new Map<string, Map<string, string>>()
@@ -68,7 +72,7 @@ export class Keepers {
       {
         ...{ env: host.env, id: name, slots, leaseMs },
         peers: names.filter((other) => other !== name),
-        rows: new RowStore(storeOn(disk, host)),
+        rows: new RowStore(storeOn(disk, host, this.full)),
         ask: (peer, message) => this.#carry(host, peer, message),
         failed: (error) => this.#failed(name, error),
       },
@@ -96,7 +100,7 @@ export class Keepers {
     ask: (keeper: KeptRegistry) => Promise<T>,
   ): Promise<T> {
     return new Promise<T>((resolve, reject) => {
-      from.after(timeoutMs, () => reject(skerryError('REGISTRY_UNAVAILABLE', 'no answer in time')))
+      from.after(timeoutMs, () => reject(NO_ANSWER))
       if (from.crashed || this.#isLost(from.name, to)) return
       this.world.after(this.#delayMs(), () => {
         const { host, registry } = this.#running.get(to)!
@@ -115,8 +119,7 @@ export class Keepers {
   }
 
   #carry(from: Host, to: string, message: KeeperMessage): Promise<KeeperReply> {
-    const sent = structuredClone(message)
-    return this.exchange(from, to, MESSAGE_TIMEOUT_MS, (keeper) => keeper.receive(sent))
+    return this.exchange(from, to, MESSAGE_TIMEOUT_MS, (keeper) => keeper.receive(message))
   }
 
   #isLost(from: string, to: string): boolean {
@@ -186,7 +189,7 @@ class KeeperClient extends RegistryProxy {
 }
 
 /** A disk on which each write is one step, and which outlives its process. */
-function storeOn(disk: Map<string, string>, host: Host): RegistryStore {
+function storeOn(disk: Map<string, string>, host: Host, full: ReadonlySet<string>): RegistryStore {
   const entry = (path: string, data: string) => ({ path, data }) as Entry
   return {
     newest: async (path) => {
@@ -199,8 +202,9 @@ function storeOn(disk: Map<string, string>, host: Host): RegistryStore {
       return { seq: 0, entries: found.map(([path, data]) => entry(path, data)) }
     },
     write: (writes) =>
-      new Promise((resolve) => {
+      new Promise((resolve, reject) => {
         host.after(host.world.between(0.1, 4), () => {
+          if (full.has(host.name)) return reject(new Error('the disk of the registry is full'))
           for (const { path, decide } of writes) {
             const data = (decide as () => string | null)()
             if (data === null) disk.delete(path as string)

@@ -16,7 +16,7 @@ const QUIET_MS = 90_000
 
 /**
  * Machines that keep the registry together, each with a worker and a monitor. First trouble that the seed chooses: they are
- * cut off, stand still and start anew, and messages get lost. Then quiet, and one machine is gone for good.
+ * cut off, stand still and start anew, disks fill up, and messages get lost. Then quiet, and one machine is gone for good.
  */
 export function runLossScenario(seed: number, broken: Broken = {}): Promise<Outcome> {
   return new Scenario(seed, broken).run()
@@ -58,7 +58,8 @@ class Scenario {
       this.#start(`m${machine}`, 'monitor')
       this.#start(`w${machine}`, 'worker')
     }
-    this.#every(25, () => this.#checker.checkHolders())
+    // Holders are also checked whenever a worker gets a slot.
+    this.#every(250, () => this.#checker.checkHolders())
     await world.run(START_MS)
     this.#distribute()
     for (let at = 0; at < TROUBLE_MS; at += world.between(2_000, 15_000)) {
@@ -78,7 +79,7 @@ class Scenario {
   }
 
   #trouble(): void {
-    const { faults, cut } = this.#keepers
+    const { faults, cut, full } = this.#keepers
     const world = this.#world
     const machine = world.pick(this.#machines)
     const names = ['k', 'm', 'w'].map((kind) => `${kind}${machine}`)
@@ -91,6 +92,10 @@ class Scenario {
     const causes = [
       isolate,
       isolate,
+      () => {
+        full.add(names[0]!)
+        world.after(forMs, () => full.delete(names[0]!))
+      },
       () => {
         cut.add(names[0]!)
         world.after(forMs, () => cut.delete(names[0]!))

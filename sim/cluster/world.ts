@@ -65,9 +65,12 @@ export class World {
       const next = this.#pop()
       this.now = next.at
       next.run()
-      // All promise callbacks of this event run before the next one.
-      await new Promise<void>((resolve) => setImmediate(resolve))
+      // All promise callbacks of this event run before the next one: a tick that is queued by one of them comes after all.
+      await Promise.resolve()
+      await new Promise<void>((resolve) => process.nextTick(resolve))
     }
+    // Gives real timers a turn, such as the deadline of a test.
+    await new Promise<void>((resolve) => setImmediate(resolve))
     this.now = until
   }
 

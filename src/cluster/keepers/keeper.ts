@@ -78,7 +78,7 @@ export class Keeper {
       patienceMs: PATIENCE_MAX_MS,
       ask: (peer, message) => parts.ask(peer, message),
       everything: () => this.#inTurn(async () => this.#everything()),
-      replaced: (term) => void this.#inTurn(() => this.#adopt(term)),
+      replaced: (term) => this.#notice(term),
       forsaken: () => this.forsaken(),
     })
   }
@@ -165,6 +165,7 @@ export class Keeper {
     if (isTrial) return true
     if (this.#record.vote !== '' && this.#record.vote !== from) return false
     if (this.#record.vote === '') await this.#save({ ...this.#record, vote: from })
+    this.#wait()
     return true
   }
 
@@ -196,6 +197,9 @@ export class Keeper {
   }
 
   async #replace(position: Position, rows: readonly Row[]): Promise<void> {
+    // A snapshot that timed out may arrive after later changes of the same leader.
+    const { term, position: held } = this.#record
+    if (held.term === term && comparePositions(position, held) <= 0) return
     const record = { ...this.#record, position }
     await this.#parts.store.replace(record, rows)
     this.#record = record
@@ -208,12 +212,23 @@ export class Keeper {
     await this.#save({ ...this.#record, term, vote: '' })
   }
 
+  /** Adopts a term from a reply. If the disk refuses it, the next message of that term tries again. */
+  #notice(term: number): void {
+    this.#inTurn(() => this.#adopt(term)).catch(() => undefined)
+  }
+
   async #everything(): Promise<{ position: Position; rows: readonly Row[] }> {
     return { position: this.#record.position, rows: await this.#parts.store.rows() }
   }
 
   async #save(record: KeeperRecord, rows?: readonly Row[]): Promise<void> {
-    await this.#parts.store.write(record, rows)
+    try {
+      await this.#parts.store.write(record, rows)
+    } catch (error) {
+      // Heartbeats of a leader that can't write would keep the others from electing one that can.
+      this.#stepDown()
+      throw error
+    }
     this.#record = record
   }
 
@@ -270,7 +285,7 @@ export class Keeper {
     for (const peer of peers) {
       this.#parts.ask(peer, message).then(
         (reply) => {
-          if (reply.term > term) void this.#inTurn(() => this.#adopt(reply.term))
+          if (reply.term > term) this.#notice(reply.term)
           ballot.count(reply)
         },
         () => ballot.count(undefined),
