@@ -181,11 +181,14 @@ test('a Redis that came back empty gets the jobs from the workers that hold them
   await until(() => held().join() === all.join(), 'all jobs')
   const admin = new Redis({ port: server.port })
   cleanUp.push(async () => admin.disconnect())
+  const errors: string[] = []
+  clusters[0].on('error', ({ error }) => errors.push(error.message))
   await admin.flushall()
   const kept = async () => {
     const shares = await Promise.all(['one', 'two'].map((id) => clusters[1].getNodeKeys(id)))
     return shares.flat().sort().join()
   }
   await until(async () => (await kept().catch(() => '')) === all.join(), 'the jobs to return')
-  expect(held()).toEqual(all)
+  await expect.poll(held).toEqual(all)
+  await expect.poll(() => errors.join()).toContain('the registry has lost its data')
 })

@@ -112,9 +112,16 @@ export class Replica {
       }
       const current = head.run === run && head.version === version
       if (!current && !(await this.#follow(head.run))) continue
+      this.#reportLoss(head)
       this.#head = head
       return head
     }
+  }
+
+  #reportLoss({ life }: Head): void {
+    const { life: before, version } = this.#head ?? {}
+    if (!version || before === undefined || life === undefined || life === before) return
+    this.#onEvent({ type: 'error', nodeId: '', error: skerryError('REGISTRY_EMPTIED') })
   }
 
   /** Gives a registry that lost its latest changes, or everything, what this process knows. */

@@ -49,6 +49,12 @@ export const clusterErrors = {
     message: (why: string) =>
       `the table of slots can't be read: ${excerpt(why)}; the leader deals all slots out anew`,
   },
+  REGISTRY_EMPTIED: {
+    status: 500,
+    message: () =>
+      'the registry has lost its data; members and the keys that workers hold are written back, ' +
+      'checkpoints are lost; distribute all other keys again',
+  },
   REGISTRY_EVICTS: {
     status: 500,
     message: (policy: string) =>
