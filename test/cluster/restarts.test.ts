@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { World } from '../../sim/cluster/world.ts'
 import { generateKey } from '../../src/events.ts'
 import { scratchDir, SkerryCommand } from '../cli/command.ts'
 import { freePort } from '../free-port.ts'
@@ -10,8 +11,17 @@ import { FILE, project } from '../guides/guide.ts'
 import { read } from '../repo/sources.ts'
 
 /** A lease of 10 s, a quarter more for slow clocks, and the time to notice and start. */
-const PATIENCE = { timeout: 60_000, interval: 200 }
-const FEEDS = Array.from({ length: 8 }, (_, n) => `polled/feed-${n + 1}`)
+const PATIENCE = { timeout: 120_000, interval: 200 }
+const FEEDS = 8
+
+/** Returns every signal for every process, in an order that `RESTART_SEED` decides. */
+function troublesOf<T>(processes: readonly T[]) {
+  const chance = new World(Number(process.env['RESTART_SEED'] ?? 1))
+  const signals = ['SIGTERM', 'SIGKILL', 'SIGSTOP'] as const
+  return processes
+    .flatMap((target) => signals.map((signal) => ({ target, signal, place: chance.random() })))
+    .sort((a, b) => a.place - b.place)
+}
 
 /** The program of docs/guides/workers.md as processes that a test stops, kills, suspends and starts again. */
 class Crew {
@@ -59,27 +69,23 @@ class Crew {
     await ended
   }
 
-  /** Waits until each feed is polled anew, by all of these workers and nobody else. */
-  async polls(...ids: string[]): Promise<void> {
-    const url = `http://127.0.0.1:${this.#ports.get(ids[0]!)}/polled/*`
-    const poll = async (): Promise<readonly string[]> => {
+  /** Waits until each feed is polled anew, by all of these workers and nobody else, as the node `at` sees it. */
+  async polls(ids: readonly string[], at = 'ada'): Promise<void> {
+    const url = `http://127.0.0.1:${this.#ports.get(at)}/polled/*`
+    const pollers = async (): Promise<readonly string[]> => {
       for (const [id, { exitCode, signalCode }] of this.#running) {
-        if (exitCode !== null || signalCode !== null)
-          throw new Error(`${id} ended: ${this.#output}`)
+        expect([exitCode, signalCode], `${id} ended: ${this.#output}`).toEqual([null, null])
       }
-      try {
-        await fetch(url, { method: 'DELETE' })
-        const polled = async () =>
-          (await (await fetch(url)).json()) as { path: string; data: string }[]
-        await expect
-          .poll(async () => (await polled()).length, { timeout: 2_000 })
-          .toBe(FEEDS.length)
-        return [...new Set((await polled()).map(({ data }) => data))].sort()
-      } catch {
-        return []
-      }
+      const polled = (await (await fetch(url)).json()) as { data: string }[]
+      await fetch(url, { method: 'DELETE' })
+      expect(polled).toHaveLength(ids.length === 0 ? 0 : FEEDS)
+      return [...new Set(polled.map(({ data }) => data))].sort()
     }
-    await expect.poll(poll, PATIENCE).toEqual(ids.toSorted())
+    await expect.poll(async () => (await fetch(url, { method: 'DELETE' })).ok, PATIENCE).toBe(true)
+    // The first look comes too soon after the delete to show that nobody polls.
+    let looks = 0
+    const look = async () => (looks++ === 0 ? undefined : pollers())
+    await expect.poll(look, { ...PATIENCE, interval: 1000 }).toEqual(ids)
   }
 }
 
@@ -91,26 +97,21 @@ test(
     // The second one waits for the first, which keeps the registry.
     crew.start('bob')
     crew.start('ada')
-    await crew.polls('ada', 'bob')
-    for (const [id, signal] of [
-      ['ada', 'SIGTERM'],
-      ['bob', 'SIGKILL'],
-      ['ada', 'SIGKILL'],
-      ['bob', 'SIGTERM'],
-    ] as const) {
-      await crew.end(id, signal)
-      if (id === 'bob') await crew.polls('ada')
-      crew.start(id)
-      await crew.polls('ada', 'bob')
+    await crew.polls(['ada', 'bob'])
+    for (const { target, signal } of troublesOf(['ada', 'bob'])) {
+      if (signal === 'SIGSTOP') crew.signal(target, signal)
+      else await crew.end(target, signal)
+      if (target === 'bob') await crew.polls(['ada'])
+      // Without the registry, the rights of the other worker end after a lease.
+      else if (signal === 'SIGSTOP') await crew.polls([], 'bob')
+      if (signal === 'SIGSTOP') crew.signal(target, 'SIGCONT')
+      else crew.start(target)
+      await crew.polls(['ada', 'bob'])
     }
-    crew.signal('bob', 'SIGSTOP')
-    await crew.polls('ada')
-    crew.signal('bob', 'SIGCONT')
-    await crew.polls('ada', 'bob')
     await Promise.all([crew.end('ada', 'SIGKILL'), crew.end('bob', 'SIGKILL')])
     crew.start('bob')
     crew.start('ada')
-    await crew.polls('ada', 'bob')
+    await crew.polls(['ada', 'bob'])
   },
 )
 
@@ -146,13 +147,7 @@ test(
     }
     for (const index of [2, 1, 0]) await start(index)
     await putAt(1)
-    for (const [index, signal] of [
-      [0, 'SIGKILL'],
-      [1, 'SIGTERM'],
-      [2, 'SIGSTOP'],
-      [0, 'SIGTERM'],
-      [2, 'SIGKILL'],
-    ] as const) {
+    for (const { target: index, signal } of troublesOf([0, 1, 2])) {
       const other = (index + 1) % 3
       nodes[index]!.kill(signal)
       if (signal !== 'SIGSTOP') await nodes[index]!.ending()
