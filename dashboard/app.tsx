@@ -10,7 +10,7 @@ import { type Place, usePlace } from './place.ts'
 import { type Loaded, useLoaded, usePolled } from './poll.ts'
 import { Rights, RightsContext, rightsOf } from './rights.ts'
 import { Rules } from './rules.tsx'
-import { keptToken, Session } from './session.ts'
+import { keptToken, NODE_URL, Session } from './session.ts'
 import type { Status } from './status.ts'
 import { Sync } from './sync.tsx'
 import { ThisNode } from './node.tsx'
@@ -48,7 +48,7 @@ function Sitting({ changed }: { readonly changed: () => void }) {
       <Marks />
       <header class="top">
         <h1>
-          <img src="_skerry/dashboard/icon.svg" alt="" width={28} height={28} /> Skerry
+          <img src={`${NODE_URL}_skerry/dashboard/icon.svg`} alt="" width={28} height={28} /> Skerry
         </h1>
         {status && (
           <p>

@@ -1,5 +1,8 @@
 import { type Client, connect } from '../src/client.ts'
 
+/** The root of the node. The page has several addresses, but its script is always in `_skerry/dashboard/`. */
+export const NODE_URL = new URL('../../', import.meta.url).href
+
 /** Where a tab keeps its token: gone with the tab, and never in an address. */
 const TOKEN_ITEM = 'skerry token'
 
@@ -45,7 +48,7 @@ export class Session {
   /** The live connection, made when it is first needed. */
   get client(): Client {
     const { token } = this
-    this.#client ??= connect(nodeUrl(), token === undefined ? {} : { token })
+    this.#client ??= connect(NODE_URL, token === undefined ? {} : { token })
     return this.#client
   }
 
@@ -57,7 +60,7 @@ export class Session {
   async request(path: string, init: Asked = {}): Promise<Response> {
     const headers = new Headers(init.headers)
     if (this.token !== undefined) headers.set('authorization', `Bearer ${this.token}`)
-    const response = await answerOf(new URL(`./${path}`, document.baseURI), { ...init, headers })
+    const response = await answerOf(new URL(`./${path}`, NODE_URL), { ...init, headers })
     if (response.ok || response.status === 304) return response
     const refusal = await refusalOf(response)
     if (response.status === 401) this.#unauthenticated()
@@ -104,10 +107,6 @@ export function requestErrorOf(thrown: unknown): RequestError {
   if (thrown instanceof RequestError) return thrown
   const { code, status, message } = thrown as Partial<RequestError>
   return new RequestError(code ?? 'UNREACHED', status ?? 0, message ?? String(thrown))
-}
-
-function nodeUrl(): string {
-  return new URL('.', document.baseURI).href
 }
 
 async function answerOf(url: URL, { timeoutMs, ...init }: Asked): Promise<Response> {

@@ -67,7 +67,10 @@ test('in Chromium: a write made elsewhere shows by itself, in the entry and in t
   const visitor = await Visitor.open(context)
   const { url } = await builtNode({})
   await write(url, 'users/ada', '{"name":"Ada"}')
-  const dashboard = await visitor.visit(url, 'data?filter=users/*&open=users/ada')
+  const dashboard = await visitor.visit(
+    `${url}/_skerry/dashboard`,
+    'data?filter=users/*&open=users/ada',
+  )
   await expect.poll(() => dashboard.value.innerText()).toContain('"name": "Ada"')
   await dashboard.entry.getByText('live', { exact: true }).waitFor()
   await write(url, 'users/ada', '{"name":"Ada Lovelace"}')

@@ -67,9 +67,13 @@ export class Dashboard {
     }
   }
 
-  /** Answers with the page. */
-  sendPage(reply: FastifyReply): FastifyReply {
-    return reply.headers(HEADERS).type('text/html; charset=utf-8').send(this.#page)
+  /**
+   * Answers with the page. Its links are relative, so that it works below the path of a proxy.
+   * @param root the way from the page's address to the root of the node
+   */
+  sendPage(reply: FastifyReply, root = ''): FastifyReply {
+    const page = this.#page.replace(/ (?:href|src)="/g, `$&${root}`)
+    return reply.headers(HEADERS).type('text/html; charset=utf-8').send(page)
   }
 
   /** @throws SKERRY_NOT_FOUND */
@@ -80,7 +84,7 @@ export class Dashboard {
   }
 }
 
-/** `GET /_skerry/dashboard/{file}`: the parts of the page, for anybody, as the page itself. */
+/** `GET /_skerry/dashboard/{file}`: the parts of the page, and without a file the page itself; for anybody. */
 export function dashboardRoutes(dashboard: Dashboard | undefined) {
   return async function parts(app: FastifyInstance): Promise<void> {
     app.get<{ Params: { file: string } }>(
@@ -88,6 +92,7 @@ export function dashboardRoutes(dashboard: Dashboard | undefined) {
       { config: { access: 'nothing' } },
       async ({ params: { file }, headers }, reply) => {
         if (dashboard === undefined) throw skerryError('NOT_FOUND', file)
+        if (file === '') return dashboard.sendPage(reply, '../../')
         const { type, text, version } = dashboard.part(file)
         void reply.headers(HEADERS).header('etag', `W/"${version}"`)
         const known = conditionOf(headers)?.ifNoneMatch
