@@ -13,7 +13,7 @@ export {
   type Performed,
   type WriteOptions,
 } from './state/writes/commitment.ts'
-export type { Filter, Filters, StateChange } from './state/rules/filters.ts'
+export type { Filter, Filters, StateChange, WriteContext } from './state/rules/filters.ts'
 export type { HistoryCounts } from './state/rules/history-retention.ts'
 export type { Limit } from './state/retention/limit.ts'
 export type { HistoryOptions, PathVersion, PathVersions } from './state/reads/history-reader.ts'

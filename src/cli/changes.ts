@@ -2,9 +2,10 @@ import { jsonElements, jsonMembers } from '../core/json.ts'
 import { millisecondsAt } from './moment.ts'
 import { type Remote, withQuery } from './remote.ts'
 
-/** Flags that select changes by node and time. */
+/** Flags that select changes by node, author and time. */
 export interface ChangesFlags {
   readonly origin?: string
+  readonly by?: string
   readonly since?: string
   readonly json?: true
 }
@@ -17,14 +18,14 @@ const UNIT_MS: Readonly<Record<string, number>> = {
 export async function printChanges(
   remote: Remote,
   key: string | undefined,
-  { origin, since, json }: ChangesFlags,
+  { origin, by, since, json }: ChangesFlags,
   row: (version: string) => string[],
 ): Promise<void> {
   const from = since === undefined ? undefined : String(BigInt(timeOf(since)) * 1_000_000n)
   let after: string | undefined
   let count = 0
   do {
-    const target = withQuery('/_skerry/changes', { key, origin, since: from, after })
+    const target = withQuery('/_skerry/changes', { key, origin, by, since: from, after })
     const answer = await (await remote.ask('GET', target)).text()
     const members = jsonMembers(answer)
     const changes = jsonElements(members.get('changes')!)
@@ -38,8 +39,9 @@ export async function printChanges(
     after = members.get('next')
   } while (after !== undefined)
   if (count > 0 || json === true) return
-  const by = origin === undefined ? '' : ` by ${origin}`
-  process.stderr.write(`Nothing was written${by}${since === undefined ? '' : ` since ${since}`}.\n`)
+  const writer = [by, origin].filter((name) => name !== undefined).join(' at ')
+  const when = since === undefined ? '' : ` since ${since}`
+  process.stderr.write(`Nothing was written${writer && ` by ${writer}`}${when}.\n`)
 }
 
 /** `24h`, `7d`, or a date as `2026-01-31`, which begins here → milliseconds since the epoch. */

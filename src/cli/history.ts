@@ -26,8 +26,13 @@ const SHOWN_CHARACTERS = 60
 export function addHistory(program: Command): void {
   addRemoteFlags(program.command('history'))
     .description('show what a path held before, newest first, or write one version again')
-    .argument('[path]', 'such as docs/plan; a glob or none with --origin or --since', plainPath)
-    .option('--origin <node>', 'what this node wrote, of whatever path')
+    .argument(
+      '[path]',
+      'such as docs/plan; a glob or none with --origin, --by or --since',
+      plainPath,
+    )
+    .option('--origin <node>', 'what this node and its clients wrote, of whatever path')
+    .option('--by <name>', 'what the holder of a token wrote, of whatever path')
     .option('--since <time>', 'what was written since, as 24h, 7d or 2026-01-31')
     .option('--limit <n>', 'at most so many versions; by default 100')
     .option('--before <place>', 'go on where a page ended')
@@ -36,7 +41,7 @@ export function addHistory(program: Command): void {
     .option('--json', 'print what the node answers, as it is')
     .addHelpText(
       'after',
-      '\nWith --origin or --since, a line has path, version, kind, when and by whom it was written, and data.',
+      '\nWith --origin, --by or --since, a line has path, version, kind, when and by whom it was written, and data.',
     )
     .action(history)
 }
@@ -46,11 +51,11 @@ async function history(path: string | undefined, flags: HistoryFlags): Promise<v
     throw skerryError('OPTION_INVALID', '--clear', true, 'it does not go with --restore')
   }
   const remote = new Remote(flags)
-  if (flags.origin !== undefined || flags.since !== undefined) {
+  if ((flags.origin ?? flags.by ?? flags.since) !== undefined) {
     return printChanges(remote, path, flags, versionRow)
   }
   if (path === undefined) {
-    throw skerryError('OPTION_INVALID', 'path', '', 'name one, or give --origin or --since')
+    throw skerryError('OPTION_INVALID', 'path', '', 'name one, or give --origin, --by or --since')
   }
   await historyOfPath(path, flags, remote)
 }
@@ -88,14 +93,17 @@ function clearedLine(answer: string): string {
 /** A version as people read it; the data is the very text, cut where it is long. */
 function versionRow(text: string): string[] {
   const members = jsonMembers(text)
-  const [version, kind, origin] = ['version', 'kind', 'origin'].map(
-    (name) => JSON.parse(members.get(name)!) as string,
+  const [version, kind, origin, by, via] = ['version', 'kind', 'origin', 'by', 'via'].map(
+    (name) => JSON.parse(members.get(name) ?? '""') as string,
   )
   const stamps = [members.get('created')!, members.get('updated')!].map(BigInt)
   const newest = stamps[0]! > stamps[1]! ? stamps[0]! : stamps[1]!
   const written = new Date(Number(newest / 1_000_000n)).toISOString()
   const data = members.get('deleted') === 'true' ? 'deleted' : excerptOf(members.get('data')!)
-  return [version!, kind!, written, origin === '' ? '-' : origin!, data]
+  // A name comes from a token, and may hold characters that would move the cursor.
+  const name = by!.replace(/\p{Cc}/gu, ' ')
+  const writer = via ? [name || origin, via] : [name, origin]
+  return [version!, kind!, written, writer.filter(Boolean).join(' at ') || '-', data]
 }
 
 function excerptOf(data: string): string {

@@ -1,4 +1,5 @@
 import { Packr } from 'msgpackr'
+import { type Author, type AuthorFields, MAX_AUTHOR_LENGTH, withAuthor } from './author.ts'
 import { type Entry, NODE_ID } from './entry.ts'
 import { skerryError } from './errors.ts'
 import { isReserved, pathFault } from './path.ts'
@@ -35,8 +36,29 @@ export function unpack(bytes: Uint8Array): unknown {
 export function entryTuple(entry: Entry): Packable[] {
   const { path, created, updated, origin, data } = entry
   const tuple: Packable[] = [path, created, updated, origin, data]
-  if (entry.overrules) tuple.push(true)
+  const author = authorTuple(entry)
+  if (author !== null) tuple.push(entry.overrules === true, author)
+  else if (entry.overrules) tuple.push(true)
   return tuple
+}
+
+/** The author as a tuple; null if none is known. */
+export function authorTuple({ by, via }: Author): Packable {
+  if (via !== undefined) return [by ?? null, via]
+  return by === undefined ? null : [by]
+}
+
+/**
+ * Reads what {@link authorTuple} wrote.
+ * @throws SKERRY_CODEC_INVALID
+ */
+export function readAuthor(value: unknown): AuthorFields {
+  if (value === undefined || value === null) return {}
+  const [by = null, via = null] = readTuple(value, 'author')
+  return {
+    by: by === null ? undefined : readText(by, 'by'),
+    via: via === null ? undefined : readText(via, 'via'),
+  }
 }
 
 /**
@@ -44,7 +66,7 @@ export function entryTuple(entry: Entry): Packable[] {
  * @throws SKERRY_CODEC_INVALID if a field has the wrong type or range
  */
 export function readEntry(value: unknown): Entry {
-  const [path, created, updated, origin, data, overrules] = readTuple(value, 'entry')
+  const [path, created, updated, origin, data, overrules, author] = readTuple(value, 'entry')
   const entry = {
     path: readText(path, 'path'),
     created: readStamp(created, 'created'),
@@ -52,7 +74,7 @@ export function readEntry(value: unknown): Entry {
     origin: readText(origin, 'origin'),
     data: data === null ? null : readText(data, 'data'),
   }
-  return overrules === true ? { ...entry, overrules } : entry
+  return withAuthor(overrules === true ? { ...entry, overrules } : entry, readAuthor(author))
 }
 
 /** Why a node must not take this entry from a peer, or undefined if it may. */
@@ -73,6 +95,8 @@ export function headFault(entry: Entry): string | undefined {
   if (fault !== undefined) return fault
   if (isReserved(entry.path)) return 'its first segment is reserved'
   if (entry.origin !== '' && !NODE_ID.test(entry.origin)) return 'its origin is not a node id'
+  if (entry.via !== undefined && !NODE_ID.test(entry.via)) return "its 'via' is not a node id"
+  if ((entry.by?.length ?? 0) > MAX_AUTHOR_LENGTH) return 'the name of its author is too long'
   if (entry.created < 0n || entry.updated < 0n) return 'its times are negative'
   return undefined
 }

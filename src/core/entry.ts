@@ -1,3 +1,4 @@
+import type { Author } from './author.ts'
 import { jsonMembers, parseInt64 } from './json.ts'
 import { skerryError } from './errors.ts'
 import { lastSegment, pathFault, pathJson } from './path.ts'
@@ -6,7 +7,7 @@ import { lastSegment, pathFault, pathJson } from './path.ts'
 export const NODE_ID = /^[A-Za-z0-9_.-]{1,64}$/
 
 /** One version of what is stored at a path: a value, or the tombstone of a deleted one. */
-export interface Entry {
+export interface Entry extends Author {
   /** Where it is stored, such as `users/42`. */
   readonly path: string
   /** When the path was first written: int64 nanoseconds since the Unix epoch; 0 in a tombstone. */

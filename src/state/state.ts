@@ -143,15 +143,15 @@ export class State {
    * Applies the filters to the JSON text `data`, for writes that come with times of their own.
    * @throws SKERRY_ROUTE_CLOSED, SKERRY_FILTER_REFUSED, SKERRY_SCHEMA_VIOLATED
    */
-  admitted(path: string, data: string): string {
+  admitted(path: string, data: string, by?: WriteRequest['by']): string {
     this.#rules.assertOpen(path, 'write')
-    return this.#rules.write(path, data)
+    return this.#rules.write(path, data, by)
   }
 
   /** @throws SKERRY_ROUTE_CLOSED, SKERRY_FILTER_REFUSED if a filter keeps the entry */
-  assertDeletable(path: string): void {
+  assertDeletable(path: string, by?: WriteRequest['by']): void {
     this.#rules.assertOpen(path, 'delete')
-    this.#rules.delete(path)
+    this.#rules.delete(path, by)
   }
 
   /**

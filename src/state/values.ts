@@ -1,3 +1,4 @@
+import { type Author, withAuthor } from '../core/author.ts'
 import type { Entry } from '../core/entry.ts'
 import { messageOf, type SkerryError, skerryErrorFrom } from '../core/errors.ts'
 import { jsonOf, type StateEntry } from '../core/value.ts'
@@ -40,10 +41,8 @@ export type ValueWrite =
 export type ValueResult = { readonly entry: VersionedEntry } | { readonly deleted: number }
 
 /** A version of a path: what it holds, or held once. */
-export interface ValueVersion<T = unknown> extends Pick<
-  PathVersion,
-  'version' | 'kind' | 'keptAt'
-> {
+export interface ValueVersion<T = unknown>
+  extends Author, Pick<PathVersion, 'version' | 'kind' | 'keptAt'> {
   readonly path: string
   /** As of the entry then; nanoseconds since the Unix epoch. */
   readonly created: bigint
@@ -332,7 +331,7 @@ function versionValue<T>(found: PathVersion): ValueVersion<T> {
   const { path, created, updated, data } = entry
   const value = data === null ? null : (JSON.parse(data) as T)
   const about = { path, version, kind, keptAt, created, updated, origin }
-  return { ...about, deleted: data === null, data: value }
+  return { ...withAuthor(about, entry), deleted: data === null, data: value }
 }
 
 /** @throws SKERRY_VALUE_INVALID */

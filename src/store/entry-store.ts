@@ -1,3 +1,4 @@
+import { MAX_AUTHOR_LENGTH } from '../core/author.ts'
 import type { Entry } from '../core/entry.ts'
 import type { CreationIndex } from './creation-index.ts'
 import type { DiskHealth } from './disk-health.ts'
@@ -11,7 +12,20 @@ export type Decide = (held: Entry | undefined, isDamaged?: boolean) => string | 
 
 /** Somebody with rights of their own. */
 export interface Writer {
+  readonly name?: string
+  /** True if a token proves the name. */
+  readonly authenticated?: boolean
   may(verb: 'write', pattern: string): boolean
+}
+
+/** The name that a token proves of a writer; undefined without a token. */
+export function principalName(writer: Writer | undefined): string | undefined {
+  return writer?.authenticated === true ? writer.name : undefined
+}
+
+/** The writer's name as versions keep it. */
+export function authorName(writer: Writer | undefined): string | undefined {
+  return principalName(writer)?.slice(0, MAX_AUTHOR_LENGTH)
 }
 
 /** A local write; the store stamps it. */
@@ -135,7 +149,7 @@ export interface EntryStore {
    */
   write(writes: readonly Write[]): Promise<Written[]>
   /** Deletes what a glob matches in one atomic step of any size; resolves to how many. What `allow` throws keeps all. */
-  deleteAll?(glob: string, allow: (path: string) => void): Promise<number>
+  deleteAll?(glob: string, allow: (path: string) => void, by?: Writer): Promise<number>
   /**
    * Writes what a client stamped, under its own origin, as the newest version of each path or not at all. A client
    * delivers in the order of its stamps; what it delivers again is `known`, and changes nothing.

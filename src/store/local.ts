@@ -202,8 +202,8 @@ export class LocalStore implements port.Store {
     return this.#queue.submit((group) => writes.map((write) => group.write(write)))
   }
 
-  deleteAll(glob: string, allow: AllowDelete): Promise<number> {
-    return this.#globDeletes.run(glob, allow)
+  deleteAll(glob: string, allow: AllowDelete, by?: port.Writer): Promise<number> {
+    return this.#globDeletes.run(glob, allow, by)
   }
 
   deliver(origin: string, deliveries: readonly port.Delivery[]): Promise<port.Delivered[]> {

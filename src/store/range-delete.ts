@@ -10,6 +10,8 @@ export interface RangeDelete {
   readonly stamp: bigint
   /** The newest sequence number when it was made: what came later stays. */
   readonly seq: number
+  /** The author of its tombstones. */
+  readonly by?: string | undefined
 }
 
 /** The oldest of these deletes that is younger than the record and matches its path. */
@@ -28,15 +30,16 @@ export function deletedBy(
 }
 
 /** The step that records a range delete. */
-export function rangeDeleteOp({ pattern, stamp, seq }: RangeDelete): EngineOp {
-  return { key: rangeDeleteKey(stamp), value: pack([pattern, stamp, seq]) }
+export function rangeDeleteOp({ pattern, stamp, seq, by }: RangeDelete): EngineOp {
+  return { key: rangeDeleteKey(stamp), value: pack([pattern, stamp, seq, by ?? null]) }
 }
 
 export function unpackRangeDelete(bytes: Uint8Array): RangeDelete {
-  const [pattern, stamp, seq] = readTuple(unpack(bytes), 'range delete')
+  const [pattern, stamp, seq, by = null] = readTuple(unpack(bytes), 'range delete')
   return {
     pattern: readText(pattern, 'pattern'),
     stamp: readStamp(stamp, 'stamp'),
     seq: readCount(seq, 'sequence'),
+    by: by === null ? undefined : readText(by, 'by'),
   }
 }

@@ -5,7 +5,7 @@ import { lineFault, type Row } from './row.ts'
 
 /** Members of an entry as `skerry list --json`, `get --json` and `export` print it. */
 const ENTRY = ['path', 'created', 'updated', 'data']
-const ENTRY_MAY = new Set([...ENTRY, 'index', 'origin'])
+const ENTRY_MAY = new Set([...ENTRY, 'index', 'origin', 'by', 'via'])
 
 /**
  * The records of a JSON array, an object of records, or NDJSON.

@@ -17,6 +17,7 @@ interface ChangesRoute {
   readonly Querystring: {
     readonly key?: string
     readonly origin?: string
+    readonly by?: string
     readonly since?: string
     readonly after?: string
   }
@@ -26,23 +27,24 @@ interface ChangesRoute {
 interface Asked {
   readonly key: string
   readonly origin: string | undefined
+  readonly by: string | undefined
   readonly since: bigint
   readonly principal: Principal
 }
 
 /**
- * `GET /_skerry/changes?origin=&since=&key=&after=`: what a node wrote since a time, deletes included. It finds the newest
+ * `GET /_skerry/changes?origin=&by=&since=&key=&after=`: what a node or person wrote since a time, deletes included. It finds the newest
  * change of each path, and those before it of which the history is kept. `next` is the `after` of the next page.
  */
 export function changesRoutes(store: Store, state: State) {
   return async function changes(app: FastifyInstance): Promise<void> {
     const operators = { config: { access: OPERATORS } }
     app.get<ChangesRoute>('/_skerry/changes', operators, async ({ query, principal }, reply) => {
-      const { key = EVERYTHING, origin } = query
+      const { key = EVERYTHING, origin, by } = query
       if (key !== EVERYTHING) assertPattern(key)
       const [since, after] = [wholeIn(query, 'since'), wholeIn(query, 'after')]
       const { changes, upTo } = await store.changesAfter(Number(after), MAX_LOOKED_PATHS)
-      const asked = { key, origin, since, principal }
+      const asked = { key, origin, by, since, principal }
       const found: string[] = []
       for (const { entry } of changes) {
         // Earlier changes of a path are older than its newest one.
@@ -58,9 +60,15 @@ export function changesRoutes(store: Store, state: State) {
 }
 
 /** The versions of the path that are asked for, as JSON. */
-async function written(state: State, path: string, { origin, since }: Asked): Promise<string[]> {
+async function written(
+  state: State,
+  path: string,
+  { origin, by, since }: Asked,
+): Promise<string[]> {
   const isAsked = ({ entry, writer }: PathVersion): boolean =>
-    stampOf(entry) >= since && (origin ?? writer) === writer
+    stampOf(entry) >= since &&
+    (origin === undefined || origin === writer || origin === entry.via) &&
+    (by === undefined || by === entry.by)
   try {
     const { versions } = await state.history(path, { limit: MAX_LOOKED_PATHS })
     return versions.filter(isAsked).map((version) => {

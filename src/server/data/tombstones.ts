@@ -1,4 +1,5 @@
 import type { FastifyInstance } from 'fastify'
+import { authorMembers } from '../../core/author.ts'
 import type { Entry } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { assertPattern, matches, pathJson } from '../../core/path.ts'
@@ -80,7 +81,7 @@ function withheldJson({ entry, peer }: Withheld): string {
   const { path, created, updated, origin, data }: Entry = entry
   return (
     `{"path":${pathJson(path)},"created":${created},"updated":${updated},"origin":"${origin}",` +
-    `"peer":"${peer}","data":${data}}`
+    `"peer":"${peer}"${authorMembers(entry)},"data":${data}}`
   )
 }
 

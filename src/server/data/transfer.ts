@@ -1,5 +1,6 @@
 import { realpath } from 'node:fs/promises'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
+import { authorMembers, withAuthor } from '../../core/author.ts'
 import { headFault } from '../../core/codec.ts'
 import { type Entry, entryOf } from '../../core/entry.ts'
 import { messageOf, skerryError } from '../../core/errors.ts'
@@ -155,8 +156,9 @@ async function* entriesByHash(store: Store, key: string): AsyncGenerator<readonl
   }
 }
 
-function exportLine({ path, created, updated, origin, data }: Entry): string {
-  return `{"path":${pathJson(path)},"created":${created},"updated":${updated},"origin":"${origin}","data":${oneLine(data!)}}\n`
+function exportLine(entry: Entry): string {
+  const { path, created, updated, origin, data } = entry
+  return `{"path":${pathJson(path)},"created":${created},"updated":${updated},"origin":"${origin}"${authorMembers(entry)},"data":${oneLine(data!)}}\n`
 }
 
 /** Between the tokens of JSON a line may end; within its texts it may not. */
@@ -214,9 +216,12 @@ function exportedEntry(line: string): Entry | undefined {
 
 function entryIn(line: string): Entry {
   const members = jsonMembers(line)
-  const origin: unknown = JSON.parse(members.get('origin') ?? '""')
-  if (typeof origin !== 'string') throw skerryError('JSON_INVALID', 'the origin should be text')
-  return entryOf(members, undefined, origin)
+  const [origin = '', by, via] = ['origin', 'by', 'via'].map((name) => {
+    const value: unknown = members.has(name) ? JSON.parse(members.get(name)!) : undefined
+    if (value === undefined || typeof value === 'string') return value
+    throw skerryError('JSON_INVALID', `'${name}' should be text`)
+  })
+  return withAuthor(entryOf(members, undefined, origin), { by, via })
 }
 
 /** Who names a data directory must not be handed the data of another node. */

@@ -11,6 +11,9 @@ export interface OverruledVersion {
   /** When it was written, and when the one that stands: milliseconds since the epoch. */
   readonly writtenMs: number
   readonly overruledByMs: number
+  /** The holders of the tokens that wrote the two versions, if known. */
+  readonly by?: string | undefined
+  readonly overruledBy?: string | undefined
 }
 
 /** The conflicts that links have found last. */
@@ -26,9 +29,8 @@ export class Overruled {
     const [writtenMs, overruledByMs] = [loser, winner].map((entry) => {
       return Number(stampOf(entry) / NS_PER_MS)
     }) as [number, number]
-    this.#named = [{ path: loser.path, writtenMs, overruledByMs }, ...this.#named].slice(
-      0,
-      MAX_NAMED,
-    )
+    const { path, by } = loser
+    const version = { path, writtenMs, overruledByMs, by, overruledBy: winner.by }
+    this.#named = [version, ...this.#named].slice(0, MAX_NAMED)
   }
 }

@@ -141,7 +141,7 @@ const tombstones: Record<string, Operation> = {
     summary: 'What nodes wrote since a time, deletes included.',
     answers: { 200: ref('Changes') },
     errors: [501],
-    query: ['key', 'origin', 'since', 'after'],
+    query: ['key', 'origin', 'by', 'since', 'after'],
   },
   'GET /_skerry/withheld': {
     summary: 'Versions that may undo a delete, at most 1,000.',

@@ -68,12 +68,12 @@ export class PivotGate {
   /** Applies filters to posted data; undefined if they don't hold for the caller. */
   admission({ principal }: FastifyRequest): Filtering['admitted'] | undefined {
     if (isNode(principal)) return undefined
-    return (path, data) => this.#filters.admitted(path, data)
+    return (path, data) => this.#filters.admitted(path, data, principal)
   }
 
   /** @throws SKERRY_ROUTE_CLOSED, SKERRY_FILTER_REFUSED */
   assertDeletable({ principal }: FastifyRequest, path: string): void {
-    if (!isNode(principal)) this.#filters.assertDeletable(path)
+    if (!isNode(principal)) this.#filters.assertDeletable(path, principal)
   }
 }
 

@@ -1,4 +1,5 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
+import { authorMembers } from '../../core/author.ts'
 import { skerryError } from '../../core/errors.ts'
 import { jsonMembers } from '../../core/json.ts'
 import { isGlob, lastSegment, pathJson } from '../../core/path.ts'
@@ -106,6 +107,6 @@ export function versionMembers({ version, kind, entry, writer, keptAt }: PathVer
   const kept = keptAt === undefined ? '' : `,"keptAt":${keptAt}`
   return (
     `"version":"${version}","kind":"${kind}","created":${created},"updated":${updated}` +
-    `,"origin":${JSON.stringify(writer)}${kept},"deleted":${data === null},"data":${data}`
+    `,"origin":${JSON.stringify(writer)}${authorMembers(entry)}${kept},"deleted":${data === null},"data":${data}`
   )
 }

@@ -201,7 +201,8 @@ async function remove(
   reply: FastifyReply,
 ): Promise<FastifyReply> {
   const path = targetPath(request.raw.url!)
-  const asked = { ...conditionOf(request.headers), op: 'delete' as const, path }
+  const by = writerIn(request)
+  const asked = { ...conditionOf(request.headers), op: 'delete' as const, path, by }
   const done = await performed(state, request, asked)
   const { deleted } = done.result as { deleted: number }
   if (deleted === 0 && !isGlob(path)) throw skerryError('NOT_FOUND', path)

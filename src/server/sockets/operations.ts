@@ -136,7 +136,8 @@ export async function perform(request: LiveRequest, performer: Performer): Promi
       return list(path, performer)
     case 'delete': {
       const commit = commitOf(request, performer)
-      const remove = () => turnEnd().then(() => state.perform({ op, path }, commit))
+      const by = writerIn(performer)
+      const remove = () => turnEnd().then(() => state.perform({ op, path, by }, commit))
       const done = isGlob(path) ? order.runAlone(remove) : order.run(path, remove, isPlain(request))
       // Other nodes are waited for out of its turn, so that it keeps none behind it waiting.
       return `${((await reached(await done)) as { deleted: number }).deleted}`

@@ -45,7 +45,7 @@ export interface DeletedPath {
   readonly path: string
   /** When, in nanoseconds since the epoch. */
   readonly deleted: bigint
-  /** As in {@link PathVersion}. */
+  /** The holder of the token that deleted it; without one, as in {@link PathVersion}. */
   readonly writer: string
   /** Its last version with data; undefined if none is kept. */
   readonly version: string | undefined
@@ -130,7 +130,7 @@ export class HistoryReader {
       const last = await this.#before(path)
       // Entries that were hidden from readers stay hidden when they are deleted.
       if (last === undefined && rules.reader(path) !== undefined) continue
-      const writer = this.#parts.versions.writerOf(entry)
+      const writer = entry.by ?? this.#parts.versions.writerOf(entry)
       found.push({ path, deleted: stampOf(entry), writer, version: last?.version })
     }
     return found

@@ -10,6 +10,12 @@ export interface StateChange<T = unknown> {
   readonly after: StateEntry<T> | undefined
 }
 
+/** The circumstances of a write or delete, as filters get them. */
+export interface WriteContext {
+  /** The name of the token's holder; undefined without a token, and for calls in the same process. */
+  readonly principal: string | undefined
+}
+
 /**
  * What holds for a path, or for all that a glob matches. All functions but `beforeRead` and `afterWrite` answer at
  * once, without a promise. One that throws refuses the one request (SKERRY_FILTER_REFUSED), and is logged.
@@ -28,7 +34,7 @@ export interface Filter<T = any> {
   /** True opens reading, writing and deleting; with `static`, and where a less specific filter would hold. */
   readonly open?: boolean
   /** Checks or changes what is about to be written. Returns what to write; undefined leaves it as it is. */
-  readonly write?: (path: string, data: T) => unknown
+  readonly write?: (path: string, data: T, context: WriteContext) => unknown
   /** Is told that something was written, once it is durable. */
   readonly afterWrite?: (path: string) => unknown
   /** Shows, changes or hides an entry: returns it with the data to show, or undefined to hide it. */
@@ -43,7 +49,7 @@ export interface Filter<T = any> {
     entries: StateEntry<T>[],
   ) => readonly { readonly path: string; readonly data: unknown }[]
   /** Is asked before an entry is deleted; throwing keeps it. */
-  readonly delete?: (path: string) => unknown
+  readonly delete?: (path: string, context: WriteContext) => unknown
   /** A JSON Schema, 2020-12 or draft-07, that data must fit when it is written. */
   readonly schema?: Readonly<Record<string, unknown>>
   /** How many entries stay, and how old they get; all that are too many or too old are deleted. */

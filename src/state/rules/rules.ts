@@ -1,6 +1,6 @@
 import { skerryError } from '../../core/errors.ts'
 import { covers, intersect } from '../../core/path.ts'
-import type { Change } from '../../store/store.ts'
+import { type Change, principalName, type Writer } from '../../store/entry-store.ts'
 import { restated } from './exact.ts'
 import { type Filter, type Filters, valueOf } from './filters.ts'
 import { type HookFailure, Hooks } from '../hooks.ts'
@@ -101,12 +101,12 @@ export class Rules {
    * What to write at the path in place of the JSON text `data`.
    * @throws SKERRY_FILTER_REFUSED, SKERRY_SCHEMA_VIOLATED
    */
-  write(path: string, data: string): string {
+  write(path: string, data: string, by: Writer | undefined): string {
     const write = this.#of('write').of(path)?.filter.write
     let text = data
     if (write !== undefined) {
       const after = this.#hooks.ask('write', path, () => {
-        const answer = write(path, JSON.parse(data))
+        const answer = write(path, JSON.parse(data), { principal: principalName(by) })
         if (answer instanceof Promise) return answer as unknown as string
         return answer === undefined ? undefined : textOf(answer)
       })
@@ -118,9 +118,11 @@ export class Rules {
   }
 
   /** @throws SKERRY_FILTER_REFUSED */
-  delete(path: string): void {
+  delete(path: string, by: Writer | undefined): void {
     const rule = this.#of('delete').of(path)
-    this.#hooks.ask('delete', path, () => rule?.filter.delete?.(path))
+    this.#hooks.ask('delete', path, () =>
+      rule?.filter.delete?.(path, { principal: principalName(by) }),
+    )
   }
 
   /** What readers of the pattern see; undefined if that is everything. */

@@ -164,10 +164,10 @@ function attempted(decide: Decide): Decide {
   }
 }
 
-function requestOf({ kind, path, data }: ClientWrite): WriteRequest {
-  if (kind === 'delete') return { op: 'delete', path }
-  if (kind === 'set') return { op: 'set', path, data }
-  return { op: 'patch', path, data, form: 'merge-patch' }
+function requestOf({ kind, path, data, by }: ClientWrite): WriteRequest {
+  if (kind === 'delete') return { op: 'delete', path, by }
+  if (kind === 'set') return { op: 'set', path, data, by }
+  return { op: 'patch', path, data, by, form: 'merge-patch' }
 }
 
 function refusalOf(error: unknown): SkerryError {

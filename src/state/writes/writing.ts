@@ -128,10 +128,10 @@ export class Planner {
    * @throws what {@link Planner.plan} throws
    */
   deleteAll(request: WriteRequest): Promise<number> | undefined {
-    const { op, path } = request
+    const { op, path, by } = request
     if (op !== 'delete' || !isGlob(path)) return undefined
     this.#assertDeletes(request)
-    return this.#store.deleteAll?.(path, (at) => this.#rules.delete(at))
+    return this.#store.deleteAll?.(path, (at) => this.#rules.delete(at, by), by)
   }
 
   #set(request: WriteRequest & { op: 'set' }): Plan {
@@ -140,7 +140,7 @@ export class Planner {
     this.#assertData(data)
     return entryPlan({ path, by: request.by }, (...seen) => {
       this.#assertCondition(request, ...seen)
-      return this.#admitted(path, data)
+      return this.#admitted(path, data, request.by)
     })
   }
 
@@ -155,7 +155,7 @@ export class Planner {
     let path = glob
     const mint = (stamp: bigint): string =>
       (path = base + stamp.toString(16).padStart(16, '0') + suffix)
-    return entryPlan({ path: mint, by }, () => this.#admitted(path, data))
+    return entryPlan({ path: mint, by }, () => this.#admitted(path, data, by))
   }
 
   #patch(request: WriteRequest & { op: 'patch' }, rewriting: Rewriting | undefined): Plan {
@@ -170,7 +170,7 @@ export class Planner {
       if (held === undefined) throw skerryError('NOT_FOUND', path)
       const patched = made?.base === held.data ? made.text : apply(held.data!)
       rewriting?.writes(patched.length)
-      return this.#admitted(path, patched)
+      return this.#admitted(path, patched, request.by)
     })
   }
 
@@ -183,19 +183,19 @@ export class Planner {
 
   #delete(request: WriteRequest & { op: 'delete' }): Plan | Promise<Plan> {
     this.#assertDeletes(request)
-    const { path } = request
+    const { path, by } = request
     const writes: Write[] = []
     const add = (at: string): void => {
       if (writes.length === MAX_LISTED_DELETES && this.#store.deleteAll !== undefined) {
         throw skerryError('DELETE_TOO_LARGE', path, MAX_LISTED_DELETES)
       }
       // Asked before anything is decided: one that is refused keeps all that a glob names.
-      this.#rules.delete(at)
+      this.#rules.delete(at, by)
       const decide = (...seen: Parameters<Decide>): null => {
         this.#assertCondition({ ...request, path: at }, ...seen)
         return null
       }
-      writes.push({ path: at, decide })
+      writes.push({ path: at, decide, by })
     }
     const plan: Plan = {
       writes,
@@ -226,8 +226,8 @@ export class Planner {
   }
 
   /** What the filters let through to be written. */
-  #admitted(path: string, data: string): string {
-    const admitted = this.#rules.write(path, data)
+  #admitted(path: string, data: string, by: Writer | undefined): string {
+    const admitted = this.#rules.write(path, data, by)
     this.#assertSize(admitted)
     return admitted
   }

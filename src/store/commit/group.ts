@@ -5,6 +5,7 @@ import { HistoryRecorder } from '../archive/recorder.ts'
 import { Bookkeeping } from './bookkeeping.ts'
 import { conflict, isConflict } from '../archive/conflict.ts'
 import type { GroupContext } from './group-context.ts'
+import { authorName, type Writer } from '../entry-store.ts'
 import { type Held, type Replaced, visible } from '../held.ts'
 import { overruledKey } from '../layout.ts'
 import { coveredBy, deletedBy, type RangeDelete, rangeDeleteOp } from '../range-delete.ts'
@@ -19,7 +20,7 @@ import type {
   Write,
   Written,
 } from '../store.ts'
-import { left, mint, restamped, tombstoneOf, versionOf } from './outcome.ts'
+import { type Hand, left, mint, restamped, tombstoneOf, versionOf } from './outcome.ts'
 import { ceilingOf, floorOf, isOutlived, overruling, replacing } from './replaced.ts'
 import type { StoreStep } from '../store-engine.ts'
 import { Staging } from './staging.ts'
@@ -134,17 +135,17 @@ export class Group extends Bookkeeping {
     }
     const range = deletedBy(durable, this.#staged.rangeDeletes)
     if (range === undefined) return durable
-    this.#version(durable, { path, data: null, next: range.stamp })
+    this.#version(durable, { path, data: null, next: range.stamp, by: range.by })
     this.#staged.changes.push({ ...this.#staged.changes.pop()!, range })
     return this.#staged.records.get(path)
   }
 
   /** Deletes all that readers see under the glob, by one record however much that is. */
-  deleteRange(pattern: string): RangeDelete {
-    const range = { pattern, stamp: this.#context.clock.next(), seq: this.#staged.seq }
+  deleteRange(pattern: string, by?: Writer): RangeDelete {
+    const range = { pattern, stamp: this.#context.clock.next(), seq: this.seq, by: authorName(by) }
     // Earlier writes of this group have no durable record that readers could skip.
     for (const path of [...this.#staged.records.keys()]) {
-      if (matches(pattern, path)) this.write({ path, decide: () => null })
+      if (matches(pattern, path)) this.write({ path, by, decide: () => null })
     }
     this.#staged.rangeDeletes = [...this.#staged.rangeDeletes, range]
     this.keep(rangeDeleteOp(range))
@@ -167,14 +168,15 @@ export class Group extends Bookkeeping {
     const isThere = seen !== undefined || isDamaged
     if (data === undefined || (data === null && !isThere)) return left(held)
     const next = minted?.stamp ?? clock.next()
-    const entry = this.#version(held, { path: at, data, next }, write.restated)
+    const by = write.restated ? seen?.by : authorName(write.by)
+    const entry = this.#version(held, { path: at, data, next, by }, write.restated)
     return { entry, changed: true, seq: this.#staged.seq }
   }
 
   /** Makes a version of this node's of what is held, stamped `next` or above what that has to be above. */
   #version(
     held: Held | undefined,
-    { path, data, next }: { path: string; data: string | null; next: bigint },
+    { path, data, next, by }: Pick<Entry, 'path' | 'data'> & Pick<Hand, 'by'> & { next: bigint },
     restated = false,
   ): Entry {
     // Where nothing is held, others may still hold a tombstone that was collected here.
@@ -182,7 +184,7 @@ export class Group extends Bookkeeping {
     // Only a version stamped too far ahead can be above the clock: land on it, and be seen at once.
     const overrules = floor >= next
     const stamp = overrules ? floor + 1n : next
-    const hand = { stamp, origin: this.#context.nodeId }
+    const hand = { stamp, origin: this.#context.nodeId, by }
     const version = versionOf(path, visible(held), data, hand)
     const entry: Entry = overrules ? { ...version, overrules } : version
     if (restated && data === held?.entry.data) this.#number(entry, held)
@@ -207,15 +209,16 @@ export class Group extends Bookkeeping {
   deliver(delivery: Delivery, origin: string): Delivered['outcome'] {
     this.#staged.by = delivery.by
     const { path, stamp, decide } = delivery
+    const hand = { stamp, origin, by: authorName(delivery.by), via: this.#context.nodeId }
     const held = this.held(path)
     const seen = visible(held)
     const newest = held === undefined ? -1n : stampOf(held.entry)
     if (newest === stamp && held!.entry.origin === origin) return 'known'
     // Compared by itself: the version to make would inherit a later creation, and look as new as that.
-    if (newest > stamp) return this.#lose(delivery, origin, held!)
+    if (newest > stamp) return this.#lose(delivery, hand, held!)
     const data = decide(seen)
     if (data === undefined) return 'left'
-    const entry = versionOf(path, seen, data, { stamp, origin })
+    const entry = versionOf(path, seen, data, hand)
     if (held !== undefined && compareVersions(entry, held.entry, this.#context.hash) <= 0) {
       this.#history.offer(entry, held)
       return 'overruled'
@@ -226,11 +229,11 @@ export class Group extends Bookkeeping {
   }
 
   /** A write that comes too late: history has what it would have made of things. */
-  #lose({ path, stamp, lost }: Delivery, origin: string, held: Held): 'overruled' {
+  #lose({ path, lost }: Delivery, hand: Hand, held: Held): 'overruled' {
     if (lost === undefined || !this.#history.keeps(path)) return 'overruled'
     const data = lost(visible(held))
     if (data !== undefined) {
-      this.#history.offer(versionOf(path, undefined, data, { stamp, origin }), held)
+      this.#history.offer(versionOf(path, undefined, data, hand), held)
     }
     return 'overruled'
   }

@@ -1,3 +1,4 @@
+import { type AuthorFields, withAuthor } from '../../core/author.ts'
 import { type Entry, stampOf, tombstone } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import type { HybridClock } from '../../core/hlc.ts'
@@ -22,7 +23,7 @@ export function mint(
 }
 
 /** Who writes, and when. */
-export interface Hand {
+export interface Hand extends AuthorFields {
   readonly stamp: bigint
   readonly origin: string
 }
@@ -30,13 +31,14 @@ export interface Hand {
 /** The version that a write makes of what readers see; null data deletes. */
 export function versionOf(
   path: string,
-  seen: Entry | undefined,
+  seen: Pick<Entry, 'created'> | undefined,
   data: string | null,
-  { stamp, origin }: Hand,
+  hand: Hand,
 ): Entry {
-  if (data === null) return tombstone(path, stamp, origin)
-  if (seen === undefined) return { path, created: stamp, updated: 0n, origin, data }
-  return { path, created: seen.created, updated: stamp, origin, data }
+  const { stamp, origin } = hand
+  if (data === null) return withAuthor(tombstone(path, stamp, origin), hand)
+  const updated = seen === undefined ? 0n : stamp
+  return withAuthor({ path, created: seen?.created ?? stamp, updated, origin, data }, hand)
 }
 
 /** What came of a write that left things. */
@@ -45,11 +47,10 @@ export function left(held: Held | undefined): Written {
 }
 
 /** The same write as of another stamp. */
-export function restamped({ path, created, updated, origin, data }: Entry, stamp: bigint): Entry {
-  if (data === null) return tombstone(path, stamp, origin)
-  const overwritten = updated > created
-  if (!overwritten) return { path, created: stamp, updated: 0n, origin, data }
-  return { path, created: created < stamp ? created : stamp, updated: stamp, origin, data }
+export function restamped(entry: Entry, stamp: bigint): Entry {
+  const { path, created, updated, origin, data, by, via } = entry
+  const overwritten = updated > created ? { created: created < stamp ? created : stamp } : undefined
+  return versionOf(path, overwritten, data, { stamp, origin, by, via })
 }
 
 /** The tombstone that deletes a version as of its own stamp: any newer one beats it. */

@@ -3,7 +3,7 @@ import { matches } from '../../core/path.ts'
 import type { Feed } from '../feed/feed.ts'
 import type { Group } from '../commit/group.ts'
 import type { RangeDeletes } from './range-deletes.ts'
-import type { Change } from '../store.ts'
+import type { Change, Writer } from '../store.ts'
 
 /** Is asked for each path before anything is deleted; what it throws keeps all. */
 export type AllowDelete = (path: string) => void
@@ -30,7 +30,7 @@ export class GlobDeletes {
   }
 
   /** Resolves to how many entries were deleted. */
-  async run(glob: string, allow: AllowDelete): Promise<number> {
+  async run(glob: string, allow: AllowDelete, by?: Writer): Promise<number> {
     const { feed, pages, ranges, deletesPerStep } = this.#parts
     for (;;) {
       const isSettled = ranges.pending.length === 0
@@ -41,10 +41,10 @@ export class GlobDeletes {
         const deleted = await this.#parts.submit((group) => {
           group.changes.forEach((change) => found.change(change))
           const { paths, count } = found.allowed()
-          if (paths !== undefined) return deleteEach(group, paths)
+          if (paths !== undefined) return deleteEach(group, paths, by)
           // One at a time, so that the tombstones that are still to be written have a bound.
           if (!isSettled || group.rangeDeletes.length > 0) return undefined
-          const range = group.deleteRange(glob)
+          const range = group.deleteRange(glob, by)
           group.afterwards(() => ranges.add(range))
           return count
         })
@@ -57,9 +57,9 @@ export class GlobDeletes {
   }
 }
 
-function deleteEach(group: Group, paths: Iterable<string>): number {
+function deleteEach(group: Group, paths: Iterable<string>, by: Writer | undefined): number {
   let deleted = 0
-  for (const path of paths) if (group.write({ path, decide: () => null }).changed) deleted++
+  for (const path of paths) if (group.write({ path, by, decide: () => null }).changed) deleted++
   return deleted
 }
 

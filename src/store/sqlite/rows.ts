@@ -1,5 +1,13 @@
 import { crc32 } from 'node:zlib'
-import { type Packable, pack, readTuple, unpack } from '../../core/codec.ts'
+import { withAuthor } from '../../core/author.ts'
+import {
+  authorTuple,
+  type Packable,
+  pack,
+  readAuthor,
+  readTuple,
+  unpack,
+} from '../../core/codec.ts'
 import { type Entry, stampOf } from '../../core/entry.ts'
 import { depthOf } from '../../core/path.ts'
 import type { EngineOp } from '../engine.ts'
@@ -88,9 +96,16 @@ function moreOf({ entry, visibleEntry, replaced }: Held): Uint8Array | null {
   const state =
     visibleEntry === undefined ? NEWEST : visibleEntry === null ? NOTHING_SEEN : OLDER_SEEN
   const overrules = (visibleEntry ?? entry).overrules === true
-  if (state === NEWEST && !overrules && replaced === undefined) return null
-  const tuple: Packable[] = [state, overrules]
-  if (replaced !== undefined) tuple.push(replacedTuple(replaced))
+  const author = authorTuple(entry)
+  if (state === NEWEST && !overrules && replaced === undefined && author === null) return null
+  const tuple: Packable[] = [
+    state,
+    overrules,
+    replaced === undefined ? null : replacedTuple(replaced),
+    author,
+    visibleEntry ? authorTuple(visibleEntry) : null,
+  ]
+  while (tuple.at(-1) === null) tuple.pop()
   return pack(tuple)
 }
 
@@ -118,14 +133,17 @@ export function heldOf(row: Row, deferredOf: (id: Value) => Row | undefined): He
   const entry = { path, created: data === null ? ~created : created, updated, origin, data }
   const held = { entry, seq: Number(seq), from: source }
   if (more === null) return held
-  const [state, overrules, replaced] = readTuple(unpack(more), 'more')
-  const shown: Entry = overrules === true ? { ...entry, overrules } : entry
-  const rest = replaced === undefined ? {} : { replaced: readReplaced(replaced) }
+  const [state, overrules, replaced = null, author, olderAuthor] = readTuple(unpack(more), 'more')
+  const shown: Entry = withAuthor(
+    overrules === true ? { ...entry, overrules } : entry,
+    readAuthor(state === NEWEST ? author : olderAuthor),
+  )
+  const rest = replaced === null ? {} : { replaced: readReplaced(replaced) }
   if (state === NEWEST) return { ...held, entry: shown, ...rest }
   const deferred = deferredOf(id)
   const newest = deferred && deferredEntry(path, deferred)
   const visibleEntry = state === NOTHING_SEEN ? null : shown
-  return newest && { ...held, entry: newest, visibleEntry, ...rest }
+  return newest && { ...held, entry: withAuthor(newest, readAuthor(author)), visibleEntry, ...rest }
 }
 
 function deferredEntry(path: string, row: Row): Entry | undefined {

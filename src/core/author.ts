@@ -1,0 +1,28 @@
+/** The most characters of a principal's name that a version keeps. */
+export const MAX_AUTHOR_LENGTH = 256
+
+/**
+ * The author of a version. It is no part of the order of versions or of their fingerprints, since older nodes pass
+ * versions on without it.
+ */
+export interface Author {
+  /** The name of the token's holder; left out for a write without a token. */
+  readonly by?: string
+  /** The node that took the write of an offline client; left out if the origin is a node itself. */
+  readonly via?: string
+}
+
+/** An author whose members may be undefined. */
+export type AuthorFields = { readonly [name in keyof Author]?: string | undefined }
+
+/** Adds the members that the author has. Most versions have none, and stay the same object. */
+export function withAuthor<T extends object>(target: T, { by, via }: AuthorFields): T & Author {
+  const named = by === undefined ? target : { ...target, by }
+  return via === undefined ? named : { ...named, via }
+}
+
+/** The members of an author as JSON, each behind a comma. */
+export function authorMembers({ by, via }: Author): string {
+  if (by === undefined && via === undefined) return ''
+  return `,${JSON.stringify({ by, via }).slice(1, -1)}`
+}
