@@ -363,8 +363,10 @@ export class LocalStore implements port.Store {
   async close(): Promise<void> {
     this.#deferred.close()
     this.#ranges.close()
+    this.disk.damage.close()
+    // The engine ends the write that waits for a disk that goes on failing.
+    await Promise.race([this.#queue.close(), this.disk.givenUp()])
     this.disk.close()
-    await this.#queue.close()
     await this.#engine.close()
   }
 

@@ -19,6 +19,9 @@ export class Disk implements DiskHealth {
   readonly #listeners: TroubleListener[] = []
   #told: Trouble | undefined
   #cancel: CancelTimer | undefined
+  /** Nobody waits for the disk any more, since it goes on failing. */
+  #isGivenUp = false
+  #gaveUp: () => void = () => undefined
 
   /** @param mend has peers give back what is damaged or lost */
   constructor(
@@ -55,13 +58,21 @@ export class Disk implements DiskHealth {
     }
   }
 
+  /** Resolves once writes under way are no longer waited for. */
+  givenUp(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#gaveUp = resolve
+      if (this.#isGivenUp) resolve()
+    })
+  }
+
   close(): void {
-    this.damage.close()
     this.#cancel?.()
   }
 
   #changed(trouble: Trouble | undefined): void {
     this.#cancel?.()
+    this.#isGivenUp = false
     // The engine says the same again each time that it finds a full disk still full.
     if (trouble?.kind !== this.#told?.kind || trouble?.why !== this.#told?.why) {
       this.#told = trouble
@@ -70,8 +81,10 @@ export class Disk implements DiskHealth {
     if (trouble?.kind !== 'failed') return this.#queue.accept()
     this.#queue.refuse(skerryError('STORE_FAILED', trouble.why))
     // Its outcome is unknown until the disk is read anew.
-    this.#cancel = this.#env.setTimer(PATIENCE_MS, () =>
-      this.#queue.abandon(skerryError('WRITE_UNSETTLED', trouble.why)),
-    )
+    this.#cancel = this.#env.setTimer(PATIENCE_MS, () => {
+      this.#isGivenUp = true
+      this.#queue.abandon(skerryError('WRITE_UNSETTLED', trouble.why))
+      this.#gaveUp()
+    })
   }
 }

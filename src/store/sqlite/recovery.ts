@@ -44,6 +44,7 @@ export class Recovery {
     const recovery = new Recovery(dir, reserve, session)
     hear = (notice) => recovery.#hear(notice)
     early.forEach(hear)
+    await recovery.keepRoom()
     return recovery
   }
 
