@@ -1,29 +1,27 @@
 import BTreeModule from 'sorted-btree'
-import { type Entry, type Hash, stampOf } from '../core/entry.ts'
-import { type EngineItem, type EngineOp, type EngineRange, SCAN_CHUNK } from './engine.ts'
-import { HashIndex } from './hash-index.ts'
+import { stampOf } from '../core/entry.ts'
+import { pathHash } from './digest.ts'
+import { type EngineItem, type EngineRange, SCAN_CHUNK } from './engine.ts'
 import { type Held, visible } from './held.ts'
 import { creationKey, creationRange, deferredKey, heldKey, patternRange } from './layout.ts'
 import {
-  type HeldStep,
   isHeldStep,
+  type Order,
   type StoreEngine,
   type StoreStep,
   type Walk,
 } from './store-engine.ts'
 
-const BTree = BTreeModule.default
-type Tree<Key, Value> = BTreeModule.default<Key, Value>
+type Key = string | number
+type Tree<Value> = BTreeModule.default<Key, Value>
+type Range = Pick<EngineRange, 'reverse'> & { readonly from: Key; readonly to: Key }
 
-/** The trees of an engine: their clones share all nodes until one of them is written to. */
-interface Trees {
-  readonly records: Tree<string, Uint8Array>
-  readonly paths: Tree<string, Held>
-  readonly changes: Tree<number, Held>
-  readonly creations: Tree<string, Held>
-  readonly deletions: Tree<number, Held>
-  readonly deferred: Tree<string, Held>
-}
+const INDEXED: readonly Order[] = [
+  { by: 'change', after: 0 },
+  { by: 'deletion', after: 0 },
+  { by: 'creation', glob: '*' },
+  { by: 'due' },
+]
 
 /**
  * An engine in memory, for `--memory` nodes, tests and the simulator. A scan reads a clone of its tree, which costs
@@ -31,43 +29,49 @@ interface Trees {
  */
 export class MemoryEngine implements StoreEngine {
   readonly durable: boolean = false
-  readonly #trees: Trees
-  #hashes: HashIndex<string> | undefined
-
-  constructor(trees: Trees = newTrees()) {
-    this.#trees = trees
-  }
+  #records = newTree<Uint8Array>()
+  #paths = newTree<Held>()
+  /** The trees of the other orders. That by hash is built for its first walk. */
+  #indexes = INDEXED.map((order) => ({ order, tree: newTree<Held>() }))
 
   get(key: string): Uint8Array | undefined {
-    return this.#trees.records.get(key)
+    return this.#records.get(key)
   }
 
   held(path: string): Held | undefined {
-    return this.#trees.paths.get(heldKey(path))
+    return this.#paths.get(heldKey(path))
   }
 
-  scan({ from, to, limit, reverse }: EngineRange): AsyncIterable<readonly EngineItem[]> {
-    return chunksOf(this.#trees.records.clone(), { from, to, limit, reverse })
+  scan(range: EngineRange): AsyncIterable<readonly EngineItem[]> {
+    return chunksOf(this.#records.clone(), range, (pair) => pair as EngineItem, range.limit)
   }
 
   walk(walk: Walk): AsyncIterable<readonly Held[]> {
-    return this.#walk(walk)
+    return chunksOf(this.#treeOf(walk).clone(), rangeOf(walk), ([, held]) => held, walk.limit)
   }
 
-  /** All items from `from` to `to`, `to` left out, at once. */
+  /** All records from `from` to before `to`. */
   items(from: string, to: string): readonly EngineItem[] {
-    return this.#trees.records.getRange(from, to)
+    return this.#records.getRange(from, to) as EngineItem[]
   }
 
-  /** Everything that is held, at once. */
+  /** The versions of all paths. */
   get all(): readonly Held[] {
-    return this.#trees.paths.valuesArray()
+    return this.#paths.valuesArray()
   }
 
   write(steps: readonly StoreStep[], shown?: () => void): Promise<void> {
     for (const step of steps) {
-      if (isHeldStep(step)) this.#hold(step)
-      else put(this.#trees.records, step)
+      if (!isHeldStep(step)) {
+        put(this.#records, step.key, step.value)
+        continue
+      }
+      const old = this.held(step.path)
+      put(this.#paths, heldKey(step.path), step.held)
+      for (const { order, tree } of this.#indexes) {
+        put(tree, old && keyOf(order, old), undefined)
+        put(tree, step.held && keyOf(order, step.held), step.held)
+      }
     }
     shown?.()
     return Promise.resolve()
@@ -77,173 +81,86 @@ export class MemoryEngine implements StoreEngine {
     return Promise.resolve()
   }
 
-  /** Another engine with the same contents, as a copied data directory would have. */
+  /** Another engine with the same contents, like a copied data directory. */
   copy(): MemoryEngine {
-    const { records, paths, changes, creations, deletions, deferred } = this.#trees
-    return new MemoryEngine({
-      records: records.clone(),
-      paths: paths.clone(),
-      changes: changes.clone(),
-      creations: creations.clone(),
-      deletions: deletions.clone(),
-      deferred: deferred.clone(),
-    })
+    const copy = new MemoryEngine()
+    copy.#records = this.#records.clone()
+    copy.#paths = this.#paths.clone()
+    copy.#indexes = this.#indexes.map(({ order, tree }) => ({ order, tree: tree.clone() }))
+    return copy
   }
 
-  #hold({ path, held }: HeldStep): void {
-    const { paths, changes, creations, deletions, deferred } = this.#trees
-    const key = heldKey(path)
-    // Of several steps at one path the last one counts, whatever they say was there before.
-    const old = paths.get(key)
-    if (old !== undefined) {
-      changes.delete(old.seq)
-      const seen = visible(old)
-      if (seen !== undefined) creations.delete(creationKey(path, seen.created))
-      else deletions.delete(old.seq)
-      if (old.visibleEntry !== undefined) deferred.delete(dueKey(old.entry))
+  #treeOf(order: Order): Tree<Held> {
+    if (order.by === 'path') return this.#paths
+    const known = this.#indexes.find((index) => index.order.by === order.by)
+    if (known !== undefined) return known.tree
+    const tree = newTree<Held>()
+    for (const held of this.all) put(tree, keyOf(order, held), held)
+    this.#indexes.push({ order, tree })
+    return tree
+  }
+}
+
+/** The place of a version in an order; undefined if the order leaves it out. */
+function keyOf(order: Order, held: Held): Key | undefined {
+  const { entry, seq, visibleEntry } = held
+  const seen = visible(held)
+  switch (order.by) {
+    case 'path':
+      return heldKey(entry.path)
+    case 'change':
+      return seq
+    case 'deletion':
+      return entry.data === null && visibleEntry === undefined ? seq : undefined
+    case 'creation':
+      return seen && creationKey(entry.path, seen.created)
+    case 'due':
+      return visibleEntry === undefined ? undefined : deferredKey(stampOf(entry), entry.path)
+    case 'hash':
+      return `${pathHash(entry.path, order.hash)} ${entry.path}`
+  }
+}
+
+function rangeOf(order: Order): Range {
+  switch (order.by) {
+    case 'path': {
+      const { from, to } = patternRange(order.pattern)
+      const after = order.after === undefined ? from : `${heldKey(order.after)}\0`
+      return { from: after > from ? after : from, to }
     }
-    if (held === undefined) {
-      paths.delete(key)
-      if (old !== undefined) this.#hashes?.remove(path, path)
-      return
-    }
-    if (old === undefined) this.#hashes?.add(path, path)
-    paths.set(key, held)
-    changes.set(held.seq, held)
-    const seen = visible(held)
-    if (seen !== undefined) creations.set(creationKey(path, seen.created), held)
-    if (held.visibleEntry !== undefined) deferred.set(dueKey(held.entry), held)
-    else if (seen === undefined) deletions.set(held.seq, held)
-  }
-
-  #walk(walk: Walk): AsyncIterable<readonly Held[]> {
-    const { paths, changes, creations, deletions, deferred } = this.#trees
-    const { limit } = walk
-    switch (walk.by) {
-      case 'path': {
-        const { from, to } = patternRange(walk.pattern)
-        const after = walk.after === undefined ? from : `${heldKey(walk.after)}\0`
-        return valuesOf(paths.clone(), { from: after > from ? after : from, to, limit })
-      }
-      case 'change':
-        return valuesOf(changes.clone(), { from: walk.after + 1, to: Infinity, limit })
-      case 'deletion':
-        return valuesOf(deletions.clone(), { from: walk.after + 1, to: Infinity, limit })
-      case 'creation': {
-        const { from, to } = creationRange(walk.glob, walk)
-        return valuesOf(creations.clone(), { from, to, limit, reverse: walk.reverse })
-      }
-      case 'due':
-        return valuesOf(deferred.clone(), { from: '', to: '~', limit })
-      case 'hash': {
-        const { from, to } = walk
-        const hashes = (this.#hashes ??= hashesOf(this.all, walk.hash))
-        const sort = (held: readonly Held[]) => hashes.sorted(held, from, to)
-        return byHash(paths.clone(), hashes.leaves(from, to), sort)
-      }
-    }
+    case 'change':
+    case 'deletion':
+      return { from: order.after + 1, to: Infinity }
+    case 'creation':
+      return creationRange(order.glob, order)
+    case 'due':
+      return { from: '', to: '~' }
+    case 'hash':
+      return order
   }
 }
 
-/** Looks up what the paths of each leaf hold. */
-async function* byHash(
-  paths: Tree<string, Held>,
-  leaves: readonly (readonly string[])[],
-  sort: (held: readonly Held[]) => Held[],
-): AsyncGenerator<readonly Held[]> {
-  for (const leaf of leaves) {
-    const sorted = sort(leaf.flatMap((path) => paths.get(heldKey(path)) ?? []))
-    if (sorted.length > 0) yield sorted
-  }
+function newTree<Value>(): Tree<Value> {
+  return new BTreeModule.default<Key, Value>(undefined, (a, b) => (a < b ? -1 : a > b ? 1 : 0))
 }
 
-function newTrees(): Trees {
-  return {
-    records: new BTree<string, Uint8Array>(undefined, compareKeys),
-    paths: new BTree<string, Held>(undefined, compareKeys),
-    changes: new BTree<number, Held>(undefined, compareKeys),
-    creations: new BTree<string, Held>(undefined, compareKeys),
-    deletions: new BTree<number, Held>(undefined, compareKeys),
-    deferred: new BTree<string, Held>(undefined, compareKeys),
-  }
+function put<Value>(tree: Tree<Value>, key: Key | undefined, value: Value | undefined): void {
+  if (key === undefined) return
+  if (value === undefined) tree.delete(key)
+  else tree.set(key, value)
 }
 
-function hashesOf(all: readonly Held[], hash: Hash): HashIndex<string> {
-  const index = new HashIndex<string>(hash)
-  for (const { entry } of all) index.add(entry.path, entry.path)
-  return index
-}
-
-function dueKey(entry: Entry): string {
-  return deferredKey(stampOf(entry), entry.path)
-}
-
-function put(records: Tree<string, Uint8Array>, { key, value }: EngineOp): void {
-  if (value === undefined) records.delete(key)
-  else records.set(key, value)
-}
-
-/** A stretch of a tree, `to` left out. */
-interface Stretch<Key> {
-  readonly from: Key
-  readonly to: Key
-  readonly limit?: number | undefined
-  readonly reverse?: boolean | undefined
-}
-
-async function* valuesOf<Key extends string | number, Value>(
-  tree: Tree<Key, Value>,
-  stretch: Stretch<Key>,
-): AsyncGenerator<readonly Value[]> {
-  for await (const chunk of chunksOf(tree, stretch)) yield chunk.map(([, value]) => value)
-}
-
-async function* chunksOf<Key extends string | number, Value>(
-  tree: Tree<Key, Value>,
-  { from, to, limit = Infinity, reverse = false }: Stretch<Key>,
-): AsyncGenerator<readonly [Key, Value][]> {
+async function* chunksOf<Value, Item>(
+  tree: Tree<Value>,
+  { from, to, reverse = false }: Range,
+  itemOf: (pair: readonly [Key, Value]) => Item,
+  limit = Infinity,
+): AsyncGenerator<readonly Item[]> {
+  const chunk: Item[] = []
   let left = limit
-  let last: Key | undefined
-  while (left > 0) {
-    const most = Math.min(left, SCAN_CHUNK)
-    const chunk = reverse
-      ? below(tree, { from, to }, last, most)
-      : above(tree, { from, to }, last, most)
-    if (chunk.length > 0) yield chunk
-    if (chunk.length < most) return
-    left -= chunk.length
-    last = chunk.at(-1)![0]
+  for (const pair of reverse ? tree.entriesReversed(to, undefined, true) : tree.entries(from)) {
+    if (pair[0] < from || pair[0] >= to || left-- <= 0) break
+    if (chunk.push(itemOf(pair)) === SCAN_CHUNK) yield chunk.splice(0)
   }
-}
-
-/** The next pairs in their order. */
-function above<Key extends string | number, Value>(
-  tree: Tree<Key, Value>,
-  { from, to }: Stretch<Key>,
-  last: Key | undefined,
-  most: number,
-): [Key, Value][] {
-  // The tree stops once it has found more than it was asked for.
-  if (last === undefined) return tree.getRange(from, to, false, most - 1)
-  return tree.getRange(last, to, false, most).filter(([key]) => key !== last)
-}
-
-/** The next pairs from the end. */
-function below<Key extends string | number, Value>(
-  tree: Tree<Key, Value>,
-  { from, to }: Stretch<Key>,
-  last: Key | undefined,
-  most: number,
-): [Key, Value][] {
-  const chunk: [Key, Value][] = []
-  for (let at = last ?? to; chunk.length < most; at = chunk.at(-1)![0]) {
-    const pair = tree.nextLowerPair(at)
-    if (pair === undefined || pair[0] < from) break
-    chunk.push(pair)
-  }
-  return chunk
-}
-
-function compareKeys<Key extends string | number>(a: Key, b: Key): number {
-  return a < b ? -1 : a > b ? 1 : 0
+  if (chunk.length > 0) yield chunk
 }

@@ -2,10 +2,9 @@ import { messageOf, SkerryError, skerryErrorFrom } from '../core/errors.ts'
 import { take } from './conversion/building.ts'
 import { type ConversionListener, convertOldData } from './conversion/conversion.ts'
 import { SqliteEngine } from './sqlite/engine.ts'
-import { makePrivateDirectory } from './sqlite/files.ts'
-import { Lock } from './sqlite/lock.ts'
-import { Recovery } from './sqlite/recovery.ts'
-import { Reserve } from './sqlite/reserve.ts'
+import { lockDirectory, makePrivateDirectory } from './sqlite/files.ts'
+import { releaseReserve } from './sqlite/reserve.ts'
+import { Session } from './sqlite/session.ts'
 import type { StoreEngine } from './store-engine.ts'
 
 /** Options for opening a data directory. */
@@ -21,21 +20,28 @@ export interface EngineOptions {
  * failure of the disk it goes on by itself.
  * @throws SKERRY_DATA_DIR_IN_USE if another process holds it
  * @throws SKERRY_DATA_DIR_UNREADABLE if it can't be made, opened or understood
- * @throws SKERRY_DATA_DIR_DAMAGED if it holds data without the file that tells which of it counts
+ * @throws SKERRY_DATA_DIR_DAMAGED if its database is missing, empty or wholly unreadable
  */
 export async function openEngine(
   dir: string,
   { reserve = false, converting }: EngineOptions = {},
 ): Promise<StoreEngine> {
-  let lock: Lock | undefined
+  let unlock: (() => void) | undefined
   try {
     makePrivateDirectory(dir)
-    lock = new Lock(dir)
+    unlock = lockDirectory(dir)
     await convertOldData(dir, (at) => openEngine(at), converting)
     await take(dir)
-    return new SqliteEngine(await Recovery.open(dir, reserve ? new Reserve(dir) : undefined), lock)
+    const session = await Session.open(dir).catch(async (error: unknown) => {
+      // The disk may have filled up while the node was stopped.
+      if (error instanceof SkerryError || !(await releaseReserve(dir))) throw error
+      return Session.open(dir)
+    })
+    const engine = new SqliteEngine(dir, session, unlock)
+    if (reserve) await engine.keepReserve()
+    return engine
   } catch (error) {
-    lock?.release()
+    unlock?.()
     if (error instanceof SkerryError) throw error
     throw skerryErrorFrom(error, 'DATA_DIR_UNREADABLE', dir, messageOf(error))
   }

@@ -2,7 +2,7 @@ import type { Hash } from '../core/entry.ts'
 import type { DamageListener, Engine, EngineOp } from './engine.ts'
 import type { Held } from './held.ts'
 
-/** A step that changes what is held at a path. */
+/** A step that changes the version of a path. A write has at most one for each path. */
 export interface HeldStep {
   readonly path: string
   /** What is held from now on; left out: nothing. */

@@ -2,6 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
+import type { Held } from '../../src/store/held.ts'
 import { openDatabase } from '../../src/store/sqlite/driver.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
 import { engineSuite, storeSuite } from '../../src/testing.ts'
@@ -27,20 +28,26 @@ describe('the store on SQLite', () => storeSuite({ test, place: () => diskPlace(
 test('the list of changes stays in proportion to the data, and in order, however much is overwritten', async () => {
   const dir = await directory()
   const engine = await openEngine(dir)
-  const last = new Map<string, number>()
+  const last = new Map<string, Held>()
   let seq = 0
   const change = (at: number) => {
     const path = `things/${at}`
-    last.set(path, ++seq)
+    const old = last.get(path)
+    seq++
     const entry = { path, created: 1n, updated: BigInt(seq), origin: 'a', data: `${seq}` }
-    return { path, held: { entry, seq, from: '' }, old: undefined }
+    const held = { entry, seq, from: '' }
+    last.set(path, held)
+    return { path, held, old }
   }
   const expectOrder = async (after: number) => {
     const found: number[] = []
     for await (const chunk of engine.walk({ by: 'change', after })) {
       for (const each of chunk) found.push(each.seq)
     }
-    const expected = [...last.values()].filter((each) => each > after).sort((a, b) => a - b)
+    const expected = [...last.values()]
+      .map((held) => held.seq)
+      .filter((each) => each > after)
+      .sort((a, b) => a - b)
     expect(found).toEqual(expected)
   }
   const listed: number[] = []
@@ -50,9 +57,9 @@ test('the list of changes stays in proportion to the data, and in order, however
     if (round % 57 === 0)
       for (const after of [0, 1, seq >> 1, seq - 50, seq]) await expectOrder(after)
     const database = openDatabase(join(dir, 'data.sqlite'), true)
-    const { ids } = database
-      .prepare('SELECT sum(json_array_length(ids)) AS ids FROM changes')
-      .get() as unknown as { ids: number }
+    const { ids } = database.prepare('SELECT count(*) AS ids FROM changes').get() as unknown as {
+      ids: number
+    }
     database.close()
     listed.push(ids)
   }

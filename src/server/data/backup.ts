@@ -21,8 +21,7 @@ import { endOnTrouble } from '../../store/end-on-trouble.ts'
 import { stepsOf } from '../../store/items.ts'
 import { IDENTITY_KEY, pathOfHeldKey } from '../../store/layout.ts'
 import { LocalStore } from '../../store/local.ts'
-import { makePrivateDirectory } from '../../store/sqlite/files.ts'
-import { Lock, LOCK } from '../../store/sqlite/lock.ts'
+import { LOCK, lockDirectory, makePrivateDirectory } from '../../store/sqlite/files.ts'
 import { openEngine } from '../../store/sqlite.ts'
 import type { StoreEngine } from '../../store/store-engine.ts'
 import { machineEnv } from '../machine/env.ts'
@@ -183,20 +182,20 @@ export async function restoreBackup(
   // Records are unpacked inside the directory: a mount can't be replaced, and its parent may not be writable.
   const building = join(data, BUILDING)
   // Another restore may be under way there.
-  if (existsSync(building)) new Lock(building).release()
+  if (existsSync(building)) lockDirectory(building)()
   try {
     makePrivateDirectory(data)
     await rm(building, { recursive: true, force: true })
     await restoreRecords(file, building, progress)
     // Only the owner can change the mode of a directory. A restore by another user works without that.
     await chmod(data, PRIVATE_DIRECTORY).catch(() => undefined)
-    const lock = new Lock(data)
+    const unlock = lockDirectory(data)
     try {
       // A node may have been started there meanwhile.
       await assertVacant(data)
       await moveUp(data)
     } finally {
-      lock.release()
+      unlock()
     }
   } catch (error) {
     await rm(building, { recursive: true, force: true })

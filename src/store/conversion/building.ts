@@ -1,9 +1,8 @@
 import { existsSync } from 'node:fs'
-import { open, readdir, readFile, rename, rm, rmdir, writeFile } from 'node:fs/promises'
+import { readdir, readFile, rename, rm, rmdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { skerryError } from '../../core/errors.ts'
-import { makePrivateFile } from '../sqlite/files.ts'
-import { LOCK } from '../sqlite/lock.ts'
+import { LOCK, makePrivateFile, syncPath } from '../sqlite/files.ts'
 import { DATABASE } from '../sqlite/schema.ts'
 
 /** Name of the directory in which a conversion or a restore makes the files that it moves up at its end. */
@@ -54,10 +53,10 @@ export async function take(dir: string): Promise<void> {
  */
 export async function moveUp(dir: string): Promise<void> {
   const building = join(dir, BUILDING)
-  for (const name of await readdir(building)) await sync(join(building, name))
-  await sync(building)
+  for (const name of await readdir(building)) await syncPath(join(building, name))
+  await syncPath(building)
   await rename(join(building, CURRENT), join(dir, CURRENT))
-  await sync(dir)
+  await syncPath(dir)
   await finishMove(dir)
 }
 
@@ -76,16 +75,6 @@ export async function finishMove(dir: string): Promise<void> {
   await rm(join(building, LOCK), { force: true })
   const names = (await readdir(building)).filter((name) => name !== DATABASE)
   for (const name of [...names, DATABASE]) await rename(join(building, name), join(dir, name))
-  await sync(dir)
+  await syncPath(dir)
   await rmdir(building)
-}
-
-/** Has the disk keep a file, or the names in a directory. */
-async function sync(path: string): Promise<void> {
-  const file = await open(path, 'r')
-  try {
-    await file.sync()
-  } finally {
-    await file.close()
-  }
 }

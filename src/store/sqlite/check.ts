@@ -1,77 +1,116 @@
-import { stat } from 'node:fs/promises'
+import { closeSync, existsSync, openSync, readSync } from 'node:fs'
 import { join } from 'node:path'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
+import { messageOf, skerryError } from '../../core/errors.ts'
+import { SCAN_CHUNK } from '../engine.ts'
 import { heldKey } from '../layout.ts'
-import { isDamage } from './failure.ts'
-import { Lock } from './lock.ts'
-import { markIn } from './mark.ts'
-import { Connection } from './moments.ts'
-import { DEFERRED, HELD, heldOf, valueOf } from './rows.ts'
-import { DATABASE } from './schema.ts'
-import { assertWhole, isCutShort } from './session.ts'
+import { connect, type Connection, type Value } from './driver.ts'
+import { CORRUPT, isDamage, sqliteError } from './failure.ts'
+import { lockDirectory, MARK, readMark, sizeOfFile } from './files.ts'
+import { HELD, heldOf, valueOf } from './rows.ts'
+import { DATABASE, PAGE_BYTES, parentOf } from './schema.ts'
+import type { WriterThread } from './writer.ts'
 
-/** Rows that are read before others get their turn. */
-const AT_ONCE = 1000
+/** The inspection waits for the start of the node, and pauses for writes after each batch of rows. */
+const INSPECTION = { delayMs: 2000, rows: 1000, pauseMs: 10 }
 
-/** Damage in a directory. */
-export interface SqliteFaults {
-  /** Files with damage, and what it is, in words. */
-  readonly files: readonly string[]
-  /** Keys of the damaged records that can be told. */
-  readonly keys: readonly string[]
+/** For each index: its table, and the lookup that has to find the row `v` of that table. */
+const LOOKUPS = [
+  ['versions', 'versions INDEXED BY paths WHERE depth = v.depth AND path = v.path'],
+  [
+    'versions',
+    `versions INDEXED BY creations WHERE ${parentOf('path')} = ${parentOf('v.path')} AND created = v.created`,
+  ],
+  ['versions', 'changes WHERE seq = v.seq'],
+  ['records', 'records INDEXED BY keys WHERE key = v.key'],
+] as const
+
+/** Looks up each row that was there at the start: a damaged index hides entries without any error. */
+export async function inspectIndexes(writer: WriterThread, signal: AbortSignal): Promise<void> {
+  const ends = await Promise.all(
+    LOOKUPS.map(([table]) => writer.call('get', `SELECT max(id) FROM ${table}`)),
+  )
+  await sleep(INSPECTION.delayMs, undefined, { signal, ref: false })
+  for (const [at, [table, lookup]] of LOOKUPS.entries()) {
+    const sql = `SELECT max(id), min(found) FROM (
+      SELECT id, EXISTS (SELECT 1 FROM ${lookup} AND id = v.id) found
+      FROM ${table} v NOT INDEXED WHERE id > ? AND id <= ? ORDER BY id LIMIT ${INSPECTION.rows})`
+    for (let after: Value = 0; after !== null;) {
+      const row: readonly Value[] = (await writer.call('get', sql, after, ends[at]![0]!))!
+      if (row[1] === 0n) throw sqliteError('an index is damaged', CORRUPT)
+      after = row[0]!
+      await sleep(INSPECTION.pauseMs, undefined, { signal, ref: false })
+    }
+  }
+}
+
+/** @throws SKERRY_DATA_DIR_DAMAGED if a used database is missing or empty, where SQLite would begin anew */
+export async function assertPresent(dir: string): Promise<void> {
+  const file = join(dir, DATABASE)
+  if (sizeOfFile(file) > 0) return
+  if (sizeOfFile(`${file}-wal`) === 0 && (await readMark(join(dir, MARK))) === 0) return
+  const state = existsSync(file) ? 'empty' : 'missing'
+  throw skerryError('DATA_DIR_DAMAGED', dir, `the file '${DATABASE}' is ${state}`)
+}
+
+/** True if the database is shorter than its header says. Beside a log that is no fault. */
+export function isCutShort(dir: string): boolean {
+  const path = join(dir, DATABASE)
+  if (sizeOfFile(`${path}-wal`) > 0) return false
+  const [file, pages] = [openSync(path, 'r'), Buffer.alloc(4)]
+  try {
+    readSync(file, pages, 0, 4, 28)
+  } finally {
+    closeSync(file)
+  }
+  return sizeOfFile(path) < pages.readUInt32BE() * PAGE_BYTES
+}
+
+/** Describes a number of acknowledged writes that the log lacks; undefined for none. */
+export function missingWrites(count: number): string | undefined {
+  if (count <= 0) return undefined
+  return `the log ends ${count === 1 ? 'a write' : `${count} writes`} too early`
 }
 
 /**
- * Reads all that lies in a directory, and leaves the data as it is.
+ * Reads a whole directory without changing its data.
+ * @returns the faults of files in words, and the keys of damaged records
  * @throws SKERRY_DATA_DIR_IN_USE, SKERRY_DATA_DIR_DAMAGED if there is no database
  */
-export async function checkSqlite(dir: string): Promise<SqliteFaults> {
-  await assertWhole(dir)
-  const lock = new Lock(dir)
+export async function checkSqlite(dir: string): Promise<{ files: string[]; keys: string[] }> {
+  await assertPresent(dir)
+  const unlock = lockDirectory(dir)
   const file = join(dir, DATABASE)
-  const files: string[] = []
-  const keys: string[] = []
+  const [files, keys]: [string[], string[]] = [[], []]
+  let connection: Connection | undefined
   try {
-    if (await isCutShort(file)) files.push(`${DATABASE} has only ${(await stat(file)).size} bytes`)
-    const connection = new Connection(file, true)
-    try {
-      files.push(...faultsOf(connection, await markIn(dir)))
-      for await (const key of damagedKeys(connection)) keys.push(key)
-    } finally {
-      connection.close()
+    if (isCutShort(dir)) files.push(`${DATABASE} has only ${sizeOfFile(file)} bytes`)
+    connection = connect(file, true)
+    files.push(...faultsOf(connection, await readMark(join(dir, MARK))))
+    let count = 0
+    for (const row of connection.rows('SELECT key, value, sum FROM records')) {
+      if (valueOf(row) === undefined) keys.push(String(row[0]))
+      if (++count % SCAN_CHUNK === 0) await nextTurn()
+    }
+    for (const row of connection.rows(`SELECT ${HELD} FROM versions`)) {
+      if (heldOf(row, connection) === undefined) keys.push(heldKey(String(row[0])))
+      if (++count % SCAN_CHUNK === 0) await nextTurn()
     }
   } catch (error) {
     if (!isDamage(error)) throw error
-    if (files.length === 0) files.push(`${DATABASE} is damaged: ${(error as Error).message}`)
+    if (files.length === 0) files.push(`${DATABASE} is damaged: ${messageOf(error)}`)
   } finally {
-    lock.release()
+    connection?.close()
+    unlock()
   }
   return { files, keys: keys.sort() }
 }
 
-/** @param acknowledged number of the last write that is known to have been acknowledged */
-function* faultsOf(connection: Connection, acknowledged: number): Generator<string, void> {
-  const [writes] = connection.get('SELECT coalesce(max(writes), 0) FROM changes')!
-  const missing = acknowledged - Number(writes)
-  if (missing > 0) yield `the log ends ${missing === 1 ? 'a write' : `${missing} writes`} too early`
+function* faultsOf(connection: Connection, mark: number): Generator<string, void> {
+  const missing = missingWrites(mark - connection.number('SELECT writes FROM progress'))
+  if (missing !== undefined) yield missing
   for (const [why] of connection.rows('SELECT why FROM losses'))
     yield `found before: ${String(why)}`
   const [found] = connection.get('PRAGMA integrity_check(1)')!
   if (found !== 'ok') yield `${DATABASE} is damaged: ${String(found)}`
-}
-
-async function* damagedKeys(connection: Connection): AsyncGenerator<string, void> {
-  let count = 0
-  const turn = async () => {
-    if (++count % AT_ONCE === 0) await new Promise((resolve) => setImmediate(resolve))
-  }
-  for (const [key, value, sum] of connection.rows('SELECT key, value, sum FROM records')) {
-    if (valueOf(key as string, value as Uint8Array, sum!) === undefined) yield key as string
-    await turn()
-  }
-  const deferred = `SELECT ${DEFERRED} FROM deferred WHERE id = ?`
-  for (const row of connection.rows(`SELECT ${HELD} FROM versions`)) {
-    const held = heldOf(row, (id) => connection.get(deferred, id))
-    if (held === undefined) yield heldKey(row[0] as string)
-    await turn()
-  }
 }

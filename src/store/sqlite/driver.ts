@@ -1,82 +1,153 @@
 import { createRequire } from 'node:module'
+import { SETTINGS } from './schema.ts'
 
 /** A value of a column; whole numbers are read as bigints. */
 export type Value = string | bigint | number | Uint8Array | null
 
-/** A row, in the order of the columns that were asked for. */
+/** A row, in the order of the selected columns. */
 export type Row = readonly Value[]
 
-/** A prepared statement. */
-export interface Statement {
-  get(...given: readonly Value[]): Row | undefined
-  all(...given: readonly Value[]): Row[]
-  iterate(...given: readonly Value[]): IterableIterator<Row>
-  run(...given: readonly Value[]): {
-    readonly changes: number | bigint
-    readonly lastInsertRowid: number | bigint
-  }
+interface Statement {
+  get(...values: Row): Row | undefined
+  iterate(...values: Row): IterableIterator<Row>
+  run(...values: Row): { readonly changes: number | bigint }
   setReturnArrays(isOn: boolean): void
   setReadBigInts(isOn: boolean): void
 }
 
-/** A connection to a database of SQLite: the part of Node's `DatabaseSync` that is used here. */
+/** The part of Node's `DatabaseSync` that is used here. */
 export interface Database {
   exec(sql: string): void
   prepare(sql: string): Statement
   close(): void
 }
 
-/** Opens a database. */
-export type DatabaseClass = new (path: string, options?: { readonly readOnly: boolean }) => Database
-
-/** A module that brings SQLite along: `node:sqlite`, or a package with the same members. */
+/** The module `node:sqlite`, or a package with the same members. */
 interface Driver {
-  readonly DatabaseSync: DatabaseClass
+  readonly DatabaseSync: new (path: string, options?: { readonly readOnly: boolean }) => Database
   readonly StatementSync: { readonly prototype: object }
 }
 
-/** Finds modules, as the `require` of a CommonJS module does. */
-type Require = (name: string) => unknown
+/** The place from which packages are resolved, also by the writer's thread. */
+export const DRIVER_URL = import.meta.url
 
-/**
- * Loads Node's own SQLite if it has all that is used here, which came with 22.16. It takes nothing from this module, since
- * the thread that writes has it as text.
- * @param fallback the package that has the same for older versions
- */
-export function loadDriver(require: Require, fallback: string): DatabaseClass {
+/** Loads Node's own SQLite from 22.16 on, and a package before. The writer runs it as text, so it uses no imports. */
+export function loadDriver(load: (name: string) => unknown): Driver {
   const { process } = globalThis
   const warn = process.emitWarning.bind(process)
   try {
-    // It says that it is experimental each time that a process loads it.
+    // Node 22 warns that the module is experimental.
     process.emitWarning = () => undefined
-    const own = require('node:sqlite') as Driver
-    if ('setReturnArrays' in own.StatementSync.prototype) return own.DatabaseSync
-  } catch {
-    // Node 20 has none.
+    const own = process.getBuiltinModule('node:sqlite') as Driver | undefined
+    if (own !== undefined && 'setReturnArrays' in own.StatementSync.prototype) return own
   } finally {
     process.emitWarning = warn
   }
-  return (require(fallback) as Driver).DatabaseSync
+  return load('@photostructure/sqlite') as Driver
 }
 
-const here = createRequire(import.meta.url)
-
-/** The package for versions of Node whose own SQLite lacks something. */
-const PACKAGE = '@photostructure/sqlite'
-
-let DatabaseSync: DatabaseClass | undefined
+let driver: Driver | undefined
 
 /** Opens a database, or makes an empty one. */
 export function openDatabase(path: string, readOnly = false): Database {
-  DatabaseSync ??= loadDriver(here, PACKAGE)
-  return new DatabaseSync(path, { readOnly })
+  driver ??= loadDriver(createRequire(DRIVER_URL))
+  return new driver.DatabaseSync(path, { readOnly })
 }
 
-/** The file of that package, for a thread that can't find packages; its name if it is not installed. */
-export function packageFile(): string {
-  try {
-    return here.resolve(PACKAGE)
-  } catch {
-    return PACKAGE
+/** Opens a database with the settings of a node. */
+export function connect(path: string, readOnly = false): Connection {
+  return new Connection(openDatabase(path, readOnly), SETTINGS)
+}
+
+/** A connection with a cache of prepared statements. The writer runs this class as text too. */
+export class Connection {
+  readonly database: Database
+  readonly #statements = new Map<string, Statement>()
+  readonly #iterators = new Set<IterableIterator<Row>>()
+  #isInTransaction = false
+
+  constructor(database: Database, settings: string) {
+    this.database = database
+    try {
+      database.exec(settings)
+    } catch (error) {
+      database.close()
+      throw error
+    }
+  }
+
+  /** @returns the number of changed rows */
+  run(sql: string, ...values: Row): number {
+    return Number(this.#statement(sql).run(...values).changes)
+  }
+
+  get(sql: string, ...values: Row): Row | undefined {
+    return this.#statement(sql).get(...values)
+  }
+
+  /** The first column of the first row; 0 for NULL or no row. */
+  number(sql: string, ...values: Row): number {
+    return Number(this.get(sql, ...values)?.[0] ?? 0)
+  }
+
+  *rows(sql: string, ...values: Row): Generator<Row, void> {
+    const statement = this.#statement(sql)
+    // A statement serves one iterator at a time.
+    this.#statements.delete(sql)
+    const rows = statement.iterate(...values)
+    this.#iterators.add(rows)
+    try {
+      yield* rows
+    } finally {
+      this.#iterators.delete(rows)
+      this.#statements.set(sql, statement)
+    }
+  }
+
+  /** Begins a transaction unless one is open. Reads show one snapshot until it ends. */
+  begin(kind: 'DEFERRED' | 'IMMEDIATE' = 'DEFERRED'): void {
+    if (this.#isInTransaction) return
+    this.run(`BEGIN ${kind}`)
+    this.#isInTransaction = true
+    try {
+      // The first read takes the snapshot.
+      if (kind === 'DEFERRED') this.get('PRAGMA schema_version')
+    } catch (error) {
+      this.rollback()
+      throw error
+    }
+  }
+
+  commit(): void {
+    this.run('COMMIT')
+    this.#isInTransaction = false
+  }
+
+  /** Ends the transaction, if one is open. */
+  rollback(): void {
+    if (!this.#isInTransaction) return
+    this.#isInTransaction = false
+    try {
+      this.run('ROLLBACK')
+    } catch {
+      // SQLite rolls back by itself after most errors of the disk.
+    }
+  }
+
+  close(): void {
+    // The package closes only once the statements are garbage, and would keep the snapshot until then.
+    for (const rows of this.#iterators) rows.return?.()
+    this.rollback()
+    this.database.close()
+  }
+
+  #statement(sql: string): Statement {
+    let statement = this.#statements.get(sql)
+    if (statement !== undefined) return statement
+    statement = this.database.prepare(sql)
+    statement.setReturnArrays(true)
+    statement.setReadBigInts(true)
+    this.#statements.set(sql, statement)
+    return statement
   }
 }

@@ -1,36 +1,93 @@
-import { chownSync, closeSync, fchmodSync, mkdirSync, openSync, statSync } from 'node:fs'
-import { dirname } from 'node:path'
+import { chownSync, mkdirSync, statSync, truncateSync, writeFileSync } from 'node:fs'
+import { open, readFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { crc32 } from 'node:zlib'
+import { skerryErrorFrom } from '../../core/errors.ts'
 import { PRIVATE_DIRECTORY, PRIVATE_FILE } from '../../core/mode.ts'
+import { openDatabase } from './driver.ts'
+import { BUSY, codeOf } from './failure.ts'
+
+/** An empty database that the owner of a directory keeps locked. Other programs can still read the data. */
+export const LOCK = 'data.lock'
+
+/** The file with the number of the last acknowledged write. SQLite drops the rest of a damaged log in silence. */
+export const MARK = 'data.mark'
 
 /**
- * Makes a directory for the owner of the one above it only, unless it is there; those above it are made as usual.
+ * Takes the lock of a directory. SQLite refuses a second owner in the same process too.
+ * @returns a function that releases it
+ * @throws SKERRY_DATA_DIR_IN_USE
  */
+export function lockDirectory(dir: string): () => void {
+  const file = join(dir, LOCK)
+  makePrivateFile(file)
+  // SQLite would refuse a file with stray bytes.
+  if (sizeOfFile(file) > 0) truncateSync(file)
+  const database = openDatabase(file)
+  try {
+    database.exec('PRAGMA journal_mode = MEMORY; BEGIN EXCLUSIVE')
+    return () => database.close()
+  } catch (error) {
+    database.close()
+    throw codeOf(error) === BUSY ? skerryErrorFrom(error, 'DATA_DIR_IN_USE', dir) : error
+  }
+}
+
+/** The text of a mark: a number and its checksum, always of the same length. */
+export function markText(writes: number): string {
+  const digits = String(writes).padStart(16, '0')
+  return `${digits} ${crc32(digits).toString(16).padStart(8, '0')}\n`
+}
+
+/** The number in a mark; 0 if the file is missing or damaged. */
+export async function readMark(file: string): Promise<number> {
+  const text = await readFile(file, 'latin1').catch(() => '')
+  const writes = Number(text.slice(0, 16))
+  return text.startsWith(markText(writes)) ? writes : 0
+}
+
+/** The size of a file; 0 if it is missing. */
+export function sizeOfFile(path: string): number {
+  return statSync(path, { throwIfNoEntry: false })?.size ?? 0
+}
+
+/** Syncs a file, or the names in a directory. */
+export async function syncPath(path: string): Promise<void> {
+  const isDirectory = statSync(path).isDirectory()
+  // Windows syncs only what is open for writing.
+  if (isDirectory && process.platform === 'win32') return
+  const file = await open(path, isDirectory ? 'r' : 'r+')
+  try {
+await file.sync()
+} finally {
+await file.close()
+}
+}
+
+/** Makes a directory for its owner only, unless it is there. Its parents get the usual mode. */
 export function makePrivateDirectory(dir: string): void {
   mkdirSync(dirname(dir), { recursive: true })
   const made = mkdirSync(dir, { recursive: true, mode: PRIVATE_DIRECTORY })
   if (made !== undefined) giveToOwner(dir)
 }
 
-/**
- * Makes a file for the owner of its directory only, unless it is there. Root may look into the directory of a service, which
- * has to be able to open it afterwards.
- */
+/** Makes an empty file for its owner only, unless it is there. */
 export function makePrivateFile(path: string): void {
-  let file: number
   try {
-    file = openSync(path, 'ax', PRIVATE_FILE)
+    writeFileSync(path, '', { flag: 'wx', mode: PRIVATE_FILE })
+    giveToOwner(path)
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'EEXIST') return
-    throw error
+    if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error
   }
-  fchmodSync(file, PRIVATE_FILE)
-  closeSync(file)
-  giveToOwner(path)
 }
 
-/** What root makes belongs to whom the directory belongs in which it lies. */
+/** Gives a file of root to the owner of its directory, so a service can open it after `sudo skerry …`. */
 function giveToOwner(path: string): void {
   if (process.geteuid?.() !== 0) return
   const { uid, gid } = statSync(dirname(path))
-  chownSync(path, uid, gid)
+  try {
+    chownSync(path, uid, gid)
+  } catch {
+    // Root may lack that right, in a container or on NFS.
+  }
 }

@@ -1,75 +1,55 @@
-import type { Hash } from '../../core/entry.ts'
-import { HashIndex } from '../hash-index.ts'
-import type { Held } from '../held.ts'
-import type { HeldStep } from '../store-engine.ts'
-import type { Connection, Moments } from './moments.ts'
+import { DIGEST_LEVELS, pathHash } from '../digest.ts'
+import { SCAN_CHUNK } from '../engine.ts'
+import type { Order } from '../store-engine.ts'
+import type { Connection, Row } from './driver.ts'
+import { SELECT } from './walks.ts'
 
-/** Paths that are hashed before others get their turn. */
-const AT_ONCE = 1000
+type HashOrder = Extract<Order, { by: 'hash' }>
 
-/** Lists of ids of rows, in the order of the hashes of their paths. */
-export type Leaves = readonly (readonly number[])[]
+/**
+ * Finds rows by the hash of their path, for repair. The index lies in memory, because on the disk each new path would write
+ * a random page. Each walk first adds the rows that are new since the last one.
+ */
+export class HashIndex {
+  /** Ids of rows, for each leaf of the digests. Removed rows stay listed. */
+  readonly #leaves = new Map<number, number[]>()
+  #lastId = 0
+  size = 0;
 
-/** Finds the rows of paths by the hashes of these. Built at the first such walk, and kept up to date from then on. */
-export class Hashes {
-  readonly #moments: Moments
-  readonly #index: HashIndex<number>
-  /** Changes of writes that were shown while it was built. */
-  #later: (() => void)[] | undefined = []
-  readonly #ready: Promise<void>
-
-  constructor(moments: Moments, hash: Hash) {
-    this.#moments = moments
-    this.#index = new HashIndex(hash)
-    this.#ready = this.#build(moments.retain())
-    // The walks that wait for it tell.
-    this.#ready.catch(() => undefined)
-  }
-
-  /**
-   * Ids of paths whose hashes may lie in `from` ≤ hash < `to`, as they are now.
-   * @returns `ready` if they can be read only after that
-   */
-  range(from: string, to: string): { leaves: () => Leaves; ready?: Promise<void> } {
-    let leaves: Leaves = []
-    const read = () => {
-      leaves = this.#index.leaves(from, to)
+  /** The rows in a range of hashes, in their order. Undefined asks for a pause. */
+  *rows(connection: Connection, { hash, from, to }: HashOrder): Generator<Row | undefined, void> {
+    const added = connection.rows(
+      'SELECT id, path FROM versions WHERE id > ? ORDER BY id',
+      this.#lastId,
+    )
+    let count = 0
+    for (const [id, path] of added) {
+      // Another walk may have gone ahead during a pause.
+      if (Number(id) > this.#lastId) this.#add(Number(id), leafOf(pathHash(String(path), hash)))
+      if (++count % SCAN_CHUNK === 0) yield undefined
     }
-    if (this.#later !== undefined) return { leaves: () => leaves, ready: this.#ready.then(read) }
-    read()
-    return { leaves: () => leaves }
-  }
-
-  /** Puts what a leaf has in order, without what lies outside of the range. */
-  sorted(found: readonly Held[], from: string, to: string): Held[] {
-    return this.#index.sorted(found, from, to)
-  }
-
-  /** @param ids as the thread that writes tells them */
-  follow(steps: readonly HeldStep[], ids: readonly number[]): void {
-    for (const [at, { path }] of steps.entries()) {
-      const id = ids[at]!
-      if (id === 0) continue
-      const change = () => (id > 0 ? this.#index.add(path, id) : this.#index.remove(path, -id))
-      if (this.#later === undefined) change()
-      else this.#later.push(change)
-    }
-  }
-
-  async #build(connection: Connection): Promise<void> {
-    try {
-      let count = 0
-      for (const [id, path] of connection.rows('SELECT id, path FROM versions')) {
-        this.#index.add(path as string, Number(id))
-        if (++count % AT_ONCE === 0) await new Promise((resolve) => setImmediate(resolve))
+    for (let leaf = leafOf(from), last = leafOf(to); leaf <= last; leaf++) {
+      const found: [hash: string, row: Row][] = []
+      for (const id of this.#leaves.get(leaf) ?? []) {
+        const row = connection.get(`${SELECT} WHERE id = ?`, id)
+        if (row !== undefined) found.push([pathHash(String(row[0]), hash), row])
       }
-    } finally {
-      this.#moments.release(connection)
+      found.sort(([a], [b]) => (a < b ? -1 : 1))
+      for (const [hashed, row] of found) if (hashed >= from && hashed < to) yield row
     }
-    // Walks that wait for this go on first: what they show is from before these changes.
-    setImmediate(() => {
-      this.#later?.forEach((change) => change())
-      this.#later = undefined
-    })
   }
+
+  #add(id: number, leaf: number): void {
+    const ids = this.#leaves.get(leaf)
+    if (ids === undefined) this.#leaves.set(leaf, [id])
+    else ids.push(id)
+    this.#lastId = id
+    this.size++
+  }
+}
+
+/** The leaf of a hash or bound. A bound may end in a character above all digits, such as `a3g`. */
+function leafOf(bound: string): number {
+  const [digits] = /^[0-9a-f]*/.exec(bound.slice(0, DIGEST_LEVELS))!
+  return parseInt(digits.padEnd(DIGEST_LEVELS, digits === bound ? '0' : 'f'), 16)
 }

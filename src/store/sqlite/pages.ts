@@ -1,4 +1,4 @@
-import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
+import { closeSync, existsSync, fstatSync, openSync, readSync } from 'node:fs'
 import type { Row, Value } from './driver.ts'
 import { PAGE_BYTES } from './schema.ts'
 
@@ -24,27 +24,24 @@ const LEAST_LOCAL = Math.floor(((PAGE_BYTES - 12) * 32) / 255) - 23
 /** Bytes of whole numbers by their kind. */
 const INTEGER_BYTES = [0, 1, 2, 3, 4, 6, 8]
 
-/** A row with its id. */
-export interface FoundRow {
-  readonly id: bigint
-  readonly row: Row
-}
-
 /** The pages of a database, with those of its log in their place. */
 export class Pages {
   readonly #file: number
   readonly #log: number | undefined
   /** Where the newest version of a page lies in the log. */
   readonly #logged = new Map<number, number>()
-  /** Number of pages. */
-  readonly count: number
 
   constructor(path: string) {
     this.#file = openSync(path, 'r')
-    this.#log = openLog(`${path}-wal`)
+    this.#log = existsSync(`${path}-wal`) ? openSync(`${path}-wal`, 'r') : undefined
     this.#readLog()
+  }
+
+  /** The numbers of all pages in the file or its log. */
+  *numbers(): Generator<number, void> {
     const inFile = Math.floor(fstatSync(this.#file).size / PAGE_BYTES)
-    this.count = Math.max(inFile, ...this.#logged.keys())
+    for (let page = 1; page <= inFile; page++) yield page
+    for (const page of this.#logged.keys()) if (page > inFile) yield page
   }
 
   close(): void {
@@ -52,8 +49,8 @@ export class Pages {
     if (this.#log !== undefined) closeSync(this.#log)
   }
 
-  /** The rows of a page that can be read, if it has rows of a table. */
-  *rows(number: number): Generator<FoundRow, void> {
+  /** The readable rows of a page. Rows of tables without a column `id` come empty. */
+  *rows(number: number): Generator<Row, void> {
     const page = this.#page(number)
     const head = number === 1 ? 100 : 0
     if (page?.[head] !== LEAF || this.#isFree(number)) return
@@ -92,10 +89,12 @@ export class Pages {
     return this.#page(map)?.[MAP_ENTRY_BYTES * (number - map - 1)] === FREE
   }
 
-  #cell(page: Buffer, start: number): FoundRow {
+  #cell(page: Buffer, start: number): Row {
     const [size, idAt] = varint(page, start)
     const [id, at] = varint(page, idAt)
-    return { id, row: rowIn(this.#payload(page, at, Number(size))) }
+    const [alias, ...columns] = rowIn(this.#payload(page, at, Number(size)))
+    // SQLite stores NULL for a column that is the id of the row.
+    return alias === null ? [id, ...columns] : []
   }
 
   /** The bytes of a row; the end of a long one lies on pages of its own. */
@@ -112,15 +111,6 @@ export class Pages {
       next = more.readUInt32BE(0)
     }
     return Buffer.concat(pieces)
-  }
-}
-
-function openLog(path: string): number | undefined {
-  try {
-    return openSync(path, 'r')
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
-    throw error
   }
 }
 

@@ -1,212 +1,209 @@
-import { messageOf } from '../../core/errors.ts'
-import type { Loss, LossListener, Trouble, TroubleListener } from '../engine.ts'
-import { assertInPlace, CORRUPT, isDamage, needsReopening, SqliteError } from './failure.ts'
-import { LEAST_BYTES, Reserve } from './reserve.ts'
-import { openSession, type Session } from './session.ts'
-import type { Notice } from './writer.ts'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
+import type { LossListener, Trouble, TroubleListener } from '../engine.ts'
+import type { StoreStep } from '../store-engine.ts'
+import { inspectIndexes } from './check.ts'
+import { codeOf, isDamage, MUST_REOPEN } from './failure.ts'
+import { fillReserve, MEBIBYTE, releaseReserve } from './reserve.ts'
+import { LOG_BYTES } from './schema.ts'
+import { Session } from './session.ts'
 
-/** Shortest and longest wait between two tries. */
+/** Shortest and longest wait between two probes of a failing disk. */
 const FIRST_WAIT_MS = 50
 const LONGEST_WAIT_MS = 2000
 
-/** Interval at which a full disk is checked, and the free space from which on it no longer counts as full. */
+/** Interval at which a full disk is checked. */
 const ROOM_CHECK_MS = 1000
-const ROOM_BYTES = 4 * 1024 * 1024
 
-/** Length of the log from which on slow readers have to leave their moments: 64 MB. */
-const MOST_LOG_PAGES = 32 * 1024
+/** Room for deletes in the reserve. A full disk needs as much again to take all writes. */
+const MARGIN_BYTES = 4 * MEBIBYTE
 
-/**
- * Finds out after an error of the disk when writes work again, and opens a damaged database anew, with what is left of it.
- * Meanwhile what is there goes on being read.
- */
-export class Recovery {
+const FULL = 'no room is left on it'
+
+/** The writing half of the engine: runs writes and upkeep in turn, and recovers from failures of the disk. */
+export class RecoveringEngine {
+  trouble: Trouble | undefined
+  reopening: Promise<void> | undefined
+  protected session: Session
   readonly #dir: string
-  readonly #reserve: Reserve | undefined
-  /** Tells whether there is room for writes. */
-  readonly #probe: Reserve
-  readonly #listeners: TroubleListener[] = []
+  readonly #unlock: () => void
+  readonly #troubleListeners: TroubleListener[] = []
   readonly #lossListeners: LossListener[] = []
-  #session: Session
-  #trouble: Trouble | undefined
-  #recovering: Promise<void> | undefined
-  #reopening: Promise<void> | undefined
-  #isClosed = false
-  #wake: () => void = () => undefined
+  readonly #closing = new AbortController()
+  /** Undefined if the engine keeps no reserve. */
+  #reservedBytes: number | undefined
   #roomCheck: NodeJS.Timeout | undefined
-  /** The number of looks at the free space; only the result of the latest one counts. */
-  #looks = 0
+  #lastTask: Promise<unknown> = Promise.resolve()
+  #closed: Promise<void> | undefined
 
-  static async open(dir: string, reserve: Reserve | undefined): Promise<Recovery> {
-    const early: Notice[] = []
-    let hear = (notice: Notice): unknown => early.push(notice)
-    const session = await openSession(dir, (notice) => hear(notice))
-    const recovery = new Recovery(dir, reserve, session)
-    hear = (notice) => recovery.#hear(notice)
-    early.forEach(hear)
-    await recovery.keepRoom()
-    return recovery
-  }
-
-  /** Use {@link Recovery.open}. */
-  constructor(dir: string, reserve: Reserve | undefined, session: Session) {
+  constructor(dir: string, session: Session, unlock: () => void) {
     this.#dir = dir
-    this.#reserve = reserve
-    this.#probe = new Reserve(dir, LEAST_BYTES)
-    this.#session = session
+    this.session = session
+    this.#unlock = unlock
+    inspectIndexes(session.writer, this.#closing.signal).catch((error: unknown) =>
+      this.readFailed(error),
+    )
   }
 
-  get session(): Session {
-    return this.#session
-  }
-
-  get trouble(): Trouble | undefined {
-    return this.#trouble
-  }
-
-  /** Resolves once the database was opened anew, or could not be. */
-  get reopening(): Promise<void> | undefined {
-    return this.#reopening
-  }
-
-  watch(listener: TroubleListener): void {
-    this.#listeners.push(listener)
+  watchTrouble(listener: TroubleListener): void {
+    this.#troubleListeners.push(listener)
   }
 
   watchLoss(listener: LossListener): void {
     this.#lossListeners.push(listener)
-    const loss = this.#loss()
-    if (loss !== undefined) listener(loss)
+    this.#reportLoss(listener)
   }
 
-  /**
-   * Resolves once writes work again: by then nothing is left of one that failed. Rejects with the error if the engine is
-   * closed before.
-   */
-  recover(error: unknown): Promise<void> {
-    this.#recovering ??= this.#recover(error).finally(() => (this.#recovering = undefined))
-    return this.#recovering
+  /** Keeps a reserve from now on, so that a full disk still takes deletes. */
+  keepReserve(): Promise<void> {
+    this.#reservedBytes = 0
+    return this.#inTurn(() => this.#keepRoom())
   }
 
-  /** Keeps as much room as the log needs by now. Where there is none, the disk counts as full before a write fails. */
-  async keepRoom(): Promise<void> {
-    const reserve = this.#reserve
-    if (reserve === undefined || this.#trouble !== undefined || (await reserve.grow())) return
-    await this.#watchRoom('no room is left on it')
-  }
-
-  /** Ends all waiting: who waits gets the error of the disk. */
-  stop(): void {
-    this.#isClosed = true
-    clearTimeout(this.#roomCheck)
-    this.#wake()
-  }
-
-  async close(): Promise<void> {
-    await this.#recovering?.catch(() => undefined)
-    await this.#reopening
-    await this.#session.close()
-  }
-
-  #hear({ fault, logPages = 0 }: Notice): void {
-    if (logPages > MOST_LOG_PAGES) this.#session.moments.clear()
-    if (fault === undefined) return
-    // If the engine is closed meanwhile, the next start finds it again.
-    this.recover(new SqliteError(fault, CORRUPT)).catch(() => undefined)
-  }
-
-  #loss(): Loss | undefined {
-    const { lost, writer } = this.#session
-    return lost && { ...lost, settle: async () => void (await writer.ask('settle')) }
-  }
-
-  async #recover(error: unknown): Promise<void> {
-    const why = messageOf(error)
-    clearTimeout(this.#roomCheck)
-    this.#looks++
-    this.#tell({ kind: 'failed', why })
-    await this.#reserve?.giveBack()
-    let last = error
-    for (let waitMs = FIRST_WAIT_MS; ; waitMs = Math.min(waitMs * 2, LONGEST_WAIT_MS)) {
-      if (needsReopening(last)) await this.#reopen(isDamage(last))
-      const failure = await this.#failure()
-      if (failure === undefined) break
-      // A database that could not be opened anew stays damaged.
-      if (!needsReopening(last)) last = failure
-      if (!this.#isClosed) await this.#sleep(waitMs)
-      if (this.#isClosed) throw error
-    }
-    if (this.#reserve === undefined) this.#tell(undefined)
-    else await this.#watchRoom(why)
-  }
-
-  /** Tries writes out: some limits are told by no figure of the file system. */
-  async #failure(): Promise<unknown> {
-    try {
-      await this.#probe.fill()
-      await this.#probe.giveBack()
-      assertInPlace(await this.#session.writer.ask('try'))
-      this.#session.moments.assertReadable()
-      return undefined
-    } catch (error) {
-      await this.#probe.giveBack()
-      return error
-    }
-  }
-
-  /** Closes the database and opens it, if that is possible now; of a damaged one what is left of it. */
-  async #reopen(isDamaged: boolean): Promise<void> {
-    let done = (): void => undefined
-    this.#reopening = new Promise((resolve) => (done = resolve))
-    try {
-      await this.#session.close()
-      this.#session = await openSession(this.#dir, (notice) => this.#hear(notice), isDamaged)
-      const loss = this.#loss()
-      if (loss !== undefined) for (const listener of this.#lossListeners) listener(loss)
-    } catch {
-      // It is tried again.
-    } finally {
-      this.#reopening = undefined
-      done()
-    }
-  }
-
-  /** Takes all writes again as soon as the reserve can be kept again; until then, deletes. */
-  async #watchRoom(why: string): Promise<void> {
-    if (this.#isClosed) return
-    const reserve = this.#reserve!
-    const wasFull = this.#trouble !== undefined
-    clearTimeout(this.#roomCheck)
-    const look = ++this.#looks
-    let trouble: Trouble | undefined
-    try {
-      // Deletes leave free pages, and a log that was moved into the database is room too. That takes room first.
-      await reserve.giveBack()
-      await this.#session.writer.ask('shrink')
-      await reserve.fill(wasFull ? ROOM_BYTES : 0)
-    } catch {
-      await reserve.giveBack()
-      trouble = { kind: 'full', why }
-    }
-    // A write has failed meanwhile: that is told until writes work, which needs the room.
-    if (look !== this.#looks) return reserve.giveBack()
-    if (wasFull || trouble !== undefined) this.#tell(trouble)
-    if (trouble === undefined || this.#isClosed) return
-    this.#roomCheck = setTimeout(() => void this.#watchRoom(why), ROOM_CHECK_MS)
-  }
-
-  #tell(trouble: Trouble | undefined): void {
-    this.#trouble = trouble
-    for (const listener of this.#listeners) listener(trouble)
-  }
-
-  #sleep(ms: number): Promise<void> {
-    return new Promise((resolve) => {
-      const timer = setTimeout(resolve, ms)
-      this.#wake = () => {
-        clearTimeout(timer)
-        resolve()
+  async write(steps: readonly StoreStep[], shown?: () => void): Promise<void> {
+    if (this.trouble?.kind === 'failed') throw skerryError('STORE_FAILED', this.trouble.why)
+    const written = this.#inTurn(async () => {
+      try {
+        await this.#write(steps, shown)
+      } finally {
+        await this.#keepRoom()
       }
     })
+    // After a failed checkpoint the log grows, until a write reports the fault.
+    void this.#inTurn(async () => {
+      if (this.session.logBytes > LOG_BYTES) await this.session.checkpoint()
+    })
+    await written
+  }
+
+  compact(): Promise<void> {
+    return this.#inTurn(() => this.session.shrink())
+  }
+
+  close(): Promise<void> {
+    this.#closing.abort()
+    return (this.#closed ??= this.#inTurn(async () => {
+      clearTimeout(this.#roomCheck)
+      await this.session.close().finally(this.#unlock)
+    }))
+  }
+
+  /** Starts a salvage if a read has met damage. @returns the error for the reader */
+  protected readFailed(error: unknown): Error {
+    const { session, trouble } = this
+    if (this.#closed !== undefined) return skerryError('STORE_CLOSED')
+    if (session.isClosed && trouble) return skerryErrorFrom(error, 'STORE_FAILED', trouble.why)
+    if (isDamage(error) && trouble?.kind !== 'failed') {
+      void this.#inTurn(async () => {
+if (session === this.session && (await this.#recover(error))) await this.#keepRoom()
+})
+    }
+    return skerryErrorFrom(error, 'STORE_UNREADABLE', messageOf(error))
+  }
+
+  /** Runs a task after all earlier ones. Its caller may ignore a failure. */
+  #inTurn<Result>(task: () => Promise<Result>): Promise<Result> {
+    const result = this.#lastTask.then(task)
+    this.#lastTask = result.catch(() => undefined)
+    return result
+  }
+
+  async #write(steps: readonly StoreStep[], shown?: () => void): Promise<void> {
+    // Only a close leaves a failure behind for the next task.
+    if (this.session.isClosed || this.trouble?.kind === 'failed') throw skerryError('STORE_CLOSED')
+    const { snapshots, writes } = this.session
+    let unpin: (() => void) | undefined
+    try {
+      snapshots.prepare()
+      // Readers stay in this snapshot until the store's caches follow, in `shown`.
+      unpin = snapshots.pin()
+      await this.session.write(steps)
+    } catch (error) {
+      const why = messageOf(error)
+      if (!(await this.#recover(error))) throw skerryErrorFrom(error, 'WRITE_UNSETTLED', why)
+      if (this.session.writes <= writes) throw skerryErrorFrom(error, 'WRITE_FAILED', why)
+    } finally {
+      unpin?.()
+    }
+    this.session.snapshots.advance()
+    shown?.()
+  }
+
+  /** Waits until writes work again. False if the engine is closed before. */
+  async #recover(cause: unknown): Promise<boolean> {
+    const { signal } = this.#closing
+    this.#report({ kind: 'failed', why: messageOf(cause) })
+    let failure = cause
+    for (
+      let waitMs = FIRST_WAIT_MS;
+      !signal.aborted;
+      waitMs = Math.min(2 * waitMs, LONGEST_WAIT_MS)
+    ) {
+      try {
+        await releaseReserve(this.#dir)
+        if (isDamage(failure) || codeOf(failure) === MUST_REOPEN)
+          await this.#reopen(isDamage(failure))
+        // A small write may fit where the failed one did not. Some limits show only as a file is written.
+        const room = await fillReserve(this.#dir, MEBIBYTE)
+await releaseReserve(this.#dir)
+        if (room === 0) throw new Error(FULL)
+        await this.session.probe()
+        return true
+      } catch (error) {
+        // A failed reopening is repeated for its first reason.
+        if (!this.session.isClosed) failure = error
+        await sleep(waitMs, undefined, { signal }).catch(() => undefined)
+      }
+    }
+    return false
+  }
+
+  async #reopen(isDamaged: boolean): Promise<void> {
+    const opened = this.session.close().then(async () => {
+      this.session = await Session.open(this.#dir, isDamaged)
+    })
+    this.reopening = opened.catch(() => undefined)
+    await opened.finally(() => (this.reopening = undefined))
+    for (const listener of this.#lossListeners) this.#reportLoss(listener)
+  }
+
+  /** Ends a recovery, and grows the reserve with the log. So the disk counts as full before a write fails. */
+  async #keepRoom(): Promise<void> {
+    if (this.#closed !== undefined) return
+    if (this.trouble?.kind === 'failed') return this.#checkRoom(this.trouble.why)
+    const needed = MARGIN_BYTES + Math.min(this.session.logBytes, 2 * LOG_BYTES)
+    if (this.trouble !== undefined || (this.#reservedBytes ?? Infinity) >= needed) return
+    // The next write reports any other fault.
+    this.#reservedBytes = await fillReserve(this.#dir, needed, MEBIBYTE).catch(() => needed)
+    if (this.#reservedBytes === 0) await this.#checkRoom(FULL)
+  }
+
+  /** Takes all writes if the reserve fits on the disk. Otherwise takes deletes only, and checks again. */
+  async #checkRoom(why: string): Promise<void> {
+    if (this.#reservedBytes === undefined) return this.#report(undefined)
+    clearTimeout(this.#roomCheck)
+    await releaseReserve(this.#dir)
+    const spare = this.trouble === undefined ? 0 : MARGIN_BYTES
+    const filled = this.session.shrink().then(() => fillReserve(this.#dir, MARGIN_BYTES, spare))
+    this.#reservedBytes = await filled.catch(() => 0)
+    if (this.#reservedBytes > 0) return this.#report(undefined)
+    await releaseReserve(this.#dir)
+    this.#report({ kind: 'full', why })
+    this.#roomCheck = setTimeout(() => {
+      if (this.#closed === undefined && this.trouble?.kind === 'full')
+        void this.#inTurn(() => this.#checkRoom(why))
+    }, ROOM_CHECK_MS)
+  }
+
+  #report(trouble: Trouble | undefined): void {
+    if (trouble?.kind === this.trouble?.kind && trouble?.why === this.trouble?.why) return
+    this.trouble = trouble
+    for (const listener of this.#troubleListeners) listener(trouble)
+  }
+
+  #reportLoss(listener: LossListener): void {
+    const { loss, writer } = this.session
+    const settle = () => this.#inTurn(() => writer.call('exec', 'DELETE FROM losses'))
+    if (loss !== undefined) listener({ ...loss, settle })
   }
 }

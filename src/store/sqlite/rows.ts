@@ -10,81 +10,56 @@ import {
 } from '../../core/codec.ts'
 import { type Entry, stampOf } from '../../core/entry.ts'
 import { depthOf } from '../../core/path.ts'
-import type { EngineOp } from '../engine.ts'
 import type { Held } from '../held.ts'
 import { readReplaced, replacedTuple } from '../layout.ts'
-import type { HeldStep } from '../store-engine.ts'
-import type { Row, Value } from './driver.ts'
+import type { Connection, Row } from './driver.ts'
 
-// How records and held versions lie in the tables of `schema.ts`. The last column of a row is the CRC-32 of the others.
+// Encodes records and versions as rows of the tables in `schema.ts`. The column `sum` is the CRC-32 of the others.
 
 /** Columns of `versions` that {@link heldOf} reads. */
 export const HELD = 'path, created, updated, origin, data, seq, source, more, sum, id'
 
 /** Columns of `deferred` that it reads, in addition, of a version that waits. */
-export const DEFERRED = 'created, updated, origin, data, overrules, sum'
-
-/** Values of steps, one behind the other, as the thread that writes takes them. */
-export type Steps = (Value | Row)[]
+const DEFERRED = 'created, updated, origin, data, overrules, sum'
 
 /** The state of the version that readers see. */
 const NEWEST = 0
 const NOTHING_SEEN = 1
 const OLDER_SEEN = 2
 
-/** Adds a step with a record: key, value and checksum. No value stands for a delete. */
-export function addRecord(steps: Steps, { key, value }: EngineOp): void {
-  if (value === undefined) steps.push(key, null, null)
-  else steps.push(key, value, recordSum(key, value))
-}
-
-function recordSum(key: string, value: Uint8Array): number {
+export function recordSum(key: string, value: Uint8Array): number {
   const sum = crc32(key)
   // Of no bytes zlib may find the sum 0, whatever stands before them.
   return value.length === 0 ? sum : crc32(value, sum)
 }
 
-/** The value of a record; undefined if it is not what was written. */
-export function valueOf(key: string, value: Uint8Array, sum: Value): Uint8Array | undefined {
-  return recordSum(key, value) === Number(sum) ? value : undefined
+/** Decodes the columns `key, value, sum` of a record; undefined if its checksum fails. */
+export function valueOf([key, value, sum]: Row): Uint8Array | undefined {
+  const isWhole = value instanceof Uint8Array && recordSum(String(key), value) === Number(sum)
+  return isWhole ? value : undefined
 }
 
-/**
- * Adds a step with what is held at a path: all columns of `versions` but the id, those of `deferred` if a version waits, and
- * whether the path is new. No checksum stands for a path that goes.
- */
-export function addHeld(steps: Steps, { path, held, old }: HeldStep): void {
-  if (held === undefined) {
-    steps.push(path, depthOf(path), null, null, null, null, null, null, null, null, null, 0)
-    return
-  }
+/** The column `created`: negative where nothing is visible. */
+export function createdOf({ entry, visibleEntry }: Held): bigint {
+  const shown = visibleEntry === undefined ? entry : visibleEntry
+  return shown === null || shown.data === null ? ~(shown?.created ?? 0n) : shown.created
+}
+
+/** The columns of `versions`. */
+export function versionRow(id: number, path: string, held: Held): Row {
   const { entry, seq, from, visibleEntry } = held
   const shown = visibleEntry === undefined ? entry : visibleEntry
   const data = wellFormed(shown?.data ?? null)
-  const created = data === null ? ~(shown?.created ?? 0n) : shown!.created
+  const created = createdOf(held)
   const updated = shown?.updated ?? 0n
   const origin = shown?.origin ?? ''
   const more = moreOf(held)
   const sum = sumOf([path, created, updated, origin, seq, from, data], more)
-  const deferred = visibleEntry === undefined ? null : deferredRow(entry)
-  steps.push(
-    path,
-    depthOf(path),
-    created,
-    updated,
-    origin,
-    seq,
-    from,
-    more,
-    sum,
-    data,
-    deferred,
-    old === undefined ? 1 : 0,
-  )
+  return [id, depthOf(path), path, created, updated, origin, seq, from, more, sum, data]
 }
 
 /** The columns of `deferred` but the id. */
-function deferredRow(entry: Entry): Row {
+export function deferredRow(entry: Entry): Row {
   const { created, updated, origin, overrules = false } = entry
   const data = wellFormed(entry.data)
   const columns = [created, updated, origin, data, BigInt(overrules)]
@@ -109,25 +84,12 @@ function moreOf({ entry, visibleEntry, replaced }: Held): Uint8Array | null {
   return pack(tuple)
 }
 
-/**
- * What is held at a path; undefined if the row is not what was written.
- * @param deferredOf reads the columns {@link DEFERRED} by the id of a row
- */
-export function heldOf(row: Row, deferredOf: (id: Value) => Row | undefined): Held | undefined {
-  const [path, created, updated, origin, data, seq, source, more, sum, id] = row as [
-    ...[
-      string,
-      bigint,
-      bigint,
-      string,
-      string | null,
-      bigint,
-      string,
-      Uint8Array | null,
-      bigint,
-      bigint,
-    ],
-  ]
+type HeldRow = [string, bigint, bigint, string, string | null, bigint, string, Uint8Array | null]
+
+/** Decodes the columns {@link HELD}; undefined if a checksum fails. */
+export function heldOf(row: Row, connection: Connection): Held | undefined {
+  const [path, created, updated, origin, data, seq, source, more] = row as HeldRow
+  const { 8: sum, 9: id } = row
   if (sumOf([path, created, updated, origin, seq, source, data], more) !== Number(sum))
     return undefined
   const entry = { path, created: data === null ? ~created : created, updated, origin, data }
@@ -140,7 +102,7 @@ export function heldOf(row: Row, deferredOf: (id: Value) => Row | undefined): He
   )
   const rest = replaced === null ? {} : { replaced: readReplaced(replaced) }
   if (state === NEWEST) return { ...held, entry: shown, ...rest }
-  const deferred = deferredOf(id)
+  const deferred = connection.get(`SELECT ${DEFERRED} FROM deferred WHERE id = ?`, id!)
   const newest = deferred && deferredEntry(path, deferred)
   const visibleEntry = state === NOTHING_SEEN ? null : shown
   return newest && { ...held, entry: withAuthor(newest, readAuthor(author)), visibleEntry, ...rest }
@@ -157,7 +119,8 @@ function deferredEntry(path: string, row: Row): Entry | undefined {
 
 function sumOf(columns: readonly (string | bigint | number | null)[], more: Uint8Array | null) {
   const sum = crc32(columns.join('\n'))
-  return more === null ? sum : crc32(more, sum)
+  // Damage may have changed the type of a column.
+  return more instanceof Uint8Array ? crc32(more, sum) : more === null ? sum : NaN
 }
 
 /** Halves of characters can't be stored: they become what UTF-8 has for them. */

@@ -1,99 +1,94 @@
 import { existsSync } from 'node:fs'
 import { rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { skerryError } from '../../core/errors.ts'
 import { depthOf } from '../../core/path.ts'
-import { type Database, openDatabase, type Row } from './driver.ts'
-import { makePrivateFile } from './files.ts'
-import { markIn } from './mark.ts'
+import { Connection, openDatabase, type Row } from './driver.ts'
+import { makePrivateFile, MARK, readMark, syncPath } from './files.ts'
 import { Pages } from './pages.ts'
-import { DATABASE, FOUNDATION, LOSE, TABLES } from './schema.ts'
+import { DATABASE, FOUNDATION, LIST_NEW, LOSE, TABLES } from './schema.ts'
 
-/** What can be read of a damaged database, while it is gathered, and once it is all there. */
+/** The new database while it is filled, and once it is complete. */
 const UNFINISHED = 'data.new'
 const SALVAGED = 'data.salvaged'
 
-/** The damaged database is kept, until it is deleted by hand or the next one is damaged. */
+/** The damaged database stays under this name, until a person or the next salvage removes it. */
 const DAMAGED = 'data.damaged'
 
-/** Pages that are read before others get their turn. */
-const AT_ONCE = 200
+/** Pages that are read in one turn of the event loop. */
+const TURN_PAGES = 200
 
-/** Columns of the tables that are copied, besides the id. */
-const COLUMNS = { records: 3, deferred: 7, versions: 10 }
+/** The tables to copy, each with a test of its keys. Checksums find other damage. */
+const COPIED: Record<string, (row: Row) => boolean> = {
+  versions: ([, depth, path]) => typeof path === 'string' && depth === BigInt(depthOf(path)),
+  records: ([, key]) => typeof key === 'string',
+  deferred: () => true,
+}
 
 /**
- * Puts a new database in the place of a damaged one, with all of its rows that can be read. Nobody may have it open.
- * @returns false if there is nothing to be read
+ * Replaces a damaged, closed database by a new one with all readable rows.
+ * @throws SKERRY_DATA_DIR_DAMAGED if there are none
  */
-export async function salvage(dir: string): Promise<boolean> {
+export async function salvage(dir: string): Promise<void> {
   const made = join(dir, UNFINISHED)
   await rm(made, { force: true })
   makePrivateFile(made)
-  const database = openDatabase(made)
-  const pages = new Pages(join(dir, DATABASE))
-  let found: number
+  // An unfinished file is thrown away, so it needs no log.
+  const target = new Connection(
+    openDatabase(made),
+    `${FOUNDATION} PRAGMA journal_mode = MEMORY; BEGIN; ${TABLES}`,
+  )
   try {
-    database.exec(`PRAGMA synchronous = OFF; ${FOUNDATION} ${TABLES} BEGIN`)
-    found = await copyRows(pages, database)
-    const seq = database.prepare('SELECT coalesce(max(seq), 0) AS seq FROM versions').get()
-    const newest = (seq as unknown as { seq: number }).seq
-    const paths = 'SELECT count(*) FROM versions'
-    // Its list of changes is written anew when it is read.
-    const changes = `INSERT INTO changes VALUES (?, '[]', ?, (${paths}), -1)`
-    database.prepare(changes).run(newest, await markIn(dir))
-    database.prepare(LOSE).run(`${DATABASE} can't be read in full`, 1)
-    database.exec('COMMIT; PRAGMA synchronous = FULL; PRAGMA wal_checkpoint(TRUNCATE)')
+    await copyRows(dir, target).finally(() => target.close())
+    await rename(made, join(dir, SALVAGED))
   } finally {
-    pages.close()
-    database.close()
+    await rm(made, { force: true })
   }
-  if (found === 0) await rm(made)
-  else await rename(made, join(dir, SALVAGED))
   await finishSalvage(dir)
-  return found > 0
 }
 
 /** Gives a salvaged database its name, if there is one. */
 export async function finishSalvage(dir: string): Promise<void> {
-  const file = join(dir, DATABASE)
-  const salvaged = join(dir, SALVAGED)
+  const [file, salvaged] = [join(dir, DATABASE), join(dir, SALVAGED)]
   if (!existsSync(salvaged)) return
-  if (existsSync(file)) await rename(file, join(dir, DAMAGED))
-  // SQLite would put what is in the old log into the new database.
-  await rm(`${file}-wal`, { force: true })
+  await syncPath(salvaged)
+  // SQLite would apply the old log to the new database.
+  for (const end of ['', '-wal']) {
+    if (existsSync(file + end)) await rename(file + end, join(dir, DAMAGED + end))
+  }
   await rm(`${file}-shm`, { force: true })
+  await syncPath(dir)
   await rename(salvaged, file)
+  await syncPath(dir)
 }
 
-/** @returns how many rows there are */
-async function copyRows(pages: Pages, database: Database): Promise<number> {
-  const into = Object.entries(COLUMNS).map(([table, columns]) => {
-    const sql = `INSERT OR IGNORE INTO ${table} VALUES (?${', ?'.repeat(columns)})`
-    return [columns + 1, database.prepare(sql)] as const
-  })
-  const statements = new Map(into)
+async function copyRows(dir: string, target: Connection): Promise<void> {
+  // A page does not name its table, but each table has another number of columns.
+  const columns = 'SELECT count(*) FROM pragma_table_info(?)'
+  const tables = new Map(Object.keys(COPIED).map((name) => [target.number(columns, name), name]))
+  const pages = new Pages(join(dir, DATABASE))
   let found = 0
-  for (let page = 1; page <= pages.count; page++) {
-    for (const { id, row } of pages.rows(page)) {
-      // Each table has another number of columns.
-      const statement = isPlausible(row) ? statements.get(row.length) : undefined
-      if (statement === undefined) continue
-      statement.run(id, ...row.slice(1))
-      found++
+  try {
+    for (const page of pages.numbers()) {
+      for (const row of pages.rows(page)) {
+        const table = tables.get(row.length)
+        if (table === undefined || !COPIED[table]!(row)) continue
+        found += target.run(
+          `INSERT OR IGNORE INTO ${table} VALUES (${row.map(() => '?').join()})`,
+          ...row,
+        )
+      }
+      if (page % TURN_PAGES === 0) await nextTurn()
     }
-    if (page % AT_ONCE === 0) await new Promise((resolve) => setImmediate(resolve))
+  } finally {
+    pages.close()
   }
-  return found
-}
-
-/** False for rows that could not be read back. What else is damaged is found by the checksum. */
-function isPlausible(row: Row): boolean {
-  const [id, second, third] = row
-  // The id lies beside the row.
-  if (id !== null) return false
-  if (row.length === COLUMNS.records + 1) {
-    return typeof second === 'string' && third instanceof Uint8Array
-  }
-  if (row.length !== COLUMNS.versions + 1) return true
-  return typeof third === 'string' && second === BigInt(depthOf(third))
+  if (found === 0)
+    throw skerryError('DATA_DIR_DAMAGED', dir, `nothing in '${DATABASE}' can be read`)
+  target.run('DELETE FROM deferred WHERE id NOT IN (SELECT id FROM versions)')
+  target.run(LIST_NEW, -Infinity)
+  target.run('UPDATE progress SET writes = ?', await readMark(join(dir, MARK)))
+  target.run(LOSE, `${DATABASE} can't be read in full`, 1)
+  target.database.exec('COMMIT; PRAGMA journal_mode = WAL')
 }

@@ -1,11 +1,13 @@
+import { FORMAT } from '../layout.ts'
+
 /** The name of the database in a data directory. */
 export const DATABASE = 'data.sqlite'
 
-/**
- * Small pages, since each changed entry writes a page of its own: 4 kB for an overwritten entry with these, and 6 with
- * pages of 4096 bytes.
- */
+/** Pages are small because each overwritten entry puts a whole page on the disk. */
 export const PAGE_BYTES = 2048
+
+/** Size of the log that triggers a checkpoint. SQLite cuts the file back to it whenever the log restarts. */
+export const LOG_BYTES = 16 * 1024 * 1024
 
 /** Tells a database of a node from those of other programs: `Skry` in ASCII. */
 export const APPLICATION = 0x536b7279
@@ -16,14 +18,16 @@ PRAGMA page_size = ${PAGE_BYTES};
 PRAGMA auto_vacuum = INCREMENTAL;
 PRAGMA journal_mode = WAL;
 PRAGMA application_id = ${APPLICATION};
+PRAGMA user_version = ${FORMAT};
 `
 
-/** The settings of each connection. The thread that writes makes all checkpoints. */
+/** The settings of each connection. The writer makes all checkpoints. */
 export const SETTINGS = `
 PRAGMA busy_timeout = 5000;
 PRAGMA synchronous = FULL;
 PRAGMA fullfsync = ON;
 PRAGMA wal_autocheckpoint = 0;
+PRAGMA journal_size_limit = ${LOG_BYTES};
 PRAGMA temp_store = MEMORY;
 PRAGMA cache_size = -16000;
 `
@@ -33,15 +37,15 @@ export function parentOf(path: string): string {
   return `rtrim(${path}, replace(${path}, '/', ''))`
 }
 
-// `versions` has a row for each path, with what readers see there. Where that is nothing, `data` is NULL and `created` is
-// below 0 (its bits are turned), so that lists by creation pass it by. Of a version that waits for its time, what readers see
-// meanwhile lies there, and the version itself in `deferred`.
+// `versions` has a row for each path, with the visible version. Where nothing is visible, `data` is NULL and `created` is
+// inverted to a negative number, so lists by creation skip the row. A deferred version lies in `deferred` under the same id.
 //
-// `changes` is the feed: for each write its last number, and the ids of the rows that it changed. A row whose own number
-// lies elsewhere has changed again since. An index by number would double what an overwritten entry writes. Its last row has
-// the counts of the whole database: writes, paths and listed ids, or -1 while the list is not in order.
+// `changes` is the feed. A row is outdated once its version has another `seq`, and is swept later with its neighbours:
+// an index on `seq` would write one more page for each overwritten entry.
+//
+// `progress` has one row: the counts of writes and of probes after failures, and the position of the sweep.
 export const TABLES = `
-CREATE TABLE IF NOT EXISTS versions (
+CREATE TABLE versions (
   id INTEGER PRIMARY KEY,
   depth INTEGER NOT NULL,
   path TEXT NOT NULL,
@@ -54,10 +58,10 @@ CREATE TABLE IF NOT EXISTS versions (
   sum INTEGER NOT NULL,
   data TEXT
 );
-CREATE UNIQUE INDEX IF NOT EXISTS paths ON versions (depth, path);
-CREATE INDEX IF NOT EXISTS creations ON versions (${parentOf('path')}, created);
-CREATE INDEX IF NOT EXISTS deletions ON versions (seq) WHERE data IS NULL;
-CREATE TABLE IF NOT EXISTS deferred (
+CREATE UNIQUE INDEX paths ON versions (depth, path);
+CREATE INDEX creations ON versions (${parentOf('path')}, created);
+CREATE INDEX deletions ON versions (seq) WHERE data IS NULL;
+CREATE TABLE deferred (
   id INTEGER PRIMARY KEY,
   due INTEGER NOT NULL,
   created INTEGER NOT NULL,
@@ -67,25 +71,31 @@ CREATE TABLE IF NOT EXISTS deferred (
   overrules INTEGER NOT NULL,
   sum INTEGER NOT NULL
 );
-CREATE INDEX IF NOT EXISTS dues ON deferred (due);
-CREATE TABLE IF NOT EXISTS changes (
-  seq INTEGER PRIMARY KEY,
-  ids TEXT NOT NULL,
-  writes INTEGER NOT NULL,
-  paths INTEGER NOT NULL,
-  listed INTEGER NOT NULL
-);
-CREATE TABLE IF NOT EXISTS records (
+CREATE INDEX dues ON deferred (due);
+CREATE TABLE changes (seq INTEGER, id INTEGER, PRIMARY KEY (seq, id)) WITHOUT ROWID;
+CREATE TRIGGER replaced AFTER UPDATE OF seq ON versions BEGIN
+  INSERT INTO changes VALUES (new.seq, new.id) ON CONFLICT DO NOTHING;
+  DELETE FROM deferred WHERE id = old.id;
+END;
+CREATE TRIGGER removed AFTER DELETE ON versions BEGIN
+  DELETE FROM deferred WHERE id = old.id;
+END;
+CREATE TABLE progress (writes INTEGER NOT NULL, probes INTEGER NOT NULL, swept INTEGER NOT NULL);
+INSERT INTO progress VALUES (0, 0, 0);
+CREATE TABLE records (
   id INTEGER PRIMARY KEY,
   key TEXT NOT NULL,
   value BLOB NOT NULL,
   sum INTEGER NOT NULL
 );
-CREATE UNIQUE INDEX IF NOT EXISTS keys ON records (key);
-CREATE TABLE IF NOT EXISTS losses (why TEXT NOT NULL, any_age INTEGER NOT NULL);
-CREATE VIEW IF NOT EXISTS entries AS
+CREATE UNIQUE INDEX keys ON records (key);
+CREATE TABLE losses (why TEXT NOT NULL, any_age INTEGER NOT NULL);
+CREATE VIEW entries AS
   SELECT path, created, updated, origin, data FROM versions WHERE data IS NOT NULL;
 `
 
-/** Notes acknowledged writes that are missing, until they are made good. */
+/** Adds the rows above an id to the feed. A trigger for new rows would slow down imports. */
+export const LIST_NEW = 'INSERT OR IGNORE INTO changes SELECT seq, id FROM versions WHERE id > ?'
+
+/** Records a loss of acknowledged writes, until peers have been asked for them. */
 export const LOSE = 'INSERT INTO losses VALUES (?, ?)'

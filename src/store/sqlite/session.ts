@@ -1,160 +1,176 @@
-import { open, readdir, stat } from 'node:fs/promises'
+import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { messageOf, skerryError, SkerryError, skerryErrorFrom } from '../../core/errors.ts'
-import type { Hash } from '../../core/entry.ts'
-import { openDatabase } from './driver.ts'
-import { isDamage } from './failure.ts'
-import { makePrivateFile } from './files.ts'
-import { Hashes } from './hashes.ts'
-import { MARK, markIn } from './mark.ts'
-import { Moments } from './moments.ts'
+import { messageOf, skerryError } from '../../core/errors.ts'
+import type { Loss } from '../engine.ts'
+import { FORMAT } from '../layout.ts'
+import type { StoreStep } from '../store-engine.ts'
+import { assertPresent, isCutShort, missingWrites } from './check.ts'
+import { Commands } from './commands.ts'
+import { connect } from './driver.ts'
+import { isDamage, MUST_REOPEN, sqliteError } from './failure.ts'
+import { makePrivateFile, MARK, markText, readMark } from './files.ts'
+import { HashIndex } from './hashes.ts'
 import { finishSalvage, salvage } from './salvage.ts'
-import { APPLICATION, DATABASE, FOUNDATION, LOSE, PAGE_BYTES, SETTINGS, TABLES } from './schema.ts'
-import { WriterThread } from './thread.ts'
-import { isListed } from './walks.ts'
-import type { Notice } from './writer.ts'
+import { APPLICATION, DATABASE, FOUNDATION, LOG_BYTES, LOSE, TABLES } from './schema.ts'
+import { Snapshots } from './snapshots.ts'
+import { type Command, WriterThread } from './writer.ts'
 
-/** Acknowledged writes that are missing. */
-export interface Lost {
-  readonly why: string
-  readonly isOfAnyAge: boolean
-}
+/** Steps of one message to the writer, which works on them while the next are encoded. */
+const MESSAGE_STEPS = 128
 
-/** A database from when it is opened until it is closed: an engine may have several, one after the other. */
+/** Sizes of the log at which cursors lose their snapshots, and at which writes wait for that. */
+const EVICTING_BYTES = 4 * LOG_BYTES
+const WAITING_BYTES = 8 * LOG_BYTES
+
+/** Free pages go back to the disk in rounds, since each round needs room in the log. */
+const SHRINK_PAGES = 500
+const SHRINK_ROUNDS = 16
+
+/** Counts a write. The constraint on NULL stops it if another process has written since the last one. */
+const COUNT = 'UPDATE progress SET writes = iif(writes = ?, writes + 1, NULL)'
+const SUPERSEDED = 'another process writes to the data directory: stop both, and start one'
+
+/** An open database. Its methods run one at a time; after some failures the engine opens a new session. */
 export class Session {
-  readonly moments: Moments
+  readonly snapshots: Snapshots
   readonly writer: WriterThread
-  /** Writes that were missing when it was opened, or before, and are not made good yet. */
-  readonly lost: Lost | undefined
-  #hashes: Hashes | undefined
-  #closed: Promise<void> | undefined
+  /** Acknowledged writes that were missing when it was opened. */
+  readonly loss: Omit<Loss, 'settle'> | undefined
+  /** The number of the last committed write. */
+  writes: number
+  logBytes = 0
+  isClosed = false
+  readonly #commands: Commands
+  #isSuperseded = false
+  #hashes = new HashIndex()
 
-  constructor(file: string, lost: Lost | undefined, onNotice: (notice: Notice) => void) {
-    this.moments = new Moments(file)
-    this.writer = new WriterThread(file, onNotice)
-    this.lost = lost
+  /**
+   * Opens the database of a directory, makes one, or salvages a damaged one.
+   * @throws SKERRY_DATA_DIR_DAMAGED, SKERRY_DATA_DIR_NEWER, or the error of the disk
+   */
+  static async open(dir: string, isDamaged = false): Promise<Session> {
+    await finishSalvage(dir)
+    await assertPresent(dir)
+    // SQLite gives its other files the mode and owner of the database.
+    for (const name of [MARK, DATABASE]) makePrivateFile(join(dir, name))
+    if (isDamaged || isCutShort(dir)) await salvage(dir)
+    let session: Session | undefined
+    try {
+      session = new Session(dir, await prepare(dir))
+      await session.writer.call('get', 'SELECT 1')
+      return session
+    } catch (error) {
+      await session?.close()
+      if (isDamaged || !isDamage(error)) throw error
+      return Session.open(dir, true)
+    }
   }
 
-  /** The index by hash, if there is one yet. */
-  get hashes(): Hashes | undefined {
+  /** Use {@link Session.open}. */
+  constructor(dir: string, found: Awaited<ReturnType<typeof prepare>>) {
+    this.loss = found.loss
+    this.writes = found.writes
+    this.#commands = found.commands
+    this.snapshots = new Snapshots(join(dir, DATABASE))
+    this.writer = new WriterThread(dir)
+  }
+
+  /** The index by hash. It starts anew once half of its rows may be gone. */
+  get hashes(): HashIndex {
+    if (2 * this.#commands.removed > this.#hashes.size) {
+      this.#hashes = new HashIndex()
+      this.#commands.removed = 0
+    }
     return this.#hashes
   }
 
-  hashesBy(hash: Hash): Hashes {
-    return (this.#hashes ??= new Hashes(this.moments, hash))
-  }
-
-  close(): Promise<void> {
-    this.#closed ??= (async () => {
-      this.moments.close()
-      await this.writer.close()
-    })()
-    return this.#closed
-  }
-}
-
-/**
- * Opens the database in a directory, or makes one where there is none. A damaged one is salvaged.
- * @param isDamaged true if that is known of it
- * @throws SKERRY_DATA_DIR_UNREADABLE, SKERRY_DATA_DIR_DAMAGED
- */
-export async function openSession(
-  dir: string,
-  onNotice: (notice: Notice) => void,
-  isDamaged = false,
-): Promise<Session> {
-  try {
-    await finishSalvage(dir)
-    await assertWhole(dir)
-    const file = join(dir, DATABASE)
-    makePrivateFile(join(dir, MARK))
-    // SQLite gives its other files the mode and owner of this one.
-    makePrivateFile(file)
-    if (isDamaged) await salvageAll(dir)
-    const session = new Session(file, await prepare(dir), onNotice)
-    try {
-      await session.writer.ready
-      if (!isListed(session.moments.current)) await session.writer.ask('list')
-      return session
-    } catch (error) {
-      await session.close()
-      throw error
+  async write(steps: readonly StoreStep[]): Promise<void> {
+    const commands: Command[] = [
+      [COUNT, [this.writes]],
+      ...this.#commands.sweep(this.snapshots.current),
+    ]
+    for (let at = 0; at < steps.length; at += MESSAGE_STEPS) {
+      commands.push(...this.#commands.of(steps.slice(at, at + MESSAGE_STEPS)))
+      if (at + MESSAGE_STEPS < steps.length) this.writer.add(commands.splice(0))
     }
-  } catch (error) {
-    if (error instanceof SkerryError) throw error
-    throw skerryErrorFrom(error, 'DATA_DIR_UNREADABLE', dir, messageOf(error))
+    try {
+      await this.#commit(commands, markText(this.writes + 1))
+    } catch (error) {
+      this.#isSuperseded = messageOf(error).endsWith('progress.writes')
+      throw this.#isSuperseded ? new Error(SUPERSEDED) : error
+    }
+    this.writes++
+  }
+
+  /**
+   * Tries whether writes work, and learns the outcome of a failed one. A failed commit may lie in the log and come to life
+   * after a crash, until this commit overwrites it.
+   */
+  async probe(): Promise<void> {
+    if (this.#isSuperseded) throw new Error(SUPERSEDED)
+    await this.writer.call('rollback')
+    await this.#commit([['UPDATE progress SET probes = probes + 1', []]])
+    this.snapshots.prepare()
+    this.writes = Number((await this.writer.call('get', 'SELECT writes FROM progress'))![0])
+  }
+
+  /** Moves the log into the database. The next write restarts the log, unless a snapshot still needs it. */
+  async checkpoint(): Promise<void> {
+    const mustWait = this.logBytes > WAITING_BYTES
+    if (mustWait) await this.snapshots.evict()
+    else if (this.logBytes > EVICTING_BYTES) void this.snapshots.evict()
+    await this.writer.call('checkpoint', 'PASSIVE')
+    this.snapshots.advance()
+    // Only snapshots from after a whole checkpoint do without the log.
+    if (mustWait) await this.snapshots.evict()
+  }
+
+  /** Gives the log and some free pages back to the disk. */
+  async shrink(): Promise<void> {
+    for (let round = 0; ; round++) {
+      await this.writer.call('checkpoint', 'TRUNCATE')
+      const [free] = (await this.writer.call('get', 'PRAGMA freelist_count'))!
+      if (free === 0n || round === SHRINK_ROUNDS) return
+      await this.writer.call('exec', `PRAGMA incremental_vacuum(${SHRINK_PAGES})`)
+    }
+  }
+
+  async close(): Promise<void> {
+    if (this.isClosed) return
+    this.isClosed = true
+    this.snapshots.close()
+    await this.writer.close()
+  }
+
+  async #commit(commands: readonly Command[], mark?: string): Promise<void> {
+    const result = await this.writer.call('commit', commands, mark)
+    if (result === 'log') throw sqliteError('the log of the database was removed', MUST_REOPEN)
+    if (result === 'database')
+      throw new Error('the data directory was moved or removed: put it back')
+    this.logBytes = result
   }
 }
 
-/**
- * SQLite would begin anew where its file is missing or empty.
- * @throws SKERRY_DATA_DIR_DAMAGED
- */
-export async function assertWhole(dir: string): Promise<void> {
-  const names = await readdir(dir)
-  const isThere = names.includes(DATABASE) && (await stat(join(dir, DATABASE))).size > 0
-  if (isThere || (await markIn(dir)) === 0) return
-  const what = names.includes(DATABASE) ? 'is empty' : 'is missing'
-  throw skerryError('DATA_DIR_DAMAGED', dir, `the file '${DATABASE}' ${what}`)
-}
-
-async function prepare(dir: string): Promise<Lost | undefined> {
-  if (await isCutShort(join(dir, DATABASE))) await salvageAll(dir)
+/** Makes the tables of a new database, and compares an old one with its mark. */
+async function prepare(dir: string) {
+  const connection = connect(join(dir, DATABASE))
   try {
-    return lookThrough(join(dir, DATABASE), await markIn(dir))
-  } catch (error) {
-    if (!isDamage(error)) throw error
-    await salvageAll(dir)
-    return lookThrough(join(dir, DATABASE), 0)
-  }
-}
-
-/** SQLite may take a file without its end as it is. While there is a log, the end may lie in that alone. */
-export async function isCutShort(path: string): Promise<boolean> {
-  const log = await stat(`${path}-wal`).catch(() => undefined)
-  const file = await open(path)
-  try {
-    const { buffer, bytesRead } = await file.read(Buffer.alloc(32), 0, 32, 0)
-    const isLogged = log !== undefined && log.size > 0
-    return (
-      !isLogged &&
-      bytesRead === 32 &&
-      (await file.stat()).size < buffer.readUInt32BE(28) * PAGE_BYTES
-    )
-  } finally {
-    await file.close()
-  }
-}
-
-async function salvageAll(dir: string): Promise<void> {
-  if (await salvage(dir)) return
-  throw skerryError('DATA_DIR_DAMAGED', dir, `nothing in '${DATABASE}' can be read`)
-}
-
-/**
- * Makes the tables that are missing, and finds out what the disk has lost.
- * @param acknowledged number of the last write that is known to have been acknowledged
- */
-function lookThrough(file: string, acknowledged: number): Lost | undefined {
-  const database = openDatabase(file)
-  try {
-    const read = (sql: string) => database.prepare(sql).get() as unknown as Record<string, number>
-    const isNew = read('SELECT count(*) AS tables FROM sqlite_schema')['tables'] === 0
-    if (!isNew && read('PRAGMA application_id')['application_id'] !== APPLICATION) {
+    if (connection.number('SELECT count(*) FROM sqlite_schema') === 0) {
+      connection.database.exec(`${FOUNDATION} BEGIN; ${TABLES} COMMIT`)
+    }
+    if (connection.number('PRAGMA application_id') !== APPLICATION) {
       throw new Error(`'${DATABASE}' is of another program`)
     }
-    database.exec(`${SETTINGS} ${FOUNDATION} BEGIN IMMEDIATE; ${TABLES}`)
-    const { writes } = read('SELECT coalesce(max(writes), 0) AS writes FROM changes')
-    const missing = acknowledged - writes!
-    if (missing > 0) {
-      const why = `the log ends ${missing === 1 ? 'a write' : `${missing} writes`} too early`
-      database.prepare(LOSE).run(why, 0)
-    }
-    const sql = "SELECT group_concat(why, '; ') AS why, max(any_age) AS age FROM losses"
-    const { why, age } = read(sql) as unknown as { why: string | null; age: number }
-    database.exec('COMMIT')
-    return why === null ? undefined : { why, isOfAnyAge: age === 1 }
+    const format = connection.number('PRAGMA user_version')
+    if (format > FORMAT) throw skerryError('DATA_DIR_NEWER', format, FORMAT)
+    const writes = connection.number('SELECT writes FROM progress')
+    const missing = missingWrites((await readMark(join(dir, MARK))) - writes)
+    if (missing !== undefined) connection.run(LOSE, missing, 0)
+    await writeFile(join(dir, MARK), markText(writes), { flag: 'r+' })
+    const [why, age] = connection.get("SELECT group_concat(why, '; '), max(any_age) FROM losses")!
+    const loss = why === null ? undefined : { why: String(why), isOfAnyAge: age === 1n }
+    return { loss, writes, commands: new Commands(connection) }
   } finally {
-    database.close()
+    connection.close()
   }
 }

@@ -1,17 +1,13 @@
 import { depthOf, EVERYTHING, isSubtree, literalPrefix } from '../../core/path.ts'
 import type { Order } from '../store-engine.ts'
-import type { Row } from './driver.ts'
-import type { Connection } from './moments.ts'
+import type { Connection, Row } from './driver.ts'
 import { HELD } from './rows.ts'
 import { parentOf } from './schema.ts'
 
-/** Ids of changes that are looked up in one go. */
-const CHANGES_AT_ONCE = 1000
-
-/** The highest number of the feed, and the highest time. */
+/** The highest stamp. */
 const HIGHEST = 2n ** 63n - 1n
 
-const SELECT = `SELECT ${HELD} FROM versions`
+export const SELECT = `SELECT ${HELD} FROM versions`
 
 const IS_DEFERRED = 'EXISTS (SELECT 1 FROM deferred WHERE deferred.id = versions.id)'
 
@@ -24,7 +20,10 @@ export function rowsBy(
     case 'path':
       return byPath(connection, order.pattern, order.after)
     case 'change':
-      return byChange(connection, order.after)
+      return connection.rows(
+        `SELECT ${HELD} FROM changes CROSS JOIN versions USING (seq, id) WHERE seq > ? ORDER BY seq`,
+        order.after,
+      )
     case 'creation': {
       const { glob, from = 0n, to = HIGHEST, reverse = false } = order
       const sql = `${SELECT} WHERE ${parentOf('path')} = ? AND created BETWEEN ? AND ?`
@@ -42,11 +41,6 @@ export function rowsBy(
         `SELECT ${HELD.replaceAll(/\w+/g, 'versions.$&')} FROM deferred JOIN versions USING (id) ORDER BY due`,
       )
   }
-}
-
-/** The row of an id, if there is one. */
-export function rowOf(connection: Connection, id: number): Row | undefined {
-  return connection.get(`${SELECT} WHERE id = ?`, id)
 }
 
 function* byPath(connection: Connection, pattern: string, after?: string): Generator<Row, void> {
@@ -83,46 +77,3 @@ function nextDepth(connection: Connection, depth: number): number | undefined {
   const next = connection.get('SELECT min(depth) FROM versions WHERE depth > ?', depth)?.[0]
   return typeof next === 'bigint' ? Number(next) : undefined
 }
-
-function* byChange(connection: Connection, after: number): Generator<Row, void> {
-  if (!isListed(connection)) {
-    const sorted = connection.rows('SELECT id FROM versions WHERE seq > ? ORDER BY seq', after)
-    for (const [id] of sorted) yield rowOf(connection, Number(id))!
-    return
-  }
-  let from = after
-  let ids = new Set<number>()
-  let to = after
-  for (const row of connection.rows(
-    'SELECT seq, ids FROM changes WHERE seq > ? ORDER BY seq',
-    after,
-  )) {
-    for (const id of JSON.parse(row[1] as string) as number[]) ids.add(id)
-    to = Number(row[0])
-    if (ids.size < CHANGES_AT_ONCE) continue
-    yield* changed(connection, ids, from, to)
-    from = to
-    ids = new Set()
-  }
-  yield* changed(connection, ids, from, to)
-}
-
-/** False after a backup was restored: then the list of changes has to be written anew. */
-export function isListed(connection: Connection): boolean {
-  const last = connection.get('SELECT listed FROM changes ORDER BY seq DESC LIMIT 1')
-  return last?.[0] !== -1n
-}
-
-/** The rows that have not changed again since, in the order of the feed. */
-function changed(connection: Connection, ids: Iterable<number>, from: number, to: number): Row[] {
-  const rows: [seq: number, row: Row][] = []
-  for (const id of ids) {
-    const row = rowOf(connection, id)
-    const seq = Number(row?.[SEQ])
-    if (seq > from && seq <= to) rows.push([seq, row!])
-  }
-  return rows.sort(([a], [b]) => a - b).map(([, row]) => row)
-}
-
-/** The place of the number in a row. */
-const SEQ = HELD.split(', ').indexOf('seq')

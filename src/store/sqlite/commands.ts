@@ -1,0 +1,93 @@
+import { depthOf } from '../../core/path.ts'
+import { isHeldStep, type StoreStep } from '../store-engine.ts'
+import type { Connection, Row, Value } from './driver.ts'
+import { createdOf, deferredRow, recordSum, versionRow } from './rows.ts'
+import { LIST_NEW } from './schema.ts'
+import type { Command } from './writer.ts'
+
+/** Rows of one statement: a call of the driver costs as much as a row. */
+const STATEMENT_ROWS = 32
+
+/** Outdated rows of the feed that trigger a sweep. It looks at twice as many, and so overtakes new rows. */
+const SWEEP_ROWS = 256
+
+// SQLite rewrites the index of each column that an update sets, so most overwrites leave out `created`.
+const COLUMNS = 'updated, origin, seq, source, more, sum, data'
+const OVERWRITE = upserts('versions', `?${', ?'.repeat(10)}`, 'depth, path', COLUMNS)
+const CREATE = upserts('versions', `?${', ?'.repeat(10)}`, 'depth, path', `created, ${COLUMNS}`)
+// Node may bind an empty blob as NULL.
+const PUT = upserts('records', "NULL, ?, coalesce(?, x''), ?", 'key', 'value, sum')
+
+const AT_PATH = 'FROM versions WHERE depth = ? AND path = ?'
+
+/** Turns the steps of writes into SQL. */
+export class Commands {
+  /** Ids only rise while a database is open; the index by hash relies on that. */
+  #lastId: number
+  #outdated = 0
+  /** Rows of `versions` that were removed so far. */
+  removed = 0
+
+  constructor(connection: Connection) {
+    this.#lastId = connection.number('SELECT max(id) FROM versions')
+  }
+
+  of(steps: readonly StoreStep[]): Command[] {
+    const before = this.#lastId
+    const [created, overwritten, put]: [Row[], Row[], Row[]] = [[], [], []]
+    const records = new Map<string, Uint8Array | undefined>()
+    const rest: Command[] = []
+    for (const step of steps) {
+      if (!isHeldStep(step)) {
+        records.set(step.key, step.value)
+        continue
+      }
+      const { path, held, old } = step
+      if (old !== undefined) this.#outdated++
+      if (held === undefined) {
+        rest.push([`DELETE ${AT_PATH}`, [depthOf(path), path]])
+        this.removed++
+        continue
+      }
+      const rows = old !== undefined && createdOf(old) === createdOf(held) ? overwritten : created
+      rows.push(versionRow(++this.#lastId, path, held))
+      if (held.visibleEntry === undefined) continue
+      const row = deferredRow(held.entry)
+      const sql = `INSERT INTO deferred SELECT id${', ?'.repeat(row.length)} ${AT_PATH}`
+      rest.push([sql, [...row, depthOf(path), path]])
+    }
+    for (const [key, value] of records) {
+      if (value === undefined) rest.push(['DELETE FROM records WHERE key = ?', [key]])
+      else put.push([key, value, recordSum(key, value)])
+    }
+    if (this.#lastId > before) rest.push([LIST_NEW, [before]])
+    return [...CREATE(created), ...OVERWRITE(overwritten), ...PUT(put), ...rest]
+  }
+
+  /** Removes outdated rows from the next stretch of the feed, if that is due. */
+  sweep(connection: Connection): Command[] {
+    if (this.#outdated < SWEEP_ROWS) return []
+    const from = connection.number('SELECT swept FROM progress')
+    const end = 'SELECT seq FROM changes WHERE seq > ? ORDER BY seq LIMIT 1 OFFSET ?'
+    const to = connection.number(end, from, 2 * this.#outdated)
+    this.#outdated = 0
+    const sql = `DELETE FROM changes WHERE seq > ? AND seq <= ?
+      AND seq IS NOT (SELECT seq FROM versions WHERE id = changes.id)`
+    return [
+      [sql, [from, to === 0 ? Number.MAX_SAFE_INTEGER : to]],
+      ['UPDATE progress SET swept = ?', [to]],
+    ]
+  }
+}
+
+/** Makes the statements that insert rows, or update `columns` where `key` is taken. */
+function upserts(table: string, parameters: string, key: string, columns: string) {
+  const update = `ON CONFLICT (${key}) DO UPDATE SET ${columns.replace(/\w+/g, '$& = excluded.$&')}`
+  return function* (rows: readonly Row[]): Generator<Command, void> {
+    for (let at = 0; at < rows.length; at += STATEMENT_ROWS) {
+      const some = rows.slice(at, at + STATEMENT_ROWS)
+      const tuples = `(${parameters})${`, (${parameters})`.repeat(some.length - 1)}`
+      yield [`INSERT INTO ${table} VALUES ${tuples} ${update}`, ([] as Value[]).concat(...some)]
+    }
+  }
+}

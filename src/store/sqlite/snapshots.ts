@@ -1,0 +1,170 @@
+import { randomUUID } from 'node:crypto'
+import { type FileHandle, open, rm } from 'node:fs/promises'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { deserialize, serialize } from 'node:v8'
+import { PRIVATE_FILE } from '../../core/mode.ts'
+import { connect, type Connection } from './driver.ts'
+
+/** Idle connections that are kept for later readers. */
+const MAX_IDLE = 4
+
+/** Yields chunks and returns the last one. An empty chunk only lets others run. */
+export type Chunks<Item> = Generator<readonly Item[], readonly Item[]>
+
+/** The connections that read. A connection stays in its snapshot while it is pinned, by a cursor or by a write under way. */
+export class Snapshots {
+  readonly file: string
+  readonly cursors = new Set<Cursor<unknown>>()
+  /** Shows the last finished write. */
+  current: Connection
+  readonly #pins = new Map<Connection, number>()
+  readonly #idle: Connection[] = []
+
+  constructor(file: string) {
+    this.file = file
+    this.current = connect(file, true)
+    this.prepare()
+  }
+
+  /** Keeps the current snapshot. @returns a function that lets go of it */
+  pin(): () => void {
+    const connection = this.current
+    connection.begin()
+    this.#pins.set(connection, (this.#pins.get(connection) ?? 0) + 1)
+    return () => {
+      const pins = this.#pins.get(connection) ?? 0
+      if (pins > 1) this.#pins.set(connection, pins - 1)
+      if (pins !== 1) return
+      this.#pins.delete(connection)
+      connection.rollback()
+      if (connection === this.current) return
+      if (this.#idle.length < MAX_IDLE) this.#idle.push(connection)
+      else connection.close()
+    }
+  }
+
+  /** Opens a spare connection, so that the next {@link Snapshots.advance} can't fail. */
+  prepare(): void {
+    if (this.#idle.length === 0) this.#idle.push(connect(this.file, true))
+  }
+
+  /** Shows new readers all that is committed. */
+  advance(): void {
+    if (this.#pins.has(this.current)) this.current = this.#idle.pop() ?? connect(this.file, true)
+  }
+
+  /** Moves all cursors out of their snapshots, which keep the log from restarting. */
+  async evict(): Promise<void> {
+    await Promise.all([...this.cursors].map((cursor) => cursor.spill()))
+  }
+
+  close(): void {
+    for (const cursor of this.cursors) cursor.fail(new Error('the database was closed'))
+    for (const each of new Set([this.current, ...this.#idle, ...this.#pins.keys()])) each.close()
+    this.#pins.clear()
+  }
+}
+
+/** Hands over the chunks of one snapshot. The first is read at once: mostly it is the only one, and needs no pin. */
+export class Cursor<Item> implements AsyncIterableIterator<readonly Item[]> {
+  readonly #snapshots: Snapshots
+  readonly #explain: (error: unknown) => Error
+  #chunks: Chunks<Item> | undefined
+  #unpin: (() => void) | undefined
+  #first: readonly Item[] = []
+  #error: Error | undefined
+  #spilling: Promise<void> | undefined
+  #file: FileHandle | undefined
+  /** The places of unread chunks in that file. */
+  #spilled: { readonly position: number; readonly length: number }[] = []
+
+  /** @param explain makes the reader's error of a failure */
+  constructor(snapshots: Snapshots, chunks: Chunks<Item>, explain: (error: unknown) => Error) {
+    this.#snapshots = snapshots
+    this.#chunks = chunks
+    this.#explain = explain
+    try {
+      const { done, value } = chunks.next()
+      this.#first = value
+      if (done === true) this.#chunks = undefined
+      else {
+        this.#unpin = snapshots.pin()
+        snapshots.cursors.add(this)
+      }
+    } catch (error) {
+      this.fail(error)
+    }
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this
+  }
+
+  async next(): Promise<IteratorResult<readonly Item[], undefined>> {
+    let value = this.#first
+    this.#first = []
+    try {
+      while (value.length === 0 && (this.#chunks ?? this.#file) !== undefined) {
+        await nextTurn()
+        value = this.#spilling === undefined ? this.#read() : await this.#readSpilled()
+      }
+    } catch (error) {
+      this.fail(error)
+    }
+    if (this.#error !== undefined) throw this.#error
+    return value.length > 0 ? { value } : this.return()
+  }
+
+  async return(): Promise<IteratorResult<readonly Item[], undefined>> {
+    this.#release()
+    this.#snapshots.cursors.delete(this)
+    await this.#spilling
+    const file = this.#file
+    this.#file = undefined
+    // The file has no name, so a failed close loses nothing.
+    await file?.close().catch(() => undefined)
+    return { done: true, value: undefined }
+  }
+
+  fail(error: unknown): void {
+    this.#error ??= this.#explain(error)
+    void this.return()
+  }
+
+  /** Reads the rest into a temporary file at full speed. The reader goes on from there. */
+  spill(): Promise<void> {
+    return (this.#spilling ??= this.#spill().catch((error: unknown) => this.fail(error)))
+  }
+
+  async #spill(): Promise<void> {
+    const path = `${this.#snapshots.file}-${randomUUID()}`
+    this.#file = await open(path, 'ax+', PRIVATE_FILE)
+    await rm(path)
+    for (let position = 0; this.#chunks !== undefined;) {
+      const bytes = serialize(this.#read())
+      await this.#file.appendFile(bytes)
+      this.#spilled.push({ position, length: bytes.length })
+      position += bytes.length
+    }
+  }
+
+  async #readSpilled(): Promise<readonly Item[]> {
+    await this.#spilling
+    const place = this.#spilled.shift()
+    if (place === undefined || this.#file === undefined) return this.return().then(() => [])
+    const { buffer } = await this.#file.read({ buffer: Buffer.alloc(place.length), ...place })
+    return deserialize(buffer) as readonly Item[]
+  }
+
+  #read(): readonly Item[] {
+    const next = this.#chunks?.next()
+    if (next?.done === true) this.#release()
+    return next?.value ?? []
+  }
+
+  #release(): void {
+    this.#chunks?.return([])
+    this.#unpin?.()
+    this.#chunks = this.#unpin = undefined
+  }
+}
