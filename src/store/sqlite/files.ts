@@ -58,10 +58,10 @@ export async function syncPath(path: string): Promise<void> {
   if (isDirectory && process.platform === 'win32') return
   const file = await open(path, isDirectory ? 'r' : 'r+')
   try {
-await file.sync()
-} finally {
-await file.close()
-}
+    await file.sync()
+  } finally {
+    await file.close()
+  }
 }
 
 /** Makes a directory for its owner only, unless it is there. Its parents get the usual mode. */

@@ -95,8 +95,8 @@ export class RecoveringEngine {
     if (session.isClosed && trouble) return skerryErrorFrom(error, 'STORE_FAILED', trouble.why)
     if (isDamage(error) && trouble?.kind !== 'failed') {
       void this.#inTurn(async () => {
-if (session === this.session && (await this.#recover(error))) await this.#keepRoom()
-})
+        if (session === this.session && (await this.#recover(error))) await this.#keepRoom()
+      })
     }
     return skerryErrorFrom(error, 'STORE_UNREADABLE', messageOf(error))
   }
@@ -145,7 +145,7 @@ if (session === this.session && (await this.#recover(error))) await this.#keepRo
           await this.#reopen(isDamage(failure))
         // A small write may fit where the failed one did not. Some limits show only as a file is written.
         const room = await fillReserve(this.#dir, MEBIBYTE)
-await releaseReserve(this.#dir)
+        await releaseReserve(this.#dir)
         if (room === 0) throw new Error(FULL)
         await this.session.probe()
         return true
@@ -174,7 +174,7 @@ await releaseReserve(this.#dir)
     const needed = MARGIN_BYTES + Math.min(this.session.logBytes, 2 * LOG_BYTES)
     if (this.trouble !== undefined || (this.#reservedBytes ?? Infinity) >= needed) return
     // The next write reports any other fault.
-    this.#reservedBytes = await fillReserve(this.#dir, needed, MEBIBYTE).catch(() => needed)
+    this.#reservedBytes = await fillReserve(this.#dir, needed, 2 * MEBIBYTE).catch(() => needed)
     if (this.#reservedBytes === 0) await this.#checkRoom(FULL)
   }
 
