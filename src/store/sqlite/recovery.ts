@@ -18,6 +18,9 @@ const ROOM_CHECK_MS = 1000
 /** Room for deletes in the reserve. A full disk needs as much again to take all writes. */
 const MARGIN_BYTES = 4 * MEBIBYTE
 
+/** Room for the writes that come before the reserve grows again. */
+const SPARE_BYTES = 2 * MEBIBYTE
+
 const FULL = 'no room is left on it'
 
 /** The writing half of the engine: runs writes and upkeep in turn, and recovers from failures of the disk. */
@@ -174,7 +177,7 @@ export class RecoveringEngine {
     const needed = MARGIN_BYTES + Math.min(this.session.logBytes, 2 * LOG_BYTES)
     if (this.trouble !== undefined || (this.#reservedBytes ?? Infinity) >= needed) return
     // The next write reports any other fault.
-    this.#reservedBytes = await fillReserve(this.#dir, needed, 2 * MEBIBYTE).catch(() => needed)
+    this.#reservedBytes = await fillReserve(this.#dir, needed, SPARE_BYTES).catch(() => needed)
     if (this.#reservedBytes === 0) await this.#checkRoom(FULL)
   }
 
@@ -183,7 +186,7 @@ export class RecoveringEngine {
     if (this.#reservedBytes === undefined) return this.#report(undefined)
     clearTimeout(this.#roomCheck)
     await releaseReserve(this.#dir)
-    const spare = this.trouble === undefined ? 0 : MARGIN_BYTES
+    const spare = this.trouble === undefined ? SPARE_BYTES : MARGIN_BYTES
     const filled = this.session.shrink().then(() => fillReserve(this.#dir, MARGIN_BYTES, spare))
     this.#reservedBytes = await filled.catch(() => 0)
     if (this.#reservedBytes > 0) return this.#report(undefined)
