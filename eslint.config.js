@@ -57,7 +57,7 @@ const sizes = {
 
 const library = {
   files: ['src/**/*.ts', 'dashboard/**/*.{ts,tsx}'],
-  ignores: ['src/cli/**'],
+  ignores: ['src/**/cli/**'],
   rules: {
     'no-console': 'error',
     'no-restricted-syntax': [

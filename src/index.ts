@@ -34,22 +34,23 @@ export type { PatchForm, WriteRequest, WriteResult } from './state/writes/writin
 export type { StoreNode, StoreOpener } from './store/opener.ts'
 export type { Store } from './store/store.ts'
 export type { NodeStatus } from './server/health/health.ts'
-export type { ServerClusterOptions } from './server/cluster/options.ts'
-export type { ServerEventsOptions } from './server/events/options.ts'
+export type { ServerClusterOptions } from './cluster/plugin.ts'
+export type { ServerEventsOptions } from './events/plugin.ts'
 export type { Logger } from './server/log.ts'
 export type { ServerConfig, ServerOptions } from './server/options/resolve.ts'
 export type { KeyOptions } from './server/options/keys.ts'
-export type { PivotOptions } from './server/pivot/options.ts'
-export type { HttpAnswer, HttpClient, HttpRequest } from './pivot/protocol/http.ts'
+export type { PivotOptions } from './pivot/plugin.ts'
+export type { HttpAnswer, HttpClient, HttpRequest } from './pivot/plugin.ts'
 export type { Conflict } from './sync/options.ts'
-export type { AttachOptions, Pivot, PivotStatus } from './pivot/pivot.ts'
+export type { AttachOptions, Pivot, PivotStatus } from './pivot/plugin.ts'
+export type { Feature, FeatureNode } from './server/feature.ts'
+export { restoreBackup } from './assembly/restore.ts'
 export { createServer } from './assembly/create.ts'
 export type { Server } from './server/server.ts'
 export {
   type BackupManifest,
   type BackupProgress,
   restingBackup,
-  restoreBackup,
   writeBackup,
 } from './server/data/backup.ts'
 export { checkData, type PartFaults } from './server/data/check.ts'

@@ -9,13 +9,14 @@ import type { Store } from '../store/store.ts'
 import { peerHeaders } from '../server/trust/credentials.ts'
 import { AccessControl } from '../server/access-control.ts'
 import { warnIfReadable } from '../server/access/secret-file.ts'
-import type { ClusterNode, ClusterNodeParts } from '../server/cluster/node.ts'
+import type { BuiltInFeature } from '../server/feature.ts'
+import { Streams } from '../server/streams.ts'
 import { guarded, machineEnv } from '../server/machine/env.ts'
 import { SteadyClock } from '../server/machine/steady.ts'
 import { logConversion } from '../server/disk-log.ts'
 import { faultsTo, silent } from '../server/log.ts'
 import type { ResolvedOptions, ServerConfig } from '../server/options/resolve.ts'
-import { PivotSide } from '../server/pivot/side.ts'
+import { plugins } from './plugins.ts'
 import { resolveOptions } from './options.ts'
 import { Server } from '../server/server.ts'
 import { warmUp } from '../server/machine/warmup.ts'
@@ -42,30 +43,23 @@ export async function createServer(
   if (Object.values(resolved.filters).some((filter) => filter?.schema)) await loadValidators()
   const accessControl = await AccessControl.open(resolved, env)
   let store: Store | undefined
+  const features: BuiltInFeature[] = []
   try {
     const clock = new SteadyClock(env, resolved.maxClockDriftMs)
     store = await openStore(resolved, clock.env)
     if (resolved.data !== undefined) warnIfReadable(resolved.data, resolved.logger ?? silent)
-    const { secrets, authenticator, peerTls: tls } = accessControl
+    const { secrets } = accessControl
     const headers = peerHeaders(env, { tokenFile: resolved.peerTokenFile, secrets })
-    const signed = secrets !== undefined
-    const { allowUnsigned: unsigned } = resolved
-    const trust = { headersFor: headers, tls, signed, authenticator, unsigned }
-    const side = await PivotSide.open(store, resolved, env, trust)
-    const clusterNode = await clusterNodeOf({ ...resolved, env, id: store.nodeId, headers, tls })
-    return new Server(store, resolved, env, { accessControl, side, clusterNode, headers, clock })
+    const streams = new Streams(env)
+    const context = { store, options: resolved, env, accessControl, headers, streams }
+    for (const plugin of plugins) features.push(await plugin.open(context))
+    return new Server(context, clock, features)
   } catch (error) {
+    for (const feature of features.toReversed()) await feature.stop?.()
     accessControl.close()
     await store?.close()
     throw error
   }
-}
-
-/** Most nodes are members of no cluster, and load nothing of it. */
-async function clusterNodeOf(parts: ClusterNodeParts): Promise<ClusterNode | undefined> {
-  if (parts.cluster === undefined && parts.events === undefined) return undefined
-  const { openClusterNode } = await import('../server/cluster/node.ts')
-  return openClusterNode(parts)
 }
 
 async function openStore(options: ResolvedOptions, env: Env): Promise<Store> {

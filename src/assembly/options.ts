@@ -1,5 +1,3 @@
-import { clusterOptions } from '../server/cluster/table.ts'
-import { eventOptions } from '../server/events/table.ts'
 import {
   combineOptions,
   completeOptions,
@@ -8,21 +6,20 @@ import {
   type ServerConfig,
 } from '../server/options/resolve.ts'
 import { coreOptions } from '../server/options/table.ts'
-import { withNodesKey } from '../server/pivot/options.ts'
-import { pivotOptions } from '../server/pivot/table.ts'
+import { plugins } from './plugins.ts'
 
 /** The options of `createServer`. */
-export const nodeOptions: OptionTable = {
-  ...coreOptions,
-  ...clusterOptions,
-  ...eventOptions,
-  ...pivotOptions,
-}
+export const nodeOptions = Object.assign(
+  {},
+  coreOptions,
+  ...plugins.map(({ options }) => options),
+) as OptionTable
 
 /**
  * Checks the options and fills in the defaults.
  * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID, SKERRY_HOST_INSECURE, SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED
  */
 export function resolveOptions(options: ServerConfig): ResolvedOptions {
-  return combineOptions(withNodesKey(completeOptions({ ...nodeOptions }, options)))
+  const all = completeOptions({ ...nodeOptions }, options)
+  return combineOptions(plugins.reduce((sofar, plugin) => plugin.adjust?.(sofar) ?? sofar, all))
 }

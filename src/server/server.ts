@@ -2,19 +2,17 @@ import { fastify, type FastifyInstance, type FastifyServerFactory } from 'fastif
 import type { Server as HttpsServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import type { Registry } from 'prom-client'
-import type { Cluster } from '../cluster/cluster.ts'
 import { type Env, NS_PER_MS } from '../core/env.ts'
 import { messageOf, skerryError, skerryErrorFrom } from '../core/errors.ts'
-import type { Coordinator } from '../events/coordinator.ts'
 import type { State } from '../state/state.ts'
 import type { ValueState } from '../state/values.ts'
 import type { Store } from '../store/store.ts'
-import type { Pivot } from '../pivot/pivot.ts'
 import { Sync } from '../sync/sync.ts'
-import { hostAndPort, isWildcard, serverUrl } from './http/address.ts'
+import { serverUrl } from './http/address.ts'
 import { TimeBudget } from './http/budget.ts'
-import type { ClusterNode } from './cluster/node.ts'
-import type { PeerHeaders } from './trust/credentials.ts'
+import type { BuiltInFeature, Feature, FeatureNode, NodeContext, PeerProtocol } from './feature.ts'
+import type { Streams } from './streams.ts'
+import { declareAccess, OPERATORS } from './access/policy.ts'
 import { answerClientError, answerFailure, failureOf } from './http/failure.ts'
 import { Dashboard } from './pages/dashboard.ts'
 import { frontRoute } from './pages/front.ts'
@@ -36,10 +34,8 @@ import { Metrics, type MetricsSource } from './health/metrics.ts'
 import type { ResolvedOptions } from './options/resolve.ts'
 import { Routes } from './openapi/document.ts'
 import { patienceOf } from './http/timeouts.ts'
-import { AccessControl } from './access-control.ts'
+import type { AccessControl } from './access-control.ts'
 import { pulledKeys } from './options/keys.ts'
-import { PivotSide } from './pivot/side.ts'
-import { pivotStatus } from './pivot/status.ts'
 import { METHODS, restRoutes } from './rest/rest.ts'
 import { stateOn } from './state.ts'
 import { syncOptions } from './sync-options.ts'
@@ -62,21 +58,8 @@ const CLOSE_MS = 2000
 const STOP_MS = 9000
 const STOP_WITH_STORE_MS = 10_000
 
-/** How long a start waits for the node to join its cluster; it goes on trying afterwards. */
-const JOIN_MS = 5000
-
-/** What a node has besides its store. */
-interface ServerParts {
-  readonly accessControl: AccessControl
-  /** What it has of the pivot protocol. */
-  readonly side: PivotSide
-  /** Undefined: it is in no cluster. */
-  readonly clusterNode: ClusterNode | undefined
-  /** What it shows to other nodes. */
-  readonly headers: PeerHeaders
-  /** The clock of the store. */
-  readonly clock: SteadyClock
-}
+/* eslint-disable @typescript-eslint/no-unsafe-declaration-merging -- built-in features add these members */
+export interface Server extends FeatureNode {}
 
 /**
  * A node: its store, the state in it, and the HTTP server in front. Made by {@link createServer}.
@@ -91,11 +74,12 @@ export class Server {
   readonly routes = new Routes()
   readonly #text: State
   readonly #options: ResolvedOptions
-  readonly #clusterNode: ClusterNode | undefined
+  readonly #features: BuiltInFeature[] = []
+  readonly #streams: Streams
   readonly #env: Env
   readonly #logger: Logger
   readonly #accessControl: AccessControl
-  readonly #side: PivotSide
+  readonly #protocol: PeerProtocol | undefined
   readonly #links: Links
   readonly #findings: Findings
   readonly #live: LiveSockets
@@ -112,10 +96,11 @@ export class Server {
   #closed: Promise<void> | undefined
 
   /** Use {@link createServer}. */
-  constructor(store: Store, options: ResolvedOptions, env: Env, parts: ServerParts) {
-    const { accessControl, side, clusterNode, headers, clock } = parts
+  constructor(context: NodeContext, clock: SteadyClock, features: readonly BuiltInFeature[]) {
+    const { store, options, env, accessControl, headers } = context
+    const protocol = features.find((feature) => feature.protocol)?.protocol
     this.store = store
-    this.#clusterNode = clusterNode
+    this.#streams = context.streams
     this.#logger = options.logger ?? silent
     this.state = stateOn(store, env, options, {
       reserve: (asked) => this.#links.reserve(asked),
@@ -124,7 +109,7 @@ export class Server {
     this.#options = options
     this.#env = env
     this.#accessControl = accessControl
-    this.#side = side
+    this.#protocol = protocol
     this.#startedMs = env.monotonicMs()
     this.#startedAtMs = Number(env.now() / NS_PER_MS)
     store.disk?.watch((trouble) => logDisk(this.#logger, trouble))
@@ -138,26 +123,30 @@ export class Server {
     })
     this.#findings = new Findings(store, options.keys, this.#logger)
     const { overruled } = this.#findings
-    const measured = { side, accessControl, headers, log, about, clock, overruled }
-    const sync = syncOptions(store, env, options, measured)
+    const measured = { accessControl, headers, log, about, clock, overruled }
+    const native = syncOptions(store, env, options, measured)
+    const sync = protocol?.adapt(native, () => this.#links.peers) ?? native
     this.#links = new Links(
       store,
       () => new Sync(sync),
       (error) => this.#logger.error({ err: error }, 'links were not closed in order'),
     )
-    side.board.followLinks(() => this.#links.peers)
     this.#lag = new LagWatch(env, {
       asked: () => this.#links.look(),
-      measure: () => Promise.all([this.#links.measureLag(), this.pivot.measureLag()]),
+      measure: () => this.#links.measureLag().then(() => protocol?.measureLag()),
       measured: () => {
-        side.board.changed()
         this.#live.tellLeader()
         log.follow(this.#links.repairs)
       },
       failed: (error) => this.#logger.warn({ err: error }, 'what peers lack was not counted'),
     })
     this.#live = this.#converser()
-    const reached = { state: this.#text, board: side.board.state, env, links: this.#links }
+    const reached = {
+      state: this.#text,
+      board: protocol?.board ?? this.#text,
+      env,
+      links: this.#links,
+    }
     const targets = targetsOf({ ...reached, live: this.#live })
     this.#upgrades = new Upgrades(targets, accessControl, options)
     this.#metrics = new Metrics(this.#measured())
@@ -169,52 +158,36 @@ export class Server {
     this.app.server.on('upgrade', (request, stream, head) =>
       this.#upgrades.handle(request, stream, head),
     )
+    for (const feature of features) {
+      Object.defineProperties(this, hiddenProperties(feature.members ?? {}))
+      this.use(feature)
+    }
   }
 
-  /** How keys are kept in step with Go nodes and leaders, and attached stores with theirs. */
-  get pivot(): Pivot {
-    return this.#side.pivot
+  /**
+   * Plugs a feature in: its routes, status, metrics, start and stop.
+   * @throws SKERRY_OPTION_INVALID after {@link listen}, or if the name is taken
+   */
+  use(feature: Feature): this {
+    const { name } = feature
+    const refused = (why: string) => skerryError('OPTION_INVALID', 'feature', name, why)
+    if (this.#phase !== 'starting') throw refused('use it before listen()')
+    if (!name || name in this.status() || this.#features.some((other) => other.name === name)) {
+      throw refused('give it a name that no other feature and no member of the status has')
+    }
+    feature.setup?.(this)
+    this.#features.push(feature)
+    Object.assign(this.routes.operations, feature.operations)
+    void this.app.register(async (scope) => {
+      declareAccess(scope, OPERATORS)
+      feature.routes?.(scope, this)
+    })
+    return this
   }
 
   /** The node's id. */
   get id(): string {
     return this.store.nodeId
-  }
-
-  /**
-   * The cluster this node is a member of, for use in this process; see `createCluster`. Until the node has reached the
-   * registry, workers can be made of it, and everything else fails with SKERRY_CLUSTER_JOINING.
-   * @throws SKERRY_OPTION_INVALID if it was made without the option `cluster`
-   */
-  get cluster(): Cluster {
-    return this.#membership.awaited
-  }
-
-  /**
-   * Resolves with the cluster once this node has joined it, which can take until the registry is back.
-   * @throws SKERRY_OPTION_INVALID if it was made without the option `cluster`
-   * @throws SKERRY_CLUSTER_CLOSED if the node is closed before
-   * @example
-   * await node.listen()
-   * const cluster = await node.joined()
-   */
-  async joined(): Promise<Cluster> {
-    return this.#membership.joined()
-  }
-
-  get #membership(): ClusterNode['membership'] {
-    if (this.#clusterNode) return this.#clusterNode.membership
-    throw skerryError('OPTION_INVALID', 'cluster', undefined, 'set it, to have this node join one')
-  }
-
-  /**
-   * The coordinator of this node's events, for use in this process; see `createCoordinator`.
-   * @throws SKERRY_OPTION_INVALID if it was made without the option `events`
-   */
-  get events(): Coordinator {
-    const { events } = this.#clusterNode ?? {}
-    if (events) return events.coordinator
-    throw skerryError('OPTION_INVALID', 'events', undefined, 'set it, to have this node keep them')
   }
 
   /** The registry behind `GET /metrics`, of prom-client; add metrics of your own. */
@@ -231,13 +204,16 @@ export class Server {
 
   /** How the node is: what `GET /_skerry/status` answers. What peers lack is as it was counted last. */
   status(): NodeStatus {
-    return {
+    const own = {
       id: this.id,
       version: VERSION,
       url: this.url,
       ready: this.#phase === 'ready' && this.store.available !== false,
       leads: this.#links.running,
-      ...storeStatus(this.store, this.#clusterNode?.damage ?? []),
+      ...storeStatus(
+        this.store,
+        this.#features.toReversed().flatMap((feature) => feature.damage?.() ?? []),
+      ),
       deferred: this.#links.deferred,
       uptimeMs: Math.round(this.#env.monotonicMs() - this.#startedMs),
       accessErrors: this.#accessControl.faults,
@@ -246,13 +222,13 @@ export class Server {
       ...this.#findings.status(),
       sync: this.#links.status(),
       fleet: this.#links.fleet,
-      ...this.#clusterNode?.status(),
-      pivot: pivotStatus(this.pivot.status),
-    }
+    } satisfies Partial<NodeStatus>
+    const added = this.#features.map((one) => one.status && { [one.name]: one.status() })
+    return Object.assign(own, ...added) as NodeStatus
   }
 
   /**
-   * Begins to serve, and to join its cluster if it has one: what goes wrong there is told in the status.
+   * Begins to serve, and starts the features.
    * @throws SKERRY_LISTEN_FAILED if the host or port can't be had
    * @throws SKERRY_NOT_READY if the node is stopping
    */
@@ -268,12 +244,10 @@ export class Server {
     this.#links.start()
     const { port: bound } = this.app.server.address() as AddressInfo
     this.#accessControl.names.listening(bound)
-    await this.#side.start(isWildcard(host) ? undefined : hostAndPort(host, bound))
     this.#lag.start()
     void this.#space.start()
     this.#findings.start()
-    const joining = this.#clusterNode?.start(this.url)
-    if (joining) await new TimeBudget(this.#env, JOIN_MS).within(JOIN_MS, joining)
+    for (const feature of this.#features) await feature.start?.(this)
   }
 
   /**
@@ -309,13 +283,13 @@ export class Server {
     this.#findings.stop()
     const budget = new TimeBudget(this.#env, STOP_MS)
     const whole = new TimeBudget(this.#env, STOP_WITH_STORE_MS)
-    if (this.#clusterNode) await budget.within(CLOSE_MS, this.#clusterNode.stepAside())
+    await this.#endFeatures('leave', budget)
     const closed = this.app.close()
-    this.#clusterNode?.endStreams()
+    this.#streams.close()
     await budget.within(DRAIN_MS, this.#inFlight.settled())
-    await budget.within(CLOSE_MS, this.#leaveCluster())
+    await this.#endFeatures('stop', budget)
     await budget.within(CLOSE_MS, this.#links.stop())
-    await budget.within(CLOSE_MS, this.#side.close())
+    if (this.#protocol) await budget.within(CLOSE_MS, this.#protocol.close())
     this.#text.close()
     await budget.within(CLOSE_MS, this.#upgrades.close())
     this.#upgrades.terminate()
@@ -326,12 +300,15 @@ export class Server {
     await whole.within(STOP_WITH_STORE_MS, this.store.close())
   }
 
-  /** Whoever works on for this node is told by the end of its lease. */
-  async #leaveCluster(): Promise<void> {
-    try {
-      await this.#clusterNode?.close()
-    } catch (error) {
-      this.#logger.error({ err: error }, 'the cluster was not left in order')
+  /** Goes on after a feature that fails or hangs: the store must still be closed. */
+  async #endFeatures(step: 'leave' | 'stop', budget: TimeBudget): Promise<void> {
+    for (const feature of this.#features.toReversed()) {
+      if (feature[step] === undefined) continue
+      try {
+        await budget.within(CLOSE_MS, Promise.resolve(feature[step]()))
+      } catch (error) {
+        this.#logger.error({ err: error, feature: feature.name }, 'a feature did not stop in order')
+      }
     }
   }
 
@@ -341,6 +318,7 @@ export class Server {
     return {
       status: () => this.status(),
       fresh: () => this.#lag.fresh(),
+      unlinkedLags: () => this.#protocol?.lags() ?? [],
       watch: (listener) => store.watch(listener),
       get collapses() {
         return state.collapses
@@ -418,16 +396,23 @@ export class Server {
       fresh: () => this.#lag.fresh(),
       isFilled: async () => !this.#options.waitForSync || this.#links.hasSynced(),
     })
-    this.#clusterNode?.serve(app, this.#metrics.registry)
-    const besides = () => this.#clusterNode?.backup() ?? []
+    const besides = () => this.#features.toReversed().flatMap((feature) => feature.backup?.() ?? [])
     const { data, allKeys } = this.#options
     const readOnly = pulledKeys(allKeys)
     void app.register(transferRoutes({ store: this.store, data, besides, readOnly }))
     void app.register(tombstoneRoutes(this.store, this.#links))
     void app.register(leaderRoute(this.#links))
     void app.register(changesRoutes(this.store, this.#text))
-    this.#side.routes(app, this.id, this.#text)
-    void app.register(restRoutes(this.#text, this.#side.restParts(this.store)))
+    const status = this.#protocol?.board ?? this.#text
+    const beforeRead = (pattern: string) => this.#protocol?.beforeRead(pattern)
+    void app.register(restRoutes(this.#text, { status, beforeRead }))
     return app
   }
+}
+
+/** Describes properties as a class has them: a spread or a log of the node must not call their getters. */
+function hiddenProperties(members: object): PropertyDescriptorMap {
+  const properties: PropertyDescriptorMap = Object.getOwnPropertyDescriptors(members)
+  for (const property of Object.values(properties)) property.enumerable = false
+  return properties
 }

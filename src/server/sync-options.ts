@@ -1,3 +1,4 @@
+import { httpUrl } from '../core/address.ts'
 import type { Env } from '../core/env.ts'
 import type { Store } from '../store/store.ts'
 import type { OwnFacts } from '../sync/fleet/gossip.ts'
@@ -10,11 +11,9 @@ import type { LinkLog } from './links/log.ts'
 import type { SteadyClock } from './machine/steady.ts'
 import type { ResolvedOptions } from './options/resolve.ts'
 import { directionsOf } from './options/keys.ts'
-import type { PivotSide } from './pivot/side.ts'
 import { socketTransport } from './sockets/transport.ts'
 
 interface SyncParts {
-  readonly side: PivotSide
   readonly accessControl: AccessControl
   readonly headers: PeerHeaders
   readonly log: LinkLog
@@ -30,36 +29,46 @@ export function syncOptions(
   store: Store,
   env: Env,
   options: ResolvedOptions,
-  { side, accessControl, headers, log, about, clock, overruled }: SyncParts,
+  { accessControl, headers, log, about, clock, overruled }: SyncParts,
 ): SyncOptions {
-  const { keys, leader, otherLeaders, peers, tombstoneTtlMs, leaderWins, maxClockDriftMs } = options
+  const { keys, otherLeaders, peers, tombstoneTtlMs, leaderWins, maxClockDriftMs } = options
   const { secrets } = accessControl
   const { leaderHosts: tokenHosts, peerTokenFile } = options
   const hook = conflictHook(options)
   return {
     store,
     env,
-    transport: side.choosing(socketTransport(headers, env, accessControl.peerTls)),
+    transport: socketTransport(headers, env, accessControl.peerTls),
     keys,
     directions: directionsOf(options.allKeys),
     peers,
     tombstoneTtlMs,
     leaderWins,
     maxClockDriftMs,
-    unlinkedPeers: side.peers,
     about,
     onClockMeasured: () => clock.measured(),
     onConflict: (conflict) => {
       overruled.note(conflict)
       hook(conflict)
     },
-    onEvent: (event) => {
-      log.tell(event)
-      side.board.changed()
-    },
-    ...side.links(leader),
+    onEvent: (event) => log.tell(event),
+    ...leadersOf(options),
     otherLeaders,
     ...(peerTokenFile !== undefined && { tokenHosts }),
     ...(secrets !== undefined && { secrets: () => secrets.current() }),
   }
+}
+
+/** Names the leaders to link with, and the keys to share with each. */
+function leadersOf({ leader, allKeys }: ResolvedOptions): Partial<SyncOptions> {
+  if (leader === undefined) return {}
+  const main = httpUrl(leader)
+  const linked = allKeys.filter(({ store }) => store === undefined)
+  const keysUnder = (url: string | undefined) =>
+    linked.filter((key) => key.leader === url).map(({ path }) => path)
+  const urls = new Set(linked.flatMap((key) => key.leader ?? []))
+  const branches = [...urls]
+    .filter((url) => url !== main)
+    .map((url) => ({ url, keys: keysUnder(url) }))
+  return { leader, leaderKeys: keysUnder(main), branches }
 }

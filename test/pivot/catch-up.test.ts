@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { HttpRequest, ServerOptions } from '../../src/index.ts'
-import { peerClient } from '../../src/server/pivot/client.ts'
+import { peerClient } from '../../src/pivot/server/client.ts'
 import { MAX_NEWS } from '../../src/pivot/protocol/news.ts'
 import { scratchDir } from '../cli/command.ts'
 import { runningNode } from '../server/running.ts'

@@ -14,7 +14,7 @@ const arrows: Record<string, readonly string[]> = {
   cluster: ['core'],
   redis: ['cluster', 'store', 'core'],
   events: ['cluster', 'store', 'core'],
-  server: ['events', 'cluster', 'pivot', 'sync', 'state', 'store', 'redis', 'core'],
+  server: ['sync', 'state', 'store', 'core'],
   assembly: ['server', 'state', 'store', 'core'],
   client: ['core'],
   // Virtual time and the suites that every adapter of a port passes: what `skerry/testing` ships.
@@ -38,13 +38,15 @@ const exceptions: Record<string, readonly string[]> = {
   'src/cluster/registry/embedded.ts': ['store'],
   // What users test their own code with: conformance suites and the simulator.
   'src/testing.ts': ['sim'],
-  // Commands that need one file of what lies behind a door.
-  'src/cli/events.ts': ['events'],
-  'src/cli/event-progress.ts': ['events'],
   // The flags of a node come from its table of options.
   'src/cli/options.ts': ['assembly', 'server'],
   'src/cli/serve.ts': ['server'],
   'src/cli/settings.ts': ['server'],
+  // The only files that name the features.
+  'src/assembly/plugins.ts': ['pivot', 'cluster', 'events'],
+  'src/cli/commands.ts': ['cluster', 'events'],
+  // Backups for earlier releases have the index records that Redis still keeps.
+  'src/server/data/format-2.ts': ['redis'],
   // The command that runs it.
   'src/cli/sim.ts': ['sim'],
 }
@@ -54,6 +56,12 @@ function folderOf(path: string): string {
   const [top = '', second = '', ...rest] = path.split('/')
   if (top !== 'src') return top
   return rest.length > 0 ? second : 'door'
+}
+
+/** The parts of a feature that plug it into a node or into the command line may import those. */
+function plugsInto(path: string): readonly string[] {
+  if (/^src\/\w+\/cli\//.test(path)) return ['cli', 'door']
+  return /^src\/\w+\/(server\/|plugin\.ts)/.test(path) ? ['server', 'state', 'store', 'redis'] : []
 }
 
 const graph = importGraph()
@@ -73,7 +81,7 @@ test('a file imports only along the arrows', () => {
     for (const target of imports.files) {
       const reached = folderOf(target)
       if (reached === folder || allowed.includes(reached)) continue
-      if (exceptions[path]?.includes(reached)) continue
+      if (exceptions[path]?.includes(reached) || plugsInto(path).includes(reached)) continue
       violations.push(`${path} imports ${target}: no arrow from ${folder} to ${reached}`)
     }
   }
@@ -98,7 +106,8 @@ test('what is published imports only packages it depends on', () => {
       if (name.startsWith('node:') || dependency in dependencies) continue
       if (dependency in peerDependencies) continue
       // The command line is published with the packages that it needs in it.
-      if (/^(src\/cli\/|sim\/main\.ts$)/.test(path) && dependency in devDependencies) continue
+      if (/^(src\/(\w+\/)?cli\/|sim\/main\.ts$)/.test(path) && dependency in devDependencies)
+        continue
       missing.push(`${path} imports ${name}, which is not in "dependencies"`)
     }
   }

@@ -14,7 +14,7 @@ const LIGHT = ['commander']
 const ON_DEMAND = ['undici', 'cli-progress']
 
 /** Commands that ask a node and print what it says. */
-const ASKING = ['data', 'history', 'tombstones', 'status', 'export', 'import', 'events']
+const ASKING = ['data', 'history', 'tombstones', 'status', 'export', 'import']
 
 /** Packages and folders that are loaded with a file, by the file that names them. */
 function reached(start: string, importsOf: (path: string) => ReturnType<typeof loadedWith>) {
@@ -44,8 +44,10 @@ test('a command is known before anything heavy is loaded', () => {
 
 test('a command that asks a node never loads one', () => {
   const graph = importGraph()
-  for (const name of ASKING) {
-    const path = `src/cli/${name}.ts`
+  for (const path of [
+    ...ASKING.map((name) => `src/cli/${name}.ts`),
+    'src/events/cli/commands.ts',
+  ]) {
     const { files } = reached(path, loadedWith)
     const all = files.flatMap((file) => graph.get(file)!.packages)
     const packages = all.filter((one) => !/^node:/.test(one))
@@ -59,7 +61,10 @@ test('a node loads what only some nodes need when it turns out to be one of them
   const { files, packages } = reached('src/cli/serve/service.ts', loadedWith)
   const rare = ['ajv', 'ajv/dist/2020.js', 'ajv-formats', 'ioredis', 'jose', 'undici']
   expect(packages.filter((name) => rare.includes(name))).toEqual([])
-  expect(files.filter((path) => /^src\/(events|redis\/store)\//.test(path))).toEqual([])
+  expect(files.filter((path) => /^src\/(events|redis\/store)\//.test(path))).toEqual([
+    'src/events/plugin.ts',
+    'src/events/server/table.ts',
+  ])
   expect(packages).toContain('fastify')
 })
 

@@ -210,7 +210,7 @@ test.each([
   ['a registry of another scheme', { cluster: { registry: 'ftp://x' } }, 'OPTION_INVALID'],
   ['an address that is none', { cluster: { advertise: 'node' } }, 'OPTION_INVALID'],
   ['a port out of range', { cluster: { advertise: 'node:70000' } }, 'OPTION_INVALID'],
-  ['no object', { cluster: 'yes' }, 'OPTION_INVALID'],
+  ['no object', { cluster: true }, 'OPTION_INVALID'],
   ['an unknown option of events', { events: { copies: 3 } }, 'OPTION_UNKNOWN'],
   ['an interval that is none', { events: { interval: 'P2D' } }, 'OPTION_INVALID'],
 ])('refused at once: %s', async (_what, options, code) => {

@@ -6,7 +6,6 @@ import { expect, test } from 'vitest'
 import { WebSocket } from 'ws'
 import type { Server, ServerOptions } from '../../src/index.ts'
 import { openapiPath } from '../../src/server/openapi/document.ts'
-import { operations } from '../../src/server/openapi/operations.ts'
 import { directory } from './directory.ts'
 import { runningNode } from './running.ts'
 
@@ -71,6 +70,7 @@ class Checked {
 
 test('the document lists every route of a node, and no other', async () => {
   const server = await runningNode({ cluster: {}, events: {} })
+  const { operations } = server.routes
   const { keys } = server.routes
   const row = `{ summary: '…', answers: { 200: ref('Any') }, errors: […], query: […], body: […] }`
   const faults = [

@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest'
 import { resolveOptions } from '../../src/assembly/options.ts'
-import type { ServerOptions } from '../../src/index.ts'
 import { HistoryRetention } from '../../src/state/rules/history-retention.ts'
 
 test('of the counts the one of the path itself holds, then that of the most specific glob', () => {
@@ -38,6 +37,6 @@ test.each([null, [1], 'docs/*', { a: 1.5 }, { a: -1 }, { a: 1001 }, { a: '1' }, 
   'what is no count by path is refused: %j',
   (history) => {
     const refused = expect.objectContaining({ code: 'SKERRY_OPTION_INVALID' }) as unknown
-    expect(() => resolveOptions({ history } as ServerOptions)).toThrow(refused)
+    expect(() => resolveOptions({ history: history as never })).toThrow(refused)
   },
 )

@@ -1,16 +1,18 @@
 import { lookup as resolve } from 'node:dns'
 import { isIP, type LookupFunction } from 'node:net'
-import type { Reach } from '../../cluster/http-exchange.ts'
 import { addressList, type AddressList } from './addresses.ts'
 
 const REFUSED = "the address is outside 'allowedPeerNetworks'"
 
+/** Decides which addresses may be called. */
+export type Reach = NonNullable<ReturnType<typeof reachOf>>
+
 /** Confines calls to networks. @param networks as CIDR blocks; none: everything may be called */
-export function reachOf(networks: readonly string[]): Reach | undefined {
+export function reachOf(networks: readonly string[]) {
   if (networks.length === 0) return undefined
   const allowed = addressList(networks)
   return {
-    assertAllowed: (hostname) => assertAllowed(allowed, hostname),
+    assertAllowed: (hostname: string) => assertAllowed(allowed, hostname),
     lookup: confinedLookup(allowed),
   }
 }

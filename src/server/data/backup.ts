@@ -5,7 +5,6 @@ import { join } from 'node:path'
 import { pipeline as piped } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { crc32, createGunzip, createGzip } from 'node:zlib'
-import { supersedeEpochs } from '../../cluster/registry/embedded.ts'
 import { messageOf, skerryError, SkerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { PRIVATE_DIRECTORY, PRIVATE_FILE } from '../../core/mode.ts'
 import {
@@ -55,11 +54,8 @@ const STORE = 'store'
 /** Parts that hold entries at paths. */
 const STORES = ['cluster', STORE]
 
-/**
- * How far a restored registry sets its epochs ahead, in ms: a year, in which rights that were granted
- * since the backup are outrun even if their registry was started anew thousands of times.
- */
-const EPOCHS_AHEAD_MS = 366 * 86_400_000
+/** Lets a feature prepare its restored parts for their first start. */
+export type Restored = (engines: ReadonlyMap<string, StoreEngine>) => Promise<void>
 
 /** Names that a directory may have and still count as empty. Some file systems create the last one. */
 const IGNORED_NAMES = new Set([BUILDING, LOCK, 'lost+found'])
@@ -158,16 +154,12 @@ export async function partsOf(data: string): Promise<[name: string, dir: string]
   return [...parts, [STORE, data]]
 }
 
-/**
- * Makes the data directory `data` from the backup in `dir`. The node keeps its id and takes a new epoch, so
- * that its peers repair it, instead of believing that it deleted what it lacks.
- * @param data must be empty or not there
- * @throws SKERRY_BACKUP_INVALID, SKERRY_DIR_NOT_EMPTY, SKERRY_FILE_FAILED if the disk fails; then `data` is as it was
- */
-export async function restoreBackup(
+/** Unpacks the backup in `dir` into the data directory `data`; see `restoreBackup`. */
+export async function restoreDirectory(
   dir: string,
   data: string,
-  progress: BackupProgress = () => undefined,
+  progress: BackupProgress,
+  restored: Restored,
 ): Promise<BackupManifest> {
   const manifest = await readManifest(dir)
   await assertVacant(data)
@@ -186,7 +178,7 @@ export async function restoreBackup(
   try {
     makePrivateDirectory(data)
     await rm(building, { recursive: true, force: true })
-    await restoreRecords(file, building, progress)
+    await restoreRecords(file, building, progress, restored)
     // Only the owner can change the mode of a directory. A restore by another user works without that.
     await chmod(data, PRIVATE_DIRECTORY).catch(() => undefined)
     const unlock = lockDirectory(data)
@@ -294,6 +286,7 @@ async function restoreRecords(
   file: string,
   building: string,
   progress: BackupProgress,
+  restored: Restored,
 ): Promise<void> {
   const engines = new Map<string, StoreEngine>()
   const open = async (dir: string) => endOnTrouble(await openEngine(dir))
@@ -309,7 +302,11 @@ async function restoreRecords(
       records += items.length
       progress(records)
     }
-    await supersede(engines)
+    // Peers must not take the restored store for the one that they knew.
+    const store = await LocalStore.open(engines.get(STORE)!, machineEnv)
+    await store.renewEpoch()
+    await restored(engines)
+    await store.close()
   } finally {
     for (const engine of engines.values()) await engine.close()
   }
@@ -324,19 +321,6 @@ async function* piecesIn(file: string): AsyncGenerator<BackupPiece> {
     if (error instanceof SkerryError) throw error
     throw skerryErrorFrom(error, 'BACKUP_INVALID', messageOf(error))
   }
-}
-
-/** What must not come back as it was: the epochs of the store, and those of rights. */
-async function supersede(engines: ReadonlyMap<string, StoreEngine>): Promise<void> {
-  const store = await LocalStore.open(engines.get(STORE)!, machineEnv)
-  await store.renewEpoch()
-  await store.close()
-  const cluster = engines.get('cluster')
-  if (cluster === undefined) return
-  const registry = await LocalStore.open(cluster, machineEnv)
-  await registry.renewEpoch()
-  await supersedeEpochs(registry, machineEnv, EPOCHS_AHEAD_MS)
-  await registry.close()
 }
 
 /** @throws SKERRY_BACKUP_INVALID if there is no such part */

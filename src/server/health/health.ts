@@ -4,13 +4,8 @@ import type { NodeReport } from '../../core/fleet/report.ts'
 import type { Trouble } from '../../store/engine.ts'
 import type { PartDamage } from '../../store/disk-health.ts'
 import type { Store } from '../../store/store.ts'
-import type { KeyLag } from '../../sync/peers/lag.ts'
-import { peerName } from '../../pivot/protocol/address.ts'
 import type { SyncStatus } from '../../sync/status.ts'
-import type { CoordinatorStatus } from '../../events/status.ts'
-import type { MembershipStatus } from '../cluster/membership.ts'
 import { MONITORS } from '../access/policy.ts'
-import type { pivotStatus } from '../pivot/status.ts'
 import type { RefusedWrites } from '../sockets/refused.ts'
 import type { OverruledVersion } from './overruled.ts'
 import type { UnsharedEntries } from './unshared.ts'
@@ -60,44 +55,6 @@ export interface NodeStatus {
   readonly sync: SyncStatus
   /** How all nodes are, as far as this one knows: what each reports of itself and of its peers, this one first. */
   readonly fleet: readonly NodeReport[]
-  /** The cluster this node is in, if any. */
-  readonly cluster?: MembershipStatus
-  /** How the events stand that this node puts, if it keeps any. */
-  readonly events?: CoordinatorStatus
-  /** Nodes and leaders of the pivot protocol. */
-  readonly pivot: ReturnType<typeof pivotStatus>
-}
-
-/** What each peer lacks, by whatever protocol it is in step: nodes and leaders of pivot as `pivot:host:port`. */
-export function peerLags({ sync, pivot }: NodeStatus): { peer: string; lag: readonly KeyLag[] }[] {
-  return [
-    ...sync.peers.map(({ peer, lag }) => ({ peer, lag })),
-    ...pivot.nodes.map(({ address, lag }) => ({ peer: peerName(address), lag })),
-    ...pivot.leaders
-      .filter(({ active, keys }) => active || keys.some(({ lag }) => lag.entries > 0))
-      .map(({ leader, keys }) => ({ peer: peerName(leader), lag: keys.map(({ lag }) => lag) })),
-  ]
-}
-
-/** How a node or leader of the pivot protocol is. */
-export interface PivotHealth {
-  /** `pivot:host:port`. */
-  readonly peer: string
-  readonly healthy: boolean
-  /** RFC 3339; null if it never was checked. */
-  readonly lastCheck: string | null
-}
-
-/** The nodes that this one leads by the pivot protocol, and the leaders that it follows by it. */
-export function pivotHealths({ pivot }: NodeStatus): PivotHealth[] {
-  return [
-    ...pivot.nodes.map(({ address, healthy, compatible, lastCheck }) => {
-      return { peer: peerName(address), healthy: healthy && compatible, lastCheck }
-    }),
-    ...pivot.leaders
-      .filter(({ active }) => active)
-      .map(({ leader, healthy, lastCheck }) => ({ peer: peerName(leader), healthy, lastCheck })),
-  ]
 }
 
 /** The most damaged records that are named. */

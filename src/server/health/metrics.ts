@@ -6,11 +6,11 @@ import type { Commit } from '../../store/store.ts'
 import type { KeyLag } from '../../sync/peers/lag.ts'
 import { MONITORS } from '../access/policy.ts'
 import { VERSION } from '../version.ts'
-import { type NodeStatus, peerLags, type PivotHealth, pivotHealths } from './health.ts'
+import type { NodeStatus } from './health.ts'
 import { RequestFigures } from './requests.ts'
 
 /** The most peers that are named; a label is never made up by who asks. */
-const MAX_NAMED_PEERS = 100
+export const MAX_NAMED_PEERS = 100
 
 /** Interval at which the delay of the event loop is sampled. Each sample wakes an idle node. */
 const LOOP_RESOLUTION_MS = 100
@@ -23,6 +23,8 @@ const MAX_NAMED_LAGS = 1000
 /** What metrics are read from. */
 export interface MetricsSource {
   status(): NodeStatus
+  /** Lists the lag of peers without a native link. */
+  unlinkedLags?(): { peer: string; lag: readonly KeyLag[] }[]
   /** Waits a moment for figures that are counted from time to time. */
   fresh(): Promise<void>
   /** How often a slow subscriber got one snapshot in the place of patches. */
@@ -168,7 +170,6 @@ export class Metrics {
     const seconds = 'How long ago the oldest change was written that a peer lacks.'
     this.#lagGauge('skerry_link_lag_seconds', seconds, (lag) => lag.seconds)
     this.#cloneGauge()
-    this.#pivotGauges()
   }
 
   /** By addresses without their ports, which change with each attempt to link. */
@@ -189,29 +190,6 @@ export class Metrics {
     })
   }
 
-  /** Nodes and leaders of the pivot protocol, as this node sees them. */
-  #pivotGauges(): void {
-    const healthy = '1 while a node or leader of the pivot protocol is healthy and compatible.'
-    this.#peerGauge('skerry_pivot_peer_healthy', healthy, ({ healthy: is }) => (is ? 1 : 0))
-    const checked = 'When it was checked last, in seconds since the Unix epoch; 0 before that.'
-    this.#peerGauge('skerry_pivot_peer_checked_seconds', checked, ({ lastCheck }) =>
-      lastCheck === null ? 0 : Date.parse(lastCheck) / 1000,
-    )
-  }
-
-  #peerGauge(name: string, help: string, figure: (health: PivotHealth) => number): void {
-    const registers = [this.registry]
-    const gauge = new Gauge({
-      ...{ name, help, registers, labelNames: ['peer'] as const },
-      collect: () => {
-        gauge.reset()
-        const healths = pivotHealths(this.#status()).slice(0, MAX_NAMED_PEERS)
-        for (const health of healths) gauge.set({ peer: health.peer }, figure(health))
-      },
-    })
-  }
-
-  /** Peers by native links, nodes that this one leads by the pivot protocol, and leaders that it follows so. */
   #lagGauge(name: string, help: string, figure: (lag: KeyLag) => number): void {
     const gauge = new Gauge({
       name,
@@ -220,7 +198,7 @@ export class Metrics {
       registers: [this.registry],
       collect: () => {
         gauge.reset()
-        const lags = peerLags(this.#status())
+        const lags = [...this.#status().sync.peers, ...(this.#source.unlinkedLags?.() ?? [])]
           .filter(({ lag }) => lag.length > 0)
           .slice(0, MAX_NAMED_PEERS)
           .flatMap(({ peer, lag }) => lag.map((one) => ({ peer, ...one })))

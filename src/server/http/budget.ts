@@ -11,11 +11,11 @@ export class TimeBudget {
   }
 
   /** Waits for the promise, but not for longer than that. */
-  within(limitMs: number, promise: Promise<void>): Promise<void> {
+  within(limitMs: number, promise: Promise<unknown>): Promise<void> {
     const leftMs = Math.max(0, this.#endMs - this.#env.monotonicMs())
     return new Promise((resolve, reject) => {
       const cancel = this.#env.setTimer(Math.min(limitMs, leftMs), resolve)
-      promise.finally(cancel).then(resolve, reject)
+      promise.finally(cancel).then(() => resolve(), reject)
     })
   }
 }

@@ -8,6 +8,8 @@ const COMMON_ERRORS = [400, 401, 403, 429, 431, 500, 503]
 
 /** The routes of an application, and the document that describes them. */
 export class Routes {
+  /** The descriptions of routes, by method and pattern. Features add theirs. */
+  readonly operations = { ...operations }
   readonly #keys = new Set<string>()
   readonly #undeclared = new Set<string>()
 
@@ -43,7 +45,7 @@ export class Routes {
   document(): Schema {
     const paths: Record<string, Record<string, unknown>> = {}
     for (const key of this.#keys) {
-      const operation = operations[key]
+      const operation = this.operations[key]
       if (operation === undefined) continue
       const [method = '', url = ''] = key.split(' ')
       const path = openapiPath(url)

@@ -1,0 +1,56 @@
+import type { Member, MemberInput } from '../../cluster.ts'
+import { liveLines, Remote, type RemoteFlags, withQuery } from '../../cli/remote.ts'
+
+/** A member with its share of the slots. */
+export type MemberRow = Member & { readonly slots: number }
+
+/** Whose work a key is: its owner, if any, and other nodes for it. */
+export interface Ownership {
+  readonly key: string
+  readonly node: string | null
+  readonly nodes: readonly string[]
+}
+
+/** A member as the command line gives it. */
+type Joining = { [Field in keyof MemberInput]: MemberInput[Field] | undefined }
+
+/** A cluster as the commands see it, whoever answers for it. */
+export interface ClusterControl {
+  members(): Promise<readonly MemberRow[]>
+  /** @param member undefined: the node asked, again */
+  join(member?: Joining): Promise<{ readonly id: string }>
+  /** @returns who left */
+  leave(id: string | undefined): Promise<string>
+  /** @returns who has no work any more */
+  drain(id: string | undefined): Promise<string>
+  owner(key: string, count: number): Promise<Ownership>
+  keys(id: string): Promise<readonly string[]>
+  events(signal: AbortSignal): AsyncIterable<string>
+  close(): Promise<void>
+}
+
+const CLUSTER = '/_skerry/cluster'
+
+/** Asks a node of the cluster. */
+export function nodeControl(flags: RemoteFlags): ClusterControl {
+  const remote = new Remote(flags)
+  const get = async <T>(target: string, query: Readonly<Record<string, string>> = {}): Promise<T> =>
+    JSON.parse(await (await remote.ask('GET', withQuery(`${CLUSTER}${target}`, query))).text()) as T
+  // A drain waits until workers have finished what they are at, and so does who asks for it.
+  const post = async (target: string, body?: unknown): Promise<{ readonly id: string }> => {
+    const asked = { unhurried: true, ...(body !== undefined && { body: JSON.stringify(body) }) }
+    const answer = await remote.ask('POST', `${CLUSTER}${target}`, asked)
+    return JSON.parse(await answer.text()) as { id: string }
+  }
+  const named = (id: string | undefined) => (id === undefined ? undefined : { id })
+  return {
+    members: () => get('/members'),
+    join: (member) => post('/join', member),
+    leave: async (id) => (await post('/leave', named(id))).id,
+    drain: async (id) => (await post('/drain', named(id))).id,
+    owner: (key, count) => get('/owner', { key, n: String(count) }),
+    keys: async (id) => (await get<{ keys: string[] }>('/keys', { id })).keys,
+    events: (signal) => liveLines(remote, `${CLUSTER}/events`, signal),
+    close: async () => {},
+  }
+}

@@ -1,0 +1,305 @@
+import { Cluster } from '../../cluster/cluster.ts'
+import type { EmbeddedRegistry } from '../../cluster/registry/embedded.ts'
+import type { ClusterEvent, ClusterEventType } from '../../cluster/view/events.ts'
+import { HttpProber } from '../../cluster/health/http-prober.ts'
+import type { Reach } from '../../cluster/http-exchange.ts'
+import type { KeeperMessage, KeeperReply } from '../../cluster/keepers/messages.ts'
+import { type Member, probeUrl } from '../../cluster/member.ts'
+import type { Registry } from '../../cluster/registry/registry.ts'
+import { RenewedRegistry } from '../../cluster/registry/renewed.ts'
+import type { ClusterStatus } from '../../cluster/status.ts'
+import type { CancelTimer, Env } from '../../core/env.ts'
+import { messageOf, skerryError } from '../../core/errors.ts'
+import { Pledge } from '../../core/pledge.ts'
+import type { DamageHealth } from '../../store/disk-health.ts'
+import type { Logger } from '../../server/log.ts'
+import type { PeerHeaders } from '../../server/trust/credentials.ts'
+import type { PeerTls } from '../../server/access/tls.ts'
+import { addressOf, type ResolvedServerCluster } from './options.ts'
+import { Keeping } from './keeping.ts'
+import { distantRegistry, keepersIn, ownRegistry } from './registries.ts'
+
+/** What a membership works with. */
+export interface MembershipParts {
+  readonly env: Env
+  readonly logger: Logger
+  readonly options: ResolvedServerCluster
+  /** Where the node's own registry is kept; undefined: in memory. */
+  readonly directory: string | undefined
+  /** Of requests to other nodes. */
+  readonly headers: PeerHeaders
+  /** What others are shown over TLS. */
+  readonly tls: PeerTls | undefined
+  /** Where members may be called; undefined: anywhere. */
+  readonly reach: Reach | undefined
+}
+
+/** How a node stands in its cluster. */
+export interface MembershipStatus extends Partial<ClusterStatus> {
+  readonly name: string
+  /** Where the registry is: `own`, or its address without a password. */
+  readonly registry: string
+  /** `joining`: it could not reach the registry yet, and goes on trying. */
+  readonly state: 'joining' | 'joined' | 'left'
+  /** Why it could not join, or what went wrong last. */
+  readonly lastError?: string
+}
+
+/** Between two attempts to join. */
+const RETRY_MIN_MS = 250
+const RETRY_MAX_MS = 10_000
+
+/** What is worth a line in the log. */
+const TOLD = ['joined', 'suspect', 'died', 'revived', 'stopped', 'left', 'draining'] as const
+/** What is counted. */
+const HEARD = [...TOLD, 'rebalanced', 'error'] as const
+
+/** The heartbeat asks whether a node serves, not only whether it lives: 503 takes it out of the ring. */
+const HEARTBEAT_PATH = '/readyz'
+
+/**
+ * A node's part in a cluster. It joins by itself under its own id, and goes on trying while the
+ * registry is out of reach: what a node serves by itself it serves meanwhile.
+ *
+ * A node that stops does not leave: it is meant to come back. Others see it unready, then dead.
+ */
+export class Membership {
+  /** How many events of each type were heard since the node joined. */
+  readonly heard = new Map<ClusterEventType, number>(HEARD.map((type) => [type, 0]))
+  readonly #own: EmbeddedRegistry | undefined
+  /** Set if it keeps the registry together with others. */
+  #keeping: Keeping | undefined
+  readonly #parts: MembershipParts
+  readonly #cluster: Cluster
+  readonly #joined = new Pledge<Cluster>()
+  #hasJoined = false
+  #url = ''
+  #attempts = 0
+  #isConnected = false
+  #lastError: string | undefined
+  #cancelRetry: CancelTimer = () => {}
+  #attempt: Promise<void> = Promise.resolve()
+  #closed = false
+
+  constructor(parts: MembershipParts) {
+    this.#parts = parts
+    const { options, env, directory } = parts
+    if (options.registry === undefined) this.#own = ownRegistry(env, directory)
+    // Bad options are to be told at once and not with the first attempt.
+    else void distantRegistry(options.registry, options.cluster).close()
+    this.#cluster = this.#newCluster()
+    this.#cluster.on('error', ({ error }) => this.#hear(error))
+  }
+
+  /** @throws SKERRY_CLUSTER_JOINING while it has not joined */
+  get cluster(): Cluster {
+    if (this.#hasJoined) return this.#cluster
+    throw this.#joiningError()
+  }
+
+  /** The same before it has joined: workers can be made of it, and everything else fails until it has connected. */
+  get awaited(): Cluster {
+    return this.#cluster
+  }
+
+  /**
+   * Resolves once the node has joined, however long that takes.
+   * @throws SKERRY_CLUSTER_CLOSED if the node is closed before
+   */
+  joined(): Promise<Cluster> {
+    return this.#joined.promise
+  }
+
+  #joiningError(): Error {
+    return skerryError('CLUSTER_JOINING', this.#lastError ?? 'it has just begun')
+  }
+
+  /**
+   * The registry this node keeps, for nodes of the cluster `name`.
+   * @throws SKERRY_REGISTRY_ELSEWHERE, SKERRY_CLUSTER_MISMATCH, SKERRY_CLUSTER_JOINING
+   */
+  registryFor(name: string): Registry {
+    const { registry } = this.#parts.options
+    const own = this.#own ?? this.#keeping?.registry
+    if (!own) throw skerryError('REGISTRY_ELSEWHERE', placeOf(registry))
+    if (name !== this.name) throw skerryError('CLUSTER_MISMATCH', 'the name', this.name, name)
+    if (this.#own?.isOpen === false) throw skerryError('CLUSTER_JOINING', 'it is not open')
+    return own
+  }
+
+  /** @throws SKERRY_REGISTRY_ELSEWHERE, SKERRY_CLUSTER_MISMATCH */
+  async receive(name: string, message: KeeperMessage): Promise<KeeperReply> {
+    this.registryFor(name)
+    if (this.#keeping) return this.#keeping.registry.receive(message)
+    throw skerryError('REGISTRY_ELSEWHERE', 'this node keeps one by itself')
+  }
+
+  /** The registry this node keeps, as the bytes of a backup; nothing if another one does. */
+  backup(): AsyncIterable<Uint8Array> | undefined {
+    return this.#own?.backup() ?? this.#keeping?.store.backup()
+  }
+
+  /** Damage on the disk of that registry. */
+  get damage(): DamageHealth | undefined {
+    return this.#own?.damage ?? this.#keeping?.store.disk?.damage
+  }
+
+  get #id(): string {
+    return this.#parts.options.cluster.id
+  }
+
+  get name(): string {
+    return this.#parts.options.cluster.name
+  }
+
+  /** Begins to join; the first attempt is over when it resolves. @param url where the node listens */
+  start(url: string): Promise<void> {
+    this.#url = url
+    this.#attempt = this.#tryToJoin()
+    return this.#attempt
+  }
+
+  /** Joins anew: after it left, or was drained. */
+  async rejoin(): Promise<Member> {
+    return this.#join(this.cluster)
+  }
+
+  status(): MembershipStatus {
+    const { options } = this.#parts
+    const about = { name: this.name, registry: placeOf(options.registry) }
+    const lastError = this.#lastError === undefined ? {} : { lastError: this.#lastError }
+    if (!this.#hasJoined) return { ...about, state: 'joining', ...lastError }
+    const status = this.#cluster.status()
+    const isMember = status.members.some(({ id }) => id === this.#id)
+    return { ...about, state: isMember ? 'joined' : 'left', ...lastError, ...status }
+  }
+
+  /**
+   * Takes the node out of the ring at once, for it is about to stop. Others would see that with their
+   * next heartbeat only.
+   */
+  async stepAside(): Promise<void> {
+    try {
+      if (this.status().state === 'joined') await this.cluster.stepAside(this.#id)
+    } catch (error) {
+      this.#hear(error)
+    }
+  }
+
+  /** Workers hand over, a leader resigns, the registry is closed. The node stays a member. */
+  async close(): Promise<void> {
+    this.#closed = true
+    this.#cancelRetry()
+    this.#joined.reject(skerryError('CLUSTER_CLOSED'))
+    await this.#cluster.destroy()
+    await this.#attempt
+    await this.#keeping?.close()
+  }
+
+  async #tryToJoin(): Promise<void> {
+    const { env } = this.#parts
+    this.#attempts++
+    try {
+      this.#keeping ??= await this.#keep()
+      if (!this.#isConnected) await this.#cluster.connect()
+      this.#isConnected = true
+      await this.#join(this.#cluster)
+    } catch (error) {
+      if (this.#closed) return
+      this.#hear(error)
+      const delayMs = Math.min(RETRY_MAX_MS, RETRY_MIN_MS * 2 ** this.#attempts)
+      this.#cancelRetry = env.setTimer(delayMs * (0.5 + env.random() / 2), () => {
+        this.#attempt = this.#tryToJoin()
+      })
+      return
+    }
+    this.#welcome()
+  }
+
+  /** Begins to keep the registry if this node is one of several that do. */
+  async #keep(): Promise<Keeping | undefined> {
+    const { registry, cluster: options } = this.#parts.options
+    if (typeof registry !== 'string') return undefined
+    const keepers = keepersIn(registry)
+    const { address, port } = this.#place
+    const host = new URL(address.includes('://') ? address : `http://${address}`).hostname
+    const own = keepers.find((url) => {
+      const { hostname, port: at, protocol } = new URL(url)
+      return hostname === host && Number(at || (protocol === 'https:' ? 443 : 80)) === port
+    })
+    if (keepers.length === 1 || own === undefined) return undefined
+    const failed = (error: unknown): void => this.#hear(error)
+    return Keeping.start({ ...this.#parts, options, failed }, own, keepers)
+  }
+
+  /** The node is a member from now on. */
+  #welcome(): void {
+    const { logger } = this.#parts
+    const cluster = this.#cluster
+    this.#hasJoined = true
+    this.#lastError = undefined
+    logger.info({ cluster: this.name, id: this.#id }, 'joined the cluster')
+    for (const type of TOLD) cluster.on(type, (event) => this.#tell(event))
+    for (const type of HEARD) {
+      cluster.on(type, () => this.heard.set(type, this.heard.get(type)! + 1))
+    }
+    this.#joined.resolve(cluster)
+  }
+
+  #newCluster(): Cluster {
+    const { env, options, headers, tls, reach } = this.#parts
+    const { cluster, registry } = options
+    return new Cluster({
+      env,
+      registry:
+        this.#own ??
+        new RenewedRegistry(() => distantRegistry(registry!, cluster, { headers, tls })),
+      prober: new HttpProber(options.probe, {
+        tls,
+        reachFor: (url) => (this.#isOwn(url) ? undefined : reach),
+      }),
+      options: cluster,
+      waiting: () => this.#joiningError(),
+    })
+  }
+
+  /** The node that leads the watch asks itself, too, wherever it listens. */
+  #isOwn(url: string): boolean {
+    return url === probeUrl({ ...this.#place, path: HEARTBEAT_PATH })
+  }
+
+  /** Where other nodes reach this one. */
+  get #place(): ReturnType<typeof addressOf> {
+    return addressOf(this.#parts.options.advertise ?? this.#url)
+  }
+
+  #join(cluster: Cluster): Promise<Member> {
+    const { zone, region, weight, meta } = this.#parts.options
+    return cluster.join({
+      id: this.#id,
+      ...this.#place,
+      path: HEARTBEAT_PATH,
+      zone,
+      region,
+      weight,
+      meta,
+    })
+  }
+
+  #hear(error: unknown): void {
+    const message = messageOf(error)
+    if (message !== this.#lastError) this.#parts.logger.warn({ err: error }, 'cluster')
+    this.#lastError = message
+  }
+
+  #tell({ type, nodeId }: ClusterEvent): void {
+    this.#parts.logger.info({ type, nodeId }, 'member of the cluster')
+  }
+}
+
+function placeOf(registry: ResolvedServerCluster['registry']): string {
+  if (registry === undefined) return 'own'
+  if (typeof registry === 'string') return registry.replace(/:[^:@/]*@/, ':…@')
+  const { url, cluster, sentinel } = registry
+  return (url ?? cluster?.join() ?? sentinel?.name ?? 'redis').replace(/:[^:@/]*@/, ':…@')
+}

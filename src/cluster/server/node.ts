@@ -1,0 +1,59 @@
+import { join } from 'node:path'
+import { reachOf } from '../../server/access/networks.ts'
+import type { BuiltInFeature, NodeContext } from '../../server/feature.ts'
+import { TimeBudget } from '../../server/http/budget.ts'
+import { silent } from '../../server/log.ts'
+import { machineEnv } from '../../server/machine/env.ts'
+import { LocalStore } from '../../store/local.ts'
+import type { StoreEngine } from '../../store/store-engine.ts'
+import { supersedeEpochs } from '../registry/embedded.ts'
+import { Membership } from './membership.ts'
+import { clusterMetrics } from './metrics.ts'
+import { operations } from './operations.ts'
+import { resolveServerCluster, type ServerClusterOptions } from './options.ts'
+import { clusterRoutes } from './routes.ts'
+
+/** A start waits this long for the node to join; the node goes on trying afterwards. */
+const JOIN_MS = 5000
+
+/** A restored registry sets its epochs a year ahead, beyond all rights granted since the backup. */
+const EPOCHS_AHEAD_MS = 366 * 86_400_000
+
+/** @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID */
+export function clusterFeature(context: NodeContext, given: ServerClusterOptions): BuiltInFeature {
+  const { env, options, store, headers, accessControl, streams } = context
+  const { logger = silent, data } = options
+  const membership = new Membership({
+    env,
+    logger,
+    headers,
+    tls: accessControl.peerTls,
+    reach: reachOf(options.allowedPeerNetworks),
+    options: resolveServerCluster(given, store.nodeId),
+    directory: data === undefined ? undefined : join(data, 'cluster'),
+  })
+  return {
+    name: 'cluster',
+    members: { cluster: membership.awaited, joined: () => membership.joined() },
+    operations,
+    setup: ({ metrics }) => clusterMetrics(metrics, membership),
+    routes: (app) => void app.register(clusterRoutes(membership, streams)),
+    status: () => membership.status(),
+    damage: () => (membership.damage ? [['cluster', membership.damage]] : []),
+    backup() {
+      const registry = membership.backup()
+      return registry ? [['cluster', registry]] : []
+    },
+    start: ({ url }) => new TimeBudget(env, JOIN_MS).within(JOIN_MS, membership.start(url)),
+    leave: () => membership.stepAside(),
+    stop: () => membership.close(),
+  }
+}
+
+/** Keeps a registry from a backup from granting rights under epochs that were used since. */
+export async function supersedeRegistry(engine: StoreEngine): Promise<void> {
+  const registry = await LocalStore.open(engine, machineEnv)
+  await registry.renewEpoch()
+  await supersedeEpochs(registry, machineEnv, EPOCHS_AHEAD_MS)
+  await registry.close()
+}

@@ -1,0 +1,76 @@
+import { EmbeddedRegistry } from '../../cluster/registry/embedded.ts'
+import { RedisRegistry } from '../../redis/registry/registry.ts'
+import type { RedisOptions } from '../../redis/connection.ts'
+import { SeveralRegistry } from '../../cluster/keepers/several.ts'
+import type { Registry } from '../../cluster/registry/registry.ts'
+import { RemoteRegistry } from '../../cluster/registry/remote.ts'
+import type { Env } from '../../core/env.ts'
+import { skerryError } from '../../core/errors.ts'
+import { machineEnv } from '../../server/machine/env.ts'
+import { openEngine } from '../../store/sqlite.ts'
+import { LocalStore } from '../../store/local.ts'
+import type { PeerHeaders } from '../../server/trust/credentials.ts'
+import type { PeerTls } from '../../server/access/tls.ts'
+
+/** Which cluster's registry. */
+export interface ClusterNames {
+  /** Begins every key in Redis. */
+  readonly prefix: string
+  readonly name: string
+}
+
+/**
+ * The registry that lies elsewhere: on Redis, or with another node.
+ * @param shown to another node, with each request
+ * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID
+ */
+export function distantRegistry(
+  place: string | RedisOptions,
+  { prefix, name }: ClusterNames,
+  shown: { readonly headers?: PeerHeaders; readonly tls?: PeerTls | undefined } = {},
+): Registry {
+  if (typeof place !== 'string') return new RedisRegistry(place, prefix, name)
+  assertRegistryUrl(place)
+  const keepers = keepersIn(place)
+  if (keepers.length > 1) {
+    const timeoutMs = KEEPER_TIMEOUT_MS
+    const makes = keepers.map((url) => () => new RemoteRegistry({ url, name, timeoutMs, ...shown }))
+    return new SeveralRegistry(machineEnv, makes)
+  }
+  if (/^https?:/.test(place)) return new RemoteRegistry({ url: place, name, ...shown })
+  return new RedisRegistry({ url: place }, prefix, name)
+}
+
+/** Another keeper may lead when one is silent for so long. */
+const KEEPER_TIMEOUT_MS = 2_000
+
+/** The addresses of the nodes that keep a registry: one, or several with commas between. */
+export function keepersIn(place: string): string[] {
+  return place.split(',').map((url) => url.trim().replace(/\/$/, ''))
+}
+
+/** @throws SKERRY_OPTION_INVALID unless it is the address of a Redis or of a node */
+export function assertRegistryUrl(url: string): void {
+  const keepers = keepersIn(url)
+  if (keepers.length > 1) return assertKeepers(url, keepers)
+  if (/^(rediss?|https?):\/\//.test(url)) return
+  const why = 'give redis://…, rediss://…, or http(s)://host:port of the node that keeps it'
+  throw skerryError('OPTION_INVALID', 'registry', url.replace(/:[^:@/]*@/, ':…@'), why)
+}
+
+function assertKeepers(given: string, keepers: readonly string[]): void {
+  const isSound = keepers.every((url) => /^https?:\/\//.test(url) && URL.canParse(url))
+  const isOdd = keepers.length % 2 === 1 && new Set(keepers).size === keepers.length
+  if (isSound && isOdd) return
+  const why = 'give http(s)://host:port of three or five nodes, since more than half have to agree'
+  throw skerryError('OPTION_INVALID', 'registry', given, why)
+}
+
+/** The registry that a node keeps itself, for all nodes of its cluster. */
+export function ownRegistry(env: Env, directory: string | undefined): EmbeddedRegistry {
+  const openStore =
+    directory === undefined
+      ? undefined
+      : async () => LocalStore.open(await openEngine(directory), env)
+  return new EmbeddedRegistry(env, { openStore, shared: true })
+}

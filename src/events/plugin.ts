@@ -1,0 +1,45 @@
+import { skerryError } from '../core/errors.ts'
+import type { Plugin } from '../server/feature.ts'
+import type { Coordinator } from './coordinator.ts'
+import { eventOptions } from './server/table.ts'
+import type { CoordinatorStatus } from './status.ts'
+
+export type { ServerEventsOptions } from './server/options.ts'
+
+/** Has a node keep events with the other members of its cluster. Other nodes load nothing more of it. */
+export const events: Plugin = {
+  options: eventOptions,
+  adjust: (options) => (options.events ? { ...options, cluster: options.cluster ?? {} } : options),
+  async open(context) {
+    const given = context.options.events
+    if (given === undefined) return { name: 'events', members: withoutEvents }
+    return (await import('./server/feature.ts')).eventsFeature(context, given)
+  },
+}
+
+const withoutEvents = {
+  get events(): never {
+    throw skerryError('OPTION_INVALID', 'events', undefined, 'set it, to have this node keep them')
+  },
+}
+
+declare module '../server/feature.ts' {
+  interface FeatureNode {
+    /**
+     * The coordinator of this node's events; see `createCoordinator`.
+     * @throws SKERRY_OPTION_INVALID if the node was made without the option `events`
+     */
+    readonly events: Coordinator
+  }
+}
+
+declare module '../server/health/health.ts' {
+  interface NodeStatus {
+    /** The state of the events that this node puts, if it keeps any. */
+    readonly events?: CoordinatorStatus
+  }
+}
+
+declare module '../server/options/resolve.ts' {
+  interface OptionTable extends Readonly<typeof eventOptions> {}
+}

@@ -1,0 +1,206 @@
+import { hostname } from 'node:os'
+import { join } from 'node:path'
+import type { FastifyInstance } from 'fastify'
+import type { Cluster } from '../../cluster/cluster.ts'
+import type { Env } from '../../core/env.ts'
+import { Coordinator } from '../../events/coordinator.ts'
+import { eventLine } from '../../events/reading/export.ts'
+import { HttpTransport } from '../../events/http/transport.ts'
+import { createKeyGenerator, type KeyGenerator } from '../../events/log/key.ts'
+import { openEventLog, type EventLog } from '../../events/log/log.ts'
+import { followMembers } from '../../events/members.ts'
+import type { Interval } from '../../events/log/interval.ts'
+import { Tail } from '../../events/reading/tail.ts'
+import { backupBytes } from '../../store/disk/backup.ts'
+import type { Engine } from '../../store/engine.ts'
+import { openEngine } from '../../store/sqlite.ts'
+import { MemoryEngine } from '../../store/memory.ts'
+import type { BackupPart } from '../../server/data/backup.ts'
+import { logConversion, logDamage } from '../../server/disk-log.ts'
+import { EventDamage } from './damage.ts'
+import { KnownMembers } from './known-members.ts'
+import { eventRoutes, unreachableOf } from './routes.ts'
+import type { Logger } from '../../server/log.ts'
+import type { PeerHeaders } from '../../server/trust/credentials.ts'
+import type { PeerTls } from '../../server/access/tls.ts'
+import type { Reach } from '../../cluster/http-exchange.ts'
+import { exportInterval } from './interval-export.ts'
+import type { LiveStream, Streams } from '../../server/streams.ts'
+import type { ResolvedServerEvents } from './options.ts'
+
+/** What the events of a node work with. */
+export interface EventNodeParts {
+  readonly env: Env
+  readonly logger: Logger
+  /** Of the node: its name among the members of the cluster. */
+  readonly id: string
+  readonly options: ResolvedServerEvents
+  /** Of requests to other nodes. */
+  readonly headers: PeerHeaders
+  /** What others are shown over TLS. */
+  readonly tls: PeerTls | undefined
+  /** Where members may be called; undefined: anywhere. */
+  readonly reach: Reach | undefined
+  /** Directory of the node's data; undefined: in memory. */
+  readonly directory: string | undefined
+  /** Another node or Redis knows the members of the cluster. Default false. */
+  readonly isRegistryElsewhere?: boolean
+}
+
+interface Opened {
+  /** Of the log. */
+  readonly engine: Engine
+  /** Of hints and list. */
+  readonly hints: Engine
+  readonly log: EventLog
+  readonly transport: HttpTransport
+  readonly coordinator: Coordinator
+}
+
+/** The events of a server: its log, its coordinator, and peers as the cluster has them. */
+export class EventNode {
+  readonly coordinator: Coordinator
+  readonly log: EventLog
+  readonly damage: EventDamage
+  readonly #parts: EventNodeParts
+  readonly #opened: Opened
+  readonly #generateKey: KeyGenerator
+  readonly #known: KnownMembers
+  readonly #follow: ReturnType<typeof followMembers>
+  #sweep: Promise<unknown> = Promise.resolve()
+
+  /** Use {@link openEventNode}. */
+  constructor(parts: EventNodeParts, opened: Opened) {
+    this.#parts = parts
+    this.#opened = opened
+    this.log = opened.log
+    this.coordinator = opened.coordinator
+    const { env, id, logger } = parts
+    const { engine, hints, coordinator } = opened
+    this.damage = new EventDamage({ env, log: engine, hints, repair: () => coordinator.repair() })
+    for (const [part, damage] of this.damage.found) logDamage(logger, part, damage)
+    const node = `${hostname()} ${id}`
+    this.#generateKey = createKeyGenerator({ env, process: process.pid, node })
+    this.coordinator.on('error', (error) => logger.warn({ err: error }, 'events'))
+    this.coordinator.on('conflict', (key, nodes) => {
+      logger.error({ key, nodes }, 'nodes hold different events under one key')
+    })
+    this.coordinator.on('handedOff', (peer, events) => {
+      logger.info({ peer, events }, 'handed over what was kept for a node')
+    })
+    this.log.on('error', (error) => logger.error({ err: error }, 'event log'))
+    this.log.on('intervalClosed', (interval) => logger.info({ interval }, 'interval closed'))
+    this.#known = new KnownMembers(hints)
+    this.#follow = followMembers(coordinator, id)
+    const members = this.#known.read()
+    if (members) this.#follow(members)
+    else coordinator.knowsPeers = !parts.isRegistryElsewhere
+  }
+
+  /** From now on the peers are the members of the cluster. */
+  follow(cluster: Cluster): void {
+    const { logger, options } = this.#parts
+    const failed = (error: unknown) => logger.warn({ err: error }, 'events')
+    const follow = (): void => {
+      const members = cluster.members()
+      this.#follow(members)
+      this.#known.keep(members).catch(failed)
+    }
+    for (const type of ['joined', 'left', 'stopped', 'died', 'revived'] as const) {
+      cluster.on(type, follow)
+    }
+    follow()
+    this.coordinator.knowsPeers = true
+    this.damage.joined()
+    // Its disk may have less than it had: a new one, or one from a backup.
+    const sweeps = options.coordinator.sweepIntervalMs !== 0 && cluster.members().length > 1
+    if (sweeps) this.#sweep = this.coordinator.repair().catch(failed)
+  }
+
+  /** Adds the routes: those of `eventRoutes`, and `GET /_skerry/events/tail?from=`. */
+  routes(app: FastifyInstance, streams: Streams): void {
+    const { coordinator, log } = this
+    eventRoutes(app, { coordinator, log, generateKey: this.#generateKey })
+    app.get<{ Querystring: TailQuery }>('/_skerry/events/tail', async (request, reply) => {
+      const { env, logger } = this.#parts
+      const maxUnreachable = unreachableOf(request.query.maxUnreachable)
+      const failed = (error: unknown) => logger.warn({ err: error }, 'tail of events')
+      const tail = new Tail(coordinator, { env, from: request.query.from, maxUnreachable, failed })
+      const stream = streams.begin(reply, () => tail.close())
+      tell(tail, stream).catch(failed)
+    })
+  }
+
+  /**
+   * What it keeps, as the bytes of a backup. Hints and list come first: of what they say that this
+   * node has, nothing must be missing from the log.
+   */
+  backup(): BackupPart[] {
+    const { engine, hints } = this.#opened
+    return [
+      ['hints', backupBytes(hints)],
+      ['events', backupBytes(engine)],
+    ]
+  }
+
+  /** Waits for the puts on their way; hints and the list are kept for the next run. */
+  async close(): Promise<void> {
+    const { engine, hints, log, transport, coordinator } = this.#opened
+    this.damage.close()
+    await coordinator.close()
+    await this.#sweep
+    log.close()
+    transport.close()
+    for (const opened of [engine, hints]) await opened.close()
+  }
+}
+
+interface TailQuery {
+  readonly from?: string
+  readonly maxUnreachable?: string
+}
+
+async function tell(tail: Tail, stream: LiveStream): Promise<void> {
+  for await (const batch of tail.batches()) {
+    stream.send(batch.map(eventLine).join('').trimEnd())
+    await stream.drained()
+  }
+  stream.end()
+}
+
+/** @throws SKERRY_DATA_DIR_IN_USE, SKERRY_DATA_DIR_UNREADABLE */
+export async function openEventNode(parts: EventNodeParts): Promise<EventNode> {
+  const { env, id, options, directory, headers, tls, reach } = parts
+  const engines: Engine[] = []
+  const open = async (name: string): Promise<Engine> => {
+    const converting = logConversion(parts.logger, name)
+    const opened =
+      directory === undefined
+        ? new MemoryEngine()
+        : await openEngine(join(directory, name), { converting })
+    engines.push(opened)
+    return opened
+  }
+  try {
+    const { interval, closeGraceMs, exportDirectory } = options
+    const { beforeDrop, subject } = options.coordinator
+    const engine = await open('events')
+    const log = await openEventLog(engine, { env, interval, closeGraceMs, subject })
+    const hints = await open('hints')
+    const transport = new HttpTransport({ headers, tls, reach })
+    const coordinator: Coordinator = new Coordinator(log, {
+      ...options.coordinator,
+      ...(exportDirectory !== undefined && {
+        beforeDrop: async (closed: Interval) => {
+          await exportInterval(coordinator, closed, exportDirectory)
+          await beforeDrop?.(closed)
+        },
+      }),
+      ...{ env, id, transport, engine: hints },
+    })
+    return new EventNode(parts, { engine, hints, log, transport, coordinator })
+  } catch (error) {
+    for (const opened of engines) await opened.close()
+    throw error
+  }
+}

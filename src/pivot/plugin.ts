@@ -1,0 +1,34 @@
+import type { Plugin } from '../server/feature.ts'
+import type { Pivot } from './pivot.ts'
+import type { pivotStatus } from './server/status.ts'
+import { withNodesKey } from './server/options.ts'
+import { pivotOptions } from './server/table.ts'
+
+export type { AttachOptions, Pivot, PivotStatus } from './pivot.ts'
+export type { HttpAnswer, HttpClient, HttpRequest } from './protocol/http.ts'
+export type { PivotOptions } from './server/options.ts'
+
+/** Keeps keys in step with Go peers. Every node has it, since any leader may turn out to be one. */
+export const pivot: Plugin = {
+  options: pivotOptions,
+  adjust: withNodesKey,
+  open: async (context) => (await import('./server/side.ts')).openPivot(context),
+}
+
+declare module '../server/feature.ts' {
+  interface FeatureNode {
+    /** Keeps keys in step with Go nodes and leaders, and attached stores with theirs. */
+    readonly pivot: Pivot
+  }
+}
+
+declare module '../server/health/health.ts' {
+  interface NodeStatus {
+    /** Nodes and leaders of the pivot protocol. */
+    readonly pivot: ReturnType<typeof pivotStatus>
+  }
+}
+
+declare module '../server/options/resolve.ts' {
+  interface OptionTable extends Readonly<typeof pivotOptions> {}
+}

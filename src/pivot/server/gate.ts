@@ -1,0 +1,91 @@
+import type { FastifyRequest } from 'fastify'
+import { skerryError } from '../../core/errors.ts'
+import type { State } from '../../state/state.ts'
+import {
+  type Authenticator,
+  EVERYONE,
+  openAccess,
+  type Principal,
+} from '../../server/access/access.ts'
+import type { AddressList } from '../../server/access/addresses.ts'
+import { isNode } from '../../server/access/policy.ts'
+
+/** Tells the callers of the pivot protocol apart. */
+export interface PivotGateOptions {
+  readonly authenticator: Authenticator
+  /** True if there is a cluster secret: requests must be signed with it, or bring a token. */
+  readonly signed: boolean
+  /** Addresses of nodes that need neither signature nor token, as Go nodes have none. */
+  readonly unsigned: AddressList
+}
+
+/** Applies filters to data on its way, for callers that are not known as nodes. */
+export type Filtering = Pick<State, 'assertUnfiltered' | 'admitted' | 'assertDeletable'>
+
+/**
+ * The one place where requests of the pivot protocol are let in. Nodes get and send data as it is stored; all others
+ * are held to the filters, as they are on every other way to the data.
+ */
+export class PivotGate {
+  readonly #options: PivotGateOptions
+  readonly #filters: Filtering
+
+  constructor(options: PivotGateOptions, filters: Filtering) {
+    this.#options = options
+    this.#filters = filters
+  }
+
+  /** True if it asks for signatures also where nothing is told and nothing is changed. */
+  get signed(): boolean {
+    return this.#options.signed
+  }
+
+  /**
+   * Finds out who asks, before the body has come.
+   * @throws SKERRY_UNAUTHENTICATED
+   */
+  async enter(request: FastifyRequest): Promise<void> {
+    const { authenticator, signed, unsigned } = this.#options
+    if (request.routeOptions.config.access === 'nothing') {
+      // A caller with a token may be told more.
+      if (authenticator === openAccess) request.principal = EVERYONE
+      return
+    }
+    if (unsigned.has(request.ip)) {
+      request.principal = NAMED_NODE
+      return
+    }
+    const principal = await authenticator.principalOf(request.raw)
+    if (signed && !principal.authenticated) {
+      throw skerryError(
+        'UNAUTHENTICATED',
+        'it has no token, and is not signed with the cluster secret',
+      )
+    }
+    request.principal = principal
+  }
+
+  /** @throws SKERRY_ROUTE_CLOSED, SKERRY_NODE_UNPROVEN if filters stand between the caller and a key */
+  assertShown({ principal }: FastifyRequest, key: string): void {
+    if (!isNode(principal)) this.#filters.assertUnfiltered(key)
+  }
+
+  /** Applies filters to posted data; undefined if they don't hold for the caller. */
+  admission({ principal }: FastifyRequest): Filtering['admitted'] | undefined {
+    if (isNode(principal)) return undefined
+    return (path, data) => this.#filters.admitted(path, data, principal)
+  }
+
+  /** @throws SKERRY_ROUTE_CLOSED, SKERRY_FILTER_REFUSED */
+  assertDeletable({ principal }: FastifyRequest, path: string): void {
+    if (!isNode(principal)) this.#filters.assertDeletable(path, principal)
+  }
+}
+
+/** A node that brings no credentials, known by the address that it calls from. */
+const NAMED_NODE: Principal = Object.freeze({
+  name: 'a node without credentials',
+  authenticated: true,
+  anonymous: false,
+  may: () => true,
+})

@@ -1,0 +1,69 @@
+import { httpUrl } from '../../core/address.ts'
+import { EVERYTHING, isGlob } from '../../core/path.ts'
+import { isPivotPath } from '../../pivot/protocol/keys.ts'
+import type { KeyOptions, ResolvedKey } from '../../server/options/keys.ts'
+import { invalid } from '../../server/options/kinds.ts'
+import type { Checked } from '../../server/options/option.ts'
+import type { AllOptions, OptionTable, ResolvedOptions } from '../../server/options/resolve.ts'
+import type { pivotOptions } from './table.ts'
+
+/** Options of the pivot protocol. */
+export type PivotOptions = Checked<
+  Pick<OptionTable, keyof typeof pivotOptions | 'advertise' | 'allowedPeerNetworks'>
+>
+
+/** The defaults of `nodeCheckIntervalMs`: Go leaders check their nodes as often. */
+const DEFAULT_CHECK_INTERVAL_MS = 3000
+const DEFAULT_POLL_INTERVAL_MS = 30_000
+
+export type ResolvedPivot = ReturnType<typeof resolvePivot>
+
+export function resolvePivot(options: ResolvedOptions) {
+  const { advertise, nodeCheckIntervalMs } = options
+  return {
+    ...options,
+    keys: options.allKeys,
+    extraNodeUrls: options.extraNodeUrls.map(hostAndPort),
+    nodeCheckIntervalMs: nodeCheckIntervalMs ?? DEFAULT_CHECK_INTERVAL_MS,
+    leaderPollIntervalMs: nodeCheckIntervalMs ?? DEFAULT_POLL_INTERVAL_MS,
+    advertise: advertise === undefined ? undefined : hostAndPort(advertise),
+  }
+}
+
+/**
+ * Adds `nodesKey` to the shared keys.
+ * @throws SKERRY_OPTION_INVALID for a key that needs the pivot protocol and has no name in it
+ */
+export function withNodesKey(options: AllOptions): AllOptions {
+  const { keys, nodesKey, nativeLink } = options
+  for (const { path, store } of keys) {
+    if (store === undefined) continue
+    if (!isPivotPath(path))
+      invalid('keys', path, 'a key with a store of its own is one path, or ends in its only *')
+    if (path === nodesKey)
+      invalid('nodesKey', path, 'nodes register in the store of the node; give the key no store')
+  }
+  if (!nativeLink) keys.forEach(assertNamed)
+  const isShared = keys.some(({ path }) => path === nodesKey || path === EVERYTHING)
+  return nodesKey === undefined || isShared
+    ? options
+    : { ...options, keys: [...keys, { path: nodesKey }] }
+}
+
+/** Without native links a key that the pivot protocol can't name would be kept in step with nobody, unsaid. */
+function assertNamed(key: KeyOptions): void {
+  if (isPivotKey(key)) return
+  const why =
+    'without native links a key is one path, or ends in its only *; name it, or leave nativeLink on'
+  invalid('keys', key.path, why)
+}
+
+/** True if the pivot protocol can share the key. */
+export function isPivotKey({ path, direction }: KeyOptions | ResolvedKey): boolean {
+  if (direction !== undefined) return false
+  return path !== EVERYTHING && (!isGlob(path) || isPivotPath(path))
+}
+
+function hostAndPort(address: string): string {
+  return httpUrl(address)!.replace('http://', '')
+}

@@ -1,0 +1,112 @@
+import { randomUUID } from 'node:crypto'
+import type { SecureContextOptions } from 'node:tls'
+import { WebSocket } from 'ws'
+import type { PeerHeaders } from '../../server/trust/credentials.ts'
+
+/** How long an ooo server may take to answer over its socket. */
+const ANSWER_LIMIT_MS = 2000
+
+/** Nobody writes here, so an ooo server keeps the version of this path for as long as its process runs. */
+const QUIET_PATH = '/skerry/process'
+
+/** The clock of an ooo server, for those that serve only the paths which they know. */
+const CLOCK_PATH = '/'
+
+const VERSION = /^\{"snapshot":true,"version":"([0-9a-f]{1,16})"/
+
+/** The longest message that is read: the answer at {@link QUIET_PATH} is shorter. */
+const MAX_MESSAGE_BYTES = 64 * 1024
+
+/** What is sent along with the handshake. */
+export interface SocketCredentials {
+  readonly headersFor?: PeerHeaders | undefined
+  readonly tls?: (() => SecureContextOptions) | undefined
+}
+
+interface Contact {
+  readonly socket: WebSocket
+  readonly name: string
+}
+
+/**
+ * Tells running processes of ooo servers apart. Such a server names the version of each path that is subscribed to; that
+ * of a path without writes is the time of the first subscription in this process. Where only the clock is open to
+ * others, a process has a name for as long as the connection lasts.
+ */
+export class ProcessNames {
+  readonly #credentials: SocketCredentials
+  readonly #contacts = new Map<string, Contact>()
+
+  constructor(credentials: SocketCredentials) {
+    this.#credentials = credentials
+  }
+
+  /** The name of the process that answers at the address now; undefined if that can't be told. */
+  async nameOf(url: string): Promise<string | undefined> {
+    const known = this.#contacts.get(url)
+    if (known !== undefined && (await answers(known.socket))) return known.name
+    this.#drop(url)
+    const contact = (await this.#open(url, QUIET_PATH)) ?? (await this.#open(url, CLOCK_PATH))
+    if (contact === undefined) return undefined
+    this.#drop(url)
+    this.#contacts.set(url, contact)
+    return contact.name
+  }
+
+  close(): void {
+    for (const url of this.#contacts.keys()) this.#drop(url)
+  }
+
+  #drop(url: string): void {
+    this.#contacts.get(url)?.socket.terminate()
+    this.#contacts.delete(url)
+  }
+
+  /** Resolves with the first message; to undefined if there is none in time, or none is let in. */
+  #open(base: string, path: string): Promise<Contact | undefined> {
+    const { headersFor, tls } = this.#credentials
+    const url = base + path
+    const socket = new WebSocket(url.replace(/^http/, 'ws'), {
+      ...tls?.(),
+      headers: { ...headersFor?.({ url, method: 'GET', path }) },
+      handshakeTimeout: ANSWER_LIMIT_MS,
+      maxPayload: MAX_MESSAGE_BYTES,
+      perMessageDeflate: false,
+    })
+    return new Promise((resolve) => {
+      const timer = setTimeout(() => socket.terminate(), 2 * ANSWER_LIMIT_MS)
+      socket.once('message', (message: Buffer) => {
+        clearTimeout(timer)
+        const version = VERSION.exec(message.toString('utf8'))?.[1]
+        const isNamed = version !== undefined || path === CLOCK_PATH
+        if (!isNamed) socket.terminate()
+        resolve(isNamed ? { socket, name: version ?? randomUUID() } : undefined)
+      })
+      // Every failure ends in a close.
+      socket.on('error', () => undefined)
+      socket.once('close', () => {
+        clearTimeout(timer)
+        resolve(undefined)
+      })
+    })
+  }
+}
+
+/** True if the process at the other end still answers. */
+function answers(socket: WebSocket): Promise<boolean> {
+  if (socket.readyState !== WebSocket.OPEN) return Promise.resolve(false)
+  return new Promise((resolve) => {
+    const done = (isThere: boolean) => (): void => {
+      clearTimeout(timer)
+      socket.off('pong', there)
+      socket.off('close', gone)
+      resolve(isThere)
+    }
+    const there = done(true)
+    const gone = done(false)
+    const timer = setTimeout(gone, ANSWER_LIMIT_MS)
+    socket.once('pong', there)
+    socket.once('close', gone)
+    socket.ping()
+  })
+}

@@ -1,0 +1,95 @@
+import type { FastifyInstance } from 'fastify'
+import type { Registry } from 'prom-client'
+import type { Env } from '../core/env.ts'
+import type { State } from '../state/state.ts'
+import type { ValueState } from '../state/values.ts'
+import type { PartDamage } from '../store/disk-health.ts'
+import type { Store } from '../store/store.ts'
+import type { SyncOptions } from '../sync/options.ts'
+import type { KeyLag } from '../sync/peers/lag.ts'
+import type { PeerStatus } from '../sync/status.ts'
+import type { AccessControl } from './access-control.ts'
+import type { BackupPart, Restored } from './data/backup.ts'
+import type { Streams } from './streams.ts'
+import type { Operation } from './openapi/operations.ts'
+import type { Table } from './options/option.ts'
+import type { AllOptions, ResolvedOptions } from './options/resolve.ts'
+import type { PeerHeaders } from './trust/credentials.ts'
+
+/** A node as its features see it. Built-in features add their members to this interface. */
+export interface FeatureNode {
+  readonly id: string
+  readonly url: string
+  readonly state: ValueState
+  readonly store: Store
+  readonly metrics: Registry
+}
+
+/**
+ * A part that plugs into a node by `node.use(feature)`. Features start in the order of their use, and stop in reverse.
+ * @example
+ * node.use({ name: 'printer', status: () => ({ paper: printer.paper }), stop: () => printer.close() })
+ */
+export interface Feature {
+  /** Names the feature in the status and the log. */
+  readonly name: string
+  /** Runs at once, for instance to add metrics. */
+  setup?(node: FeatureNode): void
+  /** Adds routes. They need the right `admin` unless their `config.access` names other rights. */
+  routes?(app: FastifyInstance, node: FeatureNode): void
+  /** Describes those routes for `/openapi.json`, by method and pattern. */
+  readonly operations?: Readonly<Record<string, Operation>>
+  /** Returns JSON for the status of the node, which shows it under `name`. */
+  status?(): unknown
+  /** Runs once the node listens. `listen()` waits for it, and fails with it. */
+  start?(node: FeatureNode): unknown
+  /** Runs first in a stop, while requests are still in flight. The node waits up to 2 s. */
+  leave?(): unknown
+  /** Runs after the last answer, while links and store are still open. The node waits up to 2 s. */
+  stop?(): unknown
+}
+
+/** A feature of this package. It may also keep files beside the store, or speak to peers. */
+export interface BuiltInFeature extends Feature {
+  /** Getters and methods that the node gains. */
+  readonly members?: Partial<FeatureNode>
+  backup?(): BackupPart[]
+  damage?(): readonly PartDamage[]
+  readonly protocol?: PeerProtocol
+}
+
+/** A second protocol that keeps the store in step, for peers without native links. */
+export interface PeerProtocol {
+  /** Holds the entry at `STATUS_PATH`, which tells how the peers are. */
+  readonly board: State
+  /** Adapts the options of native links. `linked` lists their peers. */
+  adapt(options: SyncOptions, linked: () => readonly PeerStatus[]): SyncOptions
+  /** Hears of each read over REST. The read does not wait. */
+  beforeRead(pattern: string): void
+  /** Counts the changes that its peers lack. */
+  measureLag(): Promise<unknown>
+  /** Returns the last count. */
+  lags(): { peer: string; lag: readonly KeyLag[] }[]
+  /** Runs after the native links have stopped. */
+  close(): Promise<void>
+}
+
+/** The parts of a node that exist before its features. */
+export interface NodeContext {
+  readonly store: Store
+  readonly options: ResolvedOptions
+  readonly env: Env
+  readonly accessControl: AccessControl
+  /** Makes the credentials of requests to other nodes. */
+  readonly headers: PeerHeaders
+  readonly streams: Streams
+}
+
+/** The entry of a built-in feature: its options, and the way to open it. `assembly/plugins.ts` lists all. */
+export interface Plugin {
+  readonly options: Table
+  /** Changes or refuses options that depend on those of the feature. */
+  adjust?(options: AllOptions): AllOptions
+  open(context: NodeContext): Promise<BuiltInFeature>
+  readonly restored?: Restored
+}
