@@ -15,7 +15,7 @@ export type { StoreNode, StoreOpener } from './store/opener.ts'
  * A store on the Redis or Valkey at `url`, for {@link createServer} to open. Servers that share it are one node:
  * each of them reads, writes and has subscribers, and one of them at a time keeps the links with other nodes.
  *
- * @param url `redis://[user:password@]host:port[/database]`, `rediss://` for TLS
+ * @param url `redis://[user:password@]host:port[/database]`, `redis+sentinel://…` or `redis+cluster://…`; `rediss` for TLS
  * @throws SKERRY_OPTION_INVALID, SKERRY_OPTION_UNKNOWN
  * @throws when it is opened: SKERRY_REDIS_UNAVAILABLE, SKERRY_REDIS_NOT_DURABLE
  * @example

@@ -21,7 +21,10 @@ const stop = group('Limits', {
 
 const redis = group('A store on Redis', {
   redis: {
-    kind: text('<url>', 'redis://[user:password@]host:port[/database], or rediss:// for TLS'),
+    kind: text(
+      '<url>',
+      'redis://[user:password@]host:port[/database], redis+sentinel://… or redis+cluster://…; rediss for TLS',
+    ),
     text: '[Redis or Valkey](redis.md#the-store) that keeps the data. Servers that share it are one node. Not together with `--data` or `--memory`.',
   },
   redisName: {

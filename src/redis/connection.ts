@@ -2,10 +2,14 @@ import { Cluster, Redis } from 'ioredis'
 import type { ChainableCommander, RedisOptions as ClientOptions } from 'ioredis'
 import type { ConnectionOptions } from 'node:tls'
 import { messageOf, skerryError } from '../core/errors.ts'
+import { severalNodesIn, withoutPassword } from './address.ts'
 
 /** The address of a Redis or Valkey, and how to connect. */
 export interface RedisOptions {
-  /** `redis://[user:password@]host:port[/database]`, `rediss://` for TLS; default localhost. */
+  /**
+   * `redis://[user:password@]host:port[/database]`, `redis+sentinel://host:port,host:port/master` or
+   * `redis+cluster://host:port,host:port`; `rediss` for TLS. Default localhost.
+   */
   url?: string
   username?: string
   password?: string
@@ -49,7 +53,8 @@ const OPTIONS = [
  * whoever sent them tries again, so nothing old is executed late.
  * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID
  */
-export function newClient(options: RedisOptions): Client {
+export function newClient(given: RedisOptions): Client {
+  const options: RedisOptions = { ...given, ...severalNodesIn(given.url ?? '') }
   for (const name of Object.keys(options)) {
     if (!OPTIONS.includes(name)) throw skerryError('OPTION_UNKNOWN', name)
   }
@@ -191,8 +196,4 @@ function endpoint(text: string): { host: string; port: number } {
     throw skerryError('OPTION_INVALID', 'registry', text, 'give host:port for each node')
   }
   return { host, port: Number(port) }
-}
-
-function withoutPassword(url: string): string {
-  return url.replace(/:[^:@/]*@/, ':…@')
 }

@@ -7,6 +7,8 @@ export interface CreationRange {
   readonly to?: bigint | undefined
   /** True begins with what was created last. */
   readonly reverse?: boolean
+  /** Number of entries that the reader will probably take. */
+  readonly expected?: number
 }
 
 /** Lists the entries of globs in the order of creation, so that a page need not go through all entries. */

@@ -17,8 +17,18 @@ export interface DamageHealth {
 /** Data that a part of the node keeps on a disk of its own. */
 export type PartDamage = readonly [part: string, damage: DamageHealth]
 
+/** Room for data, in bytes. */
+export interface Space {
+  readonly usedBytes: number
+  readonly freeBytes: number
+}
+
 /** Health of the disk of a store. */
 export interface DiskHealth {
+  /** The system that keeps the data in the place of a disk, if any. */
+  readonly medium?: 'redis'
+  /** The room of that system, if it has a limit. */
+  readonly space?: Space | undefined
   /** The reason why it takes no writes, if there is one; the store recovers by itself. */
   readonly trouble: Trouble | undefined
   /** For the moment in which it is opened anew, and only `read` of the store waits: resolves at its end. */

@@ -97,6 +97,8 @@ export interface Commit {
   readonly seq: number
   /** Globs that were emptied before these changes; their tombstones come in later commits. */
   readonly deleted?: readonly string[]
+  /** The store has lost changes and can't name them: any copy of its entries has to be read anew. */
+  readonly rewound?: true
 }
 
 /** The entries that readers see of a glob, and the sequence number at which they see it. */
@@ -127,7 +129,7 @@ export interface EntryStore {
   readonly keepsOrder?: boolean
   /** False while what keeps the entries can't be reached. A store in the process has no such thing. */
   readonly available?: boolean
-  /** Health of its disk; left out by a store that has none of its own. */
+  /** Health of its disk; left out by a store that can't tell. */
   readonly disk?: DiskHealth
   /** Left out by a store that has to go through all entries of a glob to put them in order. */
   readonly creations?: CreationIndex

@@ -46,6 +46,20 @@ export interface Note {
 /** Where a page is closed, in characters of paths and data, however few entries it has. */
 export const MAX_PAGE_CHARACTERS = 256 * 1024
 
+/** A step that only the server with the links can take. */
+export interface LeaderRequest {
+  /** The id of a node that won't come back. */
+  readonly forget: string
+}
+
+/** Carries requests from any server of a shared store to the one that leads. */
+export interface LeaderRelay {
+  /** Answers requests; set only while this server leads. */
+  handler: ((request: LeaderRequest) => Promise<void>) | undefined
+  /** @throws the error of the handler, or SKERRY_LEASE_LOST if no server answers */
+  ask(request: LeaderRequest): Promise<void>
+}
+
 /**
  * The port to a store of entries: merge by last write wins, a feed of changes, digests, checkpoints.
  * What one call writes becomes durable in one atomic step; promises resolve after that, and
@@ -58,6 +72,8 @@ export interface Store extends EntryStore, ReplicationStore, HistoryStore {
    * at once and at each change. Returns how to stop it.
    */
   lead?(listener: (leads: boolean) => void): () => void
+  /** Left out by a store that has one server. */
+  readonly relay?: LeaderRelay
   /** The notes whose names begin with `prefix`, in order of their names. */
   notes(prefix: string): Promise<Required<Note>[]>
   /** Keeps notes, all or none; of two with one name the later counts. */

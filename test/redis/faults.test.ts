@@ -3,8 +3,6 @@ import { cpSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:f
 import { join } from 'node:path'
 import { Redis } from 'ioredis'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { createServer } from '../../src/index.ts'
-import { redisStore } from '../../src/redis.ts'
 import { machineEnv } from '../../src/server/machine/env.ts'
 import { RedisStore } from '../../src/redis/store/store.ts'
 import { type RedisStoreOptions, resolveRedisOptions } from '../../src/redis/store/options.ts'
@@ -344,26 +342,6 @@ describe('a leader that stood still while another took over', () => {
       },
     )
   }
-
-  test('forget on a server that does not lead is refused', { timeout: LIMIT_MS }, async () => {
-    const store = redisStore(redis.url, { name: 'faults', leaseMs: 600 })
-    const urls: string[] = []
-    for (let i = 0; i < 2; i++) {
-      const server = await createServer({ store, port: 0 })
-      await server.listen()
-      cleanUp.push(() => server.close())
-      urls.push(server.url)
-    }
-    const forget = async (url: string) => {
-      const body = JSON.stringify({ node: 'gone' })
-      const response = await fetch(`${url}/_skerry/forget`, { method: 'POST', body })
-      return [response.status, await response.text()] as const
-    }
-    const [status, text] = await forget(urls[1]!)
-    expect([status, JSON.parse(text)]).toMatchObject([503, { code: 'SKERRY_LEASE_LOST' }])
-    const [led] = await forget(urls[0]!)
-    expect(led).not.toBe(503)
-  })
 })
 
 test(

@@ -46,6 +46,8 @@ const KEEPER_TIMEOUT_MS = 2_000
 
 /** The addresses of the nodes that keep a registry: one, or several with commas between. */
 export function keepersIn(place: string): string[] {
+  // The commas in the address of a Redis part its own nodes.
+  if (/^rediss?\+/.test(place)) return [place]
   return place.split(',').map((url) => url.trim().replace(/\/$/, ''))
 }
 
@@ -53,7 +55,7 @@ export function keepersIn(place: string): string[] {
 export function assertRegistryUrl(url: string): void {
   const keepers = keepersIn(url)
   if (keepers.length > 1) return assertKeepers(url, keepers)
-  if (/^(rediss?|https?):\/\//.test(url)) return
+  if (/^(rediss?(\+sentinel|\+cluster)?|https?):\/\//.test(url)) return
   const why = 'give redis://…, rediss://…, or http(s)://host:port of the node that keeps it'
   throw skerryError('OPTION_INVALID', 'registry', url.replace(/:[^:@/]*@/, ':…@'), why)
 }

@@ -16,7 +16,7 @@ export const clusterOptions = group('Cluster', {
     kind: text(
       '<url>',
       'redis://host:port, rediss://host:port or http(s)://host:port',
-      /^(rediss?|https?):\/\/\S+$/,
+      /^(rediss?(\+sentinel|\+cluster)?|https?):\/\/\S+$/,
     ),
     text: 'Where the members are kept: Redis, `redis://…`, or the node that keeps them, `http://…`.',
     into: 'cluster.registry',

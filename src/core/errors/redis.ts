@@ -18,6 +18,11 @@ export const redisErrors = {
     message: (why: string) =>
       `the Redis that keeps the store doesn't answer: ${excerpt(why)}; check its address and health`,
   },
+  REDIS_FULL: {
+    status: 503,
+    message: () =>
+      'Redis is out of memory and takes only deletes; raise its maxmemory, or delete entries',
+  },
   REDIS_NOT_DURABLE: {
     status: 500,
     message: (why: string) =>

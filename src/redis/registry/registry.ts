@@ -47,9 +47,9 @@ export class RedisRegistry implements Registry {
   /** @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID */
   constructor(options: RedisOptions, prefix: string, name: string) {
     this.#options = options
-    // In Redis Cluster the braces keep all keys of one cluster on one node.
-    this.#base = options.cluster ? `${prefix}:{${name}}:` : `${prefix}:${name}:`
     this.#client = newClient(options)
+    // In Redis Cluster the braces keep all keys of one cluster on one node.
+    this.#base = this.#client.isCluster ? `${prefix}:{${name}}:` : `${prefix}:${name}:`
     this.#subscriber = newClient(options)
     for (const [script, lua] of scripts) {
       this.#client.defineCommand(script, { numberOfKeys: SCRIPT_KEYS.length, lua })

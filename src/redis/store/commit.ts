@@ -61,12 +61,13 @@ export function commitArguments(commit: Commit): Argument[] {
     records.push(escapePath(path), '-', '')
     ops.push(heldKey(path), '-', '')
   }
+  const storesNoData = [...group.records.values()].every(({ entry }) => entry.data === null)
   return [
     ...[group.epoch, commit.seen, commit.term, commit.server, commit.remains],
     ...[first === undefined ? '' : stampDigits(first), commit.stamps, stampDigits(commit.mark)],
     ...[commit.channel, commit.commit, commit.message],
     ...[group.seq - provisional, checks.length / 2, musts.length / 2],
-    ...[records.length / 3, ops.length / 3],
+    ...[records.length / 3, ops.length / 3, storesNoData ? 1 : 0],
     ...checks,
     ...musts,
     ...records,

@@ -1,6 +1,6 @@
 import { sizeOf } from '../../core/entry.ts'
 import type { HybridClock } from '../../core/hlc.ts'
-import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
+import { messageOf, type SkerryError, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { ClockCache } from '../../store/reads/cache.ts'
 import type { GroupContext } from '../../store/commit/group-context.ts'
 import type { Group } from '../../store/commit/group.ts'
@@ -16,6 +16,7 @@ import {
 import type { Grant } from './clock.ts'
 import { commitArguments } from './commit.ts'
 import type { Point } from './head.ts'
+import type { RedisHealth } from './health.ts'
 import { isRefusal, type Keyspace } from './keyspace.ts'
 import { Loader } from './loader.ts'
 import type { Reached } from './follower.ts'
@@ -39,6 +40,7 @@ const RECORD_OVERHEAD = 200
 export interface CommitHost {
   readonly server: string
   readonly clock: HybridClock
+  readonly health: RedisHealth
   /** The newest sequence number that this server knows. */
   seq(): number
   /** The term of the lease that this server holds. */
@@ -80,7 +82,7 @@ export class Committer {
 
   /**
    * Does the work as part of a group; resolves once Redis has it.
-   * @throws SKERRY_STORE_CLOSED, SKERRY_STORE_BUSY, SKERRY_REDIS_UNAVAILABLE if it was not done
+   * @throws SKERRY_STORE_CLOSED, SKERRY_STORE_BUSY, SKERRY_REDIS_UNAVAILABLE, SKERRY_REDIS_FULL if it was not done
    * @throws SKERRY_WRITE_UNCERTAIN if the answer did not come
    * @throws SKERRY_WRITE_FAILED, SKERRY_WRITE_CONTENDED, SKERRY_LEASE_LOST, or what the work throws
    */
@@ -210,11 +212,8 @@ export class Committer {
     } catch (error) {
       const { heard } = sent as { heard?: { from: Point; to: Point } }
       if (heard !== undefined) return { kind: 'done' as const, ...heard }
-      const failure = skerryErrorFrom(
-        error,
-        isRefusal(error) ? 'WRITE_FAILED' : 'WRITE_UNCERTAIN',
-        messageOf(error),
-      )
+      const failure = failureOf(error)
+      if (failure.code === 'SKERRY_REDIS_FULL') this.#host.health.noteOutOfMemory()
       for (const { request } of accepted) request.reject(failure)
       return undefined
     } finally {
@@ -275,6 +274,15 @@ export class Committer {
     }
     return requests.filter(mayTryAgain)
   }
+}
+
+function failureOf(error: unknown): SkerryError {
+  if (!isRefusal(error)) return skerryErrorFrom(error, 'WRITE_UNCERTAIN', messageOf(error))
+  const reply = messageOf((error as Error).cause)
+  if (reply.startsWith('OOM')) return skerryErrorFrom(error, 'REDIS_FULL')
+  // These pass with the end of a failover, so callers are to try again.
+  const isPassing = /^(NOREPLICAS|READONLY|LOADING|MASTERDOWN)/.test(reply)
+  return skerryErrorFrom(error, isPassing ? 'REDIS_UNAVAILABLE' : 'WRITE_FAILED', reply)
 }
 
 function settle({ request, result }: Accepted): void {

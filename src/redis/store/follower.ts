@@ -6,6 +6,7 @@ import type { Change, Commit, FeedPage } from '../../store/store.ts'
 import type { Point } from './head.ts'
 import type { Keyspace } from './keyspace.ts'
 import type { ResolvedRedisOptions } from './options.ts'
+import { RELAYED } from './relay.ts'
 import { type Step, unpackSteps } from './steps.ts'
 
 /** How long a commit may wait for one before it, which may still be on its way. */
@@ -43,6 +44,8 @@ export interface FollowerHost {
   heardOwn(commit: number, reached: Omit<Reached, 'steps'>): void
   /** The epoch or the lease has changed. */
   turned(what: 'epoch' | 'lease'): void
+  /** Takes a message for the relay. */
+  relayed(text: string): Promise<void>
   /** Something could not be read; it is tried again at the next beat. */
   failed(error: unknown): void
 }
@@ -139,6 +142,11 @@ export class Follower {
     this.#host.missed()
   }
 
+  /** Has listeners read their entries anew. */
+  publishRewind(): void {
+    this.#feed.publish({ changes: [], seq: this.seq, rewound: true })
+  }
+
   close(): void {
     this.#closed = true
     clearTimeout(this.#gap)
@@ -152,7 +160,12 @@ export class Follower {
 
   #hear(message: Buffer): void {
     const end = message.indexOf('\n')
-    const [what, ...parts] = message.toString('latin1', 0, end).split(' ')
+    const line = message.toString('latin1', 0, end)
+    if (line === RELAYED) {
+      const text = message.toString('utf8', end + 1)
+      return void this.#host.relayed(text).catch((error: unknown) => this.#host.failed(error))
+    }
+    const [what, ...parts] = line.split(' ')
     if (what === 'epoch' || what === 'lease') return this.#host.turned(what)
     const [fromSeq, fromReleased, seq, released] = parts.slice(0, 4).map(Number)
     const [server, commit, epoch] = parts.slice(4)

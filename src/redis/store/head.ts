@@ -23,6 +23,15 @@ export interface Rewind {
   readonly to: number
 }
 
+/** The memory of Redis. */
+export interface Memory {
+  /** True if it refuses writes for lack of memory. */
+  readonly isFull: boolean
+  readonly usedBytes: number
+  /** 0 without a limit. */
+  readonly maxBytes: number
+}
+
 /** What Redis knows of the store as a whole. */
 export interface Head extends Point {
   readonly identity: Identity
@@ -35,6 +44,10 @@ export interface Head extends Point {
   readonly remains: number
   /** False if another Redis, or the same one restarted, holds the data since the epoch began. */
   readonly sameRedis: boolean
+  /** Changes up to this number are in the index by creation. */
+  readonly indexedTo: number
+  /** Only a beat reads it. */
+  readonly memory: Memory | undefined
 }
 
 /**
@@ -44,7 +57,7 @@ export interface Head extends Point {
 export function parseHead(told: readonly (string | null)[]): Head | undefined {
   const [format, nodeId, epoch, runs, seq, released] = told
   const [mark, rewinds, holder, term, beat, redis] = told.slice(6)
-  const [formerly, acknowledgedTo, remains] = told.slice(12)
+  const [formerly, acknowledgedTo, remains, indexedTo, full, used, max] = told.slice(12)
   if (format === null || format === undefined) return undefined
   if (Number(format) > FORMAT) throw skerryError('DATA_DIR_NEWER', Number(format), FORMAT)
   return {
@@ -62,6 +75,11 @@ export function parseHead(told: readonly (string | null)[]): Head | undefined {
     rewinds: parseRuns(rewinds ?? '').map(({ id, firstSeq }) => ({ epoch: id, to: firstSeq })),
     lease: { holder: holder!, term: term!, beat: beat! },
     sameRedis: redis === 'same',
+    indexedTo: Number(indexedTo),
+    memory:
+      full === undefined
+        ? undefined
+        : { isFull: full !== '', usedBytes: Number(used), maxBytes: Number(max) },
   }
 }
 

@@ -35,6 +35,8 @@ export interface HistoryHost {
   readonly follower: Follower
   /** Looks whether Redis still is set to lose nothing. */
   checkDurability(): Promise<void>
+  /** Redis has lost the changes after this number. Called before `renewed`. */
+  rewound(to: number): void
   /** A new epoch has begun, with these entries lost that were acknowledged; `own` if this server asked for it. */
   renewed(head: Head, lost: readonly Entry[], own: boolean): void
 }
@@ -154,9 +156,10 @@ export class History {
     const { follower } = this.#host
     const { seq } = follower
     let head = await this.#keyspace.head()
+    if (!head?.sameRedis || head.seq < seq || head.identity.epoch !== this.epoch)
+      await this.#host.checkDurability()
     head ??= await findOrMake(this.#keyspace, this.#env, { nodeId: this.nodeId, seq })
     if (!head.sameRedis || head.seq < seq) {
-      await this.#host.checkDurability()
       const next = renewed(this.#env, head.identity, seq + 1)
       // Whatever peers said last may be lost with the rest: all there is counts as acknowledged.
       await this.#renew({
@@ -183,7 +186,9 @@ export class History {
   }
 
   #adopt(head: Head, own: boolean): void {
-    const lost = this.#lostSince(leftSince(head.rewinds, this.epoch))
+    const left = leftSince(head.rewinds, this.epoch)
+    const lost = this.#lostSince(left)
+    if (left < this.#host.follower.seq) this.#host.rewound(left)
     this.#identity = head.identity
     this.#run = head.identity.runs.at(-1)?.id ?? this.#run
     this.#host.renewed(head, lost, own)

@@ -24,13 +24,17 @@ export function indexOps({ path, held, old }: HeldStep, hash: Hash): EngineOp[] 
   return ops
 }
 
-/** What points to a record: its place by creation, as a tombstone, and as a deferred version. */
-function keysOf({ entry, seq, visibleEntry }: Held): Required<EngineOp>[] {
-  const { path, created, data } = entry
-  const keys: Required<EngineOp>[] = []
-  if (data !== null) keys.push({ key: creationKey(path, created), value: NOTHING })
-  // A deferred version is listed too: an earlier release shows it without listing it then.
-  if (visibleEntry) keys.push({ key: creationKey(path, visibleEntry.created), value: NOTHING })
+/** The places of a record by creation. A deferred version has one too: an earlier release shows it without adding it. */
+export function creationKeys({ entry, visibleEntry }: Held): string[] {
+  const listed = [...(entry.data === null ? [] : [entry]), ...(visibleEntry ? [visibleEntry] : [])]
+  return listed.map(({ created }) => creationKey(entry.path, created))
+}
+
+/** The keys that point to a record: by creation, as a tombstone, and as a deferred version. */
+function keysOf(held: Held): Required<EngineOp>[] {
+  const { entry, seq, visibleEntry } = held
+  const { path, data } = entry
+  const keys: Required<EngineOp>[] = creationKeys(held).map((key) => ({ key, value: NOTHING }))
   if (data === null) keys.push({ key: tombstoneKey(seq, path), value: pack(stampOf(entry)) })
   if (visibleEntry !== undefined) {
     keys.push({ key: deferredKey(stampOf(entry), path), value: NOTHING })

@@ -50,6 +50,9 @@ local function sameRedis()
 end
 `
 
+/** A full Redis refuses a script at its first write, unless that one needs no memory: then all further ones pass. */
+const EVEN_IF_FULL = `redis.call('HDEL', head, '')`
+
 const PRELUDE = `
 local head, entries, index, data, feed, released = unpack(KEYS)
 local function field(name) return redis.call('HGET', head, name) or '' end
@@ -73,6 +76,7 @@ local function tellHead()
   told[13] = field('formerly')
   told[14] = whole(number('acknowledgedTo'))
   told[15] = whole(number('remains'))
+  told[16] = whole(number('indexedTo'))
   return told
 end
 `
@@ -100,7 +104,7 @@ if seq < seen or not sameRedis() then return { 'rewound' } end
 if term ~= '' and (field('term') ~= term or field('holder') ~= me) then return { 'fenced' } end
 if number('remains') ~= remains then return { 'remains' } end
 
-local at = 17
+local at = 18
 local conflicts = { 'conflict' }
 for i = 1, checks do
   local path, expected = ARGV[at], ARGV[at + 1]
@@ -121,6 +125,7 @@ for i = 1, musts do
 end
 if #conflicts > 1 then return conflicts end
 
+if ARGV[17] == '1' then ${EVEN_IF_FULL} end
 local held = field('mark')
 if first ~= '' and not later(first, held) then
   redis.call('HSET', head, 'mark', plus(held, stamps))
@@ -171,7 +176,11 @@ if releases ~= releasedBefore then
   redis.call('HSET', head, 'released', whole(releases))
   redis.call('ZREMRANGEBYSCORE', released, '-inf', releases - ${RELEASED_KEPT})
 end
-if seqs > 0 then redis.call('HSET', head, 'seq', whole(seq + seqs)) end
+if seqs > 0 then
+  local indexed = number('indexedTo')
+  redis.call('HSET', head, 'seq', whole(seq + seqs),
+    'indexedTo', whole(indexed == seq and seq + seqs or indexed))
+end
 local reached = { whole(seq), whole(releasedBefore), whole(seq + seqs), whole(releases) }
 if seqs > 0 or releases ~= releasedBefore then
   redis.call('PUBLISH', channel,
@@ -211,6 +220,7 @@ if field('epoch') ~= known then return 0 end
 if term ~= '' and (field('term') ~= term or field('holder') ~= me) then return 0 end
 local seq = number('seq')
 local from = math.max(seq, tonumber(seen))
+${EVEN_IF_FULL}
 local keys = redis.call('ZRANGEBYLEX', index, '[c', '(d')
 for _, key in ipairs(keys) do
   if string.sub(key, -1) ~= ' ' then
@@ -230,24 +240,33 @@ return 1
   skerryCampaign: `
 local me, holder, term, beat, run = unpack(ARGV)
 if field('holder') ~= holder or field('term') ~= term or field('beat') ~= beat then return '0' end
+${EVEN_IF_FULL}
 local won = whole(tonumber(term) + 1)
 redis.call('HSET', head, 'holder', me, 'term', won, 'beat', '0',
   'runs', addRun(field('runs'), run, number('seq') + 1))
 return won
 `,
 
-  /** server, term → the head; raises the beat if the server holds the lease */
+  /** server, term → the head with the memory of Redis; raises the beat if the server holds the lease */
   skerryBeat: `
+local probe = field('format') ~= '' and redis.pcall('HSETNX', head, 'format', '')
+local refusal = type(probe) == 'table' and probe.err
+if refusal and not string.find(refusal, 'OOM') then return probe end
 if field('holder') == ARGV[1] and field('term') == ARGV[2] then
+  ${EVEN_IF_FULL}
   redis.call('HINCRBY', head, 'beat', 1)
   if sameRedis() then redis.call('HSET', head, redisNow()) end
 end
-return tellHead()
+local told = tellHead()
+told[17], told[18] = refusal and 'full' or '', info('memory', 'used_memory')
+told[19] = info('memory', 'maxmemory')
+return told
 `,
 
   /** server, term, channel */
   skerryResign: `
 if field('holder') == ARGV[1] and field('term') == ARGV[2] then
+  ${EVEN_IF_FULL}
   redis.call('HSET', head, 'holder', '')
   redis.call('PUBLISH', ARGV[3], 'lease\\n')
 end
@@ -284,6 +303,38 @@ for _, key in ipairs(keys) do
 end
 if #keys == most then page[3] = '0' end
 return page
+`,
+
+  /**
+   * from, to (left out), 1 for backwards, the most keys, the most bytes, the parent path, where segments begin in keys
+   * → 1 if there is no more; then pairs of key and record
+   */
+  skerryCreations: `
+local from, to, most, bytes = '[' .. ARGV[1], '(' .. ARGV[2], tonumber(ARGV[4]), tonumber(ARGV[5])
+local keys = ARGV[3] == '1' and redis.call('ZREVRANGEBYLEX', index, to, from, 'LIMIT', 0, most)
+  or redis.call('ZRANGEBYLEX', index, from, to, 'LIMIT', 0, most)
+local page, size = { '0' }, 0
+for _, key in ipairs(keys) do
+  if size > bytes then return page end
+  local value = redis.call('HGET', entries, ARGV[6] .. string.sub(key, tonumber(ARGV[7]))) or ''
+  page[#page + 1] = key
+  page[#page + 1] = value
+  size = size + #value
+end
+if #keys < most then page[1] = '1' end
+return page
+`,
+
+  /** epoch, old and new `indexedTo`, then triples of path, sequence and key: adds the keys of records that are unchanged */
+  skerryIndex: `
+if field('epoch') ~= ARGV[1] or ARGV[1] == '' or number('indexedTo') ~= tonumber(ARGV[2]) then return 0 end
+for at = 4, #ARGV, 3 do
+  if tonumber(redis.call('ZSCORE', feed, ARGV[at])) == tonumber(ARGV[at + 1]) then
+    redis.call('ZADD', index, 0, ARGV[at + 2])
+  end
+end
+redis.call('HSET', head, 'indexedTo', ARGV[3])
+return 1
 `,
 
   /** from (left out), to, the most changes, the most bytes → as skerryPage, with pairs of path and record */

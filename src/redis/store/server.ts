@@ -1,5 +1,6 @@
 import { type Entry, stampOf } from '../../core/entry.ts'
 import { type Env, randomId } from '../../core/env.ts'
+import { SkerryError } from '../../core/errors.ts'
 import { DEFAULT_MAX_CLOCK_DRIFT_MS, HybridClock } from '../../core/hlc.ts'
 import { DeferredVersions } from '../../store/clock/deferred.ts'
 import type { Group } from '../../store/commit/group.ts'
@@ -9,10 +10,12 @@ import { RedisDigests } from './digests.ts'
 import { checkDurability } from './durability.ts'
 import { Follower, type Reached } from './follower.ts'
 import type { Head } from './head.ts'
+import { RedisHealth } from './health.ts'
 import { History } from './history.ts'
 import type { Keyspace } from './keyspace.ts'
 import { Lease } from './lease.ts'
 import type { ResolvedRedisOptions } from './options.ts'
+import { RedisRelay } from './relay.ts'
 import { Remains } from './remains.ts'
 import { heldAfter, type Step } from './steps.ts'
 
@@ -40,6 +43,8 @@ export class NodeServer {
   readonly follower: Follower
   readonly lease: Lease
   readonly digests: RedisDigests
+  readonly health: RedisHealth
+  readonly relay: RedisRelay
   readonly #env: Env
   readonly #options: ResolvedRedisOptions
   readonly #leaders = new Set<(leads: boolean) => void>()
@@ -52,6 +57,10 @@ export class NodeServer {
   #expected = 0
   /** What Redis has lost and this server still knows. */
   #lost: readonly Entry[] = []
+  /** True while listeners may hold entries that Redis has lost. */
+  #isRewound = false
+  /** True if another server may have imported versions that wait for their time. */
+  #mayHaveDeferred = false
   #closing: Promise<void> | undefined
 
   constructor({ keyspace, options, env, maxClockDriftMs, head, durable }: Opened) {
@@ -60,6 +69,8 @@ export class NodeServer {
     this.#options = options
     this.keyspace = keyspace
     this.#durable = durable
+    this.health = new RedisHealth(env, options.leaseMs)
+    this.relay = new RedisRelay(keyspace, env, options.timeoutMs)
     const drift = maxClockDriftMs ?? DEFAULT_MAX_CLOCK_DRIFT_MS
     this.clock = new HybridClock(() => env.now(), head.mark, drift)
     this.#ledger = new PeerLedger(head.identity.acknowledgedTo)
@@ -146,6 +157,7 @@ export class NodeServer {
     return {
       server: this.id,
       clock: this.clock,
+      health: this.health,
       seq: () => this.follower.seq,
       term: () => this.lease.term,
       context: () => ({
@@ -180,7 +192,11 @@ export class NodeServer {
       known: (path) => this.committer.known(path),
       seen: (step) => this.#seen(step),
       reached: (point) => this.digests.reached(point),
-      missed: () => this.digests.reset(),
+      missed: () => {
+        this.digests.reset()
+        this.#mayHaveDeferred = true
+      },
+      relayed: (text) => this.relay.receive(text),
       heardOwn: (commit, reached) => {
         if (!this.committer.heard(commit, reached)) {
           this.follower.take({ ...reached, steps: undefined })
@@ -195,7 +211,11 @@ export class NodeServer {
   #seen(step: Step): void {
     if (step.collected) {
       this.committer.collected(step.change.entry.path, step.change.seq)
-    } else this.committer.note(heldAfter(step))
+    } else {
+      const held = heldAfter(step)
+      this.committer.note(held)
+      this.#mayHaveDeferred ||= held.visibleEntry !== undefined
+    }
     this.clock.observe(stampOf(step.change.entry))
     this.digests.apply(step)
   }
@@ -204,12 +224,33 @@ export class NodeServer {
     return {
       server: this.id,
       follower: this.follower,
-      checkDurability: async () => {
-        const { client } = this.keyspace
-        this.#durable = await checkDurability(client, this.#options.durability)
-      },
+      checkDurability: () => this.#checkDurability(),
+      rewound: (to) => this.#rewound(to),
       renewed: (head, lost, own) => this.#renewed(head, lost, own),
     }
+  }
+
+  async #checkDurability(): Promise<void> {
+    try {
+      this.#durable = await checkDurability(this.keyspace.client, this.#options.durability)
+    } catch (error) {
+      if (error instanceof SkerryError && error.code === 'SKERRY_REDIS_NOT_DURABLE') {
+        this.#durable = false
+        this.health.noteUnsafe(error.message)
+      }
+      throw error
+    }
+  }
+
+  #rewound(to: number): void {
+    const { seq, oldest } = this.follower
+    // A failover that this server makes up for in full needs no operator.
+    if (to > 0 && oldest <= to + 1) return
+    this.#isRewound = true
+    const loss = to === 0 ? 'was emptied' : `went back to change ${to}`
+    this.health.damage.note(
+      `Redis ${loss} after change ${seq}; this server writes the last ${seq - oldest + 1} again`,
+    )
   }
 
   #renewed(head: Head, lost: readonly Entry[], own: boolean): void {
@@ -261,7 +302,14 @@ export class NodeServer {
     else if (this.follower.seq < this.#expected) await this.follower.catchUp()
     if (head !== undefined) this.#expected = head.seq
     if (head !== undefined && head.remains !== this.remains.version) await this.remains.load()
+    if (head?.memory) this.health.noteMemory(head.memory)
     await this.#restore()
+    if (this.#isRewound) this.follower.publishRewind()
+    this.#isRewound = false
+    if (this.#mayHaveDeferred && this.lease.holds) {
+      this.#mayHaveDeferred = false
+      await this.#deferred.review()
+    }
     this.#available = true
   }
 

@@ -8,6 +8,8 @@ import type { Group } from '../../store/commit/group.ts'
 import { visible } from '../../store/held.ts'
 import * as layout from '../../store/layout.ts'
 import type { StoreNode } from '../../store/opener.ts'
+import type { DiskHealth } from '../../store/disk-health.ts'
+import { RedisCreations } from './creations.ts'
 import { checkDurability } from './durability.ts'
 import { findOrMake } from './history.ts'
 import { Keyspace } from './keyspace.ts'
@@ -24,6 +26,9 @@ import { unpackWithheld, withheldAfter } from '../../store/withheld/withheld.ts'
  * in Redis, and one of them at a time, by a fenced lease, runs links and collection.
  */
 export class RedisStore implements port.Store {
+  readonly disk: DiskHealth
+  readonly relay: port.LeaderRelay
+  readonly creations: RedisCreations
   readonly #server: NodeServer
 
   /**
@@ -61,6 +66,9 @@ export class RedisStore implements port.Store {
   /** Use {@link RedisStore.open}. */
   constructor(server: NodeServer) {
     this.#server = server
+    this.disk = server.health
+    this.relay = server.relay
+    this.creations = new RedisCreations(server.keyspace, () => this.available)
   }
 
   get nodeId(): string {
@@ -88,7 +96,7 @@ export class RedisStore implements port.Store {
   }
 
   get available(): boolean {
-    return this.#server.available
+    return this.#server.available && this.disk.trouble === undefined
   }
 
   lead(listener: (leads: boolean) => void): () => void {
@@ -141,7 +149,8 @@ export class RedisStore implements port.Store {
   merge(entries: readonly Entry[], source: port.MergeSource): Promise<port.Merged> {
     return this.#server.committer.submit({
       paths: entries.map(({ path }) => path),
-      fenced: true,
+      // An import comes from no peer, so it needs no links and no lease.
+      fenced: source.peer !== '',
       run: (group) => {
         const merged = group.merge(entries, source)
         this.#server.ledger.keepCheckpoints(group, source.checkpoints ?? [])

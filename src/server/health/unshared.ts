@@ -64,9 +64,9 @@ export class Unshared {
     return this.#store.visit(EVERYTHING, ({ path }) => this.#add(path, 1))
   }
 
-  #follow({ changes, deleted }: Commit): void {
+  #follow({ changes, deleted = [], rewound }: Commit): void {
     // A delete of many at once does not name them.
-    if (deleted !== undefined && deleted.length > 0 && !this.#stopped) {
+    if ((rewound || deleted.length > 0) && !this.#stopped) {
       void this.#count().catch(() => undefined)
       return
     }

@@ -97,11 +97,12 @@ export class Links {
 
   /**
    * Has the cluster go on without a node, see `Sync.forget`.
-   * @throws SKERRY_LEASE_LOST if another server runs the links
+   * @throws SKERRY_LEASE_LOST if no server runs the links at the moment
    */
   async forget(nodeId: string): Promise<void> {
-    if (!this.#running) throw skerryError('LEASE_LOST')
-    await this.#sync.forget(nodeId)
+    if (this.#running) return this.#sync.forget(nodeId)
+    if (this.#store.relay === undefined) throw skerryError('LEASE_LOST')
+    await this.#store.relay.ask({ forget: nodeId })
   }
 
   /**
@@ -133,6 +134,7 @@ export class Links {
   #run(): void {
     if (this.#running || this.#stopped) return
     this.#running = true
+    if (this.#store.relay) this.#store.relay.handler = ({ forget }) => this.#sync.forget(forget)
     // Links of before must have ended: what they still merge belongs to their time.
     const ended = this.#ending
     void ended.then(() => {
@@ -143,6 +145,7 @@ export class Links {
   #end(): void {
     if (!this.#running) return
     this.#running = false
+    if (this.#store.relay) this.#store.relay.handler = undefined
     const sync = this.#sync
     this.#sync = this.#make()
     this.#ending = Promise.all([this.#ending, sync.stop()]).then(

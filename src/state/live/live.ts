@@ -175,8 +175,9 @@ export class Live {
     if (views.get(view.pattern) === view) views.delete(view.pattern)
   }
 
-  #commit({ changes, seq, deleted = [] }: Commit): void {
+  #commit({ changes, seq, deleted = [], rewound }: Commit): void {
     if (this.size === 0) return
+    if (rewound) this.#refillAll()
     for (const glob of deleted) this.#delete(glob)
     const touched = new Map<View, Map<string, Entry | undefined>>()
     for (const { entry, before, after } of changes) {
@@ -193,6 +194,13 @@ export class Live {
       for (const [glob, view] of this.#byGlob) if (matches(glob, path)) note(view)
     }
     for (const [view, noted] of touched) this.#tell(view, () => view.change(seq, noted))
+  }
+
+  #refillAll(): void {
+    for (const view of [...this.#byPath.values(), ...this.#byGlob.values()]) {
+      if (!view.invalidate()) continue
+      this.#fill(view).catch((error: unknown) => this.#fail(view, reasonOf(error)))
+    }
   }
 
   /** All that the glob matches is gone. */

@@ -45,6 +45,8 @@ export class View implements SubscribedView {
   readonly #subscriptions = new Set<Subscription>()
   /** Undefined until the listing is there. */
   #contents: Contents | undefined
+  /** True while a listing is on its way. */
+  #isListing = true
   #early = new Map<string, EarlyChange>()
   /** True if more was deleted since the listing was asked for than the changes tell. */
   #isListingOld = false
@@ -91,32 +93,44 @@ export class View implements SubscribedView {
     const early = [...this.#early].filter(([, change]) => change.seq >= seq)
     if (early.length > 0) contents.apply(new Map(early.map(([path, { entry }]) => [path, entry])))
     this.#early.clear()
+    this.#isListing = false
+    const isRefilled = this.#contents !== undefined
     this.#contents = contents
+    if (isRefilled) {
+      this.#show(undefined)
+      return true
+    }
     this.#version = this.#host.nextVersion()
     for (const subscription of this.#subscriptions) subscription.catchUp()
     return true
   }
 
+  /** Holds changes back until the next `fill`. @returns false if a listing is on its way already */
+  invalidate(): boolean {
+    this.#early.clear()
+    this.#isListingOld = this.#isListing
+    this.#isListing = true
+    return !this.#isListingOld
+  }
+
   /** Takes that all is gone that the glob matches. */
   delete(glob: string): void {
-    if (this.#contents === undefined) {
-      this.#early.clear()
-      this.#isListingOld = true
-    } else if (this.#contents.delete(covers(glob, this.pattern) ? EVERYTHING : glob)) {
+    if (this.#isListing) this.invalidate()
+    else if (this.#contents!.delete(covers(glob, this.pattern) ? EVERYTHING : glob)) {
       this.#show(undefined)
     }
   }
 
   /** Takes what a commit changed within the pattern. */
   change(seq: number, changes: Changes): void {
-    if (this.#contents === undefined) {
+    if (this.#isListing) {
       for (const [path, entry] of changes) this.#early.set(path, { seq, entry })
       return
     }
     // A deferred version that is released comes under the number that the listing had, too.
     if (seq < this.#seq) return
     this.#seq = seq
-    const operations = this.#contents.apply(changes)
+    const operations = this.#contents!.apply(changes)
     if (operations?.length !== 0) this.#show(operations)
   }
 
@@ -169,7 +183,7 @@ export class View implements SubscribedView {
     const contents = this.#contents!
     if (this.#snapshot === undefined && contents.characters > MAX_AT_ONCE) {
       this.#waiting.add(subscription)
-      if (!this.#isRenewing) void this.#renewWaiting(contents)
+      if (!this.#isRenewing) void this.#renewWaiting()
       return
     }
     try {
@@ -181,14 +195,14 @@ export class View implements SubscribedView {
   }
 
   /** Puts a long snapshot together while others have their turn. The patches that come meanwhile follow it. */
-  async #renewWaiting(contents: Contents): Promise<void> {
+  async #renewWaiting(): Promise<void> {
     this.#isRenewing = true
     try {
       let frames: readonly Frame[] | undefined
       while (frames === undefined && this.#waiting.size > 0) {
         const since = (this.#since = { patches: [], characters: 0 })
         const version = this.#version
-        const snapshot = longFrame(version, await contents.jsonInTurns(this.#host.turns()))
+        const snapshot = longFrame(version, await this.#contents!.jsonInTurns(this.#host.turns()))
         if (version === this.#version) this.#snapshot = snapshot
         if (this.#since === since) frames = [snapshot, ...since.patches]
       }

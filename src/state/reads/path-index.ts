@@ -57,6 +57,7 @@ export class PathIndex {
     // What is committed from this turn on is applied after the listing, which shows this turn or a later one.
     let early: Change[] | undefined = []
     const unwatch = this.#store.watch((commit) => {
+      if (commit.rewound) return this.close()
       for (const change of changesOf(commit)) {
         if (early === undefined) change(paths)
         else early.push(change)

@@ -143,7 +143,10 @@ export class Queries {
     const reader = this.#rules.reader(glob)
     let left = range.limit!
     let moment: bigint | undefined
-    for await (const entry of this.#store.creations!.entries(glob, stretchOf(range))) {
+    for await (const entry of this.#store.creations!.entries(glob, {
+      ...stretchOf(range),
+      expected: left,
+    })) {
       // Those of one moment come in any order, so the last one is looked at to its end.
       if (left <= 0 && entry.created !== moment) break
       const shown = reader === undefined ? entry : reader.one(entry)

@@ -19,6 +19,7 @@ export const UNANSWERED_MS = 4000
 /** The state of a peer's disk, by the code with which it ends a link. */
 const DISK_STATES: ReadonlyMap<string, 'full' | 'failed'> = new Map([
   ['SKERRY_STORE_FULL', 'full'],
+  ['SKERRY_REDIS_FULL', 'full'],
   ['SKERRY_STORE_FAILED', 'failed'],
 ])
 
