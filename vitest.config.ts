@@ -20,6 +20,8 @@ export default defineConfig({
     sequence: { sequencer: LongestFirst },
     // Half of the work would be to start processes and load the same modules again: files share them.
     isolate: false,
+    // Keep compiled modules between runs: compiling is a third of a run of a few files.
+    experimental: { fsModuleCache: true },
     // One more than there are cores, since tests wait for processes and sockets a fifth of the time.
     maxWorkers: availableParallelism() + 1,
     // CommonJS packages look to the tests as Node shows them to the product.
