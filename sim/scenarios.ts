@@ -14,6 +14,7 @@ import { returning } from './scenes/returning.ts'
 import { rotationScene } from './scenes/rotation.ts'
 import { topologyScene } from './scenes/topologies.ts'
 import { watching } from './scenes/watching.ts'
+import { tillsScenario } from './tills/season.ts'
 
 /** Ways to link nodes. */
 export const topologies: readonly Scene[] = [
@@ -58,5 +59,6 @@ export const scenarios: ReadonlyMap<string, Scenario> = new Map(
     commitScenario(),
     laterScenario(),
     oneWayScenario(),
+    tillsScenario(),
   ].map((scenario) => [scenario.name, scenario]),
 )

@@ -1,12 +1,11 @@
-import type { CommitLevel } from '../core/commitment.ts'
 import { membersIn } from '../core/json.ts'
 import { isGlob } from '../core/path.ts'
-import { jsonOf, readValue, type Value } from '../core/value.ts'
+import { readValue, type Value } from '../core/value.ts'
 import { Watch } from '../core/watch.ts'
 import { Connection, type Hello } from './connection.ts'
+import type { Draft } from './draft.ts'
 import { type Entry, stampOf } from './entry.ts'
 import { ClientError, clientError, type Refusal } from './error.ts'
-import { assertSendable } from './message.ts'
 import { Offline } from './offline.ts'
 import { type ClientOptions, resolveClientOptions } from './options.ts'
 import type { WriteOutcome } from './outbox.ts'
@@ -15,35 +14,13 @@ import { after } from './platform.ts'
 import { Requests } from './requests.ts'
 import { type SyncState, SyncStatus } from './status.ts'
 import { Subject } from './subject.ts'
+import { assertText, keepWrites, sendWrites, type WriteOptions, type Written } from './writes.ts'
 
 /** How long a watch waits that the node could not put together. */
 const RESUBSCRIBE_MS = 1000
 
 /** How long a client that is closed goes on to deliver. */
 const DELIVERY_MS = 5000
-
-/** What a write came to. */
-export interface Written {
-  readonly path: string
-  /** The last segment of the path. */
-  readonly index: string
-  /**
-   * `written`: a node has it, durably. `pending`: it waits on this device for a connection. `overruled`: a node has
-   * a newer version, which stays. `known`: the node had it already.
-   */
-  readonly outcome: WriteOutcome
-}
-
-/** What to wait for before a write is answered. */
-export interface WriteOptions {
-  /**
-   * On how many nodes it must be durable: one; `QUORUM`, more than half; or all that are known and share the path.
-   * Not with `offline`. Default: the one that this client is connected to.
-   */
-  readonly commit?: CommitLevel
-  /** How long to wait for that, in ms, from 1 to 60,000. Default 5,000. */
-  readonly commitTimeoutMs?: number
-}
 
 /** A connection to a node, made by {@link connect}: one socket for everything, which comes again by itself. */
 export class Client {
@@ -113,7 +90,7 @@ export class Client {
    * await client.set('users/ada', { name: 'Ada' }, { commit: 'QUORUM' })
    */
   set(path: string, data: unknown, options?: WriteOptions): Promise<Written> {
-    return this.#write('set', path, data, options)
+    return this.#write({ op: 'set', path, data }, options)
   }
 
   /**
@@ -121,7 +98,7 @@ export class Client {
    * @throws ClientError
    */
   push(glob: string, data: unknown, options?: WriteOptions): Promise<Written> {
-    return this.#write('push', glob, data, options)
+    return this.#write({ op: 'push', path: glob, data }, options)
   }
 
   /**
@@ -129,7 +106,7 @@ export class Client {
    * @throws ClientError
    */
   patch(path: string, changes: unknown, options?: WriteOptions): Promise<Written> {
-    return this.#write('patch', path, changes, options)
+    return this.#write({ op: 'patch', path, data: changes }, options)
   }
 
   /**
@@ -137,7 +114,22 @@ export class Client {
    * @throws ClientError
    */
   async delete(pattern: string, options?: WriteOptions): Promise<WriteOutcome> {
-    return (await this.#write('delete', pattern, undefined, options)).outcome
+    return (await this.#write({ op: 'delete', path: pattern }, options)).outcome
+  }
+
+  /**
+   * Does up to 1,000 writes in one step on the node: if it refuses one, it takes none.
+   * @throws ClientError
+   * @example
+   * await client.batch([{ op: 'push', path: 'sales/*', data: sale }, { op: 'delete', path: 'carts/1' }])
+   */
+  async batch(writes: readonly Draft[], options: WriteOptions = {}): Promise<Written[]> {
+    this.#assertOpen()
+    if (writes.length === 0) return []
+    if (this.#offline !== undefined) return keepWrites(this.#offline, writes, options)
+    if (writes.length > 1 && this.#hello && !this.#hello.batches)
+      throw clientError('BATCH_UNSUPPORTED')
+    return sendWrites(this.#requests, writes, options)
   }
 
   /**
@@ -236,7 +228,9 @@ export class Client {
     if (this.#hello === undefined && this.#offline !== undefined) {
       const known = this.#subjects.get(pattern)?.value ?? (await this.#offline.known(pattern))
       if (known !== undefined) return known
-      if (this.#tried) throw clientError('OFFLINE', `nothing is kept of '${pattern}'`)
+      // The connection may have come while the storage was read.
+      if (this.#tried && !this.#hello)
+        throw clientError('OFFLINE', `nothing is kept of '${pattern}'`)
     }
     // A list of a plain path has its entry, if there is one.
     const asked = isGlob(pattern) ? op : 'get'
@@ -246,32 +240,8 @@ export class Client {
     return this.#offline === undefined ? value : this.#offline.seen(pattern, value)
   }
 
-  async #write(
-    op: 'set' | 'push' | 'patch' | 'delete',
-    path: string,
-    data: unknown,
-    { commit, commitTimeoutMs: timeoutMs }: WriteOptions = {},
-  ): Promise<Written> {
-    this.#assertOpen()
-    assertText(path)
-    const json = op === 'delete' ? '' : jsonText(data)
-    assertSendable(path + json)
-    if (this.#offline !== undefined) {
-      if (commit !== undefined) {
-        const why = 'with offline, nobody waits for nodes; connect without'
-        throw clientError('CLIENT_OPTION_INVALID', 'commit', why)
-      }
-      // What is kept is what nodes will read, whatever becomes of the object that was given.
-      const kept = op === 'delete' ? undefined : (JSON.parse(json) as unknown)
-      return written(await this.#offline.write(op, path, kept))
-    }
-    const value = op === 'delete' ? '' : `,"data":${json}`
-    // As members of an object: what is left out is not there.
-    const asked = JSON.stringify({ path, commit, timeoutMs }).slice(1, -1)
-    const answer = await this.#requests.ask(`"op":"${op}",${asked}${value}`, false)
-    // Only a push comes with a new path.
-    const answered = op === 'push' ? (JSON.parse(answer) as { path: string }).path : path
-    return written({ path: answered, outcome: 'written' })
+  async #write(draft: Draft, options?: WriteOptions): Promise<Written> {
+    return (await this.batch([draft], options))[0]!
   }
 
   #assertOpen(): void {
@@ -405,27 +375,6 @@ export class Client {
  */
 export function connect(url: string, options: ClientOptions = {}): Client {
   return new Client(url, options)
-}
-
-function written({ path, outcome }: { path: string; outcome: WriteOutcome }): Written {
-  return { path, index: path.slice(path.lastIndexOf('/') + 1), outcome }
-}
-
-/**
- * Refuses what only callers without types can pass: a node would end the connection over it, again and again.
- * @throws SKERRY_CLIENT_OPTION_INVALID
- */
-function assertText(path: unknown): void {
-  if (typeof path !== 'string') throw clientError('CLIENT_OPTION_INVALID', 'path', 'it is no text')
-}
-
-/** @throws SKERRY_VALUE_INVALID */
-function jsonText(value: unknown): string {
-  try {
-    return jsonOf(value)
-  } catch (error) {
-    throw clientError('VALUE_INVALID', (error as Error).message)
-  }
 }
 
 function refusal(json: string): ClientError {

@@ -6,7 +6,7 @@ import { knownLocally } from './local.ts'
 import { isNode } from './node.ts'
 import { Outbox, type OutboxUser } from './outbox.ts'
 import { type Places, placed, settled } from './places.ts'
-import { globals } from './platform.ts'
+import { globals, platform } from './platform.ts'
 import type { SyncState } from './status.ts'
 import { Storage } from './storage.ts'
 
@@ -26,14 +26,17 @@ export function durationOf(lasts: boolean): SyncState['storage'] {
  * Moves what no node has from one storage to another. It keeps the name of its client, so a write that is in both for a
  * moment takes effect once.
  */
-export async function takeOver(from: Storage, into: Storage): Promise<number> {
-  await from.requeue(() => true)
-  const { client, writes } = await from.outgoing()
-  if (writes.length === 0) return 0
-  const named = writes.map((write) => ({ ...write, client: write.client ?? client }))
-  const settled = await into.adopt(named)
-  await from.settle({ settled, written: new Set(), refused: [] })
-  return settled.length
+export async function takeOver(
+  from: Storage,
+  into: Storage,
+  { randomHex } = platform,
+): Promise<number> {
+  await from.requeue(() => true, randomHex(32))
+  const writes = await from.release(randomHex(32))
+  if (writes.length === 0 || !(await into.adopt(writes))) return 0
+  const moved = new Set(writes.map(({ stamp }) => stamp))
+  await from.rewrite((record, all) => [record, all.filter(({ stamp }) => !moved.has(stamp))])
+  return writes.length
 }
 
 /**

@@ -1,9 +1,9 @@
 import type { Hello } from './connection.ts'
-import { isGlob } from '../core/path.ts'
 import type { Value } from '../core/value.ts'
-import { clientError, ClientError, storageError } from './error.ts'
+import type { Draft } from './draft.ts'
+import { ClientError, storageError } from './error.ts'
 import type { CopyKeeper } from './keeper.ts'
-import type { Outbox, OutboxUser, WriteOutcome } from './outbox.ts'
+import type { Outbox, OutboxUser } from './outbox.ts'
 import { overlaid, type ShownWrite } from './overlay.ts'
 import { keyOf, type Places, type Resident } from './places.ts'
 import type { RefusedWrite, Storage } from './storage.ts'
@@ -188,26 +188,11 @@ export class Offline {
     }
   }
 
-  async write(
-    op: 'set' | 'push' | 'patch' | 'delete',
-    path: string,
-    data: unknown,
-  ): Promise<{ path: string; outcome: WriteOutcome }> {
-    if (op !== 'delete' && isGlob(path) !== (op === 'push')) {
-      throw clientError(
-        'CLIENT_OPTION_INVALID',
-        'path',
-        `${op} takes a ${op === 'push' ? 'glob' : 'path'}`,
-      )
-    }
+  async write(drafts: readonly Draft[]): ReturnType<Outbox['write']> {
     const outbox = await this.#look(async (opened) => opened.outbox).catch((error: unknown) => {
       throw storageError(error)
     })
-    if (op !== 'push') return outbox.write(() => path, { kind: op, data })
-    // Sortable by time, and no other client's: as the indexes that nodes make.
-    const pathOf = (stamp: bigint, client: string): string =>
-      path.replace('*', stamp.toString(16).padStart(16, '0') + client.slice(0, 8))
-    return outbox.write(pathOf, { kind: 'set', data })
+    return outbox.write(drafts)
   }
 
   async dismiss(chosen: (refused: RefusedWrite) => boolean): Promise<void> {

@@ -1,18 +1,18 @@
 import { elementsIn, membersIn } from '../core/json.ts'
 import type { Hello } from './connection.ts'
+import { byStamp, deliveriesOf } from './delivery.ts'
+import { assertDrafts, type Draft, stamped } from './draft.ts'
 import { ClientError, clientError, type Refusal, refusalOf, storageError } from './error.ts'
-import { assertSendable, nextDelivery } from './message.ts'
-import type { PendingWrite, ShownWrite } from './overlay.ts'
-import { after, type Broadcast, globals } from './platform.ts'
+import { exclusively } from './exclusive.ts'
+import { assertSendable } from './message.ts'
+import { partsOf, type PendingWrite, type ShownWrite } from './overlay.ts'
+import { type Broadcast, type Platform, platform } from './platform.ts'
 import { Stamps } from './stamps.ts'
 import type { SyncStatus } from './status.ts'
 import type { Outgoing, RefusedWrite, Storage } from './storage.ts'
 
 /** The most writes that wait to be delivered, or were refused. */
 const MAX_PENDING = 10_000
-
-/** How long a page waits for another one that delivers; after that it delivers too, which does no harm. */
-const LOCK_TIMEOUT_MS = 10_000
 
 /** Waits of the outbox after failed deliveries: from the first, doubled each time, up to the last. */
 const FIRST_RETRY_MS = 2000
@@ -35,6 +35,8 @@ export type WriteOutcome = 'written' | 'overruled' | 'known' | 'pending'
 export interface OutboxUser {
   readonly name: string
   readonly status: SyncStatus
+  /** Default: that of this machine. */
+  readonly platform?: Platform
   ask(members: string): Promise<string>
   /** Connects anew, if there is a connection: each begins with the node's time. */
   reconnect(): void
@@ -49,12 +51,14 @@ export interface OutboxUser {
 export class Outbox {
   readonly #storage: Storage
   readonly #user: OutboxUser
-  readonly #stamps = new Stamps()
+  readonly #platform: Platform
+  readonly #stamps: Stamps
   readonly #waiting = new Map<bigint, (outcome: WriteOutcome | ClientError) => void>()
   #broadcast: Broadcast | undefined
   #writes: readonly PendingWrite[] = []
   #refused: readonly RefusedWrite[] = []
   #online = false
+  #takesBatches = false
   #delivering = false
   #again = false
   /** Deliveries that failed since the last one that arrived; a new connection alone proves nothing. */
@@ -74,6 +78,9 @@ export class Outbox {
   constructor(storage: Storage, user: OutboxUser) {
     this.#storage = storage
     this.#user = user
+    this.#platform = user.platform ?? platform
+    this.#stamps = new Stamps(this.#platform)
+    const { globals } = this.#platform
     this.#broadcast = globals.BroadcastChannel && new globals.BroadcastChannel(user.name)
     this.#broadcast?.addEventListener('message', () => this.#look())
   }
@@ -96,9 +103,9 @@ export class Outbox {
 
   /** What reads show of this device, in the order in which it was written: what waits, and what was refused. */
   get shown(): readonly ShownWrite[] {
-    if (this.#refused.length === 0) return this.#writes
+    if (this.#refused.length === 0) return this.#writes.flatMap(partsOf)
     const refused = this.#refused.map(({ write, error }) => ({ ...write, refused: error }))
-    return [...refused, ...this.#writes].sort(byStamp)
+    return [...refused, ...this.#writes].sort(byStamp).flatMap(partsOf)
   }
 
   /** Follows a stamp that was read: what is written next is newer. */
@@ -107,23 +114,20 @@ export class Outbox {
   }
 
   /**
-   * Keeps a write; resolves to what became of it, `pending` if it has to wait for a connection.
-   * @param pathOf makes the path of its stamp and the client's id
+   * Keeps a write, or several as one batch; resolves to what became of it, `pending` if it has to wait for a connection.
    * @throws SKERRY_CLIENT_OUTBOX_FULL, SKERRY_STORAGE_FAILED, or what the node refuses it with
    */
-  async write(
-    pathOf: (stamp: bigint, client: string) => string,
-    rest: Pick<PendingWrite, 'kind' | 'data'>,
-  ): Promise<{ path: string; outcome: WriteOutcome }> {
+  async write(drafts: readonly Draft[]): Promise<{ paths: string[]; outcome: WriteOutcome }> {
+    assertDrafts(drafts)
     const kept = this.#writes.length + this.#refused.length
     if (kept >= MAX_PENDING) throw clientError('CLIENT_OUTBOX_FULL', MAX_PENDING)
     this.#appending++
-    const write = await this.#append(pathOf, rest).finally(() => this.#appending--)
-    const { path } = write
+    const write = await this.#append(drafts).finally(() => this.#appending--)
+    const paths = partsOf(write).map(({ path }) => path)
     const early = this.#early.get(write.stamp)
     this.#early.delete(write.stamp)
     if (early instanceof ClientError) throw early
-    if (early !== undefined) return { path, outcome: early }
+    if (early !== undefined) return { paths, outcome: early }
     const decided =
       this.#online && this.#cancelRetry === undefined ? this.#answer(write.stamp) : 'pending'
     this.#appended++
@@ -132,13 +136,13 @@ export class Outbox {
     this.#proceed()
     const outcome = await decided
     if (outcome instanceof ClientError) throw outcome
-    return { path, outcome }
+    return { paths, outcome }
   }
 
   /** Resolves with the outcome of a write, `pending` if that takes long. */
   #answer(stamp: bigint): Promise<WriteOutcome | ClientError> {
     return new Promise((resolve) => {
-      const cancel = after(ANSWER_TIMEOUT_MS, () => this.#decide(stamp, 'pending'))
+      const cancel = this.#platform.after(ANSWER_TIMEOUT_MS, () => this.#decide(stamp, 'pending'))
       this.#waiting.set(stamp, (outcome) => {
         cancel()
         resolve(outcome)
@@ -149,15 +153,19 @@ export class Outbox {
   /** There is a connection: puts the clock right, and delivers. */
   async opened(hello: Hello): Promise<void> {
     this.#online = true
+    this.#takesBatches = hello.batches === true
     if (this.#appending === 0) this.#early.clear()
     const offset = this.#stamps.meet(hello)
     try {
-      await this.#storage.rewrite((record, writes) =>
-        this.#stamps.corrected({ ...record, offset }, writes),
-      )
       // Rights and rules may have changed since.
       this.#stopReviews()
-      await this.#storage.requeue(isMendable)
+      // Both steps begin now, so that no delivery comes between them.
+      await Promise.all([
+        this.#storage.requeue(isMendable, this.#platform.randomHex(32)),
+        this.#storage.rewrite((record, writes) =>
+          this.#stamps.corrected({ ...record, offset }, writes),
+        ),
+      ])
       await this.refresh()
     } catch (error) {
       this.#user.status.change({ lastError: storageError(error) })
@@ -212,7 +220,7 @@ export class Outbox {
 
   /** Tries refused writes again: they wait for their delivery as any other. */
   async retry(chosen: (refused: RefusedWrite) => boolean): Promise<void> {
-    if ((await this.#storage.requeue(chosen)) === 0) return
+    if ((await this.#storage.requeue(chosen, this.#platform.randomHex(32))) === 0) return
     await this.refresh()
     this.#broadcast?.postMessage('outbox')
     this.#proceed()
@@ -229,7 +237,7 @@ export class Outbox {
   #planReview(): void {
     if (this.#closed || !this.#online || !this.#refused.some(isMendable)) return
     const waitMs = Math.min(LAST_REVIEW_MS, FIRST_REVIEW_MS * 2 ** this.#reviews)
-    this.#cancelReview ??= after(waitMs, () => {
+    this.#cancelReview ??= this.#platform.after(waitMs, () => {
       this.#cancelReview = undefined
       this.#reviews++
       // A storage that fails now has told so before, and the next connection tries again.
@@ -245,7 +253,7 @@ export class Outbox {
 
   /** Another page has changed the outbox, and may go on doing so. */
   #look(): void {
-    this.#cancelLook ??= after(LOOK_DELAY_MS, () => {
+    this.#cancelLook ??= this.#platform.after(LOOK_DELAY_MS, () => {
       this.#cancelLook = undefined
       this.refresh().catch((error: unknown) => {
         this.#user.status.change({ lastError: storageError(error) })
@@ -263,17 +271,11 @@ export class Outbox {
     this.#broadcast = undefined
   }
 
-  async #append(
-    pathOf: (stamp: bigint, client: string) => string,
-    { kind, data }: Pick<PendingWrite, 'kind' | 'data'>,
-  ): Promise<PendingWrite> {
+  async #append(drafts: readonly Draft[]): Promise<PendingWrite> {
     try {
       return await this.#storage.append((record) => {
-        const stamp = this.#stamps.mint(record)
-        return [
-          { ...record, mark: stamp },
-          { kind, path: pathOf(stamp, record.client), data, stamp },
-        ]
+        const write = stamped(drafts, this.#stamps.mint(record), record.client)
+        return [{ ...record, mark: write.stamp }, write]
       })
     } catch (error) {
       const failure = storageError(error)
@@ -295,7 +297,7 @@ export class Outbox {
     try {
       while (this.#again && this.#online && !this.#closed) {
         this.#again = false
-        await this.#alone(() => this.#rounds())
+        await exclusively(this.#platform, this.#user.name, () => this.#rounds())
       }
     } catch (error) {
       this.#postpone(error)
@@ -304,38 +306,21 @@ export class Outbox {
     }
   }
 
-  async #alone(run: () => Promise<void>): Promise<void> {
-    const locks = globals.navigator?.locks
-    if (locks === undefined) return run()
-    const controller = new AbortController()
-    const cancel = after(LOCK_TIMEOUT_MS, () => controller.abort())
-    let started = false
-    const begin = (): Promise<void> => {
-      started = true
-      cancel()
-      return run()
-    }
-    try {
-      await locks.request(this.#user.name, { signal: controller.signal }, begin)
-    } catch (error) {
-      if (started) throw error
-      await run()
-    } finally {
-      cancel()
-    }
-  }
-
   async #rounds(): Promise<void> {
     for (;;) {
       // Read whole, and once for many deliveries: whatever is written meanwhile, by any page, has later stamps.
-      const { client, writes } = await this.#storage.outgoing()
-      if (writes.length === 0) return
-      for (let rest = writes; rest.length > 0;) {
+      const outgoing = await this.#storage.outgoing()
+      if (outgoing.writes.length === 0) return
+      // An older node would turn down each message with a batch in it, and so hold up all other writes.
+      const unfit = this.#takesBatches ? [] : outgoing.writes.filter(({ kind }) => kind === 'batch')
+      if (unfit.length > 0) {
+        const refusal = JSON.stringify({ error: refusalOf(clientError('BATCH_UNSUPPORTED')) })
+        await this.#settle(unfit, Array<string>(unfit.length).fill(refusal))
+        continue
+      }
+      for (const { client, writes, texts } of deliveriesOf(outgoing)) {
         if (!this.#online) return
-        const texts = nextDelivery(rest)
-        const results = await this.#send(rest[0]!.client ?? client, texts)
-        await this.#settle(rest.slice(0, texts.length), results)
-        rest = rest.slice(texts.length)
+        await this.#settle(writes, await this.#send(client, texts))
       }
     }
   }
@@ -414,7 +399,7 @@ export class Outbox {
     else if (this.#failures === 1) return
     const waitMs = Math.min(LAST_RETRY_MS, FIRST_RETRY_MS * 2 ** (this.#failures - 1))
     // It goes on while there is no connection: one that is short but good is used at once.
-    this.#cancelRetry = after(waitMs, () => {
+    this.#cancelRetry = this.#platform.after(waitMs, () => {
       this.#cancelRetry = undefined
       // The device's clock was set since the node told its time; with a new connection the writes are stamped anew.
       if (error.code === 'SKERRY_STAMP_AHEAD') this.#user.reconnect()
@@ -428,11 +413,10 @@ function isPassing({ status, code }: ClientError): boolean {
   return status >= 500 || status === 429 || status === 408 || code === 'SKERRY_STAMP_AHEAD'
 }
 
-/** True for what rights, filters and schemas refuse: once they are mended, it goes well. */
+/** True for refusals that end once rights, filters, schemas or the node are mended, or under a new name. */
 function isMendable({ error: { status, code } }: RefusedWrite): boolean {
-  return status === 403 || /^SKERRY_(FILTER_REFUSED|SCHEMA_VIOLATED)$/.test(code)
-}
-
-function byStamp(a: PendingWrite, b: PendingWrite): number {
-  return a.stamp < b.stamp ? -1 : 1
+  return (
+    status === 403 ||
+    /^SKERRY_(FILTER_REFUSED|SCHEMA_VIOLATED|BATCH_UNSUPPORTED|STAMP_PASSED)$/.test(code)
+  )
 }

@@ -5,15 +5,25 @@ import type { Refusal } from './error.ts'
 
 /** A write that waits to be delivered. */
 export interface PendingWrite {
-  readonly kind: 'set' | 'patch' | 'delete'
-  /** A glob only for `delete`. */
+  readonly kind: 'set' | 'patch' | 'delete' | 'batch'
+  /** A glob only for `delete`. A batch has the path of its first write. */
   readonly path: string
-  /** The value, or the patch (RFC 7396); undefined for `delete`. */
+  /** The value, or the patch (RFC 7396); undefined for `delete`. A batch has a list of `{ kind, path, data }`. */
   readonly data?: unknown
   /** By the client's hybrid clock, in nanoseconds; no other write of this client has it. */
   readonly stamp: bigint
   /** The name under which it goes to nodes, if that is not its client's: it was refused once, or taken over. */
   readonly client?: string
+  /** The name of the client that made it, if it was taken over. */
+  readonly outbox?: string
+}
+
+/** The writes of a batch, with consecutive stamps up to the batch's own; or the write itself. */
+export function partsOf<W extends PendingWrite>(write: W): W[] {
+  if (write.kind !== 'batch') return [write]
+  return (write.data as PendingWrite[]).map(({ kind, path, data }, at, { length }) => {
+    return { ...write, kind, path, data, stamp: write.stamp - BigInt(length - 1 - at) }
+  })
 }
 
 /** A write as reads show it. */

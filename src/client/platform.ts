@@ -81,3 +81,8 @@ export function randomHex(digits: number): string {
   for (const value of values) text += value.toString(16).padStart(2, '0')
   return text.slice(0, digits)
 }
+
+/** Time, chance and other pages, as an outbox sees them. The simulator brings its own. */
+export const platform = { globals, wallClock, ticks, after, randomHex }
+
+export type Platform = typeof platform

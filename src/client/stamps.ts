@@ -1,7 +1,7 @@
 import { HybridClock } from '../core/hlc.ts'
 import type { Hello } from './connection.ts'
-import type { PendingWrite } from './overlay.ts'
-import { ticks, wallClock } from './platform.ts'
+import { partsOf, type PendingWrite } from './overlay.ts'
+import type { Platform } from './platform.ts'
 import type { ClientRecord } from './storage.ts'
 
 /** How far ahead of the node's clock stamps may be, before a node has said so. */
@@ -13,6 +13,11 @@ export class Stamps {
   #observed = 0n
   /** The node's time at tick 0. */
   #origin = 0n
+  readonly #platform: Platform
+
+  constructor(platform: Platform) {
+    this.#platform = platform
+  }
 
   /** Follows a stamp that was read: what is written next is newer. */
   observe(stamp: bigint): void {
@@ -22,8 +27,8 @@ export class Stamps {
   /** Takes the node's time; returns how far its clock is ahead of the device's. */
   meet({ time, maxClockDriftMs }: Hello): bigint {
     this.#maxDriftMs = maxClockDriftMs
-    this.#origin = time - ticks()
-    return time - wallClock()
+    this.#origin = time - this.#platform.ticks()
+    return time - this.#platform.wallClock()
   }
 
   mint(record: ClientRecord): bigint {
@@ -39,14 +44,16 @@ export class Stamps {
     writes: readonly PendingWrite[],
   ): [ClientRecord, readonly PendingWrite[]] {
     const judge = this.#clock({ ...record, mark: 0n })
-    if (!judge.isAhead(record.mark)) return [record, writes]
     const sound = writes.filter(({ stamp }) => !judge.isAhead(stamp))
+    if (sound.length === writes.length && !judge.isAhead(record.mark)) return [record, writes]
     const last = sound.at(-1)?.stamp ?? 0n
     const mark = last > record.delivered ? last : record.delivered
     const clock = this.#clock({ ...record, mark })
-    const stamped = writes
-      .slice(sound.length)
-      .map((write): PendingWrite => ({ ...write, stamp: clock.next() }))
+    clock.observe(record.mark)
+    const stamped = writes.slice(sound.length).map((write): PendingWrite => {
+      const stamps = partsOf(write).map(() => clock.next())
+      return { ...write, stamp: stamps.at(-1)! }
+    })
     return [{ ...record, mark: clock.mark }, [...sound, ...stamped]]
   }
 
@@ -58,6 +65,7 @@ export class Stamps {
 
   /** The node's time, also if the device's clock was set back since the node told it. */
   #time(offset: bigint): bigint {
+    const { wallClock, ticks } = this.#platform
     const [byClock, byTicks] = [wallClock() + offset, this.#origin + ticks()]
     return byClock > byTicks ? byClock : byTicks
   }

@@ -1,6 +1,7 @@
 import type { ClientError } from './error.ts'
 import { EVERYTHING, matches } from '../core/path.ts'
 import { tell } from './listeners.ts'
+import { partsOf } from './overlay.ts'
 import type { RefusedWrite } from './storage.ts'
 
 /** By verb the paths and globs that a token allows it with. */
@@ -102,5 +103,5 @@ export class SyncStatus {
 }
 
 function chosenBy(pattern = EVERYTHING): (refused: RefusedWrite) => boolean {
-  return ({ write: { path } }) => matches(pattern, path)
+  return ({ write }) => partsOf(write).some(({ path }) => matches(pattern, path))
 }

@@ -2,7 +2,7 @@ import type { Snapshot } from '../core/copy.ts'
 import { isGlob, matches } from '../core/path.ts'
 import { type Engine, MemoryEngine, type Step, type Table, type TableName } from './engine.ts'
 import type { Refusal } from './error.ts'
-import { overlaid, type PendingWrite } from './overlay.ts'
+import { overlaid, partsOf, type PendingWrite } from './overlay.ts'
 import type { Places } from './places.ts'
 import { randomHex } from './platform.ts'
 
@@ -115,7 +115,9 @@ export class Storage {
   settle({ settled, written, refused: failed }: Settlement): Promise<void> {
     const names = ['record', 'outbox', 'refused'] as const
     const settle: Step<void> = async ({ record, outbox, refused }) => {
-      record.put({ ...confirmed(await recordIn(record), settled), key: 0 })
+      // A stamp that was refused may be far ahead, and must not hold the clock there.
+      const taken = settled.filter((write) => !failed.some((each) => each.write === write))
+      record.put({ ...confirmed(await recordIn(record), taken), key: 0 })
       for (const write of settled) {
         if (written.has(write)) outbox.put({ ...rowOf(write), landed: true })
         else outbox.delete(keyOf(write))
@@ -129,11 +131,10 @@ export class Storage {
   }
 
   /**
-   * Puts refused writes back into the outbox. A node has taken in later ones of this client by then, and would take
-   * these for known, so they go under a name of their own.
+   * Puts refused writes back into the outbox. A node has taken in later ones of this client by then, and takes the
+   * writes of one name only in order, so they go under a new one.
    */
-  requeue(chosen: (refused: RefusedWrite) => boolean): Promise<number> {
-    const client = randomHex(32)
+  requeue(chosen: (refused: RefusedWrite) => boolean, client: string): Promise<number> {
     return this.#change(['outbox', 'refused'], async ({ outbox, refused }) => {
       const found = ((await refused.all()) as RefusedRow[]).filter(chosen)
       for (const { key, write } of found) {
@@ -144,13 +145,35 @@ export class Storage {
     })
   }
 
-  /** Puts writes of another storage into the outbox; resolves to those that it has taken. */
-  adopt(writes: readonly PendingWrite[]): Promise<readonly PendingWrite[]> {
-    return this.#change(['outbox'], async ({ outbox }) => {
-      const held = new Set(((await outbox.all()) as OutboxRow[]).map(({ key }) => key))
-      const taken = writes.filter((write) => !held.has(keyOf(write)))
-      for (const write of taken) outbox.put(rowOf(write))
-      return taken
+  /**
+   * Readies the outbox for another storage: its writes keep the client's name, and the client gets a new one. Under
+   * the old name a later write would tell nodes that those before it are settled.
+   */
+  release(name: string): Promise<readonly PendingWrite[]> {
+    return this.#change(['record', 'outbox'], async ({ record, outbox }) => {
+      const before = await recordIn(record)
+      const { client } = before
+      const rows = ((await outbox.all()) as OutboxRow[]).filter(({ landed }) => !landed)
+      const writes = rows.map((row) => ({ client, outbox: client, ...plain(row) }))
+      if (writes.length > 0) record.put({ ...before, client: name, key: 0 })
+      for (const write of writes) outbox.put(rowOf(write))
+      return writes
+    })
+  }
+
+  /** Puts released writes into the outbox, all or none. False while another write here has one of their stamps. */
+  adopt(writes: readonly PendingWrite[]): Promise<boolean> {
+    return this.#change(['record', 'outbox', 'refused'], async ({ record, outbox, refused }) => {
+      const before = await recordIn(record)
+      const rows = (await outbox.all()) as OutboxRow[]
+      const failed = ((await refused.all()) as RefusedRow[]).map(({ write }) => write)
+      const held = new Map([...rows, ...failed].map((write) => [write.stamp, write.outbox]))
+      const fresh = writes.filter((write) => held.get(write.stamp) !== write.outbox)
+      if (fresh.some(({ stamp }) => held.has(stamp))) return false
+      for (const write of fresh) outbox.put(rowOf(write))
+      const mark = fresh.at(-1)?.stamp ?? 0n
+      if (mark > before.mark) record.put({ ...before, mark, key: 0 })
+      return true
     })
   }
 
@@ -204,7 +227,7 @@ export class Storage {
       const excess = others.length + kept.size - MAX_COPIES
       for (const pattern of others.splice(0, Math.max(0, excess))) copies.delete(pattern)
       for (const pattern of others) {
-        if (!landed.some(({ path }) => concerns(path, pattern))) continue
+        if (!landed.flatMap(partsOf).some(({ path }) => concerns(path, pattern))) continue
         const copy = (await copies.get(pattern)) as KeptCopy
         const next = completed(pattern, copy, landed)
         if (next !== copy) put(pattern, next)
@@ -329,7 +352,7 @@ function landedIn(rows: readonly unknown[]): readonly OutboxRow[] {
 
 /** The copy with what nodes have taken in of this device; it follows from no version of the node's then. */
 function completed(pattern: string, copy: KeptCopy, landed: readonly OutboxRow[]): KeptCopy {
-  const value = overlaid(pattern, copy.value, landed)
+  const value = overlaid(pattern, copy.value, landed.flatMap(partsOf))
   return value === copy.value ? copy : { value, version: undefined }
 }
 
@@ -341,8 +364,8 @@ function rowOf(write: PendingWrite): OutboxRow {
   return { key: keyOf(write), ...plain(write) }
 }
 
-function plain({ kind, path, data, stamp, client }: PendingWrite): PendingWrite {
-  return { kind, path, data, stamp, ...(client !== undefined && { client }) }
+function plain({ kind, path, data, stamp, client, outbox }: PendingWrite): PendingWrite {
+  return { kind, path, data, stamp, ...(client && { client }), ...(outbox && { outbox }) }
 }
 
 function keyOf({ stamp }: PendingWrite): string {

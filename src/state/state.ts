@@ -9,7 +9,8 @@ import {
   type WriteOptions,
 } from './writes/commitment.ts'
 import { Live, type PatternSubscribers } from './live/live.ts'
-import { type ClientWrite, deliver, type DeliveryResult } from './writes/delivery.ts'
+import type { DeliveryItem, DeliveryResult } from './writes/client-write.ts'
+import { deliver, writtenPaths } from './writes/delivery.ts'
 import type { StateOptions } from './options.ts'
 import type { KeyRange, LongPage, Page, Range } from './reads/range.ts'
 import { storedEntry } from './rules/read-filter.ts'
@@ -336,11 +337,9 @@ export class State {
    * @returns what came of each write, in order; a refused one has its error, and keeps no other one back
    * @throws SKERRY_REQUEST_INVALID for a client or stamps that can't be; SKERRY_WRITE_FAILED
    */
-  async deliver(client: string, writes: readonly ClientWrite[]): Promise<DeliveryResult[]> {
+  async deliver(client: string, writes: readonly DeliveryItem[]): Promise<DeliveryResult[]> {
     const results = await deliver(this.#store, this.#planner, client, writes)
-    for (const [at, { kind, path }] of writes.entries()) {
-      if (kind !== 'delete' && results[at] === 'written') this.#rules.afterWrite(path)
-    }
+    for (const path of writtenPaths(writes, results)) this.#rules.afterWrite(path)
     return results
   }
 

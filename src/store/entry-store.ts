@@ -64,6 +64,16 @@ export interface Delivery {
   readonly decide: Decide
   /** What to keep of it, where a history is kept and it comes too late, as `decide` says it. Default: nothing. */
   readonly lost?: Decide
+  /** Its place in the client's outbox, which stays the same under any origin. Older clients name none. */
+  readonly place?: OutboxPlace | undefined
+}
+
+/** Identifies a write, or all writes of a batch. */
+export interface OutboxPlace {
+  /** The origin under which it was first delivered. */
+  readonly outbox: string
+  /** The stamp of the unsettled write before it, or 0; and its own last stamp. */
+  readonly span: readonly [after: bigint, last: bigint]
 }
 
 /** The result of a delivery. */
@@ -71,9 +81,10 @@ export interface Delivered {
   readonly path: string
   /**
    * `written`; `overruled`, a newer version is there; `known`, it had been delivered before; `left`, its decision
-   * was to leave things; `ahead`, its stamp is further ahead than clocks may drift, and nothing was done.
+   * was to leave things; `ahead`, its stamp is further ahead than clocks may drift, and nothing was done; `passed`,
+   * it was never taken, and its origin has delivered later ones since.
    */
-  readonly outcome: 'written' | 'overruled' | 'known' | 'left' | 'ahead'
+  readonly outcome: 'written' | 'overruled' | 'known' | 'left' | 'ahead' | 'passed'
 }
 
 /** One change of the feed: the newest version of a path, and what readers saw before and see now. */

@@ -143,7 +143,7 @@ test.each([
     const early = '{"error":{"code":"SKERRY_STAMP_AHEAD","status":409,"message":"too far ahead"}}'
     node.answer = (paths) => paths.map(() => early)
     vi.setSystemTime(NOW_MS + 3_600_000)
-    expect(await outbox.write(() => 'a', { kind: 'set', data: 1 })).toMatchObject({
+    expect(await outbox.write([{ op: 'set', path: 'a', data: 1 }])).toMatchObject({
       outcome: 'pending',
     })
     vi.setSystemTime(NOW_MS + laterMs)
@@ -161,7 +161,7 @@ test('what is written after the clock was set back is as new as it is', async ()
   await outbox.opened(hello)
   vi.setSystemTime(NOW_MS - 3_600_000)
   await vi.advanceTimersByTimeAsync(1000)
-  await outbox.write(() => 'a', { kind: 'set', data: 1 })
+  await outbox.write([{ op: 'set', path: 'a', data: 1 }])
   expect(deliveries.flat()).toEqual([{ path: 'a', stamp: NOW + SECOND }])
 })
 
@@ -202,7 +202,7 @@ test('a delivery that ends each connection is sent less and less often, until on
   node.answer = (paths) => paths.map(() => WRITTEN)
   await reconnect(240)
   expect(outbox.writes).toEqual([])
-  expect(await outbox.write(() => 'b', { kind: 'set', data: 1 })).toMatchObject({
+  expect(await outbox.write([{ op: 'set', path: 'b', data: 1 }])).toMatchObject({
     outcome: 'written',
   })
 })
@@ -217,7 +217,7 @@ test.each([400, 403, 409, 499])(
     await outbox.opened(hello)
     node.answer = () => [failing(code)]
     const error = { code: 'SKERRY_OTHER', status: code }
-    await expect(outbox.write(() => 'a', { kind: 'set', data: 1 })).rejects.toMatchObject(error)
+    await expect(outbox.write([{ op: 'set', path: 'a', data: 1 }])).rejects.toMatchObject(error)
     await vi.waitFor(() => expect(outbox.writes).toEqual([]))
     const refused = [{ write: { path: 'a' }, error }]
     expect((await storage.outgoing()).refused).toMatchObject(refused)
@@ -229,8 +229,8 @@ test.each([408, 429, 500])('a write that the node answers with %d waits', async 
   const { outbox, node, status } = await outboxWith({}, [])
   await outbox.opened(hello)
   node.answer = () => [failing(code)]
-  const written = await outbox.write(() => 'a', { kind: 'set', data: 1 })
-  expect(written).toEqual({ path: 'a', outcome: 'pending' })
+  const written = await outbox.write([{ op: 'set', path: 'a', data: 1 }])
+  expect(written).toEqual({ paths: ['a'], outcome: 'pending' })
   expect(status.state).toMatchObject({ pending: 1, refused: [], lastError: { status: code } })
 })
 
@@ -238,15 +238,15 @@ test('a write is later than what was read, whatever the clock says', async () =>
   const { outbox } = await outboxWith({}, [])
   outbox.observe(NOW + 5n * SECOND)
   outbox.observe(NOW)
-  await outbox.write(() => 'a', { kind: 'set', data: 1 })
+  await outbox.write([{ op: 'set', path: 'a', data: 1 }])
   expect(outbox.writes[0]!.stamp).toBeGreaterThan(NOW + 5n * SECOND)
 })
 
 test('an outbox takes 10,000 writes, and no more', async () => {
   const writes = Array.from({ length: 9999 }, (_, n): [string, bigint] => ['a', NOW + BigInt(n)])
   const { outbox } = await outboxWith({}, writes)
-  await outbox.write(() => 'a', { kind: 'set', data: 1 })
-  await expect(outbox.write(() => 'b', { kind: 'set', data: 1 })).rejects.toMatchObject({
+  await outbox.write([{ op: 'set', path: 'a', data: 1 }])
+  await expect(outbox.write([{ op: 'set', path: 'b', data: 1 }])).rejects.toMatchObject({
     code: 'SKERRY_CLIENT_OUTBOX_FULL',
   })
 })
@@ -269,8 +269,22 @@ test('a write on a connection that died unnoticed is pending after 5 s', async (
   const { outbox, node } = await outboxWith({}, [])
   await outbox.opened(hello)
   node.answer = () => new Promise(() => undefined)
-  const written = outbox.write(() => 'a', { kind: 'set', data: 1 })
+  const written = outbox.write([{ op: 'set', path: 'a', data: 1 }])
   await vi.advanceTimersByTimeAsync(5000)
   const late = Promise.resolve('still waiting')
   expect(await Promise.race([written, late])).toMatchObject({ outcome: 'pending' })
+})
+
+test('a batch waits for an older node to be upgraded, and holds up no other write', async () => {
+  const { outbox, deliveries, status } = await outboxWith({}, [])
+  const set = (path: string) => ({ op: 'set', path, data: 1 }) as const
+  await outbox.write([set('a'), set('b')])
+  await outbox.write([set('c')])
+  await outbox.opened(hello)
+  await vi.advanceTimersByTimeAsync(0)
+  expect(deliveries).toMatchObject([[{ path: 'c' }]])
+  expect(status.state.refused).toMatchObject([{ error: { code: 'SKERRY_BATCH_UNSUPPORTED' } }])
+  await outbox.opened({ ...hello, batches: true })
+  await vi.advanceTimersByTimeAsync(0)
+  expect(deliveries[1]!.at(-1)).toMatchObject({ path: 'b' })
 })

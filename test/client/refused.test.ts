@@ -90,9 +90,9 @@ test('refused writes are tried again or dismissed one by one, and what nobody ca
   onTestFinished(() => void deliver.mockRestore())
   await client.sync.retry('bad//a')
   await expect.poll(refused).toEqual(['bad//a', 'bad//b'])
-  expect(deliver.mock.calls.flatMap(([, writes]) => writes.map(({ path }) => path))).toEqual([
-    'bad//a',
-  ])
+  expect(deliver.mock.calls.flatMap(([, writes]) => writes.flat().map(({ path }) => path))).toEqual(
+    ['bad//a'],
+  )
   await client.sync.dismiss('bad//a')
   expect(refused()).toEqual(['bad//b'])
   await client.sync.dismiss()
@@ -114,4 +114,24 @@ test('a sale that a filter refuses is not taken for delivered when the answer is
   await expect
     .poll(() => client.sync.state)
     .toMatchObject({ pending: 0, refused: [{ write: { path: 'sales/1', data: 1 } }] })
+})
+
+test('a sale arrives whose refusal was lost, though a later one was taken and the filter is mended since', async () => {
+  let isBroken = true
+  const write = (): void => {
+    if (!isBroken) return
+    isBroken = false
+    cutter.cut()
+    throw new Error('a typo')
+  }
+  const { url, state } = await runningNode({ filters: { 'sales/*': { write } } })
+  const cutter = await Cutter.open(Number(new URL(url).port))
+  cutter.cut()
+  const client = connected(cutter.host, { offline: true })
+  for (const sale of [1, 2]) await client.push('sales/*', sale)
+  const sales = async () => (await state.list('sales/*')).map(({ data }) => data)
+  cutter.mend()
+  await expect.poll(sales).toEqual([2])
+  cutter.mend()
+  await expect.poll(sales, { timeout: 30_000 }).toEqual([2, 1])
 })

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { SkerryError } from '../../src/core/errors.ts'
-import type { ClientWrite } from '../../src/state/writes/delivery.ts'
+import type { ClientWrite } from '../../src/state/writes/client-write.ts'
 import { runningNode } from '../server/running.ts'
 import { ManualEnv } from './manual-env.ts'
 

@@ -49,6 +49,10 @@ export const clientErrors = {
     message: (limit: number) =>
       `${limit} writes are kept on this device already, as there was no connection or a node refused them; look at sync.state before you write more`,
   },
+  BATCH_UNSUPPORTED: {
+    status: 400,
+    message: () => 'the node takes no batch from a client; upgrade it',
+  },
   WRITES_UNSENT: {
     status: 409,
     message: (count: number) =>

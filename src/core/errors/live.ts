@@ -1,5 +1,10 @@
 /** The rows of the table of errors of live views, and of the sockets of clients. */
 export const liveErrors = {
+  STAMP_PASSED: {
+    status: 409,
+    message: (path: string) =>
+      `the write to '${path}' was refused before, and later ones were taken since; deliver it under a new name`,
+  },
   STAMP_AHEAD: {
     status: 409,
     message: (path: string) =>

@@ -2,7 +2,7 @@ import { type Entry, NODE_ID } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { Collection, takeHorizonsOver } from '../../store/tombstones/collection.ts'
-import { Deliveries, markKey } from '../../store/feed/delivery.ts'
+import { Deliveries, deliveryKeys } from '../../store/feed/delivery.ts'
 import type { Digest } from '../../store/digest.ts'
 import type { Group } from '../../store/commit/group.ts'
 import { visible } from '../../store/held.ts'
@@ -136,9 +136,9 @@ export class RedisStore implements port.Store {
   }
 
   async deliver(origin: string, deliveries: readonly port.Delivery[]): Promise<port.Delivered[]> {
-    const key = markKey(origin)
-    const mark = await this.#server.keyspace.data(key)
-    const engine = { get: (asked: string) => (asked === key ? mark : undefined) }
+    const keys = deliveryKeys(origin, deliveries)
+    const notes = await Promise.all(keys.map((key) => this.#server.keyspace.data(key)))
+    const engine = { get: (key: string) => notes[keys.indexOf(key)] }
     const run = new Deliveries(engine, this.#server.clock)
     return this.#server.committer.submit({
       paths: deliveries.map(({ path }) => path),

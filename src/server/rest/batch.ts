@@ -1,4 +1,4 @@
-import type { FastifyInstance, FastifyRequest } from 'fastify'
+import type { FastifyInstance } from 'fastify'
 import { skerryError } from '../../core/errors.ts'
 import { jsonKind, splitElements, splitMembers } from '../../core/json.ts'
 import { scanRequest } from '../../core/json-scan.ts'
@@ -31,13 +31,10 @@ export function batchRoute(app: FastifyInstance, state: State): void {
     const body = bodyText(request.body as Buffer | undefined)
     scanRequest(body)
     await turnEnd()
-    const requests = readBatch(body)
-    for (const [item, write] of requests.entries()) assertRight(request, write, item)
+    const requests = allowedBatch(body, request.principal)
     const options = commitAskedBy(request)
-    const by = writerIn(request)
-    const asked = by === undefined ? requests : requests.map((write) => ({ ...write, by }))
-    const weight = asked.reduce((sum, write) => sum + state.weightOf(write), 0)
-    const perform = () => state.performAll(asked, options)
+    const weight = requests.reduce((sum, write) => sum + state.weightOf(write), 0)
+    const perform = () => state.performAll(requests, options)
     const client = clientOf(request.principal, request.ip)
     const doing = weight < SMALL_BYTES ? perform() : app.capacity.perform(client, weight, perform)
     const done = await doing.catch((error: unknown) => {
@@ -50,6 +47,17 @@ export function batchRoute(app: FastifyInstance, state: State): void {
   })
 }
 
+/**
+ * Reads a batch as writes of the principal.
+ * @throws what {@link readBatch} throws, and SKERRY_FORBIDDEN
+ */
+export function allowedBatch(body: string, principal: Principal): WriteRequest[] {
+  const requests = readBatch(body)
+  for (const [item, write] of requests.entries()) assertRight(principal, write, item)
+  const by = writerIn({ principal })
+  return by === undefined ? requests : requests.map((write) => ({ ...write, by }))
+}
+
 /** A test tells what an entry holds, so it takes the right to read it. */
 export function assertMayTest(
   principal: Principal,
@@ -60,11 +68,11 @@ export function assertMayTest(
   if (/"test"|\\u/i.test(data)) assertMay(principal, 'read', path)
 }
 
-function assertRight(request: FastifyRequest, write: WriteRequest, item: number): void {
+function assertRight(principal: Principal, write: WriteRequest, item: number): void {
   const { op, path } = write
   try {
-    assertMay(request.principal, op === 'delete' ? 'delete' : 'write', path)
-    if (write.op === 'patch') assertMayTest(request.principal, write)
+    assertMay(principal, op === 'delete' ? 'delete' : 'write', path)
+    if (write.op === 'patch') assertMayTest(principal, write)
   } catch (error) {
     throw ofItem(item, error)
   }

@@ -41,6 +41,7 @@ const WRITES: ReadonlySet<LiveRequest['op']> = new Set([
   'patch',
   'delete',
   'deliver',
+  'batch',
 ])
 
 const CLOSED_FOR_NONSENSE = 1008
@@ -155,6 +156,7 @@ class LiveSocket {
       // Clients keep what they store apart by it.
       principal: authenticated ? name : '',
       joins: true,
+      batches: true,
       rights: grantedTo(this.#peer.principal),
       leader: this.#context.leader(),
     }

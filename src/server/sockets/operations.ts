@@ -1,28 +1,33 @@
 import type { Connection } from '../../core/commitment.ts'
 import { type Entry, entryJson, sizeOf } from '../../core/entry.ts'
 import { SkerryError, skerryError } from '../../core/errors.ts'
-import { assertJson, parseInt64, splitElements, splitMembers } from '../../core/json.ts'
+import { assertJson, splitMembers } from '../../core/json.ts'
 import { scanRequest } from '../../core/json-scan.ts'
 import { isGlob, lastSegment, pathJson } from '../../core/path.ts'
 import type { CommitOptions } from '../../state/writes/commitment.ts'
-import type { ClientWrite, DeliveryResult } from '../../state/writes/delivery.ts'
+import {
+  type ClientWrite,
+  type DeliveryResult,
+  readDelivery,
+  resultsJson,
+} from '../../state/writes/client-write.ts'
+import { requestOf } from '../../state/writes/delivery.ts'
 import type { State } from '../../state/state.ts'
 import { reached } from '../../state/writes/writer.ts'
-import type { WriteResult } from '../../state/writes/writing.ts'
+import type { WriteRequest, WriteResult } from '../../state/writes/writing.ts'
 import { assertMay, type Principal, type Verb } from '../access/access.ts'
 import { type Capacity, SMALL_BYTES } from '../access/capacity.ts'
 import { writerIn } from '../access/policy.ts'
-import { shownRefusal } from '../access/refusal.ts'
+import { shownBatchRefusal, shownRefusal } from '../access/refusal.ts'
 import { turnEnd } from '../http/turn.ts'
+import { allowedBatch } from '../rest/batch.ts'
 import { charactersOf, listJson, listPieces } from '../rest/lists.ts'
 import type { TurnOrder } from './order.ts'
-
-/** The most writes that one delivery may have. */
-const MAX_DELIVERED = 100
 
 export const OPERATIONS = [
   ...(['ping', 'watch', 'unwatch', 'get', 'list', 'set', 'push', 'patch', 'delete'] as const),
   'deliver',
+  'batch',
 ] as const
 
 /** What a client asks for on its socket. */
@@ -124,6 +129,7 @@ export async function perform(request: LiveRequest, performer: Performer): Promi
   const { op, path, data } = request
   const { state, principal, order } = performer
   if (op === 'deliver') return deliver(request, performer)
+  if (op === 'batch') return batch(request, performer)
   assertMay(principal, verbOf(op), path)
   switch (op) {
     case 'get': {
@@ -211,59 +217,55 @@ function written(result: WriteResult): string {
 
 /** Takes in what a client wrote by its own clock; the answer has an element for each write. */
 async function deliver({ data, client }: LiveRequest, performer: Performer): Promise<string> {
-  const { state, principal, order } = performer
-  const writes = splitElements(data).map(parseWrite)
-  if (writes.length > MAX_DELIVERED) invalid(`a delivery has at most ${MAX_DELIVERED} writes`)
-  const refusals = writes.map((write) => refusalOf(principal, write))
-  const by = writerIn(performer)
-  const allowed = writes
-    .filter((_write, at) => refusals[at] === undefined)
-    .map((write) => ({ ...write, by }))
-  const weight = allowed.reduce((sum, write) => sum + weightOf(state, write), 0)
-  const deliver = () => state.deliver(client, allowed)
-  const take = () =>
-    weight < SMALL_BYTES
-      ? turnEnd().then(deliver)
-      : performer.capacity.perform(performer.connection.caller, weight, deliver)
-  const delivered = await order.runAlone(take)
-  const results = refusals.map((refusal, at) => {
-    const result = refusal ?? delivered.shift()!
-    const { kind: op, path } = writes[at]!
-    return resultJson(shownRefusal(principal, { op, path }, result) as DeliveryResult)
+  const { state, principal } = performer
+  const items = readDelivery(data, writerIn(performer))
+  const refusals = items.map((item) => refusalOf(principal, [item].flat()))
+  const allowed = items.filter((_item, at) => refusals[at] === undefined)
+  const requests = allowed.flat().map(requestOf)
+  const delivered = await writeAlone(performer, requests, () => state.deliver(client, allowed))
+  const results = items.map((item, at) => {
+    const result = refusals[at] ?? delivered.shift()!
+    return Array.isArray(item)
+      ? shownBatchRefusal(principal, item.map(requestOf), result)
+      : shownRefusal(principal, requestOf(item), result)
   })
-  return `[${results.join(',')}]`
+  return resultsJson(results as DeliveryResult[])
 }
 
-function weightOf(state: State, { kind, path, data }: ClientWrite): number {
-  return kind === 'delete' ? 0 : state.weightOf({ op: kind, path, data })
+/** Does the writes of a batch, all or none; the answer has the path of each. */
+async function batch(request: LiveRequest, performer: Performer): Promise<string> {
+  const { state, principal } = performer
+  const requests = allowedBatch(request.data, principal)
+  const perform = () => state.performAll(requests, commitOf(request, performer))
+  const done = await writeAlone(performer, requests, perform).catch((error: unknown) => {
+    throw shownBatchRefusal(principal, requests, error)
+  })
+  const results = await reached(done)
+  return JSON.stringify(
+    results.map((result, at) => ('entry' in result ? result.entry : requests[at]!).path),
+  )
 }
 
-function parseWrite(text: string): ClientWrite {
-  const members = splitMembers(text)
-  const kind: unknown = JSON.parse(members.get('kind') ?? 'null')
-  const path: unknown = JSON.parse(members.get('path') ?? 'null')
-  if (kind !== 'set' && kind !== 'patch' && kind !== 'delete') return invalid('its kind is unknown')
-  if (typeof path !== 'string') return invalid('a write has a path')
-  return {
-    kind,
-    path,
-    data: members.get('data') ?? '',
-    stamp: parseInt64(members.get('stamp') ?? ''),
-  }
+/** Runs writes to several paths after all earlier ones of the socket, once there is room for them. */
+function writeAlone<T>(
+  { state, order, capacity, connection }: Performer,
+  requests: readonly WriteRequest[],
+  write: () => Promise<T>,
+): Promise<T> {
+  const weight = requests.reduce((sum, request) => sum + state.weightOf(request), 0)
+  return order.runAlone(() =>
+    weight < SMALL_BYTES
+      ? turnEnd().then(write)
+      : capacity.perform(connection.caller, weight, write),
+  )
 }
 
-function refusalOf(principal: Principal, { kind, path }: ClientWrite): SkerryError | undefined {
+function refusalOf(principal: Principal, writes: readonly ClientWrite[]): SkerryError | undefined {
   try {
-    assertMay(principal, kind === 'delete' ? 'delete' : 'write', path)
+    for (const { kind, path } of writes) assertMay(principal, verbOf(kind), path)
     return undefined
   } catch (error) {
     if (error instanceof SkerryError) return error
     throw error
   }
-}
-
-function resultJson(result: DeliveryResult): string {
-  if (!(result instanceof SkerryError)) return `{"outcome":"${result}"}`
-  const { code, status, message } = result
-  return JSON.stringify({ error: { code, status, message } })
 }

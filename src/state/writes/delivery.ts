@@ -1,34 +1,21 @@
-import { stampOf } from '../../core/entry.ts'
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import { isGlob } from '../../core/path.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
-import type { Decide, Delivered, Delivery, Writer } from '../../store/store.ts'
+import type { Decide, Delivered, Delivery, Write } from '../../store/store.ts'
+import { BatchError, itemWrites, ofItem } from './batch.ts'
+import {
+  CLIENT_ID,
+  type ClientWrite,
+  type DeliveryItem,
+  type DeliveryResult,
+} from './client-write.ts'
 import { CLIENT_ORIGIN } from './version.ts'
 import type { Planner, WriteRequest } from './writing.ts'
-
-/** What a client calls itself: 128 bits that nobody else knows. */
-const CLIENT_ID = /^[0-9a-f]{32}$/
 
 /** The most that the writes of one batch read and make, unless one alone is more. */
 const MAX_BATCH_CHARACTERS = 2 * 1024 * 1024
 
 const MAX_STAMP = 2n ** 63n - 1n
-
-/** A write that a client made, as it has it in its outbox. */
-export interface ClientWrite {
-  /** A push is a set: its index is made of its stamp. */
-  readonly kind: 'set' | 'patch' | 'delete'
-  /** A glob only for `delete`. */
-  readonly path: string
-  /** JSON text; of a patch, RFC 7396. Empty for `delete`. */
-  readonly data: string
-  /** Nanoseconds since the Unix epoch, by the client's own hybrid clock. */
-  readonly stamp: bigint
-  readonly by?: Writer | undefined
-}
-
-/** What came of a write, or why it was refused. */
-export type DeliveryResult = Exclude<Delivered['outcome'], 'left' | 'ahead'> | SkerryError
 
 /** What the store is to write for a client's write. */
 interface Prepared {
@@ -42,30 +29,44 @@ export async function deliver(
   store: EntryStore,
   planner: Planner,
   client: string,
-  writes: readonly ClientWrite[],
+  items: readonly DeliveryItem[],
 ): Promise<DeliveryResult[]> {
-  assertClient(client, writes)
+  assertClient(client, items.flat())
   const origin = CLIENT_ORIGIN + client
   const results: DeliveryResult[] = []
   const turns = planner.turns()
   let batch: ClientWrite[] = []
   let characters = 0
-  for (const write of writes) {
-    const weight = planner.weightOf(requestOf(write))
-    // What a glob covers is only known once the writes before it are there.
-    const isFull = isGlob(write.path) || characters + weight > MAX_BATCH_CHARACTERS
-    if (isFull && batch.length > 0) {
-      results.push(...(await deliverBatch(store, planner, { origin, writes: batch })))
-      batch = []
-      characters = 0
-      if (turns.isOver) await turns.next()
+  const flush = async (): Promise<void> => {
+    if (batch.length === 0) return
+    results.push(...(await deliverBatch(store, planner, { origin, writes: batch })))
+    batch = []
+    characters = 0
+  }
+  for (const item of items) {
+    if (turns.isOver) await turns.next()
+    if (Array.isArray(item)) {
+      await flush()
+      results.push(await deliverAtomically(store, planner, { origin, writes: item }))
+      continue
     }
-    batch.push(write)
+    const weight = planner.weightOf(requestOf(item))
+    // What a glob covers is only known once the writes before it are there.
+    if (isGlob(item.path) || characters + weight > MAX_BATCH_CHARACTERS) await flush()
+    batch.push(item)
     characters += weight
   }
-  if (batch.length > 0)
-    results.push(...(await deliverBatch(store, planner, { origin, writes: batch })))
+  await flush()
   return results
+}
+
+/** The paths to which a delivery wrote data. */
+export function writtenPaths(
+  items: readonly DeliveryItem[],
+  results: readonly DeliveryResult[],
+): string[] {
+  const written = items.filter((_item, at) => results[at] === 'written').flat()
+  return written.filter(({ kind }) => kind !== 'delete').map(({ path }) => path)
 }
 
 /** Writes of one client that the store decides on together. */
@@ -91,27 +92,39 @@ async function deliverBatch(
       continue
     }
     const own = outcomes.slice(at, (at += each.deliveries.length))
-    const result = each.failure() ?? resultOf(own, writes[n]!.path)
-    results.push((result === 'known' && (await refusedBefore(store, each, writes[n]!))) || result)
+    results.push(each.failure() ?? resultOf(own, writes[n]!.path))
   }
   return results
 }
 
-/**
- * Why a write was refused that comes again, as far as the rules still refuse it. Its client may not have got the first
- * answer, and must not take it for delivered.
- */
-async function refusedBefore(
+/** Delivers a client's batch. A decision that throws undoes the whole call to the store. */
+async function deliverAtomically(
   store: EntryStore,
-  { deliveries, failure }: Prepared,
-  { kind, stamp }: ClientWrite,
-): Promise<SkerryError | undefined> {
-  const [delivery, ...others] = deliveries
-  if (kind === 'delete' || delivery === undefined || others.length > 0) return undefined
-  const held = await store.read(delivery.path)
-  if (held !== undefined ? stampOf(held) === stamp : kind === 'patch') return undefined
-  delivery.decide(held)
-  return failure()
+  planner: Planner,
+  { origin, writes }: Batch,
+): Promise<DeliveryResult> {
+  const rewriting = planner.rewriting()
+  const turns = planner.turns()
+  const deliveries: Delivery[][] = []
+  for (const [item, write] of writes.entries()) {
+    if (turns.isOver) await turns.next()
+    try {
+      const plan = await planner.plan(requestOf(write), rewriting)
+      deliveries.push(itemWrites(item, plan.writes).map((planned) => deliveryOf(write, planned)))
+    } catch (error) {
+      return refusalOf(ofItem(item, error))
+    }
+  }
+  try {
+    return resultOf(await store.deliver(origin, deliveries.flat()), writes[0]!.path)
+  } catch (error) {
+    if (error instanceof BatchError) return error
+    throw error
+  }
+}
+
+function deliveryOf({ stamp, place }: ClientWrite, planned: Write): Delivery {
+  return { ...planned, path: planned.path as string, stamp, place, lost: attempted(planned.decide) }
 }
 
 function assertClient(client: string, writes: readonly ClientWrite[]): void {
@@ -129,7 +142,6 @@ function assertClient(client: string, writes: readonly ClientWrite[]): void {
 
 /** Plans a write as any other one is planned; what is wrong with it refuses this one only, not those beside it. */
 async function prepare(planner: Planner, write: ClientWrite): Promise<Prepared | SkerryError> {
-  const { stamp, by } = write
   let failure: SkerryError | undefined
   const caught = (decide: Decide): Decide => {
     return (seen) => {
@@ -143,8 +155,8 @@ async function prepare(planner: Planner, write: ClientWrite): Promise<Prepared |
   }
   try {
     const { writes } = await planner.plan(requestOf(write))
-    const deliveries = writes.map(({ path, decide }) => {
-      return { path: path as string, stamp, by, decide: caught(decide), lost: attempted(decide) }
+    const deliveries = writes.map((planned) => {
+      return { ...deliveryOf(write, planned), decide: caught(planned.decide) }
     })
     return { deliveries, failure: () => failure }
   } catch (error) {
@@ -164,7 +176,7 @@ function attempted(decide: Decide): Decide {
   }
 }
 
-function requestOf({ kind, path, data, by }: ClientWrite): WriteRequest {
+export function requestOf({ kind, path, data, by }: ClientWrite): WriteRequest {
   if (kind === 'delete') return { op: 'delete', path, by }
   if (kind === 'set') return { op: 'set', path, data, by }
   return { op: 'patch', path, data, by, form: 'merge-patch' }
@@ -179,6 +191,7 @@ function resultOf(outcomes: readonly Delivered[], path: string): DeliveryResult 
   const found = (outcome: Delivered['outcome']): boolean =>
     outcomes.some((delivered) => delivered.outcome === outcome)
   if (found('ahead')) return skerryError('STAMP_AHEAD', path)
+  if (found('passed')) return skerryError('STAMP_PASSED', path)
   if (found('written') || outcomes.length === 0) return 'written'
   return found('known') ? 'known' : 'overruled'
 }

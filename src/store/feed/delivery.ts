@@ -4,20 +4,22 @@ import type { Engine } from '../engine.ts'
 import type { Group } from '../commit/group.ts'
 import { noteKey } from '../layout.ts'
 import type { Delivered, Delivery } from '../store.ts'
-
-/** Notes of this name, and the origin behind it, hold the stamp up to which an origin has delivered. */
-const MARK = 'delivered '
+import { includes, joined, type Span, unpackSpans } from './spans.ts'
 
 /**
- * Takes in the writes that clients stamped by clocks of their own. A client delivers in the order of its stamps, so
- * one mark a client, kept in the same atomic step, tells what came before: a write that is delivered twice changes
- * nothing, even if what it wrote was deleted since and nobody remembers that either.
+ * Takes in the writes that clients stamped by clocks of their own, each once, even if its entry was deleted since.
+ * Two kinds of notes are kept in the same atomic step as the writes:
+ *
+ * - The mark of an origin is its highest stamp so far. An origin delivers in order, so nothing below it is written.
+ * - The spans of an outbox cover its settled writes. Refused ones leave gaps, and come again under a new origin.
+ *
+ * A mark alone can't tell a written sale from a refused one after the answer was lost.
  */
 export class Deliveries {
   readonly #engine: Pick<Engine, 'get'>
   readonly #clock: HybridClock
-  /** Marks of groups that are not durable yet. */
-  readonly #marks = new WeakMap<Group, Map<string, bigint>>()
+  /** Notes of groups that are not durable yet. */
+  readonly #staged = new WeakMap<Group, Map<string, Uint8Array>>()
 
   constructor(engine: Pick<Engine, 'get'>, clock: HybridClock) {
     this.#engine = engine
@@ -26,38 +28,68 @@ export class Deliveries {
 
   /** Decides, as part of the group, what comes of each write. Writes of one call may share a stamp. */
   run(group: Group, origin: string, deliveries: readonly Delivery[]): Delivered[] {
-    const before = this.#mark(group, origin)
+    const noted = this.#note(group, markKey(origin))
+    const before = noted === undefined ? 0n : readStamp(unpack(noted), 'mark')
+    const settled = this.#spans(group, origin, deliveries)
+    // Read once, so that time can't pass between the parts of a batch.
+    const horizon = this.#clock.horizon()
+    const changed = new Map<string, Span[]>()
     let mark = before
-    const delivered: Delivered[] = []
-    for (const delivery of deliveries) {
-      const { path, stamp } = delivery
-      if (this.#clock.isAhead(stamp)) delivered.push({ path, outcome: 'ahead' })
-      else if (stamp <= before) delivered.push({ path, outcome: 'known' })
-      else {
-        const outcome = group.deliver(delivery, origin)
-        delivered.push({ path, outcome })
-        if (stamp > mark) mark = stamp
+    const delivered = deliveries.map((delivery): Delivered => {
+      const { path, place } = delivery
+      const stamp = place?.span[1] ?? delivery.stamp
+      const spans = place && settled.get(place.outbox)
+      if (spans !== undefined && includes(spans, stamp)) return { path, outcome: 'known' }
+      if (stamp > horizon) return { path, outcome: 'ahead' }
+      if (stamp <= before) return { path, outcome: spans === undefined ? 'known' : 'passed' }
+      const outcome = group.deliver(delivery, origin)
+      if (outcome === 'left') return { path, outcome }
+      if (stamp > mark) mark = stamp
+      if (place !== undefined) {
+        changed.set(place.outbox, joined(changed.get(place.outbox) ?? spans ?? [], place.span))
       }
-    }
-    if (mark > before) this.#setMark(group, origin, mark)
+      return { path, outcome }
+    })
+    if (mark > before) this.#keep(group, markKey(origin), pack(mark))
+    for (const [outbox, spans] of changed) this.#keep(group, spansKey(outbox), pack(spans))
     return delivered
   }
 
-  #mark(group: Group, origin: string): bigint {
-    const staged = this.#marks.get(group)?.get(origin)
-    if (staged !== undefined) return staged
-    const bytes = this.#engine.get(markKey(origin))
-    return bytes === undefined ? 0n : readStamp(unpack(bytes), 'mark')
+  /** The spans by outbox. Earlier releases kept none, so there the mark decides for an outbox's own origin. */
+  #spans(group: Group, origin: string, deliveries: readonly Delivery[]): Map<string, Span[]> {
+    const found = new Map<string, Span[]>()
+    for (const outbox of outboxesOf(deliveries)) {
+      const bytes = this.#note(group, spansKey(outbox))
+      if (bytes !== undefined) found.set(outbox, unpackSpans(bytes))
+      else if (outbox !== origin) found.set(outbox, [])
+    }
+    return found
   }
 
-  #setMark(group: Group, origin: string, mark: bigint): void {
-    group.keep({ key: markKey(origin), value: pack(mark) })
-    const marks = this.#marks.get(group) ?? new Map<string, bigint>()
-    this.#marks.set(group, marks.set(origin, mark))
+  #note(group: Group, key: string): Uint8Array | undefined {
+    return this.#staged.get(group)?.get(key) ?? this.#engine.get(key)
+  }
+
+  #keep(group: Group, key: string, value: Uint8Array): void {
+    group.keep({ key, value })
+    const staged = this.#staged.get(group) ?? new Map<string, Uint8Array>()
+    this.#staged.set(group, staged.set(key, value))
   }
 }
 
-/** Under which key the mark of an origin is kept. */
-export function markKey(origin: string): string {
-  return noteKey(MARK + origin)
+/** The keys of the notes that {@link Deliveries.run} reads. */
+export function deliveryKeys(origin: string, deliveries: readonly Delivery[]): string[] {
+  return [markKey(origin), ...outboxesOf(deliveries).map(spansKey)]
+}
+
+function outboxesOf(deliveries: readonly Delivery[]): string[] {
+  return [...new Set(deliveries.flatMap(({ place }) => place?.outbox ?? []))]
+}
+
+function markKey(origin: string): string {
+  return noteKey(`delivered ${origin}`)
+}
+
+function spansKey(outbox: string): string {
+  return noteKey(`settled ${outbox}`)
 }

@@ -119,6 +119,7 @@ const MESSAGES: Record<(typeof OPERATIONS)[number], string> = {
   patch: WRITERS,
   delete: DELETERS,
   deliver: WRITERS,
+  batch: WRITERS,
 }
 
 async function start(): Promise<Server> {
@@ -200,7 +201,8 @@ describe('callers x ways in', () => {
       for (const [at, op] of OPERATIONS.entries()) {
         const stamp = `${BigInt(Date.now()) * 1_000_000n}`
         const write = `[{"kind":"set","path":"users/a","data":1,"stamp":${stamp}}]`
-        const data = op === 'deliver' ? write : op === 'patch' ? '{}' : '1'
+        const batch = '[{"op":"set","path":"users/a","data":1}]'
+        const data = op === 'deliver' ? write : op === 'batch' ? batch : '{}'
         const path = op === 'push' || op === 'list' ? 'users/*' : 'users/a'
         const client = 'c'.repeat(32)
         socket.send(

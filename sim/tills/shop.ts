@@ -1,0 +1,43 @@
+import type { Hello } from '../../src/client/connection.ts'
+import { skerryError } from '../../src/core/errors.ts'
+import { DEFAULT_MAX_CLOCK_DRIFT_MS } from '../../src/core/hlc.ts'
+import { splitMembers } from '../../src/core/json.ts'
+import {
+  type DeliveryItem,
+  readDelivery,
+  resultsJson,
+} from '../../src/state/writes/client-write.ts'
+import type { Node } from '../node.ts'
+
+/** The node of a shop as tills reach it. It stands in for the socket and the token file. */
+export class Shop {
+  readonly node: Node
+  /** The beginning of the paths that a typo in the rights shuts out. */
+  forbidden: string | undefined
+
+  constructor(node: Node) {
+    this.node = node
+  }
+
+  /** Undefined while the node is down. */
+  hello(): Hello | undefined {
+    if (!this.node.serving) return undefined
+    const { store } = this.node
+    const limits = { maxClockDriftMs: DEFAULT_MAX_CLOCK_DRIFT_MS, batches: true }
+    return { node: store.nodeId, epoch: store.epoch, time: store.time(), ...limits }
+  }
+
+  /** Answers a delivery; undefined while the node is down. */
+  async deliver(name: string, request: string): Promise<string | undefined> {
+    const { node, forbidden } = this
+    if (node.state === undefined) return undefined
+    const members = splitMembers(`{${request}}`)
+    const may = (_verb: string, path: string) => !forbidden || !path.startsWith(forbidden)
+    const items = readDelivery(members.get('data')!, { name, authenticated: true, may })
+    const isAllowed = (item: DeliveryItem) => [item].flat().every(({ path }) => may('write', path))
+    const client = JSON.parse(members.get('client')!) as string
+    const results = await node.state.deliver(client, items.filter(isAllowed))
+    const refusal = () => skerryError('FORBIDDEN', name, 'write', `${forbidden}*`)
+    return resultsJson(items.map((item) => (isAllowed(item) ? results.shift()! : refusal())))
+  }
+}

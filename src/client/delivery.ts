@@ -1,0 +1,57 @@
+import { bytesIn } from './message.ts'
+import { partsOf, type PendingWrite } from './overlay.ts'
+import type { Outgoing } from './storage.ts'
+
+/** With so many writes a delivery is full; a longer batch goes alone. */
+const MAX_DELIVERED = 100
+
+/** With so many bytes a delivery is full: on a thin link, what arrived stays arrived. */
+const MAX_DELIVERY_BYTES = 1024 * 1024
+
+/** The writes of one message, all under one name. */
+export interface Delivery {
+  readonly client: string
+  readonly writes: PendingWrite[]
+  readonly texts: string[]
+}
+
+/**
+ * Splits an outbox into messages. Each write names the unsettled one before it, so the node learns which stamps will
+ * never come again.
+ */
+export function* deliveriesOf({ client: own, writes, refused }: Outgoing): Generator<Delivery> {
+  const held = new Set(refused.map(({ write }) => write))
+  const previous = new Map<string, bigint>()
+  let delivery: Delivery | undefined
+  let [bytes, count] = [0, 0]
+  for (const write of [...held, ...writes].sort(byStamp)) {
+    const { client = own, outbox = own } = write
+    const after = previous.get(outbox) ?? 0n
+    previous.set(outbox, write.stamp)
+    if (held.has(write)) continue
+    const text = writeJson(write, `,"outbox":"${outbox}","after":${after}`)
+    const size = [bytesIn(text), partsOf(write).length] as const
+    bytes += size[0]
+    count += size[1]
+    if (delivery?.client !== client || count > MAX_DELIVERED || bytes > MAX_DELIVERY_BYTES) {
+      if (delivery !== undefined) yield delivery
+      delivery = { client, writes: [], texts: [] }
+      ;[bytes, count] = size
+    }
+    delivery.writes.push(write)
+    delivery.texts.push(text)
+  }
+  if (delivery !== undefined) yield delivery
+}
+
+function writeJson(write: PendingWrite, more = ''): string {
+  const { kind, path, data, stamp } = write
+  const parts = kind === 'batch' && partsOf(write).map((part) => writeJson(part))
+  const json = parts ? `[${parts.join()}]` : JSON.stringify(data)
+  const value = data === undefined ? '' : `,"data":${json}`
+  return `{"kind":"${kind}","stamp":${stamp},"path":${JSON.stringify(path)}${value}${more}}`
+}
+
+export function byStamp(a: PendingWrite, b: PendingWrite): number {
+  return a.stamp < b.stamp ? -1 : 1
+}

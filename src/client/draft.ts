@@ -1,0 +1,38 @@
+import { isGlob } from '../core/path.ts'
+import { clientError } from './error.ts'
+import type { PendingWrite } from './overlay.ts'
+
+/** A write as it was asked for, before it has a stamp. */
+export interface Draft {
+  readonly op: Exclude<PendingWrite['kind'], 'batch'> | 'push'
+  readonly path: string
+  readonly data?: unknown
+}
+
+/** The most writes of one batch; nodes take no more. */
+const MAX_BATCH_WRITES = 1000
+
+/** @throws SKERRY_CLIENT_OPTION_INVALID for writes that would hold up the outbox */
+export function assertDrafts(drafts: readonly Draft[]): void {
+  const refuse = (name: string, why: string): never => {
+    throw clientError('CLIENT_OPTION_INVALID', name, why)
+  }
+  if (drafts.length > MAX_BATCH_WRITES) refuse('writes', `a batch has at most ${MAX_BATCH_WRITES}`)
+  for (const { op, path } of drafts) {
+    if (op !== 'delete' && isGlob(path) !== (op === 'push')) {
+      refuse('path', `${op} takes a ${op === 'push' ? 'glob' : 'path'}`)
+    }
+  }
+}
+
+/** Makes one write of the outbox: a batch if there are several drafts, with one stamp for each from `first` on. */
+export function stamped(drafts: readonly Draft[], first: bigint, client: string): PendingWrite {
+  const parts = drafts.map(({ op, path, data }, at) => {
+    if (op !== 'push') return { kind: op, path, data }
+    // Sortable by time, and no other client's: as the indexes that nodes make.
+    const index = (first + BigInt(at)).toString(16).padStart(16, '0') + client.slice(0, 8)
+    return { kind: 'set' as const, path: path.replace('*', index), data }
+  })
+  const write = { ...parts[0]!, stamp: first + BigInt(parts.length - 1) }
+  return parts.length === 1 ? write : { ...write, kind: 'batch', data: parts }
+}

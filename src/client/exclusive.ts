@@ -1,0 +1,30 @@
+import type { Platform } from './platform.ts'
+
+/** The longest wait for another page; after that this one runs too, which does no harm to deliveries. */
+const LOCK_TIMEOUT_MS = 10_000
+
+/** Runs in one page at a time, where pages can agree on that. */
+export async function exclusively(
+  { globals, after }: Platform,
+  name: string,
+  run: () => Promise<void>,
+): Promise<void> {
+  const locks = globals.navigator?.locks
+  if (locks === undefined) return run()
+  const controller = new AbortController()
+  const cancel = after(LOCK_TIMEOUT_MS, () => controller.abort())
+  let started = false
+  const begin = (): Promise<void> => {
+    started = true
+    cancel()
+    return run()
+  }
+  try {
+    await locks.request(name, { signal: controller.signal }, begin)
+  } catch (error) {
+    if (started) throw error
+    await run()
+  } finally {
+    cancel()
+  }
+}

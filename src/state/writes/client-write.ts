@@ -1,0 +1,86 @@
+import { SkerryError, skerryError } from '../../core/errors.ts'
+import { jsonKind, parseInt64, splitElements, splitMembers } from '../../core/json.ts'
+import type { Delivery, Writer } from '../../store/store.ts'
+import { MAX_BATCH_WRITES } from './batch.ts'
+import { CLIENT_ORIGIN } from './version.ts'
+
+/** The name of a client: 128 bits that nobody else knows. */
+export const CLIENT_ID = /^[0-9a-f]{32}$/
+
+/** The most writes of one delivery; a batch counts as one. */
+const MAX_DELIVERED = 100
+
+/** A write that a client made, as it has it in its outbox. */
+export interface ClientWrite extends Pick<Delivery, 'place'> {
+  /** A push is a set: its index is made of its stamp. */
+  readonly kind: 'set' | 'patch' | 'delete'
+  /** A glob only for `delete`. */
+  readonly path: string
+  /** JSON text; of a patch, RFC 7396. Empty for `delete`. */
+  readonly data: string
+  /** Nanoseconds since the Unix epoch, by the client's own hybrid clock. */
+  readonly stamp: bigint
+  readonly by?: Writer | undefined
+}
+
+/** A single write, or the writes of a batch. */
+export type DeliveryItem = ClientWrite | ClientWrite[]
+
+/** The outcome of an item, or why it was refused. */
+export type DeliveryResult = 'written' | 'overruled' | 'known' | SkerryError
+
+/**
+ * Reads the items of a delivery from valid JSON.
+ * @throws SKERRY_LIVE_MESSAGE_INVALID, SKERRY_JSON_INVALID
+ */
+export function readDelivery(json: string, by?: Writer): DeliveryItem[] {
+  const texts = splitElements(json)
+  if (texts.length > MAX_DELIVERED) invalid(`a delivery has at most ${MAX_DELIVERED} writes`)
+  let room = MAX_BATCH_WRITES
+  return texts.map((text) => {
+    const members = splitMembers(text)
+    const place = placeIn(members)
+    if (members.get('kind') !== '"batch"') return { ...readWrite(members), by, place }
+    const data = members.get('data') ?? 'null'
+    const parts = jsonKind(data) === 'array' ? splitElements(data) : []
+    if ((room -= parts.length) < 0) invalid(`its batches have more than ${MAX_BATCH_WRITES} writes`)
+    const writes = parts.map((part) => ({ ...readWrite(splitMembers(part)), by, place }))
+    if (place !== undefined && place.span[1] === writes.at(-1)?.stamp) return writes
+    return invalid('a batch has an outbox, and the stamp of its last write')
+  })
+}
+
+function readWrite(members: ReadonlyMap<string, string>): ClientWrite {
+  const kind: unknown = JSON.parse(members.get('kind') ?? 'null')
+  const path: unknown = JSON.parse(members.get('path') ?? 'null')
+  if (kind !== 'set' && kind !== 'patch' && kind !== 'delete') return invalid('its kind is unknown')
+  if (typeof path !== 'string') return invalid('a write has a path')
+  return { kind, path, data: members.get('data') ?? '', stamp: stampIn(members, 'stamp') }
+}
+
+function placeIn(members: ReadonlyMap<string, string>): Delivery['place'] {
+  if (!members.has('outbox')) return undefined
+  const outbox: unknown = JSON.parse(members.get('outbox')!)
+  if (typeof outbox !== 'string' || !CLIENT_ID.test(outbox)) invalid('an outbox has 32 hex digits')
+  const span = [stampIn(members, 'after'), stampIn(members, 'stamp')] as const
+  if (span[0] >= span[1]) invalid("'after' lies below the stamp")
+  return { outbox: CLIENT_ORIGIN + outbox, span }
+}
+
+function stampIn(members: ReadonlyMap<string, string>, name: string): bigint {
+  return parseInt64(members.get(name) ?? '')
+}
+
+/** The answer to a delivery. */
+export function resultsJson(results: readonly DeliveryResult[]): string {
+  const answers = results.map((result) => {
+    if (!(result instanceof SkerryError)) return { outcome: result }
+    const { code, status, message } = result
+    return { error: { code, status, message } }
+  })
+  return JSON.stringify(answers)
+}
+
+function invalid(why: string): never {
+  throw skerryError('LIVE_MESSAGE_INVALID', why)
+}

@@ -1,0 +1,28 @@
+import { readStamp, readTuple, unpack } from '../../core/codec.ts'
+
+/** The stamps above `after`, up to and including `last`. */
+export type Span = readonly [after: bigint, last: bigint]
+
+/** A client keeps at most 10,000 refused writes, and each leaves one gap. Beyond that the oldest span goes. */
+const MAX_SPANS = 10_001
+
+export function includes(spans: readonly Span[], stamp: bigint): boolean {
+  return spans.some(([after, last]) => after < stamp && stamp <= last)
+}
+
+/** Adds a span to sorted ones, and joins those that touch. */
+export function joined(spans: readonly Span[], [after, last]: Span): Span[] {
+  const below = spans.filter((span) => span[1] < after)
+  const above = spans.filter((span) => span[0] > last)
+  const touched = spans.slice(below.length, spans.length - above.length)
+  const [from, to] = [touched[0]?.[0] ?? after, touched.at(-1)?.[1] ?? last]
+  const span: Span = [from < after ? from : after, to > last ? to : last]
+  return [...below, span, ...above].slice(-MAX_SPANS)
+}
+
+export function unpackSpans(bytes: Uint8Array): Span[] {
+  return readTuple(unpack(bytes), 'spans').map((span) => {
+    const [after, last] = readTuple(span, 'span')
+    return [readStamp(after, 'after'), readStamp(last, 'last')]
+  })
+}
