@@ -145,7 +145,7 @@ const tests = {
 }
 
 export default defineConfig([
-  { ignores: ['dist/', 'coverage/', 'test/released/*.mjs'] },
+  { ignores: ['dist/', 'coverage/'] },
   everywhere,
   sizes,
   library,

@@ -14,7 +14,7 @@ export default defineConfig({
     include: ['test/**/*.test.ts', 'sim/**/*.test.ts'],
     exclude: CHAOS,
     reporters: ['default', './test/reporter.ts'],
-    globalSetup: ['./test/outside-calls.ts'],
+    globalSetup: ['./test/outside-calls.ts', './test/released/builds.ts'],
     setupFiles: ['./test/properties.ts'],
     allowOnly: false,
     sequence: { sequencer: LongestFirst },

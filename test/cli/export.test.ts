@@ -13,14 +13,13 @@ import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { text as textOf } from 'node:stream/consumers'
-import { fileURLToPath } from 'node:url'
 import { gunzipSync } from 'node:zlib'
 import { expect, onTestFinished, test } from 'vitest'
 import { exportLines } from '../../src/events/reading/export.ts'
-import type { createServer as createNode } from '../../src/index.ts'
 import { freePort } from '../free-port.ts'
 import { runningNode } from '../server/running.ts'
 import { run, scratchDir } from './command.ts'
+import { releasedBuild } from '../released/builds.ts'
 
 async function countries(url: string, count: number): Promise<void> {
   const lines = Array.from({ length: count }, (_, n) => {
@@ -189,8 +188,7 @@ test('an import goes to an address at which several nodes answer in turn', async
 })
 
 test('release 0.1.0, which knows no order of requests, gets one after the other', async () => {
-  const file = fileURLToPath(new URL('../released/skerry-0.1.0.mjs', import.meta.url))
-  const released = (await import(file)) as { createServer: typeof createNode }
+  const released = await releasedBuild()
   const [from, old] = [await runningNode(), await released.createServer({ port: 0, memory: true })]
   onTestFinished(() => old.close())
   await old.listen()

@@ -1,8 +1,8 @@
-import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
 import type { Cluster } from '../../src/cluster.ts'
 import { slotOf } from '../../src/cluster/ring/slots.ts'
 import { createServer, type Server } from '../../src/index.ts'
+import { releasedBuild } from './builds.ts'
 
 const SLOTS = 60
 const KEYS = Array.from({ length: 200 }, (_, index) => `key-${index}`)
@@ -25,8 +25,7 @@ const shares = (cluster: Cluster) =>
 test.each(['this release', 'release 0.1.0'])(
   'nodes of both releases agree who works on what, and all workers get their share: %s keeps the registry',
   async (keeping) => {
-    const file = fileURLToPath(new URL('skerry-0.1.0.mjs', import.meta.url))
-    const released = (await import(file)) as Release
+    const released = await releasedBuild()
     const keeper = await start(keeping === 'this release' ? { createServer } : released, 'registry')
     const nodes = [
       await start(released, 'old', keeper.url),

@@ -1,6 +1,5 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { gunzipSync } from 'node:zlib'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import {
@@ -12,6 +11,7 @@ import {
 import type { SyncStatus } from '../../src/sync/status.ts'
 import { run, scratchDir, serve } from '../cli/command.ts'
 import { expected, laterDirectory, RELEASED_FLAGS, releasedDirectory } from './directory.ts'
+import { releasedBuild } from './builds.ts'
 
 const textOf = async (url: string) => (await fetch(url)).text()
 
@@ -40,8 +40,7 @@ interface Released {
 
 /** Release 0.1.0 itself. */
 async function released(): Promise<Released> {
-  const file = fileURLToPath(new URL('skerry-0.1.0.mjs', import.meta.url))
-  return (await import(file)) as Released
+  return releasedBuild()
 }
 
 test('what commit 7deacef stored comes out byte for byte: entries, events, history', async () => {

@@ -1,11 +1,11 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
-import type { createServer, ServerOptions } from '../../src/index.ts'
+import type { ServerOptions } from '../../src/index.ts'
 import type { Logger } from '../../src/server/log.ts'
 import { directory } from './directory.ts'
 import { failure, runningNode } from './running.ts'
+import { releasedBuild } from '../released/builds.ts'
 
 /** A file with a secret that nodes share. */
 async function sealed(): Promise<Pick<ServerOptions, 'secretFile'>> {
@@ -40,8 +40,7 @@ test('both sides log that a leader moves, and that it stays after all', async ()
 })
 
 test('release 0.1.0 goes on while its leader moves, and is named as one that can not be told', async () => {
-  const file = fileURLToPath(new URL('../released/skerry-0.1.0.mjs', import.meta.url))
-  const released = (await import(file)) as { createServer: typeof createServer }
+  const released = await releasedBuild()
   const secret = await sealed()
   const { lines, logger } = listening()
   const office = await runningNode({ ...secret, id: 'office', logger })

@@ -1,6 +1,6 @@
 import * as skerry from '../../../src/client.ts'
 // @ts-expect-error a script without types: the client of release 0.1.0
-import * as released from '../../released/client-0.1.0.mjs'
+import * as released from 'skerry-released/client-2a2224f.mjs'
 
 // The page of client.test.ts: an application that uses skerry/client, driven from outside.
 
