@@ -15,6 +15,7 @@ import { join } from 'node:path'
 const INPUTS = [
   'src',
   'sim',
+  'tools',
   'dashboard',
   'build.js',
   'package.json',

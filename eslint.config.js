@@ -45,7 +45,7 @@ const everywhere = {
 }
 
 const sizes = {
-  files: ['src/**/*.ts', 'sim/**/*.ts', 'dashboard/**/*.{ts,tsx}'],
+  files: ['src/**/*.ts', 'sim/**/*.ts', 'tools/**/*.ts', 'dashboard/**/*.{ts,tsx}'],
   // A conformance suite is a list of tests.
   ignores: ['**/*.test.ts', 'src/testing/**'],
   rules: {

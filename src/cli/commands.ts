@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { BARE_COMMAND } from './bench/flags.ts'
+import { BARE_COMMAND } from './bench-flags.ts'
 
 /** Adds the commands of one file. @param main the file that holds the command line */
 type Adder = (program: Command, main: string) => void

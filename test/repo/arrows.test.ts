@@ -26,6 +26,7 @@ const arrows: Record<string, readonly string[]> = {
   // A door brings a whole part of the product along; a command that asks a node needs none.
   cli: ['door', 'core'],
   sim: ['testing', 'client', 'events', 'cluster', 'sync', 'state', 'store', 'core'],
+  tools: ['cli', 'core'],
   examples: ['door'],
   // Of the doors only that of clients, see below: it is a user of nodes as any other. The command
   // line and the page judge and word the state of a fleet by the same values.
@@ -47,7 +48,9 @@ const exceptions: Record<string, readonly string[]> = {
   'src/cli/commands.ts': ['cluster', 'events'],
   // Backups for earlier releases have the index records that Redis still keeps.
   'src/server/data/format-2.ts': ['redis'],
-  // The command that runs it.
+  // The commands that run them.
+  'src/cli/demo.ts': ['tools'],
+  'src/cli/bench.ts': ['tools'],
   'src/cli/sim.ts': ['sim'],
 }
 

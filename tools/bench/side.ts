@@ -3,8 +3,8 @@ import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { skerryError } from '../../core/errors.ts'
-import { BARE_COMMAND } from './flags.ts'
+import { skerryError } from '../../src/core/errors.ts'
+import { BARE_COMMAND } from '../../src/cli/bench-flags.ts'
 import { NodeProcess } from '../demo/node.ts'
 
 /** A server that is measured, in a process of its own. */

@@ -1,6 +1,6 @@
 import { Presets, SingleBar } from 'cli-progress'
 import { styleText } from 'node:util'
-import { table } from '../table.ts'
+import { table } from '../../src/cli/table.ts'
 
 const WIDTH = 96
 const INDENT = '   '

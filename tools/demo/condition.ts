@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { skerryError } from '../../core/errors.ts'
+import { skerryError } from '../../src/core/errors.ts'
 
 /** How often a condition is looked at. */
 const LOOK_EACH_MS = 20

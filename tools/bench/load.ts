@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { Pool } from 'undici'
 import { WebSocket } from 'ws'
-import { skerryError } from '../../core/errors.ts'
+import { skerryError } from '../../src/core/errors.ts'
 
 /** Requests that are under way at once. */
 export const CONNECTIONS = 64

@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
-import { skerryError } from '../../core/errors.ts'
+import { skerryError } from '../../src/core/errors.ts'
 
 /** How to start one node of the demo. */
 export interface NodeStart {

@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto'
-import { Remote } from '../remote.ts'
-import { stopRequest } from '../stop.ts'
-import { table } from '../table.ts'
-import type { BenchFlags } from './flags.ts'
+import { Remote } from '../../src/cli/remote.ts'
+import { stopRequest } from '../../src/cli/stop.ts'
+import { table } from '../../src/cli/table.ts'
+import type { BenchFlags } from '../../src/cli/bench-flags.ts'
 import { CONNECTIONS, type Figures, Load, SUBSCRIBERS, WRITERS } from './load.ts'
 import { type Side, startBare, startNode } from './side.ts'
 

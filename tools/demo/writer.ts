@@ -1,6 +1,6 @@
 import { text } from 'node:stream/consumers'
-import { skerryError } from '../../core/errors.ts'
-import { request } from '../request.ts'
+import { skerryError } from '../../src/core/errors.ts'
+import { request } from '../../src/cli/request.ts'
 import { type Country, LIST } from './countries.ts'
 import type { Journal, Write } from './journal.ts'
 import { type Listing, readEntry, readListing } from './listing.ts'

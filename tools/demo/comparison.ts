@@ -1,8 +1,8 @@
-import { skerryError } from '../../core/errors.ts'
+import { skerryError } from '../../src/core/errors.ts'
 import { disputedPaths } from './divergence.ts'
 import type { Journal, Outcome, Write } from './journal.ts'
 import type { Listing } from './listing.ts'
-import { count } from '../output.ts'
+import { count } from '../../src/cli/output.ts'
 import type { Screen } from './screen.ts'
 
 /**
