@@ -2,11 +2,12 @@ import { availableParallelism } from 'node:os'
 import { defineConfig } from 'vitest/config'
 import LongestFirst from './test/sequencer.ts'
 
-/** Kills and stops real processes at random; only `npm run test:long` has the time. */
+/** Tests that kill real processes at random, or build copies of the sources; only `npm run test:long` has the time. */
 export const CHAOS = [
   'test/cluster/chaos.test.ts',
   'test/cluster/restarts.test.ts',
   'test/redis/chaos.test.ts',
+  'test/repo/without.test.ts',
 ]
 
 export default defineConfig({

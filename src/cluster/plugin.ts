@@ -9,6 +9,7 @@ export type { ServerClusterOptions } from './server/options.ts'
 /** Makes a node a member of a cluster. Most nodes are none, and load nothing more of it. */
 export const cluster: Plugin = {
   options: clusterOptions,
+  adjust: (all) => ({ ...all, advertised: [...all.advertised, all.cluster?.advertise] }),
   async open(context) {
     const given = context.options.cluster
     if (given === undefined) return { name: 'cluster', members: withoutCluster }

@@ -59,7 +59,7 @@ export class AccessControl {
     this.secrets = secrets
     this.#authentication = authentication
     this.#limits = new Limits(options)
-    const advertised = [options.advertise, options.cluster?.advertise]
+    const { advertised } = options
     this.#hosts = new HostPolicy(options.host, options.allowedHosts, namesIn(advertised))
     this.#origins = new OriginPolicy(options.allowedOrigins)
     const others = authentication ?? (options.static ? staticAccess : openAccess)

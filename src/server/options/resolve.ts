@@ -33,6 +33,8 @@ export interface ServerConfig extends Given<OptionTable> {}
 /** All options, each checked by itself, with their defaults. */
 export interface AllOptions extends Completed<OptionTable> {
   readonly keys: readonly KeyOptions[]
+  /** The addresses at which other nodes are told to reach this one. */
+  readonly advertised: readonly (string | undefined)[]
 }
 
 /** The options as the parts of a node read them. */
@@ -55,7 +57,7 @@ export function completeOptions(table: Table, options: ServerConfig): AllOptions
   assertOneOf(['memory', 'store', 'data'], given)
   const values = Object.entries(table).map(([name, row]) => [name, given[name] ?? row.default])
   const all = Object.fromEntries(values) as Completed<OptionTable>
-  return { ...all, keys: keysOf(all) }
+  return { ...all, keys: keysOf(all), advertised: [all.advertise] }
 }
 
 /**
