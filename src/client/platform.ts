@@ -34,7 +34,7 @@ export interface Broadcast {
   close(): void
 }
 
-interface Globals {
+export interface Globals {
   readonly WebSocket?: SocketClass
   readonly document?: EventSource & { readonly visibilityState: string }
   readonly navigator?: {
