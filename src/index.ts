@@ -55,3 +55,4 @@ export {
 } from './server/data/backup.ts'
 export { checkData, type PartFaults } from './server/data/check.ts'
 export { MAX_IMPORT_LINES } from './server/data/transfer.ts'
+export type { ClosePhase } from './server/close-hooks.ts'

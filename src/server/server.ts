@@ -9,6 +9,7 @@ import type { ValueState } from '../state/values.ts'
 import type { Store } from '../store/store.ts'
 import { Sync } from '../sync/sync.ts'
 import { serverUrl } from './http/address.ts'
+import { CloseHooks, type ClosePhase } from './close-hooks.ts'
 import { TimeBudget } from './http/budget.ts'
 import type { BuiltInFeature, Feature, FeatureNode, NodeContext, PeerProtocol } from './feature.ts'
 import type { Streams } from './streams.ts'
@@ -93,6 +94,7 @@ export class Server {
   readonly #startedAtMs: number
   #phase: 'starting' | 'ready' | 'draining' | 'stopping' = 'starting'
   #endDrain: () => void = () => undefined
+  readonly #closeHooks = new CloseHooks()
   #closed: Promise<void> | undefined
 
   /** Use {@link createServer}. */
@@ -275,6 +277,11 @@ export class Server {
     return this.#closed
   }
 
+  /** Has {@link close} call the hook at a phase, and wait up to 2 s for it. Its errors are logged. */
+  onClose(phase: ClosePhase, hook: () => unknown): void {
+    this.#closeHooks.add(phase, hook)
+  }
+
   async #close(): Promise<void> {
     this.#phase = 'stopping'
     this.#endDrain()
@@ -283,10 +290,12 @@ export class Server {
     this.#findings.stop()
     const budget = new TimeBudget(this.#env, STOP_MS)
     const whole = new TimeBudget(this.#env, STOP_WITH_STORE_MS)
+    await this.#closeHooks.run('stopping', budget, this.#logger)
     await this.#endFeatures('leave', budget)
     const closed = this.app.close()
     this.#streams.close()
     await budget.within(DRAIN_MS, this.#inFlight.settled())
+    await this.#closeHooks.run('drained', budget, this.#logger)
     await this.#endFeatures('stop', budget)
     await budget.within(CLOSE_MS, this.#links.stop())
     if (this.#protocol) await budget.within(CLOSE_MS, this.#protocol.close())
@@ -298,6 +307,7 @@ export class Server {
     this.#accessControl.close()
     this.#metrics.close()
     await whole.within(STOP_WITH_STORE_MS, this.store.close())
+    await this.#closeHooks.run('stopped', whole, this.#logger)
   }
 
   /** Goes on after a feature that fails or hangs: the store must still be closed. */

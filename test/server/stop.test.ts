@@ -94,3 +94,18 @@ test('a node that drains answers requests, and tells load balancers to go elsewh
   env.advance(5000)
   await draining
 })
+
+test('hooks run at each phase of the stop, and one that fails holds up nothing', async () => {
+  const node = await runningNode()
+  const seen: string[] = []
+  node.onClose('stopping', () => Promise.reject(new Error('broken')))
+  for (const phase of ['stopped', 'drained', 'stopping'] as const) {
+    node.onClose(phase, async () => {
+      const [{ status }] = await Promise.allSettled([node.state.set('last', phase)])
+      seen.push(`${phase}: ${status}`)
+    })
+  }
+  expect(() => node.onClose('later' as never, () => 0)).toThrow('stopping, drained, stopped')
+  await node.close()
+  expect(seen).toEqual(['stopping: fulfilled', 'drained: fulfilled', 'stopped: rejected'])
+})
