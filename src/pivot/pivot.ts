@@ -143,6 +143,7 @@ export class Pivot {
         checkIntervalMs,
         changed,
         lift: bumpLastEntry,
+        lastEntry: async (key) => (await this.#activities.get(key)!.lastEntry()).go,
       },
       peers,
     })
@@ -241,7 +242,7 @@ export class Pivot {
 
   /**
    * `GET /pivot/{…}`: JSON; undefined if a single entry is not there.
-   * @throws SKERRY_KEY_NOT_SHARED
+   * @throws SKERRY_KEY_NOT_SHARED, SKERRY_KEY_HELD
    */
   async read(
     target: string,
@@ -276,7 +277,8 @@ export class Pivot {
     body: string,
     { caller = LOCAL_CALLER, originator, admit, by }: Posting,
   ): Promise<Taken> {
-    const target = { ...this.#target(path, originator), by }
+    const target = { ...this.#target(path, originator), by, isSkerry: caller.isSkerry }
+    this.#leader.posted(target.key, caller)
     const entry = parsePosted(body, path)
     const data = admit?.(path, entry.data!) ?? entry.data
     const held = await target.key.store.newest(path)

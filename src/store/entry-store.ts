@@ -41,7 +41,7 @@ export interface Write {
    * under a deferred version stays until that one is resolved.
    */
   readonly inferred?: true
-  /** The same data under a new stamp, so that others take it over what they have: no version of its own in history. */
+  /** The same data a nanosecond later, so that others take it over what they have: no version of its own in history. */
   readonly restated?: true
 }
 

@@ -103,10 +103,13 @@ test('what a leader takes and does not list is sent again after growing pauses o
 
 test('a delete of what a Go leader lacks is done, though it answers 500 without a word', async () => {
   const { leader, node } = await followerOf({
-    take: (method) => (method === 'DELETE' ? { status: 500 } : undefined),
+    lists: { users: [goEntry('a', 10n)] },
+    take: () => {
+      leader.script.lists = {}
+      return { status: 500 }
+    },
   })
-  await node.state.text.set('users/a', '1')
-  await becomes(() => leader.writes.length > 0)
+  await shows(node, { 'users/a': '"a"' })
   await node.state.text.delete('users/a')
   await becomes(() => leader.writes.some((write) => write.startsWith('DELETE')))
   await becomes(() => node.pivot.status.leaders[0]?.keys[0]?.lag.entries, 0)

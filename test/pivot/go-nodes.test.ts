@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import type { Server, ServerOptions } from '../../src/index.ts'
+import { Bursts, MAX_POSTPONED_MS } from '../../src/pivot/leading/bursts.ts'
 import { runningNode } from '../server/running.ts'
 import { GoPeer } from './go-peer.ts'
 import { goEntry, type Script, ScriptedPeer } from './scripted-peer.ts'
@@ -146,4 +147,49 @@ test('a long list comes compressed to those who ask for that', async () => {
   expect(packed.headers.get('content-encoding')).toBe('gzip')
   expect(await packed.text()).toContain(text)
   expect((await list('identity')).headers.get('content-encoding')).toBeNull()
+})
+
+function post(leader: Server, index: string, time: bigint): Promise<Response> {
+  const asked = { method: 'POST', body: goEntry(index, time), headers: ASKING }
+  return fetch(`${leader.url}/_pivot/pivot/users/${index}`, asked)
+}
+
+test('a version that overrules a late write keeps its place before writes that are still on their way', async () => {
+  const leader = await leaderWith()
+  await post(leader, 'a', 2000n)
+  await post(leader, 'a', 1000n)
+  expect((await leader.store.read('users/a'))?.updated).toBe(2002n)
+})
+
+test('a write whose push failed between two checks arrives without a further read or write', async () => {
+  const leader = await leaderWith()
+  const node = await askingNode(leader)
+  await register(leader, node.address)
+  await becomes(() => leader.pivot.status.nodes[0]?.lag.every(({ more }) => !more))
+  node.script.lists = { users: [goEntry('unsent', 5000n)] }
+  node.script.last = { users: 5000n }
+  await shows(leader, { 'users/unsent': '"unsent"' })
+})
+
+test('a node that stops asking for news is found out though only one key changes', async () => {
+  const leader = await leaderWith()
+  const node = await askingNode(leader)
+  await register(leader, node.address)
+  await becomes(() => leader.pivot.status.nodes[0]?.lag.every(({ more }) => !more))
+  delete node.script.asked
+  await leader.state.set('users/a', 1)
+  await becomes(() => leader.pivot.status.nodes[0]?.reason.includes('never asks for news'))
+})
+
+test('a Go node gets its list in a pause of its writes, or once in 10 s if it never pauses', () => {
+  let nowMs = 0
+  const bursts = new Bursts({ monotonicMs: () => nowMs })
+  const key = { path: 'users/*' }
+  const listedMs = []
+  for (; nowMs <= 25_500; nowMs += 100) {
+    if (nowMs <= 25_000) bursts.note('10.0.0.1', key)
+    if (!bursts.postpones('10.0.0.1', key)) listedMs.push(nowMs)
+    expect(bursts.postpones('10.0.0.2', key)).toBe(false)
+  }
+  expect(listedMs).toEqual([0, 100, MAX_POSTPONED_MS, 2 * MAX_POSTPONED_MS, 25_500])
 })

@@ -51,9 +51,12 @@ export class ScriptedPeer {
   static async start(script: Script = {}): Promise<ScriptedPeer> {
     const peer = new ScriptedPeer(script)
     const server = createServer((request, response) => {
-      void peer.#answer(request).then(({ status = 200, body = '' }) => {
-        response.writeHead(status).end(body)
-      })
+      void peer.#answer(request).then(
+        ({ status = 200, body = '' }) => {
+          response.writeHead(status).end(body)
+        },
+        () => response.destroy(),
+      )
     })
     const clock = new WebSocketServer({ server, path: '/' })
     clock.on('connection', (socket) => socket.send(Buffer.from(`${Date.now()}000000`)))

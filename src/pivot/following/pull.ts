@@ -208,8 +208,8 @@ export class Puller {
       if (held === undefined || !outbox.isAcknowledged(held, cursor)) continue
       const stamp = stampOf(held.entry)
       if (stamp === stampOf(listed) && (await removed.inferred(listed.path, stamp))) {
-        // Its absence meant nothing: somebody has brought it back as it was.
-        await removed.restore(listed.path)
+        // Its absence meant nothing: somebody has brought it back as it was. It beats the tombstone and no later write.
+        await key.store.merge([{ ...listed, updated: stamp + 1n }], { peer: '' })
       } else {
         overruled.push(listed.path)
       }

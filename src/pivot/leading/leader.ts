@@ -1,10 +1,12 @@
 import type { CancelTimer, Env } from '../../core/env.ts'
 import { stampOf } from '../../core/entry.ts'
+import { skerryError } from '../../core/errors.ts'
 import { matches } from '../../core/path.ts'
 import type { Change, Store } from '../../store/store.ts'
 import { nodeAddress, peerName } from '../protocol/address.ts'
 import type { Caller } from '../protocol/caller.ts'
 import { activityOf, collectFrom } from '../protocol/collect.ts'
+import { Bursts } from './bursts.ts'
 import { Holds } from './holds.ts'
 import type { HttpClient } from '../protocol/http.ts'
 import type { PivotKey } from '../protocol/keys.ts'
@@ -42,6 +44,8 @@ export interface LeaderOptions {
   readonly checkIntervalMs: number
   /** Makes a key's `lastEntry` grow, above a time if one is given. */
   readonly lift: (key: PivotKey, above?: bigint) => void
+  /** The `lastEntry` that Go nodes are told. */
+  readonly lastEntry: (key: PivotKey) => Promise<bigint>
   readonly changed: () => void
 }
 
@@ -50,13 +54,12 @@ export class Leader {
   readonly #options: LeaderOptions
   readonly #led: readonly PivotKey[]
   readonly #holds: Holds
+  readonly #bursts: Bursts
   readonly #nodes = new Map<string, NodePeer>()
   /** Registered addresses by the path of their entry. */
   readonly #registered = new Map<string, string>()
   /** Addresses whose registrars may write none of the keys: they are listed, and never called. */
   #barred: readonly string[] = []
-  /** How often Go nodes have asked for news of each key. */
-  readonly #asks = new Map<PivotKey, number>()
   #ignored = 0
   #cancel: CancelTimer = () => undefined
   #stopped = false
@@ -64,6 +67,7 @@ export class Leader {
   constructor(options: LeaderOptions) {
     this.#options = options
     this.#led = options.keys.filter(({ leader }) => leader === undefined)
+    this.#bursts = new Bursts(options.env)
     this.#holds = new Holds(options.env, (key) => this.tell(key))
   }
 
@@ -113,20 +117,34 @@ export class Leader {
    */
   async refuses(key: PivotKey, { address, isSkerry }: Caller): Promise<boolean> {
     if (isSkerry) return this.#holds.refuses(key)
-    this.#asks.set(key, this.#asksFor(key) + 1)
-    const unread = this.#nodesAt(address, key).map((node) => node.hasToBeRead())
+    const there = this.#nodesAt(address, key)
+    // Any node may be behind an address that none has registered, and a host name may stand for any address.
+    for (const node of this.#nodes.values()) {
+      if (there.length === 0 || there.includes(node) || node.hasHostName) node.asked(key)
+    }
+    const unread = there.map((node) => node.hasToBeRead())
     if (!(await Promise.all(unread)).includes(true)) return this.#holds.refuses(key)
     this.#holds.refused(key)
     return true
   }
 
+  /** Notes a POST. A Go node takes the refusal of a single entry for its delete, so only lists can wait. */
+  posted(key: PivotKey, { address, isSkerry }: Caller): void {
+    if (!isSkerry && key.isGlob) this.#bursts.note(address, key)
+  }
+
   /**
    * A Go node is about to fetch the list of the key, and then deletes what is not in it. What it wrote and could not
    * send yet is taken over before.
+   * @throws SKERRY_KEY_HELD while it is writing
    */
   async readBefore(key: PivotKey, { address, isSkerry }: Caller): Promise<void> {
     if (isSkerry) return
     const asking = this.#nodesAt(address, key).slice(0, MAX_READ)
+    if (asking.length > 0 && this.#bursts.postpones(address, key)) {
+      this.#holds.refused(key)
+      throw skerryError('KEY_HELD', key.path)
+    }
     // What can't be read now is not waited for: it gets the list as it would without this.
     await Promise.allSettled(asking.map((node) => node.readBefore(key)))
   }
@@ -148,10 +166,6 @@ export class Leader {
     this.#stopped = true
     this.#cancel()
     for (const node of this.#nodes.values()) node.stop()
-  }
-
-  #asksFor(key: PivotKey): number {
-    return this.#asks.get(key) ?? 0
   }
 
   #nodesAt(address: string, key: PivotKey): NodePeer[] {
@@ -245,7 +259,7 @@ export class Leader {
     const barredKeys = this.#led.filter((key) => !told.includes(key)).map(({ path }) => path)
     return {
       ...{ env, http, keys: told, barredKeys, changed, peers, checkIntervalMs },
-      asksFor: (key) => this.#asksFor(key),
+      lastEntry: this.#options.lastEntry,
       collect: (address, key, isFetching) => this.#collect(address, key, isFetching),
     }
   }

@@ -5,6 +5,7 @@ import type { HttpClient } from '../protocol/http.ts'
 import { MAX_ANSWER_BYTES, TRIGGER_LIMIT_MS } from '../protocol/http.ts'
 import type { PivotKey } from '../protocol/keys.ts'
 import { peerName } from '../protocol/address.ts'
+import { activityOf } from '../protocol/collect.ts'
 import type { KeyLag } from '../../sync/peers/lag.ts'
 import type { PivotPeers } from '../protocol/peers.ts'
 import { parseVersion, PIVOT_PROTOCOL, PIVOT_ROUTE } from '../protocol/wire.ts'
@@ -42,8 +43,8 @@ export interface NodeHost {
   readonly checkIntervalMs: number
   /** Called when something in its health has changed. */
   changed(): void
-  /** How often Go nodes have asked for news of the key. */
-  asksFor(key: PivotKey): number
+  /** The `lastEntry` that Go nodes are told. */
+  lastEntry(key: PivotKey): Promise<bigint>
   /**
    * Takes over what only this Go node has of the key.
    * @param isFetching it is about to fetch the key; otherwise it is seen to that it finds what it lacks
@@ -97,6 +98,10 @@ export class NodePeer {
   #isSuspected = false
   /** Keys that it was told of without asking for them since it asked last. */
   readonly #unasked = new Set<PivotKey>()
+  /** True if it may have asked for news during the call that is under way. */
+  #hasAsked = false
+  /** Its own `lastEntry` of each key at the last check. */
+  readonly #lastEntries = new Map<PivotKey, bigint>()
   #isPausing = false
   #introduced = false
   #lastCheck = 0n
@@ -144,6 +149,16 @@ export class NodePeer {
     if (!this.#host.keys.includes(key)) return
     this.#due.add(key)
     this.#pump()
+  }
+
+  /** Notes a request for the news of a key that may be its own. */
+  asked(key: PivotKey): void {
+    if (this.#telling === key) this.#hasAsked = true
+  }
+
+  /** True if it is registered by a name rather than by an IP address. */
+  get hasHostName(): boolean {
+    return !/^(\[|[\d.]+:)/.test(this.address)
   }
 
   /** True if requests from the IP address may be its own. */
@@ -266,10 +281,10 @@ export class NodePeer {
     this.#due.delete(key)
     // What comes from here on may be missing in what it fetches.
     this.#pending.delete(key)
-    const asks = this.#host.asksFor(key)
+    this.#hasAsked = false
     try {
       await this.#get(`${PIVOT_ROUTE}/synchronize/pivot?key=${urlPath(key.path)}`)
-      this.#heardOf(key, this.#isSkerry || this.#host.asksFor(key) > asks)
+      this.#heardOf(key, this.#isSkerry || this.#hasAsked)
       this.#set(true, '')
     } catch (error) {
       this.#pending.set(key, this.#owed(key))
@@ -285,6 +300,8 @@ export class NodePeer {
     if (hasAsked) this.#unasked.clear()
     else this.#unasked.add(key)
     if (this.#isDeaf) this.#oweAll()
+    // It may just not share this key: the next check tries the others.
+    else if (!hasAsked) for (const other of this.keys) if (other !== key) this.#count(other, 0)
     if (this.#isDeaf !== wasDeaf) this.#host.changed()
   }
 
@@ -322,9 +339,21 @@ export class NodePeer {
       this.#isRead = true
       this.#isSuspected = false
       this.#oweAll()
-    }
+    } else if (!isSkerry) await this.#collectUnsent()
     for (const key of this.#pending.keys()) this.#due.add(key)
     this.#set(true, '')
+  }
+
+  /** Finds writes whose push failed between two checks. A Go node never repeats it, and ignores older news. */
+  async #collectUnsent(): Promise<void> {
+    for (const key of this.keys) {
+      const theirs = await activityOf(this.#host.http, this.address, key)
+      if (theirs === this.#lastEntries.get(key)) continue
+      this.#lastEntries.set(key, theirs)
+      if (theirs <= (await this.#host.lastEntry(key))) continue
+      await this.#host.collect(this.address, key, false)
+      this.#count(key, 0)
+    }
   }
 
   /** It may hold what is shared, though nobody has reached it yet. */

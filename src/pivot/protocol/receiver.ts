@@ -10,6 +10,8 @@ export interface Target {
   readonly path: string
   /** The peer that it came from, by its name in the feed. */
   readonly from: string
+  /** True if the peer is a Skerry node, which may deliver a write long after it was made. */
+  readonly isSkerry?: boolean
   /** Whose write it is, if they have rights of their own. */
   readonly by?: Writer | undefined
 }
@@ -64,7 +66,7 @@ export class Receiver {
     }
     if (held.data !== null || stamp <= stampOf(held)) return this.#merge(target, entry)
     // Created anew. Peers compare `updated` only, and may still hold what came before the tombstone.
-    if (stamp <= store.time()) return write(target, entry.data)
+    if (!target.isSkerry && stamp <= store.time()) return write(target, entry.data)
     await this.#merge(target, { ...entry, created: stamp, updated: stamp })
   }
 

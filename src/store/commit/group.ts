@@ -167,7 +167,10 @@ export class Group extends Bookkeeping {
     const data = decide(seen, isDamaged)
     const isThere = seen !== undefined || isDamaged
     if (data === undefined || (data === null && !isThere)) return left(held)
-    const next = minted?.stamp ?? clock.next()
+    const now = minted?.stamp ?? clock.next()
+    // Old data under the present time would beat writes that are still on their way here.
+    const least = write.restated && held !== undefined ? ceilingOf(held) + 1n : now
+    const next = least < now ? least : now
     const by = write.restated ? seen?.by : authorName(write.by)
     const entry = this.#version(held, { path: at, data, next, by }, write.restated)
     return { entry, changed: true, seq: this.#staged.seq }
