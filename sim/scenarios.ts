@@ -3,6 +3,7 @@ import { deletionScenarios } from './deletion.ts'
 import { laterScenario } from './later.ts'
 import { pivotDefects } from './pivot-defects.ts'
 import { oneWayScenario } from './one-way.ts'
+import { replacementScenario } from './replacement/scenario.ts'
 import type { Scenario } from './scenario.ts'
 import { played, type Scene } from './scene.ts'
 import { clone } from './scenes/clones.ts'
@@ -60,5 +61,6 @@ export const scenarios: ReadonlyMap<string, Scenario> = new Map(
     laterScenario(),
     oneWayScenario(),
     tillsScenario(),
+    replacementScenario(),
   ].map((scenario) => [scenario.name, scenario]),
 )

@@ -25,8 +25,8 @@ const arrows: Record<string, readonly string[]> = {
   ],
   // A door brings a whole part of the product along; a command that asks a node needs none.
   cli: ['door', 'core'],
-  sim: ['testing', 'client', 'events', 'cluster', 'sync', 'state', 'store', 'core'],
   tools: ['cli', 'core'],
+  sim: ['testing', 'client', 'events', 'cluster', 'pivot', 'sync', 'state', 'store', 'core'],
   examples: ['door'],
   // Of the doors only that of clients, see below: it is a user of nodes as any other. The command
   // line and the page judge and word the state of a fleet by the same values.

@@ -1,0 +1,101 @@
+import type { Entry } from '../../src/core/entry.ts'
+import { NS_PER_MS } from '../../src/core/env.ts'
+import { wallNs } from '../env.ts'
+import type { World } from '../world.ts'
+import type { Machine } from './machine.ts'
+
+/** Writes so close together may win in either order: a stamp is taken when the disk is ready. */
+const SAME_TIME_MS = 10
+
+/** A Go leader takes a delete whatever its time, so a delete also removes the writes made while it was on its way. */
+const DELETE_ON_ITS_WAY_MS = 1500
+
+/** A write by a client. The data of each is unique. */
+export interface ClientWrite {
+  readonly host: string
+  readonly path: string
+  readonly data: string | null
+  readonly atMs: number
+  /** An entry that a Go node creates over a tombstone counts from its arrival at the leader. */
+  createdMs?: number
+  /** A Skerry node has acknowledged or stored it. */
+  isAtSkerry: boolean
+  /** A Go server has acknowledged it, and no rule allows its loss. */
+  isOwed: boolean
+}
+
+/** All writes to a fleet, and the rules for which of them may be lost: G16 and G17 of docs/invariants.md. */
+export class Ledger {
+  readonly #world: World
+  readonly #writes: ClientWrite[] = []
+  #goLeaderEndedMs = Infinity
+
+  constructor(world: World) {
+    this.#world = world
+  }
+
+  get paths(): string[] {
+    return [...new Set(this.#writes.map(({ path }) => path))]
+  }
+
+  record(made: Omit<ClientWrite, 'atMs' | 'isAtSkerry'>): ClientWrite {
+    const write = { ...made, atMs: this.#world.nowMs, isAtSkerry: false }
+    this.#world.note(`${write.host} writes ${write.path} = ${write.data}`)
+    this.#writes.push(write)
+    return write
+  }
+
+  /** Notes a version on the disk of a Skerry node. */
+  stored({ data, created, updated }: Entry): void {
+    const write = this.#writeOf(data)
+    if (write === undefined || write.isAtSkerry) return
+    write.isAtSkerry = true
+    if (created === updated) write.createdMs = Number((created - wallNs(0)) / NS_PER_MS)
+  }
+
+  /** Gives up a value that a client replaces or deletes at a Go server. */
+  replaced(data: string | undefined): void {
+    const write = this.#writeOf(data)
+    if (write !== undefined) write.isOwed = false
+  }
+
+  /** Gives up the writes that Go servers lost among themselves, or that only the Go leader had. */
+  goLeaderEnded(goNodes: readonly Machine[]): void {
+    this.#goLeaderEndedMs = this.#world.nowMs
+    for (const write of this.#writes) {
+      write.isOwed &&= goNodes.some((node) => node.data(write.path) === write.data)
+    }
+  }
+
+  /** Gives up the writes of a Go node while a list was on its way: it deletes them, and their push may fail. */
+  fetched(host: string, sinceMs: number): void {
+    const isFromGo = sinceMs < this.#goLeaderEndedMs
+    for (const write of this.#writes) {
+      const isInWindow = write.atMs >= sinceMs || (isFromGo && this.#goLeaderEndedMs < Infinity)
+      if (write.host === host && isInWindow) write.isOwed = false
+    }
+  }
+
+  /** Fails unless the machine has each write that has to last, or a later one. */
+  check(machine: Machine): void {
+    for (const write of this.#writes) {
+      const { host, path, data, atMs, isAtSkerry, isOwed } = write
+      const left = machine.data(path) ?? null
+      if (!(isAtSkerry || isOwed) || this.#supersedes(left, write)) continue
+      const rule = isAtSkerry ? 'acknowledged' : 'go-writes'
+      this.#world.fail(rule, `${host} wrote ${path} = ${data} at ${atMs} ms, and ${left} is left`)
+    }
+  }
+
+  #writeOf(data: string | null | undefined): ClientWrite | undefined {
+    return data === null ? undefined : this.#writes.find((one) => one.data === data)
+  }
+
+  #supersedes(left: string | null, { path, atMs }: ClientWrite): boolean {
+    const isByGoLeader = left === null && atMs < this.#goLeaderEndedMs
+    const fromMs = atMs - (isByGoLeader ? DELETE_ON_ITS_WAY_MS : SAME_TIME_MS)
+    return this.#writes.some(
+      (one) => one.path === path && one.data === left && (one.createdMs ?? one.atMs) >= fromMs,
+    )
+  }
+}

@@ -1,0 +1,16 @@
+/** The host of the leader: first a Go server, then a Skerry node. */
+export const LEADER = 'leader'
+
+export const PORT = 8800
+export const USERS = 'users/*'
+export const NODES = 'things/*'
+
+/** A server of the fleet, Go or Skerry, as its clients use it. */
+export interface Machine {
+  readonly host: string
+  /** Writes JSON text, or deletes with null, and records that in the ledger. */
+  write(path: string, data: string | null): Promise<void>
+  /** The JSON text at a path, without a look for news. */
+  data(path: string): string | undefined
+  kill(): void
+}
