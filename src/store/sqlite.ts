@@ -1,5 +1,5 @@
 import { messageOf, SkerryError, skerryErrorFrom } from '../core/errors.ts'
-import { take } from './conversion/building.ts'
+import { keepOutOldReleases } from './conversion/building.ts'
 import { type ConversionListener, convertOldData } from './conversion/conversion.ts'
 import { SqliteEngine } from './sqlite/engine.ts'
 import { lockDirectory, makePrivateDirectory } from './sqlite/files.ts'
@@ -30,8 +30,8 @@ export async function openEngine(
   try {
     makePrivateDirectory(dir)
     unlock = lockDirectory(dir)
-    await convertOldData(dir, (at) => openEngine(at), converting)
-    await take(dir)
+    await convertOldData(dir, openForCopy, converting)
+    await keepOutOldReleases(dir)
     const session = await Session.open(dir).catch(async (error: unknown) => {
       // The disk may have filled up while the node was stopped.
       if (error instanceof SkerryError || !(await releaseReserve(dir))) throw error
@@ -45,4 +45,11 @@ export async function openEngine(
     if (error instanceof SkerryError) throw error
     throw skerryErrorFrom(error, 'DATA_DIR_UNREADABLE', dir, messageOf(error))
   }
+}
+
+/** Opens the target of a conversion or restore. Its writes fail at once on a full or failing disk. */
+export async function openForCopy(dir: string): Promise<StoreEngine> {
+  const engine = await openEngine(dir)
+  engine.watchTrouble?.(() => void engine.close())
+  return engine
 }

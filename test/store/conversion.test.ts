@@ -1,6 +1,6 @@
 import { ClassicLevel } from 'classic-level'
 import { spawnSync } from 'node:child_process'
-import { chown, readdir, rm, stat, truncate } from 'node:fs/promises'
+import { chown, readdir, rename, rm, stat, symlink, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import type { Loss } from '../../src/store/engine.ts'
@@ -52,7 +52,34 @@ test(
   },
 )
 
-const [file] = ['000005.ldb']
+test.each([4, 7, 13])(
+  'a conversion whose step %i fails keeps the old data or the new',
+  async (step) => {
+    const program = await bundledProgram('test/store/processes/conversion.ts')
+    const dir = await laterDirectory()
+    const { stderr } = spawnSync(process.execPath, [program, dir, `${step}`, 'fail'])
+    expect(String(stderr)).toContain('the disk fails')
+    expect((await contentOf(dir)).held).toHaveLength(208)
+  },
+)
+
+test('the half-removed files of an interrupted conversion do not pass for finished ones', async () => {
+  const dir = await laterDirectory()
+  await (await openEngine(join(dir, 'restoring'))).close()
+  await rm(join(dir, 'restoring', 'CURRENT'))
+  expect((await contentOf(dir)).held).toHaveLength(208)
+})
+
+const file = '000005.ldb'
+
+test('a table that is out of reach for now stops the conversion', async () => {
+  const dir = await laterDirectory()
+  await rename(join(dir, file), join(dir, 'away'))
+  await symlink('nowhere', join(dir, file))
+  await expect(openEngine(dir)).rejects.toThrow(code('DATA_DIR_UNREADABLE'))
+  await rename(join(dir, 'away'), join(dir, file))
+  expect(await contentOf(dir)).toMatchObject({ held: { length: 208 }, losses: [] })
+})
 
 test('a damaged record of the old directory is told by its key, and the others are there', async () => {
   const dir = await laterDirectory()
@@ -93,16 +120,17 @@ test.each([
   const { held, losses } = await contentOf(dir)
   expect(losses).toEqual([expect.stringMatching(words)])
   expect(held.length).toBeGreaterThan(0)
+  expect(await readdir(join(dir, 'data.damaged-leveldb'))).toContain('lost')
 })
 
 test('LevelDB of another program is left alone', async () => {
   const dir = await directory()
   const foreign = new ClassicLevel(dir)
-  await foreign.put('their key', 'their value')
+  await foreign.put('my key', 'their value')
   await foreign.close()
   await expect(openEngine(dir)).rejects.toThrow(code('CODEC_INVALID'))
   const again = new ClassicLevel(dir)
-  expect(await again.keys().all()).toEqual(['their key'])
+  expect(await again.keys().all()).toEqual(['my key'])
   await again.close()
 })
 

@@ -15,13 +15,12 @@ import {
 } from '../../store/disk/backup.ts'
 import type { Engine } from '../../store/engine.ts'
 import { unpackIdentity } from '../../store/epochs/identity.ts'
-import { BUILDING, holdsData, moveUp } from '../../store/conversion/building.ts'
-import { endOnTrouble } from '../../store/end-on-trouble.ts'
+import { BUILDING, commitMove, finishMove, holdsData } from '../../store/conversion/building.ts'
 import { stepsOf } from '../../store/items.ts'
 import { IDENTITY_KEY, pathOfHeldKey } from '../../store/layout.ts'
 import { LocalStore } from '../../store/local.ts'
 import { LOCK, lockDirectory, makePrivateDirectory } from '../../store/sqlite/files.ts'
-import { openEngine } from '../../store/sqlite.ts'
+import { openEngine, openForCopy } from '../../store/sqlite.ts'
 import type { StoreEngine } from '../../store/store-engine.ts'
 import { machineEnv } from '../machine/env.ts'
 
@@ -185,7 +184,8 @@ export async function restoreDirectory(
     try {
       // A node may have been started there meanwhile.
       await assertVacant(data)
-      await moveUp(data)
+      await commitMove(data)
+      await finishMove(data)
     } finally {
       unlock()
     }
@@ -289,13 +289,12 @@ async function restoreRecords(
   restored: Restored,
 ): Promise<void> {
   const engines = new Map<string, StoreEngine>()
-  const open = async (dir: string) => endOnTrouble(await openEngine(dir))
   let records = 0
   try {
     // The store stays open until the end: its lock tells another restore that this one is running.
-    engines.set(STORE, await open(building))
+    engines.set(STORE, await openForCopy(building))
     for await (const [part, items] of piecesIn(file)) {
-      const engine = engines.get(part) ?? (await open(directoryOf(building, part)))
+      const engine = engines.get(part) ?? (await openForCopy(directoryOf(building, part)))
       engines.set(part, engine)
       const isStore = STORES.includes(part)
       await engine.write(isStore ? stepsOf(items) : items.map(([key, value]) => ({ key, value })))

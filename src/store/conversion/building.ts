@@ -2,19 +2,20 @@ import { existsSync } from 'node:fs'
 import { readdir, readFile, rename, rm, rmdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { skerryError } from '../../core/errors.ts'
-import { LOCK, makePrivateFile, syncPath } from '../sqlite/files.ts'
+import { LOCK, makePrivateDirectory, makePrivateFile, syncPath } from '../sqlite/files.ts'
 import { DATABASE } from '../sqlite/schema.ts'
 
-/** Name of the directory in which a conversion or a restore makes the files that it moves up at its end. */
+/** The subdirectory in which a conversion or restore builds its files. */
 export const BUILDING = 'restoring'
 
-/** The file by which LevelDB finds its others, and begins anew where it is missing. */
-const CURRENT = 'CURRENT'
+/** The file in which earlier releases note lost writes. */
+export const LOST = 'lost'
 
-/**
- * Stands in {@link CURRENT} of a directory with a database. Earlier releases take it for the name of a file, can't find it,
- * and so end with a message that has these words.
- */
+/** Old files go here if not all of them were readable. */
+const DAMAGED = 'data.damaged-leveldb'
+
+/** The file that names LevelDB's manifest. With the notice in it, earlier releases fail and print these words. */
+const CURRENT = 'CURRENT'
 const NOTICE = 'a newer version of Skerry wrote this directory: upgrade it\n'
 
 /** Files of LevelDB, and what earlier releases kept beside them. */
@@ -34,47 +35,45 @@ export async function assertConverted(dir: string): Promise<void> {
   throw skerryError('DATA_DIR_UNREADABLE', dir, why)
 }
 
-/** True for a file that holds what an earlier release wrote. The first manifest alone is left of a directory that was never used. */
+/** True for a file with data of an earlier release. An unused directory has only the first manifest. */
 export function isOldData(name: string): boolean {
   return /^(MANIFEST-(?!0*1$)\d+|\d+\.(ldb|sst|log))$/.test(name)
 }
 
-/** Has earlier releases refuse the directory. */
-export async function take(dir: string): Promise<void> {
-  const file = join(dir, CURRENT)
-  if ((await readFile(file, 'latin1').catch(() => '')) === NOTICE) return
-  makePrivateFile(file)
-  await writeFile(file, NOTICE)
+export async function keepOutOldReleases(dir: string): Promise<void> {
+  if (await hasNotice(dir)) return
+  makePrivateFile(join(dir, CURRENT))
+  await writeFile(join(dir, CURRENT), NOTICE)
 }
 
-/**
- * Puts the finished files of {@link BUILDING} in the place of what is in `dir`. From the first step on they count, for each
- * release: should the process end before the last one, the next start goes on with {@link finishMove}.
- */
-export async function moveUp(dir: string): Promise<void> {
+/** Makes the finished files of {@link BUILDING} count, by one rename that also keeps out earlier releases. */
+export async function commitMove(dir: string): Promise<void> {
   const building = join(dir, BUILDING)
-  for (const name of await readdir(building)) await syncPath(join(building, name))
-  await syncPath(building)
+  for (const name of [...(await readdir(building)), '', '..']) await syncPath(join(building, name))
   await rename(join(building, CURRENT), join(dir, CURRENT))
-  await syncPath(dir)
-  await finishMove(dir)
 }
 
-/** Ends a move that was begun: then the first file is gone from there. The database gets its name last. */
+/** Replaces the old files by those of a committed move, if there is one. The database gets its name last. */
 export async function finishMove(dir: string): Promise<void> {
   const building = join(dir, BUILDING)
-  if (!existsSync(join(building, DATABASE)) || existsSync(join(building, CURRENT))) {
-    // The last step may be missing. A directory that holds something stays.
-    await rmdir(building).catch(() => undefined)
-    return
+  const isLeft = existsSync(join(building, DATABASE)) && !existsSync(join(dir, DATABASE))
+  if (isLeft && !existsSync(join(building, CURRENT)) && (await hasNotice(dir))) {
+    await syncPath(dir)
+    if (existsSync(join(dir, LOST))) makePrivateDirectory(join(dir, DAMAGED))
+    for (const name of (await readdir(dir)).filter((each) => OLD_FILES.test(each))) {
+      if (existsSync(join(dir, DAMAGED))) await rename(join(dir, name), join(dir, DAMAGED, name))
+      else await rm(join(dir, name), { recursive: true })
+    }
+    // The directory has a lock of its own.
+    await rm(join(building, LOCK), { force: true })
+    const names = (await readdir(building)).filter((name) => name !== DATABASE)
+    for (const name of [...names, DATABASE]) await rename(join(building, name), join(dir, name))
+    await syncPath(dir)
   }
-  for (const name of await readdir(dir)) {
-    if (OLD_FILES.test(name)) await rm(join(dir, name), { recursive: true })
-  }
-  // The one of the directory itself is held.
-  await rm(join(building, LOCK), { force: true })
-  const names = (await readdir(building)).filter((name) => name !== DATABASE)
-  for (const name of [...names, DATABASE]) await rename(join(building, name), join(dir, name))
-  await syncPath(dir)
-  await rmdir(building)
+  // Only an empty directory goes.
+  await rmdir(building).catch(() => undefined)
+}
+
+async function hasNotice(dir: string): Promise<boolean> {
+  return existsSync(join(dir, CURRENT)) && (await readFile(join(dir, CURRENT), 'latin1')) === NOTICE
 }

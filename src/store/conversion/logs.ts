@@ -1,10 +1,8 @@
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { crc32OfAscii } from '../../core/crc32.ts'
+import { readMark } from '../sqlite/files.ts'
 
-// Earlier releases noted beside LevelDB the number of the last step that they had acknowledged, since LevelDB takes a log
-// that ends early for a whole one.
-
+/** The mark of earlier releases. LevelDB too takes a log that ends early for a whole one. */
 const MARK = 'acknowledged'
 
 const BLOCK_BYTES = 32 * 1024
@@ -17,21 +15,14 @@ const LAST = 4
 
 /** The number of acknowledged steps that the logs in a directory lack at their end. */
 export async function missingSteps(dir: string): Promise<number> {
-  const mark = await readMark(dir)
-  let last: number | undefined
+  const mark = await readMark(join(dir, MARK))
+  let last = 0
   for (const name of await readdir(dir)) {
     if (!name.endsWith('.log')) continue
-    last = Math.max(last ?? 0, lastStep(await readFile(join(dir, name))) ?? 0)
+    last = Math.max(last, lastStep(await readFile(join(dir, name))) ?? 0)
   }
   // A log without a step is new: all is in tables.
-  return last === undefined || last === 0 ? 0 : Math.max(0, mark - last)
-}
-
-async function readMark(dir: string): Promise<number> {
-  const text = await readFile(join(dir, MARK), 'latin1').catch(() => '')
-  const [digits = '', sum] = text.trimEnd().split(' ')
-  const isWhole = sum === (crc32OfAscii(digits) ?? 0).toString(16).padStart(8, '0')
-  return isWhole ? Number(digits) : 0
+  return last === 0 ? 0 : Math.max(0, mark - last)
 }
 
 /** The number of the last step in a log: each record begins with that of its first step, and how many it has. */

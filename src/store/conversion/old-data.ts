@@ -1,14 +1,18 @@
 import { ClassicLevel } from 'classic-level'
-import { readFile } from 'node:fs/promises'
+import { readFile, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
 import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { checkedValue, hasChecksum } from '../disk/checksum.ts'
-import type { DamageListener, EngineItem } from '../engine.ts'
+import type { EngineItem, Loss } from '../engine.ts'
+import { LOST } from './building.ts'
 import { missingSteps } from './logs.ts'
-import { keepLoss } from './losses.ts'
 
 type Level = ClassicLevel<string, Uint8Array>
+type OldLoss = Omit<Loss, 'settle'>
+
+/** Errors of damaged or shortened files. Others, such as a missing permission, may pass. */
+const DAMAGE = /^Corruption|Invalid argument/
 
 /** Keys of a log of events, of its hints and of its list of missing copies. */
 const EVENTS = /^(events|hint|shortfall)\//
@@ -18,12 +22,13 @@ const CHUNK_BYTES = 1024 * 1024
 
 /** The data that an earlier release keeps in LevelDB. */
 export class OldData {
+  /** Keys of the damaged records that were read so far. */
+  readonly damaged: string[] = []
   readonly #dir: string
   readonly #level: Level
 
   /**
-   * Opens it as LevelDB does: damage in its logs is passed by, and missing files are done without. {@link keepLoss} has
-   * what is missing.
+   * Opens it without its damaged logs and missing files, and notes these as a loss.
    * @throws SKERRY_DATA_DIR_IN_USE, SKERRY_DATA_DIR_UNREADABLE, SKERRY_DATA_DIR_DAMAGED
    */
   static async open(dir: string): Promise<OldData> {
@@ -32,7 +37,7 @@ export class OldData {
       const why = `the log ends ${missing === 1 ? 'a step' : `${missing} steps`} too early`
       await keepLoss(dir, { why, isOfAnyAge: false })
     }
-    // An opening that was cut short may have left word of what it passed by.
+    // An interrupted conversion may have dropped records already.
     await noteDropped(dir)
     const level = await openLevel(dir)
     await noteDropped(dir)
@@ -45,26 +50,40 @@ export class OldData {
     this.#level = level
   }
 
-  /** True if a store wrote it, and not a log of events: its notes begin with that letter. */
+  /**
+   * Tells a store from the records of events.
+   * @throws SKERRY_CODEC_INVALID for the LevelDB of another program
+   */
   async isStore(): Promise<boolean> {
-    return (await this.#level.keys({ gte: 'm', lt: 'n', limit: 1 }).all()).length > 0
+    let isForeign: boolean | undefined
+    for await (const records of this.#records()) {
+      if (records.some(isOfStore)) return true
+      const [key, value] = records[0]!
+      isForeign ??= !EVENTS.test(key) && !hasChecksum(value)
+      if (EVENTS.test(key)) break
+    }
+    if (isForeign === true)
+      throw skerryError('CODEC_INVALID', 'what lies there was not written by Skerry')
+    return false
   }
 
-  /**
-   * Another program may keep its data in LevelDB too.
-   * @throws SKERRY_CODEC_INVALID if nothing shows that Skerry wrote it
-   */
-  async assertOurs(): Promise<void> {
-    const [first] = await this.#level.iterator({ limit: 1 }).all()
-    if (first === undefined || EVENTS.test(first[0]) || hasChecksum(first[1])) return
-    throw skerryError('CODEC_INVALID', 'what lies there was not written by Skerry')
+  loss(): Promise<OldLoss | undefined> {
+    return readLoss(this.#dir)
   }
 
-  /**
-   * All records in the order of their keys, in chunks.
-   * @param damaged is told of those whose checksums do not hold
-   */
-  async *chunks(damaged: DamageListener): AsyncGenerator<readonly EngineItem[], void> {
+  /** The whole records in the order of their keys. */
+  async *chunks(): AsyncGenerator<readonly EngineItem[], void> {
+    for await (const records of this.#records()) {
+      yield records.flatMap(([key, record]): EngineItem[] => {
+        const value = checkedValue(key, record, crc32)
+        if (value === undefined) this.damaged.push(key)
+        return value === undefined ? [] : [[key, value]]
+      })
+    }
+  }
+
+  /** Reads by iterators only: single reads of this LevelDB may give old versions. */
+  async *#records(): AsyncGenerator<readonly EngineItem[], void> {
     let last: string | undefined
     let size = CHUNK
     for (;;) {
@@ -75,10 +94,11 @@ export class OldData {
           const records = await iterator.nextv(size)
           if (records.length === 0) return
           last = records.at(-1)![0]
-          yield wholeOf(records, damaged)
+          yield records
         }
       } catch (error) {
-        // LevelDB passes damaged blocks by, and tells of them at the end, in the place of the last records.
+        if (!DAMAGE.test(messageOf(causeOf(error)))) throw error
+        // LevelDB skips damaged blocks, and reports them instead of the last chunk. So that is read again, one by one.
         if (size === 1) {
           await keepLoss(this.#dir, { why: messageOf(causeOf(error)), isOfAnyAge: true })
           return
@@ -95,14 +115,9 @@ export class OldData {
   }
 }
 
-function wholeOf(records: readonly EngineItem[], damaged: DamageListener): EngineItem[] {
-  const items: EngineItem[] = []
-  for (const [key, record] of records) {
-    const value = checkedValue(key, record, crc32)
-    if (value === undefined) damaged(key)
-    else items.push([key, value])
-  }
-  return items
+/** True for a note of a store, or for one of its entries: damage may have taken the notes. */
+function isOfStore([key, value]: EngineItem): boolean {
+  return /^m(format|identity|clock)$/.test(key) || (/^e\d\d/.test(key) && hasChecksum(value))
 }
 
 async function openLevel(dir: string): Promise<Level> {
@@ -118,7 +133,7 @@ async function openLevel(dir: string): Promise<Level> {
   } catch (error) {
     if (codeOf(error) === 'LEVEL_LOCKED') throw skerryErrorFrom(error, 'DATA_DIR_IN_USE', dir)
     const why = messageOf(causeOf(error))
-    if (!/^(Corruption|Invalid argument)/.test(why)) {
+    if (!DAMAGE.test(why)) {
       throw skerryErrorFrom(error, 'DATA_DIR_UNREADABLE', dir, why)
     }
     await keepLoss(dir, { why, isOfAnyAge: true })
@@ -131,13 +146,34 @@ async function openLevel(dir: string): Promise<Level> {
   }
 }
 
-/** LevelDB says in its own log what it has passed by, and in no other place. */
+/** LevelDB reports dropped records only in its file `LOG`. */
 async function noteDropped(dir: string): Promise<void> {
   const log = await readFile(join(dir, 'LOG'), 'latin1').catch(() => '')
   for (const [, file, bytes] of log.matchAll(/([^/ ]+): dropping (\d+) bytes/g)) {
     const why = `${file} is damaged: ${bytes} bytes of it can't be read`
     await keepLoss(dir, { why, isOfAnyAge: false })
   }
+}
+
+async function readLoss(dir: string): Promise<OldLoss | undefined> {
+  try {
+    return JSON.parse(await readFile(join(dir, LOST), 'utf8')) as OldLoss
+  } catch {
+    return undefined
+  }
+}
+
+/** Notes a loss on the disk, since LevelDB finds it only once. */
+async function keepLoss(dir: string, { why, isOfAnyAge }: OldLoss): Promise<void> {
+  const before = await readLoss(dir)
+  if (before?.why.includes(why)) return
+  const loss = {
+    why: before === undefined ? why : `${before.why}; ${why}`,
+    isOfAnyAge: isOfAnyAge || before?.isOfAnyAge === true,
+  }
+  const made = join(dir, `${LOST}.new`)
+  await writeFile(made, JSON.stringify(loss), { flush: true })
+  await rename(made, join(dir, LOST))
 }
 
 function causeOf(error: unknown): unknown {

@@ -2,7 +2,8 @@ import fs from 'node:fs/promises'
 import { syncBuiltinESMExports } from 'node:module'
 
 // Opens a directory as an engine, and ends as if the power failed before step `left` of those that write, or change names.
-const [dir, given] = process.argv.slice(2) as [string, string]
+// With `fail`, that step throws instead.
+const [dir, given, how] = process.argv.slice(2) as [string, string, string]
 let left = Number(given)
 
 type Step = (...args: unknown[]) => Promise<unknown>
@@ -11,7 +12,8 @@ const steps = fs as unknown as Record<string, Step>
 for (const name of ['rename', 'rm', 'rmdir']) {
   const step = steps[name]!
   steps[name] = (...args) => {
-    if (--left === 0) process.kill(process.pid, 'SIGKILL')
+    if (--left === 0 && how === 'fail') return Promise.reject(new Error('the disk fails'))
+    if (left === 0) process.kill(process.pid, 'SIGKILL')
     return step(...args)
   }
 }
