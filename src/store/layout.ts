@@ -115,6 +115,8 @@ export function withheldKey(path: string): string {
   return `w${escapePath(path)}`
 }
 
+export const RANGE_DELETE_KEY = /^r[0-9a-f]{16}$/
+
 export function rangeDeleteKey(stamp: bigint): string {
   return `r${stampKey(stamp)}`
 }

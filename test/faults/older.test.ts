@@ -1,6 +1,3 @@
-import { rm, mkdtemp } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import type { Entry } from '../../src/core/entry.ts'
 import { machineEnv } from '../../src/server/machine/env.ts'
@@ -9,114 +6,96 @@ import { stepsOf } from '../../src/store/items.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
 import { isHeldStep } from '../../src/store/store-engine.ts'
+import { directory } from '../server/directory.ts'
 
-const PATHS = 400
+/** Enough for each reader to take many chunks. */
+const PATHS = 3000
 const GROUP = 64
-/** Enough for the log to move into the database several times. */
-const ROUNDS = 400
+/** Enough for several checkpoints. With 2,000 and more, readers are moved out of their snapshots too. */
+const ROUNDS = Number(process.env['OLDER_ROUNDS'] ?? 240)
 
-const pathOf = (n: number) => `stock/${n}`
-const dataOf = (version: number) => `{"version":${version},"padding":"${'x'.repeat(400)}"}`
+const pathOf = (n: number) => `stock/${n % PATHS}`
+const dataOf = (version: number) => `[${version},"${'x'.repeat(400)}"]`
+const versionOf = (entry: Entry | undefined) => parseInt(entry?.data?.slice(1) ?? '0')
 
-/** Each reader takes what it is given bit by bit, while hundreds of groups are written. */
-type Reader = AsyncIterator<unknown> & { readonly check: (item: unknown) => void }
+/** The last acknowledged version of each path that is not deleted. */
+type Model = ReadonlyMap<string, number>
+
+/** Takes one chunk a step. In the end it must have just the versions of its first step. */
+async function* snapshotReader(chunks: AsyncIterable<readonly Entry[]>, model: Model) {
+  const expected = Object.fromEntries(model)
+  const found: Record<string, number> = {}
+  for await (const entries of chunks) {
+    for (const entry of entries) if (entry.data !== null) found[entry.path] = versionOf(entry)
+    yield
+  }
+  expect(found).toEqual(expected)
+}
+
+async function* backedUp(store: LocalStore): AsyncGenerator<Entry[]> {
+  for await (const [, items] of backupPieces(store.backup())) {
+    yield stepsOf(items).flatMap((step) => (isHeldStep(step) ? step.held!.entry : []))
+  }
+}
+
+/** A first sync reads page by page, and each page must have the versions of its own moment. */
+async function* firstSync(store: LocalStore, model: Model) {
+  let mark = ''
+  do {
+    const page = await store.pages.after('**', mark)
+    const wrong = page.placed.filter(
+      ({ entry }) => versionOf(entry) !== (model.get(entry.path) ?? 0),
+    )
+    expect(wrong).toEqual([])
+    mark = page.mark
+    yield
+  } while (mark !== '')
+}
+
+async function finish(reader: AsyncIterator<unknown>): Promise<void> {
+  while ((await reader.next()).done !== true);
+}
 
 test('no read answers with an older version, however slowly others read, warm and cold', async () => {
-  const dir = await mkdtemp(join(tmpdir(), 'skerry-older-'))
-  onTestFinished(() => rm(dir, { recursive: true, force: true }))
-  // Next to nothing is remembered, so reads go to the disk.
+  const dir = await directory()
+  // The cache is tiny, so reads go to the disk.
   const open = async () =>
-    LocalStore.open(await openEngine(dir), machineEnv, { nodeId: 'here', cacheCharacters: 2000 })
+    LocalStore.open(await openEngine(dir), machineEnv, { cacheCharacters: 2000 })
   let store = await open()
-  /** The version of each path that was acknowledged last; 0 if it is deleted. */
+  onTestFinished(() => store.close())
   const model = new Map<string, number>()
   let version = 0
-  const write = async (paths: readonly string[]): Promise<void> => {
-    const writes = paths.map((path) => {
-      const next = ++version
-      const isDelete = next % 17 === 0
-      model.set(path, isDelete ? 0 : next)
-      return { path, decide: () => (isDelete ? null : dataOf(next)) }
-    })
-    await store.write(writes)
-  }
-  const versionOf = (entry: Entry | undefined) =>
-    entry === undefined ? 0 : (JSON.parse(entry.data!) as { version: number }).version
-
-  /** A reader that began now has to show just what is there now. */
-  const begin = (kind: 'backup' | 'export' | 'sync'): Reader => {
-    const then = new Map(model)
-    const check = (path: string, seen: number) =>
-      expect(seen, `${kind} of ${path}`).toBe(then.get(path))
-    if (kind === 'backup') {
-      const pieces = backupPieces(store.backup())
-      return Object.assign(pieces, {
-        check: (piece: unknown) => {
-          for (const step of stepsOf(
-            (piece as Awaited<ReturnType<typeof pieces.next>>['value'])[1],
-          )) {
-            if (!isHeldStep(step)) continue
-            const { entry } = step.held!
-            check(step.path, entry.data === null ? 0 : versionOf(entry))
-          }
-        },
-      })
+  const write = (path: string) => {
+    const [before, next] = [model.get(path) ?? 0, ++version]
+    if (next % 17 === 0) model.delete(path)
+    else model.set(path, next)
+    const decide = (seen: Entry | undefined) => {
+      if (versionOf(seen) !== before)
+        throw new Error(`${path} shows ${versionOf(seen)}, not ${before}`)
+      return next % 17 === 0 ? null : dataOf(next)
     }
-    if (kind === 'export') {
-      return Object.assign(store.pages.stream('**'), {
-        check: (entries: unknown) => {
-          for (const entry of entries as readonly Entry[]) check(entry.path, versionOf(entry))
-        },
-      })
-    }
-    // A first sync reads page by page: each is of the moment in which it is read.
-    const pages = (async function* () {
-      for (let mark = ''; ;) {
-        const page = await store.pages.after('**', mark)
-        for (const { entry } of page.placed) {
-          expect(entry.data === null ? 0 : versionOf(entry)).toBe(model.get(entry.path))
-        }
-        yield page
-        if ((mark = page.mark) === '') return
-      }
-    })()
-    return Object.assign(pages, { check: () => undefined })
+    return { path, decide }
   }
-
-  await write(Array.from({ length: PATHS }, (_, n) => pathOf(n)))
-  const readers: Reader[] = []
+  const kinds = [
+    () => snapshotReader(backedUp(store), model),
+    () => snapshotReader(store.pages.stream('**'), model),
+    () => firstSync(store, model),
+  ]
+  await store.write(Array.from({ length: PATHS }, (_, n) => write(pathOf(n))))
+  const readers: AsyncIterator<unknown>[] = []
   for (let round = 0; round < ROUNDS; round++) {
-    const first = (round * 31) % PATHS
-    await write(Array.from({ length: GROUP }, (_, n) => pathOf((first + n * 7) % PATHS)))
-    const path = pathOf((round * 13) % PATHS)
-    expect(versionOf(await store.read(path)), path).toBe(model.get(path))
-    if (round % 40 === 0) {
-      const reader = begin((['backup', 'export', 'sync'] as const)[(round / 40) % 3]!)
-      // It begins once it is asked for something.
-      reader.check((await reader.next()).value)
-      readers.push(reader)
-    }
+    await store.write(Array.from({ length: GROUP }, (_, n) => write(pathOf(round * 31 + n * 7))))
     if (round % 25 > 0) continue
-    for (const reader of [...readers]) {
-      const { done, value } = await reader.next()
-      if (done === true) readers.splice(readers.indexOf(reader), 1)
-      else reader.check(value)
-    }
+    readers.push(kinds[readers.length % kinds.length]!())
+    for (const reader of readers) await reader.next()
   }
-  for (const reader of readers) {
-    for (let next = await reader.next(); next.done !== true; next = await reader.next()) {
-      reader.check(next.value)
-    }
-  }
+  for (const reader of readers) await finish(reader)
   for (const state of ['warm', 'cold']) {
-    if (state === 'cold') {
-      await store.close()
-      store = await open()
+    for (let n = 0; n < PATHS; n++) {
+      expect(versionOf(await store.read(pathOf(n))), state).toBe(model.get(pathOf(n)) ?? 0)
     }
-    for (const [path, seen] of model) expect(versionOf(await store.read(path)), state).toBe(seen)
-    const { entries } = await store.list('**')
-    expect(entries).toHaveLength([...model.values()].filter((seen) => seen > 0).length)
-    for (const entry of entries) expect(versionOf(entry), state).toBe(model.get(entry.path))
+    for (const begin of kinds) await finish(begin())
+    await store.close()
+    store = await open()
   }
-  await store.close()
 })

@@ -1,4 +1,4 @@
-import { readFile, writeFile } from 'node:fs/promises'
+import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { beforeEach, describe, expect, test } from 'vitest'
 import { pack } from '../../src/core/codec.ts'
@@ -53,6 +53,22 @@ describe('a data directory', () => {
     expect([...again.get(FORMAT_KEY)!]).toEqual([...pack(FORMAT + 1)])
     expect(again.get(IDENTITY_KEY)).toBeUndefined()
     await again.close()
+  })
+
+  test('with tables of a newer version is refused, and not taken for damaged', async () => {
+    await (await open()).close()
+    const newer = openDatabase(join(dir, DATABASE))
+    newer.exec(`PRAGMA user_version = ${FORMAT + 1}; DROP TABLE progress`)
+    newer.close()
+    const before = await readFile(join(dir, DATABASE))
+    await expect(open()).rejects.toThrow(code('DATA_DIR_NEWER'))
+    expect(before.equals(await readFile(join(dir, DATABASE)))).toBe(true)
+  })
+
+  test('has no log once it is closed, whatever its name', async () => {
+    const named = join(dir, "it's 100% ?#")
+    await (await open(named)).close()
+    expect(await readdir(named)).toEqual(['CURRENT', 'data.lock', 'data.mark', 'data.sqlite'])
   })
 
   test('of another program is left alone', async () => {

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import {
   cp,
+  mkdir,
   mkdtemp,
   readdir,
   readFile,
@@ -17,6 +18,7 @@ import type { Entry } from '../../src/core/entry.ts'
 import type { Loss, Trouble } from '../../src/store/engine.ts'
 import { heldKey } from '../../src/store/layout.ts'
 import { checkSqlite } from '../../src/store/sqlite/check.ts'
+import { openDatabase } from '../../src/store/sqlite/driver.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
 import type { StoreEngine } from '../../src/store/store-engine.ts'
 import { distinctText, edit, flipAt } from '../faults/files.ts'
@@ -69,8 +71,8 @@ interface Opened {
   readonly losses: Loss[]
 }
 
-async function opened(dir: string): Promise<Opened> {
-  const engine = await openEngine(dir)
+async function opened(dir: string, reserve = false): Promise<Opened> {
+  const engine = await openEngine(dir, { reserve })
   onTestFinished(() => engine.close())
   const damaged: string[] = []
   const losses: Loss[] = []
@@ -197,6 +199,44 @@ describe('writes that were acknowledged', () => {
     expect((await opened(dir)).losses).toEqual([])
   })
 
+  const FAULTS: Record<string, (file: string) => Promise<unknown>> = {
+    flipped: (file) =>
+      edit(file, (bytes) => flipAt(bytes.length > 15 ? bytes : Buffer.alloc(16), 15)),
+    cut: (file) => truncate(file, 7),
+    gone: (file) => rm(file),
+  }
+
+  test.each(['data.sqlite-shm', 'data.mark', 'data.lock', 'data.reserve', 'CURRENT'])(
+    'are there if %s is flipped, cut or gone',
+    async (name) => {
+      const left = (await cutOff(2)).dir
+      await writeFile(join(left, 'data.reserve'), randomBytes(100))
+      for (const [fault, apply] of Object.entries(FAULTS)) {
+        const dir = `${left}-${fault}`
+        await cp(left, dir, { recursive: true })
+        await apply(join(dir, name))
+        const { engine, losses } = await opened(dir, name === 'data.reserve')
+        await engine.write([stepOf(COUNT + 2)])
+        expect([(await pathsIn(engine)).length, losses], fault).toEqual([COUNT + 3, []])
+      }
+    },
+  )
+
+  test('are there after starts that could not open one of the files', async () => {
+    const { dir } = await cutOff(2)
+    for (const name of ['data.sqlite', 'data.sqlite-wal', 'data.lock', 'CURRENT', 'data.mark']) {
+      const file = join(dir, name)
+      // Root can read any file, but no directory as a file.
+      await rename(file, `${dir}-away`)
+      await mkdir(file)
+      await expect(openEngine(dir), name).rejects.toThrow(code('DATA_DIR_UNREADABLE'))
+      await rm(file, { recursive: true })
+      await rename(`${dir}-away`, file)
+    }
+    const { engine, losses } = await opened(dir)
+    expect([(await pathsIn(engine)).length, losses]).toEqual([COUNT + 2, []])
+  })
+
   test('are missing if the log is, and that is told', async () => {
     const { dir, log } = await cutOff(5)
     await rm(log)
@@ -297,6 +337,31 @@ describe('a running engine', () => {
     expect(engine.held(pathOf(COUNT))?.seq).toBe(COUNT + 1)
   })
 
+  test('whose lock was removed stops writing once a second engine has written', async () => {
+    const { dir } = await copy()
+    const first = (await opened(dir)).engine
+    await rm(join(dir, 'data.lock'))
+    const second = (await opened(dir)).engine
+    await second.write([stepOf(COUNT)])
+    const refused = expect(first.write([stepOf(COUNT, 1)])).rejects.toThrow('another process')
+    await expect.poll(() => first.trouble?.why).toContain('another process')
+    await first.close()
+    await refused
+    expect(second.held(pathOf(COUNT))?.seq).toBe(COUNT + 1)
+  })
+
+  test('finds a feed that hides an entry, and makes it anew', async () => {
+    const { dir, file } = await copy()
+    const database = openDatabase(file)
+    database.exec('UPDATE changes SET id = id + 1 WHERE seq = 8')
+    database.close()
+    const { engine, losses } = await opened(dir)
+    await expect.poll(() => losses.length).toBe(1)
+    const changes: unknown[] = []
+    for await (const chunk of engine.walk({ by: 'change', after: 0 })) changes.push(...chunk)
+    expect(changes).toHaveLength(COUNT)
+  })
+
   test('whose log was removed loses nothing', async () => {
     const { dir } = await copy()
     const first = await opened(dir)
@@ -311,12 +376,12 @@ describe('a running engine', () => {
   })
 })
 
-test('a slow reader keeps its moment, and the log its bound', async () => {
+test('slow readers keep their snapshots, and the log its bound, also if they overlap', async () => {
   const { dir } = await copy()
   const { engine } = await opened(dir)
   // More than fits into the first chunk.
   const large = (at: number, seq: number) => {
-    const entry = entryOf(at, JSON.stringify(`${seq} ${'x'.repeat(20_000)}`))
+    const entry = entryOf(at, JSON.stringify(`${seq} ${`${seq}`.repeat(5000)}`))
     return { path: entry.path, held: { entry, seq, from: '' }, old: undefined }
   }
   const fill = (from: number) =>
@@ -327,12 +392,16 @@ test('a slow reader keeps its moment, and the log its bound', async () => {
     engine.walk({ by: 'change', after: 0 }),
   ]
   const logs: number[] = []
-  for (let round = 1; round < 80; round++) {
+  let reader: AsyncIterator<unknown> | undefined
+  for (let round = 1; round < 40; round++) {
+    const next = engine.walk({ by: 'path', pattern: '**' })[Symbol.asyncIterator]()
     await fill(1000 + round * 200)
-    logs.push((await stat(join(dir, 'data.sqlite-wal'))).size)
+    await reader?.return?.()
+    reader = next
+    logs.push((await stat(join(dir, 'data.sqlite-wal'))).size / 2 ** 20)
   }
-  expect(Math.max(...logs)).toBeLessThan(120 * 1024 * 1024)
-  expect(logs.at(-1)).toBe(logs.at(-20))
+  expect(Math.max(...logs)).toBeLessThan(140)
+  expect(logs.at(-1)).toBeLessThan(Math.max(...logs))
   for (const walk of walks) {
     const seen: string[] = []
     for await (const chunk of walk)
@@ -372,4 +441,16 @@ test('a full disk goes on being read and takes deletes, which make room for writ
   await expect.poll(() => engine.trouble).toBeUndefined()
   await engine.write([stepOf(500, 2000)])
   expect(engine.held(pathOf(500))?.seq).toBe(2000)
+})
+
+test('an engine opens on a disk that has filled up while it was closed, and takes deletes', async (context) => {
+  const disk = smallDisk(12)
+  if (disk === undefined) return context.skip('a small file system can only be mounted as root')
+  await cp(made, disk, { recursive: true })
+  await (await openEngine(disk, { reserve: true })).close()
+  await expect(writeFile(join(disk, 'foreign'), Buffer.alloc(12e6))).rejects.toThrow('ENOSPC')
+  const { engine, losses } = await opened(disk, true)
+  expect([engine.trouble?.kind, losses]).toEqual(['full', []])
+  await engine.write([{ path: pathOf(0), old: engine.held(pathOf(0)) }])
+  expect(await pathsIn(engine)).toHaveLength(COUNT - 1)
 })

@@ -85,7 +85,8 @@ export async function checkSqlite(dir: string): Promise<{ files: string[]; keys:
   let connection: Connection | undefined
   try {
     if (isCutShort(dir)) files.push(`${DATABASE} has only ${sizeOfFile(file)} bytes`)
-    connection = connect(file, true)
+    // A writable connection would move a log into the database, and a read-only one would leave an empty log behind.
+    connection = connect(file, sizeOfFile(`${file}-wal`) > 0)
     files.push(...faultsOf(connection, await readMark(join(dir, MARK))))
     let count = 0
     for (const row of connection.rows('SELECT key, value, sum FROM records')) {
@@ -111,6 +112,6 @@ function* faultsOf(connection: Connection, mark: number): Generator<string, void
   if (missing !== undefined) yield missing
   for (const [why] of connection.rows('SELECT why FROM losses'))
     yield `found before: ${String(why)}`
-  const [found] = connection.get('PRAGMA integrity_check(1)')!
+  const [found] = connection.get('PRAGMA data.integrity_check(1)')!
   if (found !== 'ok') yield `${DATABASE} is damaged: ${String(found)}`
 }

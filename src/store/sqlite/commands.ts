@@ -1,4 +1,6 @@
 import { depthOf } from '../../core/path.ts'
+import { RANGE_DELETE_KEY } from '../layout.ts'
+import { unpackRangeDelete } from '../range-delete.ts'
 import { isHeldStep, type StoreStep } from '../store-engine.ts'
 import type { Connection, Row, Value } from './driver.ts'
 import { createdOf, deferredRow, recordSum, versionRow } from './rows.ts'
@@ -59,6 +61,7 @@ export class Commands {
     for (const [key, value] of records) {
       if (value === undefined) rest.push(['DELETE FROM records WHERE key = ?', [key]])
       else put.push([key, value, recordSum(key, value)])
+      if (RANGE_DELETE_KEY.test(key)) rest.push(rangeDeleteCommand(key, value))
     }
     if (this.#lastId > before) rest.push([LIST_NEW, [before]])
     return [...CREATE(created), ...OVERWRITE(overwritten), ...PUT(put), ...rest]
@@ -78,6 +81,15 @@ export class Commands {
       ['UPDATE progress SET swept = ?', [to]],
     ]
   }
+}
+
+function rangeDeleteCommand(key: string, value: Uint8Array | undefined): Command {
+  if (value === undefined) return ['DELETE FROM range_deletes WHERE key = ?', [key]]
+  const { pattern, seq } = unpackRangeDelete(value)
+  const glob = pattern.replace(/[?[]/g, '[$&]')
+  // SQLite's `*` matches slashes too, unless the depth rules that out.
+  const depth = pattern.endsWith('**') ? null : depthOf(pattern)
+  return ['INSERT OR REPLACE INTO range_deletes VALUES (?, ?, ?, ?)', [key, glob, depth, seq]]
 }
 
 /** Makes the statements that insert rows, or update `columns` where `key` is taken. */

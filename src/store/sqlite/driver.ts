@@ -1,5 +1,6 @@
 import { createRequire } from 'node:module'
-import { SETTINGS } from './schema.ts'
+import { resolve } from 'node:path'
+import { FOUNDATION, SETTINGS, TABLES } from './schema.ts'
 
 /** A value of a column; whole numbers are read as bigints. */
 export type Value = string | bigint | number | Uint8Array | null
@@ -19,6 +20,7 @@ interface Statement {
 export interface Database {
   exec(sql: string): void
   prepare(sql: string): Statement
+  function(name: string, options: object, body: (...values: Row) => Value): void
   close(): void
 }
 
@@ -54,9 +56,20 @@ export function openDatabase(path: string, readOnly = false): Database {
   return new driver.DatabaseSync(path, { readOnly })
 }
 
-/** Opens a database with the settings of a node. */
+/**
+ * Opens a database on the main thread, attached under the name `data`. The package closes a main database only once its
+ * statements are garbage; until then its files and locks would linger. It closes a detached one at once.
+ */
 export function connect(path: string, readOnly = false): Connection {
-  return new Connection(openDatabase(path, readOnly), SETTINGS)
+  const settings = `PRAGMA busy_timeout = 5000; PRAGMA fullfsync = ON; PRAGMA temp_store = MEMORY;
+    ATTACH '${resolve(path).replaceAll("'", "''")}' AS data;
+    PRAGMA data.synchronous = FULL; PRAGMA data.cache_size = -16000`
+  return new Connection(openDatabase(':memory:', readOnly), settings, 'data')
+}
+
+/** Makes a new database with its tables. */
+export function createDatabase(path: string): void {
+  new Connection(openDatabase(path), `${SETTINGS} ${FOUNDATION} BEGIN; ${TABLES} COMMIT`).close()
 }
 
 /** A connection with a cache of prepared statements. The writer runs this class as text too. */
@@ -64,9 +77,11 @@ export class Connection {
   readonly database: Database
   readonly #statements = new Map<string, Statement>()
   readonly #iterators = new Set<IterableIterator<Row>>()
+  readonly #schema: string
   #isInTransaction = false
 
-  constructor(database: Database, settings: string) {
+  constructor(database: Database, settings: string, schema = 'main') {
+    this.#schema = schema
     this.database = database
     try {
       database.exec(settings)
@@ -99,7 +114,8 @@ export class Connection {
     try {
       yield* rows
     } finally {
-      this.#iterators.delete(rows)
+      // A statement that failed stays active until it is reset.
+      if (this.#iterators.delete(rows)) rows.return?.()
       this.#statements.set(sql, statement)
     }
   }
@@ -111,7 +127,7 @@ export class Connection {
     this.#isInTransaction = true
     try {
       // The first read takes the snapshot.
-      if (kind === 'DEFERRED') this.get('PRAGMA schema_version')
+      if (kind === 'DEFERRED') this.get(`PRAGMA ${this.#schema}.schema_version`)
     } catch (error) {
       this.rollback()
       throw error
@@ -135,10 +151,14 @@ export class Connection {
   }
 
   close(): void {
-    // The package closes only once the statements are garbage, and would keep the snapshot until then.
     for (const rows of this.#iterators) rows.return?.()
+    this.#iterators.clear()
     this.rollback()
-    this.database.close()
+    try {
+      if (this.#schema !== 'main') this.database.exec(`DETACH ${this.#schema}`)
+    } finally {
+      this.database.close()
+    }
   }
 
   #statement(sql: string): Statement {

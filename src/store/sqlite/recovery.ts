@@ -122,9 +122,9 @@ export class RecoveringEngine {
       unpin = snapshots.pin()
       await this.session.write(steps)
     } catch (error) {
-      const why = messageOf(error)
-      if (!(await this.#recover(error))) throw skerryErrorFrom(error, 'WRITE_UNSETTLED', why)
-      if (this.session.writes <= writes) throw skerryErrorFrom(error, 'WRITE_FAILED', why)
+      if (!(await this.#recover(error))) throw error
+      if (this.session.writes <= writes)
+        throw skerryErrorFrom(error, 'WRITE_FAILED', messageOf(error))
     } finally {
       unpin?.()
     }

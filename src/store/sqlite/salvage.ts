@@ -4,10 +4,10 @@ import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { skerryError } from '../../core/errors.ts'
 import { depthOf } from '../../core/path.ts'
-import { Connection, openDatabase, type Row } from './driver.ts'
+import { connect, type Connection, createDatabase, type Row } from './driver.ts'
 import { makePrivateFile, MARK, readMark, syncPath } from './files.ts'
 import { Pages } from './pages.ts'
-import { DATABASE, FOUNDATION, LIST_NEW, LOSE, TABLES } from './schema.ts'
+import { DATABASE, LIST_NEW, LOSE } from './schema.ts'
 
 /** The new database while it is filled, and once it is complete. */
 const UNFINISHED = 'data.new'
@@ -34,12 +34,9 @@ export async function salvage(dir: string): Promise<void> {
   const made = join(dir, UNFINISHED)
   await rm(made, { force: true })
   makePrivateFile(made)
-  // An unfinished file is thrown away, so it needs no log.
-  const target = new Connection(
-    openDatabase(made),
-    `${FOUNDATION} PRAGMA journal_mode = MEMORY; BEGIN; ${TABLES}`,
-  )
   try {
+    createDatabase(made)
+    const target = connect(made)
     await copyRows(dir, target).finally(() => target.close())
     await rename(made, join(dir, SALVAGED))
   } finally {
@@ -64,6 +61,9 @@ export async function finishSalvage(dir: string): Promise<void> {
 }
 
 async function copyRows(dir: string, target: Connection): Promise<void> {
+  // An unfinished file is thrown away, so it needs no log.
+  target.database.exec('PRAGMA data.journal_mode = MEMORY')
+  target.begin('IMMEDIATE')
   // A page does not name its table, but each table has another number of columns.
   const columns = 'SELECT count(*) FROM pragma_table_info(?)'
   const tables = new Map(Object.keys(COPIED).map((name) => [target.number(columns, name), name]))
@@ -90,5 +90,6 @@ async function copyRows(dir: string, target: Connection): Promise<void> {
   target.run(LIST_NEW, -Infinity)
   target.run('UPDATE progress SET writes = ?', await readMark(join(dir, MARK)))
   target.run(LOSE, `${DATABASE} can't be read in full`, 1)
-  target.database.exec('COMMIT; PRAGMA journal_mode = WAL')
+  target.commit()
+  target.database.exec('PRAGMA data.journal_mode = WAL')
 }

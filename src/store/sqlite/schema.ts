@@ -21,7 +21,7 @@ PRAGMA application_id = ${APPLICATION};
 PRAGMA user_version = ${FORMAT};
 `
 
-/** The settings of each connection. The writer makes all checkpoints. */
+/** The settings of the writer. */
 export const SETTINGS = `
 PRAGMA busy_timeout = 5000;
 PRAGMA synchronous = FULL;
@@ -42,6 +42,8 @@ export function parentOf(path: string): string {
 //
 // `changes` is the feed. A row is outdated once its version has another `seq`, and is swept later with its neighbours:
 // an index on `seq` would write one more page for each overwritten entry.
+//
+// `range_deletes` repeats the records of pending range deletes for the view `entries`.
 //
 // `progress` has one row: the counts of writes and of probes after failures, and the position of the sweep.
 export const TABLES = `
@@ -90,8 +92,11 @@ CREATE TABLE records (
 );
 CREATE UNIQUE INDEX keys ON records (key);
 CREATE TABLE losses (why TEXT NOT NULL, any_age INTEGER NOT NULL);
+CREATE TABLE range_deletes (key TEXT PRIMARY KEY, glob TEXT, depth INTEGER, seq INTEGER) WITHOUT ROWID;
 CREATE VIEW entries AS
-  SELECT path, created, updated, origin, data FROM versions WHERE data IS NOT NULL;
+  SELECT path, created, updated, origin, data FROM versions v WHERE data IS NOT NULL AND NOT EXISTS (
+    SELECT 1 FROM range_deletes r WHERE v.seq <= r.seq AND v.depth = coalesce(r.depth, v.depth) AND v.path GLOB r.glob
+  );
 `
 
 /** Adds the rows above an id to the feed. A trigger for new rows would slow down imports. */

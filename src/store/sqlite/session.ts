@@ -6,12 +6,12 @@ import { FORMAT } from '../layout.ts'
 import type { StoreStep } from '../store-engine.ts'
 import { assertPresent, isCutShort, missingWrites } from './check.ts'
 import { Commands } from './commands.ts'
-import { connect } from './driver.ts'
+import { connect, createDatabase } from './driver.ts'
 import { isDamage, MUST_REOPEN, sqliteError } from './failure.ts'
 import { makePrivateFile, MARK, markText, readMark } from './files.ts'
 import { HashIndex } from './hashes.ts'
 import { finishSalvage, salvage } from './salvage.ts'
-import { APPLICATION, DATABASE, FOUNDATION, LOG_BYTES, LOSE, TABLES } from './schema.ts'
+import { APPLICATION, DATABASE, LOG_BYTES, LOSE } from './schema.ts'
 import { Snapshots } from './snapshots.ts'
 import { type Command, WriterThread } from './writer.ts'
 
@@ -155,13 +155,13 @@ export class Session {
 async function prepare(dir: string) {
   const connection = connect(join(dir, DATABASE))
   try {
-    if (connection.number('SELECT count(*) FROM sqlite_schema') === 0) {
-      connection.database.exec(`${FOUNDATION} BEGIN; ${TABLES} COMMIT`)
+    if (connection.number('SELECT count(*) FROM data.sqlite_schema') === 0) {
+      createDatabase(join(dir, DATABASE))
     }
-    if (connection.number('PRAGMA application_id') !== APPLICATION) {
+    if (connection.number('PRAGMA data.application_id') !== APPLICATION) {
       throw new Error(`'${DATABASE}' is of another program`)
     }
-    const format = connection.number('PRAGMA user_version')
+    const format = connection.number('PRAGMA data.user_version')
     if (format > FORMAT) throw skerryError('DATA_DIR_NEWER', format, FORMAT)
     const writes = connection.number('SELECT writes FROM progress')
     const missing = missingWrites((await readMark(join(dir, MARK))) - writes)

@@ -4,6 +4,8 @@ import type { Connection, Row } from './driver.ts'
 import { HELD } from './rows.ts'
 import { parentOf } from './schema.ts'
 
+const BATCH = { rows: 50, characters: 64 * 1024 }
+
 /** The highest stamp. */
 const HIGHEST = 2n ** 63n - 1n
 
@@ -63,14 +65,42 @@ function inDepth(
   after: string,
 ): Iterable<Row> {
   const from = after > prefix ? after : prefix
-  const sql = `${SELECT} WHERE depth = ? AND path > ?`
-  if (prefix === '') return connection.rows(`${sql} ORDER BY path`, depth, from)
+  if (prefix === '') return inBatches(connection, 'depth = ? AND path > ?', [depth, from])
   // In the order of characters `0` comes next after the slash.
-  const to = `${prefix.slice(0, -1)}0`
+  const range = [depth, from, `${prefix.slice(0, -1)}0`]
   if (prefix.endsWith('/'))
-    return connection.rows(`${sql} AND path < ? ORDER BY path`, depth, from, to)
+    return inBatches(connection, 'depth = ? AND path > ? AND path < ?', range)
   if (after >= prefix) return []
   return connection.rows(`${SELECT} WHERE depth = ? AND path = ?`, depth, prefix)
+}
+
+/** Reads a range of paths. SQLite passes the rows to {@link collect}, in half the time that rows of a result take. */
+function* inBatches(connection: Connection, range: string, values: Row): Generator<Row, void> {
+  if (!collecting.has(connection)) {
+    connection.database.function('collect', { varargs: true, useBigIntArguments: true }, collect)
+    collecting.add(connection)
+  }
+  const sql = `SELECT 1 FROM versions INDEXED BY paths WHERE ${range} AND collect(${HELD}) ORDER BY path`
+  const batches = connection.rows(sql, ...values)
+  try {
+    for (let isDone = false; !isDone;) {
+      batch = { rows: [], characters: 0 }
+      isDone = batches.next().done === true
+      yield* batch.rows.splice(0)
+    }
+  } finally {
+    batches.return()
+  }
+}
+
+const collecting = new WeakSet<Connection>()
+let batch = { rows: [] as Row[], characters: 0 }
+
+/** Adds a row to the batch. Returns 1 when that is full, which pauses the statement. */
+function collect(...row: Row): number {
+  const data = row[4]
+  if (typeof data === 'string') batch.characters += data.length
+  return Number(batch.rows.push(row) === BATCH.rows || batch.characters > BATCH.characters)
 }
 
 function nextDepth(connection: Connection, depth: number): number | undefined {
