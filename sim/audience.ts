@@ -7,6 +7,7 @@ import { visible } from '../src/store/held.ts'
 import type { Cluster } from './cluster.ts'
 import { records } from './records.ts'
 import type { Node } from './node.ts'
+import { QUERIES, type SimQuery, WHOLE } from './queries.ts'
 import type { Random } from './random.ts'
 import { Watcher } from './watcher.ts'
 
@@ -25,6 +26,7 @@ const SHOWN_MS = 5000
 /** Somebody who watches a node. */
 interface Member {
   readonly pattern: string
+  readonly query: SimQuery
   readonly node: Node
   /** That run of the node. */
   readonly state: State
@@ -33,7 +35,7 @@ interface Member {
 }
 
 /** Somebody who left, or whose node has ended, with what they had by then. */
-type Absent = Pick<Member, 'pattern' | 'watcher'>
+type Absent = Pick<Member, 'pattern' | 'query' | 'watcher'>
 
 /**
  * Who watches paths and globs at all nodes. They come at any moment, leave, read too slowly, and come back with the
@@ -109,7 +111,9 @@ export class Audience {
 
   #join(node: Node): void {
     if (this.#members.length >= MAX_WATCHING) return this.#leave()
-    this.#watch({ pattern: this.#random.pick(PATTERNS), watcher: new Watcher() }, node)
+    const pattern = this.#random.pick(PATTERNS)
+    const query = isGlob(pattern) ? this.#random.pick([WHOLE, WHOLE, ...QUERIES]) : WHOLE
+    this.#watch({ pattern, query, watcher: new Watcher() }, node)
   }
 
   #leave(): void {
@@ -132,11 +136,11 @@ export class Audience {
   #watch(absent: Absent, node = this.#random.pick(this.#cluster.nodes)): void {
     const { state } = node
     if (state === undefined || !node.serving) return void this.#absent.push(absent)
-    const { pattern } = absent
+    const { pattern, query } = absent
     const watcher = absent.watcher.successor()
     this.#follow(node, state)
-    const subscription = state.watch(pattern, watcher, watcher.version)
-    this.#members.push({ pattern, node, state, watcher, subscription })
+    const subscription = state.watch(pattern, watcher, watcher.version, query.range)
+    this.#members.push({ pattern, query, node, state, watcher, subscription })
   }
 
   /** Compares after each commit of this run of the node; the views hear of it first. */
@@ -174,9 +178,9 @@ export class Audience {
     const members = this.#members.filter((member) => member.node === node && counts(member))
     if (members.length === 0) return
     const entries = records(node.disk.copy()).flatMap((held) => visible(held) ?? [])
-    for (const { pattern, watcher } of members) {
+    for (const { pattern, query, watcher } of members) {
       this.#comparisons++
-      const truth = shown(pattern, entries)
+      const truth = shown(pattern, query, entries)
       if (isDeepStrictEqual(watcher.copy, JSON.parse(truth))) continue
       const held = JSON.stringify(watcher.copy)
       this.#cluster.world.fail(
@@ -199,7 +203,7 @@ function drain({ watcher, subscription }: Member): void {
 }
 
 /** What readers are to see of the pattern, as JSON: of a glob, the newest created first, ties by path. */
-function shown(pattern: string, entries: readonly Entry[]): string {
+function shown(pattern: string, query: SimQuery, entries: readonly Entry[]): string {
   const matching = entries.filter(({ path }) => matches(pattern, path))
   if (!isGlob(pattern))
     return matching[0] === undefined ? MISSING_ENTRY_JSON : entryJson(matching[0])
@@ -207,5 +211,5 @@ function shown(pattern: string, entries: readonly Entry[]): string {
     if (a.created !== b.created) return a.created > b.created ? -1 : 1
     return a.path < b.path ? -1 : 1
   })
-  return `[${matching.map(entryJson).join(',')}]`
+  return `[${query.answer(matching).map(entryJson).join(',')}]`
 }

@@ -10,4 +10,5 @@ export type { LeaderStanding, Rights, SyncState, SyncStatus } from './client/sta
 export type { RefusedWrite } from './client/storage.ts'
 export type { WriteOptions, Written } from './client/writes.ts'
 export type { CommitLevel } from './core/commitment.ts'
+export type { Count, CountOptions, Found, ListOptions, Where } from './core/query/options.ts'
 export type { Watch } from './core/watch.ts'

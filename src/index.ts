@@ -17,7 +17,9 @@ export type { Filter, Filters, StateChange, WriteContext } from './state/rules/f
 export type { HistoryCounts } from './state/rules/history-retention.ts'
 export type { Limit } from './state/retention/limit.ts'
 export type { HistoryOptions, PathVersion, PathVersions } from './state/reads/history-reader.ts'
-export type { Range } from './state/reads/range.ts'
+export type { Count, CountOptions, Found, ListOptions, Where } from './core/query/options.ts'
+export type { IndexStatus } from './state/indexes/index.ts'
+export type { PlainRange as Range } from './state/reads/range.ts'
 export type { FilterDescription, StateVerb } from './state/rules/rules.ts'
 export type { PatchOptions, State as TextState } from './state/state.ts'
 export type {
@@ -31,6 +33,7 @@ export type {
 } from './state/values.ts'
 export type { Condition } from './state/writes/version.ts'
 export type { PatchForm, WriteRequest, WriteResult } from './state/writes/writing.ts'
+export { readSql } from './store/sqlite/report.ts'
 export type { StoreNode, StoreOpener } from './store/opener.ts'
 export type { Store } from './store/store.ts'
 export type { NodeStatus } from './server/health/health.ts'

@@ -2,12 +2,16 @@ import { Audience } from '../audience.ts'
 import { TOPOLOGIES } from '../layout.ts'
 import { randomPlan } from '../plans.ts'
 import type { Scene } from '../scene.ts'
+import { INDEXES } from '../queries.ts'
 
 /** Subscribers at all nodes, while clients are at work and anything goes wrong. */
 export const watching: Scene = {
   name: 'watching',
   summary: 'what subscribers hold, however they come and go, is what their node has at that moment',
-  plan: (random) => randomPlan(random, random.pick(TOPOLOGIES)),
+  plan: (random) => ({
+    ...randomPlan(random, random.pick(TOPOLOGIES)),
+    state: (options) => ({ ...options, index: INDEXES }),
+  }),
   begin: (cluster) => {
     const audience = new Audience(cluster)
     return {

@@ -19,6 +19,8 @@ export const commandFiles: readonly CommandFile[] = [
     names: ['get', 'list', 'set', 'push', 'patch', 'delete'],
     load: async () => (await import('./data.ts')).addData,
   },
+  { names: ['count'], load: async () => (await import('./count.ts')).addCount },
+  { names: ['sql'], load: async () => (await import('./sql.ts')).addSql },
   { names: ['history'], load: async () => (await import('./history.ts')).addHistory },
   {
     names: ['forget', 'withheld'],

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { skerryError } from '../core/errors.ts'
 import { jsonElements, jsonMembers } from '../core/json.ts'
-import { beginningAt, endAt } from './moment.ts'
+import { addListFlags, find, type ListFlags } from './find.ts'
 import {
   addRemoteFlags,
   type Asked,
@@ -15,13 +15,6 @@ import { stdinText } from './text.ts'
 
 interface DataFlags extends RemoteFlags {
   readonly json?: true
-}
-
-interface ListFlags extends DataFlags {
-  readonly limit?: string
-  readonly from?: string
-  readonly to?: string
-  readonly order?: string
 }
 
 interface WriteFlags extends DataFlags {
@@ -53,14 +46,10 @@ function addReads(program: Command): void {
     .argument('<path>', 'such as users/42', plainPath)
     .option('--json', 'print the whole entry, with its times')
     .action(get)
-  addRemoteFlags(program.command('list'))
+  addListFlags(addRemoteFlags(program.command('list')))
     .description('print the entries that a glob matches, newest created first')
     .argument('<glob>', "such as 'users/*'; quote it, or the shell takes the *", plainPath)
     .option(...JSON_FLAG)
-    .option('--limit <n>', 'at most so many')
-    .option('--from <time>', 'created at or after 2026-01-31, or so many nanoseconds since 1970')
-    .option('--to <time>', 'created at or before this time, or on this day')
-    .option('--order <order>', 'asc or desc by time of creation')
     .action(list)
 }
 
@@ -100,15 +89,13 @@ async function get(path: string, flags: DataFlags): Promise<void> {
   print(flags.json === true ? answer : dataOf(answer))
 }
 
-async function list(glob: string, flags: ListFlags): Promise<void> {
+async function list(glob: string, flags: ListFlags & DataFlags): Promise<void> {
   if (flags.json !== true && !glob.includes('*')) {
     const advice = `it names one entry; use skerry get, or list '${glob}/*' for those below`
     throw skerryError('PATH_INVALID', glob, advice)
   }
-  const { limit, order } = flags
-  const [from, to] = [beginningAt('--from', flags.from), endAt('--to', flags.to)]
-  const target = withQuery(targetOf(glob), { limit, from, to, order })
-  const answer = await (await new Remote(flags).ask('GET', target)).text()
+  const { limit, order, orderBy } = flags
+  const answer = await find(glob, flags, { limit, order, orderBy })
   if (flags.json === true) return print(answer)
   const lines = jsonElements(answer).map((entry) => `${pathOf(entry)}\t${lineOf(dataOf(entry))}\n`)
   process.stdout.write(lines.join(''))

@@ -1,13 +1,16 @@
 import type { Command } from 'commander'
 import type { IncomingMessage } from 'node:http'
-import type { ClientError, ClientOptions, Entry } from '../client.ts'
+import type { ClientError, ClientOptions, Entry, ListOptions } from '../client.ts'
 import { type SkerryError, skerryError } from '../core/errors.ts'
 import { isBlocked, upgradeFault } from '../core/upgrade.ts'
-import { addRemoteFlags, plainPath, refused, Remote, type RemoteFlags } from './remote.ts'
+import { Query } from '../core/query/query.ts'
+import { invalidRange, whereOf } from '../core/query/words.ts'
+import { addListFlags, type ListFlags, periodOf } from './find.ts'
+import { addRemoteFlags, plainPath, refused, Remote } from './remote.ts'
 import { stopRequest } from './stop.ts'
 import type { ClientTls } from './tls.ts'
 
-interface WatchFlags extends RemoteFlags {
+interface WatchFlags extends ListFlags {
   readonly json?: true
 }
 
@@ -17,7 +20,7 @@ const ENDS: ReadonlySet<string> = new Set(['SKERRY_UNAUTHENTICATED', 'SKERRY_NOD
 type Seen = readonly Entry[] | Entry | null
 
 export function addWatch(program: Command): void {
-  addRemoteFlags(program.command('watch'))
+  addListFlags(addRemoteFlags(program.command('watch')))
     .description('print what a path or glob holds, and every change of it, until Ctrl-C')
     .argument('<path>', "such as users/42 or 'users/*'", plainPath)
     .option('--json', 'print a JSON object a line, with the exact times')
@@ -28,6 +31,7 @@ async function watch(path: string, flags: WatchFlags): Promise<void> {
   const remote = new Remote(flags)
   const { url, tls, token } = remote
   const { json } = flags
+  const options = optionsOf(path, flags)
   const { connect } = await import('../client.ts')
   let blocked: (why: string) => void = () => undefined
   const client = connect(url, {
@@ -42,7 +46,7 @@ async function watch(path: string, flags: WatchFlags): Promise<void> {
       const failed = ({ code, status, message }: ClientError): void =>
         reject(refused(code, status, message))
       blocked = (why) => reject(skerryError('UPGRADE_INVALID', why))
-      client.watch(path).subscribe((value) => printer.print(value), failed)
+      client.watch(path, options).subscribe((value) => printer.print(value), failed)
       // The client waits for a node however long it takes: people should know that, and not wait in vain.
       void asked.catch((error: SkerryError) => {
         if (ENDS.has(error.code)) reject(error)
@@ -55,6 +59,21 @@ async function watch(path: string, flags: WatchFlags): Promise<void> {
   } finally {
     await client.close()
   }
+}
+
+function optionsOf(path: string, flags: ListFlags): ListOptions {
+  const { where, orderBy, order, limit } = flags
+  const { from, to } = periodOf(flags)
+  if (!path.includes('*') && (where ?? orderBy ?? order ?? limit ?? from ?? to) !== undefined) {
+    throw skerryError('PATH_INVALID', path, `these flags need a glob, such as '${path}/*'`)
+  }
+  const options = {
+    ...{ where: where && whereOf(where), orderBy, order },
+    ...(limit !== undefined && { limit: Number(limit) }),
+    ...(from !== undefined && { from: BigInt(from) }),
+    ...(to !== undefined && { to: BigInt(to) }),
+  }
+  return new Query(options, invalidRange).options
 }
 
 /**

@@ -1,15 +1,25 @@
 import { membersIn } from '../core/json.ts'
 import { isGlob } from '../core/path.ts'
-import { readValue, type Value } from '../core/value.ts'
+import type { Value } from '../core/value.ts'
 import { Watch } from '../core/watch.ts'
+import {
+  type Count,
+  type CountOptions,
+  type Found,
+  type ListOptions,
+  type Source,
+  withSource,
+} from '../core/query/options.ts'
+import { patternOf } from '../core/query/target.ts'
 import { Connection, type Hello } from './connection.ts'
 import type { Draft } from './draft.ts'
 import { type Entry, stampOf } from './entry.ts'
 import { ClientError, clientError, type Refusal } from './error.ts'
+import { answerIn, explained, targetFor } from './find.ts'
 import { Offline } from './offline.ts'
 import { type ClientOptions, resolveClientOptions } from './options.ts'
 import type { WriteOutcome } from './outbox.ts'
-import type { ShownWrite } from './overlay.ts'
+import type { Overlay } from './overlay.ts'
 import { after } from './platform.ts'
 import { Requests } from './requests.ts'
 import { type SyncState, SyncStatus } from './status.ts'
@@ -62,7 +72,7 @@ export class Client {
       status: this.sync,
       ask: (members) => this.#requests.ask(members, false),
       reconnect: () => this.#connection.renew(),
-      changed: (writes) => this.#overlay(writes),
+      changed: (overlay) => this.#overlay(overlay),
       moved: () => this.#moved(),
     })
   }
@@ -72,15 +82,33 @@ export class Client {
    * @throws ClientError
    */
   async get<T = unknown>(path: string): Promise<Entry<T> | null> {
-    return (await this.#read('get', path)) as Entry<T> | null
+    return (await this.#read('get', path))[0] as Entry<T> | null
   }
 
   /**
-   * The entries that a glob matches, newest created first.
+   * The entries that a glob matches, newest created first; or those that the options choose, in their order.
    * @throws ClientError
+   * @example
+   * await client.list<Article>('articles/*', { where: { stock: { lt: 5 } }, orderBy: 'name', limit: 50 })
    */
-  async list<T = unknown>(glob: string): Promise<Entry<T>[]> {
-    return [(await this.#read('list', glob)) ?? []].flat() as Entry<T>[]
+  async list<T = unknown>(
+    glob: string,
+    options?: ListOptions<NoInfer<T>>,
+  ): Promise<Found<Entry<T>>> {
+    const [value, source] = await this.#read('list', targetFor(glob, options))
+    return withSource([value ?? []].flat() as Entry<T>[], source ?? 'scan')
+  }
+
+  /**
+   * Counts the entries of a glob; on request by group, and with the sum of a member.
+   * @throws ClientError
+   * @example
+   * const { count, groups } = await client.count<Sale>('sales/*', { groupBy: 'shop', sum: 'cents' })
+   */
+  async count<T = unknown>(glob: string, options?: CountOptions<NoInfer<T>>): Promise<Count> {
+    const target = targetFor(glob, { ...options, count: true })
+    const known = await this.#known(target, (offline, whole) => offline.count(target, whole))
+    return known ?? (JSON.parse(await this.#ask('list', target)) as Count)
   }
 
   /**
@@ -150,15 +178,23 @@ export class Client {
     listener?: (entry: Entry<T> | null) => void,
     failed?: (error: ClientError) => void,
   ): Watch<Entry<T> | null, ClientError>
-  watch(
-    pattern: string,
-    listener?: (value: never) => void,
+  /** Watches a part of a list, with the options of {@link Client.list}: `{ limit: 100 }` is the newest hundred. */
+  watch<T = unknown>(
+    glob: string,
+    options: ListOptions<NoInfer<T>>,
+    listener?: (list: readonly Entry<T>[]) => void,
     failed?: (error: ClientError) => void,
-  ): Watch<unknown, ClientError> {
-    const subject = this.#subjects.get(pattern) ?? this.#subject(pattern)
+  ): Watch<readonly Entry<T>[], ClientError>
+  watch(pattern: string, ...given: unknown[]): Watch<unknown, ClientError> {
+    const target = targetFor(pattern, typeof given[0] === 'object' ? (given.shift() ?? {}) : {})
+    const [listener, failed] = given as [
+      ((value: unknown) => void)?,
+      ((error: ClientError) => void)?,
+    ]
+    const subject = this.#subjects.get(target) ?? this.#subject(target)
     subject.watches++
     const watch = new Watch<unknown, ClientError>(subject, () => this.#unwatch(subject))
-    if (listener !== undefined) watch.subscribe(listener as (value: unknown) => void, failed)
+    if (listener !== undefined) watch.subscribe(listener, failed)
     return watch
   }
 
@@ -222,22 +258,49 @@ export class Client {
     })
   }
 
-  async #read(op: 'get' | 'list', pattern: string): Promise<Value> {
-    this.#assertOpen()
-    assertText(pattern)
-    if (this.#hello === undefined && this.#offline !== undefined) {
-      const known = this.#subjects.get(pattern)?.value ?? (await this.#offline.known(pattern))
-      if (known !== undefined) return known
-      // The connection may have come while the storage was read.
-      if (this.#tried && !this.#hello)
-        throw clientError('OFFLINE', `nothing is kept of '${pattern}'`)
-    }
+  async #read(op: 'get' | 'list', target: string): Promise<[Value, (Source | undefined)?]> {
+    const finding = this.#known(
+      target,
+      async (offline, whole) => this.#subjects.get(target)?.value ?? offline.known(target, whole),
+    )
+    // Without a wait, the request keeps its place among the writes.
+    const known = finding && (await finding)
+    if (known !== undefined) return [known, 'device']
     // A list of a plain path has its entry, if there is one.
-    const asked = isGlob(pattern) ? op : 'get'
-    const members = `"op":"${asked}","path":${JSON.stringify(pattern)}`
-    const value = readValue(pattern, await this.#requests.ask(members, true))
+    const [value, source] = answerIn(target, await this.#ask(isGlob(target) ? op : 'get', target))
     this.#observe(value)
-    return this.#offline === undefined ? value : this.#offline.seen(pattern, value)
+    return [this.#offline === undefined ? value : await this.#offline.seen(target, value), source]
+  }
+
+  /**
+   * Answers from this device while there is no connection; undefined if the node is to be asked.
+   * @param find gets the watched value of the target's glob, if a node has shown one
+   */
+  #known<T>(
+    target: string,
+    find: (offline: Offline, whole: Value | undefined) => Promise<T | undefined>,
+  ): Promise<T | undefined> | undefined {
+    this.#assertOpen()
+    assertText(target)
+    if (this.#hello !== undefined || this.#offline === undefined) return undefined
+    const whole = this.#wholeOf(target)
+    return find(this.#offline, whole?.held && whole.value).then((known) => {
+      if (known !== undefined || !this.#tried || this.#hello !== undefined) return known
+      throw clientError('OFFLINE', `nothing is kept of '${patternOf(target)}'`)
+    })
+  }
+
+  /** The watch of the whole glob, for a target with options. */
+  #wholeOf(target: string): Subject | undefined {
+    return target === patternOf(target) ? undefined : this.#subjects.get(patternOf(target))
+  }
+
+  #ask(op: 'get' | 'list', target: string): Promise<string> {
+    return this.#requests
+      .ask(`"op":"${op}","path":${JSON.stringify(target)}`, true)
+      .catch((error: ClientError) => {
+        throw explained(error, target, this.#hello)
+      })
   }
 
   async #write(draft: Draft, options?: WriteOptions): Promise<Written> {
@@ -328,8 +391,9 @@ export class Client {
       this.sync.change({ leader: (JSON.parse(leader) ?? undefined) as SyncState['leader'] })
     } else if (subject === undefined) this.#requests.answer(id, members)
     else if (members.has('snapshot')) this.#frame(subject, members)
-    else if (members.has('error')) subject.fail(refusal(members.get('error')!))
-    else if (members.has('ended')) after(RESUBSCRIBE_MS, () => this.#subscribe(subject))
+    else if (members.has('error')) {
+      subject.fail(explained(refusal(members.get('error')!), subject.pattern, this.#hello))
+    } else if (members.has('ended')) after(RESUBSCRIBE_MS, () => this.#subscribe(subject))
     else if (subject.held !== undefined) subject.setLive(true)
   }
 
@@ -357,8 +421,11 @@ export class Client {
     for (const entry of entries) this.#offline.observe(stampOf(entry))
   }
 
-  #overlay(writes: readonly ShownWrite[]): void {
-    for (const subject of this.#byId.values()) subject.setWrites(writes)
+  #overlay(overlay: Overlay | undefined): void {
+    for (const subject of this.#byId.values()) {
+      subject.whole = this.#wholeOf(subject.pattern)?.held?.value ?? subject.whole
+      subject.setOverlay(overlay)
+    }
   }
 }
 

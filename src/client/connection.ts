@@ -38,6 +38,8 @@ export interface Hello {
   /** What the token allows, and how the node stands to its leader; left out by earlier nodes. */
   readonly rights?: Rights
   readonly leader?: LeaderStanding
+  /** True if the node takes options of lists. */
+  readonly finds?: boolean
   /** The node's clock, in nanoseconds since the Unix epoch. */
   readonly time: bigint
 }

@@ -12,6 +12,8 @@ import { Storage } from './storage.ts'
 
 // What only offline mode needs: it is loaded where somebody uses that.
 export { CopyKeeper, knownLocally, Outbox, type OutboxUser, type Places, placed, settled, timed }
+export { copiesOf, countedLocally } from './local.ts'
+export { overlaid, overlayOf } from './overlay.ts'
 
 /** How long a storage keeps things. Safari spares pages that were put on the home screen or into the dock. */
 export function durationOf(lasts: boolean): SyncState['storage'] {

@@ -1,20 +1,68 @@
 import { isGlob } from '../core/path.ts'
 import type { Value } from '../core/value.ts'
+import type { Count } from '../core/query/options.ts'
+import { patternOf } from '../core/query/target.ts'
 import type { Entry } from './entry.ts'
 import { overlaid, type ShownWrite } from './overlay.ts'
-import type { Storage } from './storage.ts'
+import type { KeptCopy, Storage } from './storage.ts'
+import { counted, selected } from './local-query.ts'
 
-/** What is known on this device of a path or glob, the writes that wait included; undefined if nothing is. */
+/**
+ * The value of a target on this device, the writes that wait included; undefined if nothing is known.
+ * @param watched the value of a watch of the whole glob, which is newer than any copy
+ */
 export async function knownLocally(
   storage: Storage,
   pattern: string,
   writes: readonly ShownWrite[],
+  watched?: Value,
 ): Promise<Value | undefined> {
-  const kept = (await storage.copy(pattern))?.value ?? (await fromList(storage, pattern))
-  if (kept !== undefined) return overlaid(pattern, kept, writes)
+  if (watched !== undefined) return selected(pattern, watched as Entry[])
+  const { copy, whole } = await copiesOf(storage, pattern, true)
+  if (whole !== undefined && copy?.keptAtMs === undefined) {
+    // The limit comes last, so that other entries move up for those deleted here.
+    return selected(pattern, overlaid(patternOf(pattern), whole, writes) as Entry[])
+  }
+  const kept = copy?.value ?? (await fromList(storage, pattern))
+  if (kept !== undefined) return overlaid(pattern, kept, writes, whole)
   const blank = isGlob(pattern) ? [] : null
   const shown = overlaid(pattern, blank, writes)
   return shown === blank ? undefined : shown
+}
+
+/**
+ * The copy of a target. One with options is made of the whole list if that is newer.
+ * @param needsWhole false to leave the whole list unread where the target has a copy of its own
+ */
+export async function copiesOf(
+  storage: Storage,
+  target: string,
+  needsWhole: boolean,
+): Promise<{ copy: KeptCopy | undefined; whole?: Value }> {
+  const copy = await storage.copy(target)
+  if (target === patternOf(target) || (copy?.keptAtMs && !needsWhole)) return { copy }
+  const all = await storage.copy(patternOf(target))
+  if (all?.keptAtMs === undefined) return { copy }
+  if ((copy?.keptAtMs ?? 0) > all.keptAtMs) return { copy, whole: all.value }
+  return {
+    copy: { value: selected(target, all.value as Entry[]), version: undefined },
+    whole: all.value,
+  }
+}
+
+/** Counts as {@link knownLocally} lists; undefined unless the whole list is known. */
+export async function countedLocally(
+  storage: Storage,
+  target: string,
+  writes: readonly ShownWrite[],
+  watched?: Value,
+): Promise<Count | undefined> {
+  if (watched !== undefined) return counted(target, watched as Entry[])
+  const glob = patternOf(target)
+  const all = await storage.copy(glob)
+  return all?.keptAtMs === undefined
+    ? undefined
+    : counted(target, overlaid(glob, all.value, writes) as Entry[])
 }
 
 /** An entry is also known if the list that it would be in is. */

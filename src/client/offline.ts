@@ -1,10 +1,11 @@
 import type { Hello } from './connection.ts'
 import type { Value } from '../core/value.ts'
+import type { Count } from '../core/query/options.ts'
 import type { Draft } from './draft.ts'
 import { ClientError, storageError } from './error.ts'
 import type { CopyKeeper } from './keeper.ts'
 import type { Outbox, OutboxUser } from './outbox.ts'
-import { overlaid, type ShownWrite } from './overlay.ts'
+import type { Overlay } from './overlay.ts'
 import { keyOf, type Places, type Resident } from './places.ts'
 import type { RefusedWrite, Storage } from './storage.ts'
 import type { Subject } from './subject.ts'
@@ -17,7 +18,9 @@ interface Opened {
 }
 
 /** The parts of its client that offline mode uses. */
-export interface OfflineUser extends OutboxUser {
+export interface OfflineUser extends Omit<OutboxUser, 'changed'> {
+  /** The writes that reads show have changed. */
+  changed(overlay: Overlay | undefined): void
   readonly directory: string
   /** True if it delivers for all others on this device. */
   readonly device: boolean
@@ -121,8 +124,8 @@ export class Offline {
   }
 
   /** Once what was written under an unknown token is delivered, it goes on with the holder's own storage. */
-  #changed(writes: readonly ShownWrite[]): void {
-    this.#user.changed(writes)
+  #changed(overlay: Overlay | undefined): void {
+    this.#user.changed(overlay)
     if (this.#opened === undefined) return
     const { outbox, keeper } = this.#opened
     keeper.note()
@@ -152,9 +155,18 @@ export class Offline {
   }
 
   /** What the device knows of a path or glob; undefined if nothing. */
-  async known(pattern: string): Promise<Value | undefined> {
+  async known(pattern: string, watched?: Value): Promise<Value | undefined> {
     const { knownLocally } = await this.#device
-    return this.#look(({ storage, outbox }) => knownLocally(storage, pattern, outbox.shown))
+    return this.#look(({ storage, outbox }) =>
+      knownLocally(storage, pattern, outbox.shown, watched),
+    )
+  }
+
+  async count(target: string, watched?: Value): Promise<Count | undefined> {
+    const { countedLocally } = await this.#device
+    return this.#look(({ storage, outbox }) =>
+      countedLocally(storage, target, outbox.shown, watched),
+    )
   }
 
   /** Keeps what the node answered, and shows it with the writes that wait on top. */
@@ -167,7 +179,7 @@ export class Offline {
         .keepCopies(new Map([[pattern, { value, version: undefined }]]))
         .catch((error: unknown) => this.#failed(error))
     }
-    return overlaid(pattern, value, outbox.shown)
+    return (await this.#device).overlaid(pattern, value, outbox.shown)
   }
 
   /** The node showed something new of what is watched. */
@@ -178,11 +190,14 @@ export class Offline {
   /** Gives what is watched the copy that was kept, so that there is something to show. */
   async recall(subject: Subject): Promise<void> {
     try {
-      const [kept, { shown }] = await this.#look(
-        async ({ storage, outbox }) => [await storage.copy(subject.pattern), outbox] as const,
+      const { copiesOf, overlayOf } = await this.#device
+      const [{ copy: kept, whole }, { shown }] = await this.#look(
+        async ({ storage, outbox }) =>
+          [await copiesOf(storage, subject.pattern, outbox.shown.length > 0), outbox] as const,
       )
       if (kept !== undefined) subject.remember(kept.value, kept.version)
-      subject.setWrites(shown)
+      subject.whole = whole
+      subject.setOverlay(overlayOf(shown))
     } catch (error) {
       this.#failed(error)
     }
@@ -277,13 +292,13 @@ export class Offline {
   }
 
   async #enter(name: string): Promise<Opened> {
-    const { CopyKeeper, Outbox, durationOf } = await this.#device
+    const { CopyKeeper, Outbox, durationOf, overlayOf } = await this.#device
     const storage = await this.#storage(name)
     this.#user.status.change({ storage: durationOf(await storage.open()) })
     const outbox = await Outbox.open(storage, {
       ...this.#user,
       name,
-      changed: (writes) => this.#changed(writes),
+      changed: (writes) => this.#changed(overlayOf(writes)),
     })
     return {
       name,

@@ -1,7 +1,9 @@
 import { isGlob, matches } from '../core/path.ts'
 import type { Value } from '../core/value.ts'
+import { patternOf } from '../core/query/target.ts'
 import { type Entry, newestFirst, stampOf } from './entry.ts'
 import type { Refusal } from './error.ts'
+import { selected } from './local-query.ts'
 
 /** A write that waits to be delivered. */
 export interface PendingWrite {
@@ -34,14 +36,56 @@ export interface ShownWrite extends PendingWrite {
   readonly landed?: true
 }
 
-/** What the pattern shows once the writes are in, as far as they win over what is there. */
-export function overlaid(pattern: string, value: Value, writes: readonly ShownWrite[]): Value {
+/** Puts this device's writes on top of a value; see {@link overlaid}. */
+export type Overlay = (target: string, value: Value, whole?: Value) => Value
+
+/** Undefined without writes. */
+export function overlayOf(writes: readonly ShownWrite[]): Overlay | undefined {
+  if (writes.length === 0) return undefined
+  return (target, value, whole) => overlaid(target, value, writes, whole)
+}
+
+/**
+ * The value of a target once the writes are in, as far as they win.
+ * @param whole the list without options, if it is known: a patch may bring one of its entries in
+ */
+export function overlaid(
+  target: string,
+  value: Value,
+  writes: readonly ShownWrite[],
+  whole?: Value,
+): Value {
+  const pattern = patternOf(target)
+  if (pattern !== target)
+    return overlaidPart(target, value as Entry[], writes, (whole ?? []) as Entry[])
   if (isGlob(pattern)) return overlaidList(pattern, value as readonly Entry[], writes)
   let shown = value as Entry | null
   for (const write of writes) {
     if (matches(write.path, pattern)) shown = written(shown, pattern, write)
   }
   return shown
+}
+
+function overlaidPart(
+  target: string,
+  list: readonly Entry[],
+  writes: readonly ShownWrite[],
+  whole: readonly Entry[],
+): readonly Entry[] {
+  const absent = new Set(writes.map(({ path }) => path))
+  for (const { path } of list) absent.delete(path)
+  const others = whole.filter(({ path }) => absent.has(path))
+  const before = [...list, ...others]
+  const after = overlaidList(patternOf(target), before, writes)
+  if (after === before) return list
+  const shown = selected(
+    target,
+    after.filter((entry) => !others.includes(entry)),
+    list,
+  )
+  return shown.length === list.length && shown.every((entry, at) => entry === list[at])
+    ? list
+    : shown
 }
 
 function overlaidList(

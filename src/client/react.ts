@@ -1,8 +1,10 @@
 import { useMemo, useSyncExternalStore } from 'react'
+import type { ListOptions } from '../core/query/options.ts'
 import type { Client } from './client.ts'
 import type { Entry } from './entry.ts'
 import type { ClientError } from './error.ts'
 import { type SyncState, UNCONNECTED } from './status.ts'
+import { targetFor } from './find.ts'
 
 /** What a component sees of a path or glob. */
 export interface Seen<V> {
@@ -53,13 +55,21 @@ class WatchStore {
  *
  * @example
  * const { value: users = [] } = useWatch<User>(client, 'users/*')
+ * const { value: latest = [] } = useWatch<Sale>(client, 'sales/*', { limit: 100 })
  */
 export function useWatch<T = unknown>(
   client: Client,
   glob: `${string}*${string}`,
 ): Seen<readonly Entry<T>[]>
 export function useWatch<T = unknown>(client: Client, path: string): Seen<Entry<T> | null>
-export function useWatch(client: Client, pattern: string): Seen<unknown> {
+export function useWatch<T = unknown>(
+  client: Client,
+  glob: string,
+  options: ListOptions<NoInfer<T>>,
+): Seen<readonly Entry<T>[]>
+export function useWatch(client: Client, path: string, options?: object): Seen<unknown> {
+  // The options are a new object at each render, and their text stays the same.
+  const pattern = targetFor(path, options)
   const store = useMemo(() => new WatchStore(client, pattern), [client, pattern])
   return useSyncExternalStore(store.subscribe, store.snapshot, nothing)
 }

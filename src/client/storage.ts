@@ -1,5 +1,6 @@
 import type { Snapshot } from '../core/copy.ts'
 import { isGlob, matches } from '../core/path.ts'
+import { patternOf } from '../core/query/target.ts'
 import { type Engine, MemoryEngine, type Step, type Table, type TableName } from './engine.ts'
 import type { Refusal } from './error.ts'
 import { overlaid, partsOf, type PendingWrite } from './overlay.ts'
@@ -25,7 +26,11 @@ export interface RefusedWrite {
 }
 
 /** What was known of a path or glob. */
-export type KeptCopy = Pick<Snapshot, 'value'> & { readonly version: string | undefined }
+export type KeptCopy = Pick<Snapshot, 'value'> & {
+  readonly version: string | undefined
+  /** Left out if it has only this device's own writes. */
+  readonly keptAtMs?: number
+}
 
 /** All that waits. */
 export interface Outgoing {
@@ -224,6 +229,8 @@ export class Storage {
       }
       for (const [pattern, copy] of kept) put(pattern, completed(pattern, copy, landed))
       const others = patterns.filter((pattern) => !kept.has(pattern))
+      // Answers to searches go first, so that many of them don't displace a whole list.
+      others.sort((a, b) => Number(a === patternOf(a)) - Number(b === patternOf(b)))
       const excess = others.length + kept.size - MAX_COPIES
       for (const pattern of others.splice(0, Math.max(0, excess))) copies.delete(pattern)
       for (const pattern of others) {
@@ -353,11 +360,11 @@ function landedIn(rows: readonly unknown[]): readonly OutboxRow[] {
 /** The copy with what nodes have taken in of this device; it follows from no version of the node's then. */
 function completed(pattern: string, copy: KeptCopy, landed: readonly OutboxRow[]): KeptCopy {
   const value = overlaid(pattern, copy.value, landed.flatMap(partsOf))
-  return value === copy.value ? copy : { value, version: undefined }
+  return value === copy.value ? copy : { ...copy, value, version: undefined }
 }
 
 function concerns(path: string, pattern: string): boolean {
-  return isGlob(path) || matches(pattern, path)
+  return isGlob(path) || matches(patternOf(pattern), path)
 }
 
 function rowOf(write: PendingWrite): OutboxRow {

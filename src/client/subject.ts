@@ -3,13 +3,16 @@ import { Copy, type Snapshot } from '../core/copy.ts'
 import { sharedValue } from '../core/sharing.ts'
 import type { Value } from '../core/value.ts'
 import { tell } from './listeners.ts'
-import { overlaid, type ShownWrite } from './overlay.ts'
+import type { Overlay } from './overlay.ts'
 import type { Watched } from '../core/watch.ts'
 
 /** One path or glob that somebody watches: what the node showed of it, and this client's own writes on top. */
 export class Subject implements Watched<ClientError> {
   readonly id: number
+  /** The path or glob, with its options if it has any; see `targetOf`. */
   readonly pattern: string
+  /** The list without options, as far as this device knows it. */
+  whole: Value | undefined
   /** How many watches look at it. */
   watches = 0
   /** Why the node does not show it. */
@@ -19,7 +22,7 @@ export class Subject implements Watched<ClientError> {
   #live = false
   #ended = false
   #value: Value | undefined
-  #writes: readonly ShownWrite[] = []
+  #overlay: Overlay | undefined
   readonly #listeners = new Set<() => void>()
 
   constructor(id: number, pattern: string) {
@@ -78,7 +81,7 @@ export class Subject implements Watched<ClientError> {
   clear(): void {
     this.#copy = new Copy(this.pattern)
     this.#kept = this.#value = undefined
-    this.#writes = []
+    this.#overlay = this.whole = undefined
     this.#tell()
   }
 
@@ -104,19 +107,28 @@ export class Subject implements Watched<ClientError> {
     this.#tell()
   }
 
-  setWrites(writes: readonly ShownWrite[]): void {
-    if (writes.length === 0 && this.#writes.length === 0) return
-    this.#writes = writes
-    this.#show()
+  setOverlay(overlay: Overlay | undefined): void {
+    if (overlay === this.#overlay) return
+    this.#overlay = overlay
+    try {
+      this.#show()
+    } catch (error) {
+      // Bad options fail this watch, and never the write.
+      this.fail(error as ClientError)
+    }
   }
 
   #show(): void {
     const base = this.#base()
     if (base === undefined) return
-    const value = overlaid(this.pattern, base, this.#writes)
+    const value = this.#overlaid(base)
     // Own writes are put on top anew each time.
     this.#value = value === base ? base : sharedValue(this.#value, value)
     this.#tell()
+  }
+
+  #overlaid(value: Value): Value {
+    return this.#overlay ? this.#overlay(this.pattern, value, this.whole) : value
   }
 
   #base(): Value | undefined {
@@ -127,7 +139,7 @@ export class Subject implements Watched<ClientError> {
   /** Where nothing is known yet, this client's own writes show all the same. */
   #blank(): Value | undefined {
     const blank = this.pattern.includes('*') ? [] : null
-    return overlaid(this.pattern, blank, this.#writes) === blank ? undefined : blank
+    return this.#overlaid(blank) === blank ? undefined : blank
   }
 
   #tell(): void {

@@ -4,6 +4,7 @@ import { clusterErrors } from './errors/cluster.ts'
 import { commandErrors } from './errors/commands.ts'
 import { eventErrors } from './errors/events.ts'
 import { excerpt, naming } from './errors/excerpt.ts'
+import { findErrors } from './errors/find.ts'
 import { leaderErrors } from './errors/leader.ts'
 import { limitErrors } from './errors/limits.ts'
 import { liveErrors } from './errors/live.ts'
@@ -355,6 +356,7 @@ const table = {
   ...commandErrors,
   ...clusterErrors,
   ...eventErrors,
+  ...findErrors,
   ...leaderErrors,
   ...limitErrors,
   ...liveErrors,

@@ -18,6 +18,14 @@ export class Turns {
     return this.#env.monotonicMs() - this.#sinceMs >= TURN_MS
   }
 
+  /** Visits all items, in as many turns as that takes. */
+  async each<T>(items: Iterable<T>, visitor: (item: T) => unknown): Promise<void> {
+    for (const item of items) {
+      visitor(item)
+      if (this.isOver) await this.next()
+    }
+  }
+
   /** Resolves once others had their turn. */
   next(): Promise<void> {
     return new Promise((resolve) => {

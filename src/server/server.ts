@@ -221,6 +221,7 @@ export class Server {
       accessErrors: this.#accessControl.faults,
       sockets: this.#upgrades.size,
       watched: this.#text.watched,
+      indexes: this.#text.indexes(),
       ...this.#findings.status(),
       sync: this.#links.status(),
       fleet: this.#links.fleet,

@@ -11,6 +11,9 @@ import { pulledKeys } from './options/keys.ts'
 /** Share of the heap that a watched list may take, for each of its characters: objects, its JSON, and room for others. */
 const HEAP_PER_WATCHED_CHARACTER = 12
 
+/** Share of the heap that all indexes together may take. */
+const HEAP_FOR_INDEXES = 0.4
+
 /** The state of a node, in its two faces; what its hooks and listeners throw is logged. */
 export function stateOn(
   store: Store,
@@ -26,6 +29,8 @@ export function stateOn(
     committer,
     maxDataCharacters: bodyLimitBytes,
     maxWatchedCharacters: getHeapStatistics().heap_size_limit / HEAP_PER_WATCHED_CHARACTER,
+    index: options.index,
+    maxIndexBytes: getHeapStatistics().heap_size_limit * HEAP_FOR_INDEXES,
     filters,
     static: options.static,
     readOnly: pulledKeys(options.allKeys),

@@ -16,6 +16,12 @@ export interface StateOptions {
    * much with those watched already. Default: any can.
    */
   readonly maxWatchedCharacters?: number
+  /** The members to index, by glob. Default none. */
+  readonly index?: Readonly<Record<string, readonly string[]>>
+  /** The members whose values no two entries may share, by glob. They are indexed too. Default none. */
+  readonly unique?: Readonly<Record<string, readonly string[]>>
+  /** The most memory of all indexes together, by estimate. Default: any. */
+  readonly maxIndexBytes?: number
   /** Filters and hooks by path or glob. Default none. */
   readonly filters?: Filters
   /** True serves only what a filter opens. Default false. */

@@ -12,9 +12,12 @@ import { Live, type PatternSubscribers } from './live/live.ts'
 import type { DeliveryItem, DeliveryResult } from './writes/client-write.ts'
 import { deliver, writtenPaths } from './writes/delivery.ts'
 import type { StateOptions } from './options.ts'
-import type { KeyRange, LongPage, Page, Range } from './reads/range.ts'
+import { queryOf, type Range } from './reads/range.ts'
 import { storedEntry } from './rules/read-filter.ts'
 import { Queries } from './reads/queries.ts'
+import { Search } from './reads/search.ts'
+import type { IndexStatus } from './indexes/index.ts'
+import { Indexes } from './indexes/indexes.ts'
 import { PathIndex } from './reads/path-index.ts'
 import {
   type DeletedPath,
@@ -51,14 +54,14 @@ export type PatchOptions = WriteOptions & {
  * const entry = await state.get(path) // entry.data is the text above
  * for (const { path, data } of await state.list('users/*')) …
  */
-export class State {
+export class State extends Queries {
   readonly #store: EntryStore
   readonly #live: Live
   readonly #versions: Versions
   readonly #planner: Planner
   readonly #writer: Writer
   readonly #rules: Rules
-  readonly #reads: Queries
+  readonly #indexes: Indexes
   readonly #paths: PathIndex
   readonly #past: HistoryReader
   readonly #keepers: readonly Evictor[]
@@ -68,19 +71,24 @@ export class State {
   constructor(options: StateOptions) {
     const { store, env, maxDataCharacters = DEFAULT_MAX_DATA_CHARACTERS } = options
     const report = options.hookFailed ?? (() => undefined)
-    this.#store = store
-    this.#rules = new Rules(options.filters ?? {}, {
+    const rules = new Rules(options.filters ?? {}, {
       ...{ isStatic: options.static ?? false, readOnly: options.readOnly ?? [], report },
     })
+    // Indexes follow commits before views do, whose listeners may read.
+    const indexes = new Indexes(options)
+    const search = new Search(store, env, rules, indexes)
+    super(store, rules, search)
+    this.#store = store
+    this.#rules = rules
+    this.#indexes = indexes
     this.#versions = new Versions(env.hash)
-    this.#reads = new Queries(store, this.#rules)
     this.#paths = new PathIndex(store, env)
     this.#past = new HistoryReader({ store, rules: this.#rules, versions: this.#versions })
     const parts = { store, env, versions: this.#versions, rules: this.#rules }
     this.#planner = new Planner({ ...parts, maxDataCharacters })
     const { committer = new LoneCommitter(store) } = options
     this.#writer = new Writer({ ...parts, planner: this.#planner, committer })
-    this.#live = new Live(store, env, this.#rules, options.maxWatchedCharacters)
+    this.#live = new Live(options, this.#rules, search)
     this.#keepers = this.#rules.terms().map((term) => new Evictor(term, { store, env, report }))
     if (this.#rules.followsChanges || this.#keepers.length > 0) this.#follow(store)
   }
@@ -108,6 +116,11 @@ export class State {
   /** How many subscriptions there are now. */
   get subscribers(): number {
     return this.subscriptions(Infinity).reduce((sum, { subscribers }) => sum + subscribers, 0)
+  }
+
+  /** The indexes, and how far each is built. */
+  indexes(): IndexStatus[] {
+    return this.#indexes.status()
   }
 
   /** The filters, most specific first, and what they are made of. */
@@ -156,15 +169,6 @@ export class State {
   }
 
   /**
-   * The paths of the entries that readers see, in order. A static node tells them only if a filter opens the glob.
-   * @param glob or `**` for everything, the default
-   * @throws SKERRY_PATH_INVALID, SKERRY_ROUTE_CLOSED, SKERRY_FILTER_REFUSED
-   */
-  keys(glob: string = EVERYTHING, range: KeyRange = {}): Promise<string[]> {
-    return this.#reads.keys(glob, range)
-  }
-
-  /**
    * All paths that readers see, kept in memory for whoever turns their pages. Undefined if they are too many, or if a
    * filter may hide entries: {@link State.keys} goes through them.
    * @throws SKERRY_ROUTE_CLOSED
@@ -182,55 +186,6 @@ export class State {
   /** True if the entry is there, in one of the versions; `*` stands for any. */
   isVersion(entry: Entry, versions: string | readonly string[]): boolean {
     return this.#versions.names(versions, storedEntry(entry))
-  }
-
-  /**
-   * The entry at `path`, or undefined if nothing is stored there.
-   * @throws SKERRY_PATH_INVALID if it is not a path, or a glob
-   * @throws SKERRY_FILTER_REFUSED, SKERRY_ROUTE_CLOSED
-   */
-  async get(path: string): Promise<Entry | undefined> {
-    return this.read(path)
-  }
-
-  /**
-   * The same as {@link State.get}, but at once, and thrown at once, where nothing has to be waited for: a store
-   * in this process, and no `beforeRead`.
-   */
-  read(path: string): Entry | undefined | Promise<Entry | undefined> {
-    return this.#reads.one(path)
-  }
-
-  /**
-   * The entries that `glob` matches, newest created first, ties by path; or some of them. With a limit, no more
-   * than about twice as many are held in memory at any time.
-   * @throws SKERRY_PATH_INVALID, SKERRY_RANGE_INVALID, SKERRY_FILTER_REFUSED, SKERRY_ROUTE_CLOSED
-   * @example await state.list('log/*', { limit: 100, from: 1767602580000000000n })
-   */
-  list(glob: string, range: Range = {}): Promise<Entry[]> {
-    return this.#reads.list(glob, range)
-  }
-
-  /**
-   * The same as {@link State.list}, and whether there are more. The last entry, as `after`, leads to the next page.
-   * @throws what {@link State.list} throws
-   */
-  page(glob: string, range: Range & { readonly limit: number }): Promise<Page> {
-    return this.#reads.page(glob, range)
-  }
-
-  /** The same as {@link State.page}, for entries of any size, as {@link State.listInPieces} has them. */
-  pageInPieces(glob: string, range: Range & { readonly limit: number }): Promise<LongPage> {
-    return this.#reads.pageInPieces(glob, range)
-  }
-
-  /**
-   * The same as {@link State.list}, for lists of any length: one that is too long to be held in memory comes in pieces.
-   * An entry that is there throughout is in one of them, in one of the versions that it had meanwhile.
-   * @throws what {@link State.list} throws
-   */
-  listInPieces(glob: string, range: Range = {}): Promise<Entry[] | AsyncGenerator<Entry[]>> {
-    return this.#reads.inPieces(glob, range)
   }
 
   /**
@@ -347,6 +302,7 @@ export class State {
    * Watches a path or glob: a snapshot first, then a frame for every change, as subscribers over WebSocket get
    * them. Each frame carries a version; hex digits, growing.
    * @param version the last version seen, if the subscriber was here before: no snapshot comes if it is still the newest
+   * @param range a part of a glob's list, as for {@link State.list}
    * @returns what ends it
    * @throws SKERRY_PATH_INVALID
    * @example
@@ -356,10 +312,15 @@ export class State {
    *   ended: (reason) => console.log(reason),
    * })
    */
-  watch(pattern: string, subscriber: Subscriber, version?: string): Subscription {
+  watch(
+    pattern: string,
+    subscriber: Subscriber,
+    version?: string,
+    range: Range = {},
+  ): Subscription {
     assertPattern(pattern)
     this.#rules.assertOpen(pattern, 'read')
-    return this.#live.watch(pattern, subscriber, version)
+    return this.#live.watch(pattern, subscriber, version, queryOf(range))
   }
 
   /**
@@ -412,6 +373,7 @@ export class State {
   close(): void {
     this.#unfollow()
     this.#paths.close()
+    this.#indexes.close()
     for (const keeper of this.#keepers) keeper.close()
     this.#live.close()
   }

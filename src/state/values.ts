@@ -3,14 +3,23 @@ import type { Entry } from '../core/entry.ts'
 import { messageOf, type SkerryError, skerryErrorFrom } from '../core/errors.ts'
 import { jsonOf, type StateEntry } from '../core/value.ts'
 import { Watch } from '../core/watch.ts'
+import {
+  type Count,
+  type CountOptions,
+  type Found,
+  type ListOptions,
+  withSource,
+} from '../core/query/options.ts'
+import { keyAt } from '../core/query/parse.ts'
+import { withPlace } from '../core/query/target.ts'
 import { ofItem } from './writes/batch.ts'
 import type { CommitOptions, WriteOptions } from './writes/commitment.ts'
 import { valueOf } from './rules/filters.ts'
 import { type ListenerFailed, Mirror } from './live/mirror.ts'
 import type { HistoryOptions, PathVersion } from './reads/history-reader.ts'
-import type { Range } from './reads/range.ts'
+import { listName, queryOf, type Range } from './reads/range.ts'
 import type { State } from './state.ts'
-import type { Subscription } from './live/subscription.ts'
+import type { Subscriber, Subscription } from './live/subscription.ts'
 import type { Condition } from './writes/version.ts'
 import type { PatchForm, WriteRequest } from './writes/writing.ts'
 
@@ -110,10 +119,27 @@ export class ValueState {
    * @throws SKERRY_PATH_INVALID, SKERRY_RANGE_INVALID, SKERRY_FILTER_REFUSED, SKERRY_ROUTE_CLOSED
    * @example
    * const latest = await state.list<Line>('log/*', { limit: 100 })
+   * const low = await state.list<Article>('articles/*', { where: { stock: { lt: 5 } }, orderBy: 'name' })
    */
-  async list<T = unknown>(glob: string, range: Range = {}): Promise<VersionedEntry<T>[]> {
-    const entries = await this.text.list(glob, range)
-    return entries.map((entry) => this.#versioned<T>(entry))
+  async list<T = unknown>(
+    glob: string,
+    options: ListOptions<NoInfer<T>> = {},
+  ): Promise<Found<VersionedEntry<T>>> {
+    const entries = await this.text.list(glob, rangeOf(options as ListOptions))
+    return withSource(
+      entries.map((entry) => this.#versioned<T>(entry)),
+      entries.source!,
+    )
+  }
+
+  /**
+   * Counts the entries of a glob; on request by group, and with the sum of a member.
+   * @throws what {@link ValueState.list} throws
+   * @example
+   * const { count, groups } = await state.count<Sale>('sales/*', { groupBy: 'shop', sum: 'cents' })
+   */
+  count<T = unknown>(glob: string, options?: CountOptions<NoInfer<T>>): Promise<Count> {
+    return this.text.count(glob, options as CountOptions)
   }
 
   /**
@@ -272,15 +298,21 @@ export class ValueState {
     listener?: (entry: StateEntry<T> | null) => void,
     failed?: (error: SkerryError) => void,
   ): Watch<StateEntry<T> | null, SkerryError>
-  watch(
-    pattern: string,
-    listener?: (value: never) => void,
+  /** Watches a part of a list, with the options of {@link ValueState.list}. */
+  watch<T = unknown>(
+    glob: string,
+    options: ListOptions<NoInfer<T>>,
+    listener?: (list: readonly StateEntry<T>[]) => void,
     failed?: (error: SkerryError) => void,
-  ): Watch<unknown, SkerryError> {
-    const { mirror } = this.#opened.get(pattern) ?? this.#open(pattern)
+  ): Watch<readonly StateEntry<T>[], SkerryError>
+  watch(pattern: string, ...given: unknown[]): Watch<unknown, SkerryError> {
+    const range = rangeOf(typeof given[0] === 'object' ? (given.shift() ?? {}) : {})
+    const [listener, failed] = given as [Listener?, ((error: SkerryError) => void)?]
+    const name = listName(pattern, queryOf(range))
+    const { mirror } = this.#opened.get(name) ?? this.#open(name, pattern, range)
     mirror.watches++
-    const watch = new Watch<unknown, SkerryError>(mirror, () => this.#leave(mirror))
-    if (listener !== undefined) this.#subscribe(watch, mirror, listener as Listener, failed)
+    const watch = new Watch<unknown, SkerryError>(mirror, () => this.#leave(name, mirror))
+    if (listener !== undefined) this.#subscribe(watch, mirror, listener, failed)
     return watch
   }
 
@@ -298,32 +330,37 @@ export class ValueState {
     }
   }
 
-  #open(pattern: string): Opened {
+  #open(name: string, pattern: string, range: Range): Opened {
     const mirror = new Mirror(pattern, this.#listenerFailed)
-    const subscription = this.text.watch(pattern, {
+    const subscriber: Subscriber = {
       // It takes every frame at once.
       bufferedBytes: 0,
       frame: (frame) => mirror.take(frame),
       ended: (reason) => {
-        this.#opened.delete(pattern)
+        this.#opened.delete(name)
         mirror.end(reason)
       },
-    })
-    const opened = { mirror, subscription }
-    this.#opened.set(pattern, opened)
+    }
+    const opened = { mirror, subscription: this.text.watch(pattern, subscriber, undefined, range) }
+    this.#opened.set(name, opened)
     return opened
   }
 
-  #leave(mirror: Mirror): void {
-    const opened = this.#opened.get(mirror.pattern)
+  #leave(name: string, mirror: Mirror): void {
+    const opened = this.#opened.get(name)
     if (--mirror.watches > 0 || opened?.mirror !== mirror) return
-    this.#opened.delete(mirror.pattern)
+    this.#opened.delete(name)
     opened.subscription.close()
   }
 
   #versioned<T>(entry: Entry): VersionedEntry<T> {
     return { ...(valueOf(entry) as StateEntry<T>), version: this.text.versionOf(entry) }
   }
+}
+
+function rangeOf(options: ListOptions): Range {
+  const { after, ...rest } = withPlace(options)
+  return { ...rest, after: after && { ...after, key: keyAt(after, rest.orderBy) } }
 }
 
 function versionValue<T>(found: PathVersion): ValueVersion<T> {

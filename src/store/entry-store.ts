@@ -1,5 +1,6 @@
 import { MAX_AUTHOR_LENGTH } from '../core/author.ts'
 import type { Entry } from '../core/entry.ts'
+import type { Turns } from '../core/turns.ts'
 import type { CreationIndex } from './creation-index.ts'
 import type { DiskHealth } from './disk-health.ts'
 import type { RangeDelete } from './range-delete.ts'
@@ -106,6 +107,8 @@ export interface Commit {
   readonly changes: readonly Change[]
   /** The newest sequence number now durable. */
   readonly seq: number
+  /** The store has missed the single steps of these changes, so their `before` may be wrong. */
+  readonly summarized?: true
   /** Globs that were emptied before these changes; their tombstones come in later commits. */
   readonly deleted?: readonly string[]
   /** The store has lost changes and can't name them: any copy of its entries has to be read anew. */
@@ -153,8 +156,9 @@ export interface EntryStore {
   /**
    * Shows what {@link EntryStore.list} would return to `visitor`, entry by entry, without holding it all in memory.
    * Resolves to the sequence number at which readers see it.
+   * @param turns lets others have their turn between two entries; a store may ignore it
    */
-  visit(pattern: string, visitor: (entry: Entry) => void): Promise<number>
+  visit(pattern: string, visitor: (entry: Entry) => void, turns?: Turns): Promise<number>
   /**
    * Writes all or nothing.
    * @throws SKERRY_WRITE_FAILED if the disk failed; then nothing was written

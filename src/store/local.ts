@@ -2,6 +2,7 @@ import { pack } from '../core/codec.ts'
 import type { Entry } from '../core/entry.ts'
 import type { Env } from '../core/env.ts'
 import { DEFAULT_MAX_CLOCK_DRIFT_MS, HybridClock } from '../core/hlc.ts'
+import type { Turns } from '../core/turns.ts'
 import { Archive } from './archive/archive.ts'
 import { NO_HISTORY } from './archive/policy.ts'
 import { DeferredVersions } from './clock/deferred.ts'
@@ -191,10 +192,10 @@ export class LocalStore implements port.Store {
     return { seq, entries }
   }
 
-  async visit(pattern: string, visitor: (entry: Entry) => void): Promise<number> {
+  async visit(pattern: string, visitor: (entry: Entry) => void, turns?: Turns): Promise<number> {
     if (this.disk.reopening) await this.disk.reopening
     const seq = this.#seq
-    await this.pages.visit(pattern, visitor)
+    await this.pages.visit(pattern, visitor, turns)
     return seq
   }
 

@@ -1,5 +1,5 @@
-import BTreeModule from 'sorted-btree'
 import { stampOf } from '../core/entry.ts'
+import { BTree } from '../core/tree.ts'
 import { pathHash } from './digest.ts'
 import { type EngineItem, type EngineRange, SCAN_CHUNK } from './engine.ts'
 import { type Held, visible } from './held.ts'
@@ -13,7 +13,7 @@ import {
 } from './store-engine.ts'
 
 type Key = string | number
-type Tree<Value> = BTreeModule.default<Key, Value>
+type Tree<Value> = BTree<Key, Value>
 type Range = Pick<EngineRange, 'reverse'> & { readonly from: Key; readonly to: Key }
 
 const INDEXED: readonly Order[] = [
@@ -141,7 +141,7 @@ function rangeOf(order: Order): Range {
 }
 
 function newTree<Value>(): Tree<Value> {
-  return new BTreeModule.default<Key, Value>(undefined, (a, b) => (a < b ? -1 : a > b ? 1 : 0))
+  return new BTree<Key, Value>(undefined, (a, b) => (a < b ? -1 : a > b ? 1 : 0))
 }
 
 function put<Value>(tree: Tree<Value>, key: Key | undefined, value: Value | undefined): void {

@@ -252,7 +252,7 @@ test('the types of values follow from the type parameters and the pattern', asyn
   expectTypeOf(await state.push<User>(LIST, ada.data)).toEqualTypeOf<VersionedEntry<User>>()
   expectTypeOf(await state.patch<User>(ada.path, {})).toEqualTypeOf<VersionedEntry<User>>()
   expectTypeOf(await state.get<User>(ada.path)).toEqualTypeOf<VersionedEntry<User> | null>()
-  expectTypeOf(await state.list<User>(LIST)).toEqualTypeOf<VersionedEntry<User>[]>()
+  expectTypeOf(await state.list<User>(LIST)).toExtend<VersionedEntry<User>[]>()
   expectTypeOf(await state.get(ada.path)).toEqualTypeOf<VersionedEntry | null>()
   expectTypeOf(await state.delete(LIST)).toEqualTypeOf<number>()
   const list = state.watch<User>('users/*')

@@ -22,6 +22,10 @@ export const clientErrors = {
     status: 502,
     message: (why: string) => `the node's message can't be understood: ${why}`,
   },
+  FIND_UNSUPPORTED: {
+    status: 501,
+    message: () => 'the node is too old to find, sort or count entries; update it',
+  },
   CLIENT_BUSY: {
     status: 503,
     message: (limit: number) =>

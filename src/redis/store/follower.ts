@@ -273,7 +273,7 @@ export class Follower {
     const changes = records.map((held) => this.#changeTo(held))
     this.#restart(to)
     this.#host.missed()
-    if (changes.length > 0) this.#feed.publish({ changes, seq: to.seq })
+    if (changes.length > 0) this.#feed.publish({ changes, seq: to.seq, summarized: true })
   }
 
   #changeTo(held: Held): Change {

@@ -1,6 +1,7 @@
 import { type Entry, NODE_ID } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../core/errors.ts'
+import type { Turns } from '../../core/turns.ts'
 import { Collection, takeHorizonsOver } from '../../store/tombstones/collection.ts'
 import { Deliveries, deliveryKeys } from '../../store/feed/delivery.ts'
 import type { Digest } from '../../store/digest.ts'
@@ -120,9 +121,10 @@ export class RedisStore implements port.Store {
   }
 
   /** Unlike other stores this one holds it all in memory: only so it is of one moment. */
-  async visit(pattern: string, visitor: (entry: Entry) => void): Promise<number> {
+  async visit(pattern: string, visitor: (entry: Entry) => void, turns?: Turns): Promise<number> {
     const { seq, entries } = await this.list(pattern)
-    entries.forEach(visitor)
+    if (turns === undefined) entries.forEach(visitor)
+    else await turns.each(entries, visitor)
     return seq
   }
 

@@ -5,7 +5,7 @@ import { skerryError } from '../../core/errors.ts'
 const PREFLIGHT_MAX_AGE_SECONDS = 600
 
 /** What pages may read of an answer besides its body and the headers that are harmless. */
-const EXPOSED_HEADERS = 'etag, link, retry-after, www-authenticate'
+const EXPOSED_HEADERS = 'etag, link, retry-after, skerry-source, www-authenticate'
 
 /**
  * Which web pages may use this node. Without it any page that a user has open could write to a node on

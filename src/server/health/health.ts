@@ -9,6 +9,7 @@ import { MONITORS } from '../access/policy.ts'
 import type { RefusedWrites } from '../sockets/refused.ts'
 import type { OverruledVersion } from './overruled.ts'
 import type { UnsharedEntries } from './unshared.ts'
+import type { IndexStatus } from '../../state/indexes/index.ts'
 
 /** What `GET /_skerry/status` says of this node. */
 export interface NodeStatus {
@@ -45,6 +46,8 @@ export interface NodeStatus {
   readonly sockets: number
   /** Paths and globs that somebody watches. */
   readonly watched: number
+  /** The indexes, how far each is built, and values of unique members that several entries have. */
+  readonly indexes: readonly IndexStatus[]
   /** Writes of clients that are connected and keep them, as this node refuses them. */
   readonly refusedWrites: ReturnType<RefusedWrites['status']>
   /** The versions that were overruled last by writers who can't have known of them; `sync.conflicts` counts all. */

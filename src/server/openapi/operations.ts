@@ -27,12 +27,13 @@ const CONDITIONS = ['If-Match', 'If-None-Match']
 
 const state: Record<string, Operation> = {
   'GET /*': {
-    summary: 'Reads an entry, or lists all that a glob matches, newest created first.',
-    answers: { 200: { anyOf: [ref('Entry'), listOf(ref('Entry'))] }, 304: null },
+    summary: 'Reads an entry, or lists or counts entries that a glob matches.',
+    answers: { 200: { anyOf: [ref('Entry'), listOf(ref('Entry')), ref('Count')] }, 304: null },
     errors: [404],
-    query: ['limit', 'from', 'to', 'order', 'after'],
+    query: ['where', 'orderBy', 'order', 'limit', 'after', 'from', 'to', 'count', 'groupBy', 'sum'],
     headers: ['If-None-Match'],
     tells: {
+      'Skerry-Source': 'For a glob: `index`, or `scan` if its entries were gone through.',
       Link: 'With `limit`, where the next page is: `<URL>; rel="next"`. The last has none.',
     },
   },

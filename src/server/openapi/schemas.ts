@@ -34,6 +34,10 @@ export const schemas = {
     description: 'Times are nanoseconds since the Unix epoch: whole 64-bit integers.',
     additionalProperties: false,
   },
+  Count: {
+    ...having({ count: whole, source: text }),
+    description: 'Has `sum` and `groups` too, if they were asked for; see docs/find.md.',
+  },
   Index: { ...having({ index: text }), additionalProperties: false },
   Short: {
     ...having({ index: text, committed: listOf(text), missing: listOf(text) }),

@@ -1,5 +1,6 @@
 import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { assertKey } from '../../core/path.ts'
+import { MEMBER } from '../../core/query/key.ts'
 
 /** The type of an option: it is given as `In`, and the node gets it as `Out`. */
 export interface Kind<In = never, Out = unknown> {
@@ -149,6 +150,20 @@ function assertPath(name: string, path: string): void {
     throw skerryErrorFrom(error, 'OPTION_INVALID', name, path, messageOf(error))
   }
 }
+
+const member = text('<member>', 'a member of the data, such as price or address.city', MEMBER)
+const members = list(member)
+
+/** Members of the data by glob: one, a list, or in a flag several with commas between them. */
+export const membersByGlob = byPath<string | readonly string[], readonly string[]>(
+  '<glob=member>',
+  {
+    repeats: true,
+    parse: (given) => given.split(','),
+    schema: { anyOf: [member.schema, members.schema] },
+    read: (name, given) => members.read(name, typeof given === 'string' ? [given] : given),
+  },
+)
 
 /** An object with these members and no others. */
 export function object<T extends object>(

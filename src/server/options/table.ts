@@ -11,7 +11,18 @@ import type { Logger } from '../log.ts'
 import { access, https, limits } from './access.ts'
 import { hostAndPort, keyLeaderUrl, nodeUrl } from './addresses.ts'
 import { key } from './keys.ts'
-import { byPath, directory, isObject, list, pattern, text, toggle, value, whole } from './kinds.ts'
+import {
+  byPath,
+  directory,
+  isObject,
+  list,
+  membersByGlob,
+  pattern,
+  text,
+  toggle,
+  value,
+  whole,
+} from './kinds.ts'
 import { group } from './option.ts'
 
 const basics = group('Basics', {
@@ -137,6 +148,11 @@ const data = group('Data', {
   history: {
     kind: byPath('<path=n>', whole('<n>', 0, MAX_HISTORY_VERSIONS)),
     text: 'How many [earlier versions](history.md) to keep of a path, or of each path of a glob, such as `docs/*=10`: 0 to 1,000. The most specific pattern applies.',
+    default: {},
+  },
+  index: {
+    kind: membersByGlob,
+    text: 'Member of the data to [index](find.md#indexes) for the entries of a glob, such as `articles/*=barcode`.',
     default: {},
   },
   filters: {

@@ -1,16 +1,18 @@
 import { skerryError } from '../../core/errors.ts'
 import { literalPrefix } from '../../core/path.ts'
-import type { Place } from '../../state/reads/outline.ts'
+import { keyJson, keyOf } from '../../core/query/key.ts'
+import { parseExact } from '../../core/query/parse.ts'
+import type { Place } from '../../core/query/query.ts'
 
 /** The parameter of a query that says behind which entry a page begins. */
 export const AFTER = 'after'
 
-const CURSOR = /^(\d{1,19}) (.+)$/s
+const CURSOR = /^(\d{1,19}) ([^\n]+)(?:\n(.+))?$/s
 
-/** Creation time and path as text for URLs. What all paths of the glob begin with is left out, to keep it short. */
-function cursorOf(glob: string, { created, path }: Place): string {
+/** A place as text for URLs. What all paths of the glob begin with is left out, to keep it short. */
+function cursorOf(glob: string, { created, path, key }: Place): string {
   const text = `${created} ${path.slice(literalPrefix(glob).length)}`
-  return Buffer.from(text).toString('base64url')
+  return Buffer.from(key === undefined ? text : `${text}\n${keyJson(key)}`).toString('base64url')
 }
 
 /**
@@ -19,12 +21,14 @@ function cursorOf(glob: string, { created, path }: Place): string {
  */
 export function placeOf(glob: string, cursor: string): Place {
   const bytes = Buffer.from(cursor, 'base64url')
-  const [, created, rest] = CURSOR.exec(bytes.toString()) ?? []
-  // Decoding passes over what is no base64url.
-  if (created === undefined || bytes.toString('base64url') !== cursor) {
+  const [, created, rest, json] = CURSOR.exec(bytes.toString()) ?? []
+  const refuse = (): never => {
     throw skerryError('RANGE_INVALID', AFTER, cursor, 'take it from the Link header of a page')
   }
-  return { created: BigInt(created), path: literalPrefix(glob) + rest }
+  // Decoding passes over what is no base64url.
+  if (created === undefined || bytes.toString('base64url') !== cursor) return refuse()
+  const key = json === undefined ? undefined : keyOf(parseExact(AFTER, json, refuse))
+  return { created: BigInt(created), path: literalPrefix(glob) + rest, key }
 }
 
 /**

@@ -1,20 +1,28 @@
 import { skerryError } from '../../core/errors.ts'
+import type { CountOptions } from '../../core/query/options.ts'
+import { invalidRange, whereOf } from '../../core/query/words.ts'
 import type { Range } from '../../state/reads/range.ts'
 import { AFTER, placeOf } from './paging.ts'
 
 const WHOLE = /^\d{1,19}$/
 
 /**
- * The range of the glob's list that a query asks for: `limit`, `from`, `to`, `order` and `after`. Other parameters are left alone.
+ * The range of the glob's list that a query asks for: `where`, `orderBy`, `order`, `limit`, `after`, `from` and `to`.
+ * Other parameters are left alone.
  * @throws SKERRY_RANGE_INVALID
  */
 export function rangeOf(glob: string, query: URLSearchParams): Range {
+  // Other systems spell conditions so. Left alone, they would bring the whole list.
+  const foreign = [...query.keys()].find((name) => /^where[[.]/.test(name))
+  if (foreign !== undefined) invalidRange('where', foreign, 'write it as where=stock:lt:5')
   const limit = single(query, 'limit')
   const from = single(query, 'from')
   const to = single(query, 'to')
   const order = single(query, 'order')
   const after = single(query, AFTER)
   return {
+    where: whereOf(query.getAll('where')),
+    orderBy: single(query, 'orderBy'),
     // What is no number is refused where the range is checked.
     ...(limit !== undefined && { limit: WHOLE.test(limit) ? Number(limit) : NaN }),
     ...(from !== undefined && { from: nanoseconds('from', from) }),
@@ -22,6 +30,16 @@ export function rangeOf(glob: string, query: URLSearchParams): Range {
     ...(order !== undefined && { order: order as 'asc' | 'desc' }),
     ...(after !== undefined && { after: placeOf(glob, after) }),
   }
+}
+
+/**
+ * The count that a query asks for by `count`, `groupBy` or `sum`; undefined if it asks for a list.
+ * @throws SKERRY_RANGE_INVALID
+ */
+export function countOf(query: URLSearchParams): CountOptions | undefined {
+  const [count, groupBy, sum] = ['count', 'groupBy', 'sum'].map((name) => single(query, name))
+  const isAsked = count === '' || count === 'true' || groupBy !== undefined || sum !== undefined
+  return isAsked ? { groupBy, sum } : undefined
 }
 
 function single(query: URLSearchParams, name: string): string | undefined {

@@ -2,6 +2,8 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { Entry } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { EVERYTHING, isGlob, isReserved, lastSegment, STATUS_PATH } from '../../core/path.ts'
+import { exactJson } from '../../core/query/target.ts'
+import { SOURCE_HEADER } from '../../core/query/words.ts'
 import type { State } from '../../state/state.ts'
 import type { Performed } from '../../state/writes/commitment.ts'
 import type { PatchForm, WriteRequest, WriteResult } from '../../state/writes/writing.ts'
@@ -21,7 +23,7 @@ import { conditionOf, etagOf } from './conditions.ts'
 import { historyRoutes } from './history.ts'
 import { charactersOf, listJson, listPieces } from './lists.ts'
 import { nextLink } from './paging.ts'
-import { rangeOf } from './query.ts'
+import { countOf, rangeOf } from './query.ts'
 
 /** The methods of a path or glob. */
 export const METHODS = 'GET, HEAD, POST, PATCH, DELETE'
@@ -76,14 +78,16 @@ async function list(
   if (isReserved(glob)) throw skerryError('PATH_RESERVED', glob)
   const query = targetQuery(request.raw.url!)
   const range = rangeOf(glob, query)
-  const { limit } = range
+  const counted = countOf(query)
   const { capacity } = reply.server
   const release = await capacity.lists.take(clientOf(request.principal, request.ip), 1)
   try {
-    const { entries, last } =
-      limit === undefined
-        ? { entries: await state.listInPieces(glob, range), last: undefined }
-        : await state.pageInPieces(glob, { ...range, limit })
+    if (counted !== undefined) {
+      const count = await state.count(glob, { ...range, ...counted })
+      return sendText(reply.header(SOURCE_HEADER, count.source), exactJson(count))
+    }
+    const { entries, last, source } = await state.pageInPieces(glob, range)
+    void reply.header(SOURCE_HEADER, source)
     if (last !== undefined) void reply.header('link', nextLink(glob, query, last))
     if (!Array.isArray(entries)) return sendPieces(reply, listPieces(entries))
     await capacity.hold(reply, charactersOf(entries))

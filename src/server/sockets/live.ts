@@ -6,6 +6,9 @@ import type { Env } from '../../core/env.ts'
 import { messageOf, type SkerryError, skerryError } from '../../core/errors.ts'
 import { CommitError } from '../../state/writes/commitment.ts'
 import { separated } from '../../core/joined.ts'
+import { optionsIn } from '../../core/query/parse.ts'
+import { patternOf } from '../../core/query/target.ts'
+import { invalidRange } from '../../core/query/words.ts'
 import type { State } from '../../state/state.ts'
 import type { EndReason, Subscriber, Subscription } from '../../state/live/subscription.ts'
 import type { Store } from '../../store/store.ts'
@@ -157,6 +160,7 @@ class LiveSocket {
       principal: authenticated ? name : '',
       joins: true,
       batches: true,
+      finds: true,
       rights: grantedTo(this.#peer.principal),
       leader: this.#context.leader(),
     }
@@ -275,13 +279,15 @@ class LiveSocket {
   }
 
   /** Begins a subscription; under a number that has one already, begins it anew. */
-  #watch({ id, path, version }: LiveRequest): string {
+  #watch({ id, path: target, version }: LiveRequest): string {
+    const path = patternOf(target)
     assertMay(this.#peer.principal, 'read', path)
     this.#unwatch(id)
     if (this.#subscriptions.size >= MAX_SUBSCRIPTIONS) {
       throw skerryError('SUBSCRIPTIONS_FULL', MAX_SUBSCRIPTIONS)
     }
-    const subscription = this.#context.state.watch(path, this.#subscriber(id, path), version)
+    const range = optionsIn(target, invalidRange)
+    const subscription = this.#context.state.watch(path, this.#subscriber(id, path), version, range)
     this.#subscriptions.set(id, subscription)
     return 'null'
   }

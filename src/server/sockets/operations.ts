@@ -4,6 +4,9 @@ import { SkerryError, skerryError } from '../../core/errors.ts'
 import { assertJson, splitMembers } from '../../core/json.ts'
 import { scanRequest } from '../../core/json-scan.ts'
 import { isGlob, lastSegment, pathJson } from '../../core/path.ts'
+import { optionsIn } from '../../core/query/parse.ts'
+import { exactJson, patternOf } from '../../core/query/target.ts'
+import { invalidRange } from '../../core/query/words.ts'
 import type { CommitOptions } from '../../state/writes/commitment.ts'
 import {
   type ClientWrite,
@@ -130,6 +133,7 @@ export async function perform(request: LiveRequest, performer: Performer): Promi
   const { state, principal, order } = performer
   if (op === 'deliver') return deliver(request, performer)
   if (op === 'batch') return batch(request, performer)
+  if (op === 'list') return list(path, performer)
   assertMay(principal, verbOf(op), path)
   switch (op) {
     case 'get': {
@@ -138,8 +142,6 @@ export async function perform(request: LiveRequest, performer: Performer): Promi
       await performer.room(sizeOf(entry))
       return entryJson(entry)
     }
-    case 'list':
-      return list(path, performer)
     case 'delete': {
       const commit = commitOf(request, performer)
       const by = writerIn(performer)
@@ -174,14 +176,20 @@ export async function perform(request: LiveRequest, performer: Performer): Promi
 }
 
 /** Reads a list for one message: while others have their turn, and while there is room for it. */
-async function list(path: string, performer: Performer): Promise<string> {
+async function list(target: string, performer: Performer): Promise<string> {
+  const path = patternOf(target)
+  assertMay(performer.principal, 'read', path)
+  const options = optionsIn(target, invalidRange)
   const { state, capacity, connection, room } = performer
   const release = await capacity.lists.take(connection.caller, 1)
   try {
-    const entries = await state.listInPieces(path)
+    if (options?.count) return exactJson(await state.count(path, options))
+    const { entries, source } = await state.pageInPieces(path, options ?? {})
+    const answer = (json: string) =>
+      options === undefined ? json : `{"source":"${source}","entries":${json}}`
     if (Array.isArray(entries)) {
       await room(charactersOf(entries))
-      return await listJson(entries)
+      return answer(await listJson(entries))
     }
     await room(capacity.maxMessageCharacters)
     let json = ''
@@ -189,7 +197,7 @@ async function list(path: string, performer: Performer): Promise<string> {
       json += piece
       if (json.length > capacity.maxMessageCharacters) throw skerryError('WATCH_TOO_LARGE', path)
     }
-    return json
+    return answer(json)
   } finally {
     release()
   }
@@ -206,7 +214,7 @@ function isPlain({ commit }: LiveRequest): boolean {
 }
 
 function verbOf(op: string): Verb {
-  if (op === 'get' || op === 'list') return 'read'
+  if (op === 'get') return 'read'
   return op === 'delete' ? 'delete' : 'write'
 }
 

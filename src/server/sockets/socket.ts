@@ -7,11 +7,14 @@ import { ClockSockets } from './clock.ts'
 import { Heartbeat } from './heartbeat.ts'
 import { Outbox } from './outbox.ts'
 import { SocketSubscriber } from './subscriber.ts'
+import type { Range } from '../../state/reads/range.ts'
 
 /** What a subscriber asks for. */
 export interface SubscriptionRequest {
   /** A path or glob, checked. */
   readonly pattern: string
+  /** The part of a glob's list, checked. */
+  readonly range: Range
   /** The version that it already has. */
   readonly version: string | undefined
   /** Who asks; may read all that the pattern covers. */
@@ -31,10 +34,14 @@ export class ClientSockets {
   }
 
   /** Has the socket watch a path or glob. */
-  subscribe(socket: WebSocket, stream: Duplex, { pattern, version }: SubscriptionRequest): void {
+  subscribe(
+    socket: WebSocket,
+    stream: Duplex,
+    { pattern, version, range }: SubscriptionRequest,
+  ): void {
     this.#heartbeat.follow(socket)
     const subscriber = new SocketSubscriber(socket, new Outbox(socket, stream))
-    const subscription = this.#state.watch(pattern, subscriber, version)
+    const subscription = this.#state.watch(pattern, subscriber, version, range)
     stream.on('drain', () => subscription.drained())
     socket.once('close', () => subscription.close())
   }

@@ -2,7 +2,7 @@ import type { IncomingMessage } from 'node:http'
 import type { Duplex } from 'node:stream'
 import { WebSocketServer, type WebSocket } from 'ws'
 import { skerryError } from '../../core/errors.ts'
-import { assertPattern, EVERYTHING, isReserved, STATUS_PATH } from '../../core/path.ts'
+import { assertPattern, EVERYTHING, isGlob, isReserved, STATUS_PATH } from '../../core/path.ts'
 import { assertMay, BEARER_PROTOCOL, type Principal } from '../access/access.ts'
 import { LINK_PATH, LIVE_PATH, targetPath, targetQuery } from '../http/address.ts'
 import { MAX_FRAME_BYTES } from '../../sync/protocol/carrier.ts'
@@ -14,6 +14,8 @@ import type { Session } from '../access/sessions.ts'
 import { closeReason } from './reason.ts'
 import { RENEWAL_HEADER, renewalIn } from './renewal.ts'
 import type { SubscriptionRequest } from './socket.ts'
+import { queryOf } from '../../state/reads/range.ts'
+import { rangeOf } from '../rest/query.ts'
 
 /** Clients say nothing but new tokens: the largest message they may send, in bytes. */
 const MAX_CLIENT_MESSAGE_BYTES = 16 * 1024
@@ -151,9 +153,11 @@ export class Upgrades {
         throw skerryError('PATH_RESERVED', pattern)
       if (pattern === STATUS_PATH) assertMay(principal, 'monitor', EVERYTHING)
       this.#targets.assertOpen(pattern)
-      const version = targetQuery(upgrade.request.url!).get('v') ?? undefined
+      const query = targetQuery(upgrade.request.url!)
+      const version = query.get('v') ?? undefined
+      const range = isGlob(pattern) ? queryOf(rangeOf(pattern, query)).options : {}
       this.#accept(this.#clients, upgrade, (socket) =>
-        this.#targets.subscribe(socket, upgrade.stream, { pattern, version, principal }),
+        this.#targets.subscribe(socket, upgrade.stream, { pattern, version, range, principal }),
       )
     }
   }

@@ -63,7 +63,7 @@ export class EntryContents implements Contents {
 /** A part of a long list ends once it has so many characters. */
 const PART_CHARACTERS = 256 * 1024
 
-/** A list, newest first. */
+/** A list, in the order of its timeline. */
 export class ListContents implements Contents {
   readonly #timeline: Timeline
   #characters: number
@@ -85,7 +85,11 @@ export class ListContents implements Contents {
     for (const [path, after] of changes) {
       const before = this.#timeline.get(path)
       this.#characters += lengthOf(after) - lengthOf(before)
-      if (before !== undefined && before.created === after?.created) {
+      if (
+        before !== undefined &&
+        after !== undefined &&
+        this.#timeline.isSamePlace(before, after)
+      ) {
         replaced.push({ before, after })
         continue
       }

@@ -1,8 +1,10 @@
 import type { Entry } from '../../core/entry.ts'
 import type { CancelTimer, Env } from '../../core/env.ts'
 import { SkerryError, skerryError } from '../../core/errors.ts'
-import { intersect, isGlob, matches } from '../../core/path.ts'
+import { intersect, isGlob } from '../../core/path.ts'
 import { Turns } from '../../core/turns.ts'
+import type { Query } from '../../core/query/query.ts'
+import { invalidRange } from '../../core/query/words.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
 import type { Commit, Listing } from '../../store/store.ts'
 import { type Contents, EntryContents, lengthOf, ListContents } from './contents.ts'
@@ -11,12 +13,21 @@ import { Timeline } from '../reads/timeline.ts'
 import type { Rules } from '../rules/rules.ts'
 import { type EndReason, type Subscriber, Subscription } from './subscription.ts'
 import { View } from './view.ts'
+import type { StateOptions } from '../options.ts'
+import { listName } from '../reads/range.ts'
+import type { Search } from '../reads/search.ts'
+import { Router } from './router.ts'
+import { WindowDrained } from './window.ts'
+import { wholeWindow, WindowReader } from './window-reader.ts'
 
 /** A view that nobody watches is kept for so long, for a subscriber that comes back after a short cut. */
 const LINGER_MS = 30_000
 
 /** The most views kept that nobody watches; the one longest alone goes first. */
 const MAX_LINGERING = 64
+
+/** A view with a limit holds at least so many entries behind it. */
+const RESERVE = 32
 
 /** How many watch a path or glob. */
 export interface PatternSubscribers {
@@ -29,7 +40,7 @@ interface Listed extends Listing {
   readonly characters: number
 }
 
-/** The live views of a store: one for each pattern that somebody watches. */
+/** The live views of a store: one for each pattern and query that somebody watches. */
 export class Live {
   readonly #store: EntryStore
   readonly #env: Env
@@ -37,15 +48,21 @@ export class Live {
   readonly #maxCharacters: number
   readonly #byPath = new Map<string, View>()
   readonly #byGlob = new Map<string, View>()
+  readonly #router = new Router()
+  readonly #windows: WindowReader
   readonly #lingering = new Map<View, CancelTimer>()
   readonly #unwatch: () => void
   readonly #versionSuffix: string
   #lastVersion = 0n
   #collapses = 0
 
-  /** @param maxCharacters the most that all views together may hold, about */
-  constructor(store: EntryStore, env: Env, rules: Rules, maxCharacters = Infinity) {
-    this.#maxCharacters = maxCharacters
+  constructor(
+    { store, env, maxWatchedCharacters = Infinity }: StateOptions,
+    rules: Rules,
+    search: Search,
+  ) {
+    this.#maxCharacters = maxWatchedCharacters
+    this.#windows = new WindowReader(search, env, maxWatchedCharacters)
     this.#store = store
     this.#rules = rules
     this.#env = env
@@ -74,8 +91,17 @@ export class Live {
   }
 
   /** See `State.watch`. */
-  watch(pattern: string, subscriber: Subscriber, version: string | undefined): Subscription {
-    const view = this.#views(pattern).get(pattern) ?? this.#open(pattern)
+  watch(
+    pattern: string,
+    subscriber: Subscriber,
+    version: string | undefined,
+    query: Query,
+  ): Subscription {
+    const name = listName(pattern, query)
+    if (name !== pattern && !isGlob(pattern))
+      invalidRange('glob', pattern, 'a path takes no options')
+    const asked = { pattern, name, query: name === pattern ? undefined : query }
+    const view = this.#views(pattern).get(name) ?? this.#open(asked)
     this.#lingering.get(view)?.()
     this.#lingering.delete(view)
     const left = (): void => this.#rules.presence('onUnsubscribe', pattern)
@@ -98,14 +124,18 @@ export class Live {
     return isGlob(pattern) ? this.#byGlob : this.#byPath
   }
 
-  #open(pattern: string): View {
-    const view = new View(pattern, {
+  #open(asked: Pick<View, 'pattern' | 'name' | 'query'>): View {
+    const { pattern, name, query } = asked
+    const view = new View(asked, {
       nextVersion: () => this.#nextVersion(),
       turns: () => new Turns(this.#env),
       abandoned: (abandoned) => this.#linger(abandoned),
       collapsed: () => this.#collapses++,
     })
-    this.#views(pattern).set(pattern, view)
+    this.#views(pattern).set(name, view)
+    // A read filter may show other values than the router sees.
+    if (isGlob(pattern))
+      this.#router.add(view, this.#rules.reader(pattern) === undefined ? query : undefined)
     // The view follows the feed from this very turn on, and the listing shows this turn or a later one.
     this.#fill(view).catch((error: unknown) => this.#fail(view, reasonOf(error)))
     return view
@@ -113,10 +143,46 @@ export class Live {
 
   async #fill(view: View): Promise<void> {
     await this.#rules.beforeRead(view.pattern)
+    const { pattern, query } = view
+    if (query === undefined) return this.#fillWhole(view)
+    // A filter that compares entries needs all of them.
+    const needsAll = this.#rules.reader(pattern)?.comparesEntries === true
+    await this.#windows.inLane(pattern, query, () =>
+      needsAll ? this.#fillWhole(view) : this.#fillWindow(view, query),
+    )
+  }
+
+  async #fillWindow(view: View, query: Query): Promise<void> {
+    const reader = this.#rules.reader(view.pattern)
+    for (let reserve = Math.max(RESERVE, query.limit); this.#isOpen(view);) {
+      const window = await this.#windows.read(view.pattern, query, reserve)
+      // Adding up all views takes long, so it is left out for a list that is small for their number.
+      const isSmall = window.characters < this.#maxCharacters / (16 * this.size)
+      if (
+        !isSmall &&
+        this.#characters - view.characters + window.characters > this.#maxCharacters
+      ) {
+        throw skerryError('WATCH_TOO_LARGE', view.pattern)
+      }
+      try {
+        if (view.fill(0, reader ? new FilteredContents(reader, [], () => window) : window)) return
+      } catch (error) {
+        if (!(error instanceof WindowDrained)) throw error
+        // Entries leave faster than they are read.
+        reserve *= 2
+      }
+    }
+  }
+
+  #isOpen(view: View): boolean {
+    return this.#views(view.pattern).get(view.name) === view
+  }
+
+  async #fillWhole(view: View): Promise<void> {
     for (let isFilled = false; !isFilled;) {
       const listing = await this.#list(view.pattern)
       // Much of what it lists may be deleted meanwhile: then it is needed once more.
-      isFilled = view.fill(listing.seq, await this.#contents(view.pattern, listing))
+      isFilled = view.fill(listing.seq, await this.#contents(view, listing))
     }
   }
 
@@ -146,7 +212,7 @@ export class Live {
     return characters
   }
 
-  async #contents(pattern: string, { entries, characters }: Listed): Promise<Contents> {
+  async #contents({ pattern, query }: View, { entries, characters }: Listed): Promise<Contents> {
     const reader = this.#rules.reader(pattern)
     if (!isGlob(pattern)) {
       const make = (shown: readonly Entry[]): Contents => new EntryContents(shown[0])
@@ -155,11 +221,13 @@ export class Live {
     if (reader === undefined) {
       return new ListContents(await Timeline.inTurns(entries, new Turns(this.#env)), characters)
     }
-    return new FilteredContents(reader, entries, (shown) => new ListContents(new Timeline(shown)))
+    return new FilteredContents(reader, entries, (shown) =>
+      query === undefined ? new ListContents(new Timeline(shown)) : wholeWindow(query, shown),
+    )
   }
 
   #linger(view: View): void {
-    if (this.#views(view.pattern).get(view.pattern) !== view) return
+    if (!this.#isOpen(view)) return
     const [longest] = this.#lingering.keys()
     if (longest !== undefined && this.#lingering.size >= MAX_LINGERING) this.#drop(longest)
     this.#lingering.set(
@@ -171,11 +239,11 @@ export class Live {
   #drop(view: View): void {
     this.#lingering.get(view)?.()
     this.#lingering.delete(view)
-    const views = this.#views(view.pattern)
-    if (views.get(view.pattern) === view) views.delete(view.pattern)
+    this.#router.delete(view)
+    if (this.#isOpen(view)) this.#views(view.pattern).delete(view.name)
   }
 
-  #commit({ changes, seq, deleted = [], rewound }: Commit): void {
+  #commit({ changes, seq, deleted = [], rewound, summarized }: Commit): void {
     if (this.size === 0) return
     if (rewound) this.#refillAll()
     for (const glob of deleted) this.#delete(glob)
@@ -191,16 +259,21 @@ export class Live {
       }
       const exact = this.#byPath.get(path)
       if (exact !== undefined) note(exact)
-      for (const [glob, view] of this.#byGlob) if (matches(glob, path)) note(view)
+      if (summarized) this.#router.byPath(path, note)
+      else for (const version of [before, after]) if (version) this.#router.byEntry(version, note)
     }
     for (const [view, noted] of touched) this.#tell(view, () => view.change(seq, noted))
   }
 
   #refillAll(): void {
     for (const view of [...this.#byPath.values(), ...this.#byGlob.values()]) {
-      if (!view.invalidate()) continue
-      this.#fill(view).catch((error: unknown) => this.#fail(view, reasonOf(error)))
+      this.#refill(view)
     }
+  }
+
+  #refill(view: View): void {
+    if (view.invalidate())
+      this.#fill(view).catch((error: unknown) => this.#fail(view, reasonOf(error)))
   }
 
   /** All that the glob matches is gone. */
@@ -215,8 +288,9 @@ export class Live {
     try {
       tell()
       if (view.characters > this.#maxCharacters) this.#fail(view, 'large')
-    } catch {
-      this.#fail(view, 'failed')
+    } catch (error) {
+      if (error instanceof WindowDrained) this.#refill(view)
+      else this.#fail(view, 'failed')
     }
   }
 

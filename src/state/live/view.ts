@@ -1,6 +1,7 @@
 import type { Entry } from '../../core/entry.ts'
 import { covers, EVERYTHING } from '../../core/path.ts'
 import type { Turns } from '../../core/turns.ts'
+import type { Query } from '../../core/query/query.ts'
 import type { Changes, Contents } from './contents.ts'
 import { History } from './replay.ts'
 import type { EndReason, Frame, SubscribedView, Subscription } from './subscription.ts'
@@ -41,6 +42,10 @@ interface EarlyChange {
  */
 export class View implements SubscribedView {
   readonly pattern: string
+  /** Tells it from other views of the pattern. */
+  readonly name: string
+  /** Undefined for the whole of the pattern. */
+  readonly query: Query | undefined
   readonly #host: ViewHost
   readonly #subscriptions = new Set<Subscription>()
   /** Undefined until the listing is there. */
@@ -60,7 +65,9 @@ export class View implements SubscribedView {
   /** The patches since that was begun; undefined once the whole is shorter. */
   #since: Since | undefined
 
-  constructor(pattern: string, host: ViewHost) {
+  constructor({ pattern, name, query }: Pick<View, 'pattern' | 'name' | 'query'>, host: ViewHost) {
+    this.name = name
+    this.query = query
     this.pattern = pattern
     this.#host = host
   }

@@ -1,51 +1,62 @@
 import { type Entry, sizeOf } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
-import { assertPattern, EVERYTHING, isGlob } from '../../core/path.ts'
+import { assertPattern, EVERYTHING, isGlob, matches, pathFault } from '../../core/path.ts'
+import { fieldsOf } from '../../core/query/fields.ts'
+import { keyOf } from '../../core/query/key.ts'
+import { type Count, type CountOptions, type Found, withSource } from '../../core/query/options.ts'
+import type { Place, Query } from '../../core/query/query.ts'
+import { Tally } from '../../core/query/tally.ts'
+import { invalidRange } from '../../core/query/words.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
 import { FirstKeys } from './keys.ts'
-import { MAX_HELD_CHARACTERS, Outline, type Place } from './outline.ts'
-import {
-  assertRange,
-  isWithin,
-  type KeyRange,
-  type LongPage,
-  orderOf,
-  type Page,
-  type Range,
-  Selection,
-  stretchOf,
-} from './range.ts'
+import { type KeyRange, type LongPage, type Page, queryOf, type Range } from './range.ts'
 import type { Rules } from '../rules/rules.ts'
-import { newestFirst } from './timeline.ts'
+import type { Search } from './search.ts'
+import { MAX_HELD_CHARACTERS, Selection } from './selection.ts'
 
 /** Where a piece of a long list is closed, so that others get their turn. */
 const PIECE_ENTRIES = 500
 const PIECE_CHARACTERS = 256 * 1024
 
-/** Up to so many entries are read one by one, in their order; more are found sooner by going through all. */
-const MAX_ONE_BY_ONE = 10_000
-
-/** Reads a store as the filters show it. */
+/** The reads of a state: entries, lists and counts, as the filters show them. */
 export class Queries {
   readonly #store: EntryStore
   readonly #rules: Rules
+  readonly #search: Search
 
-  constructor(store: EntryStore, rules: Rules) {
+  constructor(store: EntryStore, rules: Rules, search: Search) {
+    this.#search = search
     this.#store = store
     this.#rules = rules
   }
 
-  /** See `State.keys`. */
-  async keys(glob: string, range: KeyRange): Promise<string[]> {
+  /**
+   * The paths of the entries that readers see, in order. A static node tells them only if a filter opens the glob.
+   * @param glob or `**` for everything, the default
+   * @throws SKERRY_PATH_INVALID, SKERRY_ROUTE_CLOSED, SKERRY_FILTER_REFUSED
+   */
+  async keys(glob: string = EVERYTHING, range: KeyRange = {}): Promise<string[]> {
     if (glob !== EVERYTHING) assertPattern(glob)
     this.#rules.assertOpen(glob, 'read')
     const first = new FirstKeys(range)
-    await this.#visit(glob, ({ path }) => first.add(path))
+    await this.#search.scan(glob, ({ path }) => first.add(path))
     return first.take()
   }
 
-  /** See `State.read`. */
-  one(path: string): Entry | undefined | Promise<Entry | undefined> {
+  /**
+   * The entry at `path`, or undefined if nothing is stored there.
+   * @throws SKERRY_PATH_INVALID if it is not a path, or a glob
+   * @throws SKERRY_FILTER_REFUSED, SKERRY_ROUTE_CLOSED
+   */
+  async get(path: string): Promise<Entry | undefined> {
+    return this.read(path)
+  }
+
+  /**
+   * The same as {@link Queries.get}, but at once, and thrown at once, where nothing has to be waited for: a store
+   * in this process, and no `beforeRead`.
+   */
+  read(path: string): Entry | undefined | Promise<Entry | undefined> {
     assertPattern(path)
     if (isGlob(path)) throw skerryError('PATH_INVALID', path, 'a glob names many; list it instead')
     this.#rules.assertOpen(path, 'read')
@@ -55,27 +66,15 @@ export class Queries {
     return this.#shown(path, store.readNow(path))
   }
 
-  /** See `State.listInPieces`. */
-  async inPieces(glob: string, range: Range): Promise<Entry[] | AsyncGenerator<Entry[]>> {
-    const isBounded = range.limit !== undefined || this.#rules.reader(glob)?.comparesEntries
-    if (isBounded) return this.list(glob, range)
-    await this.#begin(glob, range)
-    const outline = new Outline(orderOf(range))
-    await this.#visit(glob, (entry) => {
-      if (isWithin(entry, range)) outline.add(entry)
-    })
-    return outline.entries ?? this.#fetch(glob, outline.places())
-  }
-
   /** The entries at the places, as far as they are still there, a piece at a time. */
-  async *#fetch(glob: string, places: Iterable<Place>): AsyncGenerator<Entry[]> {
+  async *#fetch(glob: string, query: Query, places: Iterable<Place>): AsyncGenerator<Entry[]> {
     const reader = this.#rules.reader(glob)
     let piece: Entry[] = []
     let characters = 0
     for (const { path, created } of places) {
       const entry = await this.#store.read(path)
       const shown = entry && reader ? reader.one(entry) : entry
-      if (shown?.created !== created) continue
+      if (shown?.created !== created || !query.accepts(shown, fieldsOf(shown))) continue
       piece.push(shown)
       characters += sizeOf(shown)
       if (piece.length < PIECE_ENTRIES && characters < PIECE_CHARACTERS) continue
@@ -86,88 +85,81 @@ export class Queries {
     yield piece
   }
 
-  async #begin(glob: string, range: Range): Promise<void> {
+  /**
+   * The entries that `glob` matches, newest created first, ties by path; or some of them. With a limit, no more
+   * entries than that are held in memory.
+   * @throws SKERRY_PATH_INVALID, SKERRY_RANGE_INVALID, SKERRY_FILTER_REFUSED, SKERRY_ROUTE_CLOSED
+   * @example await state.list('log/*', { limit: 100, from: 1767602580000000000n })
+   */
+  async list(glob: string, range: Range = {}): Promise<Found<Entry>> {
+    const { selection, source } = await this.#select(glob, range)
+    return withSource(selection.entries()!, source)
+  }
+
+  /**
+   * The same as {@link Queries.list}, and whether there are more. The last entry, as `after`, leads to the next page.
+   * @throws what {@link Queries.list} throws
+   */
+  async page(glob: string, range: Range): Promise<Page> {
+    const { selection } = await this.#select(glob, range)
+    return { entries: selection.entries()!, hasMore: selection.hasMore }
+  }
+
+  /** The same as {@link Queries.page}, for entries of any size, as {@link Queries.listInPieces} has them. */
+  async pageInPieces(glob: string, range: Range): Promise<LongPage> {
+    // A filter that compares entries can't show them one by one.
+    const bound = this.#rules.reader(glob)?.comparesEntries ? Infinity : MAX_HELD_CHARACTERS
+    const { query, selection, source } = await this.#select(glob, range, bound)
+    const entries = selection.entries() ?? this.#fetch(glob, query, selection.places())
+    return { entries, last: selection.last, source }
+  }
+
+  /**
+   * Counts the entries of a glob that readers see; on request by group, and with the sum of a member.
+   * @throws what {@link Queries.list} throws
+   */
+  async count(glob: string, options: CountOptions = {}): Promise<Count> {
+    const { where, from, to, groupBy, sum } = options
+    const tally = new Tally(options, invalidRange)
+    const query = await this.#begin(glob, { where, from, to })
+    const members = [groupBy, sum].filter((member) => member !== undefined)
+    return tally.result(
+      await this.#search.each(glob, query, members, (fields) => tally.add(fields)),
+    )
+  }
+
+  /**
+   * The same as {@link Queries.list}, for lists of any length: one that is too long to be held in memory comes in pieces.
+   * An entry that is there throughout is in one of them, in one of the versions that it had meanwhile.
+   * @throws what {@link Queries.list} throws
+   */
+  async listInPieces(glob: string, range: Range = {}): Promise<Entry[] | AsyncGenerator<Entry[]>> {
+    return (await this.pageInPieces(glob, range)).entries
+  }
+
+  async #select(glob: string, range: Range, maxCharacters?: number) {
+    const query = await this.#begin(glob, range)
+    const selection = new Selection(query.compare, query.limit, maxCharacters)
+    return { query, selection, source: await this.#search.select(glob, query, selection) }
+  }
+
+  async #begin(glob: string, range: Range): Promise<Query> {
     assertPattern(glob)
-    assertRange(range)
+    const query = queryOf(range)
     this.#rules.assertOpen(glob, 'read')
     if (this.#rules.delaysReads) await this.#rules.beforeRead(glob)
+    return this.#unrounded(glob, query)
   }
 
-  /** See `State.list`. */
-  async list(glob: string, range: Range): Promise<Entry[]> {
-    await this.#begin(glob, range)
-    return this.#select(glob, range)
-  }
-
-  /** See `State.page`. */
-  async page(glob: string, range: Range & { readonly limit: number }): Promise<Page> {
-    await this.#begin(glob, range)
-    const { limit } = range
-    const entries = await this.#select(glob, { ...range, limit: limit + 1 })
-    return { entries: entries.slice(0, limit), hasMore: entries.length > limit }
-  }
-
-  /** See `State.pageInPieces`. */
-  async pageInPieces(glob: string, range: Range & { readonly limit: number }): Promise<LongPage> {
-    await this.#begin(glob, range)
-    const { limit } = range
-    const asked = { ...range, limit: limit + 1 }
-    const selected = (await this.#gather(glob, asked, MAX_HELD_CHARACTERS)).takeBounded()
-    const places = 'places' in selected ? selected.places : selected.entries
-    const last = places.length > limit ? places[limit - 1] : undefined
-    places.splice(limit)
-    const entries = 'places' in selected ? this.#fetch(glob, places) : selected.entries
-    return { entries, last }
-  }
-
-  async #select(glob: string, range: Range): Promise<Entry[]> {
-    return (await this.#gather(glob, range)).take()
-  }
-
-  async #gather(glob: string, range: Range, maxCharacters?: number): Promise<Selection> {
-    const { limit = Infinity } = range
-    const selection = new Selection(range, maxCharacters)
-    const { creations, disk } = this.#store
-    const comparesEntries = this.#rules.reader(glob)?.comparesEntries === true
-    if (limit <= MAX_ONE_BY_ONE && !comparesEntries && creations?.covers(glob) === true) {
-      if (disk?.reopening) await disk.reopening
-      await this.#first(glob, range, selection)
-    } else {
-      await this.#visit(glob, (entry) => selection.add(entry))
-    }
-    return selection
-  }
-
-  /** The first entries of a range, of a list in the order of creation. */
-  async #first(glob: string, range: Range, selection: Selection): Promise<void> {
-    const reader = this.#rules.reader(glob)
-    let left = range.limit!
-    let moment: bigint | undefined
-    for await (const entry of this.#store.creations!.entries(glob, {
-      ...stretchOf(range),
-      expected: left,
-    })) {
-      // Those of one moment come in any order, so the last one is looked at to its end.
-      if (left <= 0 && entry.created !== moment) break
-      const shown = reader === undefined ? entry : reader.one(entry)
-      if (shown === undefined || !selection.add(shown)) continue
-      moment = entry.created
-      left--
-    }
-  }
-
-  /** Goes through what readers of the pattern see; only filters that compare entries need all of them at once. */
-  async #visit(pattern: string, visitor: (entry: Entry) => void): Promise<void> {
-    const reader = this.#rules.reader(pattern)
-    if (reader?.comparesEntries === true) {
-      const { entries } = await this.#store.list(pattern)
-      reader.all(entries.sort(newestFirst)).forEach(visitor)
-      return
-    }
-    await this.#store.visit(pattern, (entry) => {
-      const shown = reader === undefined ? entry : reader.one(entry)
-      if (shown !== undefined) visitor(shown)
-    })
+  /** Restores the digits of `after` that `JSON.parse` has rounded, since a page would skip or repeat entries. */
+  async #unrounded(glob: string, query: Query): Promise<Query> {
+    const { after, orderBy } = query.options
+    if (orderBy === undefined || typeof after?.key !== 'bigint') return query
+    if (!matches(glob, after.path) || pathFault(after.path) !== undefined) return query
+    const entry = this.#shown(after.path, await this.#store.read(after.path))
+    const key = entry && fieldsOf(entry)(orderBy)
+    if (typeof key !== 'bigint' || keyOf(Number(key)) !== after.key) return query
+    return queryOf({ ...query.options, after: { ...after, key } })
   }
 
   async #later(path: string): Promise<Entry | undefined> {

@@ -1,6 +1,6 @@
 import type { Entry } from '../../core/entry.ts'
 import type { Turns } from '../../core/turns.ts'
-import type { Place } from './outline.ts'
+import type { Place, PlaceOrder } from '../../core/query/query.ts'
 
 /** The order of lists: newest created first, ties by path. */
 export function newestFirst(a: Place, b: Place): number {
@@ -20,31 +20,37 @@ export interface Placed {
   readonly position: number
 }
 
-/** A list in the order of {@link newestFirst} that knows each entry's position. */
+/** A sorted list that knows each entry's position. */
 export class Timeline {
-  /** Oldest first, so that the usual insertion, of the newest, moves nothing. */
+  /** Last first, so that the usual insertion, of the newest, moves nothing. */
   #entries: Entry[]
   #byPath: Map<string, Entry>
+  readonly #reversed: PlaceOrder
 
-  constructor(entries: readonly Entry[]) {
-    this.#entries = [...entries].sort(oldestFirst)
+  constructor(entries: readonly Entry[], order: PlaceOrder = newestFirst) {
+    this.#reversed = (a, b) => order(b, a)
+    this.#entries = [...entries].sort(this.#reversed)
     this.#byPath = new Map(entries.map((entry) => [entry.path, entry]))
   }
 
   /** Makes one of any length, and lets others have their turn meanwhile. */
-  static async inTurns(entries: readonly Entry[], turns: Turns): Promise<Timeline> {
-    const timeline = new Timeline([])
+  static async inTurns(
+    entries: readonly Entry[],
+    turns: Turns,
+    order?: PlaceOrder,
+  ): Promise<Timeline> {
+    const timeline = new Timeline([], order)
     let runs: Entry[][] = []
     for (let from = 0; from < entries.length; from += RUN) {
       const run = entries.slice(from, from + RUN)
       for (const entry of run) timeline.#byPath.set(entry.path, entry)
-      runs.push(run.sort(oldestFirst))
+      runs.push(run.sort(timeline.#reversed))
       if (turns.isOver) await turns.next()
     }
     while (runs.length > 1) {
       const merged: Entry[][] = []
       for (let at = 0; at < runs.length; at += 2) {
-        merged.push(await merge(runs[at]!, runs[at + 1] ?? [], turns))
+        merged.push(await merge(runs[at]!, runs[at + 1] ?? [], timeline.#reversed, turns))
       }
       runs = merged
     }
@@ -60,16 +66,26 @@ export class Timeline {
     return this.#byPath.get(path)
   }
 
-  /** All entries as they are now, oldest first. */
+  /** All entries as they are now, last first. */
   copy(): Entry[] {
     return this.#entries.slice()
   }
 
-  /** Newest first. */
+  /** In the order of the list. */
   map<T>(make: (entry: Entry) => T): T[] {
     const made: T[] = []
     for (let at = this.#entries.length - 1; at >= 0; at--) made.push(make(this.#entries[at]!))
     return made
+  }
+
+  /** The entries at the positions from `from` to `to`, `to` left out. */
+  slice(from: number, to: number): Entry[] {
+    const { size } = this
+    return this.#entries.slice(Math.max(0, size - to), Math.max(0, size - from)).reverse()
+  }
+
+  isSamePlace(a: Entry, b: Entry): boolean {
+    return this.#reversed(a, b) === 0
   }
 
   /** Drops all entries. False if there were none. */
@@ -96,7 +112,7 @@ export class Timeline {
     return this.#entries.length - 1 - this.#search(entry)
   }
 
-  /** Takes another version of an entry, created at the same time, in its place. */
+  /** Takes another version of an entry, which has the same place. */
   replace(entry: Entry): void {
     this.#entries[this.#search(entry)] = entry
     this.#byPath.set(entry.path, entry)
@@ -121,7 +137,7 @@ export class Timeline {
       for (const entry of entries) this.#entries.splice(this.#search(entry), 0, entry)
     } else {
       // The sort finds two ordered runs, and merges them.
-      this.#entries = this.#entries.concat([...entries].sort(oldestFirst)).sort(oldestFirst)
+      this.#entries = this.#entries.concat([...entries].sort(this.#reversed)).sort(this.#reversed)
     }
     return entries
       .map((entry) => ({ entry, position: this.position(entry) }))
@@ -134,7 +150,7 @@ export class Timeline {
     let high = this.#entries.length
     while (low < high) {
       const middle = (low + high) >>> 1
-      if (oldestFirst(this.#entries[middle]!, entry) < 0) low = middle + 1
+      if (this.#reversed(this.#entries[middle]!, entry) < 0) low = middle + 1
       else high = middle
     }
     return low
@@ -142,17 +158,13 @@ export class Timeline {
 }
 
 /** Joins two runs that are in order. */
-async function merge(a: Entry[], b: Entry[], turns: Turns): Promise<Entry[]> {
-  if (b.length === 0 || oldestFirst(a.at(-1)!, b[0]!) < 0) return a.concat(b)
+async function merge(a: Entry[], b: Entry[], order: PlaceOrder, turns: Turns): Promise<Entry[]> {
+  if (b.length === 0 || order(a.at(-1)!, b[0]!) < 0) return a.concat(b)
   const merged: Entry[] = []
   let [left, right] = [0, 0]
   while (left < a.length && right < b.length) {
-    merged.push(oldestFirst(a[left]!, b[right]!) < 0 ? a[left++]! : b[right++]!)
+    merged.push(order(a[left]!, b[right]!) < 0 ? a[left++]! : b[right++]!)
     if (merged.length % RUN === 0 && turns.isOver) await turns.next()
   }
   return merged.concat(a.slice(left), b.slice(right))
-}
-
-function oldestFirst(a: Entry, b: Entry): number {
-  return newestFirst(b, a)
 }

@@ -1,5 +1,6 @@
 import { type Entry, type Hash, sizeOf } from '../../core/entry.ts'
 import { isGlob, matches } from '../../core/path.ts'
+import type { Turns } from '../../core/turns.ts'
 import { pathHash } from '../digest.ts'
 import { type Engine, SCAN_CHUNK } from '../engine.ts'
 import { type Held, visible } from '../held.ts'
@@ -42,8 +43,11 @@ export class Pages implements OrderedReads {
   }
 
   /** What readers see of a path or glob, in no particular order. */
-  async visit(pattern: string, visitor: (entry: Entry) => void): Promise<void> {
-    for await (const entries of this.stream(pattern)) entries.forEach(visitor)
+  async visit(pattern: string, visitor: (entry: Entry) => void, turns?: Turns): Promise<void> {
+    for await (const entries of this.stream(pattern)) {
+      if (turns === undefined) entries.forEach(visitor)
+      else await turns.each(entries, visitor)
+    }
   }
 
   /** The same, piece by piece, as fast as it is taken. */

@@ -12,6 +12,8 @@ interface Statement {
   get(...values: Row): Row | undefined
   iterate(...values: Row): IterableIterator<Row>
   run(...values: Row): { readonly changes: number | bigint }
+  columns(): { readonly name: string }[]
+  readonly sourceSQL: string
   setReturnArrays(isOn: boolean): void
   setReadBigInts(isOn: boolean): void
 }

@@ -1,0 +1,42 @@
+import type { Entry } from '../src/core/entry.ts'
+import type { Range } from '../src/state/reads/range.ts'
+
+/** The indexes of simulated nodes with an audience. Queries of other globs scan. */
+export const INDEXES = { 'users/*': ['n', 'of'], 'log/*': ['n'] }
+
+/** A query, and the same in plain JavaScript on a list that is newest first. */
+export interface SimQuery {
+  readonly range: Range
+  readonly answer: (entries: Entry[]) => Entry[]
+}
+
+const dataOf = ({ data }: Entry) => JSON.parse(data!) as { n: number; of?: number }
+const byNumber = (a: Entry, b: Entry) => dataOf(a).n - dataOf(b).n || (a.path < b.path ? -1 : 1)
+const EVEN = Array.from({ length: 200 }, (_, n) => 2 * n)
+
+export const WHOLE: SimQuery = { range: {}, answer: (all) => all }
+
+/** Queries on the data of `workload.ts`. */
+export const QUERIES: readonly SimQuery[] = [
+  { range: { limit: 2 }, answer: (all) => all.slice(0, 2) },
+  {
+    range: { where: { n: { in: EVEN } } },
+    answer: (all) => all.filter((entry) => EVEN.includes(dataOf(entry).n)),
+  },
+  {
+    range: { where: { of: { exists: false } }, orderBy: 'n', limit: 3 },
+    answer: (all) =>
+      all
+        .filter((entry) => !('of' in dataOf(entry)))
+        .sort(byNumber)
+        .slice(0, 3),
+  },
+  {
+    range: { where: { n: { gte: 20 } }, orderBy: 'n', order: 'desc' },
+    answer: (all) =>
+      all
+        .filter((entry) => dataOf(entry).n >= 20)
+        .sort(byNumber)
+        .reverse(),
+  },
+]

@@ -1,0 +1,36 @@
+import { membersIn } from '../core/json.ts'
+import { isGlob } from '../core/path.ts'
+import type { Source } from '../core/query/options.ts'
+import { patternOf, targetOf } from '../core/query/target.ts'
+import { readValue, type Value } from '../core/value.ts'
+import type { Hello } from './connection.ts'
+import { type ClientError, clientError } from './error.ts'
+
+/** @throws SKERRY_CLIENT_OPTION_INVALID */
+export function targetFor(pattern: string, options: object | undefined): string {
+  try {
+    const target = targetOf(pattern, options)
+    if (target === pattern || isGlob(pattern)) return target
+  } catch (error) {
+    throw clientError('CLIENT_OPTION_INVALID', 'where', (error as Error).message)
+  }
+  throw clientError('CLIENT_OPTION_INVALID', 'path', 'options need a glob')
+}
+
+/** Reads the node's answer for a target. Only a list with options names its source. */
+export function answerIn(target: string, json: string): [Value, Source?] {
+  if (target === patternOf(target)) return [readValue(target, json)]
+  const members = membersIn(json)
+  return [readValue(target, members.get('entries')!), JSON.parse(members.get('source')!) as Source]
+}
+
+/** Names the real cause where a node that knows no options has refused them as a bad path. */
+export function explained(
+  error: ClientError,
+  target: string,
+  hello: Hello | undefined,
+): ClientError {
+  return hello && !hello.finds && target !== patternOf(target)
+    ? clientError('FIND_UNSUPPORTED')
+    : error
+}

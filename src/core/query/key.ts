@@ -1,0 +1,58 @@
+/** Stands for any object or array: queries compare only their members. */
+export const COMPOSITE = Symbol('composite')
+
+/** The value of a member as queries compare it; undefined if the member is missing. */
+export type Key = undefined | null | boolean | number | bigint | string | typeof COMPOSITE
+
+/** Texts are compared by so many characters, which bounds indexes and cursors. */
+export const MAX_KEY_CHARACTERS = 1024
+
+/** Stands for the path of an entry wherever a member is named. */
+export const PATH = '$path'
+
+/** Up to eight names with dots between them. Signs of the conditions in a URL are left out. */
+export const MEMBER = /^[^.:<>=!]{1,128}(\.[^.:<>=!]{1,128}){0,7}$/
+
+/** Reads the members of one entry. */
+export type Fields = (member: string) => Key
+
+/** The key of a valid JSON text. Integers beyond 2^53 become bigints, so equal keys are also `===`. */
+export function keyOfJson(json: string): Key {
+  if (json[0] === '{' || json[0] === '[') return COMPOSITE
+  const value = JSON.parse(json) as Key
+  if (typeof value === 'string' && value.length > MAX_KEY_CHARACTERS) {
+    // A slice would keep the whole text in memory.
+    return [...value.slice(0, MAX_KEY_CHARACTERS)].join('')
+  }
+  if (!Number.isInteger(value) || Number.isSafeInteger(value)) return value
+  return BigInt(/^-?\d+$/.test(json) ? json : (value as number))
+}
+
+/** The key of a plain value: the same as that of its JSON. */
+export function keyOf(value: unknown): Key {
+  if (typeof value === 'object') return value === null ? null : COMPOSITE
+  if (typeof value === 'string') return value.slice(0, MAX_KEY_CHARACTERS)
+  const isNumber = typeof value === 'bigint' || Number.isFinite(value)
+  return isNumber ? keyOfJson(`${value as number}`) : (value as Key)
+}
+
+/** A JSON text that has this key; empty for a missing member. */
+export function keyJson(key: Key): string {
+  if (key === undefined) return ''
+  if (key === COMPOSITE) return '{}'
+  return typeof key === 'string' ? JSON.stringify(key) : `${key}`.replace('Infinity', '1e999')
+}
+
+/** The kinds of keys in their order: missing, null, booleans, numbers, texts, objects and arrays. */
+export function rankOf(key: Key): number {
+  if (typeof key === 'string') return 4
+  if (typeof key === 'number' || typeof key === 'bigint') return 3
+  if (typeof key === 'boolean') return 2
+  return key === undefined ? 0 : key === null ? 1 : 5
+}
+
+/** One order of all keys. Texts go by their UTF-16 units. */
+export function compareKeys(a: Key, b: Key): number {
+  if (a === b) return 0
+  return rankOf(a) - rankOf(b) || ((a as string) < (b as string) ? -1 : 1)
+}

@@ -1,0 +1,86 @@
+/** A value to compare with. Give integers beyond 2^53 as bigints. */
+export type Operand = string | number | bigint | boolean | null
+
+/** Conditions on one member; all must hold. Numbers are compared only with numbers, and texts with texts. */
+export interface Operators<V = Operand> {
+  readonly eq?: V
+  readonly lt?: V
+  readonly lte?: V
+  readonly gt?: V
+  readonly gte?: V
+  /** Equal to one of at most 1,000 values. */
+  readonly in?: readonly V[]
+  readonly startsWith?: V extends string ? string : never
+  /** A member that is null exists. */
+  readonly exists?: boolean
+}
+
+type OperandFor<V> = unknown extends V ? Operand : V extends number ? V | bigint : V & Operand
+
+/** A member of the data: its name, `address.city` for a nested one, or `$path` for the entry's path. */
+export type Member<T = unknown> = unknown extends T
+  ? string
+  : (keyof T & string) | `${keyof T & string}.${string}` | '$path'
+
+type Compared<T, Name> = Name extends keyof T ? OperandFor<T[Name]> : Operand
+
+/**
+ * Conditions by member, at most 16; all must hold. A plain value stands for `eq`.
+ * @example { group: 'tea', stock: { lt: 5 }, 'maker.country': { in: ['IN', 'LK'] } }
+ */
+export type Where<T = unknown> = {
+  readonly [Name in Member<T>]?: Compared<T, Name> | Operators<Compared<T, Name>>
+}
+
+/** Chooses entries of a glob. */
+export interface MatchOptions<T = unknown> {
+  readonly where?: Where<T> | undefined
+  /** Only entries created at or after this, in nanoseconds since the epoch. */
+  readonly from?: bigint | undefined
+  /** Only entries created at or before this, in nanoseconds since the epoch. */
+  readonly to?: bigint | undefined
+}
+
+/** The entries of a list or watch, and their order. */
+export interface ListOptions<T = unknown> extends MatchOptions<T> {
+  /** Sorts by this member; ties go by path. Default: by the time of creation. */
+  readonly orderBy?: Member<T> | undefined
+  /** Default `asc` with `orderBy`; without it `desc`, newest first. */
+  readonly order?: 'asc' | 'desc' | undefined
+  /** The most entries; the first ones in the order. Default all. */
+  readonly limit?: number | undefined
+  /** Only entries behind this one in the order, such as the last entry of the page before. */
+  readonly after?:
+    { readonly path: string; readonly created: bigint; readonly data?: unknown } | undefined
+}
+
+/** The entries to count, and the figures to make of them. */
+export interface CountOptions<T = unknown> extends MatchOptions<T> {
+  /** Counts apart for each value of this member; at most 10,000 values. */
+  readonly groupBy?: Member<T> | undefined
+  /** Adds up this member where it is a number. */
+  readonly sum?: Member<T> | undefined
+}
+
+/** The origin of an answer: an index, a scan of the glob's entries, or the copies of a client that is offline. */
+export type Source = 'index' | 'scan' | 'device'
+
+/** A list. It names its source, in a property that is not enumerable. */
+export type Found<E> = E[] & { readonly source?: Source }
+
+/** A number of entries, and their sum if one was asked for. */
+export interface Total {
+  readonly count: number
+  readonly sum?: number
+}
+
+/** The answer to a count. */
+export interface Count extends Total {
+  /** With `groupBy`, in the order of their values. Entries without the member make a group without `value`. */
+  readonly groups?: readonly (Total & { readonly value?: unknown })[]
+  readonly source: Source
+}
+
+export function withSource<E>(entries: E[], source: Source): Found<E> {
+  return Object.defineProperty(entries, 'source', { value: source })
+}

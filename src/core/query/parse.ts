@@ -1,0 +1,66 @@
+import { elementsIn, membersIn } from '../json.ts'
+import { type Key, keyOf, keyOfJson, PATH } from './key.ts'
+import type { CountOptions } from './options.ts'
+import type { Place, QueryOptions, Refuse } from './query.ts'
+
+/** The longest JSON of options. */
+const MAX_CHARACTERS = 64 * 1024
+
+/** The values of `in` lie deepest in the options. */
+const MAX_DEPTH = 4
+
+const NAMES = [
+  'where',
+  'orderBy',
+  'order',
+  'limit',
+  'after',
+  'from',
+  'to',
+  'count',
+  'groupBy',
+  'sum',
+]
+
+/** The options of a list, or with `count` those of a count. */
+export type TargetOptions = QueryOptions & CountOptions & { readonly count?: true }
+
+/** The options of a target, with values that are still to be checked; undefined if it has none. */
+export function optionsIn(target: string, refuse: Refuse): TargetOptions | undefined {
+  const at = target.indexOf('\n{')
+  if (at === -1) return undefined
+  const options = parseExact('options', target.slice(at + 1), refuse) as TargetOptions
+  const unknown = Object.keys(options).find((name) => !NAMES.includes(name))
+  if (unknown !== undefined) refuse('options', unknown, `use ${NAMES.join(', ')}`)
+  const { from, to, after, orderBy } = options
+  const place = after && { ...after, created: asTime(after.created), key: keyAt(after, orderBy) }
+  return { ...options, from: asTime(from), to: asTime(to), after: place }
+}
+
+/** The key of a place that came as a plain value. */
+export function keyAt({ path, key }: Place, orderBy: string | undefined): Key {
+  return orderBy === PATH ? path : keyOf(key)
+}
+
+function asTime<T>(value: T): T | bigint {
+  return Number.isInteger(value) ? BigInt(value as number) : value
+}
+
+/** Parses the JSON of an option; integers beyond 2^53 become bigints. */
+export function parseExact(name: string, json: string, refuse: Refuse): unknown {
+  if (json.length > MAX_CHARACTERS) refuse(name, json, `use at most ${MAX_CHARACTERS} characters`)
+  try {
+    JSON.parse(json)
+  } catch {
+    refuse(name, json, 'it is no JSON')
+  }
+  const parse = (text: string, depth: number): unknown => {
+    if (depth > MAX_DEPTH) refuse(name, json, 'name a nested member with dots, as address.city')
+    if (text[0] === '[') return elementsIn(text).map((part) => parse(part, depth + 1))
+    if (text[0] !== '{') return keyOfJson(text)
+    return Object.fromEntries(
+      [...membersIn(text)].map(([at, part]) => [at, parse(part, depth + 1)]),
+    )
+  }
+  return parse(json.trim(), 0)
+}

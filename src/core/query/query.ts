@@ -1,0 +1,197 @@
+import {
+  compareKeys,
+  type Fields,
+  type Key,
+  keyOf,
+  MAX_KEY_CHARACTERS,
+  MEMBER,
+  rankOf,
+} from './key.ts'
+import type { ListOptions, Operators } from './options.ts'
+
+const MAX_CONDITIONS = 16
+const MAX_VALUES = 1000
+
+/** The place of an entry in a list. */
+export interface Place {
+  readonly path: string
+  readonly created: bigint
+  /** The value of the member that the list is ordered by. */
+  readonly key?: Key
+}
+
+export type PlaceOrder = (a: Place, b: Place) => number
+
+/** The options of a list, with a place for `after`. */
+export type QueryOptions = Omit<ListOptions, 'after'> & { readonly after?: Place | undefined }
+
+/** Throws the error for a bad option. Nodes and clients each have their own. */
+export type Refuse = (name: string, value: unknown, why: string) => never
+
+/** One operator on one member. */
+export interface Clause {
+  readonly member: string
+  readonly operator: keyof Operators
+  /** One, except for `in`. */
+  readonly operands: readonly Key[]
+  readonly holds: (key: Key) => boolean
+}
+
+interface Operator {
+  /** The types of its operands. */
+  readonly takes: readonly string[]
+  readonly test: (operands: readonly Key[]) => Clause['holds']
+}
+
+const oneOf: Operator = {
+  takes: ['string', 'number', 'bigint', 'boolean', 'null'],
+  test(operands) {
+    const all = new Set(operands)
+    return (key) => all.has(key)
+  },
+}
+
+function comparison(holds: (sign: number) => boolean): Operator {
+  return {
+    takes: ['string', 'number', 'bigint'],
+    test:
+      ([bound]) =>
+      (key) =>
+        rankOf(key) === rankOf(bound) && holds(compareKeys(key, bound)),
+  }
+}
+
+export const OPERATORS: Readonly<Record<keyof Operators, Operator>> = {
+  eq: oneOf,
+  lt: comparison((sign) => sign < 0),
+  lte: comparison((sign) => sign <= 0),
+  gt: comparison((sign) => sign > 0),
+  gte: comparison((sign) => sign >= 0),
+  in: oneOf,
+  startsWith: {
+    takes: ['string'],
+    test:
+      ([start]) =>
+      (key) =>
+        typeof key === 'string' && key.startsWith(start as string),
+  },
+  exists: {
+    takes: ['boolean'],
+    test:
+      ([exists]) =>
+      (key) =>
+        (key !== undefined) === exists,
+  },
+}
+
+/**
+ * The checked options of a list. It is the one definition of conditions and orders: for scans, indexes, live views and
+ * clients that are offline.
+ */
+export class Query {
+  readonly options: QueryOptions
+  readonly clauses: readonly Clause[]
+  readonly isDescending: boolean
+  readonly limit: number
+
+  constructor(options: QueryOptions, refuse: Refuse) {
+    assertOptions(options, refuse)
+    const { where = {}, orderBy, order, limit = Infinity } = options
+    this.options = options
+    this.clauses = clausesOf(where, refuse)
+    this.isDescending = order === undefined ? orderBy === undefined : order === 'desc'
+    this.limit = limit
+  }
+
+  readonly compare: PlaceOrder = (a, b) => {
+    const sign = this.isDescending ? -1 : 1
+    if (this.options.orderBy !== undefined) {
+      return sign * (compareKeys(a.key, b.key) || compareKeys(a.path, b.path))
+    }
+    return sign * compareKeys(a.created, b.created) || compareKeys(a.path, b.path)
+  }
+
+  placeOf({ path, created }: Place, fields: Fields): Place {
+    const { orderBy } = this.options
+    return { path, created, key: orderBy === undefined ? undefined : fields(orderBy) }
+  }
+
+  isInPeriod({ created }: Place): boolean {
+    const { from = created, to = created } = this.options
+    return from <= created && created <= to
+  }
+
+  /** True if the entry belongs to the list, apart from its limit. */
+  accepts(entry: Place, fields: Fields): boolean {
+    const { after } = this.options
+    if (!this.isInPeriod(entry)) return false
+    for (const { member, holds } of this.clauses) if (!holds(fields(member))) return false
+    return after === undefined || this.compare(this.placeOf(entry, fields), after) > 0
+  }
+}
+
+export function assertMember(name: string, member: unknown, refuse: Refuse): void {
+  if (member === undefined || (typeof member === 'string' && MEMBER.test(member))) return
+  refuse(name, member, 'name a member of the data, such as price or address.city')
+}
+
+function assertOptions(options: QueryOptions, refuse: Refuse): void {
+  const { limit, order, orderBy, after } = options
+  if (limit !== undefined && !(Number.isSafeInteger(limit) && limit >= 1)) {
+    refuse('limit', limit, 'use a whole number from 1 on')
+  }
+  if (order !== undefined && order !== 'asc' && order !== 'desc') {
+    refuse('order', order, 'use asc or desc')
+  }
+  assertMember('orderBy', orderBy, refuse)
+  if (orderBy?.startsWith('-'))
+    refuse('orderBy', orderBy, "leave out the '-' and set order to desc")
+  for (const name of ['from', 'to'] as const) {
+    if (options[name] === undefined || typeof options[name] === 'bigint') continue
+    refuse(name, options[name], 'use whole nanoseconds since the epoch')
+  }
+  if (after === undefined) return
+  if (typeof after?.created !== 'bigint' || typeof after.path !== 'string') {
+    refuse('after', after, 'use an entry of the list')
+  }
+}
+
+function clausesOf(where: unknown, refuse: Refuse): Clause[] {
+  if (!isRecord(where)) refuse('where', where, 'use an object with conditions by member')
+  const clauses = Object.entries(where).flatMap(([member, given]) => {
+    assertMember('where', member, refuse)
+    const operators = Object.entries(isRecord(given) ? given : { eq: given })
+    if (operators.length === 0) refuse(`where.${member}`, '{}', 'give it a value or an operator')
+    return operators.map(([operator, operand]) => clauseOf(member, operator, operand, refuse))
+  })
+  if (clauses.length <= MAX_CONDITIONS) return clauses
+  return refuse('where', `${clauses.length} conditions`, `use at most ${MAX_CONDITIONS}`)
+}
+
+function clauseOf(member: string, word: string, given: unknown, refuse: Refuse): Clause {
+  const name = `where.${member}`
+  if (!Object.hasOwn(OPERATORS, word)) {
+    refuse(name, word, `use ${Object.keys(OPERATORS).join(', ')}; or a dot for a nested member`)
+  }
+  const operator = word as keyof Operators
+  const { takes, test } = OPERATORS[operator]
+  const values: unknown = operator === 'in' ? given : [given]
+  if (!Array.isArray(values) || values.length > MAX_VALUES) {
+    refuse(name, given, `'in' takes a list of at most ${MAX_VALUES} values`)
+  }
+  const operands = Array.from(values, (value: unknown) => {
+    if (!takes.includes(value === null ? 'null' : typeof value) || Number.isNaN(value)) {
+      refuse(name, value, `'${operator}' takes a ${takes.join(' or ')}`)
+    }
+    // Only shorter texts compare with a key that was cut as they would with the whole text.
+    if (typeof value === 'string' && value.length >= MAX_KEY_CHARACTERS) {
+      refuse(name, value, `use fewer than ${MAX_KEY_CHARACTERS} characters`)
+    }
+    return keyOf(value)
+  })
+  return { member, operator, operands, holds: test(operands) }
+}
+
+function isRecord(value: unknown): value is Record<string, unknown> {
+  return Object.prototype.toString.call(value) === '[object Object]'
+}

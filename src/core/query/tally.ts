@@ -1,0 +1,67 @@
+import { COMPOSITE, compareKeys, type Fields, type Key } from './key.ts'
+import type { Count, CountOptions, Source, Total } from './options.ts'
+import { assertMember, type Refuse } from './query.ts'
+
+const MAX_GROUPS = 10_000
+
+/** Counts and sums entries, by group if that is asked for. */
+export class Tally {
+  readonly #options: CountOptions
+  readonly #refuse: Refuse
+  readonly #all = new Sum()
+  readonly #groups = new Map<Key, Sum>()
+
+  constructor(options: CountOptions, refuse: Refuse) {
+    assertMember('groupBy', options.groupBy, refuse)
+    assertMember('sum', options.sum, refuse)
+    this.#options = options
+    this.#refuse = refuse
+  }
+
+  add(fields: Fields): void {
+    const { groupBy, sum } = this.#options
+    const key = sum === undefined ? 0 : fields(sum)
+    const amount = typeof key === 'number' || typeof key === 'bigint' ? Number(key) : 0
+    this.#all.add(amount)
+    if (groupBy === undefined) return
+    const value = fields(groupBy)
+    if (!this.#groups.has(value)) this.#groups.set(value, new Sum())
+    this.#groups.get(value)!.add(amount)
+    if (this.#groups.size <= MAX_GROUPS) return
+    this.#refuse('groupBy', groupBy, `it has more than ${MAX_GROUPS} values; narrow it with where`)
+  }
+
+  result(source: Source): Count {
+    const total = this.#total(this.#all)
+    if (this.#options.groupBy === undefined) return { ...total, source }
+    const groups = [...this.#groups]
+      .sort(([a], [b]) => compareKeys(a, b))
+      .map(([key, sum]) => ({
+        ...(key !== undefined && { value: key === COMPOSITE ? {} : key }),
+        ...this.#total(sum),
+      }))
+    return { ...total, groups, source }
+  }
+
+  #total({ count, rounded, error }: Sum): Total {
+    if (this.#options.sum === undefined) return { count }
+    if (Number.isFinite(rounded)) return { count, sum: rounded + error }
+    return this.#refuse('sum', this.#options.sum, 'it is too large for a number')
+  }
+}
+
+/** Carries rounding errors along, so that they don't pile up. After: Neumaier's compensated summation. */
+class Sum {
+  count = 0
+  rounded = 0
+  error = 0
+
+  add(amount: number): void {
+    const before = this.rounded
+    const after = before + amount
+    this.error +=
+      Math.abs(before) >= Math.abs(amount) ? before - after + amount : amount - after + before
+    this.rounded = after
+    this.count++
+  }
+}

@@ -1,0 +1,50 @@
+import { jsonOf } from '../value.ts'
+import type { CountOptions, ListOptions } from './options.ts'
+
+// A target is a path or glob with its options in one text: the glob, a line feed, and JSON. It names shared watches
+// and kept copies, and goes to the node as the path of a request. No path holds a line feed, so a node that knows no
+// options refuses the request instead of answering with the whole list.
+
+/** @throws TypeError if an option has no form in JSON */
+export function targetOf(pattern: string, options: ListOptions & CountOptions = {}): string {
+  const given = Object.entries(withPlace(options)).filter(([, value]) => value !== undefined)
+  return given.length === 0 ? pattern : `${pattern}\n${exactJson(Object.fromEntries(given))}`
+}
+
+/** The path or glob of a target. */
+export function patternOf(target: string): string {
+  return target.split('\n{', 1)[0]!
+}
+
+/** Cuts the entry of `after` down to its place in the order. */
+export function withPlace(options: ListOptions): ListOptions {
+  const { after, orderBy } = options
+  if (!after) return options
+  const { path, created, data } = after
+  const key = typeof orderBy === 'string' ? memberOf(data, orderBy) : undefined
+  const place = { path, created, ...(key !== undefined && { key: isObject(key) ? {} : key }) }
+  return { ...options, after: place }
+}
+
+/** Reads a member of plain data. Arrays have none. */
+export function memberOf(data: unknown, member: string): unknown {
+  for (const name of member.split('.')) {
+    data =
+      isObject(data) && !Array.isArray(data) && Object.hasOwn(data, name) ? data[name] : undefined
+  }
+  return data
+}
+
+/** Writes bigints in full, and members in order: equal options give the same text. */
+export function exactJson(value: unknown): string {
+  if (typeof value === 'bigint') return `${value}`
+  if (value === Infinity || value === -Infinity) return `${Math.sign(value)}e999`
+  if (Array.isArray(value)) return `[${Array.from(value, exactJson).join()}]`
+  if (!isObject(value) || Object.keys(value).length === 0) return jsonOf(value)
+  const names = Object.keys(value).sort()
+  return `{${names.map((name) => `${jsonOf(name)}:${exactJson(value[name])}`).join()}}`
+}
+
+function isObject(value: unknown): value is Record<string, unknown> {
+  return typeof value === 'object' && value !== null
+}

@@ -1,0 +1,71 @@
+import { skerryError } from '../errors.ts'
+import type { Where } from './options.ts'
+import { parseExact } from './parse.ts'
+import { OPERATORS } from './query.ts'
+
+/** The header of a list or count that names its source. */
+export const SOURCE_HEADER = 'skerry-source'
+
+const SIGNS: Readonly<Record<string, string>> = {
+  ...{ ':': 'eq', '=': 'eq', '==': 'eq' },
+  ...{ '<': 'lt', '<=': 'lte', '>': 'gt', '>=': 'gte' },
+}
+
+/** Operators of other systems. They are refused, since as the start of a text they would silently find nothing. */
+const FOREIGN = [
+  'ne',
+  'neq',
+  'not',
+  'nin',
+  'le',
+  'ge',
+  'like',
+  'contains',
+  'endsWith',
+  'startswith',
+]
+
+const WORDS = [...Object.keys(OPERATORS), ...FOREIGN].join('|')
+const CONDITION = new RegExp(`^([^:<>=!]+)(?::(${WORDS}):|([<>=]=?|:))(.*)$`, 's')
+const LITERAL = /^(true|false|null|-?(0|[1-9]\d*)(\.\d+)?)$/
+const ELEMENT = /\s*"(?:[^"\\]|\\.)*"|[^,]+/g
+
+/** @throws SKERRY_RANGE_INVALID */
+export function invalidRange(name: string, value: unknown, why: string): never {
+  const isObject = typeof value === 'object' && value !== null
+  throw skerryError('RANGE_INVALID', name, isObject ? 'this object or list' : value, why)
+}
+
+/**
+ * Reads conditions as URLs and the command line spell them: `group:tea`, `stock:lt:5`, `stock<5`, or one JSON object.
+ * @throws SKERRY_RANGE_INVALID
+ */
+export function whereOf(conditions: readonly string[]): Where {
+  if (conditions.some((text) => text.startsWith('{'))) {
+    return parseExact('where', conditions.join(), invalidRange) as Where
+  }
+  const where = new Map<string, object>()
+  for (const text of conditions) {
+    const [, name, word, sign, rest] =
+      CONDITION.exec(text.replace(/^[^:]+:exists$/, '$&:true')) ?? []
+    if (name === undefined) invalidRange('where', text, 'write it as group:tea or stock:lt:5')
+    const [operator, operand] = operationOf(word ?? SIGNS[sign!]!, rest!.trim())
+    const others = where.get(name.trim()) ?? {}
+    if (operator in others)
+      invalidRange('where', text, 'give it once; for several values use in:a,b')
+    where.set(name.trim(), { ...others, [operator]: operand })
+  }
+  return Object.fromEntries(where)
+}
+
+function operationOf(operator: string, text: string): [operator: string, operand: unknown] {
+  if (operator === 'eq') return ['in', readings(text)]
+  if (operator !== 'in') return [operator, readings(text).at(operator === 'startsWith' ? -1 : 0)]
+  return ['in', (text.match(ELEMENT) ?? []).flatMap((element) => readings(element.trim()))]
+}
+
+/** A URL has no types: `5` stands for the number and for the text, `"5"` only for the text. */
+function readings(text: string): unknown[] {
+  if (text.startsWith('"')) return [parseExact('where', text, invalidRange)]
+  return LITERAL.test(text) ? [parseExact('where', text, invalidRange), text] : [text]
+}

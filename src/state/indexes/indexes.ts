@@ -1,0 +1,71 @@
+import { covers } from '../../core/path.ts'
+import { PATH } from '../../core/query/key.ts'
+import type { EntryStore } from '../../store/entry-store.ts'
+import type { StateOptions } from '../options.ts'
+import { Index, type IndexStatus } from './index.ts'
+
+/** The longest wait for the commits of other servers that share the store. */
+const CATCH_UP_MS = 1000
+
+/** The indexes of a state: one for each glob of the options `index` and `unique`. */
+export class Indexes {
+  readonly all: readonly Index[]
+  readonly close: () => void
+  readonly #store: EntryStore
+  readonly #env: StateOptions['env']
+
+  constructor({ store, env, index = {}, unique = {}, maxIndexBytes = Infinity }: StateOptions) {
+    this.#store = store
+    this.#env = env
+    const hasRoom = () => this.all.reduce((sum, { rows }) => sum + rows.bytes, 0) <= maxIndexBytes
+    const [indexed, uniques] = [new Map(Object.entries(index)), new Map(Object.entries(unique))]
+    this.all = Object.keys({ ...index, ...unique }).map((pattern) => {
+      const unique = uniques.get(pattern) ?? []
+      const named = new Set([...(indexed.get(pattern) ?? []), ...unique])
+      const members = [...named].filter((member) => member !== PATH)
+      return new Index({ pattern, members, unique }, store, env, hasRoom)
+    })
+    this.close =
+      this.all.length === 0
+        ? () => undefined
+        : store.watch((commit) => this.all.forEach((each) => each.follow(commit)))
+  }
+
+  status(): IndexStatus[] {
+    return this.all.map((index) => index.status())
+  }
+
+  /** The index of the glob with most of these members. */
+  best(glob: string, members: readonly string[]): Index | undefined {
+    const score = ({ rows }: Index): number => members.filter((member) => rows.has(member)).length
+    return this.all
+      .filter(({ definition, state }) => state !== 'too-large' && covers(definition.pattern, glob))
+      .sort((a, b) => score(b) - score(a) || a.rows.size - b.rows.size)[0]
+  }
+
+  /** Resolves to true once the index has every write that was acknowledged before the call. */
+  async isCurrent(index: Index): Promise<boolean> {
+    await index.built()
+    return (await this.caughtUp()) && index.state === 'ready'
+  }
+
+  /** Waits until listeners have heard of all commits so far; false if that takes too long. */
+  async caughtUp(): Promise<boolean> {
+    const store = this.#store
+    // Only a store outside of the process can be ahead of its feed.
+    if (store.readNow !== undefined) return true
+    // The listing of any path tells the store's newest number.
+    const { seq } = await store.list('_')
+    if (store.seq >= seq) return true
+    await new Promise<void>((resolve) => {
+      const end = (): void => {
+        cancel()
+        unwatch()
+        resolve()
+      }
+      const cancel = this.#env.setTimer(CATCH_UP_MS, end)
+      const unwatch = store.watch(() => store.seq >= seq && end())
+    })
+    return store.seq >= seq
+  }
+}

@@ -1,0 +1,74 @@
+import type { Entry } from '../../core/entry.ts'
+import { matches } from '../../core/path.ts'
+import { fieldsOf } from '../../core/query/fields.ts'
+import type { Key } from '../../core/query/key.ts'
+import type { Query } from '../../core/query/query.ts'
+import { isEquality } from '../indexes/rows.ts'
+import type { View } from './view.ts'
+
+/** The views of one glob that ask for values of one member, by these values. */
+interface Table {
+  readonly glob: string
+  /** Undefined for views without such a condition, which all lie under the key undefined. */
+  readonly member: string | undefined
+  readonly views: Map<Key, Set<View>>
+}
+
+interface Route {
+  readonly query: Query | undefined
+  readonly name: string
+  readonly keys: readonly Key[]
+}
+
+/** Finds the views of globs that an entry belongs to. Any number of views for values of one member cost one look-up. */
+export class Router {
+  readonly #tables = new Map<string, Table>()
+  readonly #routes = new Map<View, Route>()
+
+  /** @param query undefined for a view that needs every change of its glob */
+  add(view: View, query: Query | undefined): void {
+    const glob = view.pattern
+    const nameOf = (member = ''): string => `${glob}\n${member}`
+    const crowd = (member: string, [key]: readonly Key[]): number =>
+      this.#tables.get(nameOf(member))?.views.get(key)?.size ?? 0
+    // Of `{ open: true, customer: 7 }`, the value that fewer views share tells them apart better.
+    const [clause] = (query?.clauses ?? [])
+      .filter((each) => isEquality(each) && each.operands.length > 0)
+      .sort((a, b) => crowd(a.member, a.operands) - crowd(b.member, b.operands))
+    const { member, operands: keys = [undefined] } = clause ?? {}
+    const name = nameOf(member)
+    const table: Table = this.#tables.get(name) ?? { glob, member, views: new Map() }
+    this.#tables.set(name, table)
+    for (const key of keys)
+      table.views.set(key, (table.views.get(key) ?? new Set<View>()).add(view))
+    this.#routes.set(view, { query, name, keys })
+  }
+
+  delete(view: View): void {
+    const route = this.#routes.get(view)
+    if (route === undefined) return
+    this.#routes.delete(view)
+    const { views } = this.#tables.get(route.name)!
+    for (const key of route.keys) {
+      views.get(key)?.delete(view)
+      if (views.get(key)?.size === 0) views.delete(key)
+    }
+    if (views.size === 0) this.#tables.delete(route.name)
+  }
+
+  /** Shows the views whose conditions this version of an entry meets. */
+  byEntry(entry: Entry, visitor: (view: View) => void): void {
+    const fields = fieldsOf(entry)
+    for (const { glob, member, views } of this.#tables.values()) {
+      if (!matches(glob, entry.path)) continue
+      for (const view of views.get(member === undefined ? undefined : fields(member)) ?? []) {
+        if (this.#routes.get(view)!.query?.accepts(entry, fields) !== false) visitor(view)
+      }
+    }
+  }
+
+  /** Shows all views that may hold the path. */
+  byPath(path: string, visitor: (view: View) => void): void {
+    for (const view of this.#routes.keys()) if (matches(view.pattern, path)) visitor(view)
+  }
+}

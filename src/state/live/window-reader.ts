@@ -1,0 +1,72 @@
+import type { Entry } from '../../core/entry.ts'
+import type { Env } from '../../core/env.ts'
+import { skerryError } from '../../core/errors.ts'
+import type { Query } from '../../core/query/query.ts'
+import { Turns } from '../../core/turns.ts'
+import type { Search } from '../reads/search.ts'
+import { Selection } from '../reads/selection.ts'
+import { Timeline } from '../reads/timeline.ts'
+import { admitted, Window } from './window.ts'
+
+/** Reads the lists that views of queries begin with. */
+export class WindowReader {
+  readonly #search: Search
+  readonly #env: Env
+  readonly #maxCharacters: number
+  /** The end of each lane, which hands the lane's turns on. */
+  readonly #lanes = new Map<string, Promise<Turns>>()
+
+  constructor(search: Search, env: Env, maxCharacters: number) {
+    this.#search = search
+    this.#env = env
+    this.#maxCharacters = maxCharacters
+  }
+
+  /**
+   * Runs the fills of a glob one after the other, since a thousand at once would each take a turn of the event loop.
+   * Those by an index don't wait for scans.
+   */
+  inLane(glob: string, query: Query, fill: () => Promise<void>): Promise<void> {
+    const lane = `${glob}\n${this.#search.indexFor(glob, query) === undefined}`
+    const before = this.#lanes.get(lane) ?? Promise.resolve(new Turns(this.#env))
+    const filled = before.then(async (turns) => {
+      if (turns.isOver) await turns.next()
+      await fill()
+    })
+    const end = (): Promise<Turns> => {
+      if (this.#lanes.get(lane) === ended) this.#lanes.delete(lane)
+      return before
+    }
+    const ended = filled.then(end, end)
+    this.#lanes.set(lane, ended)
+    return filled
+  }
+
+  /**
+   * The entries may be of several moments: the view has to apply all changes that came meanwhile.
+   * @param reserve entries to hold behind the limit
+   * @throws SKERRY_WATCH_TOO_LARGE
+   */
+  async read(glob: string, query: Query, reserve: number): Promise<Window> {
+    const capacity = query.limit + reserve
+    const selection = new Selection(query.compare, capacity, this.#maxCharacters)
+    await this.#search.select(glob, query, selection)
+    const entries = selection.entries()
+    if (entries === undefined) throw skerryError('WATCH_TOO_LARGE', glob)
+    const turns = new Turns(this.#env)
+    const placed: Entry[] = []
+    await turns.each(entries.reverse(), (entry) => placed.push(admitted(query, entry)!))
+    const held = await Timeline.inTurns(placed, turns, query.compare)
+    await this.#search.indexes.caughtUp()
+    return new Window(query, held, { capacity, last: selection.last })
+  }
+}
+
+/** A window that holds all entries of its query, and so never has to be read again. */
+export function wholeWindow(query: Query, entries: readonly Entry[]): Window {
+  const held = new Timeline(
+    entries.flatMap((entry) => admitted(query, entry) ?? []),
+    query.compare,
+  )
+  return new Window(query, held, { capacity: Infinity, last: undefined })
+}

@@ -1,0 +1,203 @@
+import type { Entry } from '../../core/entry.ts'
+import type { Env } from '../../core/env.ts'
+import { SkerryError } from '../../core/errors.ts'
+import { matches } from '../../core/path.ts'
+import { fieldsOf } from '../../core/query/fields.ts'
+import type { Fields } from '../../core/query/key.ts'
+import type { Source } from '../../core/query/options.ts'
+import type { Place, Query } from '../../core/query/query.ts'
+import { Turns } from '../../core/turns.ts'
+import type { EntryStore } from '../../store/entry-store.ts'
+import type { Index } from '../indexes/index.ts'
+import type { Indexes } from '../indexes/indexes.ts'
+import type { Row, Rows } from '../indexes/rows.ts'
+import type { Rules } from '../rules/rules.ts'
+import { stretchOf } from './range.ts'
+import { Selection } from './selection.ts'
+import { newestFirst } from './timeline.ts'
+
+/** Up to so many entries are read one by one, in their order; more are found sooner by going through all. */
+const MAX_ONE_BY_ONE = 10_000
+
+/** So many entries are asked for at once from a store outside of the process. */
+const READS_AT_ONCE = 32
+
+/** Finds the entries of a query as readers see them: by an index, in the order of creation, or by a scan. */
+export class Search {
+  readonly indexes: Indexes
+  readonly #store: EntryStore
+  readonly #env: Env
+  readonly #rules: Rules
+
+  constructor(store: EntryStore, env: Env, rules: Rules, indexes: Indexes) {
+    this.#store = store
+    this.#env = env
+    this.#rules = rules
+    this.indexes = indexes
+  }
+
+  /** Fills the selection with the first entries of the query. */
+  async select(glob: string, query: Query, selection: Selection): Promise<Source> {
+    const add = (entry: Entry): void => {
+      const fields = fieldsOf(entry)
+      if (query.accepts(entry, fields)) selection.add(query.placeOf(entry, fields), entry)
+    }
+    const { orderBy } = query.options
+    const index = this.indexFor(glob, query)
+    if (index !== undefined && (await this.indexes.isCurrent(index))) {
+      const { places, isOrdered } = await this.#places(glob, query, index.rows)
+      // An entry may have moved since its row was read, so the row's place decides when to stop.
+      const isDone = (next: Place): boolean =>
+        isOrdered && selection.hasMore && query.compare(next, selection.last!) > 0
+      await this.#read(places, add, isDone)
+      return 'index'
+    }
+    const isByCreation = orderBy === undefined && query.limit <= MAX_ONE_BY_ONE
+    const comparesEntries = this.#rules.reader(glob)?.comparesEntries === true
+    if (isByCreation && !comparesEntries && this.#store.creations?.covers(glob) === true) {
+      // Those of one moment come in any order, so the last moment is read to its end.
+      await this.#byCreation(
+        glob,
+        query,
+        add,
+        ({ created }) => selection.hasMore && created !== selection.last!.created,
+      )
+      return query.clauses.length === 0 ? 'index' : 'scan'
+    }
+    await this.scan(glob, add)
+    return 'scan'
+  }
+
+  /** Shows these members of each entry of the query. No entry is read if an index has all members. */
+  async each(
+    glob: string,
+    query: Query,
+    members: readonly string[],
+    visitor: (fields: Fields) => void,
+  ): Promise<Source> {
+    const take = (place: Place, fields: Fields): void => {
+      if (query.accepts(place, fields)) visitor(fields)
+    }
+    const add = (entry: Entry): void => take(entry, fieldsOf(entry))
+    const needed = [...members, ...query.clauses.map(({ member }) => member)]
+    const best = this.#best(glob, needed)
+    const isCovered = needed.every((member) => best?.rows.has(member))
+    const index = isCovered ? best : this.indexFor(glob, query)
+    if (index === undefined || !(await this.indexes.isCurrent(index))) {
+      await this.scan(glob, add)
+      return 'scan'
+    }
+    const { rows } = index
+    const found = sifted(glob, query, rows, rows.candidates(query).rows)
+    if (isCovered) await this.#inTurns(found, (row) => take(row, rows.fieldsOf(row)))
+    else await this.#read(found, add, () => false)
+    return 'index'
+  }
+
+  /** Goes through all that readers see; only filters that compare entries need all of them at once. */
+  async scan(pattern: string, visitor: (entry: Entry) => void): Promise<void> {
+    const reader = this.#rules.reader(pattern)
+    if (reader?.comparesEntries === true) {
+      const { entries } = await this.#store.list(pattern)
+      return this.#inTurns(reader.all(entries.sort(newestFirst)), visitor)
+    }
+    const show = (entry: Entry): void => {
+      const shown = reader === undefined ? entry : reader.one(entry)
+      if (shown !== undefined) visitor(shown)
+    }
+    await this.#store.visit(pattern, show, new Turns(this.#env))
+  }
+
+  /** The index that has a member of the conditions, or the order of a page. */
+  indexFor(glob: string, { clauses, options: { orderBy }, limit }: Query): Index | undefined {
+    const members = clauses.map(({ member }) => member)
+    if (orderBy !== undefined && limit < Infinity) members.push(orderBy)
+    const index = this.#best(glob, members)
+    return members.some((member) => index?.rows.has(member)) ? index : undefined
+  }
+
+  /** An index has stored values, so it can't answer where a read filter may show others. */
+  #best(glob: string, members: readonly string[]): Index | undefined {
+    return this.#rules.reader(glob) === undefined ? this.indexes.best(glob, members) : undefined
+  }
+
+  /** The places of the candidates. For a page they are put in order, so that only the first ones have to be read. */
+  async #places(glob: string, query: Query, rows: Rows) {
+    const { orderBy, after } = query.options
+    const candidates = rows.candidates(query)
+    const found = sifted(glob, query, rows, candidates.rows)
+    if (query.limit === Infinity || (orderBy !== undefined && !rows.has(orderBy))) {
+      return { places: found, isOrdered: false }
+    }
+    const places = (function* () {
+      for (const row of found) {
+        const place = row && query.placeOf(row, rows.fieldsOf(row))
+        yield place && after && query.compare(place, after) <= 0 ? undefined : place
+      }
+    })()
+    if (candidates.isOrdered) return { places, isOrdered: true }
+    const sorted = new Selection(query.compare)
+    await this.#inTurns(places, (place) => sorted.add(place))
+    return { places: sorted.places(), isOrdered: true }
+  }
+
+  async #read(
+    places: Iterable<Place | undefined>,
+    visitor: (entry: Entry) => void,
+    isDone: (next: Place) => boolean,
+  ): Promise<void> {
+    const turns = new Turns(this.#env)
+    const atOnce = this.#store.readNow === undefined ? READS_AT_ONCE : 1
+    const paths: string[] = []
+    const read = async (): Promise<void> => {
+      const reads = paths.splice(0).map((path) => this.#store.read(path).catch(skipDamaged))
+      for (const entry of await Promise.all(reads)) if (entry !== undefined) visitor(entry)
+    }
+    for (const place of places) {
+      if (turns.isOver) await turns.next()
+      if (place === undefined) continue
+      if (isDone(place)) break
+      if (paths.push(place.path) === atOnce) await read()
+    }
+    await read()
+  }
+
+  async #byCreation(
+    glob: string,
+    query: Query,
+    visitor: (entry: Entry) => void,
+    isDone: (next: Place) => boolean,
+  ): Promise<void> {
+    const { creations, disk } = this.#store
+    if (disk?.reopening) await disk.reopening
+    const reader = this.#rules.reader(glob)
+    const turns = new Turns(this.#env)
+    for await (const entry of creations!.entries(glob, stretchOf(query))) {
+      if (isDone(entry)) break
+      const shown = reader === undefined ? entry : reader.one(entry)
+      if (shown !== undefined) visitor(shown)
+      if (turns.isOver) await turns.next()
+    }
+  }
+
+  #inTurns<T>(items: Iterable<T | undefined>, visitor: (item: T) => void): Promise<void> {
+    return new Turns(this.#env).each(items, (item) => item !== undefined && visitor(item))
+  }
+}
+
+/** Tests rows as far as the index can. A row that fails yields undefined, so that the reader can end its turn. */
+function* sifted(glob: string, query: Query, rows: Rows, candidates: Iterable<Row>) {
+  const clauses = query.clauses.filter(({ member }) => rows.has(member))
+  for (const row of candidates) {
+    const fields = rows.fieldsOf(row)
+    const passes =
+      query.isInPeriod(row) && clauses.every(({ member, holds }) => holds(fields(member)))
+    yield passes && matches(glob, row.path) ? row : undefined
+  }
+}
+
+/** Lists leave damaged entries out, as scans do. */
+function skipDamaged(error: unknown): undefined {
+  if (error instanceof SkerryError && error.code === 'SKERRY_ENTRY_DAMAGED') return undefined
+  throw error
+}

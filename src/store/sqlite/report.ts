@@ -1,0 +1,40 @@
+import { statSync } from 'node:fs'
+import { join } from 'node:path'
+import { messageOf, skerryErrorFrom } from '../../core/errors.ts'
+import { connect, type Row } from './driver.ts'
+import { DATABASE } from './schema.ts'
+
+/**
+ * Runs one SQL statement on the database of a running or stopped node, read-only and on one snapshot. Rights and read
+ * filters don't apply. It holds up the event loop, so don't call it in the process of a node.
+ * @param data a data directory, or a database file
+ * @returns the names of the columns, then each row; integers are bigints
+ * @throws SKERRY_FILE_FAILED, SKERRY_SQL_FAILED
+ * @example const [columns, ...rows] = readSql('./data', 'select count(*) from entries')
+ */
+export function* readSql(data: string, sql: string): Generator<Row, void> {
+  const connection = open(data)
+  try {
+    const statement = connection.database.prepare(sql)
+    // SQLite would ignore the rest.
+    const rest = sql.slice(statement.sourceSQL.length).replace(/--.*|\/\*[^]*?\*\/|[\s;]/g, '')
+    if (rest !== '') throw new Error('another one follows it')
+    yield statement.columns().map(({ name }) => name)
+    yield* connection.rows(sql)
+  } catch (error) {
+    throw skerryErrorFrom(error, 'SQL_FAILED', messageOf(error))
+  } finally {
+    connection.close()
+  }
+}
+
+function open(data: string) {
+  let file = data
+  try {
+    if (statSync(data).isDirectory()) file = join(data, DATABASE)
+    return connect(file, true)
+  } catch (error) {
+    const why = `${messageOf(error)}; name the data directory of a node that this release has run on`
+    throw skerryErrorFrom(error, 'FILE_FAILED', file, why)
+  }
+}

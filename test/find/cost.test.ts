@@ -1,0 +1,117 @@
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { Watcher } from '../../sim/watcher.ts'
+import { Query } from '../../src/core/query/query.ts'
+import type { StateOptions } from '../../src/state/options.ts'
+import type { Range } from '../../src/state/reads/range.ts'
+import { State } from '../../src/state/state.ts'
+import { LocalStore } from '../../src/store/local.ts'
+import { MemoryEngine } from '../../src/store/memory.ts'
+import { ManualEnv } from '../state/manual-env.ts'
+import { names } from './shop.ts'
+
+async function filled(size: number, options: Partial<StateOptions> = {}) {
+  const env = new ManualEnv()
+  const store = await LocalStore.open(new MemoryEngine(), env)
+  await store.write(
+    Array.from({ length: size }, (_, n) => ({
+      path: `x/${n}`,
+      decide: () => `{"n":${n},"open":true}`,
+    })),
+  )
+  const state = new State({ store, env, index: { 'x/*': ['open', 'n'] }, ...options })
+  onTestFinished(() => void vi.restoreAllMocks())
+  const watch = (range: Range): Watcher => {
+    const watcher = new Watcher()
+    state.watch('x/*', watcher, undefined, range)
+    return watcher
+  }
+  return { env, store, state, watch }
+}
+
+test('an index is built in the background, and then only the entries of an answer are read', async () => {
+  const { store, state } = await filled(3000)
+  expect(state.indexes()).toMatchObject([{ pattern: 'x/*', state: 'building' }])
+  await state.count('x/*')
+  expect(state.indexes()).toMatchObject([{ state: 'ready', entries: 3000 }])
+  const [read, visit] = [vi.spyOn(store, 'read'), vi.spyOn(store, 'visit')]
+  const reads = async (asked: Promise<unknown>) =>
+    asked.then(() => read.mock.calls.splice(0).length)
+  expect(await reads(state.count('x/*', { groupBy: 'open', sum: 'n' }))).toBe(0)
+  expect(await reads(state.list('x/*', { where: { open: true, n: 7 } }))).toBe(1)
+  for (const orderBy of [undefined, 'n', '$path']) {
+    // One more tells that there is a next page.
+    expect(await reads(state.list('x/*', { where: { open: true }, orderBy, limit: 10 }))).toBe(11)
+  }
+  expect(visit).not.toHaveBeenCalled()
+})
+
+test('lists scan while an index is too large, and one that failed is built again', async () => {
+  const where = { n: 7 }
+  const small = await filled(100, { maxIndexBytes: 5000 })
+  const found = await small.state.list('x/*', { where })
+  expect([found.length, found.source]).toEqual([1, 'scan'])
+  expect(small.state.indexes()).toMatchObject([{ state: 'too-large', bytes: 0 }])
+  const { store, env } = small
+  vi.spyOn(store, 'visit').mockRejectedValueOnce(new Error('the disk is away'))
+  const state = new State({ store, env, index: { 'x/*': ['n'] } })
+  await expect
+    .poll(() => state.indexes())
+    .toMatchObject([{ state: 'failed', error: 'the disk is away' }])
+  expect((await state.list('x/*', { where })).source).toBe('index')
+})
+
+test('a change is tested only against the views of its values, among 10,000', async () => {
+  const { state, watch } = await filled(10)
+  const watchers = Array.from({ length: 10_000 }, (_, n) => watch({ where: { open: true, n } }))
+  await watchers.at(-1)!.frames(1)
+  watch({ where: { n: { eq: 3 }, open: true } })
+  expect(state.watched).toBe(10_000)
+  const accepts = vi.spyOn(Query.prototype, 'accepts')
+  await state.patch('x/3', '{"n":9000}')
+  expect(accepts.mock.calls.length).toBeLessThan(10)
+  expect(watchers.filter(({ texts }) => texts.length > 1).map(({ copy }) => names(copy))).toEqual([
+    '',
+    '3',
+  ])
+})
+
+test('a watch with a limit reads again when its reserve is used up, and never shows a short list', async () => {
+  const { state, watch } = await filled(200)
+  const watcher = watch({ orderBy: 'n', limit: 3 })
+  for (let n = 0; n < 100; n++) {
+    await watcher.frames(n + 1)
+    expect(names(watcher.copy)).toBe(`${n} ${n + 1} ${n + 2}`)
+    await (n % 2 === 0 ? state.delete(`x/${n}`) : state.patch(`x/${n}`, `{"n":${1000 + n}}`))
+  }
+  expect(watcher.texts.filter((text) => text.startsWith('{"snapshot":true'))).toHaveLength(4)
+})
+
+test('the newest of a list that is too long to be watched can be, but not parts without end', async () => {
+  const { watch } = await filled(1000, { maxWatchedCharacters: 80_000 })
+  const [whole, newest] = [watch({ where: { open: true } }), watch({ limit: 100 })]
+  await newest.frames(1)
+  const parts = Array.from({ length: 9 }, (_, n) => watch({ limit: 101 + n }))
+  await expect
+    .poll(() => [whole.reason, newest.reason, parts.at(-1)!.reason])
+    .toEqual(['large', undefined, 'large'])
+})
+
+test.each<Range>([
+  { where: { other: 1 } },
+  { where: { other: 1 }, limit: 1 },
+  { where: { open: true, other: 1 } },
+  { where: { open: true }, limit: 1 },
+  { where: { open: true }, to: 1n },
+])('others get their turn during %o', async (range) => {
+  const { env, state } = await filled(800)
+  await state.count('x/*')
+  let ms = 0
+  env.monotonicMs = () => ms++
+  const timer = vi.spyOn(env, 'setTimer').mockImplementation((_, next) => {
+    queueMicrotask(next)
+    return () => undefined
+  })
+  await state.list('x/*', range)
+  // Each entry takes a millisecond, and a turn eight.
+  expect(timer.mock.calls.length).toBeGreaterThanOrEqual(100)
+})

@@ -1,0 +1,117 @@
+import fc from 'fast-check'
+import type { Entry } from '../../src/core/entry.ts'
+import type { Operators } from '../../src/core/query/options.ts'
+import type { Range } from '../../src/state/reads/range.ts'
+
+// Queries in plain JavaScript, without code of the product. Values come from a table in the documented order.
+
+const OBJECT = {}
+const LONG = 'z'.repeat(1024)
+
+/** Each value, and its spellings in JSON. */
+const VALUES: readonly (readonly [unknown, ...string[]])[] = [
+  [undefined],
+  [null, 'null'],
+  [false, 'false'],
+  [true, 'true'],
+  [-1.5, '-1.5', '-15e-1'],
+  [0, '0', '-0', '0.0'],
+  [1, '1', '1.0', '10e-1'],
+  [10, '10', '1E1'],
+  [9007199254740992n, '9007199254740992'],
+  [9007199254740993n, '9007199254740993'],
+  [10n ** 20n, '1e20', '100000000000000000000'],
+  ['', '""'],
+  ['1', '"1"'],
+  ['a', '"a"', '"\\u0061"'],
+  ['a"}', '"a\\"}"'],
+  [LONG, `"${LONG}a"`, `"${LONG}b"`],
+  ['😀', '"😀"', '"\\ud83d\\ude00"'],
+  ['\uffff', '"\\uffff"'],
+  [OBJECT, '{"a":1}', '[1]'],
+]
+const ORDER = VALUES.map(([value]) => value)
+const MEMBERS = ['a', 'b', 'c.d']
+
+/** The members of each text that was made. */
+const made = new Map<string, Record<string, unknown>>()
+
+const spelled = fc.tuple(fc.constantFrom(...VALUES), fc.nat()).map(([[value, ...texts], n]) => {
+  return { value, json: texts[n % texts.length] }
+})
+
+export const anyData = fc.oneof(
+  {
+    weight: 1,
+    arbitrary: fc.constantFrom('1', 'null', '"a"', '[{"a":1}]', '{"c":[1]}', '{"c.d":1}'),
+  },
+  {
+    weight: 9,
+    arbitrary: fc.tuple(spelled, spelled, spelled, fc.boolean()).map(([a, b, d, isTwice]) => {
+      const parts = [
+        isTwice && a.json && '"a":"the first of two"',
+        b.json && `"\\u0062" : ${b.json}`,
+        d.json && `"c":{"a":2,"d":${d.json}}`,
+        a.json && `"a":${a.json}`,
+      ]
+      const text = ` { ${parts.filter(Boolean).join(',\n')} }`
+      made.set(text, { a: a.value, b: b.value, 'c.d': d.value })
+      return text
+    }),
+  },
+)
+
+const operands = ORDER.slice(1, -1).filter((value) => value !== LONG)
+const operand = fc.constantFrom(...operands)
+const bound = fc.constantFrom(...operands.slice(3))
+const operators = fc.oneof(
+  fc.record({ eq: operand }),
+  fc.record({ in: fc.array(operand, { maxLength: 9 }) }),
+  fc.dictionary(fc.constantFrom('lt', 'lte', 'gt', 'gte'), bound, { minKeys: 1, maxKeys: 2 }),
+  fc.record({ startsWith: fc.constantFrom('', 'a', 'z', 'x/1', '\ud83d') }),
+  fc.record({ exists: fc.boolean() }),
+)
+
+export const anyRange = fc.record({
+  where: fc.dictionary(fc.constantFrom(...MEMBERS, '$path'), operators, { maxKeys: 2 }),
+  orderBy: fc.constantFrom(undefined, ...MEMBERS, '$path'),
+  order: fc.constantFrom(undefined, 'asc', 'desc'),
+  limit: fc.constantFrom(undefined, 1, 3, 20),
+}) as fc.Arbitrary<Range>
+
+export function memberIn({ path, data }: Entry, member: string): unknown {
+  return member === '$path' ? path : made.get(data!)?.[member]
+}
+
+function holds(value: unknown, operator: string, given: unknown): boolean {
+  if (operator === 'eq') return value === given
+  if (operator === 'in') return (given as unknown[]).includes(value)
+  if (operator === 'exists') return (value !== undefined) === given
+  const [a, b] = [value as string, given as string]
+  if ((typeof a).replace('bigint', 'number') !== (typeof b).replace('bigint', 'number'))
+    return false
+  if (operator === 'startsWith') return a.startsWith(b)
+  return { lt: a < b, lte: a <= b, gt: a > b, gte: a >= b }[operator]!
+}
+
+export function answer(
+  all: readonly Entry[],
+  { where = {}, orderBy, order, limit }: Range,
+): Entry[] {
+  const found = all
+    .filter((entry) =>
+      Object.entries(where).every(([member, each]) =>
+        Object.entries(each as Operators).every(([op, given]) =>
+          holds(memberIn(entry, member), op, given),
+        ),
+      ),
+    )
+    .sort((a, b) => (a.path < b.path ? -1 : 1))
+  if (orderBy === undefined) {
+    return found
+      .sort((a, b) => Number(a.created - b.created) * (order === 'asc' ? 1 : -1))
+      .slice(0, limit)
+  }
+  found.sort((a, b) => ORDER.indexOf(memberIn(a, orderBy)) - ORDER.indexOf(memberIn(b, orderBy)))
+  return (order === 'desc' ? found.reverse() : found).slice(0, limit)
+}
