@@ -33,7 +33,11 @@ export function optionsIn(target: string, refuse: Refuse): TargetOptions | undef
   const unknown = Object.keys(options).find((name) => !NAMES.includes(name))
   if (unknown !== undefined) refuse('options', unknown, `use ${NAMES.join(', ')}`)
   const { from, to, after, orderBy } = options
-  const place = after && { ...after, created: asTime(after.created), key: keyAt(after, orderBy) }
+  const place: Place | undefined = after && {
+    ...after,
+    created: asTime(after.created),
+    key: keyAt(after, orderBy),
+  }
   return { ...options, from: asTime(from), to: asTime(to), after: place }
 }
 
