@@ -1,17 +1,8 @@
-/**
- * How fast does a new node fill up from a leader? Two processes, both disks durable. Beside it, in the
- * same run: the same rows copied from one LevelDB to another in synced batches of 1,000, in one process.
- */
-import { ClassicLevel } from 'classic-level'
+/** How fast does a new node fill up from a leader, and with how many bytes? Two processes, both disks durable. */
 import { randomBytes } from 'node:crypto'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { printRatio } from './lib/figures.ts'
 import { inStep, startNode, untilStatus } from './lib/node.ts'
 
 const ENTRIES = 50_000
-const BATCH = 1000
 
 function row(n: number): string {
   return JSON.stringify({ n, padding: randomBytes(85).toString('hex') })
@@ -41,41 +32,8 @@ async function ours(): Promise<{ perSecond: number; bytesEach: number }> {
   return { perSecond: ENTRIES / seconds, bytesEach: bytes / ENTRIES }
 }
 
-async function copy(): Promise<number> {
-  const dir = mkdtempSync(join(tmpdir(), 'skerry-bench-'))
-  const from = new ClassicLevel(join(dir, 'from'))
-  const to = new ClassicLevel(join(dir, 'to'))
-  for (let n = 0; n < ENTRIES; n += BATCH) {
-    const rows = Array.from({ length: BATCH }, (_, i) => n + i)
-    await from.batch(
-      rows.map((i) => ({ type: 'put', key: `rows/${i}`, value: row(i) })),
-      { sync: true },
-    )
-  }
-  const start = performance.now()
-  const iterator = from.iterator()
-  for (;;) {
-    const rows = await iterator.nextv(BATCH)
-    if (rows.length === 0) break
-    await to.batch(
-      rows.map(([key, value]) => ({ type: 'put', key, value })),
-      { sync: true },
-    )
-  }
-  await iterator.close()
-  const seconds = (performance.now() - start) / 1000
-  await from.close()
-  await to.close()
-  rmSync(dir, { recursive: true })
-  return ENTRIES / seconds
-}
-
-const theirs = await copy()
 const { perSecond, bytesEach } = await ours()
-printRatio(`first sync of ${ENTRIES.toLocaleString('en')} entries`, {
-  ours: perSecond,
-  theirs,
-  peer: 'LevelDB to LevelDB in one process',
-  unit: 'entries/s',
-})
+console.log(
+  `first sync of ${ENTRIES.toLocaleString('en')} entries: ${Math.round(perSecond)} a second`,
+)
 console.log(`bytes on the link for each entry of about 190 characters: ${Math.round(bytesEach)}`)

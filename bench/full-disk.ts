@@ -5,10 +5,11 @@
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync, statSync, readdirSync } from 'node:fs'
+import { mkdtempSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 
 const ROUNDS = Number(process.env['ROUNDS'] ?? 200)
@@ -55,14 +56,16 @@ async function write(): Promise<boolean> {
   return entry !== undefined && event !== undefined
 }
 
+async function writeUntilRefused(): Promise<true> {
+  while (await write());
+  return true
+}
+
 function limitFiles(pid: number, bytes: number | 'unlimited'): void {
   execFileSync('prlimit', [`--pid=${pid}`, `--fsize=${bytes}:unlimited`])
 }
 
-const logBytes = (): number =>
-  readdirSync(data)
-    .filter((name) => name.endsWith('.log'))
-    .reduce((sum, name) => sum + statSync(join(data, name)).size, 0)
+const logBytes = (): number => statSync(join(data, 'data.sqlite-wal')).size
 
 /** Counts the acknowledged entries and events that are gone, or older than acknowledged. */
 async function lost(): Promise<number> {
@@ -82,9 +85,13 @@ let losses = 0
 for (let round = 1; round <= ROUNDS; round++) {
   for (let i = 0; i < 5; i++) if (!(await write())) throw new Error('refused with room on the disk')
   limitFiles(node.pid!, logBytes() + Math.floor(Math.random() * 100_000))
-  while (await write());
+  // A write waits for the disk before it is refused. Most rounds free the disk during that wait.
+  const refused = writeUntilRefused()
+  while ((await fetch(`${url}/readyz`)).ok && !(await Promise.race([refused, sleep(20)])));
+  if (round % 10 === 0) await refused
   limitFiles(node.pid!, 'unlimited')
-  while (!(await fetch(`${url}/readyz`)).ok) await new Promise((resolve) => setTimeout(resolve, 20))
+  await refused
+  while (!(await fetch(`${url}/readyz`)).ok) await sleep(20)
   let after = 0
   while (after < 5) if (await write()) after++
   node.kill('SIGKILL')

@@ -4,14 +4,15 @@
  *
  * It prints the table, and writes the same to bench.json. `--write` puts it into docs/performance.md and README.md too,
  * `--entries 10000,100000` asks the questions with a size on other sizes, and `--only TEXT` asks only those whose name
- * has the text. Programs to compare with are found on the PATH.
+ * has the text. Programs to compare with are found on the PATH; the last commit on LevelDB is built from git.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { writeDataSet } from './lib/data-set.ts'
-import { startNode } from './lib/node.ts'
+import { buildEarlier, EARLIER } from './lib/earlier.ts'
+import { startBuild, startNode } from './lib/node.ts'
 import { isInstalled } from './lib/program.ts'
 import { backingUp, exporting, importing } from './table/copies.ts'
 import { firstSync } from './table/first-sync.ts'
@@ -19,6 +20,7 @@ import { globDelete } from './table/glob-delete.ts'
 import { idle } from './table/idle.ts'
 import { posts } from './table/posts.ts'
 import { machine, rowJson, tableOf, writeTable } from './table/print.ts'
+import { reads } from './table/reads.ts'
 import type { DataSet, Row } from './table/row.ts'
 import { seenElsewhere } from './table/seen-elsewhere.ts'
 import { socketWrites } from './table/socket-writes.ts'
@@ -31,7 +33,7 @@ const PROGRAMS = ['redis-server', 'etcd', 'nats-server']
 const QUESTIONS = { socketWrites, storeWrites, posts, seenElsewhere }
 
 /** The others, in their order: the first one brings the data, and the last one deletes some of it. */
-const SIZED = { importing, exporting, backingUp, firstSync, idle, subscription, globDelete }
+const SIZED = { importing, exporting, backingUp, firstSync, reads, idle, subscription, globDelete }
 
 const { values: flags } = parseArgs({
   args: process.argv.slice(2).filter((arg) => arg !== 'table'),
@@ -44,16 +46,18 @@ const { values: flags } = parseArgs({
 
 const start = performance.now()
 const missing = PROGRAMS.filter((program) => !isInstalled(program))
+const earlierCommand = buildEarlier()
+if (earlierCommand === undefined) missing.push(`commit ${EARLIER}`)
 const rows: Row[] = []
 const failures: string[] = []
 for (const [name, question] of Object.entries(QUESTIONS)) {
-  if (isAsked(name)) await answer(name, question())
+  if (isAsked(name)) await answer(name, question(earlierCommand))
 }
 if (Object.keys(SIZED).some(isAsked)) {
   for (const entries of flags.entries.split(',')) await askSized(Number(entries))
 }
 const seconds = Math.round((performance.now() - start) / 1000)
-const leftOut = missing.length > 0 ? ` Left out, as not on the PATH: ${missing.join(', ')}.` : ''
+const leftOut = missing.length > 0 ? ` Left out, as not found: ${missing.join(', ')}.` : ''
 const text = `${tableOf(rows)}\n\n${machine()}; ${seconds} s in all.${leftOut}`
 console.log(text)
 const found = { machine: machine(), seconds, missing, rows: rows.map(rowJson) }
@@ -83,11 +87,14 @@ async function askSized(entries: number): Promise<void> {
   const file = join(dir, 'data.ndjson')
   await writeDataSet(file, entries)
   const node = await startNode('--id', 'node')
-  const data: DataSet = { entries, file, dir, node }
+  const earlier =
+    earlierCommand === undefined ? undefined : await startBuild(earlierCommand, '--id', 'node')
+  const data: DataSet = { entries, file, dir, node, earlier }
   for (const [name, question] of Object.entries(SIZED)) {
     const isNeeded = name === importing.name
     if (isNeeded || isAsked(name)) await answer(`${name}, ${entries}`, question(data))
   }
   await data.node.stop()
+  await earlier?.stop()
   rmSync(dir, { recursive: true })
 }

@@ -17,9 +17,9 @@ export interface BareWrite {
   readonly data: unknown
 }
 
-/** Puts what clients send into LevelDB, with the keys that a node has of an entry, and answers once that is synced. */
+/** Appends what clients send to a log, and answers once that is synced. */
 async function writes(dir: string): Promise<Served> {
-  const write = await targets['steps']!(dir)
+  const write = await targets['log']!(dir)
   const take = async (socket: WebSocket, asked: readonly BareWrite[]): Promise<void> => {
     await Promise.all(asked.map(({ path, data }) => write(path, JSON.stringify(data))))
     socket.send(JSON.stringify(asked.map(({ id }) => id)))

@@ -32,6 +32,11 @@ export async function writeDataSet(file: string, entries: number): Promise<void>
   await once(target, 'close')
 }
 
+/** The path of an entry of {@link GROUP}. */
+export function groupPath(n: number): string {
+  return `g/${`${n}`.padStart(DIGITS, '0')}`
+}
+
 /** The group of the entry at that place of the file; 0 is its beginning and 1 its end. */
 function groupOf(place: number): string {
   if (place < GROUP.share) return 'g'

@@ -1,4 +1,3 @@
-import { ClassicLevel } from 'classic-level'
 import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -6,7 +5,7 @@ import { open } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { Writes } from './level-steps.ts'
+import { openDatabase } from '../../src/store/sqlite/driver.ts'
 import { elapsed } from './load.ts'
 import { builtStore } from './side.ts'
 
@@ -33,7 +32,7 @@ function grouped(commit: (group: [string, string][]) => Promise<unknown>): Targe
   }
 }
 
-/** The targets of durable writes: a log, bare LevelDB, LevelDB with the index keys of a node, and the store. */
+/** The targets of durable writes: a log, bare SQLite, and the store. */
 export const targets: Record<string, (dir: string) => Promise<Target>> = {
   log: async (dir) => {
     const file = await open(join(dir, 'log'), 'a')
@@ -42,24 +41,19 @@ export const targets: Record<string, (dir: string) => Promise<Target>> = {
       await file.datasync()
     })
   },
-  level: async (dir) => {
-    const level = new ClassicLevel(dir)
-    await level.open()
-    return grouped((group) =>
-      level.batch(
-        group.map(([key, value]) => ({ type: 'put', key, value })),
-        { sync: true },
-      ),
+  sqlite: async (dir) => {
+    const database = openDatabase(join(dir, 'bare.sqlite'))
+    database.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL')
+    database.exec('CREATE TABLE pairs (key TEXT PRIMARY KEY, value TEXT)')
+    const put = database.prepare(
+      'INSERT INTO pairs VALUES (?, ?) ON CONFLICT DO UPDATE SET value = excluded.value',
     )
-  },
-  steps: async (dir) => {
-    const level = new ClassicLevel(dir, { valueEncoding: 'view' })
-    await level.open()
-    const writes = new Writes()
     return grouped((group) => {
-      const batch = level.batch()
-      writes.put(batch, group)
-      return batch.write({ sync: true })
+      database.exec('BEGIN')
+      for (const pair of group) put.run(...pair)
+      database.exec('COMMIT')
+      // Timers need their turn.
+      return new Promise((resolve) => setImmediate(resolve))
     })
   },
   skerry: async (dir) => {

@@ -14,3 +14,8 @@ export function heldBytes(pid: number): number {
   const status = readFileSync(`/proc/${pid}/status`, 'utf8')
   return Number(/^RssAnon:\s+(\d+)/m.exec(status)![1]) * 1024
 }
+
+/** Bytes that a process has sent to the disk so far, without the journal of the file system (Linux). */
+export function writtenBytes(pid: number): number {
+  return Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))![1])
+}

@@ -1,29 +1,25 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { WebSocket } from 'ws'
 import { type BareWrite, connectBare, startBare } from '../lib/bare.ts'
 import { startEtcd } from '../lib/etcd.ts'
 import { NatsClient, startNats } from '../lib/nats.ts'
-import { startNode } from '../lib/node.ts'
+import { clientOf, type ServedNode, startBuild, startNode } from '../lib/node.ts'
 import { isInstalled } from '../lib/program.ts'
 import { type WriteOne, writeRates } from '../lib/rate.ts'
 import { startRedis } from '../lib/redis-watch.ts'
-import { builtClient } from '../lib/side.ts'
 import { figure } from './print.ts'
-import type { Row } from './row.ts'
+import { besideEarlier, type Row } from './row.ts'
 
-const BARE = 'bare Node: JSON over a WebSocket into such records in LevelDB'
+const BARE = 'bare Node: JSON over a WebSocket into a synced log'
 
 interface Writer {
   readonly write: WriteOne
   stop(): Promise<void>
 }
 
-async function skerry(): Promise<Writer> {
-  const node = await startNode()
-  const { connect } = await builtClient()
-  const client = connect(node.url, { WebSocket })
+async function skerry(node: ServedNode): Promise<Writer> {
+  const client = await clientOf(node)
   const stop = async (): Promise<void> => {
     await client.close()
     await node.stop()
@@ -49,13 +45,13 @@ async function nats(): Promise<Writer> {
   const servers = await startNats(1)
   const client = await NatsClient.connect(servers.ports[0]!)
   const stop = async (): Promise<void> => {
-    await client.close()
+    client.close()
     await servers.stop()
   }
   return { write: (key, value) => client.put(key, value), stop }
 }
 
-/** The least: JSON over the same socket, and LevelDB. Writes of a turn travel together, as the client sends them. */
+/** The least: JSON over the same socket, and a log. Writes of a turn travel together, as the client sends them. */
 async function bare(): Promise<Writer> {
   const side = await startBare('writes')
   const socket = await connectBare(side)
@@ -90,8 +86,9 @@ const peers = {
 } as const
 
 /** Measures durable writes of one client over its socket, with 64 under way. */
-export async function* socketWrites(): AsyncGenerator<Row> {
-  const writers = new Map([['skerry', await skerry()]])
+export async function* socketWrites(earlierCommand?: string): AsyncGenerator<Row> {
+  const writers = new Map([['skerry', await skerry(await startNode())]])
+  if (earlierCommand) writers.set('earlier', await skerry(await startBuild(earlierCommand)))
   for (const [program, [name, start]] of Object.entries(peers)) {
     if (isInstalled(program)) writers.set(name, await start())
   }
@@ -101,13 +98,15 @@ export async function* socketWrites(): AsyncGenerator<Row> {
   for (const writer of writers.values()) await writer.stop()
   const ours = rates.get('skerry')!
   const least = rates.get(BARE)!
-  rates.delete('skerry')
-  rates.delete(BARE)
-  yield {
+  const earlier = rates.get('earlier')
+  for (const name of ['skerry', 'earlier', BARE]) rates.delete(name)
+  const row: Row = {
     question: 'durable writes of one client over its socket, 64 at once',
     ...{ ours, unit: 'writes/s', peers: [...rates].map(([name, value]) => ({ name, value })) },
     bare: { name: BARE, value: least },
     headline: `One client gets ${figure(ours)} durable writes a second over its socket.`,
     ...(isInstalled('redis-server') && { goal: { bound: '≥', value: 0.6 } }),
   }
+  yield row
+  if (earlier !== undefined) yield besideEarlier(row, earlier, { bound: '≥', value: 0.8 })
 }
