@@ -2,6 +2,7 @@ import { Packr } from 'msgpackr'
 import { type Author, type AuthorFields, MAX_AUTHOR_LENGTH, withAuthor } from './author.ts'
 import { type Entry, NODE_ID } from './entry.ts'
 import { skerryError } from './errors.ts'
+import { assertJson } from './json.ts'
 import { isReserved, pathFault } from './path.ts'
 
 // MessagePack tuples: half the size of JSON, exact 64-bit integers, and fast. What comes from a disk
@@ -82,7 +83,7 @@ export function entryFault(entry: Entry): string | undefined {
   const fault = headFault(entry)
   if (fault !== undefined || entry.data === null) return fault
   try {
-    JSON.parse(entry.data)
+    assertJson(entry.data)
     return undefined
   } catch {
     return 'its data is not JSON'

@@ -7,7 +7,8 @@ export const MAX_JOINED = 100
 /** A message is closed once its texts have so many characters. */
 const MAX_CHARACTERS = 64 * 1024
 
-const LENGTHS = /^\d+(?: \d+)+\n/
+/** Bounded, since a regular expression overflows the stack at millions of repetitions. */
+const LENGTHS = /^\d+(?: \d+){1,100}\n/
 
 /** Texts that are to leave together. */
 export class Joining {

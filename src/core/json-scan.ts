@@ -1,4 +1,4 @@
-import { skerryError } from './errors.ts'
+import { type SkerryError, skerryError } from './errors.ts'
 
 /** The most members of all objects in the data of one entry. */
 export const MAX_MEMBERS = 100_000
@@ -8,6 +8,9 @@ export const MAX_ELEMENTS = 500_000
 
 /** The most objects and arrays within each other in the data of one entry. */
 export const MAX_DEPTH = 128
+
+/** The most members and elements of a request outside its data: 50 for each write of the largest batch. */
+const MAX_ENVELOPE_PARTS = 50_000
 
 /** Counts of what a JSON text is made of. */
 interface JsonCounts {
@@ -32,11 +35,18 @@ export function scanJson(text: string): void {
 }
 
 /**
- * The same for the body of a request that brings data with it.
+ * Checks a request: an object with the member `data`, or an array of such objects. Afterwards all but the data is
+ * small enough to be split and parsed; {@link scanData} bounds the data.
+ * @param tooLarge makes the error for a request of too many parts
  * @throws SKERRY_JSON_INVALID, SKERRY_DATA_TOO_COMPLEX if it is nested deeper than data can be
  */
-export function scanRequest(text: string): void {
-  new JsonScan(text, REQUEST_BOUNDS).run()
+export function scanRequest(text: string, tooLarge = tooManyParts): void {
+  new JsonScan(text, REQUEST_BOUNDS, tooLarge).run()
+}
+
+function tooManyParts(): SkerryError {
+  const why = `it has more than ${MAX_ENVELOPE_PARTS} members and elements besides its data`
+  return skerryError('REQUEST_INVALID', why)
 }
 
 /**
@@ -76,11 +86,16 @@ class JsonScan {
   readonly #bounds: JsonCounts
   /** For each open object or array, the character that closes it. */
   readonly #open: number[] = []
+  /** Given for requests only. */
+  readonly #tooLarge: (() => SkerryError) | undefined
+  #isInData = false
+  #envelopeParts = 0
   #members = 0
   #elements = 0
   #at = 0
 
-  constructor(text: string, bounds: JsonCounts) {
+  constructor(text: string, bounds: JsonCounts, tooLarge?: () => SkerryError) {
+    this.#tooLarge = tooLarge
     this.#text = text
     this.#bounds = bounds
   }
@@ -101,12 +116,25 @@ class JsonScan {
         if (char !== COMMA) this.#fail()
         this.#at++
       }
+      if (this.#tooLarge !== undefined && this.#exceedsEnvelope(close)) throw this.#tooLarge()
       if (close === CLOSE_OBJECT) this.#name()
       else if (++this.#elements > this.#bounds.elements) this.#refuse('elements', MAX_ELEMENTS)
       isOpened = this.#value()
     }
     this.#next()
     if (this.#at < this.#text.length) this.#fail()
+  }
+
+  /** Counts the next member or element of a request, unless it lies within `data`. */
+  #exceedsEnvelope(close: number): boolean {
+    const open = this.#open
+    if (open.length <= (open[0] === CLOSE_ARRAY ? 2 : 1)) {
+      this.#next()
+      this.#isInData = close === CLOSE_OBJECT && this.#text.startsWith('"data"', this.#at)
+    } else if (this.#isInData) {
+      return false
+    }
+    return ++this.#envelopeParts > MAX_ENVELOPE_PARTS
   }
 
   /** The next character that is no blank; NaN at the end. */

@@ -1,6 +1,7 @@
 import { env } from 'node:process'
 import { expect, test } from 'vitest'
 import { Random } from '../../sim/random.ts'
+import { directory } from '../server/directory.ts'
 import { CappedNode, PATIENCE } from './node.ts'
 
 /** The same code must be judged alike on each day; SKERRY_SEED tries others, and BUDGET_REQUESTS more of them. */
@@ -32,8 +33,16 @@ class Requests {
     if (draw < 7) return ['PATCH', path, this.#operations(), 'application/json-patch+json']
     if (draw < 9) return ['POST', '_skerry/batch', this.#batch()]
     if (draw < 10) return ['GET', random.pick(['box/*', '*/*', 'box/*?limit=2', '?api=browse'])]
-    if (draw < 11) return ['GET', path]
+    if (draw < 11) return ['GET', random.pick([path, `_skerry/history/${path}`])]
     return ['DELETE', random.pick([path, 'box/*'])]
+  }
+
+  /** A request on the socket of a client. */
+  message(): string {
+    const op = this.#random.pick(['get', 'list', 'set', 'patch'])
+    const path = op === 'list' ? 'box/*' : this.#random.pick(PATHS)
+    const data = op === 'set' || op === 'patch' ? `,"data":${this.#data()}` : ''
+    return `{"id":1,"op":"${op}","path":"${path}"${data}}`
   }
 
   /** Mostly little; else up to a limit. */
@@ -104,17 +113,26 @@ test(
   `${REQUESTS} valid requests of seed ${SEED} hold up nobody, and the node goes on`,
   PATIENCE,
   async () => {
-    const node = await CappedNode.start({ filters: FILTERS })
+    const node = await CappedNode.start({
+      ...{ memory: false, data: await directory() },
+      ...{ filters: FILTERS, history: { 'box/*': 2 } },
+    })
+    const watching = await node.socket()
+    watching.send('{"id":1,"op":"watch","path":"box/*"}')
     const requests = new Requests(SEED)
     const statuses = new Map<number, number>()
     for (let sent = 0; sent < REQUESTS; sent += AT_ONCE) {
       const asked = Array.from({ length: AT_ONCE }, () => requests.next())
-      const answers = await Promise.all([
+      const message = requests.message()
+      const [told, ...answers] = await Promise.all([
+        node.tell(message),
         ...asked.map((request) => node.send(...request)),
         node.send('GET', 'healthz'),
       ])
+      expect(told.slice(0, 200)).toMatch(/^1\n\{"(result|error)":(?!\{"code":"SKERRY_INTERNAL)/)
       for (const { status } of answers) statuses.set(status, (statuses.get(status) ?? 0) + 1)
       const what = asked.map(([method, path, body]) => `${method} ${path} ${body?.slice(0, 60)}`)
+      what.push(message.slice(0, 80))
       await node.assertShared(`SKERRY_SEED=${SEED}, from ${sent}: ${what.join(' | ')}`)
     }
     console.log(`SKERRY_SEED=${SEED}`, Object.fromEntries(statuses))

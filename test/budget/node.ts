@@ -1,6 +1,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, onTestFinished } from 'vitest'
+import { WebSocket } from 'ws'
 import type { ServerOptions } from '../../src/index.ts'
 import { bundledProgram } from '../programs.ts'
 
@@ -9,6 +10,11 @@ const MOST = 6
 
 /** The deadline of tests at the limits, where other programs have most of the machine. */
 export const PATIENCE = { timeout: 300_000 }
+
+/** An object with so many members. */
+export function members(count: number, prefix = 'm'): string {
+  return `{${Array.from({ length: count }, (_, at) => `"${prefix}${at}":1`).join()}}`
+}
 
 /** A node in a process of its own, with a heap of 256 MB. */
 export class CappedNode {
@@ -33,7 +39,7 @@ export class CappedNode {
 
   /** Sends a request; resolves to its status and the beginning of the answer. */
   async send(method: string, path: string, body?: string, type = 'application/json') {
-    const headers = { 'content-type': type }
+    const headers = { 'content-type': type, 'accept-encoding': 'identity' }
     const response = await fetch(`${this.url}/${path}`, {
       method,
       headers,
@@ -41,6 +47,23 @@ export class CappedNode {
     })
     const text = await response.text()
     return { status: response.status, text, code: /"code":"SKERRY_(\w+)"/.exec(text)?.[1] }
+  }
+
+  /** Opens the socket of a client, and waits for the greeting. */
+  async socket(): Promise<WebSocket> {
+    const socket = new WebSocket(`${this.url.replace('http', 'ws')}/_skerry/live`)
+    onTestFinished(() => socket.terminate())
+    await once(socket, 'message')
+    return socket.on('error', () => undefined)
+  }
+
+  /** Sends a message on a new socket; resolves to the answer, or to the reason why the socket was closed. */
+  async tell(message: string): Promise<string> {
+    const socket = await this.socket()
+    socket.send(message)
+    const said = await Promise.race([once(socket, 'message'), once(socket, 'close')])
+    socket.terminate()
+    return said.join(' ')
   }
 
   /** The most work that its event loop did between two turns since the last call. */

@@ -1,14 +1,7 @@
 import { expect, test } from 'vitest'
-import { CappedNode, PATIENCE } from './node.ts'
+import { CappedNode, members, PATIENCE } from './node.ts'
 
 const LARGE = JSON.stringify({ text: 'x'.repeat(9_900_000) })
-
-/** An object with so many members. */
-function members(count: number, value: string | number = 1): string {
-  return JSON.stringify(
-    Object.fromEntries(Array.from({ length: count }, (_, n) => [`m${n}`, value])),
-  )
-}
 
 /** A batch of so many small patches to one path. */
 function patches(count: number, path: string): string {

@@ -1,6 +1,5 @@
-import { once } from 'node:events'
-import { expect, onTestFinished, test } from 'vitest'
-import { WebSocket } from 'ws'
+import { expect, test } from 'vitest'
+import type { WebSocket } from 'ws'
 import { CappedNode, PATIENCE } from './node.ts'
 
 /** A client that sends requests and counts answers; it reads nothing while it is paused. */
@@ -11,7 +10,6 @@ class Asking {
 
   constructor(socket: WebSocket) {
     this.socket = socket
-    socket.on('error', () => undefined)
     socket.on('message', (data: Buffer) => {
       const head = data.subarray(0, 200).toString()
       // Answers come joined: lengths, and then the texts.
@@ -19,15 +17,6 @@ class Asking {
       this.answers += joined === null ? 1 : joined[0].split(' ').length
       if (head.includes('"error"')) this.errors.push(head)
     })
-    onTestFinished(() => socket.terminate())
-  }
-
-  static async open({ url }: CappedNode): Promise<Asking> {
-    const socket = new WebSocket(`${url.replace('http', 'ws')}/_skerry/live`)
-    const asking = new Asking(socket)
-    await once(socket, 'message')
-    asking.answers = 0
-    return asking
   }
 
   /** Sends the requests as one message. */
@@ -52,11 +41,11 @@ test(
   PATIENCE,
   async () => {
     const node = await album()
-    const hasty = await Asking.open(node)
+    const hasty = new Asking(await node.socket())
     hasty.socket.pause()
     for (let message = 0; message < 10; message++) hasty.send(LISTS)
     // Others go on, by sockets and requests, and get lists of their own.
-    const other = await Asking.open(node)
+    const other = new Asking(await node.socket())
     for (let at = 0; at < 5; at++) {
       other.send([{ op: 'ping' }, { op: 'set', path: 'other', data: at }])
       await expect.poll(() => other.answers).toBe(2 * at + 2)
@@ -68,7 +57,7 @@ test(
 
 test('a client that reads gets each list that it asked for', PATIENCE, async () => {
   const node = await album()
-  const client = await Asking.open(node)
+  const client = new Asking(await node.socket())
   client.send(LISTS.slice(0, 12))
   await expect.poll(() => client.answers).toBe(12)
   expect(client.errors).toEqual([])

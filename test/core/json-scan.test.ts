@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { scanData, scanJson } from '../../src/core/json-scan.ts'
+import { scanData, scanJson, scanRequest } from '../../src/core/json-scan.ts'
 
 function isTaken(check: (text: string) => unknown, text: string): boolean {
   try {
@@ -40,4 +40,12 @@ test.each([
   scanData(dataOf(most))
   expect(() => scanData(dataOf(most + 1))).toThrow(`more than ${most} ${what}`)
   scanJson(dataOf(most + 1))
+})
+
+test('a request may have many parts in its data, and nowhere else', () => {
+  const many = `[${'1,'.repeat(50_000)}1]`
+  scanRequest(`{ "op": "set", "data": ${many}, "path": "a" }`)
+  scanRequest(`[{"data":${many}},{"data":{"a":${many}}}]`)
+  const refused = [many, `{"data":1,"op":${many}}`, `{"op":{"data":${many}}}`, `[{"data":1},${many}]`]
+  for (const text of refused) expect(() => scanRequest(text)).toThrow('besides its data')
 })

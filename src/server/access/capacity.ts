@@ -2,6 +2,7 @@ import type { FastifyInstance, FastifyReply } from 'fastify'
 import type { ServerResponse } from 'node:http'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { getHeapStatistics } from 'node:v8'
+import { type Entry, sizeOf } from '../../core/entry.ts'
 import { clientOf } from './client.ts'
 import { Shares } from './shares.ts'
 
@@ -27,7 +28,12 @@ const LISTS = { total: 16, each: 4 }
 /** A client that takes nothing of a large answer for so long is cut off. */
 const STUCK_MS = 60_000
 
-/** What large requests need of a node, shared among its callers. */
+type Found = Entry | undefined | Promise<Entry | undefined>
+
+/** Resolves once there is room for an answer of so many characters. */
+type Room = (characters: number) => Promise<void>
+
+/** Shares memory and turns of the event loop among the callers of a node. */
 export class Capacity {
   /** Bytes of requests while they are received and performed. */
   readonly requests: Shares
@@ -38,6 +44,8 @@ export class Capacity {
   /** The most characters of a list that is sent in one message. */
   readonly maxMessageCharacters: number
   readonly #holding = new WeakSet<ServerResponse>()
+  /** Callers that have just read a large entry, with the turn of their next read. */
+  readonly #pauses = new Map<string, Promise<unknown>>()
   #lastTurn: Promise<unknown> = Promise.resolve()
 
   /** @param heap bytes that the process may use */
@@ -73,6 +81,40 @@ export class Capacity {
     const release = await this.answers.take(clientOf(request.principal, request.ip), characters)
     whenOver(raw, release)
     raw.setTimeout(STUCK_MS, () => raw.destroy())
+  }
+
+  /** Reads an entry for an answer. A small one comes at once; a large one ends the caller's turn and waits for room. */
+  entry(client: string, read: () => Found, room: Room): Found {
+    const pause = this.#pauses.size === 0 ? undefined : this.#pauses.get(client)
+    if (pause !== undefined) return pause.then(() => this.entry(client, read, room))
+    const admit = (entry: Entry | undefined): Found => {
+      if (entry === undefined || sizeOf(entry) < SMALL_BYTES) return entry
+      this.#pauses.set(
+        client,
+        nextTurn().then(() => this.#pauses.delete(client)),
+      )
+      // The entries of all waiting requests together may not fit into the heap.
+      const kept = new WeakRef(entry)
+      return room(sizeOf(entry))
+        .then(() => this.#ownTurn())
+        .then(() => kept.deref() ?? read())
+    }
+    const found = read()
+    return found instanceof Promise ? found.then(admit) : admit(found)
+  }
+
+  /** Makes an answer of unknown size in one of the caller's places for lists, and waits there for room. */
+  async text(reply: FastifyReply, make: () => Promise<string>): Promise<string> {
+    const { principal, ip } = reply.request
+    const release = await this.lists.take(clientOf(principal, ip), 1)
+    try {
+      await this.#ownTurn()
+      const text = await make()
+      await this.hold(reply, text.length)
+      return text
+    } finally {
+      release()
+    }
   }
 
   /** Performs what takes long in a turn of its own, once there is room for so many characters. */

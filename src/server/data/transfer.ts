@@ -4,7 +4,7 @@ import { authorMembers, withAuthor } from '../../core/author.ts'
 import { headFault } from '../../core/codec.ts'
 import { type Entry, entryOf } from '../../core/entry.ts'
 import { messageOf, skerryError } from '../../core/errors.ts'
-import { jsonMembers, parseInt64 } from '../../core/json.ts'
+import { assertJson, jsonMembers, parseInt64 } from '../../core/json.ts'
 import { assertKey, EVERYTHING, matches, pathJson } from '../../core/path.ts'
 import { DAMAGED_HEADER, PLACE_HEADER, TOTAL_HEADER } from '../../core/transfer.ts'
 import { joinedBackup } from '../../store/disk/backup.ts'
@@ -201,7 +201,7 @@ function exportedEntry(line: string): Entry | undefined {
   const [, path, created, updated, origin, data] = EXPORTED.exec(line) ?? []
   if (data === undefined) return undefined
   try {
-    JSON.parse(data)
+    assertJson(data)
   } catch {
     return undefined
   }

@@ -1,5 +1,5 @@
 import type { FastifyInstance } from 'fastify'
-import { skerryError } from '../../core/errors.ts'
+import { type SkerryError, skerryError } from '../../core/errors.ts'
 import { jsonKind, splitElements, splitMembers } from '../../core/json.ts'
 import { scanRequest } from '../../core/json-scan.ts'
 import { lastSegment } from '../../core/path.ts'
@@ -29,7 +29,7 @@ const FORMS: readonly string[] = ['merge', 'merge-patch', 'json-patch'] satisfie
 export function batchRoute(app: FastifyInstance, state: State): void {
   app.post('/_skerry/batch', { config: { access: 'within' } }, async (request, reply) => {
     const body = bodyText(request.body as Buffer | undefined)
-    scanRequest(body)
+    scanRequest(body, tooLarge)
     await turnEnd()
     const requests = allowedBatch(body, request.principal)
     const options = commitAskedBy(request)
@@ -91,7 +91,7 @@ function resultOf(state: State, result: WriteResult, { path }: WriteRequest): ob
  */
 function readBatch(body: string): WriteRequest[] {
   const items = splitElements(body)
-  if (items.length > MAX_BATCH_WRITES) throw skerryError('BATCH_TOO_LARGE', MAX_BATCH_WRITES)
+  if (items.length > MAX_BATCH_WRITES) throw tooLarge()
   return items.map((text, item) => {
     try {
       return readWrite(text)
@@ -146,6 +146,10 @@ function readString(members: ReadonlyMap<string, string>, name: string): string 
   const text = members.get(name)
   if (text === undefined || jsonKind(text) !== 'string') throw invalid(`'${name}' must be a string`)
   return JSON.parse(text) as string
+}
+
+function tooLarge(): SkerryError {
+  return skerryError('BATCH_TOO_LARGE', MAX_BATCH_WRITES)
 }
 
 function invalid(why: string): Error {

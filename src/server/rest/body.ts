@@ -2,6 +2,7 @@ import type { FastifyRequest } from 'fastify'
 import type { IncomingMessage } from 'node:http'
 import { isUtf8 } from 'node:buffer'
 import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../core/errors.ts'
+import { scanData } from '../../core/json-scan.ts'
 
 /** The content type of what is answered. */
 export const JSON_TYPE = 'application/json; charset=utf-8'
@@ -59,14 +60,10 @@ export function bodyMembers(
   names: readonly string[],
 ): Record<string, unknown> {
   const text = bodyText(body)
-  let value: unknown
-  try {
-    value = JSON.parse(text)
-  } catch (error) {
-    throw skerryError('JSON_INVALID', messageOf(error))
-  }
+  scanData(text)
+  const value: unknown = JSON.parse(text)
   const isObject = typeof value === 'object' && value !== null && !Array.isArray(value)
-  const members = isObject ? Object.keys(value as object) : []
+  const members = isObject ? Object.keys(value) : []
   if (members.length === 0 || members.some((name) => !names.includes(name))) {
     throw skerryError('REQUEST_INVALID', `send an object with ${names.join(' or ')}, nothing else`)
   }

@@ -1,11 +1,13 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { authorMembers } from '../../core/author.ts'
 import { skerryError } from '../../core/errors.ts'
-import { jsonMembers } from '../../core/json.ts'
+import { splitMembers } from '../../core/json.ts'
+import { scanRequest } from '../../core/json-scan.ts'
 import { isGlob, lastSegment, pathJson } from '../../core/path.ts'
 import type { HistoryOptions, PathVersion, PathVersions } from '../../state/reads/history-reader.ts'
 import type { State } from '../../state/state.ts'
 import type { Verb } from '../access/access.ts'
+import { clientOf } from '../access/client.ts'
 import { type Access, OPERATORS, writerIn } from '../access/policy.ts'
 import { targetPath, targetQuery } from '../http/address.ts'
 import { bodyText, JSON_TYPE } from './body.ts'
@@ -28,9 +30,11 @@ const WHOLE = /^\d{1,15}$/
 export function historyRoutes(app: FastifyInstance, state: State): void {
   app.get('/_skerry/history/*', { config: { access: onPath('read') } }, async (request, reply) => {
     const path = pathOf(request)
-    const page = await state.history(path, rangeOf(targetQuery(request.raw.url!)))
+    const range = rangeOf(targetQuery(request.raw.url!))
+    const page = async () => pageJson(path, await state.history(path, range))
+    const json = await app.capacity.text(reply, page)
     void reply.header('content-type', JSON_TYPE)
-    return sendText(reply, pageJson(path, page))
+    return sendText(reply, json)
   })
   // Restoring shows a version and writes it, so it takes both rights.
   const restoring = { config: { access: onPath('write', 'read') } }
@@ -51,8 +55,14 @@ async function restore(
   const version = versionIn(bodyText(request.body as Buffer | undefined))
   const asked = { ...conditionOf(request.headers), op: 'set' as const, path }
   const commit = commitAskedBy(request)
-  const data = await state.versionData(path, version)
-  const done = await state.perform({ ...asked, data, by: writerIn(request) }, commit)
+  const { capacity, initialConfig } = reply.server
+  const write = async () => {
+    const data = await state.versionData(path, version)
+    return state.perform({ ...asked, data, by: writerIn(request) }, commit)
+  }
+  // The size of the version is not known before it is found.
+  const client = clientOf(request.principal, request.ip)
+  const done = await capacity.perform(client, initialConfig.bodyLimit!, write)
   const { entry } = done.result as { entry: Parameters<State['versionOf']>[0] }
   const short = await shortOf(reply, done)
   void reply.header('content-type', JSON_TYPE).header('etag', etagOf(state.versionOf(entry)))
@@ -69,7 +79,8 @@ function pathOf({ raw }: FastifyRequest): string {
 
 /** @throws SKERRY_JSON_INVALID, SKERRY_REQUEST_INVALID */
 function versionIn(body: string): string {
-  const members = jsonMembers(body)
+  scanRequest(body)
+  const members = splitMembers(body)
   const version: unknown = JSON.parse(members.get('restore') ?? 'null')
   if (members.size === 1 && typeof version === 'string') return version
   throw skerryError('REQUEST_INVALID', 'send {"restore":"<version>"}, nothing else')

@@ -89,12 +89,18 @@ async function list(
     const { entries, last, source } = await state.pageInPieces(glob, range)
     void reply.header(SOURCE_HEADER, source)
     if (last !== undefined) void reply.header('link', nextLink(glob, query, last))
-    if (!Array.isArray(entries)) return sendPieces(reply, listPieces(entries))
-    await capacity.hold(reply, charactersOf(entries))
-    return sendText(reply, await listJson(entries))
+    if (Array.isArray(entries)) {
+      await capacity.hold(reply, charactersOf(entries))
+      void sendText(reply, await listJson(entries))
+    } else {
+      // One piece is on its way while the next is made, and each may be an entry of the largest size.
+      await capacity.hold(reply, 2 * reply.server.initialConfig.bodyLimit!)
+      void sendPieces(reply, listPieces(entries))
+    }
   } finally {
     release()
   }
+  return reply
 }
 
 /** Most reads find what they look for in memory, and wait for no promise of their own. */
@@ -104,7 +110,12 @@ function read(
   request: FastifyRequest,
   reply: FastifyReply,
 ): FastifyReply | Promise<FastifyReply> {
-  const found = answers.state.read(path)
+  const { capacity } = reply.server
+  const found = capacity.entry(
+    clientOf(request.principal, request.ip),
+    () => answers.state.read(path),
+    (characters) => capacity.hold(reply, characters),
+  )
   if (found instanceof Promise) return found.then((entry) => show(answers, entry, request, reply))
   return show(answers, found, request, reply)
 }

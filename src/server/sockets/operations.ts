@@ -1,5 +1,5 @@
 import type { Connection } from '../../core/commitment.ts'
-import { type Entry, entryJson, sizeOf } from '../../core/entry.ts'
+import { type Entry, entryJson } from '../../core/entry.ts'
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import { assertJson, splitMembers } from '../../core/json.ts'
 import { scanRequest } from '../../core/json-scan.ts'
@@ -137,10 +137,9 @@ export async function perform(request: LiveRequest, performer: Performer): Promi
   assertMay(principal, verbOf(op), path)
   switch (op) {
     case 'get': {
-      const entry = await state.get(path)
-      if (entry === undefined) return 'null'
-      await performer.room(sizeOf(entry))
-      return entryJson(entry)
+      const { capacity, connection, room } = performer
+      const entry = await capacity.entry(connection.caller, () => state.read(path), room)
+      return entry === undefined ? 'null' : entryJson(entry)
     }
     case 'delete': {
       const commit = commitOf(request, performer)
@@ -243,6 +242,7 @@ async function deliver({ data, client }: LiveRequest, performer: Performer): Pro
 /** Does the writes of a batch, all or none; the answer has the path of each. */
 async function batch(request: LiveRequest, performer: Performer): Promise<string> {
   const { state, principal } = performer
+  scanRequest(request.data)
   const requests = allowedBatch(request.data, principal)
   const perform = () => state.performAll(requests, commitOf(request, performer))
   const done = await writeAlone(performer, requests, perform).catch((error: unknown) => {

@@ -6,6 +6,9 @@ const MAX_NAMED = 20
 /** The longest path or code that is taken over, in characters. */
 const MAX_TEXT = 1024
 
+/** The longest report, in characters: both texts fit, with each character escaped. */
+const MAX_REPORT = 16 * MAX_TEXT
+
 /** Writes that a client keeps, as its node refuses them. */
 export interface RefusedOnClient {
   /** The holder of its token; empty if that is not known. */
@@ -26,6 +29,7 @@ export class RefusedWrites {
    * @throws SKERRY_LIVE_MESSAGE_INVALID
    */
   note(of: object, client: string, data: string): void {
+    if (data.length > MAX_REPORT) throw skerryError('LIVE_MESSAGE_INVALID', 'a report is too long')
     const { count, path = '', code = '' } = (JSON.parse(data) ?? {}) as Partial<RefusedOnClient>
     if (!Number.isSafeInteger(count) || count! < 0 || !isText(path) || !isText(code)) {
       throw skerryError('LIVE_MESSAGE_INVALID', 'a report has a count, a path and a code')

@@ -50,9 +50,9 @@ function valuePatch(pointer: string, before: string, after: string, depth: numbe
   if (depth === 0 || !isObject(before) || !isObject(after)) {
     return [operation('replace', pointer, after)]
   }
-  return (
-    membersPatch(pointer, differing(before, after), depth) ?? [operation('replace', pointer, after)]
-  )
+  const difference = differing(before, after)
+  const operations = difference && membersPatch(pointer, difference, depth)
+  return operations ?? [operation('replace', pointer, after)]
 }
 
 /** The operations between two objects, or undefined if a name is refused. */

@@ -1,7 +1,10 @@
-import { nameIn, nextPart, skipSpace, splitMembers, stringEnd, valueEnd } from '../../core/json.ts'
+import { nameIn, nextPart, skipSpace, stringEnd, valueEnd } from '../../core/json.ts'
 
 /** So many characters are compared at once. */
 const CHUNK = 64 * 1024
+
+/** The most members that are compared one by one; more would hold up the event loop. */
+const MAX_COMPARED = 20_000
 
 /** Members by name, as JSON text. */
 type Members = ReadonlyMap<string, string>
@@ -15,15 +18,20 @@ export interface Difference {
 /**
  * Members of two JSON objects, without most of those that are equal in both. Long objects mostly differ in a short
  * stretch: only its members are cut out, which takes a tenth of the time.
+ * @returns undefined if too many members would have to be compared
  */
-export function differing(before: string, after: string): Difference {
-  const whole = (): Difference => ({ before: splitMembers(before), after: splitMembers(after) })
+export function differing(before: string, after: string): Difference | undefined {
+  const whole = (): Difference | undefined => {
+    const [one, two] = [before, after].map((text) => membersBetween(text, firstMember(text), Infinity))
+    return one && two && { before: one.members, after: two.members }
+  }
   const start = sharedStart(before, after)
   const from = memberAt(before, start)
   if (from === undefined) return whole()
   const end = sharedEnd(before, after, Math.min(before.length, after.length) - start)
   const one = membersBetween(before, from, before.length - end)
   const two = membersBetween(after, from, after.length - end)
+  if (one === undefined || two === undefined) return undefined
   // A name may be there twice, and then the last one counts.
   const names = new Set([...one.members.keys(), ...two.members.keys()])
   const isAligned = before.length - one.end === after.length - two.end
@@ -56,12 +64,16 @@ function sharedEnd(a: string, b: string, most: number): number {
 /** Where the last member begins of which both have the beginning; undefined if there is none. */
 function memberAt(text: string, shared: number): number | undefined {
   let found: number | undefined
-  let at = skipSpace(text, skipSpace(text, 0) + 1)
+  let at = firstMember(text)
   while (at < shared && text[at] !== '}') {
     found = at
     at = nextPart(text, memberEnd(text, at))
   }
   return found
+}
+
+function firstMember(text: string): number {
+  return skipSpace(text, skipSpace(text, 0) + 1)
 }
 
 function memberEnd(text: string, at: number): number {
@@ -73,10 +85,11 @@ function membersBetween(
   text: string,
   from: number,
   to: number,
-): { members: Map<string, string>; end: number } {
+): { members: Map<string, string>; end: number } | undefined {
   const members = new Map<string, string>()
   let at = from
   while (at < to && text[at] !== '}') {
+    if (members.size === MAX_COMPARED) return undefined
     const nameEnd = stringEnd(text, at)
     const valueAt = skipSpace(text, skipSpace(text, nameEnd) + 1)
     const end = valueEnd(text, valueAt)
@@ -88,7 +101,7 @@ function membersBetween(
 
 /** True if no member outside of a stretch has one of the names. */
 function isApart(text: string, names: ReadonlySet<string>, [from, to]: [number, number]): boolean {
-  let at = skipSpace(text, skipSpace(text, 0) + 1)
+  let at = firstMember(text)
   while (text[at] !== '}') {
     if (at === from) at = to
     if (text[at] === '}') break

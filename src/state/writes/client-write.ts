@@ -1,5 +1,6 @@
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import { jsonKind, parseInt64, splitElements, splitMembers } from '../../core/json.ts'
+import { scanRequest } from '../../core/json-scan.ts'
 import type { Delivery, Writer } from '../../store/store.ts'
 import { MAX_BATCH_WRITES } from './batch.ts'
 import { CLIENT_ORIGIN } from './version.ts'
@@ -34,6 +35,7 @@ export type DeliveryResult = 'written' | 'overruled' | 'known' | SkerryError
  * @throws SKERRY_LIVE_MESSAGE_INVALID, SKERRY_JSON_INVALID
  */
 export function readDelivery(json: string, by?: Writer): DeliveryItem[] {
+  scanRequest(json)
   const texts = splitElements(json)
   if (texts.length > MAX_DELIVERED) invalid(`a delivery has at most ${MAX_DELIVERED} writes`)
   let room = MAX_BATCH_WRITES
@@ -42,6 +44,7 @@ export function readDelivery(json: string, by?: Writer): DeliveryItem[] {
     const place = placeIn(members)
     if (members.get('kind') !== '"batch"') return { ...readWrite(members), by, place }
     const data = members.get('data') ?? 'null'
+    scanRequest(data)
     const parts = jsonKind(data) === 'array' ? splitElements(data) : []
     if ((room -= parts.length) < 0) invalid(`its batches have more than ${MAX_BATCH_WRITES} writes`)
     const writes = parts.map((part) => ({ ...readWrite(splitMembers(part)), by, place }))
