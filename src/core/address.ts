@@ -2,12 +2,20 @@ const MAX_PORT = 65_535
 const ADDRESS =
   /^(?:(https?|wss?):\/\/)?(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9_.-]+)(?::(\d{1,5}))?(\/[^\s?#]*)?$/
 
-/** Who asks, and by what password, in addresses wherever they stand in a text. */
-const CREDENTIALS = /(:\/\/)[^\s/?#'"]*@/g
+/** Name and password of the addresses in a text, except in the usage `[user:password@]`. */
+const CREDENTIALS = /(:\/\/)[^\s/?#'"]*@(?!\])/g
+
+/** The same in mistyped addresses: without a scheme, or with signs such as `/` and `#` in the password. */
+const MISTYPED = /(^|[\s'"]|:\/\/)[\w.%-]{0,64}:(?!\/\/)\S{1,256}@(?!\])/g
 
 /** The text as it may be shown: addresses in it without names and passwords. */
 export function shownAddresses(text: string): string {
   return text.includes('@') ? text.replace(CREDENTIALS, '$1…@') : text
+}
+
+/** The refused value of an option as it may be shown: it may be an address that was mistyped. */
+export function shownOption(text: string): string {
+  return shownAddresses(text.replace(MISTYPED, '$1…@'))
 }
 
 /**

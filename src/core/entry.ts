@@ -1,5 +1,6 @@
 import type { Author } from './author.ts'
-import { jsonMembers, parseInt64 } from './json.ts'
+import { parseInt64, splitMembers } from './json.ts'
+import { scanEntry } from './json-scan.ts'
 import { skerryError } from './errors.ts'
 import { lastSegment, pathFault, pathJson } from './path.ts'
 
@@ -92,7 +93,8 @@ export const MISSING_ENTRY_JSON = '{"created":0,"updated":0,"index":"","data":{}
  * @throws SKERRY_JSON_INVALID, SKERRY_PATH_INVALID
  */
 export function parseEntry(text: string, path: string | undefined, origin: string): Entry {
-  return entryOf(jsonMembers(text), path, origin)
+  scanEntry(text)
+  return entryOf(splitMembers(text), path, origin)
 }
 
 /**

@@ -1,4 +1,4 @@
-import { shownAddresses } from './address.ts'
+import { shownAddresses, shownOption } from './address.ts'
 import { clientErrors } from './errors/client.ts'
 import { clusterErrors } from './errors/cluster.ts'
 import { commandErrors } from './errors/commands.ts'
@@ -408,7 +408,8 @@ export function skerryError<N extends ErrorName>(
 ): SkerryError {
   const { status, message } = table[name]
   // Before anything is cut short, and an address may lose what ends its password.
-  const shown = args.map((arg) => (typeof arg === 'string' ? shownAddresses(arg) : arg))
+  const show = name === 'OPTION_INVALID' ? shownOption : shownAddresses
+  const shown = args.map((arg) => (typeof arg === 'string' ? show(arg) : arg))
   const text = (message as (...args: unknown[]) => string)(...shown)
   return new SkerryError(`SKERRY_${name}`, status, text)
 }

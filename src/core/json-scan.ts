@@ -44,6 +44,11 @@ export function scanRequest(text: string, tooLarge = tooManyParts): void {
   new JsonScan(text, REQUEST_BOUNDS, tooLarge).run()
 }
 
+/** Checks the entry of a peer in the same way. Its data may have any depth, or the two would never agree. */
+export function scanEntry(text: string): void {
+  new JsonScan(text, NO_BOUNDS, tooManyParts).run()
+}
+
 function tooManyParts(): SkerryError {
   const why = `it has more than ${MAX_ENVELOPE_PARTS} members and elements besides its data`
   return skerryError('REQUEST_INVALID', why)

@@ -32,7 +32,7 @@ test('millions of parts outside the data are refused on each way in', PATIENCE, 
 
 test('an entry beyond the limits comes from a peer without being parsed', PATIENCE, async () => {
   const node = await CappedNode.start({ keys: ['shared/*'] })
-  const entry = `{"created":1,"data":[${'{},'.repeat(1_500_000)}{}]}`
+  const entry = `{"created":1,"data":[${'{},'.repeat(2_000_000)}{}]}`
   expect((await node.send('POST', '_pivot/pivot/shared/a', entry)).status).toBe(200)
   await node.assertShared('entry')
 })
@@ -48,7 +48,7 @@ test('a watched entry whose members all change is sent whole', PATIENCE, async (
   const other = members(100_000, 'other')
   await node.send('POST', 'wide', other)
   await expect.poll(() => last.includes(other)).toBe(true)
-  await node.assertShared('watch')
+  await node.assertShared('watch', 4)
 })
 
 test('large answers that nobody reads do not fill the heap, on any way out', PATIENCE, async () => {
@@ -59,7 +59,8 @@ test('large answers that nobody reads do not fill the heap, on any way out', PAT
   for (const path of new Set(paths)) await node.send('POST', path, film)
   const unread = async (targetOf: (path: string) => string) => {
     const asked = paths.map((path) => get(`${node.url}/${targetOf(path)}`, { agent: false }))
-    for (const request of asked) request.on('error', () => undefined).on('response', () => undefined)
+    for (const request of asked)
+      request.on('error', () => undefined).on('response', () => undefined)
     await Promise.any(asked.map((request) => once(request, 'response')))
     return () => asked.forEach((request) => request.destroy())
   }
@@ -78,7 +79,7 @@ test('large answers that nobody reads do not fill the heap, on any way out', PAT
     const leave = await ask()
     onTestFinished(leave)
     // Each of these takes a turn of the node, and so does each large read.
-    for (const _ of paths) expect((await node.send('GET', 'healthz')).status).toBe(200)
+    for (const path of paths) expect((await node.send('GET', 'healthz')).status, path).toBe(200)
     await node.assertShared(way)
     leave()
     expect((await node.send('GET', 'films/0')).text.length).toBeGreaterThan(film.length)

@@ -46,6 +46,11 @@ test('a request may have many parts in its data, and nowhere else', () => {
   const many = `[${'1,'.repeat(50_000)}1]`
   scanRequest(`{ "op": "set", "data": ${many}, "path": "a" }`)
   scanRequest(`[{"data":${many}},{"data":{"a":${many}}}]`)
-  const refused = [many, `{"data":1,"op":${many}}`, `{"op":{"data":${many}}}`, `[{"data":1},${many}]`]
+  const refused = [
+    many,
+    `{"data":1,"op":${many}}`,
+    `{"op":{"data":${many}}}`,
+    `[{"data":1},${many}]`,
+  ]
   for (const text of refused) expect(() => scanRequest(text)).toThrow('besides its data')
 })

@@ -1,3 +1,4 @@
+import { shownAddresses } from '../../core/address.ts'
 import { randomBytes } from 'node:crypto'
 import { Remote } from '../../src/cli/remote.ts'
 import { stopRequest } from '../../src/cli/stop.ts'
@@ -34,11 +35,11 @@ export async function bench(main: string, flags: BenchFlags): Promise<void> {
     const bare = await startBare(main)
     sides.push(bare)
     if (against !== undefined)
-      tell(`writes below '${path}/' at ${url}, and deletes that at the end`)
+      tell(`writes below '${path}/' at ${shownAddresses(url)}, and deletes that at the end`)
     const target = { url, path, ...(token !== undefined && { token }) }
     const ours = new Load(target, seconds, stop.signal)
     const beside = new Load({ url: bare.url, path }, seconds, stop.signal)
-    print(flags, url, await compare(ours, beside, path))
+    print(flags, shownAddresses(url), await compare(ours, beside, path))
   } finally {
     for (const side of sides) await side.stop()
   }

@@ -1,4 +1,4 @@
-import { entryFault } from '../../core/codec.ts'
+import { headFault } from '../../core/codec.ts'
 import { type Entry, entryJson, parseEntry, stampOf } from '../../core/entry.ts'
 import { SkerryError } from '../../core/errors.ts'
 import { isNarrow } from '../../core/path.ts'
@@ -69,7 +69,7 @@ export function parsePosted(text: string, path: string): Entry {
   const parsed = parseEntry(text, path, '')
   const overrules = text.includes('"overrules"') && jsonMembers(text).get('overrules') === 'true'
   const entry: Entry = overrules ? { ...parsed, overrules } : parsed
-  const fault = entryFault(entry)
+  const fault = headFault(entry)
   if (fault !== undefined) throw new SkerryError('SKERRY_JSON_INVALID', 400, fault)
   return entry
 }

@@ -1,4 +1,5 @@
 import { createRemoteJWKSet, type JWTVerifyGetKey } from 'jose'
+import { unescape } from 'node:querystring'
 import type { CancelTimer, Env } from '../../core/env.ts'
 import { messageOf } from '../../core/errors.ts'
 import type { Logger } from '../log.ts'
@@ -25,8 +26,9 @@ export class RemoteKeys {
     this.#env = env
     this.#logger = logger
     this.#changed = changed
-    const options = { timeoutDuration: TIMEOUT_MS, cacheMaxAge: Infinity }
-    this.#keys = createRemoteJWKSet(new URL(url), options)
+    const { address, headers } = withoutCredentials(url)
+    const options = { timeoutDuration: TIMEOUT_MS, cacheMaxAge: Infinity, headers }
+    this.#keys = createRemoteJWKSet(address, options)
   }
 
   /** Finds the key of a token. */
@@ -55,5 +57,17 @@ export class RemoteKeys {
   close(): void {
     this.#closed = true
     this.#cancel?.()
+  }
+}
+
+/** Moves name and password into a header: `fetch` refuses them in an address, and repeats them in its error. */
+function withoutCredentials(url: string): { address: URL; headers: Record<string, string> } {
+  const address = new URL(url)
+  const credentials = unescape(`${address.username}:${address.password}`)
+  if (credentials === ':') return { address, headers: {} }
+  address.username = address.password = ''
+  return {
+    address,
+    headers: { authorization: `Basic ${Buffer.from(credentials).toString('base64')}` },
   }
 }

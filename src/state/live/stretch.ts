@@ -22,7 +22,9 @@ export interface Difference {
  */
 export function differing(before: string, after: string): Difference | undefined {
   const whole = (): Difference | undefined => {
-    const [one, two] = [before, after].map((text) => membersBetween(text, firstMember(text), Infinity))
+    const [one, two] = [before, after].map((text) =>
+      membersBetween(text, firstMember(text), Infinity),
+    )
     return one && two && { before: one.members, after: two.members }
   }
   const start = sharedStart(before, after)

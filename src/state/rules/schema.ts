@@ -19,17 +19,19 @@ const UNIQUE_ITEMS: FuncKeywordDefinition = {
 
 /** Elements are equal if they hold the same, in any order of their members. */
 function areUnique(items: readonly unknown[]): boolean {
-  const seen = new Set<string>()
-  for (const item of items) seen.add(JSON.stringify(item, sorted))
-  return seen.size === items.length
+  // Sorting numbers is faster than putting them into a set.
+  const numbers = new Float64Array(items.filter((item) => typeof item === 'number')).sort()
+  if (numbers.some((number, at) => number === numbers[at + 1])) return false
+  const others = items.filter((item) => typeof item !== 'number')
+  return new Set(others.map(sortedJson)).size === others.length
 }
 
-function sorted(_name: string, value: unknown): unknown {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) return value
+function sortedJson(value: unknown): string {
+  if (typeof value !== 'object' || value === null) return JSON.stringify(value)
+  if (Array.isArray(value)) return `[${value.map(sortedJson).join()}]`
   const members = value as Record<string, unknown>
-  const names = Object.keys(members)
-  if (names.every((name, at) => at === 0 || names[at - 1]! < name)) return value
-  return Object.fromEntries(names.sort().map((name) => [name, members[name]]))
+  const member = (name: string) => `${JSON.stringify(name)}:${sortedJson(members[name])}`
+  return `{${Object.keys(members).sort().map(member).join()}}`
 }
 
 let validators: typeof import('./validators.ts') | undefined

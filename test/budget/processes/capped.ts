@@ -13,7 +13,7 @@ const THREAD_TIMES = '/proc/thread-self/schedstat'
 const hasThreadTimes = existsSync(THREAD_TIMES)
 
 const options = JSON.parse(process.argv[2] ?? '{}') as ServerOptions
-const unit = Math.min(...Array.from({ length: 5 }, parsing))
+const unit = Math.min(...Array.from({ length: 3 }, parsing))
 const server = await createServer({ port: 0, memory: true, ...options })
 await server.listen()
 
