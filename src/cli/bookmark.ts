@@ -1,5 +1,6 @@
 import { readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { isDeepStrictEqual } from 'node:util'
+import { shownAddresses } from '../core/address.ts'
 import { messageOf } from '../core/errors.ts'
 import { fileFailure } from './file.ts'
 
@@ -44,7 +45,7 @@ export class Bookmark {
     const { size, mtimeMs: modifiedMs } = await stat(file).catch((error: unknown) => {
       throw fileFailure(file, error)
     })
-    const fresh = { ...to, size, modifiedMs, lines: 0 }
+    const fresh = { ...to, url: shownAddresses(to.url), size, modifiedMs, lines: 0 }
     const kept = await readPlace(nameOf(file))
     const holds = to.epoch !== undefined && isDeepStrictEqual({ ...kept, lines: 0 }, fresh)
     return new Bookmark(nameOf(file), holds ? kept! : fresh)

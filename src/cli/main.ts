@@ -1,40 +1,10 @@
 #!/usr/bin/env node
-import { Command } from 'commander'
-import { createRequire } from 'node:module'
 import { fileURLToPath } from 'node:url'
-import { failureOf } from './failure.ts'
-import { addCommands } from './commands.ts'
-
-/** The command line, with as many of its commands as the arguments ask for. */
-async function commandLine(args: readonly string[]): Promise<Command> {
-  const { version } = createRequire(import.meta.url)('skerry/package.json') as { version: string }
-  const program = new Command('skerry')
-    .description('Keeps JSON state alive and in step across machines that come and go.')
-    .version(version, '-v, --version')
-    .exitOverride()
-    .configureOutput({ outputError: () => undefined })
-  await addCommands(program, fileURLToPath(import.meta.url), args[0])
-  return program
-}
-
-/** The command that the arguments name, with its group: `skerry cluster members`. */
-function nameOf(program: Command, args: readonly string[]): string {
-  const named = program.commands.find((command) => command.name() === args[0])
-  return named === undefined ? program.name() : `${program.name()} ${nameOf(named, args.slice(1))}`
-}
+import { runCommand } from './program.ts'
 
 // The reader of the output may end first, as `head` does.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code !== 'EPIPE') throw error
 })
 
-// The short flag of earlier releases.
-const args = process.argv.slice(2).map((arg, at) => (at === 0 && arg === '-V' ? '-v' : arg))
-const program = await commandLine(args)
-try {
-  await program.parseAsync(args, { from: 'user' })
-} catch (thrown) {
-  const { exitCode, line } = failureOf(thrown, nameOf(program, args))
-  if (line !== undefined) process.stderr.write(`${line}\n`)
-  process.exitCode = exitCode
-}
+await runCommand(process.argv.slice(2), fileURLToPath(import.meta.url))

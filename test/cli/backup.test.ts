@@ -6,7 +6,8 @@ import { openDatabase } from '../../src/store/sqlite/driver.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
 import { smallDisk } from '../faults/small-disk.ts'
 import { runningNode } from '../server/running.ts'
-import { run, scratchDir, serve } from './command.ts'
+import { scratchDir, serve } from './command.ts'
+import { run } from './in-process.ts'
 
 const epochOf = async (url: string): Promise<string> =>
   ((await (await fetch(`${url}/_skerry/status`)).json()) as { epoch: string }).epoch

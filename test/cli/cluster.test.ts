@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest'
 import { freePort } from '../free-port.ts'
 import { runningNode } from '../server/running.ts'
-import { run, serve, SkerryCommand, type Serving } from './command.ts'
+import { serve, SkerryCommand, type Serving } from './command.ts'
+import { run } from './in-process.ts'
 
 const QUICK = ['--lease-ms=400', '--heartbeat-interval-ms=100', '--slots=64']
 const PATIENCE = { timeout: 60_000, interval: 50 }

@@ -5,7 +5,8 @@ import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { runningNode } from '../server/running.ts'
-import { run, scratchDir } from './command.ts'
+import { scratchDir } from './command.ts'
+import { run } from './in-process.ts'
 
 /** Bytes that pass before the way to the node breaks. */
 const PASSED = 5000

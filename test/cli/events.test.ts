@@ -4,7 +4,8 @@ import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { expect, test } from 'vitest'
 import { runningNode } from '../server/running.ts'
-import { run, scratchDir, serve, SkerryCommand, type Serving } from './command.ts'
+import { scratchDir, serve, SkerryCommand, type Serving } from './command.ts'
+import { run } from './in-process.ts'
 
 const QUICK = ['--cluster=c', '--slots=64', '--lease-ms=400', '--heartbeat-interval-ms=100']
 const EVENTS = ['--replication-factor=3', '--other-zone-replicas=2']

@@ -18,7 +18,8 @@ import { expect, onTestFinished, test } from 'vitest'
 import { exportLines } from '../../src/events/reading/export.ts'
 import { freePort } from '../free-port.ts'
 import { runningNode } from '../server/running.ts'
-import { run, scratchDir } from './command.ts'
+import { scratchDir } from './command.ts'
+import { run } from './in-process.ts'
 import { releasedBuild } from '../released/builds.ts'
 
 async function countries(url: string, count: number): Promise<void> {

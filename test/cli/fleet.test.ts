@@ -6,7 +6,8 @@ import { nodeOptions } from '../../src/cli/serve/service.ts'
 import { resolveSettings } from '../../src/cli/settings.ts'
 import { createServer, type Server } from '../../src/index.ts'
 import { read } from '../repo/sources.ts'
-import { run, scratchDir } from './command.ts'
+import { scratchDir } from './command.ts'
+import { run } from './in-process.ts'
 
 const page = read('docs/fleet.md')
 

@@ -7,7 +7,8 @@ import { beforeAll, describe, expect, test } from 'vitest'
 import { commandFiles } from '../../src/cli/commands.ts'
 import type { Server } from '../../src/index.ts'
 import { runningNode } from '../server/running.ts'
-import { type Ending, scratchDir, SkerryCommand } from './command.ts'
+import { scratchDir, SkerryCommand } from './command.ts'
+import { run } from './in-process.ts'
 
 const PAGE = '<!doctype html><html><title>Guest network</title><p>Please sign in</p></html>'
 
@@ -94,8 +95,8 @@ test('the table has every command that asks a node', async () => {
   expect([...new Set(named)].sort()).toEqual(leaves(program, '').sort())
 })
 
-/** The most commands that run at the same time. */
-const AT_ONCE = 4
+/** These run as processes, which shows that nothing keeps them alive after a failure. */
+const SPAWNED = ['export', 'watch']
 
 describe('commands against servers that are no node, and with a wrong token', () => {
   const addresses: Record<string, string> = {}
@@ -120,31 +121,21 @@ describe('commands against servers that are no node, and with a wrong token', ()
     writeFileSync(files['ENTRIES']!, '{"path":"a","created":1,"updated":0,"data":1}\n')
     writeFileSync(files['RECORDS']!, 'id\n1\n')
     const url = addresses[kind] ?? (await nodeWithTokens(dir)).url
-    /** True if the command ended as it should; else what it did. */
-    const outcome = async (args: readonly string[]): Promise<true | Ending> => {
-      const given = args.map((arg) => files[arg] ?? arg)
-      const named = args[0] === 'bench' ? [url] : [`--url=${url}`]
-      const flags = kind === 'silent' ? [...named, '--timeout-ms=500'] : named
-      const command = new SkerryCommand([...given, ...flags], { SKERRY_TOKEN: 'another-token' })
+    const env = { SKERRY_TOKEN: 'another-token' }
+    for (const args of COMMANDS) {
+      const typed = args.map((arg) => files[arg] ?? arg)
+      typed.push(args[0] === 'bench' ? url : `--url=${url}`)
+      if (kind === 'silent') typed.push('--timeout-ms=20')
       if (WAITS.includes(`${args[0]} ${kind}`)) {
-        await command.logs('; waiting for it')
-        return true
+        await new SkerryCommand(typed, env).logs('; waiting for it')
+        continue
       }
-      const ending = await command.ending()
-      return (
-        (ending.code === 1 && ending.stdout === '' && SAID[kind]!.test(ending.stderr)) || ending
-      )
+      const ending = await (SPAWNED.includes(args[0]!)
+        ? new SkerryCommand(typed, env).ending()
+        : run(typed, env))
+      const stderr = expect.stringMatching(SAID[kind]!) as string
+      expect.soft(ending, args.join(' ')).toMatchObject({ code: 1, stdout: '', stderr })
     }
-    const outcomes = new Map<string, true | Ending>()
-    const waiting = [...COMMANDS]
-    const work = async (): Promise<void> => {
-      for (let args = waiting.shift(); args !== undefined; args = waiting.shift()) {
-        outcomes.set(args.join(' '), await outcome(args))
-      }
-    }
-    await Promise.all(Array.from({ length: AT_ONCE }, work))
-    expect([...outcomes].filter(([, each]) => each !== true)).toEqual([])
-    expect(outcomes.size).toBe(COMMANDS.length)
     expect(existsSync(files['FILE']!)).toBe(false)
   })
 })

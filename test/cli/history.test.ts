@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { runningNode } from '../server/running.ts'
-import { run, scratchDir, serve } from './command.ts'
+import { scratchDir, serve } from './command.ts'
+import { run } from './in-process.ts'
 
 const ACKNOWLEDGED = 600
 const WRITERS = 16

@@ -5,7 +5,8 @@ import { expect, test } from 'vitest'
 import type { NodeStatus } from '../../src/index.ts'
 import { freePort } from '../free-port.ts'
 import { read } from '../repo/sources.ts'
-import { run, scratchDir, serve, type Serving, SkerryCommand } from './command.ts'
+import { scratchDir, serve, type Serving, SkerryCommand } from './command.ts'
+import { run } from './in-process.ts'
 
 const page = read('docs/fleet.md')
 const PATIENCE = { timeout: 60_000 }

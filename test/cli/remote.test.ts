@@ -1,5 +1,5 @@
 import { writeFileSync } from 'node:fs'
-import { createServer, type RequestListener } from 'node:http'
+import { createServer, request as passOn, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { gzipSync } from 'node:zlib'
 import { join } from 'node:path'
@@ -108,4 +108,24 @@ test('a command that needs a token says by which flag it takes one', async () =>
       },
     })
   }
+})
+
+test('a proxy that passes no WebSockets on is named, by a watch and by a node', async () => {
+  const office = await runningNode()
+  const url = await served((request, response) => {
+    const headers = { ...request.headers, connection: 'close' }
+    delete headers.upgrade
+    const passed = passOn(
+      `${office.url}${request.url}`,
+      { method: request.method, headers },
+      (answer) => {
+        answer.pipe(response.writeHead(answer.statusCode!, answer.headers))
+      },
+    )
+    request.pipe(passed.on('error', () => response.destroy()))
+  })
+  const said = expect.stringContaining('a proxy on the way passes no WebSockets on') as string
+  expect(await run(['watch', 'a', `--url=${url}`])).toMatchObject({ code: 1, stderr: said })
+  const shop = await runningNode({ leader: url })
+  await expect.poll(() => shop.status().sync.waiting).toMatchObject([{ lastError: said }])
 })

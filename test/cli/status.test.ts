@@ -5,7 +5,8 @@ import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import type { StoreOpener } from '../../src/store/opener.ts'
 import { runningNode } from '../server/running.ts'
-import { run, scratchDir, serve } from './command.ts'
+import { scratchDir, serve } from './command.ts'
+import { run } from './in-process.ts'
 
 test('status --json prints what the node answers', async () => {
   const { url } = await serve('--memory', '--id=reef')

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { runningNode } from '../server/running.ts'
 import { numbered, withhold } from '../server/withheld.ts'
-import { run } from './command.ts'
+import { run } from './in-process.ts'
 
 test('withheld lists what waits and decides on it, and status counts it', async () => {
   const node = await runningNode()

@@ -46,7 +46,10 @@ test('the printed commands install this version, and each is run in CI or says w
   const [, install = '', rest = ''] = read('docs/deploy.md').split(/^## Install$|^## systemd$/m)
   expect(install).toContain('```bash\nnpm run release\n')
   expect(read('.ci/smoke')).toContain('/^## Install$/,/^## systemd$/p')
-  const unmarked = rest.replaceAll(/<!-- not run in CI: .+ -->\n\n```bash/g, '')
+  const unmarked = `${rest}${read('docs/shops.md')}`.replaceAll(
+    /<!-- not run in CI: .+ -->\n\n```bash/g,
+    '',
+  )
   expect(unmarked).not.toContain('```bash')
 })
 

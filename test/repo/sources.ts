@@ -78,9 +78,14 @@ function sorted(path: string, names: readonly string[]): Imports {
  * `import(…)`.
  */
 export function loadedWith(path: string): Imports {
-  const source = ts.createSourceFile(path, read(path), ts.ScriptTarget.ESNext)
-  return sorted(path, source.statements.flatMap(loadedName))
+  if (!loaded.has(path)) {
+    const source = ts.createSourceFile(path, read(path), ts.ScriptTarget.ESNext)
+    loaded.set(path, sorted(path, source.statements.flatMap(loadedName)))
+  }
+  return loaded.get(path)!
 }
+
+const loaded = new Map<string, Imports>()
 
 function loadedName(node: ts.Statement): string[] {
   if (!ts.isImportDeclaration(node) && !ts.isExportDeclaration(node)) return []

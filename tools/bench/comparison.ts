@@ -1,4 +1,4 @@
-import { shownAddresses } from '../../core/address.ts'
+import { shownAddresses } from '../../src/core/address.ts'
 import { randomBytes } from 'node:crypto'
 import { Remote } from '../../src/cli/remote.ts'
 import { stopRequest } from '../../src/cli/stop.ts'

@@ -1,0 +1,39 @@
+import { Command } from 'commander'
+import { createRequire } from 'node:module'
+import { failureOf } from './failure.ts'
+import { addCommands } from './commands.ts'
+
+/**
+ * Runs the command that the arguments name. A failure becomes a line on stderr and the exit code.
+ * @param main the file that holds the command line
+ */
+export async function runCommand(typed: readonly string[], main: string): Promise<void> {
+  // The short flag of earlier releases.
+  const args = typed.map((arg, at) => (at === 0 && arg === '-V' ? '-v' : arg))
+  const program = await commandLine(args, main)
+  try {
+    await program.parseAsync(args, { from: 'user' })
+  } catch (thrown) {
+    const { exitCode, line } = failureOf(thrown, nameOf(program, args))
+    if (line !== undefined) process.stderr.write(`${line}\n`)
+    process.exitCode = exitCode
+  }
+}
+
+/** The command line, with as many of its commands as the arguments ask for. */
+async function commandLine(args: readonly string[], main: string): Promise<Command> {
+  const { version } = createRequire(import.meta.url)('skerry/package.json') as { version: string }
+  const program = new Command('skerry')
+    .description('Keeps JSON state alive and in step across machines that come and go.')
+    .version(version, '-v, --version')
+    .exitOverride()
+    .configureOutput({ outputError: () => undefined })
+  await addCommands(program, main, args[0])
+  return program
+}
+
+/** The command that the arguments name, with its group: `skerry cluster members`. */
+function nameOf(program: Command, args: readonly string[]): string {
+  const named = program.commands.find((command) => command.name() === args[0])
+  return named === undefined ? program.name() : `${program.name()} ${nameOf(named, args.slice(1))}`
+}
