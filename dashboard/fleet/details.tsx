@@ -29,6 +29,7 @@ export function Details({ node, verdict: { items, survey }, session }: DetailsPr
     ],
     ['Clock', isSelf ? 'on time' : clockWords(clockOffsetMs), 'phone'],
     ['Version', version ?? 'not known', 'phone'],
+    ['App', node.app],
     ['Disk used', used, 'phone'],
   ]
   return (

@@ -34,6 +34,16 @@ async function showStatus(flags: StatusFlags): Promise<void> {
   if (flags.check === true && verdict.items.length > 0) process.exitCode = 1
 }
 
+/** Each version of the app, with the nodes that serve it. */
+function appRows({ app, fleet = [] }: NodeStatus): string[][] {
+  const versions = new Set(fleet.flatMap((node) => node.app ?? []))
+  const rows = [...versions].map((version) => {
+    const ids = fleet.filter((node) => node.app === version).map(({ id }) => id)
+    return ['app', `${version} at ${ids.join(', ')}`]
+  })
+  return app?.problem === undefined ? rows : [...rows, ['app', `not updated: ${app.problem}`]]
+}
+
 /** The status as people read it. */
 function statusLines(status: NodeStatus): string[] {
   const { id, version, url, ready, durable, seq, uptimeMs, sync, pivot } = status
@@ -46,6 +56,7 @@ function statusLines(status: NodeStatus): string[] {
       ['node', `${id} at ${url}, Skerry ${version}`],
       ['state', `${state}, up ${uptime(uptimeMs)}, data ${disk}, ${count(seq, 'change')} so far`],
       ['shares', sync.keys.join(' ')],
+      ...appRows(status),
       ...decisionRows(sync),
       // A node of before names none.
       ...(status.overruled ?? []).slice(0, MAX_OVERRULED).map(({ path, writtenMs }) => {

@@ -1,4 +1,5 @@
 import type { FastifyInstance } from 'fastify'
+import type { IncomingMessage } from 'node:http'
 import type { Registry } from 'prom-client'
 import type { Env } from '../core/env.ts'
 import type { State } from '../state/state.ts'
@@ -56,6 +57,14 @@ export interface BuiltInFeature extends Feature {
   backup?(): BackupPart[]
   damage?(): readonly PartDamage[]
   readonly protocol?: PeerProtocol
+  /** Files that are served in front of the data. */
+  readonly site?: {
+    /** Returns the target under which a request is routed. */
+    targetOf(request: IncomingMessage): string
+    /** Names the files in reports to other nodes; `watch` tells of a change. */
+    version(): string
+    watch(listener: () => void): void
+  }
 }
 
 /** A second protocol that keeps the store in step, for peers without native links. */

@@ -75,6 +75,7 @@ export class Server {
   readonly routes = new Routes()
   readonly #text: State
   readonly #options: ResolvedOptions
+  readonly #site: BuiltInFeature['site']
   readonly #features: BuiltInFeature[] = []
   readonly #streams: Streams
   readonly #env: Env
@@ -112,6 +113,8 @@ export class Server {
     this.#env = env
     this.#accessControl = accessControl
     this.#protocol = protocol
+    this.#site = features.find((feature) => feature.site)?.site
+    this.#site?.watch(() => this.#links.tell())
     this.#startedMs = env.monotonicMs()
     this.#startedAtMs = Number(env.now() / NS_PER_MS)
     store.disk?.watch((trouble) => logDisk(this.#logger, trouble))
@@ -122,6 +125,7 @@ export class Server {
       version: VERSION,
       startedMs: this.#startedAtMs,
       disk: this.#space.report,
+      app: this.#site?.version(),
     })
     this.#findings = new Findings(store, options.keys, this.#logger)
     const { overruled } = this.#findings
@@ -363,6 +367,7 @@ export class Server {
       around: (handle) =>
         this.#inFlight.following((request, response) => {
           request.url = originForm(request)
+          if (this.#site) request.url = this.#site.targetOf(request)
           handle(request, response)
         }),
     })

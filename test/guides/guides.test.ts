@@ -51,7 +51,7 @@ test(`${WITH_A_PAGE} does what it says`, TIMEOUT, async (context) => {
   const does: Record<number, (reader: Reader) => Promise<void>> = {
     2: async ({ ports }) => {
       for (const port of ports.slice(0, 2))
-        pages.push(await browser.visit(`http://127.0.0.1:${port}/app/index.html`))
+        pages.push(await browser.visit(`http://127.0.0.1:${port}`))
       await pages[0]!.evaluate('navigator.serviceWorker.ready')
       await order(pages[0]!, 'rope')
       await order(pages[1]!, 'tea')

@@ -46,6 +46,8 @@ export interface NodeReport {
   readonly madeMs: number
   /** The version of Skerry. */
   readonly version: string
+  /** The version of the app that it serves. */
+  readonly app?: string | undefined
   readonly startedMs?: number | undefined
   readonly disk?: DiskReport | undefined
   readonly peers: readonly PeerReport[]
@@ -60,12 +62,13 @@ export function readReport(text: string): NodeReport | undefined {
   } catch {
     return undefined
   }
-  const { id, madeMs, version, startedMs, disk, peers } = membersOf(value)
+  const { id, madeMs, version, app, startedMs, disk, peers } = membersOf(value)
   if (!isNodeId(id) || !isNumber(madeMs) || !Array.isArray(peers)) return undefined
   return {
     id,
     madeMs,
     version: typeof version === 'string' ? version.slice(0, MAX_VERSION_CHARACTERS) : '',
+    app: typeof app === 'string' && /^\w{1,64}$/.test(app) ? app : undefined,
     startedMs: numberIn(startedMs),
     disk: disk === undefined ? undefined : diskIn(membersOf(disk)),
     peers: peers.map(membersOf).flatMap(peerIn),

@@ -111,6 +111,7 @@ export interface FleetNode {
   /** Its clock minus that of most nodes. */
   readonly clockOffsetMs: number | undefined
   readonly version: string | undefined
+  readonly app?: string | undefined
   readonly disk: DiskReport | undefined
   readonly startedMs: number | undefined
   readonly isLeader: boolean
@@ -158,6 +159,7 @@ export function surveyOf(status: FleetStatus, nowMs: number): Survey {
       replacedBy: peer?.replacedBy,
       clockOffsetMs: offsetMs === undefined ? undefined : offsetMs - reference,
       version: report?.version || undefined,
+      app: report?.app,
       disk: report?.disk,
       startedMs: report?.startedMs,
       lastError: errors.get(id),

@@ -48,6 +48,8 @@ export interface NodeStatus {
   readonly watched: number
   /** The indexes, how far each is built, and values of unique members that several entries have. */
   readonly indexes: readonly IndexStatus[]
+  /** The version of the folder at `/`, and why newer files there are not served. Only with the option `app`. */
+  readonly app?: { readonly version: string; readonly problem: string | undefined }
   /** Writes of clients that are connected and keep them, as this node refuses them. */
   readonly refusedWrites: ReturnType<RefusedWrites['status']>
   /** The versions that were overruled last by writers who can't have known of them; `sync.conflicts` counts all. */

@@ -39,7 +39,7 @@ export function frontRoute(
   })
 }
 
-function asksForJson(accept: string | undefined): boolean {
+export function asksForJson(accept: string | undefined): boolean {
   return (
     accept !== undefined && accept.includes('application/json') && !accept.includes('text/html')
   )

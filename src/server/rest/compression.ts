@@ -62,7 +62,7 @@ export function sendPieces(reply: FastifyReply, pieces: AsyncIterable<string>): 
 }
 
 /** Encoding of a large answer that the client prefers. */
-function encodingOf(reply: FastifyReply): string | undefined {
+export function encodingOf(reply: FastifyReply): string | undefined {
   const accepted = reply.request.headers['accept-encoding']
   varyByEncoding(reply)
   return accepted === undefined ? undefined : (encodings.negotiate(accepted) ?? undefined)

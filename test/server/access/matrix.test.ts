@@ -41,6 +41,7 @@ const ROUTES: Record<string, [callers: string, sent?: { target?: string; body?: 
   'GET /readyz': [ALL],
   'GET /openapi.json': [ALL],
   'GET /_skerry/dashboard/:file': [ALL],
+  'GET /_skerry/worker.js': [ALL],
   'GET /metrics': [MONITORS],
   'GET /_skerry/status': [MONITORS],
   'GET /*': [READERS],

@@ -1,0 +1,116 @@
+import type { FastifyInstance } from 'fastify'
+import type { IncomingMessage } from 'node:http'
+import { unescape } from 'node:querystring'
+import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
+import { PeriodicTask } from '../../core/periodic-task.ts'
+import type { BuiltInFeature, NodeContext } from '../feature.ts'
+import { targetQuery } from '../http/address.ts'
+import { silent } from '../log.ts'
+import { asksForJson } from '../pages/front.ts'
+import { AppFolder } from './folder.ts'
+import type { Release } from './release.ts'
+import { WORKER_PATH } from './scripts.ts'
+
+/** Requests for files are led to this route: `/*` belongs to the data, and asks for a token. */
+const FILES_ROUTE = '/_skerry/app/'
+
+const LOOK_INTERVAL_MS = 1000
+
+const OPEN = { config: { access: 'nothing' } } as const
+
+const operations: NonNullable<BuiltInFeature['operations']> = {
+  [`GET /${WORKER_PATH}`]: {
+    summary: 'The service worker of the app; 410 from a node without an app.',
+    answers: { 200: 'text/javascript', 304: null, 410: null },
+    errors: [404],
+  },
+}
+
+/**
+ * Serves the folder of the option `app` at `/`.
+ * @throws SKERRY_OPTION_INVALID if the folder can't be served
+ */
+export async function appFeature({ options, env }: NodeContext): Promise<BuiltInFeature> {
+  const {
+    app: directory,
+    data,
+    tokenFile,
+    secretFile,
+    peerTokenFile,
+    tls,
+    logger = silent,
+  } = options
+  if (directory === undefined) return withoutApp
+  const secrets = [data, tokenFile, secretFile, peerTokenFile, tls?.key].flatMap(
+    (path) => path ?? [],
+  )
+  const folder = await AppFolder.open(directory, secrets).catch((error: unknown) => {
+    throw skerryErrorFrom(error, 'OPTION_INVALID', 'app', directory, messageOf(error))
+  })
+  const status = () => ({ version: folder.release.version, problem: folder.problem })
+  let changed = (): void => undefined
+  let told = ''
+  const looking = new PeriodicTask(env, LOOK_INTERVAL_MS, async () => {
+    await folder.look()
+    const now = JSON.stringify(status())
+    if (now === told) return
+    told = now
+    if (folder.problem) logger.warn(status(), 'browsers keep their last version of the app')
+    else logger.info(status(), 'the app is at /, and the dashboard at /_skerry/dashboard/')
+    changed()
+  })
+  return {
+    name: 'app',
+    operations,
+    status,
+    routes: (app) => appRoutes(app, folder),
+    start: () => looking.wake(),
+    stop: () => looking.stop(),
+    site: {
+      version: () => folder.release.version,
+      targetOf: (request) => targetOf(request, folder.release),
+      watch: (listener) => void (changed = listener),
+    },
+  }
+}
+
+/** Has browsers give up an app that this address served before. */
+const withoutApp: BuiltInFeature = {
+  name: 'app',
+  operations,
+  routes(app) {
+    app.get(`/${WORKER_PATH}`, OPEN, (_request, reply) =>
+      reply.code(410).header('cache-control', 'no-store').send(),
+    )
+  },
+}
+
+function appRoutes(app: FastifyInstance, folder: AppFolder): void {
+  const assetAt = (path: string) => {
+    const asset = folder.release.assets.get(path)
+    if (asset === undefined) throw skerryError('NOT_FOUND', path)
+    return asset
+  }
+  app.get(`/${WORKER_PATH}`, OPEN, (_request, reply) =>
+    assetAt(WORKER_PATH).send(reply.header('service-worker-allowed', '../')),
+  )
+  app.get(`${FILES_ROUTE}*`, OPEN, ({ url }, reply) =>
+    assetAt(fileOf(url.slice(FILES_ROUTE.length - 1))).send(reply),
+  )
+}
+
+/** Leads a request for a file to its route, and leaves all others as they are. */
+function targetOf({ method, url = '', headers }: IncomingMessage, { assets }: Release): string {
+  if (method !== 'GET' && method !== 'HEAD') return url
+  const file = fileOf(url)
+  if (!assets.has(file) || file === WORKER_PATH) return url
+  const isRoot = url === '/' || url.startsWith('/?')
+  if (isRoot && (targetQuery(url).has('api') || asksForJson(headers.accept))) return url
+  return FILES_ROUTE + url.slice(1)
+}
+
+/** `/help/?v=1` → `help/index.html` */
+function fileOf(target: string): string {
+  const path = unescape(target.split('?', 1)[0]!)
+  return (path.endsWith('/') ? `${path}index.html` : path).slice(1)
+}

@@ -1,0 +1,70 @@
+import { readdir, stat } from 'node:fs/promises'
+import { extname, join } from 'node:path'
+import { isReserved } from '../../core/path.ts'
+
+/** The node holds all files in memory, and each browser fetches them all. */
+const MAX_FILES = 2000
+const MAX_BYTES = 64 * 1024 * 1024
+
+const TYPES: Readonly<Record<string, string>> = {
+  '.html': 'text/html; charset=utf-8',
+  '.js': 'text/javascript; charset=utf-8',
+  '.mjs': 'text/javascript; charset=utf-8',
+  '.css': 'text/css; charset=utf-8',
+  '.txt': 'text/plain; charset=utf-8',
+  '.csv': 'text/csv; charset=utf-8',
+  '.json': 'application/json',
+  '.map': 'application/json',
+  '.webmanifest': 'application/manifest+json',
+  '.xml': 'application/xml',
+  '.wasm': 'application/wasm',
+  '.pdf': 'application/pdf',
+  '.svg': 'image/svg+xml',
+  '.png': 'image/png',
+  '.jpg': 'image/jpeg',
+  '.jpeg': 'image/jpeg',
+  '.gif': 'image/gif',
+  '.webp': 'image/webp',
+  '.avif': 'image/avif',
+  '.ico': 'image/x-icon',
+  '.woff': 'font/woff',
+  '.woff2': 'font/woff2',
+  '.ttf': 'font/ttf',
+  '.mp3': 'audio/mpeg',
+  '.wav': 'audio/wav',
+  '.mp4': 'video/mp4',
+}
+
+export function contentTypeOf(path: string): string {
+  return TYPES[extname(path).toLowerCase()] ?? 'application/octet-stream'
+}
+
+/** The files of a folder at one moment. */
+export interface FileListing {
+  readonly paths: readonly string[]
+  /** Differs after any change of a file. */
+  readonly signature: string
+}
+
+/**
+ * Lists the files to serve. Hidden files, symbolic links, packages and the node's own paths are left out.
+ * @throws Error if the folder can't be read, or is beyond the limits
+ */
+export async function listFiles(directory: string): Promise<FileListing> {
+  const found = new Map<string, string>()
+  const folders = ['']
+  let bytes = 0
+  for (const folder of folders) {
+    for (const entry of await readdir(join(directory, folder), { withFileTypes: true })) {
+      const path = folder + entry.name
+      if (entry.name.startsWith('.') || entry.name === 'node_modules' || isReserved(path)) continue
+      if (entry.isDirectory()) folders.push(`${path}/`)
+      if (!entry.isFile()) continue
+      const { size, ctimeMs, ino } = await stat(join(directory, path))
+      found.set(path, `${path} ${size} ${ctimeMs} ${ino}`)
+      if (found.size > MAX_FILES) throw new Error(`it has more than ${MAX_FILES} files`)
+      if ((bytes += size) > MAX_BYTES) throw new Error(`it has more than ${MAX_BYTES} bytes`)
+    }
+  }
+  return { paths: [...found.keys()].sort(), signature: [...found.values()].sort().join('\n') }
+}

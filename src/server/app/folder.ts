@@ -1,0 +1,79 @@
+import { readFile, realpath } from 'node:fs/promises'
+import { isAbsolute, join, relative, sep } from 'node:path'
+import { messageOf } from '../../core/errors.ts'
+import { type FileListing, listFiles } from './files.ts'
+import { type Release, releaseOf } from './release.ts'
+
+/** The folder of an app. It yields a new release once its files have stopped changing and are complete. */
+export class AppFolder {
+  readonly #directory: string
+  readonly #secrets: readonly string[]
+  #release!: Release
+  #problem: string | undefined
+  /** Signatures of the files at the last look, and at the last reading. */
+  #seen: string | undefined
+  #read: string | undefined
+
+  /** Use {@link open}. */
+  constructor(directory: string, secrets: readonly string[]) {
+    this.#directory = directory
+    this.#secrets = secrets
+  }
+
+  /**
+   * Takes an incomplete folder too: a shop's node must start after a copy was cut short.
+   * @param secrets files and directories that must not lie in the folder
+   * @throws Error if it can't be read, is too large or holds a secret
+   */
+  static async open(directory: string, secrets: readonly string[]): Promise<AppFolder> {
+    const folder = new AppFolder(directory, secrets)
+    const listing = await listFiles(directory)
+    folder.#release = await folder.#load(listing)
+    folder.#problem = folder.#release.problem
+    folder.#seen = folder.#read = listing.signature
+    return folder
+  }
+
+  get release(): Release {
+    return this.#release
+  }
+
+  /** The reason why browsers don't get the folder as it is now. */
+  get problem(): string | undefined {
+    return this.#problem
+  }
+
+  /** Takes over files that are the same as at the look before. */
+  async look(): Promise<void> {
+    try {
+      const listing = await listFiles(this.#directory)
+      const { signature } = listing
+      const isSettled = signature === this.#seen
+      this.#seen = signature
+      if (!isSettled || signature === this.#read) return
+      const release = await this.#load(listing)
+      if ((await listFiles(this.#directory)).signature !== signature) return
+      this.#read = signature
+      this.#problem = release.problem
+      if (release.problem === undefined || this.#release.problem !== undefined)
+        this.#release = release
+    } catch (error) {
+      this.#read = undefined
+      this.#problem = messageOf(error)
+    }
+  }
+
+  async #load({ paths }: FileListing): Promise<Release> {
+    const root = await realpath(this.#directory)
+    for (const secret of this.#secrets) {
+      // A file that does not exist yet is judged by its name.
+      const way = relative(root, await realpath(secret).catch(() => secret))
+      if (way.split(sep)[0] !== '..' && !isAbsolute(way)) {
+        throw new Error(`everybody could read ${secret}; give the page a folder of its own`)
+      }
+    }
+    const files = new Map<string, Buffer>()
+    for (const path of paths) files.set(path, await readFile(join(root, path)))
+    return releaseOf(files)
+  }
+}

@@ -1,0 +1,64 @@
+import { hash } from 'node:crypto'
+import { unescape } from 'node:querystring'
+import { Asset } from './asset.ts'
+import { REGISTER_PATH, REGISTER_SCRIPT, WORKER_PATH, workerScript } from './scripts.ts'
+
+/** One version of an app: its files, and the service worker that keeps them in browsers. */
+export interface Release {
+  /** Equal for equal files, on every node. */
+  readonly version: string
+  readonly assets: ReadonlyMap<string, Asset>
+  /** Names a missing file. Such a release has no service worker, so browsers keep the one before. */
+  readonly problem: string | undefined
+}
+
+/** @param files contents by path, sorted */
+export function releaseOf(files: ReadonlyMap<string, Buffer>): Release {
+  const version = digestOf([...files].map(([path, bytes]) => [path, hash('sha256', bytes)]))
+  // A newer node may add another script to the same files.
+  const cache = digestOf([version, REGISTER_SCRIPT])
+  const assets = new Map<string, Asset>()
+  const add = (path: string, bytes: Buffer) => assets.set(path, new Asset(path, bytes))
+  for (const [path, bytes] of files) {
+    add(path, isPage(path) ? Buffer.concat([bytes, registerTag(path, cache)]) : bytes)
+  }
+  add(REGISTER_PATH, Buffer.from(REGISTER_SCRIPT))
+  const problem = problemOf(files)
+  if (problem === undefined) {
+    const hashes = [...assets].map(([path, asset]) => [path, asset.hash] as const)
+    add(WORKER_PATH, Buffer.from(workerScript(cache, hashes)))
+  }
+  return { version, assets, problem }
+}
+
+function digestOf(value: unknown): string {
+  return hash('sha256', JSON.stringify(value)).slice(0, 12)
+}
+
+function isPage(path: string): boolean {
+  return path.endsWith('.html')
+}
+
+/** The address is relative, so that it works below the path of a proxy. */
+function registerTag(page: string, cache: string): Buffer {
+  const root = '../'.repeat(page.split('/').length - 1)
+  return Buffer.from(`<script src="${root}${REGISTER_PATH}" data-release="${cache}"></script>\n`)
+}
+
+const COMMENT = /<!--.*?-->/gs
+const SCRIPT_OR_STYLE =
+  /<(?:script|link)\b[^>]*?\s(?:src|href)=["']?([^"'\s>?#]+\.(?:m?js|css))["'\s>?#]/gi
+
+/** Finds the usual sign of a half-copied folder: a page without its script or style. */
+function problemOf(files: ReadonlyMap<string, Buffer>): string | undefined {
+  if (!files.has('index.html')) return 'index.html is missing'
+  for (const [page, bytes] of files) {
+    if (!isPage(page)) continue
+    for (const [, link = ''] of bytes.toString().replace(COMMENT, '').matchAll(SCRIPT_OR_STYLE)) {
+      if (/^(\w+:|\/\/)/.test(link)) continue
+      const path = unescape(new URL(link, `app:/${page}`).pathname.slice(1))
+      if (!files.has(path)) return `${page} needs ${path}, which is missing`
+    }
+  }
+  return undefined
+}

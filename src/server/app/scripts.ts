@@ -1,0 +1,131 @@
+// The two scripts that the node adds to an app. They run in browsers, and test/browser/app.test.ts holds them.
+
+export const REGISTER_PATH = '_skerry/register.js'
+export const WORKER_PATH = '_skerry/worker.js'
+
+/** Runs in each page: installs the service worker, tells it the page's release, and looks for updates. */
+export const REGISTER_SCRIPT = `(async ({ src, dataset: { release } }, workers) => {
+  if (!workers) return console.warn('Skerry: this page opens offline only over HTTPS or on localhost')
+  const url = new URL('worker.js', src)
+  const scope = new URL('..', src)
+  workers.onmessage = ({ data }) => {
+    if (data !== release) dispatchEvent(new Event('skerry:update'))
+  }
+  const look = async () => {
+    const registration = await workers.register(url, { scope })
+    const tell = () => (registration.active ?? registration.waiting ?? registration.installing)?.postMessage(release)
+    registration.onupdatefound = () => registration.installing?.addEventListener('statechange', tell)
+    registration.onupdatefound()
+    tell()
+    await registration.update().catch(async () => {
+      // The node answers so once it runs without an app.
+      if ((await fetch(url)).status === 410) await registration.unregister()
+    })
+  }
+  // A node that is away is asked again the next time.
+  const tryToLook = () => look().catch(() => {})
+  setInterval(tryToLook, 60_000)
+  for (const event of ['pageshow', 'focus', 'online']) addEventListener(event, tryToLook)
+})(document.currentScript, navigator.serviceWorker)
+`
+
+/**
+ * Each release has a cache of its own. A page that starts gets the newest complete one, and is pinned to it for life.
+ * A new worker only fills its cache, and the running one serves from it. Browsers swap workers once all pages are
+ * closed, which a till never is; `skipWaiting` can stall the next page load in Chromium.
+ */
+const WORKER = `
+const ROOT = registration.scope
+const PREFIX = 'skerry app ' + ROOT
+const PINS = 'skerry pins ' + ROOT
+const NEWEST = 'newest'
+// A page that is still loading is not among the clients yet.
+const PIN_GRACE_MS = 60_000
+
+const urlOf = (path) => ROOT + path.split('/').map(encodeURIComponent).join('/')
+
+async function download(path) {
+  const hash = FILES.get(path)
+  const integrity = 'sha256-' + hash.replaceAll('-', '+').replaceAll('_', '/') + '='
+  const response = await fetch(urlOf(path) + '?v=' + hash, { integrity })
+  const headers = new Headers(response.headers)
+  for (const name of ['vary', 'content-encoding', 'content-length']) headers.delete(name)
+  headers.set('cache-control', 'no-cache')
+  return new Response(await response.blob(), { headers })
+}
+
+async function install() {
+  const cache = await caches.open(PREFIX + RELEASE)
+  const paths = FILES.keys()
+  const work = async () => {
+    for (const path of paths) await cache.put(urlOf(path), await download(path))
+  }
+  await Promise.all([work(), work(), work(), work()])
+  await pin(NEWEST, RELEASE)
+}
+
+async function pin(client, release) {
+  const pins = await caches.open(PINS)
+  await pins.put(ROOT + client, new Response(JSON.stringify({ release, atMs: Date.now() })))
+}
+
+async function pinAt(url) {
+  return (await caches.match(url, { cacheName: PINS }))?.json()
+}
+
+async function newest() {
+  const { release } = (await pinAt(ROOT + NEWEST)) ?? {}
+  return (await caches.has(PREFIX + release)) ? release : RELEASE
+}
+
+async function removeUnused() {
+  const names = await caches.keys()
+  const pins = await caches.open(PINS)
+  const open = await clients.matchAll({ type: 'all', includeUncontrolled: true })
+  const alive = [NEWEST, ...open.map(({ id }) => id)].map((id) => ROOT + id)
+  const used = new Set([PREFIX + RELEASE])
+  for (const { url } of await pins.keys()) {
+    const { release, atMs } = (await pinAt(url)) ?? {}
+    if (alive.includes(url) || Date.now() - atMs < PIN_GRACE_MS) used.add(PREFIX + release)
+    else await pins.delete(url)
+  }
+  if (registration.installing) return
+  for (const name of names) {
+    if (name.slice(0, -RELEASE.length) === PREFIX && !used.has(name)) await caches.delete(name)
+  }
+}
+
+async function answer({ request, clientId, resultingClientId }, path) {
+  const pinned = request.destination === 'document' ? undefined : await pinAt(ROOT + clientId)
+  const release = pinned?.release ?? (await newest())
+  // A full disk must not keep the page from opening.
+  if (resultingClientId) await pin(resultingClientId, release).catch(console.warn)
+  const kept = await caches.match(urlOf(path), { cacheName: PREFIX + release })
+  if (kept) return kept
+  if (!FILES.has(path)) return fetch(request)
+  return release === RELEASE ? download(path) : Response.error()
+}
+
+addEventListener('install', (event) => event.waitUntil(install()))
+addEventListener('activate', (event) => event.waitUntil(clients.claim()))
+addEventListener('message', (event) => {
+  event.waitUntil(newest().then((release) => event.source.postMessage(release)))
+  event.waitUntil(pin(event.source.id, event.data).then(removeUnused))
+})
+addEventListener('fetch', (event) => {
+  const { method, url, mode } = event.request
+  if (method !== 'GET' || !url.startsWith(ROOT)) return
+  let path = decodeURIComponent(url.slice(ROOT.length).split(/[?#]/)[0])
+  if (path === '' && (mode !== 'navigate' || new URL(url).searchParams.has('api'))) return
+  if (path === '' || path.endsWith('/')) path += 'index.html'
+  if (FILES.has(path) || !path.startsWith('_skerry/')) event.respondWith(answer(event, path))
+})
+`
+
+/** The service worker of a release, with the hash of each file by its path. */
+export function workerScript(
+  release: string,
+  hashes: readonly (readonly [string, string])[],
+): string {
+  return `const RELEASE = '${release}'\nconst FILES = new Map(${JSON.stringify(hashes)})\n${WORKER}`
+}
