@@ -11,7 +11,7 @@ groups:
           description: Look at the process and its log. Data that it acknowledged is on its disk.
 
       - alert: SkerryNotReady
-        expr: skerry_ready == 0
+        expr: skerry_ready == 0 unless skerry_disk_writable == 0
         for: 2m
         labels: { severity: page }
         annotations:
@@ -23,7 +23,7 @@ groups:
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: '{{ $labels.instance }} refuses writes, since its disk is full or fails.'
+          summary: '{{ $labels.instance }} refuses writes, since its disk or its Redis is full or fails.'
           description: Make room for at least 30 MB, and leave the node running. See docs/runbook.md.
 
       - alert: SkerryDataDamaged
@@ -34,21 +34,103 @@ groups:
           summary: '{{ $labels.instance }} has {{ $value }} damaged records that no peer replaced.'
           description: Link a peer that has them, or restore a backup. See docs/runbook.md.
 
+      - alert: SkerryWritesLost
+        expr: skerry_lost_writes == 1
+        for: 0m
+        labels: { severity: page }
+        annotations:
+          summary: '{{ $labels.instance }} has lost acknowledged writes, on its disk or in Redis.'
+          description: Peers send back what they have. Take the rest from a backup, then restart the node.
+
+      - alert: SkerrySpaceLow
+        expr: |
+          skerry_space_bytes{state="free"} < 1e9
+            < ignoring (state) 0.1 * sum without (state) (skerry_space_bytes)
+            and ignoring (state) skerry_disk_writable == 1
+        for: 2m
+        labels: { severity: ticket }
+        annotations:
+          summary: '{{ $labels.instance }} has only {{ $value | humanize }}B left for its data.'
+          description: Make room on its disk, or raise maxmemory of its Redis.
+
+      - alert: SkerryPeerAway
+        expr: max by (peer, from) (skerry_peer_away_seconds) >= 300
+        for: 1m
+        labels: { severity: ticket }
+        annotations:
+          summary: '{{ $labels.peer }} has been out of reach of {{ $labels.from }} for {{ $value | humanizeDuration }}.'
+          description: Check its power, then its line. If it is gone for good, run `skerry forget {{ $labels.peer }}`.
+
+      - alert: SkerryPeerLongAway
+        expr: max by (peer, from) (skerry_peer_away_seconds) >= 3600
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: '{{ $labels.peer }} has been out of reach of {{ $labels.from }} for {{ $value | humanizeDuration }}.'
+          description: Data that is written there meanwhile has no second copy.
+
+      - alert: SkerryNoRights
+        expr: skerry_findings{kind="no-rights"}
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: '{{ $labels.instance }} is not let in by a peer, or may not send a key to it.'
+          description: '`skerry status --check` there names the peer. Check the token or the cluster secret.'
+
+      - alert: SkerryLinkFlapping
+        expr: skerry_link_recent_losses >= 5
+        for: 1m
+        labels: { severity: ticket }
+        annotations:
+          summary: '{{ $labels.instance }} has lost its link with {{ $labels.peer }} {{ $value }} times in 15 minutes.'
+          description: Check the line, the timeouts of proxies, and whether a node restarts.
+
+      - alert: SkerryLinkSlow
+        expr: skerry_link_late_seconds >= 300
+        for: 1m
+        labels: { severity: ticket }
+        annotations:
+          summary: '{{ $labels.peer }} is linked, but has not caught up with {{ $labels.instance }} for {{ $value | humanizeDuration }}.'
+          description: After a long absence this passes. Otherwise more is written than the line carries.
+
+      - alert: SkerryClockOff
+        expr: max by (peer) (abs(skerry_peer_clock_offset_seconds)) >= 60
+        for: 2m
+        labels: { severity: ticket }
+        annotations:
+          summary: 'The clock of {{ $labels.peer }} is off by {{ $value | humanizeDuration }}.'
+          description: Turn on time synchronisation there.
+
+      # For peers that the rules above don't cover: Go nodes, and peers of a node of 0.1.0.
       - alert: SkerryPeerBehind
-        expr: max by (instance, peer) (skerry_link_lag_seconds) > 3600
+        expr: |
+          max by (instance, peer) (skerry_link_lag_seconds) > 3600
+            unless on (instance, peer) skerry_peer_away_seconds
         for: 5m
         labels: { severity: ticket }
         annotations:
           summary: '{{ $labels.peer }} misses changes of {{ $value | humanizeDuration }} ago.'
           description: If it is gone for good, run `skerry forget {{ $labels.peer }}`.
 
-      - alert: SkerryLeaderOutOfReach
-        expr: skerry_links_waiting > 0
-        for: 15m
+      - alert: SkerryPivotPeerAway
+        expr: skerry_pivot_peer_healthy == 0
+        for: 6m
         labels: { severity: ticket }
         annotations:
-          summary: '{{ $labels.instance }} does not reach {{ $value }} of its peers.'
-          description: '`skerry status` names each address and the reason.'
+          summary: '{{ $labels.peer }} does not answer {{ $labels.instance }}, or is not compatible.'
+          description: Check its power, then its line.
+
+      # Findings without a rule of their own, and the disks of nodes that Prometheus may not reach.
+      - alert: SkerryNeedsAttention
+        expr: |
+          skerry_findings{kind!~"disk-.*|damaged|not-ready|lost-writes|space-low|away|cut-off|no-rights|flapping|slow|clock|access-files|events"}
+            or max by (kind, peer) (skerry_findings{kind=~"disk-.*|damaged", peer!=""})
+            or skerry_findings{kind="clock"} == 2
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: '{{ or $labels.peer $labels.instance }} needs attention: {{ $labels.kind }}.'
+          description: '`skerry status --check` says what it is, and what to do.'
 
       - alert: SkerryAccessFilesBroken
         expr: skerry_access_files_ok == 0
@@ -68,13 +150,13 @@ groups:
 
       - alert: SkerryErrors
         expr: |
-          sum by (instance) (rate(skerry_http_requests_total{status=~"5.."}[5m]))
+          sum by (instance) (rate(skerry_http_requests_total{status=~"5..", route!="/readyz"}[5m]))
             > 0.01 * sum by (instance) (rate(skerry_http_requests_total[5m]))
         for: 10m
         labels: { severity: ticket }
         annotations:
           summary: '{{ $labels.instance }} answers more than 1 % of requests with an error.'
-          description: The log has a line for each, with its code.
+          description: The metric skerry_refusals_total has their codes, and the log one line a minute for each code.
 
       - alert: SkerryOverloaded
         expr: skerry_event_loop_lag_seconds{quantile="0.99"} > 0.25

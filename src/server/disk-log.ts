@@ -7,14 +7,15 @@ import type { Logger } from './log.ts'
 const MAX_NAMED = 5
 
 /** Tells an operator what the disk does, and what the node does about it. */
-export function logDisk(logger: Logger, trouble: Trouble | undefined): void {
+export function logDisk(logger: Logger, trouble: Trouble | undefined, medium?: 'redis'): void {
+  const disk = medium === 'redis' ? 'Redis' : 'the disk'
   if (trouble === undefined) {
-    logger.info({}, 'the disk takes writes again')
+    logger.info({}, `${disk} takes writes again`)
     return
   }
   const { kind, why } = trouble
-  if (kind === 'full') logger.error({ why }, 'the disk is full: only deletes are taken')
-  else logger.error({ why }, 'the disk takes no writes: reads go on, and it is tried again')
+  if (kind === 'full') logger.error({ why }, `${disk} is full: only deletes are taken`)
+  else logger.error({ why }, `${disk} takes no writes: reads go on, and it is tried again`)
 }
 
 /**

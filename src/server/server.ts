@@ -117,7 +117,7 @@ export class Server {
     this.#site?.watch(() => this.#links.tell())
     this.#startedMs = env.monotonicMs()
     this.#startedAtMs = Number(env.now() / NS_PER_MS)
-    store.disk?.watch((trouble) => logDisk(this.#logger, trouble))
+    store.disk?.watch((trouble) => logDisk(this.#logger, trouble, store.disk?.medium))
     if (store.disk) logDamage(this.#logger, 'store', store.disk.damage)
     const log = new LinkLog(this.#logger)
     this.#space = new DiskSpace(env, store, options.data, () => this.#links.tell())
@@ -220,6 +220,7 @@ export class Server {
         this.store,
         this.#features.toReversed().flatMap((feature) => feature.damage?.() ?? []),
       ),
+      space: this.#space.space,
       deferred: this.#links.deferred,
       uptimeMs: Math.round(this.#env.monotonicMs() - this.#startedMs),
       accessErrors: this.#accessControl.faults,
@@ -352,6 +353,7 @@ export class Server {
       logger: this.#logger,
       options: this.#options,
       refused: this.#findings.refused,
+      countRefusal: (code) => this.#metrics.refusals.inc({ code }),
       leader: () => standingOf(this.#links.status()),
       counted: (remote) => this.#accessControl.counted(remote),
       capacity: this.#accessControl.capacity,
@@ -385,7 +387,9 @@ export class Server {
     })
     app.setErrorHandler((error, request, reply) => {
       this.#metrics.requests.refused(request)
-      answerFailure(failureOf(error, bodyLimitBytes), request, reply, this.#logger)
+      const failure = failureOf(error, bodyLimitBytes)
+      this.#metrics.refusals.inc({ code: failure.code })
+      answerFailure(failure, request, reply, this.#logger)
     })
     app.setNotFoundHandler(async (request, reply) => {
       void reply.header('allow', METHODS)

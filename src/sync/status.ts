@@ -28,6 +28,8 @@ export interface LinkStatus {
   readonly pushed: readonly string[]
   /** Keys that this node offers and that the peer takes in part, as far as `keys` names it, or not at all. */
   readonly unshared: readonly string[]
+  /** True if the rights of this node at the peer limit what is shared. */
+  readonly bounded?: true
   /** How many numbers of this node's feed the peer has yet to acknowledge, of whatever key; at 0 it has all. */
   readonly unacknowledged: number
   /** Shared keys that the repair has not finished. */
@@ -87,6 +89,10 @@ export interface PeerStatus {
   readonly lag: readonly KeyLag[]
   /** How many of its versions are withheld here, until somebody decides. */
   readonly withheld: number
+  /** Losses of its link in the last 15 minutes; at most 100. */
+  readonly recentLosses: number
+  /** Time for which it has been linked and has lacked changes older than 30 s. */
+  readonly lateMs: number
 }
 
 /** What goes on between this node and all others. */
@@ -116,7 +122,10 @@ export interface SyncStatus {
 }
 
 /** What is reckoned of a peer besides what is known of it. */
-type PeerFigures = Pick<PeerStatus, 'linked' | 'endedMs' | 'lag' | 'withheld'>
+type PeerFigures = Pick<
+  PeerStatus,
+  'linked' | 'endedMs' | 'lag' | 'withheld' | 'recentLosses' | 'lateMs'
+>
 
 export function peerStatus(known: KnownPeer, figures: PeerFigures): PeerStatus {
   const { nodeId, durable, forgotten, since } = known
@@ -151,6 +160,7 @@ export function linkStatus(link: Link, dialer: Dialer | undefined): LinkStatus {
     pulled: keys.filter((key) => !sent.includes(key)),
     pushed: keys.filter((key) => !taken.includes(key)),
     unshared: unsent,
+    ...(peer?.bounded === true && { bounded: true }),
     unacknowledged: session?.unacknowledged ?? 0,
     unrepaired: session?.unrepaired ?? [],
     repairing: session?.repairing,

@@ -209,7 +209,8 @@ export class Sync {
       const linked = this.#admitted.has(id)
       const withheld = this.#host.withheldCounts.of(id).count
       const lag = this.#lagOf(peer)
-      return peerStatus(peer, { linked, endedMs: this.fleet.endedMs(id), lag, withheld })
+      const endedMs = this.fleet.endedMs(id)
+      return peerStatus(peer, { linked, endedMs, lag, withheld, ...this.fleet.quality.of(id) })
     })
   }
 
@@ -226,6 +227,7 @@ export class Sync {
     await this.fleet.load()
     await this.#addresses.load()
     await this.#survey.measure()
+    this.fleet.noteLag()
   }
 
   /**

@@ -1,6 +1,7 @@
 import { writeFile } from 'node:fs/promises'
 import { Counter } from 'prom-client'
 import { expect, test, vi } from 'vitest'
+import { skerryError } from '../../src/core/errors.ts'
 import { generateKey } from '../../src/events.ts'
 import { keyTimeMs } from '../../src/events/log/key.ts'
 import { Metrics } from '../../src/server/health/metrics.ts'
@@ -84,6 +85,40 @@ test('a scrape makes the status once, and the next one makes it anew', async () 
   }
   figures.close()
 })
+
+test('metrics name the worst hundred peers, each with its worst key of 64', async () => {
+  const node = await runningNode()
+  const status = node.status()
+  const peers = Array.from({ length: 300 }, (_, n) => ({
+    ...{ peer: `p${n}`, linked: true, durable: true, forgotten: false, sinceMs: 0, endedMs: 0 },
+    ...{ keys: [], withheld: 0, recentLosses: 0, lateMs: 0 },
+    lag: Array.from({ length: 64 }, (_, k) => ({
+      key: `k${k}`,
+      entries: 1,
+      seconds: n * 64 + k,
+      more: false,
+    })),
+  }))
+  vi.spyOn(node, 'status').mockReturnValue({ ...status, sync: { ...status.sync, peers } })
+  const named = [...(await metrics(node.url)).keys()].filter((name) =>
+    name.startsWith('skerry_link_lag_seconds'),
+  )
+  expect(named).toHaveLength(1000)
+  for (const { peer } of peers.slice(200))
+    expect(named).toContain(`skerry_link_lag_seconds{peer="${peer}",key="k63"}`)
+})
+
+test.each([skerryError('STORE_FULL', 'no space'), skerryError('WRITE_FAILED', 'no space')])(
+  'refusals by $code are counted, and logged once a minute',
+  async (refusal) => {
+    const log = vi.fn()
+    const node = await runningNode({ logger: { info() {}, warn: log, error: log } })
+    vi.spyOn(node.store, 'write').mockRejectedValue(refusal)
+    for (let n = 0; n < 20; n++) await fetch(`${node.url}/a`, { method: 'POST', body: '1' })
+    expect((await metrics(node.url)).get(`skerry_refusals_total{code="${refusal.code}"}`)).toBe(20)
+    expect(log).toHaveBeenCalledTimes(1)
+  },
+)
 
 test('metrics tell of sockets, subscribers, bytes and slow ones', async () => {
   const server = await runningNode({}, new ManualEnv())

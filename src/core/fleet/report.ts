@@ -13,6 +13,8 @@ export interface DiskReport {
   readonly used?: number | undefined
   /** Damaged records that are not replaced yet; left out if there are none. */
   readonly damaged?: number | undefined
+  /** The system that keeps the data in the place of a disk, if any. */
+  readonly medium?: 'redis'
 }
 
 /** A node as another one sees it that was linked with it. */
@@ -79,12 +81,13 @@ const MAX_VERSION_CHARACTERS = 64
 
 type Members = Readonly<Record<string, unknown>>
 
-function diskIn({ state, refusingSinceMs, used, damaged }: Members): DiskReport {
+function diskIn({ state, refusingSinceMs, used, damaged, medium }: Members): DiskReport {
   return {
     state: state === 'full' || state === 'failed' ? state : 'ok',
     refusingSinceMs: numberIn(refusingSinceMs),
     used: numberIn(used),
     damaged: numberIn(damaged),
+    ...(medium === 'redis' && { medium }),
   }
 }
 

@@ -18,6 +18,10 @@ export interface FleetStatus {
   readonly id: string
   readonly version: string
   readonly disk?: DiskReport['state']
+  readonly ready?: boolean
+  readonly space?: { readonly usedBytes: number; readonly freeBytes: number } | undefined
+  readonly lostWrites?: string
+  readonly accessErrors?: readonly string[]
   readonly damagedCount?: number
   readonly deferred?: number
   readonly fleet?: readonly NodeReport[]
@@ -25,6 +29,9 @@ export interface FleetStatus {
     readonly withheld: number
     readonly links: readonly {
       readonly peer?: string | undefined
+      readonly bounded?: true
+      readonly keys?: readonly string[]
+      readonly unshared?: readonly string[]
       readonly oversized?: { readonly count: number }
       readonly unsupportedPaths?: { readonly count: number }
       readonly unaccepted?: { readonly count: number }
@@ -52,6 +59,8 @@ export interface FleetStatus {
       readonly sinceMs: number
       readonly lag?: readonly Lag[]
       readonly withheld?: number
+      readonly recentLosses?: number
+      readonly lateMs?: number
     }[]
   }
   readonly pivot: {

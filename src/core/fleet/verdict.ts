@@ -1,4 +1,5 @@
 import { type FleetNode, type FleetStatus, isBehind, type Survey, surveyOf } from './survey.ts'
+import { troublesOf } from './troubles.ts'
 import { clockWords, counted, countOf, listed, spanOf } from './words.ts'
 
 /** Shorter than this, nobody need look for a node: most are back by then. */
@@ -20,10 +21,17 @@ export type Urgency = 'now' | 'later'
 export const ITEM_KINDS = [
   'disk-full',
   'disk-failed',
+  'not-ready',
+  'lost-writes',
+  'no-rights',
   'cloned',
   'away',
   'cut-off',
   'refused-writes',
+  'space-low',
+  'flapping',
+  'slow',
+  'access-files',
   'clock',
   'unshared',
   'damaged',
@@ -110,6 +118,14 @@ function diskItem({ id, disk }: FleetNode, { moment }: Context): Item | undefine
   if (disk === undefined || disk.state === 'ok') return undefined
   const { refusingSinceMs: since } = disk
   const refuses = `it refuses writes${since === undefined ? '' : ` since ${moment(since)}`}.`
+  if (disk.medium === 'redis') {
+    const isFull = disk.state === 'full'
+    return {
+      ...{ kind: `disk-${disk.state}`, urgency: 'now', node: id, action: 'What to do' },
+      says: `has a Redis that ${isFull ? 'is out of memory' : 'may lose data'}: ${refuses}`,
+      advice: isFull ? 'Raise its maxmemory, or delete entries.' : 'The log names the setting.',
+    }
+  }
   if (disk.state === 'full') {
     return {
       ...{ kind: 'disk-full', urgency: 'now', node: id, action: 'See what fills it' },
@@ -227,6 +243,7 @@ function statusItems({ status }: Context): Item[] {
     },
   ]
   return [
+    ...troublesOf(status),
     ...cloneItems(status),
     ...refusedWriteItems(status),
     ...deferredItems(status),

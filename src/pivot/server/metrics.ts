@@ -1,5 +1,5 @@
 import { Gauge, type Registry } from 'prom-client'
-import { MAX_NAMED_PEERS } from '../../server/health/metrics.ts'
+import { MAX_NAMED_PEERS } from '../../server/health/fleet-metrics.ts'
 import { peerName } from '../protocol/address.ts'
 import type { pivotStatus } from './status.ts'
 
@@ -16,7 +16,9 @@ export function pivotMetrics(registry: Registry, status: () => Status): void {
       labelNames: ['peer'],
       collect() {
         this.reset()
-        const healths = healthsOf(status()).slice(0, MAX_NAMED_PEERS)
+        const healths = healthsOf(status())
+          .sort((a, b) => Number(a.healthy) - Number(b.healthy))
+          .slice(0, MAX_NAMED_PEERS)
         for (const health of healths) this.set({ peer: health.peer }, figure(health))
       },
     })

@@ -2,7 +2,7 @@ import type { FastifyInstance } from 'fastify'
 import { skerryError } from '../../core/errors.ts'
 import type { NodeReport } from '../../core/fleet/report.ts'
 import type { Trouble } from '../../store/engine.ts'
-import type { PartDamage } from '../../store/disk-health.ts'
+import type { PartDamage, Space } from '../../store/disk-health.ts'
 import type { Store } from '../../store/store.ts'
 import type { SyncStatus } from '../../sync/status.ts'
 import { MONITORS } from '../access/policy.ts'
@@ -25,6 +25,8 @@ export interface NodeStatus {
   readonly durable: boolean
   /** Whether the disk takes writes: `full`, deletes only; `failed`, none. */
   readonly disk: 'ok' | Trouble['kind']
+  /** Room on that disk, or in the memory of Redis; undefined without a known limit. */
+  readonly space?: Space | undefined
   /** Number of records on the disk that are damaged and not replaced yet, and the first ones: paths, or keys of other records. */
   readonly damagedCount: number
   readonly damaged: readonly string[]

@@ -6,19 +6,14 @@ import type { Commit } from '../../store/store.ts'
 import type { KeyLag } from '../../sync/peers/lag.ts'
 import { MONITORS } from '../access/policy.ts'
 import { VERSION } from '../version.ts'
+import { addFleetMetrics, MAX_NAMED_PEERS, type Series, worstOf } from './fleet-metrics.ts'
 import type { NodeStatus } from './health.ts'
 import { RequestFigures } from './requests.ts'
-
-/** The most peers that are named; a label is never made up by who asks. */
-export const MAX_NAMED_PEERS = 100
 
 /** Interval at which the delay of the event loop is sampled. Each sample wakes an idle node. */
 const LOOP_RESOLUTION_MS = 100
 
 const NS_PER_SECOND = 1e9
-
-/** The most pairs of a peer and a key whose lag is told. */
-const MAX_NAMED_LAGS = 1000
 
 /** What metrics are read from. */
 export interface MetricsSource {
@@ -40,6 +35,12 @@ export class Metrics {
   readonly registry = new Registry()
   /** To be told of every answer. */
   readonly requests = new RequestFigures(this.registry)
+  readonly refusals = new Counter({
+    name: 'skerry_refusals_total',
+    help: 'Requests over HTTP and sockets that ended in an error.',
+    labelNames: ['code'] as const,
+    registers: [this.registry],
+  })
   readonly #source: MetricsSource
   readonly #loop: IntervalHistogram = monitorEventLoopDelay({ resolution: LOOP_RESOLUTION_MS })
   readonly #connections = new Set<Socket>()
@@ -58,6 +59,7 @@ export class Metrics {
     this.#clientGauges()
     this.#linkGauges()
     this.#processGauges()
+    addFleetMetrics(this.registry, () => this.#status())
   }
 
   /** Follows the application's connections, and adds the route. */
@@ -155,7 +157,7 @@ export class Metrics {
       gauge.set(this.#status().sync.links.filter(({ open }) => open).length),
     )
     this.#gauge('skerry_links_waiting', 'Addresses that no link reaches now.', (gauge) =>
-      gauge.set(this.#status().sync.waiting.length),
+      gauge.set(unreachedIn(this.#status())),
     )
     this.#counter(
       'skerry_conflicts_total',
@@ -198,13 +200,11 @@ export class Metrics {
       registers: [this.registry],
       collect: () => {
         gauge.reset()
-        const lags = [...this.#status().sync.peers, ...(this.#source.unlinkedLags?.() ?? [])]
-          .filter(({ lag }) => lag.length > 0)
-          .slice(0, MAX_NAMED_PEERS)
-          .flatMap(({ peer, lag }) => lag.map((one) => ({ peer, ...one })))
-        for (const lag of lags.slice(0, MAX_NAMED_LAGS)) {
-          gauge.set({ peer: lag.peer, key: lag.key }, figure(lag))
-        }
+        const peers = [...this.#status().sync.peers, ...(this.#source.unlinkedLags?.() ?? [])]
+        const all = peers.flatMap(({ peer, lag }) =>
+          lag.map((one): Series => [{ peer, key: one.key }, figure(one)]),
+        )
+        for (const series of worstOf(all)) gauge.set(...series)
       },
     })
   }
@@ -259,4 +259,10 @@ export class Metrics {
       },
     })
   }
+}
+
+/** An address needs no link of its own while its node has dialed in, or while another server runs the links. */
+function unreachedIn({ leads, sync }: NodeStatus): number {
+  const linked = new Set(sync.links.filter(({ open }) => open).map(({ peer }) => peer))
+  return leads ? sync.waiting.filter(({ peer }) => !linked.has(peer)).length : 0
 }

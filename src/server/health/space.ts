@@ -2,6 +2,7 @@ import { statfs } from 'node:fs/promises'
 import type { CancelTimer, Env } from '../../core/env.ts'
 import { NS_PER_MS } from '../../core/env.ts'
 import type { DiskReport } from '../../core/fleet/report.ts'
+import type { Space } from '../../store/disk-health.ts'
 import type { Store } from '../../store/store.ts'
 
 /** How often is looked how full the disk is. */
@@ -13,7 +14,7 @@ export class DiskSpace {
   readonly #store: Store
   readonly #dir: string | undefined
   #refusingSinceMs: number | undefined
-  #used: number | undefined
+  #onDisk: Space | undefined
   #cancel: CancelTimer = () => undefined
   #stopped = false
 
@@ -32,14 +33,20 @@ export class DiskSpace {
     })
   }
 
+  /** Undefined if the room has no known limit. */
+  get space(): Space | undefined {
+    return this.#store.disk?.space ?? this.#onDisk
+  }
+
   /** Undefined where the data are on no disk. */
   get report(): DiskReport | undefined {
-    const { trouble, damage } = this.#store.disk ?? {}
+    const { trouble, damage, medium } = this.#store.disk ?? {}
     if (this.#dir === undefined && trouble === undefined) return undefined
     return {
       state: trouble?.kind ?? 'ok',
       ...(trouble !== undefined && { refusingSinceMs: this.#refusingSinceMs }),
-      ...(this.#used !== undefined && { used: this.#used }),
+      ...(this.space && { used: usedShare(this.space) }),
+      ...(medium && { medium }),
       ...(damage?.count && { damaged: damage.count }),
     }
   }
@@ -48,7 +55,7 @@ export class DiskSpace {
   async start(): Promise<void> {
     if (this.#dir === undefined) return
     // Where the system does not tell, it stays unknown.
-    this.#used = await usedShare(this.#dir).catch(() => undefined)
+    this.#onDisk = await spaceOf(this.#dir).catch(() => undefined)
     if (!this.#stopped) this.#cancel = this.#env.setTimer(LOOK_INTERVAL_MS, () => void this.start())
   }
 
@@ -64,9 +71,14 @@ export class DiskSpace {
   }
 }
 
-/** As `df` has it: what is kept for root counts neither as used nor as free. To the percent, as nobody needs more. */
-async function usedShare(dir: string): Promise<number | undefined> {
-  const { blocks, bfree, bavail } = await statfs(dir)
+/** As in `df`, the reserve of root counts neither as used nor as free. */
+async function spaceOf(dir: string): Promise<Space | undefined> {
+  const { blocks, bfree, bavail, bsize } = await statfs(dir)
   const used = blocks - bfree
-  return used + bavail === 0 ? undefined : Math.round((100 * used) / (used + bavail)) / 100
+  return used + bavail === 0 ? undefined : { usedBytes: used * bsize, freeBytes: bavail * bsize }
+}
+
+/** Rounds to the percent, so that a report changes rarely. */
+function usedShare({ usedBytes, freeBytes }: Space): number {
+  return Math.round((100 * usedBytes) / (usedBytes + freeBytes)) / 100
 }

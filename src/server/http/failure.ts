@@ -46,7 +46,8 @@ const refusals = new WeakMap<Logger, Map<string, { toldMs: number; more: number 
  */
 export function logFailure(logger: Logger, failure: SkerryError, asked: object): void {
   const { status, code, message } = failure
-  if (status === 500) return logger.error({ err: failure, ...asked }, 'a request failed')
+  if (code === 'SKERRY_INTERNAL')
+    return logger.error({ err: failure, ...asked }, 'a request failed')
   if (status < 500) return
   let told = refusals.get(logger)
   if (told === undefined)
@@ -59,7 +60,8 @@ export function logFailure(logger: Logger, failure: SkerryError, asked: object):
   }
   told.set(code, { toldMs: nowMs, more: 0 })
   const before = last?.more ? { refusedBefore: last.more } : {}
-  logger.warn({ code, reason: message, ...asked, ...before }, 'a request was refused')
+  if (status === 500) logger.error({ err: failure, ...asked, ...before }, 'a request failed')
+  else logger.warn({ code, reason: message, ...asked, ...before }, 'a request was refused')
 }
 
 /** Answers a failed request. */

@@ -56,6 +56,7 @@ export interface LiveContext {
   readonly store: Store
   readonly env: Env
   readonly logger: Logger
+  readonly countRefusal: (code: string) => void
   readonly options: { readonly maxClockDriftMs: number; readonly bodyLimitBytes: number }
   readonly refused: RefusedWrites
   readonly leader: () => LeaderStanding | undefined
@@ -236,6 +237,7 @@ class LiveSocket {
     } catch (error) {
       const failure = this.#shown(failureOf(error, this.#context.options.bodyLimitBytes))
       if (!(failure instanceof CommitError)) {
+        this.#context.countRefusal(failure.code)
         logFailure(this.#context.logger, failure, { operation: request.op })
       }
       this.#sendError(request.id, failure)

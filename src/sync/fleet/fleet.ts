@@ -6,6 +6,7 @@ import type { Store } from '../../store/store.ts'
 import { offsetMs } from '../clock/clocks.ts'
 import { type Departure, Departures } from '../peers/departures.ts'
 import { Gossip, type OwnFacts } from './gossip.ts'
+import { LinkQuality } from './link-quality.ts'
 import type { KnownPeer, KnownPeers } from '../peers/known.ts'
 import type { KeyLag } from '../peers/lag.ts'
 import type { Link } from '../link/link.ts'
@@ -36,6 +37,7 @@ export interface FleetHost {
 
 /** All nodes, as far as this one knows: how they are, who is linked with whom, and what was known last of those away. */
 export class Fleet {
+  readonly quality: LinkQuality
   readonly #host: FleetHost
   readonly #departures: Departures
   readonly #gossip: Gossip
@@ -43,6 +45,7 @@ export class Fleet {
 
   constructor(host: FleetHost) {
     this.#host = host
+    this.quality = new LinkQuality(host.env)
     this.#departures = new Departures(host.store)
     const { env, store, about, known, admitted } = host
     this.#gossip = new Gossip({
@@ -95,6 +98,14 @@ export class Fleet {
     return this.#gossip.textOf(nodeId) !== undefined
   }
 
+  /** Notes which linked peers are late, now that the lag was counted. */
+  noteLag(): void {
+    const { known, admitted } = this.#host
+    for (const peer of known.all) {
+      if (admitted.has(peer.nodeId)) this.quality.noteLag(peer.nodeId, this.#host.lag(peer))
+    }
+  }
+
   /** There is news of this node. */
   changed(): void {
     this.#gossip.changed()
@@ -116,6 +127,7 @@ export class Fleet {
 
   /** The link that was the one with its peer is over. @param error why, as the peer said it if it did */
   ended({ peer, clockOffsetNs }: Link, error: SkerryError): void {
+    this.quality.noteEnd(peer!.nodeId, error)
     if (this.#host.about === undefined) return
     const disk = DISK_STATES.get((error.cause as Partial<SkerryError> | undefined)?.code ?? '')
     if (disk !== undefined) this.#gossip.diskRefuses(peer!.nodeId, disk)

@@ -8,6 +8,7 @@ import {
   LONG_AWAY_MS,
   verdictOf,
 } from '../../../src/core/fleet/verdict.ts'
+import { FLAPPING_LOSSES, SLOW_MS } from '../../../src/core/fleet/troubles.ts'
 import { clockWords, listed, spanOf } from '../../../src/core/fleet/words.ts'
 
 const NOW = 1_767_225_600_000
@@ -45,11 +46,57 @@ const sentences = (given: FleetStatus) =>
 const away = (ms: number): Partial<PeerReport> => ({ linked: false, sinceMs: NOW - ms })
 const withSync = (more: Partial<FleetStatus['sync']>, rest: Partial<FleetStatus> = {}) =>
   status([report('office', [])], { sync: { ...status([]).sync, ...more }, ...rest })
+const line = (more: object) =>
+  withSync({ peers: [{ peer: 'oban', linked: true, forgotten: false, sinceMs: 0, ...more }] })
 const lost = (ids: readonly string[], ms: number) => ids.map((id) => peer(id, away(ms)))
 
 /** Each kind with the figures at which it begins and ends to be said. */
 const table: readonly [what: string, given: FleetStatus, says: readonly string[]][] = [
   ['nothing', office({}), []],
+  [
+    'no store',
+    withSync({}, { ready: false }),
+    ['now not-ready: office runs, but is not ready for requests. [What to check]'],
+  ],
+  [
+    'lost writes',
+    withSync({}, { lostWrites: 'Redis was emptied' }),
+    ['now lost-writes: office has lost acknowledged writes: Redis was emptied. [What to do]'],
+  ],
+  ['a gigabyte left', withSync({}, { space: { freeBytes: 1e9, usedBytes: 1e12 } }), []],
+  ['a tenth left', withSync({}, { space: { freeBytes: 1e7, usedBytes: 9e7 } }), []],
+  [
+    'less left',
+    withSync({}, { space: { freeBytes: 9e6, usedBytes: 9e7 } }),
+    ['later space-low: office has only 9 MB left for its data. [What to do]'],
+  ],
+  [
+    'a broken file',
+    withSync({}, { accessErrors: ['tokens.json is no JSON'] }),
+    [
+      'later access-files: office can’t read 1 file of tokens, keys or certificates. [What to check]',
+    ],
+  ],
+  [
+    'a line that is nearly poor',
+    line({ recentLosses: FLAPPING_LOSSES - 1, lateMs: SLOW_MS - 1 }),
+    [],
+  ],
+  [
+    'a flapping line',
+    line({ recentLosses: FLAPPING_LOSSES }),
+    ['later flapping: oban has lost its link 5 times in 15 min. [What to check]'],
+  ],
+  [
+    'a slow line',
+    line({ lateMs: SLOW_MS }),
+    ['later slow: oban is linked, but has not caught up for 5 min. [What to check]'],
+  ],
+  [
+    'a key without any right',
+    withSync({ links: [{ peer: 'head', bounded: true, keys: ['a/1'], unshared: ['a/*', 'b/*'] }] }),
+    ['now no-rights: office may not send b/* to head: these entries stay here. [What to check]'],
+  ],
   [
     'a full disk',
     office({}, { disk: { state: 'full', refusingSinceMs: NOW - 20 * MINUTE, used: 1 } }),

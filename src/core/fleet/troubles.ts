@@ -1,0 +1,106 @@
+import { intersect } from '../path.ts'
+import type { FleetStatus } from './survey.ts'
+import { counted, countOf, listed, spanOf } from './words.ts'
+
+// deploy/alerts.yaml has the same thresholds.
+
+/** A link flaps if it is lost so often within the window. */
+export const FLAPPING_LOSSES = 5
+export const LOSS_WINDOW_MS = 900_000
+
+/** A link is slow if its peer stays late for so long. */
+export const SLOW_MS = 300_000
+
+/** Space is low below both of these. */
+const LOW_SHARE = 0.1
+const LOW_BYTES = 1e9
+
+/** Reasons of a failed link that no further attempt will mend. */
+const NOT_LET_IN = /server response: 40[13]|SKERRY_NODE_ID_FOREIGN|the peer is not trusted/
+
+/** Finds troubles of the store and the links of the node that was asked; reports of other nodes don't carry them. */
+export function troublesOf(status: FleetStatus) {
+  return [
+    ...[unready, lostWrites, lowSpace, unreadFiles].flatMap((find) => find(status) ?? []),
+    ...status.sync.peers.flatMap((peer) => poorLine(peer) ?? []),
+    ...missingRights(status),
+  ]
+}
+
+function unready({ id, ready = true, disk = 'ok' }: FleetStatus) {
+  if (ready || disk !== 'ok') return undefined
+  return {
+    ...({ kind: 'not-ready', urgency: 'now', node: id, action: 'What to check' } as const),
+    says: 'runs, but is not ready for requests.',
+    advice: 'It is about to stop, or its Redis is out of reach or takes no writes.',
+  }
+}
+
+function lostWrites({ id, lostWrites: loss }: FleetStatus) {
+  if (loss === undefined) return undefined
+  return {
+    ...({ kind: 'lost-writes', urgency: 'now', node: id, action: 'What to do' } as const),
+    says: `has lost acknowledged writes: ${loss}.`,
+    advice:
+      'Linked nodes send back what they have. Take the rest from a backup, then restart the node to clear this.',
+  }
+}
+
+function lowSpace({ id, space, disk = 'ok' }: FleetStatus) {
+  if (space === undefined || disk !== 'ok') return undefined
+  const { freeBytes, usedBytes } = space
+  if (freeBytes >= Math.min(LOW_BYTES, LOW_SHARE * (freeBytes + usedBytes))) return undefined
+  return {
+    ...({ kind: 'space-low', urgency: 'later', node: id, action: 'What to do' } as const),
+    says: `has only ${countOf(Math.floor(freeBytes / 1e6))} MB left for its data.`,
+    advice: 'Make room before it has to refuse writes.',
+  }
+}
+
+function unreadFiles({ id, accessErrors = [] }: FleetStatus) {
+  if (accessErrors.length === 0) return undefined
+  return {
+    ...({ kind: 'access-files', urgency: 'later', node: id, action: 'What to check' } as const),
+    says: `can’t read ${counted(accessErrors.length, 'file')} of tokens, keys or certificates.`,
+    advice: `It goes on with what it read before. ${accessErrors[0]}`,
+  }
+}
+
+function poorLine(peer: FleetStatus['sync']['peers'][number]) {
+  const { peer: node, forgotten, recentLosses = 0, lateMs = 0 } = peer
+  const about = { urgency: 'later', node, action: 'What to check' } as const
+  if (recentLosses >= FLAPPING_LOSSES && !forgotten) {
+    return {
+      ...({ ...about, kind: 'flapping' } as const),
+      says: `has lost its link ${countOf(recentLosses)} times in ${spanOf(LOSS_WINDOW_MS)}.`,
+      advice:
+        'Check its line, the timeouts of proxies, and whether it restarts. The log has each reason.',
+    }
+  }
+  if (lateMs < SLOW_MS) return undefined
+  return {
+    ...({ ...about, kind: 'slow' } as const),
+    says: `is linked, but has not caught up for ${spanOf(lateMs, 1)}.`,
+    advice: 'After a long absence this passes. Otherwise more is written than its line carries.',
+  }
+}
+
+function missingRights({ id, sync }: FleetStatus) {
+  const about = { kind: 'no-rights', urgency: 'now', node: id, action: 'What to check' } as const
+  const refusals = sync.waiting
+    .filter(({ lastError = '' }) => NOT_LET_IN.test(lastError))
+    .map(({ url, peer = url, lastError }) => ({
+      ...{ ...about, says: `is not let in by ${peer}.` },
+      advice: `Check the token or the cluster secret on both sides. The last attempt failed: ${lastError}`,
+    }))
+  const gaps = sync.links.flatMap(({ peer, bounded, keys = [], unshared = [] }) => {
+    if (!bounded) return []
+    const left = unshared.filter((key) => !keys.some((shared) => intersect(key, shared)))
+    if (left.length === 0) return []
+    return {
+      ...{ ...about, says: `may not send ${listed(left)} to ${peer}: these entries stay here.` },
+      advice: `Give its token the rights at ${peer} and share the key there, or stop sharing it here.`,
+    }
+  })
+  return [...refusals, ...gaps]
+}

@@ -1,0 +1,55 @@
+import type { Env } from '../../core/env.ts'
+import type { SkerryError } from '../../core/errors.ts'
+import { LOSS_WINDOW_MS } from '../../core/fleet/troubles.ts'
+import type { KeyLag } from '../peers/lag.ts'
+
+/** Losses of one peer that are remembered. */
+const MAX_LOSSES = 100
+
+/** A peer is late while it lacks a change of this age. */
+const LATE_SECONDS = 30
+
+/** Ends of a link that say nothing about its line. */
+const NOT_THE_LINE = /^SKERRY_(LINK_REPLACED|NODE_REWOUND|STORE_|REDIS_)/
+
+/** Remembers how often the link with each peer was lost, and since when it does not keep up. */
+export class LinkQuality {
+  readonly #env: Env
+  /** In the order of the latest loss. */
+  readonly #lossesMs = new Map<string, readonly number[]>()
+  readonly #lateSinceMs = new Map<string, number>()
+
+  constructor(env: Env) {
+    this.#env = env
+  }
+
+  of(nodeId: string): { recentLosses: number; lateMs: number } {
+    const nowMs = this.#env.monotonicMs()
+    const lateMs = Math.round(nowMs - (this.#lateSinceMs.get(nodeId) ?? nowMs))
+    return { recentLosses: this.#recent(nodeId).length, lateMs }
+  }
+
+  /** Takes the lag of a linked peer. Its age alone won't do, since imported and relayed changes are old from the start. */
+  noteLag(nodeId: string, lag: readonly KeyLag[]): void {
+    if (lag.every(({ seconds }) => seconds < LATE_SECONDS)) this.#lateSinceMs.delete(nodeId)
+    else if (!this.#lateSinceMs.has(nodeId)) this.#lateSinceMs.set(nodeId, this.#env.monotonicMs())
+  }
+
+  noteEnd(nodeId: string, error: SkerryError): void {
+    this.#lateSinceMs.delete(nodeId)
+    const { code: peerCode = '' } = (error.cause ?? {}) as { code?: string }
+    if (NOT_THE_LINE.test(error.code) || NOT_THE_LINE.test(peerCode)) return
+    const losses = [...this.#recent(nodeId), this.#env.monotonicMs()].slice(-MAX_LOSSES)
+    this.#lossesMs.delete(nodeId)
+    this.#lossesMs.set(nodeId, losses)
+    for (const oldest of this.#lossesMs.keys()) {
+      if (this.#recent(oldest).length > 0) break
+      this.#lossesMs.delete(oldest)
+    }
+  }
+
+  #recent(nodeId: string): readonly number[] {
+    const sinceMs = this.#env.monotonicMs() - LOSS_WINDOW_MS
+    return this.#lossesMs.get(nodeId)?.filter((atMs) => atMs > sinceMs) ?? []
+  }
+}
