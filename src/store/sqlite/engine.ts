@@ -27,7 +27,7 @@ export class SqliteEngine extends RecoveringEngine implements StoreEngine {
   get(key: string): Uint8Array | undefined {
     try {
       const sql = 'SELECT key, value, sum FROM records WHERE key = ?'
-      const row = this.session.snapshots.current.get(sql, key)
+      const row = this.session.snapshots.forRead().get(sql, key)
       return row && this.#item(row)?.[1]
     } catch (error) {
       throw this.readFailed(error)
@@ -36,7 +36,7 @@ export class SqliteEngine extends RecoveringEngine implements StoreEngine {
 
   held(path: string): Held | undefined {
     try {
-      const connection = this.session.snapshots.current
+      const connection = this.session.snapshots.forRead()
       const row = connection.get(AT_PATH, depthOf(path), path)
       return row && this.#held(row, connection)
     } catch (error) {

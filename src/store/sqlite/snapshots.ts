@@ -19,6 +19,7 @@ export class Snapshots {
   current: Connection
   readonly #pins = new Map<Connection, number>()
   readonly #idle: Connection[] = []
+  #tickReads = 0
 
   constructor(file: string) {
     this.file = file
@@ -41,6 +42,14 @@ export class Snapshots {
       if (this.#idle.length < MAX_IDLE) this.#idle.push(connection)
       else connection.close()
     }
+  }
+
+  /** The connection for a single read. Several reads in one tick share a transaction, which saves their file locks. */
+  forRead(): Connection {
+    const reads = ++this.#tickReads
+    if (reads === 1) process.nextTick(() => (this.#tickReads = 0))
+    if (reads === 2) process.nextTick(this.pin())
+    return this.current
   }
 
   /** Opens a spare connection, so that the next {@link Snapshots.advance} can't fail. */
