@@ -90,8 +90,7 @@ export class LocalStore implements port.Store {
       await store.#deferred.review()
       await store.#deferred.trim()
       store.#ranges.resume()
-      await store.#records.open()
-      store.disk.damage.scrubLater(store.#records)
+      store.disk.damage.scrubLater()
       return store
     } catch (error) {
       await engine.close()

@@ -20,13 +20,6 @@ const SCRUB_AFTER_MS = 1000
 /** The most damaged records that are remembered one by one. */
 const MAX_REMEMBERED = 10_000
 
-/** Learns which paths are held from the one time that all of them are read. */
-export interface Scrubbed {
-  learn(path: string): void
-  /** All of them were read. */
-  hasLearnt(): void
-}
-
 /** The part of a store that the repair of damage needs. */
 export interface DamageParts {
   readonly env: Env
@@ -136,15 +129,12 @@ export class Damage implements DamageHealth {
     this.#keys.clear()
   }
 
-  /**
-   * Reads all records once, a moment from now: damage that nobody reads would go unnoticed.
-   * @param reader is told what lies there, damaged or not
-   */
-  scrubLater(reader?: Scrubbed): void {
+  /** Reads all records once, a moment from now: damage that nobody reads would go unnoticed. */
+  scrubLater(): void {
     if (this.#parts.engine.watchDamage === undefined || !this.#parts.engine.durable) return
     this.#cancelScrub = this.#parts.env.setTimer(SCRUB_AFTER_MS, () => {
       // A scan that the disk ends is told by the reads of others.
-      this.#scrub(reader).catch(() => undefined)
+      this.#scrub().catch(() => undefined)
     })
   }
 
@@ -160,16 +150,12 @@ export class Damage implements DamageHealth {
     this.#mendIn(GATHER_MS)
   }
 
-  async #scrub(reader?: Scrubbed): Promise<void> {
-    // The engine tells of damage as it reads.
-    const damaged = (key: string) => reader?.learn(pathOfHeldKey(key)!)
+  /** The engine reports damage as it reads. */
+  async #scrub(): Promise<void> {
     const { engine, held } = this.#parts
-    const all = { by: 'path', pattern: EVERYTHING, damaged } as const
-    for await (const chunk of held?.walk(all) ?? []) {
-      if (this.#isClosed) return
-      if (reader !== undefined) for (const { entry } of chunk) reader.learn(entry.path)
+    for await (const versions of held?.walk({ by: 'path', pattern: EVERYTHING }) ?? []) {
+      if (this.#isClosed || versions.length === 0) return
     }
-    reader?.hasLearnt()
     for await (const records of engine.scan(prefixRange(''))) {
       if (this.#isClosed || records.length === 0) return
     }

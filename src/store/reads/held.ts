@@ -1,7 +1,5 @@
 import { type Entry, sizeOf } from '../../core/entry.ts'
-import { EVERYTHING } from '../../core/path.ts'
 import { ClockCache } from './cache.ts'
-import { PathFilter } from './path-filter.ts'
 import type { ClosableEngine } from '../disk/closable.ts'
 import type { Group } from '../commit/group.ts'
 import { type Held, visible } from '../held.ts'
@@ -22,9 +20,6 @@ export class HeldRecords {
   readonly #engine: ClosableEngine
   readonly #ranges: Pick<RangeDeletes, 'pending' | 'settle'>
   readonly #cache: ClockCache<Held>
-  /** All paths that are held, once it is complete, so that nobody has to look for others. Undefined: none of them. */
-  #known: PathFilter | undefined
-  #isComplete = false
 
   /** @param characters bound of what memory holds, in characters of paths and data */
   constructor(
@@ -35,7 +30,6 @@ export class HeldRecords {
     this.#engine = engine
     this.#ranges = ranges
     this.#cache = new ClockCache(characters)
-    if (engine.durable) this.#known = new PathFilter()
   }
 
   /** The record as it lies there, deleted by a range delete or not. */
@@ -43,7 +37,6 @@ export class HeldRecords {
     this.#engine.assertOpen()
     const cached = this.#cache.get(path)
     if (cached !== undefined) return cached
-    if (this.#isComplete && !this.#known!.mayHold(path)) return undefined
     const held = this.#engine.held(path)
     if (held !== undefined) this.#keep(path, held)
     return held
@@ -71,51 +64,14 @@ export class HeldRecords {
     const { records, collected } = group
     const isCopy = records.size >= COPY_RECORDS
     for (const [path, held] of records) {
-      const isNew = group.replaced(path) === undefined
-      if (isNew) this.#know(path)
-      if (!isCopy || !isNew) this.#keep(path, held)
+      if (!isCopy || group.replaced(path) !== undefined) this.#keep(path, held)
     }
-    for (const path of collected.keys()) {
-      this.#cache.delete(path)
-      // The disk may lose that it is gone.
-      if (this.#known?.mayHold(path) === false) this.#know(path)
-    }
+    for (const path of collected.keys()) this.#cache.delete(path)
   }
 
-  /** Learns of a path at which the engine holds something. */
-  learn(path: string): void {
-    this.#know(path)
-  }
-
-  /** It has learnt of all paths that were held when the engine was opened. */
-  hasLearnt(): void {
-    this.#isComplete = this.#known !== undefined
-  }
-
-  /** Looks whether there is nothing to learn. */
-  async open(): Promise<void> {
-    let isEmpty = true
-    const damaged = (): void => void (isEmpty = false)
-    const first = { by: 'path', pattern: EVERYTHING, limit: 1, damaged } as const
-    for await (const chunk of this.#engine.walk(first)) if (chunk.length > 0) isEmpty = false
-    if (isEmpty) this.hasLearnt()
-  }
-
-  /** Has all records read from the engine again: older ones may have come back. */
+  /** Empties the cache after a loss. */
   forget(): void {
     this.#cache.clear()
-    this.#forgetKnown()
-  }
-
-  #know(path: string): void {
-    this.#known?.add(path)
-    if (this.#known?.isFull) this.#forgetKnown()
-  }
-
-  /** Has every path looked for on the disk until the next start. */
-  #forgetKnown(): void {
-    this.#known = undefined
-    this.#isComplete = false
   }
 
   #keep(path: string, held: Held): void {
