@@ -15,7 +15,7 @@ export interface EngineRange {
   readonly limit?: number
   /** True goes from the last key to the first one; only stores ask for it. Default false. */
   readonly reverse?: boolean
-  /** True leaves values empty, which takes half of the time. For indexes, whose keys hold everything. */
+  /** True lets an engine leave the values empty. */
   readonly keysOnly?: boolean
   /** Is told of records in that range that are left out because they are damaged. */
   readonly damaged?: DamageListener | undefined
@@ -86,3 +86,10 @@ export interface Engine {
 
 /** How many items a scan hands over at once. */
 export const SCAN_CHUNK = 1000
+
+/** All items of a short scan or walk. */
+export async function allOf<Item>(chunks: AsyncIterable<readonly Item[]>): Promise<Item[]> {
+  const items: Item[] = []
+  for await (const chunk of chunks) items.push(...chunk)
+  return items
+}

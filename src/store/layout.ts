@@ -10,6 +10,7 @@ import {
   unpack,
 } from '../core/codec.ts'
 import { depthOf, EVERYTHING, isSubtree, literalPrefix, MAX_SEGMENTS } from '../core/path.ts'
+import type { CreationRange } from './creation-index.ts'
 import type { EngineRange } from './engine.ts'
 import type { Held, Replaced } from './held.ts'
 
@@ -74,15 +75,7 @@ export function creationKey(path: string, created: bigint): string {
 /** The stretch of these places that a glob with its only `*` at the end lists; both times are included. */
 export function creationRange(
   glob: string,
-  {
-    from = 0n,
-    to,
-    reverse = false,
-  }: {
-    from?: bigint | undefined
-    to?: bigint | undefined
-    reverse?: boolean | undefined
-  },
+  { from = 0n, to, reverse = false }: CreationRange,
 ): EngineRange {
   const prefix = creationPrefix(glob, glob.length - 1)
   const end = to === undefined ? '~' : stampKey(to + 1n)

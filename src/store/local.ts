@@ -7,7 +7,7 @@ import { Archive } from './archive/archive.ts'
 import { NO_HISTORY } from './archive/policy.ts'
 import { DeferredVersions } from './clock/deferred.ts'
 import { backupBytes } from './disk/backup.ts'
-import { ClosableEngine } from './disk/closable.ts'
+import { closable, type ClosableEngine } from './disk/closable.ts'
 import { CommitQueue } from './commit/queue.ts'
 import { Deliveries } from './feed/delivery.ts'
 import type { Digest } from './digest.ts'
@@ -27,7 +27,6 @@ import {
 } from './epochs/identity.ts'
 import * as layout from './layout.ts'
 import { Collection, takeHorizonsOver } from './tombstones/collection.ts'
-import { Creations } from './reads/creations.ts'
 import type { Horizons } from './tombstones/horizons.ts'
 import { endsWithEpoch, type PeerLedger } from './epochs/peer-ledger.ts'
 import { type Opened, openStore } from './disk/opening.ts'
@@ -64,7 +63,7 @@ export class LocalStore implements port.Store {
   readonly #withheld: WithheldShelf
   readonly #collection: Collection
   readonly #archive: Archive
-  readonly creations: Creations
+  readonly creations: Pages
   readonly #knowledge: Knowledge
   readonly #globDeletes: GlobDeletes
   #identity: Identity
@@ -101,7 +100,7 @@ export class LocalStore implements port.Store {
   /** Use {@link LocalStore.open}. */
   constructor(engine: StoreEngine, env: Env, options: LocalStoreOptions, opened: Opened) {
     this.#env = env
-    this.#engine = new ClosableEngine(engine)
+    this.#engine = closable(engine)
     this.#identity = opened.identity
     this.#ledger = opened.ledger
     this.#horizons = opened.horizons
@@ -119,15 +118,15 @@ export class LocalStore implements port.Store {
     this.#ranges = new RangeDeletes(parts)
     const ranges = this.#ranges
     this.#records = new HeldRecords(this.#engine, ranges, options.cacheCharacters)
-    this.pages = new Pages({ ...parts, hash: env.hash, records: this.#records, ranges })
+    this.pages = new Pages(this.#engine, env.hash, this.#records, ranges)
     this.#globDeletes = new GlobDeletes({ ...parts, ranges, pages: this.pages })
-    this.creations = new Creations(this.#engine, ranges)
+    this.creations = this.pages
     this.#queue = new CommitQueue({
       begin: () => this.#begin(),
       commit: (group) => this.#commit(group),
       admit: (group) => this.disk.admit(group),
     })
-    this.disk = new Disk(env, this.#engine, this.#queue, (loss) => this.#mend(loss))
+    this.disk = new Disk(env, engine, this.#queue, (loss) => this.#mend(loss))
     this.#deferred = new DeferredVersions(env, this.#engine, this.#clock, submit)
     const { ledger, horizons } = opened
     const archived = { engine: this.#engine, ledger, time: () => this.#clock.time() }
@@ -363,10 +362,7 @@ export class LocalStore implements port.Store {
   async close(): Promise<void> {
     this.#deferred.close()
     this.#ranges.close()
-    this.disk.damage.close()
-    // The engine ends the write that waits for a disk that goes on failing.
-    await Promise.race([this.#queue.close(), this.disk.givenUp()])
-    this.disk.close()
+    await this.disk.close()
     await this.#engine.close()
   }
 

@@ -1,4 +1,5 @@
 import type { Hash } from '../core/entry.ts'
+import type { CreationRange } from './creation-index.ts'
 import type { DamageListener, Engine, EngineOp } from './engine.ts'
 import type { Held } from './held.ts'
 
@@ -27,13 +28,7 @@ export type StoreStep = EngineOp | HeldStep
 export type Order =
   | { readonly by: 'path'; readonly pattern: string; readonly after?: string | undefined }
   | { readonly by: 'change' | 'deletion'; readonly after: number }
-  | {
-      readonly by: 'creation'
-      readonly glob: string
-      readonly from?: bigint | undefined
-      readonly to?: bigint | undefined
-      readonly reverse?: boolean | undefined
-    }
+  | ({ readonly by: 'creation'; readonly glob: string } & CreationRange)
   | { readonly by: 'hash'; readonly hash: Hash; readonly from: string; readonly to: string }
   | { readonly by: 'due' }
 

@@ -1,7 +1,7 @@
 import { type Entry, stampOf } from '../../core/entry.ts'
 import { literalPrefix, matches } from '../../core/path.ts'
 import { isConflict } from './conflict.ts'
-import type { Engine, EngineOp } from '../engine.ts'
+import { allOf, type Engine, type EngineOp } from '../engine.ts'
 import { type Held, visible } from '../held.ts'
 import { nameInKey, prefixRange } from '../layout.ts'
 import type { PeerLedger } from '../epochs/peer-ledger.ts'
@@ -174,10 +174,7 @@ export class Archive {
 
 /** True if versions of a past are kept there. */
 export async function holdsHistory(engine: Pick<Engine, 'scan'>): Promise<boolean> {
-  for await (const chunk of engine.scan({ ...prefixRange('u'), limit: 1 })) {
-    if (chunk.length > 0) return true
-  }
-  return false
+  return (await allOf(engine.scan({ ...prefixRange('u'), limit: 1 }))).length > 0
 }
 
 /** What a path holds now: what readers see, else the delete that they see the effect of. */

@@ -3,6 +3,7 @@ import { type Entry, stampOf } from '../../core/entry.ts'
 import { type CancelTimer, type Env, NS_PER_MS } from '../../core/env.ts'
 import type { HybridClock } from '../../core/hlc.ts'
 import type { Group } from '../commit/group.ts'
+import { allOf } from '../engine.ts'
 import { prefixRange } from '../layout.ts'
 import type { StoreEngine } from '../store-engine.ts'
 import { MAX_OVERRULED } from '../store.ts'
@@ -69,12 +70,10 @@ export class DeferredVersions {
     this.#soonest = undefined
     const paths: string[] = []
     let next: bigint | undefined
-    for await (const chunk of this.#engine.walk({ by: 'due', limit: RELEASE_BATCH })) {
-      for (const { entry } of chunk) {
-        const stamp = stampOf(entry)
-        if (!this.#clock.isAhead(stamp)) paths.push(entry.path)
-        else next ??= stamp
-      }
+    for (const { entry } of await allOf(this.#engine.walk({ by: 'due', limit: RELEASE_BATCH }))) {
+      const stamp = stampOf(entry)
+      if (!this.#clock.isAhead(stamp)) paths.push(entry.path)
+      else next ??= stamp
     }
     if (this.#closed) return
     if (paths.length > 0) {
@@ -87,20 +86,13 @@ export class DeferredVersions {
 
   /** The deferred versions, soonest first. */
   async list(limit: number): Promise<string[]> {
-    const paths: string[] = []
-    for await (const chunk of this.#engine.walk({ by: 'due', limit })) {
-      for (const { entry } of chunk) paths.push(entry.path)
-    }
-    return paths
+    return (await allOf(this.#engine.walk({ by: 'due', limit }))).map(({ entry }) => entry.path)
   }
 
   /** Versions that were deferred until a later write overruled them, oldest first. */
   async overruled(limit: number): Promise<Entry[]> {
-    const entries: Entry[] = []
-    for await (const chunk of this.#engine.scan({ ...prefixRange('o'), limit })) {
-      for (const [, value] of chunk) entries.push(readEntry(unpack(value)))
-    }
-    return entries
+    const items = await allOf(this.#engine.scan({ ...prefixRange('o'), limit }))
+    return items.map(([, value]) => readEntry(unpack(value)))
   }
 
   /** Cuts the list of overruled versions to its bound: the oldest go. */

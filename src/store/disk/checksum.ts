@@ -1,11 +1,10 @@
 import { crc32OfAscii } from '../../core/crc32.ts'
 
-// Each record begins with the CRC-32 of its key and value, in six bytes that MessagePack calls an extension:
+// Frames of backups, and records of earlier releases, begin with the CRC-32 of key and value, as a MessagePack extension:
 //
 //   d6 69 <CRC-32, big-endian> <the value as it was packed>
 //
-// Type 69 names the value behind it for references, of which there are none: the decoder of releases without
-// checksums passes it by, and reads the same value. What such a release writes has no checksum, and is taken as it is.
+// Releases without checksums skip the extension. Their own values have none, and are taken as they are.
 
 const EXTENSION = 0xd6
 const TYPE = 0x69
@@ -14,28 +13,13 @@ const HEAD_BYTES = 6
 /** CRC-32 of bytes, going on from that of what stands before them. */
 export type Crc32 = (bytes: Uint8Array, before: number) => number
 
-/**
- * The value as it lies on the disk. Markers without a value have nothing to protect.
- * @param room where to put it, if it fits there; a buffer of its own costs more than the checksum
- */
-export function withChecksum(
-  key: string,
-  value: Uint8Array,
-  crc32: Crc32,
-  room?: Uint8Array,
-): Uint8Array {
+/** Puts the checksum before a value. An empty value needs none. */
+export function withChecksum(key: string, value: Uint8Array, crc32: Crc32): Uint8Array {
   if (value.length === 0) return value
-  const length = HEAD_BYTES + value.length
-  const fits = room !== undefined && length <= room.length
-  const record = fits ? room.subarray(0, length) : new Uint8Array(length)
+  const record = new Uint8Array(HEAD_BYTES + value.length)
+  record.set([EXTENSION, TYPE])
+  new DataView(record.buffer).setUint32(2, crc32(value, crc32OfAscii(key) ?? 0))
   record.set(value, HEAD_BYTES)
-  record[0] = EXTENSION
-  record[1] = TYPE
-  const sum = crc32(value, crc32OfAscii(key) ?? 0)
-  record[2] = sum >>> 24
-  record[3] = sum >>> 16
-  record[4] = sum >>> 8
-  record[5] = sum
   return record
 }
 

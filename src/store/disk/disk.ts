@@ -17,11 +17,11 @@ export class Disk implements DiskHealth {
   readonly #engine: StoreEngine
   readonly #queue: CommitQueue
   readonly #listeners: TroubleListener[] = []
-  #told: Trouble | undefined
-  #cancel: CancelTimer | undefined
-  /** Nobody waits for the disk any more, since it goes on failing. */
-  #isGivenUp = false
-  #gaveUp: () => void = () => undefined
+  #reported: Trouble | undefined
+  #cancelPatience: CancelTimer | undefined
+  /** True once the write under way was answered without its outcome. */
+  #isAbandoned = false
+  #onAbandoned: () => void = () => undefined
 
   /** @param mend has peers give back what is damaged or lost */
   constructor(
@@ -58,33 +58,29 @@ export class Disk implements DiskHealth {
     }
   }
 
-  /** Resolves once writes under way are no longer waited for. */
-  givenUp(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#gaveUp = resolve
-      if (this.#isGivenUp) resolve()
-    })
-  }
-
-  close(): void {
-    this.#cancel?.()
+  /** Finishes the queued writes, unless the disk goes on failing. */
+  async close(): Promise<void> {
+    this.damage.close()
+    const drained = this.#queue.close()
+    const abandoned = new Promise<void>((resolve) => (this.#onAbandoned = resolve))
+    if (!this.#isAbandoned) await Promise.race([drained, abandoned])
+    this.#cancelPatience?.()
   }
 
   #changed(trouble: Trouble | undefined): void {
-    this.#cancel?.()
-    this.#isGivenUp = false
-    // The engine says the same again each time that it finds a full disk still full.
-    if (trouble?.kind !== this.#told?.kind || trouble?.why !== this.#told?.why) {
-      this.#told = trouble
+    this.#cancelPatience?.()
+    this.#isAbandoned = false
+    if (trouble?.kind !== this.#reported?.kind || trouble?.why !== this.#reported?.why) {
+      this.#reported = trouble
       for (const listener of this.#listeners) listener(trouble)
     }
     if (trouble?.kind !== 'failed') return this.#queue.accept()
     this.#queue.refuse(skerryError('STORE_FAILED', trouble.why))
     // Its outcome is unknown until the disk is read anew.
-    this.#cancel = this.#env.setTimer(PATIENCE_MS, () => {
-      this.#isGivenUp = true
+    this.#cancelPatience = this.#env.setTimer(PATIENCE_MS, () => {
+      this.#isAbandoned = true
       this.#queue.abandon(skerryError('WRITE_UNSETTLED', trouble.why))
-      this.#gaveUp()
+      this.#onAbandoned()
     })
   }
 }

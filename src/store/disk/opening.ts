@@ -2,46 +2,26 @@ import { pack, readCount, readStamp, readTuple, unpack } from '../../core/codec.
 import { NODE_ID } from '../../core/entry.ts'
 import { type Env, randomId } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
-import {
-  type Identity,
-  newIdentity,
-  packIdentity,
-  startRun,
-  unpackIdentity,
-} from '../epochs/identity.ts'
+import { newIdentity, packIdentity, startRun, unpackIdentity } from '../epochs/identity.ts'
 import { Horizons } from '../tombstones/horizons.ts'
 import { PeerLedger } from '../epochs/peer-ledger.ts'
 import { holdsHistory } from '../archive/archive.ts'
 import { WithheldShelf } from '../withheld/withheld.ts'
 import { readRemains } from './remains.ts'
-import { type Moment, readMoments } from '../clock/write-times.ts'
+import { readMoments } from '../clock/write-times.ts'
+import { allOf } from '../engine.ts'
 import type { StoreEngine } from '../store-engine.ts'
 import { CLOCK_KEY, FORMAT, FORMAT_KEY, IDENTITY_KEY, prefixRange } from '../layout.ts'
 
-/** What a store finds when it opens. */
-export interface Opened {
-  readonly identity: Identity
-  /** The newest durable sequence number. */
-  readonly seq: number
-  /** The clock's highest stamp. */
-  readonly mark: bigint
-  readonly ledger: PeerLedger
-  readonly horizons: Horizons
-  readonly withheld: WithheldShelf
-  /** Times at which earlier runs wrote. */
-  readonly moments: readonly Moment[]
-  /** True if versions of its past are kept there. */
-  readonly archived: boolean
-  /** True if the disk has damaged what the store notes of itself. */
-  readonly isForgetful: boolean
-}
+/** The state that a store finds when it opens. */
+export type Opened = Awaited<ReturnType<typeof openStore>>
 
 /** Reads who the store is, or makes it somebody, and notes durably that it was started once more. */
 export async function openStore(
   engine: StoreEngine,
   env: Env,
   { nodeId }: { readonly nodeId?: string },
-): Promise<Opened> {
+) {
   if (nodeId !== undefined && !NODE_ID.test(nodeId)) {
     throw skerryError('OPTION_INVALID', 'id', nodeId, 'use 1 to 64 of A-Z a-z 0-9 _ . -')
   }
@@ -77,9 +57,8 @@ export async function openStore(
 
 /** Records without a format were not written by a store: leave them alone. */
 async function assertEmpty(engine: StoreEngine): Promise<void> {
-  for await (const chunk of engine.scan({ ...prefixRange(''), limit: 1 })) {
-    if (chunk.length > 0) throw skerryError('CODEC_INVALID', 'what lies there is not a store')
-  }
+  const found = await allOf(engine.scan({ ...prefixRange(''), limit: 1 }))
+  if (found.length > 0) throw skerryError('CODEC_INVALID', 'what lies there is not a store')
 }
 
 function readClock(bytes: Uint8Array | undefined) {

@@ -1,11 +1,12 @@
 import { type Entry, type Hash, sizeOf } from '../../core/entry.ts'
 import { isGlob, matches } from '../../core/path.ts'
 import type { Turns } from '../../core/turns.ts'
+import type { CreationIndex, CreationRange } from '../creation-index.ts'
 import { pathHash } from '../digest.ts'
-import { type Engine, SCAN_CHUNK } from '../engine.ts'
+import { allOf, type Engine, SCAN_CHUNK } from '../engine.ts'
 import { type Held, visible } from '../held.ts'
 import * as layout from '../layout.ts'
-import type { StoreEngine } from '../store-engine.ts'
+import type { StoreEngine, Walk } from '../store-engine.ts'
 import { deletedBy } from '../range-delete.ts'
 import type { RangeDeletes } from '../deletes/range-deletes.ts'
 import type { Group } from '../commit/group.ts'
@@ -20,22 +21,14 @@ import {
   type OrderedReads,
 } from '../store.ts'
 
-/** The parts of a store that its pages need. */
-export interface PagesParts {
-  readonly engine: StoreEngine
-  readonly hash: Hash
-  readonly records: Pick<HeldRecords, 'visible' | 'isDeleted'>
-  readonly ranges: Pick<RangeDeletes, 'pending'>
-}
-
 /** Reads stretches of what lies in an engine, page by page. */
-export class Pages implements OrderedReads {
+export class Pages implements OrderedReads, CreationIndex {
   readonly #engine: StoreEngine
   readonly #hash: Hash
-  readonly #records: PagesParts['records']
-  readonly #ranges: Pick<RangeDeletes, 'pending'>
+  readonly #records: HeldRecords
+  readonly #ranges: RangeDeletes
 
-  constructor({ engine, hash, records, ranges }: PagesParts) {
+  constructor(engine: StoreEngine, hash: Hash, records: HeldRecords, ranges: RangeDeletes) {
     this.#engine = engine
     this.#hash = hash
     this.#records = records
@@ -57,9 +50,23 @@ export class Pages implements OrderedReads {
       if (entry !== undefined) yield [entry]
       return
     }
-    // Those of the moment from which the scan is.
+    yield* this.#visible({ by: 'path', pattern }, pattern)
+  }
+
+  covers(glob: string): boolean {
+    return glob.indexOf('*') === glob.length - 1
+  }
+
+  async *entries(glob: string, range: CreationRange = {}): AsyncGenerator<Entry, void> {
+    for await (const entries of this.#visible({ by: 'creation', glob, ...range }, glob)) {
+      for (const entry of entries) yield entry
+    }
+  }
+
+  async *#visible(walk: Walk, pattern: string): AsyncGenerator<readonly Entry[]> {
+    // The range deletes must be of the walk's own moment.
     const { pending } = this.#ranges
-    for await (const chunk of this.#engine.walk({ by: 'path', pattern })) {
+    for await (const chunk of this.#engine.walk(walk)) {
       yield chunk.flatMap((held) => {
         const entry = visible(held)
         if (entry === undefined || !matches(pattern, entry.path)) return []
@@ -135,11 +142,8 @@ export async function readNotes(
   engine: Pick<Engine, 'scan'>,
   prefix: string,
 ): Promise<Required<Note>[]> {
-  const notes: Required<Note>[] = []
-  for await (const chunk of engine.scan(layout.prefixRange(layout.noteKey(prefix)))) {
-    for (const [key, value] of chunk) notes.push({ name: layout.nameInKey(key), value })
-  }
-  return notes
+  const items = await allOf(engine.scan(layout.prefixRange(layout.noteKey(prefix))))
+  return items.map(([key, value]) => ({ name: layout.nameInKey(key), value }))
 }
 
 /** Writes notes in the step of the group; one without a value goes. */

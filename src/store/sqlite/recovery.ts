@@ -199,7 +199,7 @@ export class RecoveringEngine {
   }
 
   #report(trouble: Trouble | undefined): void {
-    if (trouble?.kind === this.trouble?.kind && trouble?.why === this.trouble?.why) return
+    if (trouble === this.trouble) return
     this.trouble = trouble
     for (const listener of this.#troubleListeners) listener(trouble)
   }

@@ -1,5 +1,5 @@
 import { entryTuple, pack, readEntry, readText, readTuple, unpack } from '../../core/codec.ts'
-import type { Engine, EngineOp, EngineRange } from '../engine.ts'
+import { allOf, type Engine, type EngineOp, type EngineRange } from '../engine.ts'
 import { prefixRange, withheldKey } from '../layout.ts'
 import type { Withheld } from '../store.ts'
 
@@ -31,11 +31,8 @@ export class WithheldShelf {
   }
 
   async list(limit: number, after?: string): Promise<Withheld[]> {
-    const withheld: Withheld[] = []
-    for await (const chunk of this.#engine.scan({ ...withheldAfter(after), limit })) {
-      for (const [, value] of chunk) withheld.push(unpackWithheld(value))
-    }
-    return withheld
+    const items = await allOf(this.#engine.scan({ ...withheldAfter(after), limit }))
+    return items.map(([, value]) => unpackWithheld(value))
   }
 
   /** Follows a group that has become durable. */
