@@ -56,6 +56,17 @@ test.each([
   expect(applyMergePatch(data, patch)).toBe(patched)
 })
 
+test('a merge patch keeps, changes and removes members wherever they stand', () => {
+  const names = ['a', 'b', 'c', 'd']
+  const json = (values: readonly unknown[]) =>
+    JSON.stringify(Object.fromEntries(names.map((name, at) => [name, values[at]])))
+  for (let n = 0; n < 3 ** names.length; n++) {
+    const changes = names.map((_, at) => [undefined, null, 2][Math.floor(n / 3 ** at) % 3])
+    const after = changes.map((change) => (change === null ? undefined : (change ?? 1)))
+    expect(applyMergePatch(json([1, 1, 1, 1]), json(changes))).toBe(json(after))
+  }
+})
+
 test('a merge that reaches too deep is refused, whatever the data', () => {
   const deep = `${'{"a":'.repeat(100)}1${'}'.repeat(100)}`
   const refused = expect.objectContaining({ code: 'SKERRY_PATCH_INVALID' }) as unknown

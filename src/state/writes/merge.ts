@@ -189,7 +189,9 @@ class Joined {
   }
 
   addNamed(name: string, value: string | undefined): void {
-    if (value !== undefined) this.add(`${JSON.stringify(name)}:${value}`)
+    // A removed member ends the stretch too, or it would be copied with its neighbours.
+    if (value === undefined) this.#flush()
+    else this.add(`${JSON.stringify(name)}:${value}`)
   }
 
   #flush(): void {
