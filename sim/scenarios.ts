@@ -16,6 +16,7 @@ import { rotationScene } from './scenes/rotation.ts'
 import { topologyScene } from './scenes/topologies.ts'
 import { watching } from './scenes/watching.ts'
 import { tillsScenario } from './tills/season.ts'
+import { seasonScenario } from './season.ts'
 
 /** Ways to link nodes. */
 export const topologies: readonly Scene[] = [
@@ -62,5 +63,7 @@ export const scenarios: ReadonlyMap<string, Scenario> = new Map(
     oneWayScenario(),
     tillsScenario(),
     replacementScenario(),
+    seasonScenario('season', { shops: 40 }),
+    seasonScenario('small-season', { shops: 4 }),
   ].map((scenario) => [scenario.name, scenario]),
 )

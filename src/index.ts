@@ -16,10 +16,15 @@ export {
 export type { Filter, Filters, StateChange, WriteContext } from './state/rules/filters.ts'
 export type { HistoryCounts } from './state/rules/history-retention.ts'
 export type { Limit } from './state/retention/limit.ts'
-export type { HistoryOptions, PathVersion, PathVersions } from './state/reads/history-reader.ts'
 export type { Count, CountOptions, Found, ListOptions, Where } from './core/query/options.ts'
 export type { IndexStatus } from './state/indexes/index.ts'
 export type { PlainRange as Range } from './state/reads/range.ts'
+export type {
+  HistoryOptions,
+  MemberChange,
+  PathVersion,
+  PathVersions,
+} from './state/reads/history-reader.ts'
 export type { FilterDescription, StateVerb } from './state/rules/rules.ts'
 export type { PatchOptions, State as TextState } from './state/state.ts'
 export type {

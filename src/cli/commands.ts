@@ -16,7 +16,7 @@ export const commandFiles: readonly CommandFile[] = [
   { names: ['demo'], load: async () => (await import('./demo.ts')).addDemo },
   { names: ['status'], load: async () => (await import('./status.ts')).addStatus },
   {
-    names: ['get', 'list', 'set', 'push', 'patch', 'delete'],
+    names: ['get', 'list', 'set', 'push', 'patch', 'add', 'delete'],
     load: async () => (await import('./data.ts')).addData,
   },
   { names: ['count'], load: async () => (await import('./count.ts')).addCount },

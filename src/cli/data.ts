@@ -32,6 +32,7 @@ interface WriteAnswer {
 
 const JSON_FLAG = ['--json', 'print what the node answers, as it is'] as const
 const MERGE_TYPE = 'application/merge-patch+json'
+const ADD_TYPE = 'application/add+json'
 const OPERATIONS_TYPE = 'application/json-patch+json'
 
 /** Adds the commands that read and write state. */
@@ -74,6 +75,9 @@ function addWrites(program: Command): void {
       'a merge patch (RFC 7396), or an array of operations (RFC 6902); - for stdin',
     )
     .action(patch)
+  write('add', 'add to numbers of an entry; what several nodes add, adds up', 'such as stock/lamp')
+    .argument('<json>', 'the amounts by member, such as {"left":-1}; - for stdin')
+    .action(add)
   write(
     'delete',
     'delete an entry, or all that a glob matches',
@@ -120,6 +124,11 @@ async function patch(path: string, json: string, flags: WriteFlags): Promise<voi
   const body = await given(json)
   const type = body.trimStart().startsWith('[') ? OPERATIONS_TYPE : MERGE_TYPE
   await write('PATCH', path, flags, { body, headers: { 'content-type': type } })
+}
+
+async function add(path: string, json: string, flags: WriteFlags): Promise<void> {
+  const body = await given(json)
+  await write('PATCH', path, flags, { body, headers: { 'content-type': ADD_TYPE } })
 }
 
 async function remove(path: string, flags: WriteFlags): Promise<void> {

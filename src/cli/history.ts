@@ -76,7 +76,11 @@ async function historyOfPath(path: string, flags: HistoryFlags, remote: Remote):
   const answer = await ask('GET', withQuery(target, { limit, before }))
   if (json === true) return print(answer)
   const { next } = JSON.parse(answer) as { next?: number }
-  const rows = jsonElements(jsonMembers(answer).get('versions')!).map(versionRow)
+  const versions = jsonElements(jsonMembers(answer).get('versions')!)
+  const rows = versions.flatMap((text, at) => [
+    versionRow(text),
+    ...memberRows(text, versions[at + 1]),
+  ])
   if (rows.length === 0) {
     process.stderr.write(`Nothing is known of '${path}'.\n`)
     return
@@ -93,17 +97,35 @@ function clearedLine(answer: string): string {
 /** A version as people read it; the data is the very text, cut where it is long. */
 function versionRow(text: string): string[] {
   const members = jsonMembers(text)
-  const [version, kind, origin, by, via] = ['version', 'kind', 'origin', 'by', 'via'].map(
-    (name) => JSON.parse(members.get(name) ?? '""') as string,
-  )
-  const stamps = [members.get('created')!, members.get('updated')!].map(BigInt)
+  const [version, kind] = textsIn(members, ['version', 'kind'])
+  const data = members.get('deleted') === 'true' ? 'deleted' : excerptOf(members.get('data')!)
+  return [version!, kind!, ...timeAndWriter(members), data]
+}
+
+/** A row for each member of a version that was changed since the one below it. */
+function memberRows(version: string, below = '{}'): string[][] {
+  const changesIn = (text: string) => jsonElements(jsonMembers(text).get('members') ?? '[]')
+  const earlier = new Set(changesIn(below))
+  const changes = changesIn(version).filter((change) => !earlier.has(change))
+  return changes.map(jsonMembers).map((change) => {
+    const [kind] = textsIn(change, ['change'])
+    return ['', `  ${kind}`, ...timeAndWriter(change), excerptOf(change.get('name')!)]
+  })
+}
+
+function timeAndWriter(members: ReadonlyMap<string, string>): [time: string, writer: string] {
+  const [origin, by, via] = textsIn(members, ['origin', 'by', 'via'])
+  const stamps = [members.get('created') ?? '0', members.get('updated')!].map(BigInt)
   const newest = stamps[0]! > stamps[1]! ? stamps[0]! : stamps[1]!
   const written = new Date(Number(newest / 1_000_000n)).toISOString()
-  const data = members.get('deleted') === 'true' ? 'deleted' : excerptOf(members.get('data')!)
   // A name comes from a token, and may hold characters that would move the cursor.
   const name = by!.replace(/\p{Cc}/gu, ' ')
   const writer = via ? [name || origin, via] : [name, origin]
-  return [version!, kind!, written, writer.filter(Boolean).join(' at ') || '-', data]
+  return [written, writer.filter(Boolean).join(' at ') || '-']
+}
+
+function textsIn(members: ReadonlyMap<string, string>, names: readonly string[]): string[] {
+  return names.map((name) => JSON.parse(members.get(name) ?? '""') as string)
 }
 
 function excerptOf(data: string): string {

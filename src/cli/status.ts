@@ -59,8 +59,12 @@ function statusLines(status: NodeStatus): string[] {
       ...appRows(status),
       ...decisionRows(sync),
       // A node of before names none.
-      ...(status.overruled ?? []).slice(0, MAX_OVERRULED).map(({ path, writtenMs }) => {
-        return ['overruled', `${path}, written ${new Date(writtenMs).toISOString()}`]
+      ...(status.overruled ?? []).slice(0, MAX_OVERRULED).map(({ path, writtenMs, members }) => {
+        const part = members === undefined ? '' : ` ${JSON.stringify(members)}`
+        return ['overruled', `${path}${part}, written ${new Date(writtenMs).toISOString()}`]
+      }),
+      ...(status.belowZero ?? []).map(({ path, member, value }) => {
+        return ['below 0', `${path}: ${JSON.stringify(member)} is ${value}`]
       }),
       ...relocationRows(sync),
       ...accessErrors.map((error) => ['not read', error]),

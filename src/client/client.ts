@@ -138,6 +138,19 @@ export class Client {
   }
 
   /**
+   * Adds to numbers in the data at a path; a missing member counts as 0. What several clients add, adds up.
+   * @throws ClientError
+   * @example await client.add('stock/lamp', { left: -1 })
+   */
+  add(
+    path: string,
+    amounts: Readonly<Record<string, number>>,
+    options?: WriteOptions,
+  ): Promise<Written> {
+    return this.#write({ op: 'add', path, data: amounts }, options)
+  }
+
+  /**
    * Deletes the entry at a path, or all that a glob matches. What is not there is no error.
    * @throws ClientError
    */
@@ -155,7 +168,7 @@ export class Client {
     this.#assertOpen()
     if (writes.length === 0) return []
     if (this.#offline !== undefined) return keepWrites(this.#offline, writes, options)
-    if (writes.length > 1 && this.#hello && !this.#hello.batches)
+    if ((writes.length > 1 || writes[0]!.op === 'add') && this.#hello && !this.#hello.batches)
       throw clientError('BATCH_UNSUPPORTED')
     return sendWrites(this.#requests, writes, options)
   }

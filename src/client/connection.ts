@@ -33,7 +33,7 @@ export interface Hello {
   readonly principal?: string
   /** True if the node takes several requests in one message; left out by earlier nodes. */
   readonly joins?: boolean
-  /** True if the node takes batches; left out by earlier nodes. */
+  /** True if the node takes batches and additions; left out by earlier nodes. */
   readonly batches?: boolean
   /** What the token allows, and how the node stands to its leader; left out by earlier nodes. */
   readonly rights?: Rights

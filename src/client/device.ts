@@ -35,7 +35,7 @@ export async function takeOver(
 ): Promise<number> {
   await from.requeue(() => true, randomHex(32))
   const writes = await from.release(randomHex(32))
-  if (writes.length === 0 || !(await into.adopt(writes))) return 0
+  if (writes.length === 0 || !(await into.adopt(writes, await from.receipts(writes)))) return 0
   const moved = new Set(writes.map(({ stamp }) => stamp))
   await from.rewrite((record, all) => [record, all.filter(({ stamp }) => !moved.has(stamp))])
   return writes.length

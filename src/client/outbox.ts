@@ -10,6 +10,7 @@ import { type Broadcast, type Platform, platform } from './platform.ts'
 import { Stamps } from './stamps.ts'
 import type { SyncStatus } from './status.ts'
 import type { Outgoing, RefusedWrite, Storage } from './storage.ts'
+import { type ReceiptRow, receiptsIn, receiptsMember } from './receipts.ts'
 
 /** The most writes that wait to be delivered, or were refused. */
 const MAX_PENDING = 10_000
@@ -311,34 +312,42 @@ export class Outbox {
       // Read whole, and once for many deliveries: whatever is written meanwhile, by any page, has later stamps.
       const outgoing = await this.#storage.outgoing()
       if (outgoing.writes.length === 0) return
-      // An older node would turn down each message with a batch in it, and so hold up all other writes.
-      const unfit = this.#takesBatches ? [] : outgoing.writes.filter(({ kind }) => kind === 'batch')
+      // An older node would turn down each message with a batch or an addition, and so hold up all other writes.
+      const unfit = this.#takesBatches
+        ? []
+        : outgoing.writes.filter(({ kind }) => kind === 'batch' || kind === 'add')
       if (unfit.length > 0) {
         const refusal = JSON.stringify({ error: refusalOf(clientError('BATCH_UNSUPPORTED')) })
         await this.#settle(unfit, Array<string>(unfit.length).fill(refusal))
         continue
       }
       for (const { client, writes, texts } of deliveriesOf(outgoing)) {
+        const kept = receiptsMember(await this.#storage.receipts(writes, client))
         if (!this.#online) return
-        await this.#settle(writes, await this.#send(client, texts))
+        const results = await this.#send(client, texts, kept)
+        await this.#settle(writes, results, receiptsIn(client, results[writes.length]))
       }
     }
   }
 
   /** Resolves to what became of each write, as JSON. */
-  async #send(client: string, texts: readonly string[]): Promise<string[]> {
+  async #send(client: string, texts: readonly string[], receipts: string): Promise<string[]> {
     try {
       // Storages of earlier releases may hold one that is too large. It is refused here, as a node can't.
       assertSendable(texts[0]!)
     } catch (error) {
       return [JSON.stringify({ error: refusalOf(error as ClientError) })]
     }
-    const data = `[${texts.join(',')}]`
+    const data = `[${texts.join(',')}]${receipts}`
     return elementsIn(await this.#user.ask(`"op":"deliver","client":"${client}","data":${data}`))
   }
 
   /** Takes out what the node has decided on; the first write that it could not take in stays, and all behind it. */
-  async #settle(batch: readonly PendingWrite[], results: readonly string[]): Promise<void> {
+  async #settle(
+    batch: readonly PendingWrite[],
+    results: readonly string[],
+    receipts?: readonly ReceiptRow[],
+  ): Promise<void> {
     const settled: PendingWrite[] = []
     const written = new Set<PendingWrite>()
     const refused: RefusedWrite[] = []
@@ -365,7 +374,7 @@ export class Outbox {
       this.#decide(write.stamp, JSON.parse(outcome!) as WriteOutcome)
     }
     if (settled.length > 0) this.#failures = 0
-    await this.#storage.settle({ settled, written, refused })
+    await this.#storage.settle({ settled, written, refused, receipts })
     const lastError = refused.at(-1)?.error
     if (lastError === undefined) {
       const gone = new Set(settled.map(({ stamp }) => stamp))

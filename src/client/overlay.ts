@@ -7,10 +7,10 @@ import { selected } from './local-query.ts'
 
 /** A write that waits to be delivered. */
 export interface PendingWrite {
-  readonly kind: 'set' | 'patch' | 'delete' | 'batch'
+  readonly kind: 'set' | 'patch' | 'add' | 'delete' | 'batch'
   /** A glob only for `delete`. A batch has the path of its first write. */
   readonly path: string
-  /** The value, or the patch (RFC 7396); undefined for `delete`. A batch has a list of `{ kind, path, data }`. */
+  /** The value, the amounts or the patch (RFC 7396); undefined for `delete`. A batch has a list of `{ kind, path, data }`. */
   readonly data?: unknown
   /** By the client's hybrid clock, in nanoseconds; no other write of this client has it. */
   readonly stamp: bigint
@@ -118,8 +118,8 @@ function written(before: Entry | null, path: string, write: ShownWrite): Entry |
   if (before !== null && stampOf(before) >= stamp) return before
   if (refused !== undefined && (before !== null || kind !== 'set')) return before
   if (kind === 'delete') return null
-  if (kind === 'patch' && before === null) return before
-  const data = kind === 'set' ? write.data : mergePatched(before!.data, write.data)
+  if (kind !== 'set' && before === null) return before
+  const data = kind === 'set' ? write.data : mergePatched(before!.data, write.data, kind === 'add')
   const index = path.slice(path.lastIndexOf('/') + 1)
   return {
     path,
@@ -132,13 +132,14 @@ function written(before: Entry | null, path: string, write: ShownWrite): Entry |
   }
 }
 
-/** After: RFC 7396, section 2. */
-function mergePatched(target: unknown, patch: unknown): unknown {
+/** After: RFC 7396, section 2. An addition sums up numbers instead, rounded so that 0.1 and 0.2 show as 0.3. */
+function mergePatched(target: unknown, patch: unknown, adds: boolean): unknown {
+  if (adds && typeof target === 'number') return +(target + Number(patch)).toFixed(9)
   if (!isObject(patch)) return patch
   const merged = new Map(Object.entries(isObject(target) ? target : {}))
   for (const [name, value] of Object.entries(patch)) {
     if (value === null) merged.delete(name)
-    else merged.set(name, mergePatched(merged.get(name), value))
+    else merged.set(name, mergePatched(merged.get(name), value, adds))
   }
   return Object.fromEntries(merged)
 }

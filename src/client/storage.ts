@@ -6,6 +6,7 @@ import type { Refusal } from './error.ts'
 import { overlaid, partsOf, type PendingWrite } from './overlay.ts'
 import type { Places } from './places.ts'
 import { randomHex } from './platform.ts'
+import { dropReceipts, keepReceipts, readReceipts, type ReceiptRow } from './receipts.ts'
 
 /** What a client keeps of itself. */
 export interface ClientRecord {
@@ -46,6 +47,7 @@ export interface Settlement {
   readonly settled: readonly PendingWrite[]
   /** Those of them that the copies of this device lack yet. */
   readonly written: ReadonlySet<PendingWrite>
+  readonly receipts?: readonly ReceiptRow[] | undefined
   readonly refused: readonly RefusedWrite[]
 }
 
@@ -117,12 +119,13 @@ export class Storage {
   }
 
   /** Takes writes out, which a node has decided on, and notes those that were refused. */
-  settle({ settled, written, refused: failed }: Settlement): Promise<void> {
+  settle({ settled, written, refused: failed, receipts = [] }: Settlement): Promise<void> {
     const names = ['record', 'outbox', 'refused'] as const
     const settle: Step<void> = async ({ record, outbox, refused }) => {
       // A stamp that was refused may be far ahead, and must not hold the clock there.
       const taken = settled.filter((write) => !failed.some((each) => each.write === write))
       record.put({ ...confirmed(await recordIn(record), taken), key: 0 })
+      await keepReceipts(record, receipts)
       for (const write of settled) {
         if (written.has(write)) outbox.put({ ...rowOf(write), landed: true })
         else outbox.delete(keyOf(write))
@@ -167,7 +170,7 @@ export class Storage {
   }
 
   /** Puts released writes into the outbox, all or none. False while another write here has one of their stamps. */
-  adopt(writes: readonly PendingWrite[]): Promise<boolean> {
+  adopt(writes: readonly PendingWrite[], receipts: readonly ReceiptRow[]): Promise<boolean> {
     return this.#change(['record', 'outbox', 'refused'], async ({ record, outbox, refused }) => {
       const before = await recordIn(record)
       const rows = (await outbox.all()) as OutboxRow[]
@@ -175,11 +178,19 @@ export class Storage {
       const held = new Map([...rows, ...failed].map((write) => [write.stamp, write.outbox]))
       const fresh = writes.filter((write) => held.get(write.stamp) !== write.outbox)
       if (fresh.some(({ stamp }) => held.has(stamp))) return false
+      if (fresh.length > 0) await keepReceipts(record, receipts)
       for (const write of fresh) outbox.put(rowOf(write))
       const mark = fresh.at(-1)?.stamp ?? 0n
       if (mark > before.mark) record.put({ ...before, mark, key: 0 })
       return true
     })
+  }
+
+  /** The receipts for the additions among the writes; `client` is the name of those without one. */
+  async receipts(writes: readonly PendingWrite[], client?: string): Promise<ReceiptRow[]> {
+    const additions = writes.flatMap(partsOf).filter(({ kind }) => kind === 'add')
+    if (additions.length === 0) return []
+    return this.#read(['record'], ({ record }) => readReceipts(record, additions, client))
   }
 
   /** Forgets what was refused. */
@@ -267,10 +278,15 @@ export class Storage {
     return this.#clear(['refused', 'copies'])
   }
 
-  /** Removes the writes that wait, too. */
-  erase(): Promise<void> {
+  /** Removes the writes that wait and the receipts, too. */
+  async erase(): Promise<void> {
     this.#writes = []
-    return this.#clear(['outbox', 'refused', 'copies'])
+    await this.#clear(['outbox', 'refused', 'copies'])
+    await this.#change(['record'], async ({ record }) => {
+      const before = await recordIn(record)
+      // Without its receipts the client can't go on counting under its name.
+      if (await dropReceipts(record)) record.put({ ...before, client: this.#make().client, key: 0 })
+    })
   }
 
   close(): void {

@@ -7,7 +7,7 @@ import type { Offline } from './offline.ts'
 import type { WriteOutcome } from './outbox.ts'
 import type { Requests } from './requests.ts'
 
-const OPS: readonly Draft['op'][] = ['set', 'push', 'patch', 'delete']
+const OPS: readonly Draft['op'][] = ['set', 'push', 'patch', 'add', 'delete']
 
 /** What a write came to. */
 export interface Written {

@@ -1,5 +1,5 @@
 import { Packr } from 'msgpackr'
-import { type Author, type AuthorFields, MAX_AUTHOR_LENGTH, withAuthor } from './author.ts'
+import { type AuthorFields, MAX_AUTHOR_LENGTH, withAuthor } from './author.ts'
 import { type Entry, NODE_ID } from './entry.ts'
 import { skerryError } from './errors.ts'
 import { assertJson } from './json.ts'
@@ -38,13 +38,14 @@ export function entryTuple(entry: Entry): Packable[] {
   const { path, created, updated, origin, data } = entry
   const tuple: Packable[] = [path, created, updated, origin, data]
   const author = authorTuple(entry)
-  if (author !== null) tuple.push(entry.overrules === true, author)
+  if (entry.members !== undefined) tuple.push(entry.overrules === true, author, entry.members)
+  else if (author !== null) tuple.push(entry.overrules === true, author)
   else if (entry.overrules) tuple.push(true)
   return tuple
 }
 
 /** The author as a tuple; null if none is known. */
-export function authorTuple({ by, via }: Author): Packable {
+export function authorTuple({ by, via }: AuthorFields): Packable {
   if (via !== undefined) return [by ?? null, via]
   return by === undefined ? null : [by]
 }
@@ -67,7 +68,10 @@ export function readAuthor(value: unknown): AuthorFields {
  * @throws SKERRY_CODEC_INVALID if a field has the wrong type or range
  */
 export function readEntry(value: unknown): Entry {
-  const [path, created, updated, origin, data, overrules, author] = readTuple(value, 'entry')
+  const [path, created, updated, origin, data, overrules, author, members] = readTuple(
+    value,
+    'entry',
+  )
   const entry = {
     path: readText(path, 'path'),
     created: readStamp(created, 'created'),
@@ -75,7 +79,14 @@ export function readEntry(value: unknown): Entry {
     origin: readText(origin, 'origin'),
     data: data === null ? null : readText(data, 'data'),
   }
-  return withAuthor(overrules === true ? { ...entry, overrules } : entry, readAuthor(author))
+  const marked = withMembers(overrules === true ? { ...entry, overrules } : entry, members)
+  return withAuthor(marked, readAuthor(author))
+}
+
+/** Adds packed members, if there are any. They are copied, or the entry would keep a whole frame in memory. */
+export function withMembers(entry: Entry, members: unknown): Entry {
+  if (members === undefined) return entry
+  return { ...entry, members: new Uint8Array(readBytes(members, 'members')) }
 }
 
 /** Why a node must not take this entry from a peer, or undefined if it may. */
@@ -95,10 +106,19 @@ export function headFault(entry: Entry): string | undefined {
   const fault = pathFault(entry.path)
   if (fault !== undefined) return fault
   if (isReserved(entry.path)) return 'its first segment is reserved'
-  if (entry.origin !== '' && !NODE_ID.test(entry.origin)) return 'its origin is not a node id'
-  if (entry.via !== undefined && !NODE_ID.test(entry.via)) return "its 'via' is not a node id"
-  if ((entry.by?.length ?? 0) > MAX_AUTHOR_LENGTH) return 'the name of its author is too long'
   if (entry.created < 0n || entry.updated < 0n) return 'its times are negative'
+  return authorFault(entry)
+}
+
+/** The same of the names in a version. */
+export function authorFault({
+  origin,
+  by,
+  via,
+}: Pick<Entry, 'origin'> & AuthorFields): string | undefined {
+  if (origin !== '' && !NODE_ID.test(origin)) return 'its origin is not a node id'
+  if (via !== undefined && !NODE_ID.test(via)) return "its 'via' is not a node id"
+  if ((by?.length ?? 0) > MAX_AUTHOR_LENGTH) return 'the name of its author is too long'
   return undefined
 }
 

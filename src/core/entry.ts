@@ -24,6 +24,8 @@ export interface Entry extends Author {
    * it had to be stamped above that version, and readers see it at once all the same.
    */
   readonly overrules?: true
+  /** Set once members were changed apart: what merging them needs. Only `core/members` reads it. */
+  readonly members?: Uint8Array
 }
 
 /** Hashes a text; see `Env.hash`. */
@@ -35,8 +37,8 @@ export function stampOf(entry: Entry): bigint {
 }
 
 /** Characters of path and data: what caches and pages count. */
-export function sizeOf({ path, data }: Entry): number {
-  return path.length + (data?.length ?? 0)
+export function sizeOf({ path, data, members }: Entry): number {
+  return path.length + (data?.length ?? 0) + (members?.length ?? 0)
 }
 
 export function isTombstone(entry: Entry): boolean {
@@ -65,7 +67,7 @@ export function compareVersions(a: Entry, b: Entry, hash: Hash): number {
   )
 }
 
-function compare<T extends bigint | string | boolean>(a: T, b: T): number {
+export function compare<T extends bigint | string | boolean>(a: T, b: T): number {
   return a < b ? -1 : a > b ? 1 : 0
 }
 

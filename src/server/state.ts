@@ -32,6 +32,7 @@ export function stateOn(
     index: options.index,
     maxIndexBytes: getHeapStatistics().heap_size_limit * HEAP_FOR_INDEXES,
     filters,
+    merge: options.merge,
     static: options.static,
     readOnly: pulledKeys(options.allKeys),
     hookFailed: ({ hook, path, error }) =>

@@ -24,6 +24,8 @@ export interface StateOptions {
   readonly maxIndexBytes?: number
   /** Filters and hooks by path or glob. Default none. */
   readonly filters?: Filters
+  /** Paths and globs where a patch changes only the members that it names. Default none. */
+  readonly merge?: readonly string[] | undefined
   /** True serves only what a filter opens. Default false. */
   readonly static?: boolean
   /** Keys that are written elsewhere, and only read here. Default none. */

@@ -10,7 +10,7 @@ import {
 } from './writes/commitment.ts'
 import { Live, type PatternSubscribers } from './live/live.ts'
 import type { DeliveryItem, DeliveryResult } from './writes/client-write.ts'
-import { deliver, writtenPaths } from './writes/delivery.ts'
+import { deliver, receiptsOf, writtenPaths } from './writes/delivery.ts'
 import type { StateOptions } from './options.ts'
 import { queryOf, type Range } from './reads/range.ts'
 import { storedEntry } from './rules/read-filter.ts'
@@ -85,7 +85,7 @@ export class State extends Queries {
     this.#paths = new PathIndex(store, env)
     this.#past = new HistoryReader({ store, rules: this.#rules, versions: this.#versions })
     const parts = { store, env, versions: this.#versions, rules: this.#rules }
-    this.#planner = new Planner({ ...parts, maxDataCharacters })
+    this.#planner = new Planner({ ...parts, maxDataCharacters, merge: options.merge })
     const { committer = new LoneCommitter(store) } = options
     this.#writer = new Writer({ ...parts, planner: this.#planner, committer })
     this.#live = new Live(options, this.#rules, search)
@@ -136,10 +136,7 @@ export class State extends Queries {
     return this.#rules.isOpen(pattern, verb)
   }
 
-  /**
-   * Refuses what {@link State.isOpen} denies.
-   * @throws SKERRY_ROUTE_CLOSED
-   */
+  /** @throws SKERRY_ROUTE_CLOSED for what {@link State.isOpen} denies */
   assertOpen(pattern: string, verb: StateVerb): void {
     this.#rules.assertOpen(pattern, verb)
   }
@@ -298,6 +295,11 @@ export class State extends Queries {
     return results
   }
 
+  /** The receipts for the additions among delivered items, as JSON: the client sends them with its next ones. */
+  receipts(client: string, items: readonly DeliveryItem[]): Promise<string> {
+    return receiptsOf(this.#store, client, items)
+  }
+
   /**
    * Watches a path or glob: a snapshot first, then a frame for every change, as subscribers over WebSocket get
    * them. Each frame carries a version; hex digits, growing.
@@ -379,8 +381,7 @@ export class State extends Queries {
   }
 
   async #entry(request: WriteRequest, options: CommitOptions): Promise<Entry> {
-    const result = await this.#write(request, options)
-    return (result as { entry: Entry }).entry
+    return ((await this.#write(request, options)) as { entry: Entry }).entry
   }
 
   async #write(request: WriteRequest, options: CommitOptions): Promise<WriteResult> {

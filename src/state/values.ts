@@ -40,7 +40,7 @@ export interface ValuePatchForm {
 
 /** One write of a batch. */
 export type ValueWrite =
-  | ({ readonly op: 'set'; readonly path: string; readonly data: unknown } & Condition)
+  | ({ readonly op: 'set' | 'add'; readonly path: string; readonly data: unknown } & Condition)
   | { readonly op: 'push'; readonly path: string; readonly data: unknown }
   | ({ readonly op: 'patch'; readonly path: string; readonly data: unknown } & Condition &
       ValuePatchForm)
@@ -51,7 +51,7 @@ export type ValueResult = { readonly entry: VersionedEntry } | { readonly delete
 
 /** A version of a path: what it holds, or held once. */
 export interface ValueVersion<T = unknown>
-  extends Author, Pick<PathVersion, 'version' | 'kind' | 'keptAt'> {
+  extends Author, Pick<PathVersion, 'version' | 'kind' | 'keptAt' | 'members'> {
   readonly path: string
   /** As of the entry then; nanoseconds since the Unix epoch. */
   readonly created: bigint
@@ -204,6 +204,20 @@ export class ValueState {
     const { form = 'merge-patch', ...rest } = options
     const entry = await this.text.patch(path, jsonText(changes), { ...rest, form })
     return this.#versioned<T>(entry)
+  }
+
+  /**
+   * Adds to numbers in the data at a path; a missing member counts as 0. What several nodes add, adds up.
+   * @returns the entry as written
+   * @throws what {@link ValueState.patch} throws
+   * @example await state.add('stock/lamp', { left: -1 })
+   */
+  add<T = unknown>(
+    path: string,
+    amounts: Readonly<Record<string, number>>,
+    options: WriteOptions = {},
+  ): Promise<VersionedEntry<T>> {
+    return this.patch<T>(path, amounts, { ...options, form: 'add' })
   }
 
   /**
@@ -364,10 +378,19 @@ function rangeOf(options: ListOptions): Range {
 }
 
 function versionValue<T>(found: PathVersion): ValueVersion<T> {
-  const { version, kind, keptAt, entry, writer: origin } = found
+  const { version, kind, keptAt, entry, writer: origin, members } = found
   const { path, created, updated, data } = entry
   const value = data === null ? null : (JSON.parse(data) as T)
-  const about = { path, version, kind, keptAt, created, updated, origin }
+  const about = {
+    path,
+    version,
+    kind,
+    keptAt,
+    created,
+    updated,
+    origin,
+    ...(members && { members }),
+  }
   return { ...withAuthor(about, entry), deleted: data === null, data: value }
 }
 
@@ -385,7 +408,8 @@ function requestOf(write: ValueWrite, item: number): WriteRequest {
   if (write.op === 'delete') return write
   try {
     const data = jsonText(write.data)
-    if (write.op !== 'patch') return { ...write, data }
+    if (write.op === 'add') return { ...write, op: 'patch', data, form: 'add' }
+    if (write.op !== 'patch') return { ...write, op: write.op, data }
     return { ...write, data, form: write.form ?? 'merge-patch' }
   } catch (error) {
     throw ofItem(item, error)

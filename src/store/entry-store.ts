@@ -1,6 +1,7 @@
 import { MAX_AUTHOR_LENGTH } from '../core/author.ts'
 import type { Entry } from '../core/entry.ts'
 import type { Turns } from '../core/turns.ts'
+import type { Edit, Receipts } from '../core/members/edit.ts'
 import type { CreationIndex } from './creation-index.ts'
 import type { DiskHealth } from './disk-health.ts'
 import type { RangeDelete } from './range-delete.ts'
@@ -36,6 +37,8 @@ export interface Write {
   /** Where to write; or a function that mints a fresh path from the stamp, called again if it is taken. */
   readonly path: string | ((stamp: bigint) => string)
   readonly decide: Decide
+  /** Names the members that the write is about, so that it merges with changes of others. Default: it replaces all. */
+  readonly edit?: ((seen: Entry) => Edit | undefined) | undefined
   /**
    * A delete that a rule infers, not a person: its tombstone takes stamp and origin of the version it removes, so
    * that every node mints the identical one, and any newer write beats it. Such a write only deletes; what lies
@@ -57,7 +60,7 @@ export interface Written {
 }
 
 /** A write that a client stamped by its own clock, maybe long ago while it was cut off. */
-export interface Delivery {
+export interface Delivery extends Pick<Write, 'edit'> {
   /** As in {@link Write}. */
   readonly by?: Writer | undefined
   readonly path: string
@@ -65,6 +68,8 @@ export interface Delivery {
   readonly decide: Decide
   /** What to keep of it, where a history is kept and it comes too late, as `decide` says it. Default: nothing. */
   readonly lost?: Decide
+  /** For an addition: the client's earlier ones. */
+  readonly receipts?: Receipts | undefined
   /** Its place in the client's outbox, which stays the same under any origin. Older clients name none. */
   readonly place?: OutboxPlace | undefined
 }
@@ -94,7 +99,7 @@ export interface Change {
   readonly entry: Entry
   readonly before: Entry | undefined
   readonly after: Entry | undefined
-  /** The node it came from by a link; empty if it was written here. */
+  /** The node it came from by a link; empty if it was written here, `+` if it was joined here of two versions. */
   readonly from: string
   /** The range delete of which the tombstone is: readers have seen nothing there since that was made. */
   readonly range?: RangeDelete

@@ -12,12 +12,15 @@ export interface Replaced {
   readonly own?: { readonly seq: number; readonly stamp: bigint }
 }
 
+/** In the place of a peer: the version was joined here of two others, so no peer has it yet. */
+export const JOINED = '+'
+
 /** What a store holds for a path. */
 export interface Held {
   /** The newest version, tombstones included: what feed, digest and peers know. */
   readonly entry: Entry
   readonly seq: number
-  /** The peer it came from; empty if written here. */
+  /** The peer it came from; empty if written here; or {@link JOINED}. */
   readonly from: string
   /** While the newest version is deferred: what readers see instead (null: nothing). */
   readonly visibleEntry?: Entry | null

@@ -391,6 +391,7 @@ export class LocalStore implements port.Store {
     const context = {
       epoch: this.epoch,
       clock: this.#clock,
+      tallyScope: () => this.#ledger.tallyScope(this),
       hash: this.#env.hash,
       held: (path: string) => this.#records.get(path),
       isDamaged: (path: string) => this.disk.damage.has(path),

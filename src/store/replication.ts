@@ -45,6 +45,7 @@ export interface Acknowledgement {
 /** Changes under a shared key that a peer has acknowledged: numbers above `after`, up to `upTo`. */
 export interface AckRange {
   readonly peer: string
+  readonly peerEpoch?: string | undefined
   readonly key: string
   readonly after: number
   readonly upTo: number
@@ -74,6 +75,10 @@ export interface MergeSource {
 export interface StoredConflict {
   readonly winner: Entry
   readonly loser: Entry
+  /** The members whose values lost, where the others merged; left out if the loser lost as a whole. */
+  readonly members?: readonly string[]
+  /** Set if the members prove that the winner was written unaware of the loser, whatever peers have acknowledged. */
+  readonly isCertain?: true
   /** The sequence number of the one written here. */
   readonly seq: number
 }

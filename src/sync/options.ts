@@ -21,7 +21,7 @@ export const MIN_TOMBSTONE_TTL_MS = 60_000
 export const DEFAULT_TOMBSTONE_TTL_MS = 2_592_000_000
 
 /** Two versions of a path whose writers can't have known of each other, as far as a node can tell. */
-export type Conflict = Pick<StoredConflict, 'winner' | 'loser'>
+export type Conflict = Pick<StoredConflict, 'winner' | 'loser' | 'members'>
 
 /** How a node keeps in step with others. */
 export interface SyncOptions {

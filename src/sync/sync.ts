@@ -366,9 +366,9 @@ export class Sync {
     return this.#admitted.get(nodeId)?.session?.has(changes, seq) === true
   }
 
-  #conflict({ winner, loser }: StoredConflict): void {
+  #conflict({ winner, loser, members }: StoredConflict): void {
     this.#conflicts++
-    this.#options.onConflict?.({ winner, loser })
+    this.#options.onConflict?.({ winner, loser, ...(members && { members }) })
   }
 
   /** The clock of a peer was measured again; it may be this node's that has jumped. */

@@ -28,6 +28,15 @@ test('set, get, patch, delete: the data goes in and comes out as the very text',
   expect(gone.stderr).toMatch(/^SKERRY_NOT_FOUND: .*settings.*\n$/)
 })
 
+test('add counts, and history and status tell of it', async () => {
+  const { url, state } = await runningNode({ id: 'north' })
+  const skerry = async (...args: string[]) => (await run(args, { SKERRY_URL: url })).stdout
+  await state.set('stock/lamp', { left: 0 })
+  expect(await skerry('add', 'stock/lamp', '{"left":-1}')).toBe('stock/lamp\n')
+  expect(await skerry('history', 'stock/lamp')).toMatch(/^ +added +\S+Z +north +"left"$/m)
+  expect(await skerry('status')).toMatch(/^below 0 +stock\/lamp: "left" is -1$/m)
+})
+
 test('push prints the path it made, list prints paths and data, newest first', async () => {
   const { skerry } = await node()
   const first = (await skerry('push', 'users/*', '{"name":"Ada"}')).stdout.trim()

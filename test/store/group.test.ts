@@ -23,6 +23,7 @@ function collecting(): Group {
       clock: new HybridClock(() => env.now(), 0n),
       held: (path) => (path === tombstone.path ? deleted : undefined),
       acknowledged: () => false,
+      tallyScope: () => '',
       horizon: () => 0n,
       withheld: () => undefined,
     },

@@ -55,7 +55,7 @@ export const clientErrors = {
   },
   BATCH_UNSUPPORTED: {
     status: 400,
-    message: () => 'the node takes no batch from a client; upgrade it',
+    message: () => 'the node takes no batch or add from a client; upgrade it',
   },
   WRITES_UNSENT: {
     status: 409,

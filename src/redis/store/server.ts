@@ -164,6 +164,7 @@ export class NodeServer {
         nodeId: this.history.nodeId,
         epoch: this.history.epoch,
         hash: this.#env.hash,
+        tallyScope: () => this.ledger.tallyScope(this.history),
         horizon: (path) => this.remains.horizons.at(path),
         withheld: (path) => this.remains.withheld(path),
         acknowledged: (path, seq) => this.ledger.wasAcknowledged(path, seq),

@@ -65,10 +65,13 @@ async function written(
   path: string,
   { origin, by, since }: Asked,
 ): Promise<string[]> {
-  const isAsked = ({ entry, writer }: PathVersion): boolean =>
-    stampOf(entry) >= since &&
-    (origin === undefined || origin === writer || origin === entry.via) &&
-    (by === undefined || by === entry.by)
+  const isAsked = ({ entry, writer, members = [] }: PathVersion): boolean =>
+    [{ ...entry, origin: writer, updated: stampOf(entry) }, ...members].some(
+      (write) =>
+        write.updated >= since &&
+        (origin === undefined || origin === write.origin || origin === write.via) &&
+        (by === undefined || by === write.by),
+    )
   try {
     const { versions } = await state.history(path, { limit: MAX_LOOKED_PATHS })
     return versions.filter(isAsked).map((version) => {

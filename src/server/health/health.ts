@@ -7,6 +7,7 @@ import type { Store } from '../../store/store.ts'
 import type { SyncStatus } from '../../sync/status.ts'
 import { MONITORS } from '../access/policy.ts'
 import type { RefusedWrites } from '../sockets/refused.ts'
+import type { NegativeCount } from './below-zero.ts'
 import type { OverruledVersion } from './overruled.ts'
 import type { UnsharedEntries } from './unshared.ts'
 import type { IndexStatus } from '../../state/indexes/index.ts'
@@ -56,6 +57,8 @@ export interface NodeStatus {
   readonly refusedWrites: ReturnType<RefusedWrites['status']>
   /** The versions that were overruled last by writers who can't have known of them; `sync.conflicts` counts all. */
   readonly overruled: readonly OverruledVersion[]
+  /** Counts that are below 0, of the 20 entries that changed last among those since the node started. */
+  readonly belowZero: readonly NegativeCount[]
   /** Entries that no other node gets, as no shared key covers them. */
   readonly unshared: readonly UnsharedEntries[]
   /** What is shared with other nodes, and how that goes. */

@@ -1,5 +1,7 @@
-import { stampOf } from '../../core/entry.ts'
+import type { Entry } from '../../core/entry.ts'
 import { NS_PER_MS } from '../../core/env.ts'
+import { versionIn } from '../../core/members/entries.ts'
+import { lastWrite, type Stamped } from '../../core/members/version.ts'
 import type { Conflict } from '../../sync/options.ts'
 
 /** The most that are named, the newest ones. */
@@ -14,6 +16,8 @@ export interface OverruledVersion {
   /** The holders of the tokens that wrote the two versions, if known. */
   readonly by?: string | undefined
   readonly overruledBy?: string | undefined
+  /** The members whose values lost, where the others merged. */
+  readonly members?: readonly string[] | undefined
 }
 
 /** The conflicts that links have found last. */
@@ -25,12 +29,23 @@ export class Overruled {
     return this.#named
   }
 
-  note({ winner, loser }: Conflict): void {
-    const [writtenMs, overruledByMs] = [loser, winner].map((entry) => {
-      return Number(stampOf(entry) / NS_PER_MS)
-    }) as [number, number]
-    const { path, by } = loser
-    const version = { path, writtenMs, overruledByMs, by, overruledBy: winner.by }
+  note({ winner, loser, members }: Conflict): void {
+    const [lost, won] = [writeOf(loser, members?.[0]), writeOf(winner, members?.[0])]
+    const version = {
+      path: loser.path,
+      writtenMs: Number(lost.stamp / NS_PER_MS),
+      overruledByMs: Number(won.stamp / NS_PER_MS),
+      by: lost.author.by,
+      overruledBy: won.author.by,
+      members,
+    }
     this.#named = [version, ...this.#named].slice(0, MAX_NAMED)
   }
+}
+
+/** The write that gave a member its value; without a member, the newest one of the entry. */
+function writeOf(entry: Entry, member: string | undefined): Stamped {
+  const version = versionIn(entry)
+  if (member === undefined) return lastWrite(version)
+  return version.members.get(member)?.assignment ?? version.whole
 }

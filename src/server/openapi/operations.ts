@@ -51,7 +51,12 @@ const state: Record<string, Operation> = {
     errors: [404, 408, 409, 412, 413, 415, 422],
     query: COMMIT,
     headers: CONDITIONS,
-    body: [...JSON_BODY, 'application/json-patch+json', 'application/merge-patch+json'],
+    body: [
+      ...JSON_BODY,
+      'application/json-patch+json',
+      'application/merge-patch+json',
+      'application/add+json',
+    ],
   },
   'DELETE /*': {
     summary: 'Deletes an entry, or all that a glob matches.',

@@ -149,6 +149,11 @@ const links = group('Other nodes', {
 })
 
 const data = group('Data', {
+  merge: {
+    kind: list(pattern),
+    text: 'Path or glob where a patch changes only the members that it names, so that [changes made apart both stand](merging.md).',
+    default: [],
+  },
   history: {
     kind: byPath('<path=n>', whole('<n>', 0, MAX_HISTORY_VERSIONS)),
     text: 'How many [earlier versions](history.md) to keep of a path, or of each path of a glob, such as `docs/*=10`: 0 to 1,000. The most specific pattern applies.',

@@ -20,10 +20,11 @@ const MEMBERS: Readonly<Record<string, readonly string[]>> = {
   set: ['op', 'path', 'data', 'ifMatch', 'ifNoneMatch'],
   push: ['op', 'path', 'data'],
   patch: ['op', 'path', 'data', 'form', 'ifMatch', 'ifNoneMatch'],
+  add: ['op', 'path', 'data', 'ifMatch', 'ifNoneMatch'],
   delete: ['op', 'path', 'ifMatch', 'ifNoneMatch'],
 }
 
-const FORMS: readonly string[] = ['merge', 'merge-patch', 'json-patch'] satisfies PatchForm[]
+const FORMS: readonly string[] = ['merge', 'merge-patch', 'json-patch', 'add'] satisfies PatchForm[]
 
 /** The route of batches: several writes, all or none. */
 export function batchRoute(app: FastifyInstance, state: State): void {
@@ -106,7 +107,7 @@ function readWrite(text: string): WriteRequest {
   const members = splitMembers(text)
   const op = readString(members, 'op')
   const known = Object.hasOwn(MEMBERS, op) ? MEMBERS[op]! : undefined
-  if (known === undefined) throw invalid("'op' must be set, push, patch or delete")
+  if (known === undefined) throw invalid("'op' must be set, push, patch, add or delete")
   for (const name of members.keys()) {
     if (!known.includes(name)) throw invalid(`'${name}' does not go with ${op}`)
   }
@@ -123,6 +124,7 @@ function readWrite(text: string): WriteRequest {
     path: readString(members, 'path'),
     ...(data !== undefined && { data }),
     ...(form !== undefined && { form }),
+    ...(op === 'add' && { op: 'patch', form: op }),
     ...(ifMatch !== undefined && { ifMatch }),
     ...(ifNoneMatch !== undefined && { ifNoneMatch }),
   } as WriteRequest

@@ -4,7 +4,12 @@ import { skerryError } from '../../core/errors.ts'
 import { splitMembers } from '../../core/json.ts'
 import { scanRequest } from '../../core/json-scan.ts'
 import { isGlob, lastSegment, pathJson } from '../../core/path.ts'
-import type { HistoryOptions, PathVersion, PathVersions } from '../../state/reads/history-reader.ts'
+import type {
+  HistoryOptions,
+  MemberChange,
+  PathVersion,
+  PathVersions,
+} from '../../state/reads/history-reader.ts'
 import type { State } from '../../state/state.ts'
 import type { Verb } from '../access/access.ts'
 import { clientOf } from '../access/client.ts'
@@ -113,11 +118,17 @@ function versionJson(version: PathVersion): string {
 }
 
 /** The members of a version in JSON, without the braces. */
-export function versionMembers({ version, kind, entry, writer, keptAt }: PathVersion): string {
+export function versionMembers(found: PathVersion): string {
+  const { version, kind, entry, writer, keptAt, members } = found
+  const changed = members === undefined ? '' : `,"members":[${members.map(changeJson).join(',')}]`
   const { created, updated, data } = entry
   const kept = keptAt === undefined ? '' : `,"keptAt":${keptAt}`
   return (
     `"version":"${version}","kind":"${kind}","created":${created},"updated":${updated}` +
-    `,"origin":${JSON.stringify(writer)}${authorMembers(entry)}${kept},"deleted":${data === null},"data":${data}`
+    `,"origin":${JSON.stringify(writer)}${authorMembers(entry)}${kept}${changed},"deleted":${data === null},"data":${data}`
   )
+}
+
+function changeJson({ updated, ...rest }: MemberChange): string {
+  return `${JSON.stringify(rest).slice(0, -1)},"updated":${updated}}`
 }

@@ -178,6 +178,7 @@ function performed(
 const FORMS: Readonly<Record<string, PatchForm>> = {
   'application/json-patch+json': 'json-patch',
   'application/merge-patch+json': 'merge-patch',
+  'application/add+json': 'add',
 }
 
 async function patch(state: State, request: FastifyRequest, reply: FastifyReply): Promise<string> {

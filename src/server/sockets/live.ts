@@ -42,6 +42,7 @@ const WRITES: ReadonlySet<LiveRequest['op']> = new Set([
   'set',
   'push',
   'patch',
+  'add',
   'delete',
   'deliver',
   'batch',

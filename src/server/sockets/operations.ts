@@ -29,6 +29,7 @@ import type { TurnOrder } from './order.ts'
 
 export const OPERATIONS = [
   ...(['ping', 'watch', 'unwatch', 'get', 'list', 'set', 'push', 'patch', 'delete'] as const),
+  'add',
   'deliver',
   'batch',
 ] as const
@@ -45,12 +46,14 @@ export interface LiveRequest {
   readonly version: string | undefined
   /** For `deliver`: who wrote. */
   readonly client: string
+  /** For `deliver`: the JSON text of its receipts. */
+  readonly receipts?: string | undefined
   /** For writes: on how many nodes they are to be, and how long to wait for that. */
   readonly commit: CommitOptions
 }
 
 /** The beginning of a write as our own client sends it, without a commit level, to a path without escapes. */
-const WRITE = /^\{"id":(\d{1,15}),"op":"(set|push|patch)","path":"([ !#-[\]-~]*)","data":/
+const WRITE = /^\{"id":(\d{1,15}),"op":"(set|push|patch|add)","path":"([ !#-[\]-~]*)","data":/
 
 /**
  * Reads a request. Data stays text: it is never parsed and printed again.
@@ -98,7 +101,16 @@ function requestIn(text: string): LiveRequest {
   }
   const data = members.get('data') ?? ''
   const commit = commitIn(members)
-  return { id, op, path, data, version: version === '' ? undefined : version, client, commit }
+  return {
+    id,
+    op,
+    path,
+    data,
+    version: version === '' ? undefined : version,
+    client,
+    commit,
+    receipts: members.get('receipts'),
+  }
 }
 
 /** What it asks of other nodes; the values are checked where the write is done. */
@@ -151,9 +163,10 @@ export async function perform(request: LiveRequest, performer: Performer): Promi
     }
     case 'push':
     case 'patch':
+    case 'add':
     case 'set': {
       const by = writerIn(performer)
-      const asked = { op, path, data, by, ...(op === 'patch' && { form: 'merge-patch' as const }) }
+      const asked = op === 'push' ? { op, path, data, by } : requestOf({ kind: op, path, data, by })
       const commit = commitOf(request, performer)
       const perform = () => state.perform(asked, commit)
       const weight = state.weightOf(asked)
@@ -223,9 +236,12 @@ function written(result: WriteResult): string {
 }
 
 /** Takes in what a client wrote by its own clock; the answer has an element for each write. */
-async function deliver({ data, client }: LiveRequest, performer: Performer): Promise<string> {
+async function deliver(
+  { data, client, receipts }: LiveRequest,
+  performer: Performer,
+): Promise<string> {
   const { state, principal } = performer
-  const items = readDelivery(data, writerIn(performer))
+  const items = readDelivery(data, writerIn(performer), receipts)
   const refusals = items.map((item) => refusalOf(principal, [item].flat()))
   const allowed = items.filter((_item, at) => refusals[at] === undefined)
   const requests = allowed.flat().map(requestOf)
@@ -236,7 +252,8 @@ async function deliver({ data, client }: LiveRequest, performer: Performer): Pro
       ? shownBatchRefusal(principal, item.map(requestOf), result)
       : shownRefusal(principal, requestOf(item), result)
   })
-  return resultsJson(results as DeliveryResult[])
+  const taken = items.filter((_item, at) => typeof results[at] === 'string')
+  return resultsJson(results as DeliveryResult[], await state.receipts(client, taken))
 }
 
 /** Does the writes of a batch, all or none; the answer has the path of each. */

@@ -1,6 +1,9 @@
 import { type Entry, isTombstone, stampOf } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { assertPattern, EVERYTHING, isGlob } from '../../core/path.ts'
+import { type Author, withAuthor } from '../../core/author.ts'
+import { versionIn } from '../../core/members/entries.ts'
+import { lastChange, valuesOf } from '../../core/members/version.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
 import type { HistoryStore } from '../../store/history.ts'
 import type { HistoryPage } from '../../store/store.ts'
@@ -31,6 +34,18 @@ export interface PathVersion {
   readonly writer: string
   /** When this node put it aside, in nanoseconds since the epoch; undefined while it is current. */
   readonly keptAt: bigint | undefined
+  /** The members that were changed apart since the entry was last written whole; left out if there are none. */
+  readonly members?: readonly MemberChange[]
+}
+
+/** The newest change of a member. */
+export interface MemberChange extends Author {
+  readonly name: string
+  readonly change: 'set' | 'added' | 'removed'
+  /** Nanoseconds since the epoch. */
+  readonly updated: bigint
+  /** As `writer` in {@link PathVersion}. */
+  readonly origin: string
 }
 
 /** A page of the versions of a path, newest first: in the order in which they were put aside here. */
@@ -178,7 +193,24 @@ export class HistoryReader {
   #version(entry: Entry, kind: PathVersion['kind'], keptAt: bigint | undefined): PathVersion {
     const { versions } = this.#parts
     const stored = storedEntry(entry)
-    return { version: versions.of(stored), kind, entry, writer: versions.writerOf(stored), keptAt }
+    const writer = versions.writerOf(stored)
+    const members = stored.members === undefined ? [] : this.#members(stored, entry)
+    const version = { version: versions.of(stored), kind, entry, writer, keptAt }
+    return members.length === 0 ? version : { ...version, members }
+  }
+
+  /** Under a read filter only members that it shows are named. */
+  #members(stored: Entry, shown: Entry): MemberChange[] {
+    const { rules, versions } = this.#parts
+    const values = valuesOf(shown.data)
+    const isFiltered = rules.reader(stored.path) !== undefined
+    return [...versionIn(stored).members].flatMap(([name, member]) => {
+      if (shown.data === null || (isFiltered && !values.has(name))) return []
+      const { stamp: updated, author } = lastChange(member)!
+      const change = member.tallies.size > 0 ? 'added' : values.has(name) ? 'set' : 'removed'
+      const origin = versions.shownOrigin(author.origin)
+      return withAuthor({ name, change, updated, origin } as const, author)
+    })
   }
 }
 

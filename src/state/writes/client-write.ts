@@ -4,6 +4,7 @@ import { scanRequest } from '../../core/json-scan.ts'
 import type { Delivery, Writer } from '../../store/store.ts'
 import { MAX_BATCH_WRITES } from './batch.ts'
 import { CLIENT_ORIGIN } from './version.ts'
+import { readReceipts } from './receipts.ts'
 
 /** The name of a client: 128 bits that nobody else knows. */
 export const CLIENT_ID = /^[0-9a-f]{32}$/
@@ -12,9 +13,9 @@ export const CLIENT_ID = /^[0-9a-f]{32}$/
 const MAX_DELIVERED = 100
 
 /** A write that a client made, as it has it in its outbox. */
-export interface ClientWrite extends Pick<Delivery, 'place'> {
+export interface ClientWrite extends Pick<Delivery, 'place' | 'receipts'> {
   /** A push is a set: its index is made of its stamp. */
-  readonly kind: 'set' | 'patch' | 'delete'
+  readonly kind: 'set' | 'patch' | 'add' | 'delete'
   /** A glob only for `delete`. */
   readonly path: string
   /** JSON text; of a patch, RFC 7396. Empty for `delete`. */
@@ -34,7 +35,8 @@ export type DeliveryResult = 'written' | 'overruled' | 'known' | SkerryError
  * Reads the items of a delivery from valid JSON.
  * @throws SKERRY_LIVE_MESSAGE_INVALID, SKERRY_JSON_INVALID
  */
-export function readDelivery(json: string, by?: Writer): DeliveryItem[] {
+export function readDelivery(json: string, by?: Writer, receiptsJson = '{}'): DeliveryItem[] {
+  const receipts = readReceipts(receiptsJson)
   scanRequest(json)
   const texts = splitElements(json)
   if (texts.length > MAX_DELIVERED) invalid(`a delivery has at most ${MAX_DELIVERED} writes`)
@@ -42,12 +44,18 @@ export function readDelivery(json: string, by?: Writer): DeliveryItem[] {
   return texts.map((text) => {
     const members = splitMembers(text)
     const place = placeIn(members)
-    if (members.get('kind') !== '"batch"') return { ...readWrite(members), by, place }
+    const placed = (write: ClientWrite) => ({
+      ...write,
+      by,
+      place,
+      receipts: receipts.get(write.path),
+    })
+    if (members.get('kind') !== '"batch"') return placed(readWrite(members))
     const data = members.get('data') ?? 'null'
     scanRequest(data)
     const parts = jsonKind(data) === 'array' ? splitElements(data) : []
     if ((room -= parts.length) < 0) invalid(`its batches have more than ${MAX_BATCH_WRITES} writes`)
-    const writes = parts.map((part) => ({ ...readWrite(splitMembers(part)), by, place }))
+    const writes = parts.map((part) => placed(readWrite(splitMembers(part))))
     if (place !== undefined && place.span[1] === writes.at(-1)?.stamp) return writes
     return invalid('a batch has an outbox, and the stamp of its last write')
   })
@@ -56,7 +64,8 @@ export function readDelivery(json: string, by?: Writer): DeliveryItem[] {
 function readWrite(members: ReadonlyMap<string, string>): ClientWrite {
   const kind: unknown = JSON.parse(members.get('kind') ?? 'null')
   const path: unknown = JSON.parse(members.get('path') ?? 'null')
-  if (kind !== 'set' && kind !== 'patch' && kind !== 'delete') return invalid('its kind is unknown')
+  if (kind !== 'set' && kind !== 'patch' && kind !== 'add' && kind !== 'delete')
+    return invalid('its kind is unknown')
   if (typeof path !== 'string') return invalid('a write has a path')
   return { kind, path, data: members.get('data') ?? '', stamp: stampIn(members, 'stamp') }
 }
@@ -74,14 +83,16 @@ function stampIn(members: ReadonlyMap<string, string>, name: string): bigint {
   return parseInt64(members.get(name) ?? '')
 }
 
-/** The answer to a delivery. */
-export function resultsJson(results: readonly DeliveryResult[]): string {
+/** The answer to a delivery. Receipts follow the results, as one more element. */
+export function resultsJson(results: readonly DeliveryResult[], receipts = '{}'): string {
   const answers = results.map((result) => {
     if (!(result instanceof SkerryError)) return { outcome: result }
     const { code, status, message } = result
     return { error: { code, status, message } }
   })
-  return JSON.stringify(answers)
+  return JSON.stringify(
+    receipts === '{}' ? answers : [...answers, { receipts: JSON.parse(receipts) as unknown }],
+  )
 }
 
 function invalid(why: string): never {

@@ -1,5 +1,6 @@
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import { isGlob } from '../../core/path.ts'
+import { joinMembers } from '../../core/json.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
 import type { Decide, Delivered, Delivery, Write } from '../../store/store.ts'
 import { BatchError, itemWrites, ofItem } from './batch.ts'
@@ -11,6 +12,7 @@ import {
 } from './client-write.ts'
 import { CLIENT_ORIGIN } from './version.ts'
 import type { Planner, WriteRequest } from './writing.ts'
+import { receiptsJson } from './receipts.ts'
 
 /** The most that the writes of one batch read and make, unless one alone is more. */
 const MAX_BATCH_CHARACTERS = 2 * 1024 * 1024
@@ -69,6 +71,20 @@ export function writtenPaths(
   return written.filter(({ kind }) => kind !== 'delete').map(({ path }) => path)
 }
 
+/** See `State.receipts`. */
+export async function receiptsOf(
+  store: EntryStore,
+  client: string,
+  items: readonly DeliveryItem[],
+): Promise<string> {
+  const receipts = new Map<string, string>()
+  for (const { kind, path } of items.flat()) {
+    const entry = kind === 'add' && !receipts.has(path) && (await store.read(path))
+    if (entry) receipts.set(path, receiptsJson(entry, CLIENT_ORIGIN + client))
+  }
+  return joinMembers(receipts)
+}
+
 /** Writes of one client that the store decides on together. */
 interface Batch {
   readonly origin: string
@@ -123,8 +139,15 @@ async function deliverAtomically(
   }
 }
 
-function deliveryOf({ stamp, place }: ClientWrite, planned: Write): Delivery {
-  return { ...planned, path: planned.path as string, stamp, place, lost: attempted(planned.decide) }
+function deliveryOf({ stamp, place, receipts }: ClientWrite, planned: Write): Delivery {
+  return {
+    ...planned,
+    path: planned.path as string,
+    stamp,
+    place,
+    receipts,
+    lost: attempted(planned.decide),
+  }
 }
 
 function assertClient(client: string, writes: readonly ClientWrite[]): void {
@@ -176,10 +199,10 @@ function attempted(decide: Decide): Decide {
   }
 }
 
-export function requestOf({ kind, path, data, by }: ClientWrite): WriteRequest {
+export function requestOf({ kind, path, data, by }: Omit<ClientWrite, 'stamp'>): WriteRequest {
   if (kind === 'delete') return { op: 'delete', path, by }
   if (kind === 'set') return { op: 'set', path, data, by }
-  return { op: 'patch', path, data, by, form: 'merge-patch' }
+  return { op: 'patch', path, data, by, form: kind === 'add' ? kind : 'merge-patch' }
 }
 
 function refusalOf(error: unknown): SkerryError {

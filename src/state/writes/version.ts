@@ -1,5 +1,7 @@
 import { type Entry, type Hash, stampOf } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
+import { versionIn } from '../../core/members/entries.ts'
+import { lastWrite } from '../../core/members/version.ts'
 
 /** Before the name that a client gives itself, in the origin of what it wrote; no other origin has it. */
 export const CLIENT_ORIGIN = 'client.'
@@ -37,8 +39,13 @@ export class Versions {
 
   /** Who accepted the write, for readers: what a client calls itself, nobody else may know. */
   writerOf(entry: Entry): string {
-    const { origin } = entry
-    return origin.startsWith(CLIENT_ORIGIN) ? CLIENT_ORIGIN + this.#digest(entry) : origin
+    return this.shownOrigin(lastWrite(versionIn(entry)).author.origin)
+  }
+
+  /** An origin as readers may know it. */
+  shownOrigin(origin: string): string {
+    if (!origin.startsWith(CLIENT_ORIGIN)) return origin
+    return CLIENT_ORIGIN + this.#digest({ origin, data: null })
   }
 
   /**
@@ -59,7 +66,7 @@ export class Versions {
     return typeof versions === 'string' ? versions === version : versions.includes(version)
   }
 
-  #digest({ origin, data }: Entry): string {
+  #digest({ origin, data }: Pick<Entry, 'origin' | 'data'>): string {
     // The clocks of other protocols don't promise that a stamp is used once.
     if (origin === '') return this.#hash(data ?? '').slice(0, 8)
     let digest = this.#digests.get(origin)

@@ -2,8 +2,9 @@ import type { Entry } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { MAX_DEPTH, scanData } from '../../core/json-scan.ts'
-import { assertWritable, isGlob, MAX_PATH_LENGTH, pathFault } from '../../core/path.ts'
+import { assertWritable, isGlob, matches, MAX_PATH_LENGTH, pathFault } from '../../core/path.ts'
 import { Turns } from '../../core/turns.ts'
+import type { Edit } from '../../core/members/edit.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
 import type { Decide, Write, Writer, Written } from '../../store/store.ts'
 import { applyMergePatch, mergeData } from './merge.ts'
@@ -11,12 +12,13 @@ import { applyOperations } from './operations.ts'
 import type { Rules } from '../rules/rules.ts'
 import { Rewriting } from './rewriting.ts'
 import { type Condition, isUnconditional, type Versions } from './version.ts'
+import { amountsIn, applyAddition, isCounted, mergeEdit, operationsEdit } from './members.ts'
 
 /**
  * How a patch is to be read: `merge`, members into members, nothing removed; `merge-patch`, RFC 7396;
- * `json-patch`, RFC 6902.
+ * `json-patch`, RFC 6902; `add`, numbers that are added to members.
  */
-export type PatchForm = 'merge' | 'merge-patch' | 'json-patch'
+export type PatchForm = 'merge' | 'merge-patch' | 'json-patch' | 'add'
 
 /** Whose write it is, where several with different rights write. */
 interface Signed {
@@ -57,6 +59,8 @@ export interface PlannerOptions {
   readonly versions: Versions
   readonly rules: Rules
   readonly maxDataCharacters: number
+  /** As in `StateOptions`. */
+  readonly merge?: readonly string[] | undefined
 }
 
 /** Turns what is asked for into writes that the store decides. */
@@ -66,9 +70,11 @@ export class Planner {
   readonly #versions: Versions
   readonly #rules: Rules
   readonly #maxDataCharacters: number
+  readonly #merge: readonly string[]
   #suffix = { epoch: '', digits: '' }
 
-  constructor({ store, env, versions, rules, maxDataCharacters }: PlannerOptions) {
+  constructor({ store, env, versions, rules, maxDataCharacters, merge = [] }: PlannerOptions) {
+    this.#merge = merge
     this.#store = store
     this.#env = env
     this.#versions = versions
@@ -164,7 +170,11 @@ export class Planner {
     this.#assertData(data)
     const apply = (base: string): string => this.#patched(base, data, form)
     const made = rewriting?.patches(path, () => this.#heldAt(path), apply)
-    return entryPlan({ path, by: request.by }, (held, isDamaged) => {
+    const edit = (seen: Entry) =>
+      form === 'add' || this.#merges(seen) ? edits[form](data) : undefined
+    // The store may ask for the edit first, which must not throw.
+    if (form === 'add') amountsIn(data)
+    return entryPlan({ path, by: request.by, edit }, (held, isDamaged) => {
       if (isDamaged) throw skerryError('ENTRY_DAMAGED', path)
       this.#assertCondition(request, held)
       if (held === undefined) throw skerryError('NOT_FOUND', path)
@@ -172,6 +182,11 @@ export class Planner {
       rewriting?.writes(patched.length)
       return this.#admitted(path, patched, request.by)
     })
+  }
+
+  /** True if patches of the entry merge. Those of a counted one always do: written whole, they would set its numbers. */
+  #merges(entry: Entry): boolean {
+    return this.#merge.some((key) => matches(key, entry.path)) || isCounted(entry)
   }
 
   #patched(base: string, patch: string, form: PatchForm): string {
@@ -255,9 +270,9 @@ export class Planner {
   }
 }
 
-function entryPlan({ path, by }: Omit<Write, 'decide'>, decide: Write['decide']): Plan {
+function entryPlan({ path, by, edit }: Omit<Write, 'decide'>, decide: Write['decide']): Plan {
   return {
-    writes: [{ path, decide, by }],
+    writes: [{ path, decide, by, edit }],
     result: ([written]) => ({ entry: written!.entry! }),
   }
 }
@@ -266,6 +281,14 @@ const patches: Record<PatchForm, (data: string, patch: string, max: number) => s
   merge: mergeData,
   'merge-patch': (data, patch) => applyMergePatch(data, patch),
   'json-patch': applyOperations,
+  add: applyAddition,
+}
+
+const edits: Record<PatchForm, (patch: string) => Edit | undefined> = {
+  merge: mergeEdit,
+  'merge-patch': mergeEdit,
+  'json-patch': operationsEdit,
+  add: amountsIn,
 }
 
 /** Data of so many characters is within all bounds, whatever it holds. */

@@ -1,7 +1,7 @@
 import { type Entry, stampOf } from '../../core/entry.ts'
 import { literalPrefix, matches } from '../../core/path.ts'
-import { isConflict } from './conflict.ts'
 import { allOf, type Engine, type EngineOp } from '../engine.ts'
+import { conflictsOf } from './conflict.ts'
 import { type Held, visible } from '../held.ts'
 import { nameInKey, prefixRange } from '../layout.ts'
 import type { PeerLedger } from '../epochs/peer-ledger.ts'
@@ -167,7 +167,7 @@ export class Archive {
   /** True if who wrote the version of a peer can't have known the one held, as far as this node can tell. */
   #isUnseen(entry: Entry, held: Held): boolean {
     // Peers of the pivot protocol acknowledge nothing.
-    if (entry.origin === '' || !isConflict(entry, held)) return false
+    if (entry.origin === '' || conflictsOf(entry, held, entry).length === 0) return false
     return !this.#ledger.wasAcknowledged(entry.path, held.seq)
   }
 }

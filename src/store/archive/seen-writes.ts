@@ -1,5 +1,6 @@
 import { readStamp, readText, readTuple } from '../../core/codec.ts'
 import { type Entry, stampOf } from '../../core/entry.ts'
+import { isMergedOrigin } from '../../core/members/entries.ts'
 
 /** A write that was held here: who made it, and when. */
 export type Seen = readonly [origin: string, stamp: bigint]
@@ -48,12 +49,16 @@ export class SeenWrites {
       if (at !== -1) this.#seen.splice(at, 1)
     }
     this.#seen.push([origin, stampOf(entry)])
-    this.#forget((each) => each === '', MAX_NAMELESS)
-    this.#forget((each) => each !== '', MAX_NAMED)
+    this.#forget(isNameless, MAX_NAMELESS)
+    this.#forget((each) => !isNameless(each), MAX_NAMED)
   }
 
   #forget(kind: (origin: string) => boolean, most: number): void {
     const own = this.#seen.filter(([origin]) => kind(origin))
     if (own.length > most) this.#seen.splice(this.#seen.indexOf(own[0]!), 1)
   }
+}
+
+function isNameless(origin: string): boolean {
+  return origin === '' || isMergedOrigin(origin)
 }

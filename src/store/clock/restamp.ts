@@ -1,6 +1,7 @@
 import { stampOf } from '../../core/entry.ts'
 import type { HybridClock } from '../../core/hlc.ts'
 import { EVERYTHING } from '../../core/path.ts'
+import { stampOrigin } from '../../core/members/entries.ts'
 import { DriftSurvey } from './drift.ts'
 import type { Feed } from '../feed/feed.ts'
 import type { Group } from '../commit/group.ts'
@@ -48,9 +49,11 @@ export async function restamp(host: RestampHost): Promise<number> {
 }
 
 /** True of a version of this node that no peer has acknowledged, so that it may be stamped anew. */
-export function mayLower({ entry, seq }: Held, knowledge: RestampHost['knowledge']): boolean {
+export function mayLower({ entry, seq, from }: Held, knowledge: RestampHost['knowledge']): boolean {
   // What overruled another version would fall below that.
-  if (entry.origin !== knowledge.nodeId || entry.overrules === true) return false
+  if (stampOrigin(entry) !== knowledge.nodeId || entry.overrules === true) return false
+  // Members that came back from a peer hold the stamps of others too, and nothing tells which.
+  if (entry.members !== undefined && from !== '') return false
   return !knowledge.acknowledged(entry.path, seq)
 }
 

@@ -9,6 +9,8 @@ import type { WithholdingContext } from '../withheld/withholding.ts'
 export interface GroupContext extends WithholdingContext, Knowledge {
   readonly epoch: string
   readonly clock: HybridClock
+  /** Names the tallies that this node adds to; see `PeerLedger.tallyScope`. */
+  tallyScope(): string
   /** The highest stamp ever collected under a key of the path. */
   horizon(path: string): bigint
   /** Left out: there is no history to keep. */

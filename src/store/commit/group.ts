@@ -1,12 +1,15 @@
 import { compareVersions, type Entry, stampOf } from '../../core/entry.ts'
 import { matches } from '../../core/path.ts'
 import { entryTuple, pack } from '../../core/codec.ts'
+import { joinEntries, wholeOrigin, wholeStamp } from '../../core/members/entries.ts'
+import { lossOf } from '../../core/members/loss.ts'
 import { HistoryRecorder } from '../archive/recorder.ts'
 import { Bookkeeping } from './bookkeeping.ts'
-import { conflict, isConflict } from '../archive/conflict.ts'
+import { conflictsOf } from '../archive/conflict.ts'
+import { deliveredEntry, editedEntry, restampedMembers } from './edits.ts'
 import type { GroupContext } from './group-context.ts'
 import { authorName, type Writer } from '../entry-store.ts'
-import { type Held, type Replaced, visible } from '../held.ts'
+import { type Held, JOINED, type Replaced, visible } from '../held.ts'
 import { overruledKey } from '../layout.ts'
 import { coveredBy, deletedBy, type RangeDelete, rangeDeleteOp } from '../range-delete.ts'
 import type {
@@ -20,7 +23,15 @@ import type {
   Write,
   Written,
 } from '../store.ts'
-import { type Hand, left, mint, restamped, tombstoneOf, versionOf } from './outcome.ts'
+import {
+  type Decided,
+  type Hand,
+  left,
+  mint,
+  restamped,
+  tombstoneOf,
+  versionOf,
+} from './outcome.ts'
 import { ceilingOf, floorOf, isOutlived, overruling, replacing } from './replaced.ts'
 import type { StoreStep } from '../store-engine.ts'
 import { Staging } from './staging.ts'
@@ -135,7 +146,8 @@ export class Group extends Bookkeeping {
     }
     const range = deletedBy(durable, this.#staged.rangeDeletes)
     if (range === undefined) return durable
-    this.#version(durable, { path, data: null, next: range.stamp, by: range.by })
+    const deleted = this.#version(durable, { path, data: null, next: range.stamp, by: range.by })
+    this.#put(deleted, '', durable)
     this.#staged.changes.push({ ...this.#staged.changes.pop()!, range })
     return this.#staged.records.get(path)
   }
@@ -172,16 +184,15 @@ export class Group extends Bookkeeping {
     const least = write.restated && held !== undefined ? ceilingOf(held) + 1n : now
     const next = least < now ? least : now
     const by = write.restated ? seen?.by : authorName(write.by)
-    const entry = this.#version(held, { path: at, data, next, by }, write.restated)
+    const made = { path: at, data, next, by }
+    const entry = editedEntry(held, write, made, this.#context) ?? this.#version(held, made)
+    if (write.restated && data === held?.entry.data) this.#number(entry, held)
+    else this.#put(entry, '', held)
     return { entry, changed: true, seq: this.#staged.seq }
   }
 
   /** Makes a version of this node's of what is held, stamped `next` or above what that has to be above. */
-  #version(
-    held: Held | undefined,
-    { path, data, next, by }: Pick<Entry, 'path' | 'data'> & Pick<Hand, 'by'> & { next: bigint },
-    restated = false,
-  ): Entry {
+  #version(held: Held | undefined, { path, data, next, by }: Decided): Entry {
     // Where nothing is held, others may still hold a tombstone that was collected here.
     const floor = held === undefined ? this.#horizon(path) : ceilingOf(held)
     // Only a version stamped too far ahead can be above the clock: land on it, and be seen at once.
@@ -189,10 +200,7 @@ export class Group extends Bookkeeping {
     const stamp = overrules ? floor + 1n : next
     const hand = { stamp, origin: this.#context.nodeId, by }
     const version = versionOf(path, visible(held), data, hand)
-    const entry: Entry = overrules ? { ...version, overrules } : version
-    if (restated && data === held?.entry.data) this.#number(entry, held)
-    else this.#put(entry, '', held)
-    return entry
+    return overrules ? { ...version, overrules } : version
   }
 
   /** A delete that follows from a rule: it adds nothing to what is known, so it takes no new stamp. */
@@ -211,23 +219,23 @@ export class Group extends Bookkeeping {
   /** A write under a stamp of its client's: it wins if it is the newest version, and is lost if not. */
   deliver(delivery: Delivery, origin: string): Delivered['outcome'] {
     this.#staged.by = delivery.by
-    const { path, stamp, decide } = delivery
+    const { path, stamp } = delivery
     const hand = { stamp, origin, by: authorName(delivery.by), via: this.#context.nodeId }
     const held = this.held(path)
-    const seen = visible(held)
-    const newest = held === undefined ? -1n : stampOf(held.entry)
-    if (newest === stamp && held!.entry.origin === origin) return 'known'
+    const newest = held === undefined ? -1n : wholeStamp(held.entry)
+    if (newest === stamp && wholeOrigin(held!.entry) === origin) return 'known'
     // Compared by itself: the version to make would inherit a later creation, and look as new as that.
     if (newest > stamp) return this.#lose(delivery, hand, held!)
-    const data = decide(seen)
-    if (data === undefined) return 'left'
-    const entry = versionOf(path, seen, data, hand)
-    if (held !== undefined && compareVersions(entry, held.entry, this.#context.hash) <= 0) {
+    const entry = deliveredEntry(held, delivery, hand, this.#context)
+    if (entry === 'overruled') return this.#lose(delivery, hand, held!)
+    if (typeof entry === 'string') return entry
+    const winner = this.#winner(held, entry)
+    if (winner === held?.entry) {
       this.#history.offer(entry, held)
       return 'overruled'
     }
-    this.#context.clock.observe(stamp)
-    this.#put(entry, '', held)
+    this.#context.clock.observe(stampOf(winner))
+    this.#put(winner, '', held)
     return 'written'
   }
 
@@ -241,7 +249,7 @@ export class Group extends Bookkeeping {
     return 'overruled'
   }
 
-  /** Merges versions from a peer: of each path the newest one wins. */
+  /** Merges versions from a peer: of each path the newest one wins, or of each member. */
   merge(entries: readonly Entry[], source: MergeSource): Merged {
     this.#staged.by = source.by
     const aside: string[] = []
@@ -262,25 +270,31 @@ export class Group extends Bookkeeping {
         beaten.push({ entry, by: this.held(path)! })
         continue
       }
-      if (held !== undefined && isConflict(entry, held)) {
-        contests.push(conflict(entry, held, order! > 0))
-      }
-      if (order === undefined || order > 0) {
-        this.#take(entry, source.peer, held)
+      const winner = this.#winner(held, entry)
+      if (held) contests.push(...conflictsOf(entry, held, winner, this.#context.nodeId))
+      if (winner !== held?.entry) {
+        this.#take(winner, winner === entry ? source.peer : JOINED, held)
         changed++
-      } else if (order < 0) {
-        beaten.push({ entry, by: held! })
-        this.#history.offer(entry, held!)
-        this.#overrule(entry, held!)
+      }
+      if (winner !== entry && order !== 0) {
+        const by = this.held(path)!
+        beaten.push({ entry, by })
+        if (this.#history.keeps(path) && lossOf(entry, winner)) this.#history.offer(entry, by)
+        this.#overrule(entry, by)
       }
       if (this.held(path)!.visibleEntry !== undefined) aside.push(path)
     }
     return { changed, aside, contests, beaten }
   }
 
+  #winner(held: Held | undefined, offered: Entry): Entry {
+    return held === undefined ? offered : joinEntries(held.entry, offered, this.#context.hash)
+  }
+
   #take(entry: Entry, from: string, held: Held | undefined): void {
     const stamp = stampOf(entry)
-    if (this.#context.clock.isAhead(stamp) && entry.overrules !== true) {
+    // Members are not deferred: one fast clock would hide the changes of all other nodes.
+    if (this.#context.clock.isAhead(stamp) && !entry.overrules && entry.members === undefined) {
       this.#put(entry, from, held, visible(held) ?? null)
     } else {
       this.#context.clock.observe(stamp)
@@ -308,8 +322,8 @@ export class Group extends Bookkeeping {
     const { entry } = kept
     const decided = how === 'release' ? entry : tombstoneOf(entry)
     const held = this.held(path)
-    const wins = held === undefined || compareVersions(decided, held.entry, this.#context.hash) > 0
-    if (wins) this.#take(decided, '', held)
+    const winner = this.#winner(held, decided)
+    if (winner !== held?.entry) this.#take(winner, winner.members ? JOINED : '', held)
     return true
   }
 
@@ -338,7 +352,8 @@ export class Group extends Bookkeeping {
     const floor = floorOf(held, this.#context)
     clock.observe(floor)
     const next = at ?? clock.next()
-    const entry = restamped(held.entry, floor < next ? next : floor + 1n)
+    const stamp = floor < next ? next : floor + 1n
+    const entry = restampedMembers(held.entry, floor, stamp) ?? restamped(held.entry, stamp)
     clock.observe(stampOf(entry))
     this.#number(clock.isAhead(floor) ? { ...entry, overrules: true } : entry, held)
   }

@@ -28,6 +28,9 @@ export interface Hand extends AuthorFields {
   readonly origin: string
 }
 
+/** A local write whose data is decided, with the next stamp of the clock. */
+export type Decided = Pick<Entry, 'path' | 'data'> & Pick<Hand, 'by'> & { readonly next: bigint }
+
 /** The version that a write makes of what readers see; null data deletes. */
 export function versionOf(
   path: string,

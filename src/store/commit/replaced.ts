@@ -1,4 +1,5 @@
 import { type Entry, stampOf } from '../../core/entry.ts'
+import { stampOrigin } from '../../core/members/entries.ts'
 import type { Held, Replaced } from '../held.ts'
 
 /** What a store knows of others. */
@@ -18,7 +19,7 @@ export function replacing(
   horizon: bigint,
   knowledge: Knowledge,
 ): Replaced | undefined {
-  if (from !== '' || entry.origin !== knowledge.nodeId) return lagging(entry, old, horizon)
+  if (from !== '' || stampOrigin(entry) !== knowledge.nodeId) return lagging(entry, old, horizon)
   if (old === undefined) return horizon === 0n ? undefined : { known: horizon }
   const { seq, replaced } = old
   const stamp = stampOf(old.entry)
@@ -56,7 +57,7 @@ export function overruling(beaten: Entry, held: Held, knowledge: Knowledge): Rep
 
 /** True of a version that was written here and that no peer has acknowledged. */
 function isUnheard({ entry, seq, from }: Held, knowledge: Knowledge): boolean {
-  const own = from === '' && entry.origin === knowledge.nodeId
+  const own = from === '' && stampOrigin(entry) === knowledge.nodeId
   return own && !knowledge.acknowledged(entry.path, seq)
 }
 
@@ -74,7 +75,7 @@ export function floorOf({ entry, replaced }: Held, knowledge: Knowledge): bigint
  */
 export function isOutlived(entry: Entry, held: Held, nodeId: string): boolean {
   const own = held.replaced?.own
-  const ours = entry.origin === nodeId && held.entry.origin === nodeId && held.from === ''
+  const ours = entry.origin === nodeId && stampOrigin(held.entry) === nodeId && held.from === ''
   return ours && own !== undefined && stampOf(entry) <= own.stamp && entry.data !== held.entry.data
 }
 

@@ -1,5 +1,6 @@
 import { stampOf } from '../../core/entry.ts'
 import { EVERYTHING } from '../../core/path.ts'
+import { isMergedOrigin } from '../../core/members/entries.ts'
 import type { Loss } from '../engine.ts'
 import type { StoreEngine } from '../store-engine.ts'
 
@@ -31,7 +32,8 @@ export async function readRemains(
       if (held.seq > seq) seq = held.seq
       // A version that is deferred is ahead of the clock.
       if (stamp > mark && held.visibleEntry === undefined) mark = stamp
-      if (held.from === '') nodeId = held.entry.origin || nodeId
+      if (held.from === '' && !isMergedOrigin(held.entry.origin))
+        nodeId = held.entry.origin || nodeId
     }
   }
   return { seq, mark, nodeId }

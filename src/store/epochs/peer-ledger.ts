@@ -25,6 +25,7 @@ export class PeerLedger {
   readonly #heard = new Map<string, AckRange>()
   /** Changes up to here count as acknowledged. */
   #floor: number
+  #checkedScope: string | undefined
 
   constructor(floor: number) {
     this.#floor = floor
@@ -73,6 +74,21 @@ export class PeerLedger {
     const after = apart ? heard.after : Math.min(heard.after, before.after)
     const upTo = apart ? heard.upTo : Math.max(heard.upTo, before.upTo)
     this.#heard.set(ledgerKey, { ...heard, after, upTo })
+  }
+
+  /**
+   * Names the tallies that this node may extend. A disk may have been set back unnoticed, and extending an old copy of a
+   * tally would undo what peers have of it. So a run has tallies of its own until it has resumed or repaired with all
+   * known peers. Their epochs are part of the name, since a peer that lost data can vouch for nothing earlier.
+   */
+  tallyScope({ epoch, run }: Omit<Position, 'seq'>): string {
+    if (this.#checkedScope?.startsWith(epoch)) return this.#checkedScope
+    const known = [...this.#checkpoints.keys(), ...this.#acknowledged.keys()]
+    if (known.length === 0) return `${epoch} alone`
+    const inStep = [...this.#heard.values()].filter(({ after }) => after === 0)
+    const epochs = new Map(inStep.map(({ peer, peerEpoch }) => [peer, peerEpoch]))
+    if (!known.every((key) => epochs.has(peerAndKey(key)[0]))) return `${epoch} ${run}`
+    return (this.#checkedScope = [epoch, ...[...epochs.values()].sort()].join())
   }
 
   /** Has all changes up to `seq` count as acknowledged. */

@@ -7,6 +7,7 @@ import {
   readAuthor,
   readTuple,
   unpack,
+  withMembers,
 } from '../../core/codec.ts'
 import { type Entry, stampOf } from '../../core/entry.ts'
 import { depthOf } from '../../core/path.ts'
@@ -72,13 +73,16 @@ function moreOf({ entry, visibleEntry, replaced }: Held): Uint8Array | null {
     visibleEntry === undefined ? NEWEST : visibleEntry === null ? NOTHING_SEEN : OLDER_SEEN
   const overrules = (visibleEntry ?? entry).overrules === true
   const author = authorTuple(entry)
-  if (state === NEWEST && !overrules && replaced === undefined && author === null) return null
+  // A version with members is never deferred.
+  const { members = null } = visibleEntry ?? entry
+  if (state === NEWEST && !overrules && (replaced ?? author ?? members) === null) return null
   const tuple: Packable[] = [
     state,
     overrules,
     replaced === undefined ? null : replacedTuple(replaced),
     author,
     visibleEntry ? authorTuple(visibleEntry) : null,
+    members,
   ]
   while (tuple.at(-1) === null) tuple.pop()
   return pack(tuple)
@@ -95,9 +99,12 @@ export function heldOf(row: Row, connection: Connection): Held | undefined {
   const entry = { path, created: data === null ? ~created : created, updated, origin, data }
   const held = { entry, seq: Number(seq), from: source }
   if (more === null) return held
-  const [state, overrules, replaced = null, author, olderAuthor] = readTuple(unpack(more), 'more')
+  const [state, overrules, replaced = null, author, olderAuthor, members] = readTuple(
+    unpack(more),
+    'more',
+  )
   const shown: Entry = withAuthor(
-    overrules === true ? { ...entry, overrules } : entry,
+    withMembers(overrules === true ? { ...entry, overrules } : entry, members),
     readAuthor(state === NEWEST ? author : olderAuthor),
   )
   const rest = replaced === null ? {} : { replaced: readReplaced(replaced) }

@@ -1,4 +1,5 @@
-import { compareVersions, type Entry, type Hash, stampOf } from '../../core/entry.ts'
+import { compareVersions, type Entry, type Hash } from '../../core/entry.ts'
+import { wholeStamp } from '../../core/members/entries.ts'
 import type { EngineOp } from '../engine.ts'
 import { nameInKey, withheldKey } from '../layout.ts'
 import type { MergeSource, Withheld } from '../store.ts'
@@ -52,13 +53,13 @@ export class Withholding {
     const isRepeated = kept?.peer === peer && (held === undefined || held.data === null)
     if (waits && order <= 0 && (repair === true || isRepeated)) return 'withheld'
     // An older delete may have come after the newer one was forgotten.
-    const older = held?.data === null && compareVersions(held, entry, context.hash) < 0
+    const older = held?.data === null && wholeStamp(held) < wholeStamp(entry)
     if ((held !== undefined && !older) || entry.data === null) return undefined
     // Who holds what is withheld here lets in whatever others bring over it, doubted or not.
     const passedOn = order > 0 && kept!.peer === peer && entry.origin !== peer
     const isDeleted = !passedOn && deleted?.has(entry.path) === true
     if (!passedOn && !isDeleted && doubted?.has(entry.path) !== true) return undefined
-    if (stampOf(entry) > this.#horizon(entry.path)) return undefined
+    if (wholeStamp(entry) > this.#horizon(entry.path)) return undefined
     if (isDeleted) return 'deleted'
     this.#withheld.push({ entry, peer })
     return 'withheld'

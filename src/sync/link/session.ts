@@ -279,6 +279,7 @@ export class Session {
   #streamLink(): OutgoingLink {
     return {
       peerId: this.#peer.nodeId,
+      peerEpoch: this.#peer.epoch,
       sharing: this.sharing,
       unrepaired: this.#repairs.open,
       isDoubted: () => this.doubted.length > 0,

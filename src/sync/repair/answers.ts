@@ -67,7 +67,10 @@ export async function answerItems(
   const wanted = []
   for (const hashed of page.entries) {
     const news = newer(itemOf(hashed, hash, isSettled), theirs.get(hashed.hash))
-    theirs.delete(hashed.hash)
+    const isListed = theirs.delete(hashed.hash)
+    // The older version may have members that the newer one lacks.
+    if (hashed.entry.members && isListed && (news.mine || news.theirs))
+      news.mine = news.theirs = true
     const isDue = isSent && (news.mine || (leads && news.theirs))
     if (isDue && carrier.fits(hashed.entry)) found.push(hashed)
     if (isTaken && news.theirs) wanted.push(hashed.hash)

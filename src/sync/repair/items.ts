@@ -1,5 +1,6 @@
 import { fingerprint, type Hash, stampOf } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
+import { wholeOrigin } from '../../core/members/entries.ts'
 import type { HashedEntry, SequencedEntry, Store } from '../../store/store.ts'
 
 // An item tells a peer which version a node has of a path, without the path: 8 bytes of the path's
@@ -78,8 +79,8 @@ export function newer(mine: Item, theirs: Item | undefined): { mine: boolean; th
  * id that the node had before.
  */
 export function freshOf(store: Store, found: readonly SequencedEntry[]): number[] {
-  return found.flatMap(({ entry: { path, origin }, seq, from }, place) => {
-    const isOwn = origin === store.nodeId || from === ''
-    return isOwn && !store.wasAcknowledged(path, seq) ? [place] : []
+  return found.flatMap(({ entry, seq, from }, place) => {
+    const isOwn = wholeOrigin(entry) === store.nodeId || (from === '' && !entry.members)
+    return isOwn && !store.wasAcknowledged(entry.path, seq) ? [place] : []
   })
 }

@@ -17,8 +17,9 @@ export class Conflicts {
    */
   report(merged: Merged | undefined, known: Knows, paths?: ReadonlySet<string>): void {
     for (const contest of merged?.contests ?? []) {
-      const { winner, loser, seq } = contest
-      if (known(winner.path, seq) || winner.data === loser.data || this.#told.has(contest)) continue
+      const { winner, loser, seq, isCertain } = contest
+      if (!isCertain && known(winner.path, seq)) continue
+      if (winner.data === loser.data || this.#told.has(contest)) continue
       if (paths !== undefined && !paths.has(winner.path)) continue
       this.#told.add(contest)
       this.#tell(contest)

@@ -1,5 +1,6 @@
 import { sizeOf } from '../../core/entry.ts'
 import { matches } from '../../core/path.ts'
+import { wholeOrigin } from '../../core/members/entries.ts'
 import type { FeedPage, SequencedEntry, Store } from '../../store/store.ts'
 import { Acknowledged } from './acknowledged.ts'
 import type { EntryCarrier } from '../protocol/carrier.ts'
@@ -19,6 +20,7 @@ const MAX_AGAIN = 1000
 /** What the stream needs of its link. */
 export interface OutgoingLink {
   readonly peerId: string
+  readonly peerEpoch?: string
   readonly sharing: Sharing
   /** Shared keys of which the peer may lack what this stream did not bring. */
   readonly unrepaired: ReadonlySet<string>
@@ -132,10 +134,10 @@ export class Outgoing {
 
   /** Has what the peer says that it has count at once: what this node stamps anew, it may find out at any moment. */
   hear(): void {
-    const { peerId: peer, sharing, unrepaired } = this.#link
+    const { peerId: peer, peerEpoch, sharing, unrepaired } = this.#link
     sharing.sent.forEach((key) => {
       const after = unrepaired.has(key) ? this.#floorOf(key) : 0
-      this.#store.hear({ peer, key, after, upTo: this.acknowledged.latest })
+      this.#store.hear({ peer, peerEpoch, key, after, upTo: this.acknowledged.latest })
     })
   }
 
@@ -346,9 +348,9 @@ export class Outgoing {
   }
 
   /** True of a write of this node, from before the link, that somebody has: it may have been deleted since. */
-  #isHeard({ entry: { path, origin }, seq }: SequencedEntry): boolean {
-    if (seq > this.#began || origin !== this.#store.nodeId) return false
-    return this.#store.wasAcknowledged(path, seq)
+  #isHeard({ entry, seq }: SequencedEntry): boolean {
+    if (seq > this.#began || wholeOrigin(entry) !== this.#store.nodeId) return false
+    return this.#store.wasAcknowledged(entry.path, seq)
   }
 
   #lacks(path: string, seq: number): boolean {

@@ -2,6 +2,7 @@ import { entryFault } from '../../core/codec.ts'
 import type { Entry } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { matches } from '../../core/path.ts'
+import { membersFault } from '../../core/members/entries.ts'
 
 /** An entry that a peer sent and this node must not take. */
 export interface RefusedEntry {
@@ -27,7 +28,7 @@ export class Refused {
       if (!keys.some((key) => matches(key, path))) {
         throw skerryError('LINK_PROTOCOL', `'${path}' is not shared`)
       }
-      const why = entryFault(entry)
+      const why = entryFault(entry) ?? membersFault(entry)
       if (why === undefined) return true
       this.count++
       if (this.named.length < REFUSED_NAMED) this.named.push({ path, why })

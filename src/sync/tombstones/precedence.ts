@@ -1,5 +1,6 @@
 import type { Entry } from '../../core/entry.ts'
 import { matches } from '../../core/path.ts'
+import { wholeOrigin } from '../../core/members/entries.ts'
 import type { Staleness } from './stale-peer.ts'
 
 /** The decision on an entry that may be older than a delete which is forgotten here. */
@@ -38,12 +39,15 @@ export class Precedence {
     this.#isKnown = isKnown
   }
 
-  rule({ path, origin }: Entry, { nodeId, leads, staleness, had }: Offerer): Ruling {
-    if (!this.#keys.some((key) => matches(key, path))) return 'withheld'
+  rule(entry: Entry, { nodeId, leads, staleness, had }: Offerer): Ruling {
+    if (!this.#keys.some((key) => matches(key, entry.path))) return 'withheld'
     if (leads) return 'merged'
     // A peer that was taken back can't know who has what.
     if (staleness === 'rewound' || had === undefined) return 'withheld'
     if (had) return 'deleted'
+    const origin = wholeOrigin(entry)
+    // A change of members brings back nothing that another node wrote.
+    if (entry.members !== undefined && origin !== nodeId) return 'withheld'
     // Writes of a third node come from that node itself, if it is linked here: they were deleted, or are on their way.
     return origin === nodeId || !this.#isKnown(origin) ? 'merged' : 'withheld'
   }

@@ -1,5 +1,6 @@
 import type { Entry } from '../../core/entry.ts'
 import { intersect, matches } from '../../core/path.ts'
+import { wholeOrigin } from '../../core/members/entries.ts'
 import type { Horizon } from '../../store/store.ts'
 import type { Changes } from '../protocol/messages.ts'
 
@@ -67,7 +68,7 @@ export class StaleKeys {
     if (keys.length === 0) return []
     const old = new Set(heard.map((place) => entries[place]))
     return accepted.flatMap((entry) => {
-      const isNew = entry.origin === peer && !old.has(entry)
+      const isNew = wholeOrigin(entry) === peer && !old.has(entry)
       const key = keys.find(
         (each) => matches(each, entry.path) && !(isNew && this.of(each) !== 'rewound'),
       )

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict'
 import { compareVersions, type Entry } from '../../core/entry.ts'
+import { ONE } from '../../core/members/amount.ts'
+import type { Write } from '../../store/store.ts'
 import { VirtualEnv } from '../env.ts'
 import {
   dataAt,
@@ -17,6 +19,7 @@ import {
 export function mergingSuite(options: StoreSuiteOptions): void {
   const test = scenes(options)
   lastWriteWins(test)
+  members(test)
   digests(test)
 }
 
@@ -74,6 +77,31 @@ function lastWriteWins(test: Test): void {
     }
     assert.equal(roots.size, 1)
     assert.equal(views.size, 1)
+  })
+}
+
+function members(test: Test): void {
+  const sale: Write = {
+    path: 'a',
+    edit: () => new Map([['left', -ONE]]),
+    decide: (seen) => `{"left":${(JSON.parse(seen!.data!) as { left: number }).left - 1}}`,
+  }
+
+  test('additions of two stores add up once, and are kept over a restart', async (scene) => {
+    const place = await scene.place()
+    const [first, other] = [await scene.store({ place }), await scene.store({ nodeId: 'there' })]
+    for (const store of [first, other]) {
+      await merge(store, version('a', 1, '{"left":10}'))
+      await Promise.all([store.write([sale]), store.write([sale])])
+    }
+    await scene.close(first)
+    const store = await scene.store({ place })
+    await store.write([sale])
+    const [mine, theirs] = [(await store.newest('a'))!, (await other.newest('a'))!]
+    assert.equal(await merge(store, theirs, theirs), 1)
+    assert.equal(await merge(other, mine), 1)
+    assert.equal(await dataAt(store, 'a'), '{"left":5}')
+    assert.equal((await store.digest('**')).root(), (await other.digest('**')).root())
   })
 }
 

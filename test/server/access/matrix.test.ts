@@ -118,6 +118,7 @@ const MESSAGES: Record<(typeof OPERATIONS)[number], string> = {
   set: WRITERS,
   push: WRITERS,
   patch: WRITERS,
+  add: WRITERS,
   delete: DELETERS,
   deliver: WRITERS,
   batch: WRITERS,

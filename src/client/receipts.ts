@@ -1,0 +1,54 @@
+import type { Table } from './engine.ts'
+import type { PendingWrite } from './overlay.ts'
+
+// A node answers additions with receipts, and gets them back with the next ones. So additions count once, whichever
+// node takes them. The client only keeps these texts, beside its record.
+
+/** By path and member. */
+type Receipts = Readonly<Record<string, object>>
+
+/** The receipts of one client for one path. */
+export interface ReceiptRow {
+  readonly client: string
+  readonly path: string
+  readonly members: object
+}
+
+/** The kept receipts for additions. */
+export async function readReceipts(
+  record: Table,
+  additions: readonly PendingWrite[],
+  own?: string,
+): Promise<ReceiptRow[]> {
+  const keys = new Set(additions.map(({ client = own, path }) => `${client} ${path}`))
+  const rows = await Promise.all([...keys].map((key) => record.get(key)))
+  return rows.filter(Boolean) as ReceiptRow[]
+}
+
+/** Keeps receipts. Those of other members stay, since the answering node may not know of them. */
+export async function keepReceipts(record: Table, rows: readonly ReceiptRow[]): Promise<void> {
+  for (const row of rows) {
+    const key = `${row.client} ${row.path}`
+    const before = (await record.get(key)) as ReceiptRow | undefined
+    record.put({ ...row, key, members: { ...before?.members, ...row.members } })
+  }
+}
+
+/** Removes all receipts; false if there were none. */
+export async function dropReceipts(record: Table): Promise<boolean> {
+  const rows = ((await record.all()) as { key: string }[]).filter((row) => 'members' in row)
+  for (const { key } of rows) record.delete(key)
+  return rows.length > 0
+}
+
+/** The member of a delivery that has the receipts, behind a comma. */
+export function receiptsMember(rows: readonly ReceiptRow[]): string {
+  const receipts = Object.fromEntries(rows.map(({ path, members }) => [path, members]))
+  return rows.length === 0 ? '' : `,"receipts":${JSON.stringify(receipts)}`
+}
+
+/** The receipts in the element that follows the results of a delivery. */
+export function receiptsIn(client: string, json = '{}'): ReceiptRow[] {
+  const { receipts = {} } = JSON.parse(json) as { receipts?: Receipts }
+  return Object.entries(receipts).map(([path, members]) => ({ client, path, members }))
+}

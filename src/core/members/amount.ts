@@ -1,0 +1,36 @@
+// Counts are added in decimal and without rounding, so that the order of additions does not matter.
+
+/** The most digits of a counted number before its point, and after it. */
+export const AMOUNT_DIGITS = 30
+
+/** The amount that stands for 1. */
+export const ONE = 10n ** BigInt(AMOUNT_DIGITS)
+
+const NUMBER = /^(-?\d{1,60})(?:\.(\d{1,60}))?(?:e([+-]?\d{1,2}))?$/i
+
+/** Reads the JSON text of a number; undefined for other values, and for a number that is too long. */
+export function amountOf(text: string): bigint | undefined {
+  const [, whole, fraction = '', exponent = '0'] = NUMBER.exec(text) ?? []
+  const zeros = AMOUNT_DIGITS - fraction.length + Number(exponent)
+  if (whole === undefined || zeros < 0) return undefined
+  return BigInt(whole + fraction) * 10n ** BigInt(zeros)
+}
+
+/** Reads a number of a writer. Its bound is lower than that of {@link amountOf}, which has to read sums of many. */
+export function boundedAmountOf(text: string): bigint | undefined {
+  const amount = amountOf(text)
+  return amount !== undefined && amount / ONE / ONE === 0n ? amount : undefined
+}
+
+/** The JSON text of an amount, without exponent or trailing zeros. */
+export function amountText(amount: bigint): string {
+  if (amount < 0n) return `-${amountText(-amount)}`
+  const fraction = `${amount % ONE}`.padStart(AMOUNT_DIGITS, '0').replace(/0+$/, '')
+  return fraction === '' ? `${amount / ONE}` : `${amount / ONE}.${fraction}`
+}
+
+/** Adds to the JSON text of a value. A missing value counts as 0, and one that is no number stays. */
+export function plus(text: string | undefined, amount: bigint): string {
+  const start = amountOf(text ?? '0')
+  return start === undefined ? text! : amountText(start + amount)
+}

@@ -1,0 +1,148 @@
+import { compare } from '../entry.ts'
+import { equalJson } from '../json.ts'
+import { plus } from './amount.ts'
+import {
+  type Signature,
+  extended,
+  lastStamp,
+  periodStart,
+  sumOf,
+  type Tally,
+  tallyKey,
+} from './tally.ts'
+import {
+  type Assignment,
+  join,
+  lastChange,
+  type Member,
+  type Stamped,
+  UNCHANGED,
+  valuesOf,
+  type Version,
+} from './version.ts'
+
+/** The members that a write is about, each with the amount that it adds, or undefined if it sets a value. */
+export type Edit = ReadonlyMap<string, bigint | undefined>
+
+/** For each member the amount to add, the JSON text to assign, or undefined to remove it. */
+export type Changes = ReadonlyMap<string, bigint | string | undefined>
+
+/** The writer of changes. */
+export interface Editor extends Stamped {
+  /** As in {@link Tally}. */
+  readonly slot: number
+  /** The number of earlier steps that its tally of a member keeps. */
+  readonly steps: (name: string) => number
+}
+
+/** An offline client's own tallies of an entry, by member, as a node last told them to it. */
+export type Receipts = ReadonlyMap<string, Pick<Tally, 'serial' | 'steps'>>
+
+/** A client has one tally, whichever node it delivers to. */
+export const CLIENT_SLOT = 0
+
+/** A member with more tallies has the old ones summed up. */
+export const MAX_UNSETTLED_TALLIES = 64
+
+/** The least age of additions that are summed up: 90 days. */
+const SETTLED_AFTER_NS = 90n * 86_400n * 1_000_000_000n
+
+/** The changes between the data before and after a write. Filters may have made more or others than the edit names. */
+export function changesOf(before: string, after: string, edit: Edit): Changes {
+  const [old, values] = [valuesOf(before), valuesOf(after)]
+  const changes = new Map<string, bigint | string | undefined>()
+  for (const [name, value] of values) if (!isSame(old.get(name), value)) changes.set(name, value)
+  for (const name of old.keys()) if (!values.has(name)) changes.set(name, undefined)
+  for (const [name, amount] of edit) {
+    const value = values.get(name)
+    if (amount === undefined) changes.set(name, value)
+    else if (isSame(plus(old.get(name), amount), value)) changes.set(name, amount)
+  }
+  return changes
+}
+
+export function isSame(a: string | undefined, b: string | undefined): boolean {
+  return a === b || (a !== undefined && b !== undefined && equalJson(a, b))
+}
+
+/**
+ * The stamp that a change of a member must be above to stand. An addition need not be above those of others, so that one
+ * fast clock does not date all later additions ahead.
+ */
+export function floorFor(
+  { whole, members }: Version,
+  [name, change]: readonly [string, bigint | string | undefined],
+  editor: Pick<Editor, 'author' | 'slot'>,
+): bigint {
+  const member = members.get(name) ?? UNCHANGED
+  if (typeof change !== 'bigint') return (lastChange(member) ?? whole).stamp
+  const own = member.tallies.get(tallyKey(editor))
+  return own === undefined ? (member.assignment ?? whole).stamp : lastStamp(own)
+}
+
+/** Applies changes as a small version that is joined to the held one, so late changes need no rules of their own. */
+export function edited(held: Version, changes: Changes, editor: Editor): Version {
+  const members = new Map<string, Member>()
+  for (const [name, change] of changes) {
+    const member = held.members.get(name) ?? UNCHANGED
+    if (typeof change === 'bigint') {
+      const before = member.tallies.get(tallyKey(editor))
+      const tally = extended(before, [editor.stamp, change], editor.steps(name))
+      members.set(name, { assignment: settlement(held, name), tallies: talliesOf(editor, tally) })
+    } else {
+      members.set(name, { ...UNCHANGED, assignment: assigned(member, change, editor) })
+    }
+  }
+  return join(held, { whole: held.whole, members })
+}
+
+function assigned(
+  { assignment: before }: Member,
+  text: string | undefined,
+  { stamp, author }: Stamped,
+): Assignment {
+  const knew = before?.author.origin === author.origin ? before.knew : (before?.stamp ?? 0n)
+  return { stamp, author, text, knew }
+}
+
+function talliesOf(
+  { author, slot }: Pick<Tally, 'author' | 'slot'>,
+  { serial, steps }: Pick<Tally, 'serial' | 'steps'>,
+): Member['tallies'] {
+  const tally = { author, slot, steps, serial }
+  return new Map([[tallyKey(tally), tally]])
+}
+
+/** Sets a number to what it was long ago, which ends the tallies of writers that have gone. Undefined if none is due. */
+function settlement({ whole, members }: Version, name: string): Assignment | undefined {
+  const { assignment, tallies } = members.get(name) ?? UNCHANGED
+  if (tallies.size <= MAX_UNSETTLED_TALLIES) return undefined
+  const lasts = Array.from(tallies.values(), lastStamp).sort(compare)
+  // The age is judged by many writers, since a few clocks may be wrong.
+  const stamp = periodStart(lasts.at(-MAX_UNSETTLED_TALLIES / 2)! - SETTLED_AFTER_NS) - 1n
+  if (lasts[0]! > stamp) return undefined
+  const old = [...tallies.values()].flatMap(({ steps }) => steps.filter(([at]) => at <= stamp))
+  const start = assignment === undefined ? valuesOf(whole.text).get(name) : assignment.text
+  return { stamp, author: { origin: '' }, text: plus(start, sumOf(old)), knew: stamp }
+}
+
+/** Takes in the additions that a client has delivered to other nodes, so that its next one extends all of them. */
+export function withReceipts(held: Version, author: Signature, receipts: Receipts): Version {
+  const members = new Map<string, Member>()
+  for (const [name, receipt] of receipts) {
+    members.set(name, { tallies: talliesOf({ author, slot: CLIENT_SLOT }, receipt) })
+  }
+  return join(held, { whole: held.whole, members })
+}
+
+export function clientTally({ members }: Version, name: string, origin: string): Tally | undefined {
+  return members.get(name)?.tallies.get(tallyKey({ author: { origin }, slot: CLIENT_SLOT }))
+}
+
+/** True if a member shows this very write of a client. */
+export function hasChange(version: Version, origin: string, stamp: bigint): boolean {
+  return [...version.members].some(([name, { assignment }]) => {
+    if (assignment?.stamp === stamp && assignment.author.origin === origin) return true
+    return clientTally(version, name, origin)?.steps.some(([at]) => at === stamp)
+  })
+}

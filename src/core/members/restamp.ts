@@ -1,0 +1,42 @@
+import { compare } from '../entry.ts'
+import type { Step } from './tally.ts'
+import { lastWrite, type Member, type Version } from './version.ts'
+
+/**
+ * Corrects the stamps above `floor`, which one node gave by a wrong clock: the newest becomes `right`, and the others
+ * move as far. They keep their order and stay above the floor, so the data stays the same.
+ */
+export function restampedVersion(version: Version, floor: bigint, right: bigint): Version {
+  const shift = right - lastWrite(version).stamp
+  const wrong = new Set<bigint>()
+  mapStamps(version, (stamp) => {
+    if (stamp > floor) wrong.add(stamp)
+    return stamp
+  })
+  const corrected = new Map<bigint, bigint>()
+  let last = floor
+  for (const stamp of [...wrong].sort(compare)) {
+    // A stamp that can't move so far back was given before the clock went wrong.
+    const likely = stamp + shift <= floor && stamp <= right ? stamp : stamp + shift
+    last = likely > last ? likely : last + 1n
+    corrected.set(stamp, last)
+  }
+  return mapStamps(version, (stamp) => corrected.get(stamp) ?? stamp)
+}
+
+function mapStamps({ whole, members }: Version, map: (stamp: bigint) => bigint): Version {
+  const mapped = new Map<string, Member>()
+  for (const [name, { assignment, tallies }] of members) {
+    const moved = Array.from(tallies, ([key, tally]) => {
+      const steps = tally.steps.map(([stamp, amount]): Step => [map(stamp), amount])
+      return [key, { ...tally, steps }] as const
+    })
+    mapped.set(name, {
+      assignment: assignment && { ...assignment, stamp: map(assignment.stamp) },
+      tallies: new Map(moved),
+    })
+  }
+  const stamp = map(whole.stamp)
+  const created = whole.created === whole.stamp || whole.created > stamp ? stamp : whole.created
+  return { whole: { ...whole, stamp, created }, members: mapped }
+}

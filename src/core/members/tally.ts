@@ -1,0 +1,98 @@
+import type { AuthorFields } from '../author.ts'
+import { compare } from '../entry.ts'
+
+/** The author of a change, with its origin: a node, or an offline client. */
+export interface Signature extends AuthorFields {
+  readonly origin: string
+}
+
+/** The sum of one or more additions, under the stamp of the first. */
+export type Step = readonly [stamp: bigint, amount: bigint]
+
+/** The additions of one writer to one member. Nobody else extends it, so the later of two copies includes the other. */
+export interface Tally {
+  /** The author of the last addition. */
+  readonly author: Signature
+  /** Tells apart the tallies of one origin; see `PeerLedger.tallyScope`. */
+  readonly slot: number
+  /** Orders copies: the stamp of the last addition, before any correction of the clock, plus the number of additions. */
+  readonly serial: bigint
+  /** Oldest first. Their stamps tell which additions come on top of a value that was set meanwhile. */
+  readonly steps: readonly Step[]
+}
+
+/** The steps of a tally whose node is in touch with a peer, and so would have heard of a new value. */
+export const STEPS_IN_TOUCH = 8
+
+/** The steps of a tally whose node is cut off. */
+export const STEPS_CUT_OFF = 128
+
+/** The steps of a client's tally, some of which the client may deliver again: those are told by their stamps. */
+export const STEPS_UNCONFIRMED = 1024
+
+/** No step spans two periods of 2^52 ns (52 days), so a period's start divides all tallies exactly. */
+const PERIOD_BITS = 52n
+
+export function periodStart(stamp: bigint): bigint {
+  return (stamp >> PERIOD_BITS) << PERIOD_BITS
+}
+
+export function tallyKey({ author, slot }: Pick<Tally, 'author' | 'slot'>): string {
+  return `${author.origin} ${slot}`
+}
+
+export function lastStamp({ steps }: Tally): bigint {
+  return steps.at(-1)![0]
+}
+
+export function sumOf(steps: readonly Step[]): bigint {
+  return steps.reduce((sum, [, amount]) => sum + amount, 0n)
+}
+
+/** The part of a tally that is newer than `floor`; undefined if there is none. */
+export function above(tally: Tally, floor: bigint): Tally | undefined {
+  if (tally.steps[0]![0] > floor) return tally
+  const steps = tally.steps.filter(([stamp]) => stamp > floor)
+  return steps.length === 0 ? undefined : { ...tally, steps }
+}
+
+/** The later of two copies. With the same additions in both, the one whose fast clock was corrected; else the first. */
+export function laterTally(a: Tally, b: Tally): Tally {
+  if (a.serial !== b.serial) return a.serial > b.serial ? a : b
+  return lastStamp(b) < lastStamp(a) ? b : a
+}
+
+/**
+ * Adds a step. It may be older than others: a repeated delivery can bring an addition that another node refused.
+ * @param most the number of earlier steps to keep
+ */
+export function extended(
+  tally: Tally | undefined,
+  step: Step,
+  most: number,
+): Pick<Tally, 'serial' | 'steps'> {
+  const steps = [...thinned(tally?.steps ?? [], most), step].sort(([a], [b]) => compare(a, b))
+  const additions = tally === undefined ? 0n : tally.serial - lastStamp(tally)
+  return { steps, serial: steps.at(-1)![0] + additions + 1n }
+}
+
+/** Combines neighbours down to `most` steps, and one more for each earlier period. Recent steps stay the finest. */
+function thinned(steps: readonly Step[], most: number): readonly Step[] {
+  if (steps.length <= most) return steps
+  const kept = [...steps]
+  const now = steps.at(-1)![0]
+  const ages = steps.map(([stamp]) => Number(now - stamp))
+  const periods = steps.map(([stamp]) => Number(stamp >> PERIOD_BITS))
+  const limit = most + new Set(periods).size - 1
+  while (kept.length > limit) {
+    let [best, least] = [0, Infinity]
+    for (let at = 0; at < kept.length - 2; at++) {
+      // The time that the combined step would cover, for its age.
+      const span = (ages[at]! - ages[at + 2]!) / ages[at]!
+      if (span < least && periods[at] === periods[at + 1]) [best, least] = [at, span]
+    }
+    kept[best] = [kept[best]![0], sumOf(kept.slice(best, best + 2))]
+    for (const list of [kept, ages, periods]) list.splice(best + 1, 1)
+  }
+  return kept
+}

@@ -1,0 +1,118 @@
+import { compare } from '../entry.ts'
+import { joinMembers, jsonKind, membersIn } from '../json.ts'
+import { plus } from './amount.ts'
+import { above, type Signature, lastStamp, laterTally, sumOf, type Tally } from './tally.ts'
+
+// A version that merges member by member is the last whole write and the members that were changed since. It shows
+// what would be there if all writes had been made in one place, in the order of their stamps.
+
+/** The time and author of a write. */
+export interface Stamped {
+  readonly stamp: bigint
+  readonly author: Signature
+}
+
+/** A write of all data; null text is a delete. */
+export interface Whole extends Stamped {
+  readonly created: bigint
+  readonly text: string | null
+}
+
+/** A value that was given to a member; no text removes the member. */
+export interface Assignment extends Stamped {
+  readonly text: string | undefined
+  /** The stamp of the newest assignment from another origin that the author knew, or 0. It tells conflicts. */
+  readonly knew: bigint
+}
+
+export interface Member {
+  readonly assignment?: Assignment | undefined
+  /** By `tallyKey`. */
+  readonly tallies: ReadonlyMap<string, Tally>
+}
+
+export interface Version {
+  readonly whole: Whole
+  /** By name, in order. */
+  readonly members: ReadonlyMap<string, Member>
+}
+
+export const UNCHANGED: Member = { tallies: new Map() }
+
+/**
+ * All that stands of two versions of a path: the newest of each part, less what a wider write has replaced. That makes
+ * joining commutative, associative and idempotent. Of writes with the same stamp and origin, that of `a` counts.
+ */
+export function join(a: Version, b: Version): Version {
+  const whole = compareWholes(a.whole, b.whole) >= 0 ? a.whole : b.whole
+  const members = new Map<string, Member>()
+  for (const name of [...new Set([...a.members.keys(), ...b.members.keys()])].sort()) {
+    const member = joinMember(whole, a.members.get(name), b.members.get(name))
+    if (member.assignment !== undefined || member.tallies.size > 0) members.set(name, member)
+  }
+  return { whole, members }
+}
+
+function joinMember(whole: Whole, a = UNCHANGED, b = UNCHANGED): Member {
+  const newest = newestOf([a.assignment, b.assignment].filter((each) => each !== undefined))
+  // The wider write wins a tie of stamps, since whole writes break theirs by more than the origin.
+  const assignment = newest !== undefined && newest.stamp > whole.stamp ? newest : undefined
+  const tallies = new Map<string, Tally>()
+  for (const [key, tally] of [...a.tallies, ...b.tallies]) {
+    const rest = above(tally, (assignment ?? whole).stamp)
+    if (rest !== undefined) tallies.set(key, laterTally(tallies.get(key) ?? rest, rest))
+  }
+  return { assignment, tallies }
+}
+
+/** The data that readers see. Changed members stay in their places, and new ones follow by name. */
+export function dataOf({ whole: { text }, members }: Version): string | null {
+  if (members.size === 0 || !isObject(text)) return text
+  const values = membersIn(text)
+  for (const [name, { assignment, tallies }] of members) {
+    const start = assignment === undefined ? values.get(name) : assignment.text
+    let added = 0n
+    for (const { steps } of tallies.values()) added += sumOf(steps)
+    const value = tallies.size === 0 ? start : plus(start, added)
+    if (value === undefined) values.delete(name)
+    else values.set(name, value)
+  }
+  return joinMembers(values)
+}
+
+export function isObject(text: string | null): text is string {
+  return text !== null && jsonKind(text) === 'object'
+}
+
+/** The members of data; none if it is no object. */
+export function valuesOf(text: string | null): Map<string, string> {
+  return isObject(text) ? membersIn(text) : new Map<string, string>()
+}
+
+/** The newest assignment or addition of a member. */
+export function lastChange({ assignment, tallies }: Member): Stamped | undefined {
+  const added = Array.from(tallies.values(), (tally) => {
+    return { stamp: lastStamp(tally), author: tally.author }
+  })
+  return newestOf(added) ?? assignment
+}
+
+/** The newest write of a version. */
+export function lastWrite({ whole, members }: Version): Stamped {
+  return newestOf(Array.from(members.values(), (member) => lastChange(member)!)) ?? whole
+}
+
+function newestOf<T extends Stamped>(writes: readonly T[]): T | undefined {
+  return writes.reduce<T | undefined>((a, b) => (compareWrites(a!, b) >= 0 ? a : b), writes[0])
+}
+
+function compareWrites(a: Stamped, b: Stamped): number {
+  return compare(a.stamp, b.stamp) || compare(a.author.origin, b.author.origin)
+}
+
+/** Orders whole writes as `compareVersions` does. */
+export function compareWholes(a: Whole, b: Whole): number {
+  return (
+    compare(a.stamp, b.stamp) || compare(a.text === null, b.text === null) || compareWrites(a, b)
+  )
+}

@@ -1,0 +1,60 @@
+import type { Entry } from '../../core/entry.ts'
+import { skerryError } from '../../core/errors.ts'
+import { joinMembers } from '../../core/json.ts'
+import { amountText, boundedAmountOf } from '../../core/members/amount.ts'
+import { clientTally, type Receipts } from '../../core/members/edit.ts'
+import { versionIn } from '../../core/members/entries.ts'
+import { lastStamp, type Step, STEPS_UNCONFIRMED, type Tally } from '../../core/members/tally.ts'
+import { valuesOf } from '../../core/members/version.ts'
+
+// A node answers an offline client's addition with the client's tallies of that entry, and the client sends them back
+// with its next addition. So it can go on at a node that lacks its earlier ones, and none is lost or counted twice.
+// In JSON: {"stock/lamp":{"left":"<additions> <stamp>:<amount> <stamp>:<amount>"}}
+
+/** Room for the steps of a tally, and for those that it keeps of earlier periods. */
+const MAX_STEPS = 2 * STEPS_UNCONFIRMED
+
+/** The most characters of the receipts of one delivery. */
+const MAX_CHARACTERS = 4 * 1024 * 1024
+
+const STEP = /^(\d{1,19}):(.+)$/
+
+/** The receipts for a client's additions to an entry, as JSON. */
+export function receiptsJson(entry: Entry, origin: string): string {
+  const version = versionIn(entry)
+  const receipts = new Map<string, string>()
+  for (const name of version.members.keys()) {
+    const tally = clientTally(version, name, origin)
+    if (tally === undefined) continue
+    const steps = tally.steps.map(([stamp, amount]) => `${stamp}:${amountText(amount)}`)
+    receipts.set(name, `"${tally.serial - lastStamp(tally)} ${steps.join(' ')}"`)
+  }
+  return joinMembers(receipts)
+}
+
+/**
+ * Reads the receipts of a delivery from valid JSON, by path.
+ * @throws SKERRY_LIVE_MESSAGE_INVALID
+ */
+export function readReceipts(json: string): Map<string, Receipts> {
+  if (json.length > MAX_CHARACTERS) invalid()
+  const each = <T>(text: string, read: (value: string) => T) =>
+    new Map(Array.from(valuesOf(text), ([name, value]) => [name, read(value)]))
+  return each(json, (members) => each(members, readReceipt))
+}
+
+function readReceipt(quoted: string): Pick<Tally, 'serial' | 'steps'> {
+  const [additions, ...texts] = quoted.slice(1, -1).split(' ', MAX_STEPS + 2)
+  if (!/^\d{1,15}$/.test(additions!) || texts.length === 0 || texts.length > MAX_STEPS) invalid()
+  let last = 0n
+  const steps = texts.map((text): Step => {
+    const [, stamp = '0', amount = ''] = STEP.exec(text) ?? []
+    last = BigInt(stamp) > last ? BigInt(stamp) : invalid()
+    return [last, boundedAmountOf(amount) ?? invalid()]
+  })
+  return { steps, serial: last + BigInt(additions!) }
+}
+
+function invalid(): never {
+  throw skerryError('LIVE_MESSAGE_INVALID', 'send receipts back as a node gave them')
+}

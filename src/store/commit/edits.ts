@@ -1,0 +1,106 @@
+import { type Entry, stampOf } from '../../core/entry.ts'
+import {
+  changesOf,
+  CLIENT_SLOT,
+  clientTally,
+  type Edit,
+  edited,
+  floorFor,
+  hasChange,
+  withReceipts,
+} from '../../core/members/edit.ts'
+import { mergedEntry, versionIn } from '../../core/members/entries.ts'
+import { restampedVersion } from '../../core/members/restamp.ts'
+import { STEPS_CUT_OFF, STEPS_IN_TOUCH, STEPS_UNCONFIRMED } from '../../core/members/tally.ts'
+import { dataOf, isObject, lastWrite, type Version } from '../../core/members/version.ts'
+import { type Held, visible } from '../held.ts'
+import type { Decide, Delivery, Write } from '../store.ts'
+import type { GroupContext } from './group-context.ts'
+import { type Decided, type Hand, versionOf } from './outcome.ts'
+import { ceilingOf } from './replaced.ts'
+
+// Makes the entries of writes that change single members.
+
+/** The entry after a local write that keeps the members of the held one; undefined if it writes the entry whole. */
+export function editedEntry(
+  held: Held | undefined,
+  write: Write,
+  { data, next, by }: Decided,
+  context: GroupContext,
+): Entry | undefined {
+  if (held === undefined) return undefined
+  if (write.restated && held.entry.members !== undefined && data === held.entry.data) {
+    return successor(held, versionIn(held.entry), next, context)
+  }
+  const edit = editOf(write, held)
+  if (edit === undefined || !isObject(data)) return undefined
+  const version = versionIn(held.entry)
+  const changes = changesOf(held.entry.data!, data, edit)
+  const author = { origin: context.nodeId, by }
+  const slot = parseInt(context.hash(context.tallyScope()).slice(0, 8), 16)
+  let stamp = next
+  for (const change of changes) {
+    const floor = floorFor(version, change, { author, slot })
+    if (floor >= stamp) stamp = floor + 1n
+  }
+  const editor = { stamp, author, slot, steps: () => stepsFor(held, context) }
+  return successor(held, edited(version, changes, editor), stamp, context)
+}
+
+/** The version that a client's write makes under the client's stamp; or the reason why there is none. */
+export function deliveredEntry(
+  held: Held | undefined,
+  delivery: Delivery,
+  hand: Hand,
+  context: GroupContext,
+): Entry | 'known' | 'left' | 'overruled' {
+  const { path, stamp, receipts, decide } = delivery
+  const whole = (data: ReturnType<Decide>) =>
+    data === undefined ? 'left' : versionOf(path, visible(held), data, hand)
+  const edit = held && editOf(delivery, held)
+  if (held === undefined || edit === undefined) return whole(decide(visible(held)))
+  // No client may stamp ahead, by a receipt either.
+  const timely = [...(receipts ?? [])].filter(
+    ([name, tally]) => edit.has(name) && !context.clock.isAhead(tally.serial),
+  )
+  const version = withReceipts(versionIn(held.entry), hand, new Map(timely))
+  if (hasChange(version, hand.origin, stamp)) return 'known'
+  // Filters judge the data with the receipts in it, so that a false receipt gets no further than a write.
+  const before = dataOf(version)!
+  const data = decide({ ...held.entry, data: before })
+  if (data === undefined || !isObject(data)) return whole(data)
+  const steps = (name: string): number => {
+    const isConfirmed =
+      receipts?.get(name)?.serial === clientTally(version, name, hand.origin)?.serial
+    return isConfirmed ? stepsFor(held, context) : STEPS_UNCONFIRMED
+  }
+  const editor = { stamp, author: hand, slot: CLIENT_SLOT, steps }
+  const next = edited(version, changesOf(before, data, edit), editor)
+  if (edit.size > 0 && !hasChange(next, hand.origin, stamp)) return 'overruled'
+  return successor(held, next, lastWrite(next).stamp, context)
+}
+
+/** The edit of a write; undefined if it writes the entry whole, as it does on top of a deferred version. */
+function editOf({ edit }: Pick<Write, 'edit'>, { entry, visibleEntry }: Held): Edit | undefined {
+  return edit && visibleEntry === undefined && isObject(entry.data) ? edit(entry) : undefined
+}
+
+function stepsFor({ entry, seq, from }: Held, context: GroupContext): number {
+  return from !== '' || context.acknowledged(entry.path, seq) ? STEPS_IN_TOUCH : STEPS_CUT_OFF
+}
+
+/** The entry for a version that takes the place of the held one, stamped `least` or above. */
+function successor(held: Held, version: Version, least: bigint, { clock }: GroupContext): Entry {
+  const floor = ceilingOf(held)
+  const entry = mergedEntry(held.entry.path, version, least > floor ? least : floor + 1n)
+  clock.observe(stampOf(entry))
+  return clock.isAhead(stampOf(entry)) ? { ...entry, overrules: true } : entry
+}
+
+/** The entry with the stamps above `floor` corrected, the newest to `stamp`; undefined if it has no members. */
+export function restampedMembers(entry: Entry, floor: bigint, stamp: bigint): Entry | undefined {
+  if (entry.members === undefined) return undefined
+  const version = restampedVersion(versionIn(entry), floor, stamp)
+  const last = lastWrite(version).stamp
+  return mergedEntry(entry.path, version, last > stamp ? last : stamp)
+}

@@ -1,0 +1,189 @@
+import { expect, onTestFinished, test } from 'vitest'
+import type { Conflict, Filter, Server, ServerOptions } from '../../src/index.ts'
+import { State } from '../../src/state/state.ts'
+import { Cutter } from '../browser/cutter.ts'
+import { GoPeer } from '../pivot/go-peer.ts'
+import { runningNode } from '../server/running.ts'
+import { Loop, type LoopNode, loopNode, put } from '../sync/loop.ts'
+import { PATH } from './shop.ts'
+import { RELEASES, releasedBuild } from '../released/builds.ts'
+
+const LAMP = { price: 20, shelf: 'A1', left: 1 }
+const SALE = { left: -1 }
+const merge = ['stock/*']
+
+async function released(name: (typeof RELEASES)[number], options: ServerOptions): Promise<Server> {
+  const release = await releasedBuild(name)
+  const server = await release.createServer({ port: 0, memory: true, ...options })
+  onTestFinished(() => server.close())
+  await server.listen()
+  return server
+}
+
+/** Waits until all nodes show the data, in one version. */
+async function inStep(nodes: readonly Server[], data: object): Promise<void> {
+  const shown = async () => {
+    const entries = await Promise.all(nodes.map(({ state }) => state.get(PATH)))
+    return [
+      new Set(entries.map((entry) => entry?.version)).size,
+      ...entries.map((entry) => entry?.data),
+    ]
+  }
+  await expect.poll(shown).toEqual([1, ...nodes.map(() => data)])
+}
+
+/** Two shops that have the lamp of their office, and are cut off from it. */
+async function cutOff(office: Server, options: ServerOptions = {}, lamp: object = LAMP) {
+  const cutter = await Cutter.open(Number(new URL(office.url).port))
+  const shop = (id: string) =>
+    runningNode({ id, merge, leader: `http://${cutter.host}`, ...options })
+  const [north, south] = [await shop('north'), await shop('south')]
+  await office.state.set(PATH, lamp)
+  await inStep([north, south], lamp)
+  for (const each of [north, south]) {
+    await expect
+      .poll(() => each.status().sync.links[0])
+      .toMatchObject({ open: true, unrepaired: [] })
+  }
+  cutter.cut()
+  return { north, south, cutter }
+}
+
+test('edits and sales of two shops all stand, and history and status tell of them', async () => {
+  const office = await runningNode({ id: 'office', history: { 'stock/*': 10 } })
+  // So much travels in parts.
+  const lamp = { ...LAMP, photo: 'x'.repeat(200_000) }
+  const { north, south, cutter } = await cutOff(office, {}, lamp)
+  await north.state.patch(PATH, { price: 25 })
+  await north.state.add(PATH, SALE)
+  await south.state.patch(PATH, { shelf: null })
+  const headers = { 'content-type': 'application/add+json' }
+  await fetch(`${south.url}/${PATH}`, { method: 'PATCH', headers, body: JSON.stringify(SALE) })
+  const watch = north.state.watch<typeof LAMP>(PATH)
+  cutter.mend()
+  const all = [office, north, south]
+  await inStep(all, { price: 25, left: -1, photo: lamp.photo })
+  await expect.poll(() => watch.value?.data.left).toBe(-1)
+  expect(all.map((each) => each.status().sync.conflicts)).toEqual([0, 0, 0])
+  const answer = await fetch(`${office.url}/_skerry/history/${PATH}`)
+  const { versions } = (await answer.json()) as { versions: { kind: string; members: unknown }[] }
+  expect(versions.map(({ kind }) => kind)).not.toContain('overruled')
+  expect(versions[0]!.members).toMatchObject([
+    { name: 'left', change: 'added' },
+    { name: 'price', change: 'set', origin: 'north' },
+    { name: 'shelf', change: 'removed', origin: 'south' },
+  ])
+  expect(office.status().belowZero).toEqual([{ path: PATH, member: 'left', value: -1 }])
+  await office.state.add(PATH, { left: 5 })
+  expect(office.status().belowZero).toEqual([])
+})
+
+test('onConflict names the member whose value lost, though the office had acknowledged it', async () => {
+  const conflicts: Conflict[] = []
+  const office = await runningNode({ id: 'office' })
+  const onConflict = (one: Conflict) => conflicts.push(one)
+  const west = await runningNode({ merge, leader: office.url, onConflict })
+  const { north, cutter } = await cutOff(office)
+  await inStep([west], LAMP)
+  const { updated } = await west.state.patch(PATH, { price: 25, shelf: 'B2' })
+  await expect.poll(() => west.store.wasAcknowledged(PATH, west.store.seq)).toBe(true)
+  await expect.poll(() => north.store.time() > updated).toBe(true)
+  await north.state.patch(PATH, { price: 30 })
+  cutter.mend()
+  await inStep([office, north, west], { price: 30, shelf: 'B2', left: 1 })
+  await expect
+    .poll(() => conflicts)
+    .toMatchObject([
+      {
+        members: ['price'],
+        loser: { data: '{"price":25,"shelf":"B2","left":1}' },
+        winner: { data: '{"price":30,"shelf":"B2","left":1}' },
+      },
+    ])
+})
+
+test('a schema keeps a whole write from erasing a member, and history hides what a filter hides', async () => {
+  const schema = { type: 'object', required: ['left'] }
+  const read: Filter['read'] = (_, entry) => ({
+    ...entry,
+    data: { left: (entry.data as typeof LAMP).left },
+  })
+  const { state } = await runningNode({ merge, filters: { 'stock/*': { schema, read } } })
+  await state.set(PATH, LAMP)
+  await expect(state.set(PATH, { price: 5 })).rejects.toMatchObject({
+    code: 'SKERRY_SCHEMA_VIOLATED',
+  })
+  await state.patch(PATH, { price: 5 })
+  await state.add(PATH, SALE)
+  expect((await state.history(PATH)).versions[0]!.members).toMatchObject([{ name: 'left' }])
+})
+
+test('an export that is imported again takes no sale away', async () => {
+  const office = await runningNode()
+  const { north, cutter } = await cutOff(office)
+  await north.state.add(PATH, SALE)
+  await office.state.add(PATH, { left: 10 })
+  const body = await (await fetch(`${office.url}/_skerry/export`)).text()
+  const imported = async ({ url }: Server) =>
+    (await fetch(`${url}/_skerry/import`, { method: 'POST', body })).json()
+  const empty = await runningNode()
+  await imported(empty)
+  await inStep([office, empty], { ...LAMP, left: 11 })
+  expect(await imported(office)).toMatchObject({ changed: 0 })
+  cutter.mend()
+  await inStep([office, north], { ...LAMP, left: 10 })
+  expect(await imported(office)).toMatchObject({ changed: 0 })
+})
+
+test('a repair brings additions that are older than the version of a node that only receives', async () => {
+  const loop = new Loop()
+  loop.cut()
+  const office = await loopNode(loop, 'office')
+  const directions = new Map([['stock/*', 'push'] as const])
+  const shop = await loopNode(loop, 'shop', { leader: 'office', keys: merge, directions })
+  await put(shop, PATH, { left: 10 })
+  await office.store.merge([(await shop.store.newest(PATH))!], { peer: '' })
+  const sell = (node: LoopNode) => new State(node).patch(PATH, '{"left":-1}', { form: 'add' })
+  for (const node of [shop, office, office]) await sell(node)
+  loop.cut(false)
+  for (const { env } of [office, shop]) env.advance(5000)
+  await expect.poll(() => office.store.readNow(PATH)?.data).toBe('{"left":7}')
+})
+
+test('nodes of earlier releases and a Go node get the merged data, and take no sale away', async () => {
+  const office = await runningNode({ keys: merge, merge })
+  const old = await Promise.all(RELEASES.map((name) => released(name, { leader: office.url })))
+  const go = await GoPeer.start({ keys: merge, leader: new URL(office.url).host })
+  const { north, south, cutter } = await cutOff(office)
+  await north.state.patch(PATH, { price: 25 })
+  for (const shop of [north, south]) await shop.state.add(PATH, SALE)
+  await office.state.add(PATH, { left: 10 })
+  await inStep([office, ...old], { ...LAMP, left: 11 })
+  await go.synchronize()
+  cutter.mend()
+  const all = [office, north, south, ...old]
+  await inStep(all, { price: 25, shelf: 'A1', left: 9 })
+  expect(await go.read(PATH)).toBe('{"price":25,"shelf":"A1","left":9}')
+  for (const [at, node] of old.entries()) {
+    await node.state.set(PATH, { left: 50 + at })
+    await inStep(all, { left: 50 + at })
+    await Promise.all([north, south].map(({ state }) => state.add(PATH, SALE)))
+    await inStep(all, { left: 48 + at })
+  }
+  const roots = await Promise.all(all.map(async ({ store }) => (await store.digest('**')).root()))
+  expect(new Set(roots).size).toBe(1)
+})
+
+test.each(RELEASES)('under a leader of release %s the later version stands whole', async (name) => {
+  const office = await released(name, {})
+  const { north, south, cutter } = await cutOff(office)
+  const { updated } = await north.state.patch(PATH, { price: 25 })
+  await expect.poll(() => south.store.time() > updated).toBe(true)
+  await south.state.add(PATH, { left: 10 })
+  cutter.mend()
+  for (const [sold, shop] of [north, south, north].entries()) {
+    await inStep([office, north, south], { ...LAMP, left: 11 - sold })
+    await shop.state.add(PATH, SALE)
+  }
+  await inStep([office, north, south], { ...LAMP, left: 8 })
+})

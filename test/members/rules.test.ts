@@ -1,0 +1,255 @@
+import { describe, expect, test } from 'vitest'
+import { entryTuple, pack } from '../../src/core/codec.ts'
+import { type Entry, stampOf } from '../../src/core/entry.ts'
+import { MAX_MEMBERS, membersFault, versionIn } from '../../src/core/members/entries.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
+import { meet, PATH, type Shop, shop, Till, twoShops } from './shop.ts'
+
+const LAMP = '{"price":20,"shelf":"A1","left":10}'
+const SALE = '{"left":-1}'
+const HOUR_MS = 3_600_000
+
+type Act = (at: Shop) => Promise<unknown>
+const sell: Act = (at) => at.add(SALE)
+const remove: Act = (at) => at.state.delete(PATH)
+const patch =
+  (data: string): Act =>
+  (at) =>
+    at.patch(data)
+const replace: Act = (at) => at.set('{"left":50}')
+const recount: Act = (at) =>
+  at.state.patch(PATH, '[{"op":"replace","path":"/left","value":10}]', { form: 'json-patch' })
+const expire: Act = (at) => at.store.write([{ path: PATH, inferred: true, decide: () => null }])
+const restate: Act = (at) =>
+  at.store.write([{ path: PATH, restated: true, decide: (seen) => seen!.data }])
+const lamp = (changes: object): string =>
+  JSON.stringify({ ...(JSON.parse(LAMP) as object), ...changes })
+
+test.each<[string, Act, Act, string | undefined, unknown[]]>([
+  [
+    'two members',
+    patch('{"price":25}'),
+    patch('{"shelf":"B2"}'),
+    lamp({ price: 25, shelf: 'B2' }),
+    [],
+  ],
+  [
+    'one member',
+    patch('{"price":25,"shelf":"B2"}'),
+    patch('{"price":30}'),
+    lamp({ price: 30, shelf: 'B2' }),
+    [['price']],
+  ],
+  ['a removal and a sale', patch('{"shelf":null}'), sell, '{"price":20,"left":9}', []],
+  ['two sales', sell, sell, lamp({ left: 8 }), []],
+  ['a sale, then a count', sell, recount, LAMP, []],
+  ['a count, then a sale', patch('{"left":50}'), sell, lamp({ left: 49 }), []],
+  ['a patch, then a whole write', patch('{"price":25}'), replace, '{"left":50}', ['all']],
+  ['a whole write, then a patch', replace, patch('{"price":25}'), '{"left":50,"price":25}', []],
+  ['a delete, then a sale', remove, sell, undefined, ['all']],
+  ['a sale and an expiry of the version before', sell, expire, lamp({ left: 9 }), []],
+  [
+    'a sale, and one that is stamped anew for a Go peer',
+    sell,
+    (at) => sell(at).then(() => restate(at)),
+    lamp({ left: 8 }),
+    [],
+  ],
+])('made apart: %s', async (_, ...[first, second, data, lost]) => {
+  const { a, b, env } = await twoShops(LAMP)
+  await first(a)
+  env.advance(1000)
+  await second(b)
+  const { contests } = await a.take(await b.entry())
+  expect(await meet(a, b)).toBe(data)
+  const losses = contests.filter(({ loser }) => loser.data !== null)
+  expect(losses.map(({ members }) => members ?? 'all')).toEqual(lost)
+})
+
+test('a value that the later writer knew is no conflict', async () => {
+  const { a, b } = await twoShops(LAMP)
+  await b.take(await a.patch('{"price":25}'))
+  await sell(a)
+  await b.patch('{"price":26}')
+  expect((await a.take(await b.patch('{"price":27}'))).contests).toEqual([])
+})
+
+test('without the option a patch writes whole, unless the entry is counted in', async () => {
+  const { a, b } = await twoShops(LAMP, { merge: [] })
+  const whole = await a.patch('{"price":25}')
+  expect([whole.origin, whole.members]).toEqual(['a', undefined])
+  await b.take(whole)
+  await Promise.all([sell(a), sell(b), b.patch('{"price":30}')])
+  expect(await meet(a, b)).toBe(lamp({ price: 30, left: 8 }))
+})
+
+test.each([
+  ['{"n":0.1}', '{"n":0.2}', '{"n":0.3}'],
+  ['{"n":9007199254740993}', '{"n":1e-7,"m":-2.50}', '{"n":9007199254740993.0000001,"m":-2.5}'],
+  ['{"n":1,"kept":1.50}', '{"n":-1e21}', '{"n":-999999999999999999999,"kept":1.50}'],
+])('%s and %s add up exactly', async (data, amounts, sum) => {
+  const { a, b } = await twoShops(data)
+  await a.add(amounts)
+  await b.add('{"n":0}')
+  expect(await meet(a, b)).toBe(sum)
+})
+
+test.each([
+  '5',
+  '[1]',
+  '{"left":"1"}',
+  '{"left":null}',
+  '{"left":1e30}',
+  '{"left":1e-31}',
+  '{"left":1,"shelf":1}',
+])('the addition %s is refused, and changes nothing', async (data) => {
+  const { a, env } = await twoShops(LAMP)
+  const refusal = { code: 'SKERRY_PATCH_INVALID' }
+  await expect(a.add(data)).rejects.toMatchObject(refusal)
+  expect(await new Till().deliver(a, [{ kind: 'add', data, stamp: env.now() }])).toMatchObject([
+    refusal,
+  ])
+  expect(a.data()).toBe(LAMP)
+})
+
+test.each([
+  ['office', 'till-1'],
+  ['a'.repeat(32), 'b'.repeat(32)],
+])('a patched entry costs at most 50 bytes more, written by %s and %s', async (first, second) => {
+  const sizes: number[] = []
+  for (const merge of [[], ['stock/*']]) {
+    const env = new VirtualEnv()
+    const [a, b] = [await shop(first, env), await shop(second, env, { merge })]
+    await b.take(await a.set(LAMP))
+    env.advance(1000 * HOUR_MS)
+    sizes.push(pack(entryTuple(await b.patch('{"price":25}'))).length)
+  }
+  expect(sizes[1]! - sizes[0]!).toBeLessThanOrEqual(50)
+})
+
+describe('a count at the office', () => {
+  test('has exactly the later sales of a shop on top, which is cut off for 100 of them', async () => {
+    const { a, b, env } = await twoShops(LAMP)
+    for (let sale = 0; sale < 100; sale++) {
+      if (sale === 40) await a.patch('{"left":500}')
+      env.advance(HOUR_MS)
+      await sell(b)
+      env.advance(HOUR_MS)
+    }
+    expect(await meet(a, b)).toBe(lamp({ left: 440 }))
+  })
+
+  test.each([5000, -5000])(
+    'has the later sales of a shop on top whose clock was %i hours off',
+    async (hours) => {
+      const [right, wrong] = [new VirtualEnv(), new VirtualEnv()]
+      const [a, b] = [await shop('a', right), await shop('b', wrong)]
+      await b.take(await a.set(LAMP))
+      right.advance(6000 * HOUR_MS)
+      wrong.advance((6000 + hours) * HOUR_MS)
+      for (const [act, at] of [
+        [sell, b],
+        [recount, a],
+        [sell, b],
+        [sell, a],
+        [sell, b],
+      ] as const) {
+        await act(at)
+        for (const env of [right, wrong]) env.advance(HOUR_MS)
+      }
+      b.store.correctClock(right.now() - wrong.now())
+      expect(await b.store.restamp()).toBe(1)
+      expect(await meet(a, b)).toBe(lamp({ left: 7 }))
+      expect(stampOf(await a.entry())).toBeLessThan(right.now())
+    },
+  )
+})
+
+test('tallies of writers that have gone are summed up, and a shop that is away for 80 days loses nothing', async () => {
+  const { a, b, env } = await twoShops('{"left":1000}')
+  for (let day = 1; day <= 400; day += 2) {
+    env.advance(48 * HOUR_MS)
+    await a.store.renewEpoch()
+    await Promise.all([sell(a), sell(b)])
+    if (day % 80 === 1) await meet(a, b)
+  }
+  expect(await meet(a, b)).toBe('{"left":600}')
+  expect(versionIn(await a.entry()).members.get('left')!.tallies.size).toBeLessThan(110)
+})
+
+test('with too many changed members the entry keeps its data and drops their record', async () => {
+  const { a, b } = await twoShops('{}')
+  const many = Object.fromEntries(Array.from({ length: MAX_MEMBERS }, (_, i) => [`m${i}`, i]))
+  await Promise.all([a.patch(JSON.stringify(many)), sell(b)])
+  expect(JSON.parse((await meet(a, b))!)).toEqual({ ...many, left: -1 })
+  expect((await a.entry()).members).toBeUndefined()
+})
+
+test('a change of a member does not bring back an entry whose delete is forgotten', async () => {
+  const { a, env } = await twoShops(LAMP)
+  const office = await shop('office', env)
+  await office.store.raiseHorizons([{ key: '**', stamp: env.now() }])
+  env.advance(1000)
+  await office.store.merge([await a.add(SALE)], { peer: 'a', doubted: new Set([PATH]) })
+  expect([office.data(), office.store.withheldCount]).toEqual([undefined, 1])
+})
+
+test('damaged members are refused, or merge without an error', async () => {
+  const { a, b } = await twoShops(LAMP)
+  await a.patch('{"price":25}')
+  await sell(b)
+  const entry = await a.add(SALE)
+  const damaged = [...entry.members!.keys()].flatMap((at) =>
+    [0, 5, 0x90, 0xc0, 0xff].map((byte): Entry => ({
+      ...entry,
+      members: entry.members!.with(at, byte),
+    })),
+  )
+  const taken = damaged.filter((each) => membersFault(each) === undefined)
+  expect(taken.length).toBeLessThan(damaged.length / 2)
+  for (const each of taken) await b.take(each)
+  expect(membersFault(await b.entry())).toBeUndefined()
+})
+
+describe('additions of an offline client', () => {
+  const sales = (from: bigint, length: number) =>
+    Array.from(
+      { length },
+      (_, i) => ({ kind: 'add', data: SALE, stamp: from + BigInt(i) }) as const,
+    )
+
+  test('count once, though answers are lost and it goes from node to node', async () => {
+    const { a, b, env } = await twoShops('{"left":1000}')
+    const till = new Till()
+    for (const [lost, answered] of [
+      [a, a],
+      [a, b],
+      [b, b],
+      [b, a],
+      [a, b],
+    ] as const) {
+      const writes = sales(env.now(), 100)
+      await till.deliver(lost, writes.slice(0, 60), false)
+      if (lost === b) await meet(a, b)
+      await till.deliver(answered, writes)
+      env.advance(1000)
+    }
+    expect(await meet(a, b)).toBe('{"left":500}')
+  })
+
+  test('are overruled by a later count, but not by later changes of others', async () => {
+    const { a, env } = await twoShops(LAMP)
+    const writes = [...sales(env.now() - 5n, 1), ...sales(env.now() + 5n, 1)]
+    await recount(a)
+    env.advance(1000)
+    await Promise.all([sell(a), a.patch('{"price":25}')])
+    expect(await new Till().deliver(a, writes)).toEqual(['overruled', 'written'])
+    expect(a.data()).toBe(lamp({ price: 25, left: 8 }))
+  })
+
+  test.each(['', '1', '1 5:x', '1 5:1 4:1'])('are refused with the receipt "%s"', async (left) => {
+    const { a, env } = await twoShops(LAMP)
+    const till = Object.assign(new Till(), { receipts: { left } })
+    await expect(till.deliver(a, sales(env.now(), 1))).rejects.toThrow('send receipts back')
+  })
+})

@@ -1,0 +1,62 @@
+import { entryTuple, pack, readEntry, unpack } from '../../src/core/codec.ts'
+import type { Entry } from '../../src/core/entry.ts'
+import type { StateOptions } from '../../src/state/options.ts'
+import { State } from '../../src/state/state.ts'
+import type { ClientWrite } from '../../src/state/writes/client-write.ts'
+import { readReceipts } from '../../src/state/writes/receipts.ts'
+import { LocalStore } from '../../src/store/local.ts'
+import { MemoryEngine } from '../../src/store/memory.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
+
+export const PATH = 'stock/lamp'
+
+/** A node without links that merges `stock/*`; tests carry its versions by hand. */
+export async function shop(nodeId: string, env: VirtualEnv, options: Partial<StateOptions> = {}) {
+  const store = await LocalStore.open(new MemoryEngine(), env, { nodeId })
+  const state = new State({ store, env, merge: ['stock/*'], ...options })
+  return {
+    store,
+    state,
+    set: (data: string) => state.set(PATH, data),
+    patch: (data: string) => state.patch(PATH, data, { form: 'merge-patch' }),
+    add: (data: string) => state.patch(PATH, data, { form: 'add' }),
+    data: () => store.readNow(PATH)?.data,
+    entry: async () => (await store.newest(PATH))!,
+    take: (entry: Entry) =>
+      store.merge([readEntry(unpack(pack(entryTuple(entry))))], { peer: 'peer' }),
+  }
+}
+
+export type Shop = Awaited<ReturnType<typeof shop>>
+
+/** Two shops with one clock that both hold the data. */
+export async function twoShops(data: string, options: Partial<StateOptions> = {}) {
+  const env = new VirtualEnv()
+  const [a, b] = [await shop('a', env, options), await shop('b', env, options)]
+  await b.take(await a.set(data))
+  env.advance(1000)
+  return { a, b, env }
+}
+
+/** Each shop gets the version of the other; resolves to the data that they then show. */
+export async function meet(a: Shop, b: Shop) {
+  const [mine, theirs] = [await a.entry(), await b.entry()]
+  await Promise.all([a.take(theirs), b.take(mine)])
+  return a.data() === b.data() ? a.data() : `${a.data()} and ${b.data()}`
+}
+
+/** An offline client, as far as nodes see it. */
+export class Till {
+  receipts: Record<string, string> = {}
+
+  /** @param isAnswered false if the answer is lost */
+  async deliver({ state }: Shop, writes: readonly Omit<ClientWrite, 'path'>[], isAnswered = true) {
+    const client = 'c'.repeat(32)
+    const receipts = readReceipts(JSON.stringify({ [PATH]: this.receipts })).get(PATH)
+    const all = writes.map((write) => ({ ...write, path: PATH, receipts }))
+    const results = await state.deliver(client, all)
+    const answer = JSON.parse(await state.receipts(client, all)) as Record<string, object>
+    if (isAnswered) Object.assign(this.receipts, answer[PATH])
+    return results
+  }
+}
