@@ -8,7 +8,7 @@ import type { State } from '../state/state.ts'
 import type { ValueState } from '../state/values.ts'
 import type { Store } from '../store/store.ts'
 import { Sync } from '../sync/sync.ts'
-import { serverUrl } from './http/address.ts'
+import { outsideUrl, serverUrl } from './http/address.ts'
 import { CloseHooks, type ClosePhase } from './close-hooks.ts'
 import { TimeBudget } from './http/budget.ts'
 import type { BuiltInFeature, Feature, FeatureNode, NodeContext, PeerProtocol } from './feature.ts'
@@ -24,6 +24,7 @@ import { LagWatch } from './health/lag.ts'
 import { LiveSockets } from './sockets/live.ts'
 import { Findings } from './health/findings.ts'
 import { logDamage, logDisk } from './disk-log.ts'
+import { Journal } from './journal/journal.ts'
 import { LinkLog } from './links/log.ts'
 import type { SteadyClock } from './machine/steady.ts'
 import { signAnswers } from './http/ending.ts'
@@ -84,6 +85,7 @@ export class Server {
   readonly #protocol: PeerProtocol | undefined
   readonly #links: Links
   readonly #findings: Findings
+  readonly #journal: Journal
   readonly #live: LiveSockets
   readonly #upgrades: Upgrades
   readonly #metrics: Metrics
@@ -126,11 +128,14 @@ export class Server {
       startedMs: this.#startedAtMs,
       disk: this.#space.report,
       app: this.#site?.version(),
+      url: outsideUrl(this.url, options),
     })
     this.#findings = new Findings(store, options.keys, this.#logger)
+    const node = { store, env, logger: this.#logger, status: () => this.status() }
+    this.#journal = new Journal({ ...node, inspector: this.#text.inspector })
     const { overruled } = this.#findings
     const measured = { accessControl, headers, log, about, clock, overruled }
-    const native = syncOptions(store, env, options, measured)
+    const native = syncOptions(store, env, options, { ...measured, journal: this.#journal })
     const sync = protocol?.adapt(native, () => this.#links.peers) ?? native
     this.#links = new Links(
       store,
@@ -147,12 +152,8 @@ export class Server {
       failed: (error) => this.#logger.warn({ err: error }, 'what peers lack was not counted'),
     })
     this.#live = this.#converser()
-    const reached = {
-      state: this.#text,
-      board: protocol?.board ?? this.#text,
-      env,
-      links: this.#links,
-    }
+    const board = protocol?.board ?? this.#text
+    const reached = { state: this.#text, board, env, links: this.#links }
     const targets = targetsOf({ ...reached, live: this.#live })
     this.#upgrades = new Upgrades(targets, accessControl, options)
     this.#metrics = new Metrics(this.#measured())
@@ -164,6 +165,7 @@ export class Server {
     this.app.server.on('upgrade', (request, stream, head) =>
       this.#upgrades.handle(request, stream, head),
     )
+    this.use(this.#journal)
     for (const feature of features) {
       Object.defineProperties(this, hiddenProperties(feature.members ?? {}))
       this.use(feature)
@@ -409,7 +411,11 @@ export class Server {
     signAnswers(app, this.id)
     this.routes.serve(app)
     this.#metrics.serve(app)
-    const source = { state: this.#text, status: () => this.status() }
+    const source = {
+      ...{ state: this.#text, store: this.store, env: this.#env, journal: this.#journal },
+      status: () => this.status(),
+      positions: () => this.#links.positions,
+    }
     const dashboard = this.#options.static ? undefined : Dashboard.built()
     frontRoute(app, { source, authenticator: this.#accessControl.authenticator, dashboard })
     healthRoutes(app, () => this.status(), {

@@ -7,6 +7,7 @@ import type { PeerHeaders } from './trust/credentials.ts'
 import type { AccessControl } from './access-control.ts'
 import { conflictHook } from './links/conflict.ts'
 import type { Overruled } from './health/overruled.ts'
+import type { Journal } from './journal/journal.ts'
 import type { LinkLog } from './links/log.ts'
 import type { SteadyClock } from './machine/steady.ts'
 import type { ResolvedOptions } from './options/resolve.ts'
@@ -22,6 +23,7 @@ interface SyncParts {
   /** Told of each measurement of the clocks of others. */
   readonly clock: SteadyClock
   readonly overruled: Overruled
+  readonly journal: Journal
 }
 
 /** How the store of a server is kept in step by links with other nodes. */
@@ -29,7 +31,7 @@ export function syncOptions(
   store: Store,
   env: Env,
   options: ResolvedOptions,
-  { accessControl, headers, log, about, clock, overruled }: SyncParts,
+  { accessControl, headers, log, about, clock, overruled, journal }: SyncParts,
 ): SyncOptions {
   const { keys, otherLeaders, peers, tombstoneTtlMs, leaderWins, maxClockDriftMs } = options
   const { secrets } = accessControl
@@ -49,6 +51,7 @@ export function syncOptions(
     onClockMeasured: () => clock.measured(),
     onConflict: (conflict) => {
       overruled.note(conflict)
+      journal.noteConflict(conflict)
       hook(conflict)
     },
     onEvent: (event) => log.tell(event),

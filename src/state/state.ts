@@ -19,12 +19,8 @@ import { Search } from './reads/search.ts'
 import type { IndexStatus } from './indexes/index.ts'
 import { Indexes } from './indexes/indexes.ts'
 import { PathIndex } from './reads/path-index.ts'
-import {
-  type DeletedPath,
-  type HistoryOptions,
-  HistoryReader,
-  type PathVersions,
-} from './reads/history-reader.ts'
+import { type DeletedPath, Inspector } from './reads/inspector.ts'
+import type { HistoryOptions, PathVersions } from './reads/history-reader.ts'
 import { Evictor } from './retention/retention.ts'
 import type { SortedPaths } from './reads/sorted-paths.ts'
 import { type FilterDescription, Rules, type StateVerb } from './rules/rules.ts'
@@ -55,6 +51,8 @@ export type PatchOptions = WriteOptions & {
  * for (const { path, data } of await state.list('users/*')) …
  */
 export class State extends Queries {
+  /** Searches for the dashboard; not meant for programs, and free to change. */
+  readonly inspector: Inspector
   readonly #store: EntryStore
   readonly #live: Live
   readonly #versions: Versions
@@ -63,7 +61,6 @@ export class State extends Queries {
   readonly #rules: Rules
   readonly #indexes: Indexes
   readonly #paths: PathIndex
-  readonly #past: HistoryReader
   readonly #keepers: readonly Evictor[]
   #unfollow: () => void = () => undefined
 
@@ -83,9 +80,9 @@ export class State extends Queries {
     this.#indexes = indexes
     this.#versions = new Versions(env.hash)
     this.#paths = new PathIndex(store, env)
-    this.#past = new HistoryReader({ store, rules: this.#rules, versions: this.#versions })
     const parts = { store, env, versions: this.#versions, rules: this.#rules }
     this.#planner = new Planner({ ...parts, maxDataCharacters, merge: options.merge })
+    this.inspector = new Inspector(parts, search)
     const { committer = new LoneCommitter(store) } = options
     this.#writer = new Writer({ ...parts, planner: this.#planner, committer })
     this.#live = new Live(options, this.#rules, search)
@@ -332,7 +329,7 @@ export class State extends Queries {
    * @throws SKERRY_HISTORY_UNAVAILABLE if the store keeps none
    */
   history(path: string, options: HistoryOptions = {}): Promise<PathVersions> {
-    return this.#past.read(path, options)
+    return this.inspector.history.read(path, options)
   }
 
   /**
@@ -342,7 +339,7 @@ export class State extends Queries {
    * @throws SKERRY_ROUTE_CLOSED, SKERRY_FILTER_REFUSED
    */
   deletes(limit: number, isAsked: (path: string) => boolean = () => true): Promise<DeletedPath[]> {
-    return this.#past.deletes(limit, isAsked)
+    return this.inspector.deletes(limit, isAsked)
   }
 
   /**
@@ -359,7 +356,7 @@ export class State extends Queries {
    * @throws SKERRY_VERSION_UNKNOWN, SKERRY_VERSION_DELETED, and what {@link State.history} throws
    */
   versionData(path: string, version: string): Promise<string> {
-    return this.#past.dataOf(path, version)
+    return this.inspector.history.dataOf(path, version)
   }
 
   /**
@@ -368,7 +365,7 @@ export class State extends Queries {
    * @throws SKERRY_PATH_INVALID, SKERRY_HISTORY_UNAVAILABLE, SKERRY_WRITE_FAILED
    */
   clearHistory(pattern: string): Promise<number> {
-    return this.#past.clear(pattern)
+    return this.inspector.history.clear(pattern)
   }
 
   /** Ends every subscription and the work of limits. Reads and writes end with the store. */

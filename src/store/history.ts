@@ -32,10 +32,20 @@ export interface HistoryPage {
   readonly next?: number
 }
 
+/** A path whose entry was deleted. */
+export interface Deletion {
+  readonly path: string
+  readonly stamp: bigint
+  /** Left out once it is collected, and only the path's history is left. */
+  readonly tombstone?: Entry
+}
+
 /** The part of a store that keeps earlier versions. */
 export interface HistoryStore {
   /** Earlier versions of a path. Left out by a store that keeps nothing of it. */
   history?(path: string, range: HistoryRange): Promise<HistoryPage>
+  /** All deletions that the store remembers, in no particular order. */
+  deletions?(): AsyncIterable<readonly Deletion[]>
   /** Lets go of what is kept of the path, or of all that the glob matches; resolves to how many paths that were. */
   clearHistory?(pattern: string): Promise<number>
 }

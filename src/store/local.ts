@@ -31,6 +31,7 @@ import type { Horizons } from './tombstones/horizons.ts'
 import { endsWithEpoch, type PeerLedger } from './epochs/peer-ledger.ts'
 import { type Opened, openStore } from './disk/opening.ts'
 import { Disk } from './disk/disk.ts'
+import { deletionsIn } from './archive/deletions.ts'
 import { keepNotes, Pages, readNotes } from './reads/pages.ts'
 import { DELETES_PER_STEP, RangeDeletes } from './deletes/range-deletes.ts'
 import type { Knowledge } from './commit/replaced.ts'
@@ -348,6 +349,10 @@ export class LocalStore implements port.Store {
 
   async history(path: string, range: port.HistoryRange): Promise<port.HistoryPage> {
     return this.#archive.page(path, await this.#records.settled(path), range)
+  }
+
+  deletions() {
+    return deletionsIn(this.#engine)
   }
 
   async clearHistory(pattern: string): Promise<number> {

@@ -57,6 +57,7 @@ import { WithheldCounts } from './tombstones/withheld-counts.ts'
 export class Sync {
   /** How all nodes are, as far as this one knows. */
   readonly fleet: Fleet
+  readonly positions: ReplicationPositions
   readonly firstSync: FirstSync
   readonly leadership: Leadership
   readonly #options: SyncOptions
@@ -75,7 +76,6 @@ export class Sync {
   readonly #unlinkedPeers: UnlinkedPeers
   readonly #collector: Collector
   readonly #commits: Commits
-  readonly #positions: ReplicationPositions
   readonly #survey: LagSurvey
   readonly #forgetting: Forgetting
   readonly #clones: Clones
@@ -96,8 +96,8 @@ export class Sync {
     this.#epoch = store.epoch
     this.#known = new KnownPeers(store, this.#keys)
     const session = (nodeId: string) => this.#admitted.get(nodeId)?.session
-    this.#positions = new ReplicationPositions(store, this.#known, session)
-    this.#survey = new LagSurvey(env, () => this.#positions.all)
+    this.positions = new ReplicationPositions(store, this.#known, session)
+    this.#survey = new LagSurvey(env, () => this.positions.all)
     this.#unlinkedPeers = options.unlinkedPeers ?? NO_UNLINKED_PEERS
     this.#addresses = new Addresses(store, env, this.#unlinkedPeers)
     this.firstSync = new FirstSync(store, this.#addresses, this.#admitted)
@@ -116,7 +116,7 @@ export class Sync {
       ...{ clones: this.#clones, tell: (event) => this.#reporter.tell(event) },
       isUp: (link) => this.#links.has(link),
       url: (link) => this.#links.get(link)?.url,
-      begin: (nodeId) => this.#positions.begin(nodeId),
+      begin: (nodeId) => this.positions.begin(nodeId),
     })
     this.#clocks = new PeerClocks(options, (event) => this.#reporter.tell(event))
     this.#commits = new Commits(env, (...asked) => this.#has(...asked))
@@ -292,7 +292,7 @@ export class Sync {
   }
 
   #lagOf(peer: KnownPeer): KeyLag[] {
-    return this.#positions.of(peer).map((position) => this.#survey.of(position))
+    return this.positions.of(peer).map((position) => this.#survey.of(position))
   }
 
   #addDialer({ urls, leads, offer }: DialedNode): void {
@@ -399,7 +399,7 @@ export class Sync {
     const nodeId = link.peer?.nodeId
     if (nodeId !== undefined) this.#unsettled.add(nodeId, link)
     if (nodeId !== undefined && this.#admitted.get(nodeId) === link) {
-      this.#positions.end(nodeId, link.peer!.epoch, link.session)
+      this.positions.end(nodeId, link.peer!.epoch, link.session)
       this.#admitted.delete(nodeId)
       if (!this.#stopped) this.fleet.ended(link, error)
       if (link.session?.open === true) {

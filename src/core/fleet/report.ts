@@ -51,6 +51,8 @@ export interface NodeReport {
   /** The version of the app that it serves. */
   readonly app?: string | undefined
   readonly startedMs?: number | undefined
+  /** The scheme, host and port of its dashboard. */
+  readonly url?: string | undefined
   readonly disk?: DiskReport | undefined
   readonly peers: readonly PeerReport[]
 }
@@ -64,7 +66,7 @@ export function readReport(text: string): NodeReport | undefined {
   } catch {
     return undefined
   }
-  const { id, madeMs, version, app, startedMs, disk, peers } = membersOf(value)
+  const { id, madeMs, version, app, startedMs, url, disk, peers } = membersOf(value)
   if (!isNodeId(id) || !isNumber(madeMs) || !Array.isArray(peers)) return undefined
   return {
     id,
@@ -72,12 +74,16 @@ export function readReport(text: string): NodeReport | undefined {
     version: typeof version === 'string' ? version.slice(0, MAX_VERSION_CHARACTERS) : '',
     app: typeof app === 'string' && /^\w{1,64}$/.test(app) ? app : undefined,
     startedMs: numberIn(startedMs),
+    url: typeof url === 'string' && ORIGIN.test(url) ? url : undefined,
     disk: disk === undefined ? undefined : diskIn(membersOf(disk)),
     peers: peers.map(membersOf).flatMap(peerIn),
   }
 }
 
 const MAX_VERSION_CHARACTERS = 64
+
+/** The dashboard links to the address of a node, so nothing but a plain origin is taken. */
+const ORIGIN = /^https?:\/\/([\w.-]{1,253}|\[[\da-f:.]{2,45}\])(:\d{1,5})?$/i
 
 type Members = Readonly<Record<string, unknown>>
 

@@ -123,6 +123,8 @@ export interface FleetNode {
   readonly app?: string | undefined
   readonly disk: DiskReport | undefined
   readonly startedMs: number | undefined
+  /** The address of its dashboard. */
+  readonly url?: string | undefined
   readonly isLeader: boolean
   readonly replacedBy: string | undefined
   /** Why it can't be reached, as far as this node was told. */
@@ -171,7 +173,9 @@ export function surveyOf(status: FleetStatus, nowMs: number): Survey {
       app: report?.app,
       disk: report?.disk,
       startedMs: report?.startedMs,
+      url: report?.url,
       lastError: errors.get(id),
+      ...(state === 'far' && OUT_OF_SIGHT),
     }
   })
   const shown = [...nodes, ...pivotNodes(status, self), ...strangers(status, self)]
@@ -322,6 +326,9 @@ function lagIn(peer: PeerReport | undefined, nowMs: number) {
 function isGone({ id, state, sinceMs = 0 }: FleetNode, routes: Routes, nowMs: number): boolean {
   return state !== 'linked' && routes.inMemory.has(id) && nowMs - sinceMs > GONE_MS
 }
+
+/** The last report about a node that is out of sight says nothing about its present. */
+const OUT_OF_SIGHT = { missing: undefined, more: false, behindMs: 0, clockOffsetMs: undefined }
 
 const UNKNOWN = {
   ...{ endedMs: undefined, clockOffsetMs: undefined, version: undefined, disk: undefined },

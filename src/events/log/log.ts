@@ -195,6 +195,13 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
     return { rows, more: rows.length < found.length, log: { start, droppable: this.#droppable } }
   }
 
+  /** The newest replicas on this node, newest first, as pairs of key and JSON text. */
+  async latestReplicas(limit: number): Promise<(readonly [key: string, text: string])[]> {
+    const range = { from: EVENTS + this.start, below: EVENTS + LAST, limit, reverse: true }
+    const found = await this.#records.range(range)
+    return found.map(([key, text]) => [key.slice(EVENTS.length), text])
+  }
+
   async #find({ subject, from, below, limit }: ReplicaRange & { readonly below: string }) {
     if (subject === undefined || !this.#subjects) {
       return this.#records.range({ from: EVENTS + from, below: EVENTS + below, limit })

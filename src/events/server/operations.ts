@@ -28,6 +28,7 @@ export const operations: Record<string, Operation> = {
     query: ['from', 'maxUnreachable'],
   },
   'GET /_skerry/events/intervals': look('The intervals of the log.'),
+  'GET /_skerry/events/latest': look('The newest events on this node.'),
   'GET /_skerry/events/status': look('How the coordinator is.'),
   'GET /_skerry/events/under-replicated': {
     summary: 'Events that lack replicas.',

@@ -5,7 +5,7 @@ import { messageOf, skerryError, SkerryError } from '../../core/errors.ts'
 import { isCommitLevel } from '../../events/placement/commit.ts'
 import type { Coordinator } from '../../events/coordinator.ts'
 import { eventLine } from '../../events/reading/export.ts'
-import type { KeyGenerator } from '../../events/log/key.ts'
+import { type KeyGenerator, keyTimeMs } from '../../events/log/key.ts'
 import type { EventLog } from '../../events/log/log.ts'
 import type { ScanOptions } from '../../events/reading/reader.ts'
 import type { RepairOptions } from '../../events/repair/sweep.ts'
@@ -22,6 +22,9 @@ export interface EventRoutesOptions {
 
 /** Rows of replicas that one page holds at most. */
 const MAX_PAGE_ROWS = 5_000
+/** The newest events that are listed, and the characters of each. */
+const LATEST_EVENTS = 10
+const LATEST_CHARACTERS = 1000
 /** Between two lines about the progress of a repair. */
 const PROGRESS_MS = 500
 /** Bytes of one request with replicas: more than a transport puts into one. */
@@ -34,7 +37,7 @@ const REPLICAS_BODY_LIMIT = 32 * 1024 * 1024
  * - `POST /_skerry/events/batch?level=` stores many, see {@link batchRoute}
  * - `GET /_skerry/events/{key}` one event; 404
  * - `GET /_skerry/events?from=&to=` the events of the cluster in key order, NDJSON
- * - `GET /_skerry/events/intervals`, `…/status`, `…/under-replicated`
+ * - `GET /_skerry/events/intervals`, `…/latest`, `…/status`, `…/under-replicated`
  * - `POST /_skerry/events/repair?from=&to=` a sweep, and what it found; with `progress=1` as NDJSON,
  *   how far it is first
  * - `…/replicas` what nodes say to each other
@@ -87,6 +90,14 @@ function operatorRoutes(app: FastifyInstance, { coordinator, log }: EventRoutesO
     const intervals = []
     for await (const interval of log.intervals()) intervals.push(interval)
     return intervals
+  })
+  app.get('/latest', async () => {
+    const latest = await log.latestReplicas(LATEST_EVENTS)
+    return latest.map(([key, text]) => ({
+      key,
+      atMs: keyTimeMs(key),
+      text: text.slice(0, LATEST_CHARACTERS),
+    }))
   })
   app.get('/status', async () => coordinator.status())
   app.get('/under-replicated', async (request, reply) =>

@@ -1,4 +1,5 @@
 import { isIPv6 } from 'node:net'
+import { hostname } from 'node:os'
 import { messageOf, skerryError } from '../../core/errors.ts'
 
 /** Where one node opens its link to another. */
@@ -36,6 +37,17 @@ export function serverUrl(host: string, port: number, secure: boolean): string {
   if (host === '0.0.0.0') return `${scheme}://127.0.0.1:${port}`
   if (host === '::') return `${scheme}://[::1]:${port}`
   return isIPv6(host) ? `${scheme}://[${host}]:${port}` : `${scheme}://${host}:${port}`
+}
+
+/** The address at which a browser on another machine most likely finds the node at `url`. */
+export function outsideUrl(
+  url: string,
+  { host, advertise }: { host: string; advertise?: string | undefined },
+): string {
+  const { protocol, port } = URL.parse(url) ?? { protocol: 'http:', port: '' }
+  if (advertise !== undefined)
+    return advertise.includes('://') ? advertise : `${protocol}//${advertise}`
+  return isWildcard(host) ? `${protocol}//${hostname()}${port && `:${port}`}` : url
 }
 
 /**

@@ -3,6 +3,7 @@ import { skerryError } from '../../core/errors.ts'
 import type { NodeReport } from '../../core/fleet/report.ts'
 import type { Store } from '../../store/store.ts'
 import type { Leadership } from '../../sync/leader/leadership.ts'
+import type { ReplicationPosition } from '../../sync/peers/lag.ts'
 import type { PeerStatus, RepairStatus, SyncStatus } from '../../sync/status.ts'
 import type { Sync } from '../../sync/sync.ts'
 
@@ -45,6 +46,11 @@ export class Links {
   /** The nodes that this one has been linked with. */
   get peers(): readonly PeerStatus[] {
     return this.#sync.peers
+  }
+
+  /** The place in this node's feed that each peer has reached, by shared key. */
+  get positions(): readonly ReplicationPosition[] {
+    return this.#sync.positions.all
   }
 
   /** The progress of each link's repair. */

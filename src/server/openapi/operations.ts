@@ -101,6 +101,7 @@ const state: Record<string, Operation> = {
             ref('AllKeys'),
             ref('Browse'),
             ref('Deletes'),
+            ...(['Deleted', 'Conflicts', 'Differences', 'Copies', 'Journal'] as const).map(ref),
             ref('Rights'),
             ref('Info'),
             ref('Watched'),
@@ -111,7 +112,7 @@ const state: Record<string, Operation> = {
         'text/html',
       ],
     },
-    query: ['api', 'page', 'limit', 'filter', 'group'],
+    query: ['api', 'page', 'limit', 'filter', 'group', 'sort', 'node', 'path', 'from', 'to'],
   },
   'GET /_skerry/dashboard/:file': {
     summary: 'A part of the dashboard.',

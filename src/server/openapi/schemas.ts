@@ -65,6 +65,22 @@ export const schemas = {
     limit: whole,
   }),
   Deletes: listOf(having({ path: text, deletedMs: whole, by: text })),
+  Deleted: having({
+    entries: listOf(having({ path: text, deletedMs: whole })),
+    total: whole,
+    bursts: listOf({}),
+  }),
+  Conflicts: having({
+    conflicts: listOf(having({ path: text, winner: {}, loser: {} })),
+    total: whole,
+  }),
+  Differences: having({
+    differences: listOf(having({ path: text, here: {} })),
+    total: whole,
+    more: flag,
+  }),
+  Copies: having({ copies: listOf(having({ node: text, state: text })) }),
+  Journal: having({ incidents: listOf(having({ kind: text, node: text })), samples: listOf({}) }),
   Rights: having({ name: text, rights: having({ read: listOf(text), write: listOf(text) }) }),
   Info: having({ id: text, url: text, ready: flag, epoch: text, run: text, seq: whole }),
   Watched: listOf(having({ pattern: text, subscribers: whole })),

@@ -1,93 +1,92 @@
-import type { Entry } from '../../core/entry.ts'
 import { stampOf } from '../../core/entry.ts'
-import { NS_PER_MS } from '../../core/env.ts'
 import { SkerryError } from '../../core/errors.ts'
 import { EVERYTHING } from '../../core/path.ts'
 import { SortedPaths } from '../../state/reads/sorted-paths.ts'
 import type { State } from '../../state/state.ts'
 import { assertMay, type Principal } from '../access/access.ts'
-import { type Search, searchPaths } from './search.ts'
+import { turnEnd } from '../http/turn.ts'
+import { msOf, previewOf } from './line.ts'
+import { Matcher, MAX_SEARCHED_CHARACTERS } from './matcher.ts'
+import { searchIn } from './query.ts'
+import { Ranking } from './ranking.ts'
+import { searchPaths } from './search.ts'
+import type { PagesSource } from './source.ts'
 
-/** The most groups that are told; a node with flat paths has as many as entries. */
+/** The most groups that are listed; a node with flat paths has as many as entries. */
 const MAX_GROUPS = 200
-
-/** The most characters of a value in an answer: enough for a line of a list. */
-const MAX_TEXT_CHARACTERS = 1000
 
 /** Values are read for a page until they have so many characters together. */
 const MAX_READ_CHARACTERS = 16 * 1024 * 1024
 
-/** The most deletes that are told. */
-const MAX_DELETES = 100
-
-/** Entries by the first segment of their paths, and a page of those that are looked for, with the beginning of each value. */
-export async function browsePage(state: State, search: Search, principal: Principal) {
-  const { page, limit } = search
-  const all = await readable(state, principal)
+/** Counts entries by the first segment of their paths, and lists a page of those that a search finds. */
+export async function browsePage(
+  { state }: PagesSource,
+  query: URLSearchParams,
+  principal: Principal,
+) {
+  const search = searchIn(query)
+  const { page, limit, filter } = search
+  const sort = query.get('sort') || 'path'
+  const matcher = new Matcher(search)
+  const isPlain = sort === 'path' && !matcher.needsValues && !/[\s"]/.test(filter)
+  const index = isPlain && principal.may('read', EVERYTHING) ? await state.paths() : undefined
+  const { all, keys, ...counts } =
+    index === undefined
+      ? await scan(state, principal, matcher, new Ranking(sort, search))
+      : { all: index, ...(await searchPaths(index, search)) }
   if (principal.anonymous && all.size === 0) assertMay(principal, 'read', EVERYTHING)
-  const { keys, total } = await searchPaths(all, search)
-  const entries = []
-  let read = 0
-  for (const path of keys) {
-    const line: Line =
-      read < MAX_READ_CHARACTERS ? await lineOf(state, path) : { path, unread: true }
-    read += line.characters ?? 0
-    entries.push(line)
-  }
-  return { ...groupsOf(all), held: all.size, entries, total, page, limit }
+  const groups = all.firstGroups(MAX_GROUPS).map((name) => ({ name, count: all.groups.get(name)! }))
+  const entries = await linesOf(state, keys, matcher)
+  return { groups, groupCount: all.groups.size, held: all.size, entries, ...counts, page, limit }
 }
 
-/** All paths that the principal may read. */
-async function readable(state: State, principal: Principal): Promise<SortedPaths> {
-  const kept = await state.paths()
+/** Reads every entry that the principal may read. `partlySearched` counts the values that were too long. */
+async function scan(state: State, principal: Principal, matcher: Matcher, ranking: Ranking) {
+  const all = new SortedPaths()
   const readsAll = principal.may('read', EVERYTHING)
-  if (kept !== undefined && readsAll) return kept
-  const paths = new SortedPaths()
-  for (const path of await state.keys()) {
-    if (readsAll || principal.may('read', path)) paths.add(path)
+  let partlySearched = 0
+  await state.inspector.scan(matcher.needsValues || ranking.needsValues, (entry) => {
+    const { path, data } = entry
+    if (!readsAll && !principal.may('read', path)) return
+    all.add(path)
+    if (!matcher.covers(path)) return
+    if (matcher.accepts(path, data!)) ranking.add(entry)
+    else if (data!.length > MAX_SEARCHED_CHARACTERS) partlySearched++
+  })
+  return {
+    all,
+    keys: ranking.paths,
+    total: ranking.total,
+    ...(partlySearched > 0 && { partlySearched }),
   }
-  return paths
 }
 
-function groupsOf(paths: SortedPaths) {
-  const groups = paths
-    .firstGroups(MAX_GROUPS)
-    .map((name) => ({ name, count: paths.groups.get(name)! }))
-  return { groups, groupCount: paths.groups.size }
-}
-
-interface Line {
-  readonly path: string
+interface Line extends Partial<ReturnType<typeof previewOf>> {
   readonly changedMs?: number
-  readonly characters?: number
-  readonly text?: string
   readonly error?: string
   readonly unread?: boolean
 }
 
-/** An entry as a line of a list; only its path if it was deleted since, and why if it can't be read. */
-async function lineOf(state: State, path: string): Promise<Line> {
-  let entry: Entry | undefined
-  try {
-    entry = await state.get(path)
-  } catch (error) {
-    if (error instanceof SkerryError) return { path, error: error.code }
-    throw error
+async function linesOf(state: State, paths: readonly string[], matcher: Matcher) {
+  const lines = []
+  let read = 0
+  for (const path of paths) {
+    const line: Line =
+      read < MAX_READ_CHARACTERS ? await lineOf(state, path, matcher) : { unread: true }
+    read += line.characters ?? 0
+    lines.push({ path, ...line })
+    if (read > MAX_SEARCHED_CHARACTERS) await turnEnd()
   }
-  if (entry === undefined) return { path }
-  const data = entry.data!
-  return {
-    path,
-    changedMs: Number(stampOf(entry) / NS_PER_MS),
-    characters: data.length,
-    text: data.slice(0, MAX_TEXT_CHARACTERS),
-  }
+  return lines
 }
 
-/** Recent deletes, newest first, each with the version that can be restored, if one is kept. */
-export async function deletesPage(state: State, principal: Principal) {
-  const deletes = await state.deletes(MAX_DELETES, (path) => principal.may('read', path))
-  return deletes.map(({ path, deleted, writer, version }) => {
-    return { path, deletedMs: Number(deleted / NS_PER_MS), by: writer, version }
-  })
+/** An entry as a line of a list: empty if it was deleted since, and an error code if it can't be read. */
+async function lineOf(state: State, path: string, matcher: Matcher): Promise<Line> {
+  try {
+    const entry = await state.get(path)
+    return entry ? { changedMs: msOf(stampOf(entry)), ...previewOf(entry, matcher) } : {}
+  } catch (error) {
+    if (error instanceof SkerryError) return { error: error.code }
+    throw error
+  }
 }

@@ -3,7 +3,8 @@ import { EVERYTHING } from '../../core/path.ts'
 import { assertMay, type Authenticator } from '../access/access.ts'
 import { targetQuery } from '../http/address.ts'
 import { type Dashboard, dashboardRoutes } from './dashboard.ts'
-import { apiPage, type PagesSource } from './pages.ts'
+import { apiPage } from './pages.ts'
+import type { PagesSource } from './source.ts'
 import { PAGE } from './page.ts'
 
 /** What stands behind the front: what its pages tell of, and who asks. */

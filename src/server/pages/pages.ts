@@ -1,42 +1,34 @@
 import { assertPattern, EVERYTHING, isGlob } from '../../core/path.ts'
 import { skerryError } from '../../core/errors.ts'
 import { keyPage } from '../../state/reads/keys.ts'
-import type { State } from '../../state/state.ts'
 import { grantedTo } from '../access/granted.ts'
 import { assertMay, type Principal } from '../access/access.ts'
-import type { NodeStatus } from '../health/health.ts'
-import { browsePage, deletesPage } from './browse.ts'
+import { browsePage } from './browse.ts'
+import { deletedPage, deletesPage } from './deleted.ts'
+import { copiesPage, differencesPage } from './differences.ts'
+import { conflictsPage, journalPage } from './past.ts'
+import { searchIn } from './query.ts'
 import { finds, searchPaths } from './search.ts'
-
-const DEFAULT_PAGE_KEYS = 50
+import type { PagesSource } from './source.ts'
 
 /** The most keys of one page. */
 const MAX_PAGE_KEYS = 500
 
-/** The most entries of one page: each has to be read. */
-const MAX_PAGE_VALUES = 100
-
 /** The most subscribed patterns that are listed. */
 const MAX_PATTERNS = 1000
-
-/** What the pages of `GET /?api=` tell of. */
-export interface PagesSource {
-  readonly state: State
-  status(): NodeStatus
-}
 
 type Page = (source: PagesSource, query: URLSearchParams, principal: Principal) => unknown
 
 /** What a node tells of itself, by the parameter `api`; as ooo has it. */
 const pages: Readonly<Record<string, Page>> = {
   keys: keysPage,
-  browse: ({ state }, query, principal) => {
-    const page = numberOf(query, 'page', 1)
-    const limit = Math.min(numberOf(query, 'limit', DEFAULT_PAGE_KEYS), MAX_PAGE_VALUES)
-    const [filter, group] = [query.get('filter') ?? '', query.get('group') ?? '']
-    return browsePage(state, { filter, group, page, limit }, principal)
-  },
-  deletes: ({ state }, _query, principal) => deletesPage(state, principal),
+  browse: browsePage,
+  deletes: deletesPage,
+  deleted: deletedPage,
+  conflicts: conflictsPage,
+  differences: differencesPage,
+  copies: copiesPage,
+  journal: journalPage,
   rights: rightsPage,
   info: (source, _query, principal) => {
     assertMay(principal, 'monitor', EVERYTHING)
@@ -82,9 +74,7 @@ function rightsPage(_source: PagesSource, _query: URLSearchParams, principal: Pr
 
 /** The paths that the principal may read, in order, a page of them. */
 async function keysPage({ state }: PagesSource, query: URLSearchParams, principal: Principal) {
-  const page = numberOf(query, 'page', 1)
-  const limit = Math.min(numberOf(query, 'limit', DEFAULT_PAGE_KEYS), MAX_PAGE_KEYS)
-  const filter = query.get('filter') ?? ''
+  const { page, limit, filter } = searchIn(query, MAX_PAGE_KEYS)
   const glob = isGlob(filter) ? filter : EVERYTHING
   if (glob !== EVERYTHING) assertPattern(glob)
   const search = { filter, group: '', page, limit }
@@ -101,11 +91,4 @@ async function keysPage({ state }: PagesSource, query: URLSearchParams, principa
       : await searchPaths(paths, search, mayRead)
   if (principal.anonymous && total === 0) assertMay(principal, 'read', glob)
   return { keys, total, page, limit, filter }
-}
-
-function numberOf(query: URLSearchParams, name: string, fallback: number): number {
-  const text = query.get(name)
-  if (text === null || text === '') return fallback
-  if (/^[1-9]\d{0,8}$/.test(text)) return Number(text)
-  throw skerryError('RANGE_INVALID', name, text, 'use a whole number from 1 on')
 }

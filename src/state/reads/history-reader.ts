@@ -1,9 +1,9 @@
-import { type Entry, isTombstone, stampOf } from '../../core/entry.ts'
+import type { Entry } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
-import { assertPattern, EVERYTHING, isGlob } from '../../core/path.ts'
 import { type Author, withAuthor } from '../../core/author.ts'
 import { versionIn } from '../../core/members/entries.ts'
 import { lastChange, valuesOf } from '../../core/members/version.ts'
+import { assertPattern, isGlob } from '../../core/path.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
 import type { HistoryStore } from '../../store/history.ts'
 import type { HistoryPage } from '../../store/store.ts'
@@ -55,24 +55,6 @@ export interface PathVersions {
   readonly next?: number
 }
 
-/** A path that was deleted. */
-export interface DeletedPath {
-  readonly path: string
-  /** When, in nanoseconds since the epoch. */
-  readonly deleted: bigint
-  /** The holder of the token that deleted it; without one, as in {@link PathVersion}. */
-  readonly writer: string
-  /** Its last version with data; undefined if none is kept. */
-  readonly version: string | undefined
-}
-
-/** So many of the latest changes are looked through for deletes, and so many at once. */
-const MAX_CHANGES = 20_000
-const CHANGES_AT_ONCE = 1000
-
-/** So many versions before a delete are looked at for one with data. */
-const VERSIONS_BEFORE = 10
-
 /** How many versions one page has by default, and at most. */
 const DEFAULT_PAGE = 100
 export const MAX_HISTORY_PAGE = 1000
@@ -89,6 +71,7 @@ export interface HistoryReaderParts {
 /** What paths held before, as far as the store keeps it and the filters show it. */
 export class HistoryReader {
   readonly #parts: HistoryReaderParts
+  readonly #copies: ((pattern: string) => Promise<void>)[] = []
 
   constructor(parts: HistoryReaderParts) {
     this.#parts = parts
@@ -133,29 +116,9 @@ export class HistoryReader {
     throw skerryError(deleted ? 'VERSION_DELETED' : 'VERSION_UNKNOWN', path, version)
   }
 
-  /** See `State.deletes`. */
-  async deletes(limit: number, isAsked: (path: string) => boolean): Promise<DeletedPath[]> {
-    const { rules, store } = this.#parts
-    rules.assertOpen(EVERYTHING, 'read')
-    const found: DeletedPath[] = []
-    for await (const entry of tombstonesOf(store)) {
-      if (found.length === limit) break
-      const { path } = entry
-      if (!isAsked(path)) continue
-      const last = await this.#before(path)
-      // Entries that were hidden from readers stay hidden when they are deleted.
-      if (last === undefined && rules.reader(path) !== undefined) continue
-      const writer = entry.by ?? this.#parts.versions.writerOf(entry)
-      found.push({ path, deleted: stampOf(entry), writer, version: last?.version })
-    }
-    return found
-  }
-
-  /** The newest version of a path that holds data, if one is kept. */
-  async #before(path: string): Promise<PathVersion | undefined> {
-    if (this.#parts.store.history === undefined) return undefined
-    const { versions } = await this.read(path, { limit: VERSIONS_BEFORE })
-    return versions.find(({ entry }) => entry.data !== null)
+  /** Has a copy of earlier values cleared whenever the history is. */
+  onClear(clear: (pattern: string) => Promise<void>): void {
+    this.#copies.push(clear)
   }
 
   /** Lets go of what is kept. See `State.clearHistory`. */
@@ -163,7 +126,9 @@ export class HistoryReader {
     assertPattern(pattern)
     const { store } = this.#parts
     if (store.clearHistory === undefined) throw skerryError('HISTORY_UNAVAILABLE')
-    return store.clearHistory(pattern)
+    const count = await store.clearHistory(pattern)
+    for (const clear of this.#copies) await clear(pattern)
+    return count
   }
 
   /**
@@ -211,21 +176,6 @@ export class HistoryReader {
       const origin = versions.shownOrigin(author.origin)
       return withAuthor({ name, change, updated, origin } as const, author)
     })
-  }
-}
-
-/** The tombstones among the latest changes, newest first. */
-async function* tombstonesOf(store: EntryStore): AsyncGenerator<Entry> {
-  const last = Math.max(0, store.seq - MAX_CHANGES)
-  for (let end = store.seq; end > last; end -= CHANGES_AT_ONCE) {
-    const found: Entry[] = []
-    let after = Math.max(last, end - CHANGES_AT_ONCE)
-    while (after < end) {
-      const { changes, upTo } = await store.changesAfter(after, CHANGES_AT_ONCE)
-      for (const { seq, entry } of changes) if (seq <= end && isTombstone(entry)) found.push(entry)
-      after = Math.max(upTo, after + 1)
-    }
-    yield* found.reverse()
   }
 }
 

@@ -84,6 +84,7 @@ const ROUTES: Record<string, [callers: string, sent?: { target?: string; body?: 
         'tail',
         ':key',
         'intervals',
+        'latest',
         'status',
         'under-replicated',
         'replicas',

@@ -1,0 +1,29 @@
+import { isGlob } from './path.ts'
+
+/** The terms of a search box. An entry is found if it meets all of them. */
+export interface SearchTerms {
+  /** In lower case. Each has to occur in the path or the value. */
+  readonly words: readonly string[]
+  readonly globs: readonly string[]
+  /** Each as the parameter `where` of a list takes it, such as `stock<5`. */
+  readonly conditions: readonly { readonly member: string; readonly text: string }[]
+}
+
+/** A member, an operator and a value. The colon of `https://` is no operator. */
+const CONDITION = /([\p{L}_][\p{L}\p{N}_.-]*)(?: ?[<>=]=? ?(?!=)|:(?!\/))(?:"[^"]*"|[^\s"])+/u
+
+/** A condition, a phrase in quotes, or a word. */
+const TERM = new RegExp(String.raw`${CONDITION.source}|"([^"]*)"?|\S+`, 'gu')
+
+/** Splits a text such as `prices/* dark "250 g" price<5` into its terms. */
+export function termsOf(search: string): SearchTerms {
+  const words: string[] = []
+  const globs: string[] = []
+  const conditions = []
+  for (const [text, member, phrase] of search.matchAll(TERM)) {
+    if (member !== undefined) conditions.push({ member, text })
+    else if (phrase === undefined && isGlob(text)) globs.push(text)
+    else if (phrase !== '') words.push((phrase ?? text).toLowerCase())
+  }
+  return { words, globs, conditions }
+}

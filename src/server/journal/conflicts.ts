@@ -1,0 +1,69 @@
+import type { Author } from '../../core/author.ts'
+import type { Entry } from '../../core/entry.ts'
+import { matches } from '../../core/path.ts'
+import type { Inspector } from '../../state/reads/inspector.ts'
+import type { Conflict } from '../../sync/options.ts'
+import { NoteLog, type NoteStore } from './note-log.ts'
+
+export const MAX_CONFLICTS = 500
+
+/** Longer values are left to the history of their path. */
+export const MAX_VALUE_CHARACTERS = 8192
+
+const KEPT_MS = 30 * 86_400_000
+
+/** A version in a form that JSON can hold. The data is left out where it is not kept. */
+export interface LoggedVersion extends Author {
+  readonly created: string
+  readonly updated: string
+  /** As readers may know it. */
+  readonly origin: string
+  readonly data?: string | null
+}
+
+export interface LoggedConflict {
+  readonly atMs: number
+  readonly path: string
+  readonly winner: LoggedVersion
+  readonly loser: LoggedVersion
+}
+
+/** The latest conflicts with both their values, also of paths without a history. */
+export class ConflictLog extends NoteLog<LoggedConflict> {
+  readonly #inspector: Inspector
+
+  constructor(store: NoteStore, inspector: Inspector) {
+    super(store, 'conflicts')
+    this.#inspector = inspector
+  }
+
+  note({ winner, loser }: Conflict, atMs: number): void {
+    const { path } = winner
+    this.add(atMs, { atMs, path, winner: this.#logged(winner), loser: this.#logged(loser) })
+    this.trim(MAX_CONFLICTS)
+  }
+
+  dropOld(nowMs: number): void {
+    this.trim(0, ({ atMs }) => atMs < nowMs - KEPT_MS)
+  }
+
+  drop(pattern: string): void {
+    this.trim(0, ({ path }) => matches(pattern, path))
+  }
+
+  #logged(entry: Entry): LoggedVersion {
+    const { path, created, updated, by, via, data } = entry
+    // A value with a time to live must not outlive it here.
+    const isKept =
+      data === null || (data.length <= MAX_VALUE_CHARACTERS && !this.#inspector.expires(path))
+    const origin = this.#inspector.originOf(entry)
+    return {
+      created: String(created),
+      updated: String(updated),
+      origin,
+      by,
+      via,
+      ...(isKept && { data }),
+    }
+  }
+}

@@ -1,0 +1,135 @@
+import BTreeModule from 'sorted-btree'
+import { type Entry, isTombstone, stampOf } from '../../core/entry.ts'
+import type { Env } from '../../core/env.ts'
+import { EVERYTHING, matches } from '../../core/path.ts'
+import { Turns } from '../../core/turns.ts'
+import type { EntryStore } from '../../store/entry-store.ts'
+import type { Deletion } from '../../store/history.ts'
+import { HistoryReader, type HistoryReaderParts, type PathVersion } from './history-reader.ts'
+import type { Search } from './search.ts'
+
+/** The most deletions that are listed, the newest ones. */
+const MAX_DELETIONS = 100_000
+
+/** A store without a list of its deletions has so many of its latest changes searched, and so many at once. */
+const MAX_CHANGES = 20_000
+const CHANGES_AT_ONCE = 1000
+
+/** So many versions before a delete are searched for one with data. */
+const VERSIONS_BEFORE = 10
+
+/** A path that was deleted. */
+export interface DeletedPath {
+  readonly path: string
+  /** The time, in nanoseconds since the epoch. */
+  readonly deleted: bigint
+  /** The holder of the token that deleted it; without one, as in {@link PathVersion}. */
+  readonly writer: string
+  /** Its last version with data; undefined if none is kept. */
+  readonly version: string | undefined
+}
+
+interface InspectorOptions extends HistoryReaderParts {
+  readonly env: Env
+}
+
+/** Reads for people who search a whole store and its past. Read filters apply, and long reads let other work run. */
+export class Inspector {
+  readonly history: HistoryReader
+  readonly #options: InspectorOptions
+  readonly #search: Search
+
+  constructor(options: InspectorOptions, search: Search) {
+    this.history = new HistoryReader(options)
+    this.#options = options
+    this.#search = search
+  }
+
+  /**
+   * Visits all entries as readers see them, in no particular order.
+   * @param usesValues false if the visitor looks only at paths: no `beforeRead` filter runs then
+   */
+  async scan(usesValues: boolean, visitor: (entry: Entry) => void): Promise<void> {
+    const { rules } = this.#options
+    rules.assertOpen(EVERYTHING, 'read')
+    if (usesValues) await rules.beforeRead(EVERYTHING)
+    await this.#search.scan(EVERYTHING, visitor)
+  }
+
+  isFiltered(pattern: string): boolean {
+    return this.#options.rules.reader(pattern) !== undefined
+  }
+
+  /** A version as readers see it; undefined if it is hidden. A filter can't judge a tombstone, so it hides it. */
+  shown(entry: Entry): Entry | undefined {
+    const reader = this.#options.rules.reader(entry.path)
+    if (reader === undefined) return entry
+    return isTombstone(entry) ? undefined : reader.all([entry])[0]
+  }
+
+  /** The node or offline client that took a write, as readers may know it. */
+  originOf(entry: Entry): string {
+    return this.#options.versions.writerOf(entry)
+  }
+
+  /** True if a time to live or a limit deletes the path's entry in the end. */
+  expires(path: string): boolean {
+    return this.#options.rules.terms().some(({ pattern }) => matches(pattern, path))
+  }
+
+  /** The deleted paths that readers may know of, newest first. */
+  async *deletions(isAsked: (path: string) => boolean): AsyncGenerator<Deletion> {
+    const { rules, store, env } = this.#options
+    rules.assertOpen(EVERYTHING, 'read')
+    const newest = new BTreeModule.default<Deletion, undefined>(undefined, newestFirst)
+    const turns = new Turns(env)
+    for await (const chunk of store.deletions?.() ?? latestDeletions(store)) {
+      await turns.each(chunk, (deletion) => {
+        if (isAsked(deletion.path)) newest.set(deletion, undefined)
+        if (newest.size > MAX_DELETIONS) newest.delete(newest.maxKey()!)
+      })
+    }
+    for (const deletion of newest.keys()) {
+      if (turns.isOver) await turns.next()
+      // An entry that was hidden from readers stays hidden when it is deleted.
+      if (!this.isFiltered(deletion.path) || (await this.explain(deletion)).last) yield deletion
+    }
+  }
+
+  /** Finds the writer of a deletion, and the last version with data if one is kept. */
+  async explain({ path, tombstone }: Deletion): Promise<{ writer: string; last?: PathVersion }> {
+    const keepsHistory = this.#options.store.history !== undefined
+    const { versions = [] } = keepsHistory
+      ? await this.history.read(path, { limit: VERSIONS_BEFORE })
+      : {}
+    const deleter = tombstone ?? versions.find(({ entry }) => isTombstone(entry))?.entry
+    const last = versions.find(({ entry }) => !isTombstone(entry))
+    return { writer: deleter ? (deleter.by ?? this.originOf(deleter)) : '', ...(last && { last }) }
+  }
+
+  /** See `State.deletes`. */
+  async deletes(limit: number, isAsked: (path: string) => boolean): Promise<DeletedPath[]> {
+    const found: DeletedPath[] = []
+    for await (const deletion of this.deletions(isAsked)) {
+      if (found.length === limit) break
+      const { writer, last } = await this.explain(deletion)
+      found.push({ path: deletion.path, deleted: deletion.stamp, writer, version: last?.version })
+    }
+    return found
+  }
+}
+
+function newestFirst(a: Deletion, b: Deletion): number {
+  return Number(b.stamp - a.stamp) || (a.path < b.path ? -1 : Number(a.path > b.path))
+}
+
+async function* latestDeletions(store: EntryStore): AsyncGenerator<Deletion[]> {
+  const { seq } = store
+  for (let after = Math.max(0, seq - MAX_CHANGES); after < seq;) {
+    const { changes, upTo } = await store.changesAfter(after, CHANGES_AT_ONCE)
+    yield changes
+      .filter(({ entry }) => isTombstone(entry))
+      .map(({ entry }) => ({ path: entry.path, stamp: stampOf(entry), tombstone: entry }))
+    after = Math.max(upTo, after + 1)
+  }
+}
