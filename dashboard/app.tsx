@@ -1,7 +1,10 @@
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
 import type { Verdict } from '../src/core/fleet/verdict.ts'
 import { Access, TokenForm } from './access.tsx'
+import { QuickSearch } from './data/controls.tsx'
 import { Data } from './data/data.tsx'
+import { FleetContext, fleetViewOf, NO_FLEET, useFleet } from './fleet-view.ts'
+import { CutOff } from './fleet/cut-off.tsx'
 import { Fleet } from './fleet/fleet.tsx'
 import { Marks } from './fleet/marks.tsx'
 import { type Look, useLook, useVerdict } from './look.ts'
@@ -40,34 +43,33 @@ function Sitting({ changed }: { readonly changed: () => void }) {
   useRecovery(loaded.error !== undefined)
   const status = loaded.value?.status
   const verdict = useVerdict(status)
+  const fleet = useMemo(
+    () => (verdict ? fleetViewOf(status!, verdict.survey) : NO_FLEET),
+    [verdict],
+  )
   useTitle(verdict)
   const tabs = tabsOf(status, rights)
   const tab = tabs.includes(place.tab) ? place.tab : tabs[0]!
   return (
     <RightsContext.Provider value={rights}>
-      <Marks />
-      <header class="top">
-        <h1>
-          <img src={`${NODE_URL}_skerry/dashboard/icon.svg`} alt="" width={28} height={28} /> Skerry
-        </h1>
-        {status && (
-          <p>
-            <span class="from">seen from </span>
-            <strong>{status.id}</strong>
-          </p>
-        )}
-        <Fresh loaded={loaded} />
-        <Access held={session.token !== undefined} refusal={refusal} changed={changed} />
-      </header>
-      {refusal === undefined && <Tabs tabs={tabs} tab={tab} verdict={verdict} />}
-      <Unreached loaded={loaded} name={status?.id} />
-      <main>
-        {refusal === undefined ? (
-          <Tab tab={tab} session={session} place={place} look={loaded.value} verdict={verdict} />
-        ) : (
-          <TokenForm held={session.token !== undefined} refusal={refusal} changed={changed} />
-        )}
-      </main>
+      <FleetContext.Provider value={fleet}>
+        <Marks />
+        <header class="top">
+          <Title name={status?.id} />
+          <Fresh loaded={loaded} />
+          <Access held={session.token !== undefined} refusal={refusal} changed={changed} />
+        </header>
+        {refusal === undefined && <Tabs tabs={tabs} tab={tab} verdict={verdict} />}
+        <Unreached loaded={loaded} name={status?.id} />
+        {loaded.error === undefined && <CutOff />}
+        <main>
+          {refusal === undefined ? (
+            <Tab tab={tab} session={session} place={place} look={loaded.value} verdict={verdict} />
+          ) : (
+            <TokenForm held={session.token !== undefined} refusal={refusal} changed={changed} />
+          )}
+        </main>
+      </FleetContext.Provider>
     </RightsContext.Provider>
   )
 }
@@ -137,14 +139,17 @@ function Tabs({ tabs, tab, verdict }: TabsProps) {
   // One who may see one thing only needs no way there.
   if (tabs.length === 1) return <div class="tabs" />
   return (
-    <nav class="tabs" aria-label="Sections" ref={nav}>
-      {tabs.map((name) => (
-        <a key={name} href={`#${name}`} aria-current={name === tab ? 'page' : undefined}>
-          {TITLES[name]}
-          {name === 'fleet' && <Badge verdict={verdict} />}
-        </a>
-      ))}
-    </nav>
+    <div class="sections">
+      <nav class="tabs" aria-label="Sections" ref={nav}>
+        {tabs.map((name) => (
+          <a key={name} href={`#${name}`} aria-current={name === tab ? 'page' : undefined}>
+            {TITLES[name]}
+            {name === 'fleet' && <Badge verdict={verdict} />}
+          </a>
+        ))}
+      </nav>
+      {tab !== 'data' && tabs.includes('data') && <QuickSearch />}
+    </div>
   )
 }
 
@@ -161,11 +166,28 @@ function Badge({ verdict }: { verdict: Verdict | undefined }) {
   )
 }
 
+function Title({ name }: { name: string | undefined }) {
+  return (
+    <>
+      <h1>
+        <img src={`${NODE_URL}_skerry/dashboard/icon.svg`} alt="" width={28} height={28} /> Skerry
+      </h1>
+      {name !== undefined && (
+        <p>
+          <span class="from">seen from </span>
+          <strong>{name}</strong>
+        </p>
+      )}
+    </>
+  )
+}
+
 function Fresh({ loaded: { error, loadedMs } }: { loaded: Loaded<Look> }) {
+  const state = useFleet().cutOffFrom.length > 0 ? 'cut off,' : 'live,'
   if (loadedMs === undefined) return <p class="fresh" />
   return (
     <p class="fresh quiet">
-      {error ? 'as of' : 'live,'} {clockTime(loadedMs)}
+      {error ? 'as of' : state} {clockTime(loadedMs)}
     </p>
   )
 }
@@ -203,7 +225,8 @@ function Tab({ tab, session, place, look, verdict }: TabProps) {
   if (look === undefined) return <p class="quiet">Asking the node…</p>
   const { status, turn } = look
   if (tab === 'data' || status === undefined) {
-    const change = status?.seq ?? Math.floor(turn / BLIND_INTERVALS)
+    // A conflict that this node wins changes no entry.
+    const change = status ? status.seq + status.sync.conflicts : Math.floor(turn / BLIND_INTERVALS)
     const withheld = status?.sync.withheld ?? 0
     return <Data {...{ session, place, change, withheld }} />
   }
@@ -228,6 +251,6 @@ function Tab({ tab, session, place, look, verdict }: TabProps) {
         />
       )
     default:
-      return <Fleet session={session} verdict={verdict!} />
+      return <Fleet session={session} place={place} verdict={verdict!} />
   }
 }

@@ -19,10 +19,17 @@ export function ThisNode({ status }: { status: Status }) {
           ['Changes so far', status.seq.toLocaleString()],
           ['Sockets', status.sockets],
           ['Watched', status.watched],
-          ['Epoch', <code>{epoch}</code>],
-          ['Run', <code>{run}</code>],
         ]}
       />
+      <details>
+        <summary class="quiet">Epoch and run</summary>
+        <Facts
+          facts={[
+            ['Epoch', <code>{epoch}</code>],
+            ['Run', <code>{run}</code>],
+          ]}
+        />
+      </details>
       {status.accessErrors?.map((error) => (
         <p class="failure" key={error}>
           Not read: {error}

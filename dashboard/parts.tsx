@@ -15,10 +15,10 @@ export function Failure({ error }: { error: RequestError }) {
   )
 }
 
-type Tone = 'good' | 'bad' | 'warn' | 'plain'
+type Tone = 'good' | 'bad' | 'warn' | 'neutral'
 
 /** A state in a word. */
-export function Pill({ tone = 'plain', children }: { tone?: Tone; children: ComponentChildren }) {
+export function Pill({ tone = 'neutral', children }: { tone?: Tone; children: ComponentChildren }) {
   return <span class={`pill ${tone}`}>{children}</span>
 }
 

@@ -1,40 +1,44 @@
 import { useEffect, useState } from 'preact/hooks'
 
-/** Where in the page one is; it stands behind the `#`, so that it can be gone back to, and is told to nobody. */
+/** A place in the page. It stands behind the `#`, so it can be bookmarked and is sent to no server. */
 export interface Place {
   readonly tab: string
-  /** Of the data, `deleted` or `withheld`; empty for what is there. */
+  /** The list of the data: `deleted`, `conflicts`, `differences` or `withheld`; empty for the entries. */
   readonly show: string
+  /** The peer whose differences are listed. */
+  readonly node: string
   /** The first segment of the paths that are listed; empty for all. */
   readonly group: string
-  /** What is searched for. */
+  /** The text of the search box. */
   readonly filter: string
-  /** The page of keys, from 1. */
+  /** The order of the entries, as `GET /?api=browse` takes it. */
+  readonly sort: string
+  /** Not empty while a search is to open its result, if that is a single entry. */
+  readonly jump: string
+  /** The page of the list, from 1. */
   readonly page: number
   /** The path that is open; empty for none. */
   readonly open: string
+  /** The fleet shows the hours around this time, in milliseconds since the epoch. */
+  readonly at: string
+  /** The fleet shows the day before this time. */
+  readonly until: string
 }
+
+const TEXTS = ['show', 'node', 'group', 'filter', 'sort', 'jump', 'open', 'at', 'until'] as const
 
 export function placeOf(hash: string): Place {
   const [tab = '', query = ''] = hash.replace(/^#/, '').split('?', 2)
   const members = new URLSearchParams(query)
   const page = Number(members.get('page'))
-  return {
-    tab,
-    show: members.get('show') ?? '',
-    group: members.get('group') ?? '',
-    filter: members.get('filter') ?? '',
-    page: Number.isSafeInteger(page) && page > 0 ? page : 1,
-    open: members.get('open') ?? '',
-  }
+  const texts = Object.fromEntries(TEXTS.map((name) => [name, members.get(name) ?? '']))
+  return { ...texts, tab, page: Number.isSafeInteger(page) && page > 0 ? page : 1 } as Place
 }
 
-/** Members that are left out have their first value. */
+/** Members that are left out have their default. */
 export function hashOf({ tab, page = 1, ...texts }: Partial<Place> & { tab: string }): string {
   const members = new URLSearchParams()
-  for (const name of ['show', 'group', 'filter', 'open'] as const) {
-    if (texts[name]) members.set(name, texts[name])
-  }
+  for (const name of TEXTS) if (texts[name]) members.set(name, texts[name])
   if (page > 1) members.set('page', String(page))
   const query = members.toString()
   return `#${tab}${query === '' ? '' : `?${query}`}`

@@ -32,6 +32,7 @@ export interface LinkStatus {
 
 export interface WaitingStatus {
   readonly url: string
+  readonly peer?: string
   readonly leads: boolean
   readonly failures: number
   readonly lastError?: string
@@ -115,6 +116,7 @@ export interface Member {
   readonly draining: boolean
   readonly failures: number
   readonly slots: number
+  readonly hasWorker?: boolean
 }
 
 export interface ClusterStatus {
@@ -156,11 +158,6 @@ export interface Status extends FleetStatus {
   readonly sockets: number
   readonly watched: number
   readonly accessErrors?: readonly string[]
-  readonly overruled?: readonly {
-    readonly path: string
-    readonly writtenMs: number
-    readonly overruledByMs: number
-  }[]
   readonly unshared?: readonly {
     readonly below: string
     readonly count: number

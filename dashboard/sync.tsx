@@ -8,42 +8,20 @@ import { bytes, shortMoment } from './time.ts'
 
 /** How the node stands to others. */
 export function Sync({ status }: { status: Status }) {
-  const { sync, refusedWrites, unshared = [], overruled = [] } = status
+  const { sync, refusedWrites, unshared = [] } = status
   return (
     <>
       {refusedWrites !== undefined && <Refused refused={refusedWrites} />}
       <Links sync={sync} />
       <Relocation sync={sync} />
       <Decisions sync={sync} />
-      {overruled.length > 0 && <Overruled overruled={overruled} />}
       {unshared.length > 0 && <Unshared unshared={unshared} />}
     </>
   )
 }
 
-type Named<N extends 'overruled' | 'unshared'> = NonNullable<Status[N]>
-
-/** Versions that were overruled by writers who can't have known of them. */
-function Overruled({ overruled }: { overruled: Named<'overruled'> }) {
-  return (
-    <Panel title="Overruled unseen">
-      <Table label="Overruled unseen" heads={['Path', 'Written', 'Overruled by the one of']}>
-        {overruled.map(({ path, writtenMs, overruledByMs }, at) => (
-          <tr key={at}>
-            <th scope="row">
-              <a href={hashOf({ tab: 'data', open: path })}>{visible(path)}</a>
-            </th>
-            <td>{shortMoment(writtenMs)}</td>
-            <td>{shortMoment(overruledByMs)}</td>
-          </tr>
-        ))}
-      </Table>
-    </Panel>
-  )
-}
-
 /** Entries that no other node gets. */
-function Unshared({ unshared }: { unshared: Named<'unshared'> }) {
+function Unshared({ unshared }: { unshared: NonNullable<Status['unshared']> }) {
   return (
     <Panel title="Outside of the shared keys">
       <Table label="Outside of the shared keys" heads={['Below', 'Entries', 'Such as', 'Meant']}>
@@ -156,7 +134,7 @@ function Relocation({ sync: { leader, relocation } }: { sync: SyncStatus }) {
 }
 
 function Decisions({ sync }: { sync: SyncStatus }) {
-  const { keys, collection, withheld, conflicts, waitingCommits } = sync
+  const { keys, collection, withheld, waitingCommits } = sync
   return (
     <Panel title="Deletes and decisions">
       <Facts
@@ -164,7 +142,7 @@ function Decisions({ sync }: { sync: SyncStatus }) {
           ['Shared keys', <Keys keys={keys} />],
           ['Tombstones collected', collection.collected.toLocaleString()],
           ['Withheld versions', withheld.toLocaleString()],
-          ['Conflicts', conflicts.toLocaleString()],
+          ['Conflicts', <a href="#data?show=conflicts">See both values of each</a>],
           ['Writes waiting for nodes', waitingCommits?.toLocaleString()],
         ]}
       />

@@ -1,9 +1,4 @@
-/** Nanoseconds since the epoch as local date and time, to the millisecond; empty for 0. */
-export function moment(nanoseconds: bigint): string {
-  return nanoseconds === 0n ? '' : momentMs(Number(nanoseconds / 1_000_000n))
-}
-
-/** Milliseconds since the epoch, likewise. */
+/** Milliseconds since the epoch as local date and time. */
 export function momentMs(milliseconds: number): string {
   const date = new Date(milliseconds)
   if (Number.isNaN(date.getTime())) return `${milliseconds} ms`
@@ -17,11 +12,20 @@ export function momentMs(milliseconds: number): string {
 export function shortMoment(milliseconds: number): string {
   const date = new Date(milliseconds)
   const now = new Date()
-  if (date.toDateString() === now.toDateString()) {
-    return date.toLocaleTimeString('en-GB', { hour: '2-digit', minute: '2-digit' })
-  }
+  if (date.toDateString() === now.toDateString()) return timeOfDay(milliseconds)
   const year = date.getFullYear() === now.getFullYear() ? {} : { year: 'numeric' as const }
   return date.toLocaleDateString('en-GB', { day: 'numeric', month: 'short', ...year })
+}
+
+/** `13:52` of today, else `3 Dec 13:52`. */
+export function dayAndTime(milliseconds: number): string {
+  const [day, time] = [shortMoment(milliseconds), timeOfDay(milliseconds)]
+  return day === time ? time : `${day} ${time}`
+}
+
+/** `13:52` */
+export function timeOfDay(milliseconds: number): string {
+  return clockTime(milliseconds).slice(0, 5)
 }
 
 /** `13:52:07` */

@@ -5,6 +5,8 @@ import type { Line } from './browse.ts'
 export interface Column {
   readonly name: string
   readonly isNumber: boolean
+  /** The longest fraction among its numbers, with the point. */
+  readonly fractionLength: number
   /** By path, as it is to be shown. */
   readonly cells: ReadonlyMap<string, string>
 }
@@ -18,8 +20,13 @@ const MAX_CELL_CHARACTERS = 48
 /**
  * The first members that most entries have and that tell them apart. Numbers keep their digits.
  * @param most how many columns there is room for
+ * @param wanted members that get a column in any case, as the list is sorted or searched by them
  */
-export function columnsOf(lines: readonly Line[], most: number): Column[] {
+export function columnsOf(
+  lines: readonly Line[],
+  most: number,
+  wanted: readonly string[],
+): Column[] {
   const objects = lines.flatMap((line) => {
     const members = membersIn(line)
     return members === undefined ? [] : [[line.path, members] as const]
@@ -28,10 +35,12 @@ export function columnsOf(lines: readonly Line[], most: number): Column[] {
   const names = new Set(objects.flatMap(([, members]) => [...members.keys()]))
   const found: Column[] = []
   for (const name of names) {
-    if (found.length === most) break
+    const isWanted = wanted.includes(name)
+    if (found.length >= most && !isWanted) continue
     const column = columnOf(name, objects)
-    if (column.cells.size < lines.length * MOST) continue
-    if (new Set(column.cells.values()).size > 1) found.push(column)
+    const { cells } = column
+    if (isWanted || (cells.size >= lines.length * MOST && new Set(cells.values()).size > 1))
+      found.push(column)
   }
   return found
 }
@@ -53,5 +62,15 @@ function columnOf(
     if (!/^[-\d]/.test(text)) isNumber = false
     cells.set(path, text.startsWith('"') ? (JSON.parse(text) as string) : text)
   }
-  return { name, isNumber, cells }
+  const fractionLength = isNumber ? Math.max(0, ...Array.from(cells.values(), fractionLengthOf)) : 0
+  return { name, isNumber, fractionLength, cells }
+}
+
+/** The invisible end of a number that puts its decimal point below the others. */
+export function paddingOf({ fractionLength }: Column, cell: string): string {
+  return '.'.padEnd(fractionLength, '0').slice(fractionLengthOf(cell), fractionLength)
+}
+
+function fractionLengthOf(number: string): number {
+  return /\.\d+$/.exec(number)?.[0].length ?? 0
 }

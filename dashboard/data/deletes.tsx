@@ -1,93 +1,187 @@
 import { useState } from 'preact/hooks'
+import { counted, countOf } from '../../src/core/fleet/words.ts'
+import { termsOf } from '../../src/core/search.ts'
+import { Ask } from '../ask.tsx'
 import { visible } from '../json.ts'
 import { Failure } from '../parts.tsx'
-import { hashOf, type Place } from '../place.ts'
-import { useLoaded } from '../poll.ts'
 import { useRights } from '../rights.ts'
-import { type RequestError, requestErrorOf, type Session } from '../session.ts'
-import { shortMoment } from '../time.ts'
-import { restoreVersion } from './history.tsx'
+import { requestErrorOf, type Session } from '../session.ts'
+import { dayAndTime } from '../time.ts'
+import { Pager, PathLink, Search } from './controls.tsx'
+import { type ListProps, useListing } from './listing.ts'
+import { Preview, type Previewed } from './preview.tsx'
+import { Restore, restoreVersion } from './restore.tsx'
 
-/** A path that was deleted, as `GET /?api=deletes` tells it. */
-interface Deleted {
+/** The largest page that a node gives. */
+const RESTORE_PAGE_ROWS = 100
+
+/** Restores that are under way at a time. */
+const RESTORES_AT_ONCE = 4
+
+/** The wait after a node has asked for fewer requests, and how often a restore is tried then. */
+const BUSY_PAUSE_MS = 1000
+const MAX_TRIES = 60
+
+interface Deleted extends Previewed {
   readonly path: string
   readonly deletedMs: number
-  /** The node that took the delete; empty if that is not known. */
+  /** Empty if that is not known. */
   readonly by: string
   /** The version that can be restored; left out if none is kept. */
   readonly version?: string
 }
 
-export interface DeletesProps {
-  readonly session: Session
-  readonly place: Place
-  /** Another one once the data have changed. */
-  readonly change: unknown
+/** Entries of one group that were deleted in one moment. */
+interface Burst {
+  readonly group: string
+  readonly fromMs: number
+  readonly toMs: number
+  readonly count: number
 }
 
-/** Recent deletes of all groups, to restore. */
-export function Deletes({ session, place, change }: DeletesProps) {
-  const [turn, setTurn] = useState(0)
-  const load = (): Promise<readonly Deleted[]> => session.json('?api=deletes')
-  const { value, error } = useLoaded(load, [session, change, turn])
+/** The answer of `GET /?api=deleted`. */
+interface DeletedPage {
+  readonly entries: readonly Deleted[]
+  readonly bursts: readonly Burst[]
+  readonly total: number
+  readonly held: number
+}
+
+/** The deleted entries of all groups, to search and to restore. */
+export function Deletes(props: ListProps) {
+  const { session, place } = props
+  const { value, error, isCurrent, reload } = useListing<DeletedPage>('deleted', props)
+  const [outcome, setOutcome] = useState('')
+  const { words } = termsOf(place.filter)
+  const restore = async ({ path, version }: Deleted): Promise<void> => {
+    await restoreVersion(session, path, version!)
+    setOutcome(`${visible(path)} is restored.`)
+    reload()
+  }
   return (
     <section class="panel finder" aria-labelledby="deletes-title">
       <h2 id="deletes-title">Recently deleted</h2>
+      <Search place={place} label="Search deleted entries" hint="A name, or any other words" />
+      <p class="quiet summary">{value && isCurrent ? summaryOf(value) : '…'}</p>
       {error && <Failure error={error} />}
-      {value?.length === 0 && <p class="quiet">Nothing was deleted of late.</p>}
-      {value?.some(({ version }) => version === undefined) && (
-        <p class="quiet">
-          What is deleted can be restored where the option <code>history</code> keeps it.
-        </p>
-      )}
-      <ul class="deletes">
-        {value?.map((one) => (
-          <DeletedItem
-            key={one.path}
-            {...{ one, session, place }}
-            restored={() => setTurn(turn + 1)}
-          />
+      <p class="outcome" role="status">
+        {outcome}
+      </p>
+      <Bursts
+        bursts={value?.bursts ?? []}
+        restore={(burst) => restoreAll(session, burst, setOutcome).finally(reload)}
+      />
+      <ul class="rows">
+        {value?.entries.map((one) => (
+          <li key={one.path}>
+            <div class="what">
+              <PathLink path={one.path} {...{ place, words }} />
+              <Preview value={one} words={words} />
+            </div>
+            <span class="who">
+              {[visible(one.by), dayAndTime(one.deletedMs)].filter(Boolean).join(', ')}
+            </span>
+            {one.version && (
+              <Restore path={one.path} label={`Restore ${one.path}`} restore={() => restore(one)} />
+            )}
+          </li>
         ))}
       </ul>
+      <Pager total={value?.total ?? 0} place={place} />
     </section>
   )
 }
 
-interface DeletedItemProps {
-  readonly one: Deleted
-  readonly session: Session
-  readonly place: Place
-  readonly restored: () => void
+function summaryOf({ total, held, entries }: DeletedPage): string {
+  if (held === 0) return 'Nothing was deleted of late.'
+  const all = counted(held, 'deleted entry', 'deleted entries')
+  const isKept = entries.every(({ version }) => version !== undefined)
+  const hint = isKept ? '' : '. Only those that the option history keeps can be restored.'
+  return (total === held ? all : `${countOf(total)} of ${all} found`) + hint
 }
 
-function DeletedItem({ one, session, place, restored }: DeletedItemProps) {
-  const { path, deletedMs, by, version } = one
-  const mayWrite = useRights().may('write', path)
-  const [error, setError] = useState<RequestError>()
-  const restore = async (): Promise<void> => {
-    setError(undefined)
-    try {
-      await restoreVersion(session, path, { version: version!, current: undefined })
-      restored()
-    } catch (thrown) {
-      setError(requestErrorOf(thrown))
-    }
+function Bursts({
+  bursts,
+  restore,
+}: {
+  bursts: readonly Burst[]
+  restore: (burst: Burst) => Promise<void>
+}) {
+  const [busy, setBusy] = useState(false)
+  if (!useRights().mayAny('write')) return null
+  const act = (burst: Burst): Promise<void> => {
+    setBusy(true)
+    return restore(burst).finally(() => setBusy(false))
   }
   return (
-    <li>
-      <a href={hashOf({ ...place, open: path })} data-path={path}>
-        <code>{visible(path)}</code>
-      </a>
-      <span class="quiet">
-        {shortMoment(deletedMs)}
-        {by !== '' && ` by ${by}`}
-      </span>
-      {version !== undefined && mayWrite && (
-        <button type="button" aria-label={`Restore ${path}`} onClick={() => void restore()}>
-          Restore
-        </button>
-      )}
-      {error && <Failure error={error} />}
-    </li>
+    <div hidden={busy}>
+      {bursts.map((burst) => (
+        <div class="burst" key={`${burst.group} ${burst.fromMs}`}>
+          <span>
+            {countOf(burst.count)} entries of <strong>{visible(burst.group)}</strong> were deleted
+            together at {dayAndTime(burst.fromMs)}.
+          </span>
+          <Ask
+            title={`Restore all ${countOf(burst.count)}…`}
+            question="They return on every node."
+            yes="Restore all"
+            no="Leave them"
+            act={() => act(burst)}
+          />
+        </div>
+      ))}
+    </div>
   )
+}
+
+/** Restores each entry of a burst, unless its path holds something again. One refusal does not stop the others. */
+async function restoreAll(
+  session: Session,
+  burst: Burst,
+  report: (text: string) => void,
+): Promise<void> {
+  report('Restoring…')
+  const all = await entriesOf(session, burst).finally(() => report(''))
+  const queue = all.values()
+  let restored = 0
+  let refusal = ''
+  const work = async (): Promise<void> => {
+    for (const one of queue) {
+      const why = await tryRestore(session, one)
+      if (why === undefined) report(`Restoring… ${countOf(++restored)} of ${countOf(all.length)}`)
+      else refusal ||= ` The first that failed is ${visible(one.path)}: ${why}`
+    }
+  }
+  await Promise.all(Array.from({ length: RESTORES_AT_ONCE }, work))
+  report(`${countOf(restored)} of ${countOf(all.length)} restored.${refusal}`)
+}
+
+async function entriesOf(session: Session, { group, fromMs, toMs }: Burst): Promise<Deleted[]> {
+  const query = `?api=deleted&group=${encodeURIComponent(group)}&from=${fromMs}&to=${toMs}`
+  const all: Deleted[] = []
+  for (let page = 1; ; page++) {
+    const { entries } = await session.json<DeletedPage>(
+      `${query}&limit=${RESTORE_PAGE_ROWS}&page=${page}`,
+    )
+    all.push(...entries)
+    if (entries.length < RESTORE_PAGE_ROWS) return all
+  }
+}
+
+/** @returns the reason if the entry is not restored */
+async function tryRestore(
+  session: Session,
+  { path, version }: Deleted,
+): Promise<string | undefined> {
+  if (version === undefined) return 'no version of it is kept.'
+  for (let tries = 1; ; tries++) {
+    try {
+      await restoreVersion(session, path, version)
+      return undefined
+    } catch (thrown) {
+      const { status, message } = requestErrorOf(thrown)
+      if (status !== 429 || tries === MAX_TRIES) return message
+      await new Promise((resolve) => setTimeout(resolve, BUSY_PAUSE_MS))
+    }
+  }
 }

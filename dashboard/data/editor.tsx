@@ -6,7 +6,10 @@ import { JsonArea, showFault } from './area.tsx'
 import { draftOf, keepDraft } from './drafts.ts'
 import { faultOf } from './fault.ts'
 import type { HeldEntry } from './held.ts'
+import { mergePatchOf } from './merge.ts'
 import { Overtaken } from './overtaken.tsx'
+import { conditionOn } from './restore.tsx'
+import type { Version } from './versions.ts'
 
 /** The subject of an editor. */
 export interface EditorProps {
@@ -14,13 +17,15 @@ export interface EditorProps {
   readonly path: string
   /** The present data of the path; it may change during the edit. */
   readonly entry: HeldEntry | null
+  /** The same in the history, which names its author. */
+  readonly current: Version | undefined
   /** Called once it is saved, or given up. */
   readonly done: () => void
 }
 
 /** Changes the JSON of an entry, unless somebody else did so in between: then both are shown. */
 export function Editor(props: EditorProps) {
-  const { session, path, entry } = props
+  const { path, entry, current } = props
   const { text, type, base, error, busy, save, discard } = useEditing(props)
   const fault = useMemo(() => faultOf(text), [text])
   const [leaving, setLeaving] = useState(false)
@@ -50,7 +55,8 @@ export function Editor(props: EditorProps) {
       {error && <Failure error={error} />}
       {isOvertaken && (
         <Overtaken
-          {...{ session, path, base, entry, busy }}
+          key={entry?.version}
+          {...{ base, entry, current, busy }}
           mine={fault === undefined ? text : undefined}
           keep={(kept) => save(kept, entry)}
           take={discard}
@@ -119,7 +125,7 @@ function useEditing({ session, path, entry, done }: EditorProps) {
     setBusy(true)
     setError(undefined)
     try {
-      await write(session, path, json, over?.version)
+      await saveChanges(session, path, json, over)
       discard()
     } catch (thrown) {
       setError(requestErrorOf(thrown))
@@ -141,6 +147,19 @@ function textOf(entry: HeldEntry | null): string {
   return text
 }
 
+/** Sends only the changed members where it can: the others may be hidden by a filter, or changed on another node. */
+async function saveChanges(
+  session: Session,
+  path: string,
+  text: string,
+  over: HeldEntry | null,
+): Promise<unknown> {
+  const body = over === null ? undefined : mergePatchOf(compact(over.data), compact(text))
+  if (body === undefined) return write(session, path, text, over?.version)
+  const headers = { 'content-type': 'application/merge-patch+json', ...conditionOn(over!.version) }
+  return session.request(addressed(path), { method: 'PATCH', headers, body })
+}
+
 /**
  * Writes JSON, without the white space that is there for people, or pushes it to a glob.
  * @param version what the path must still hold; undefined: nothing
@@ -153,10 +172,9 @@ export async function write(
   text: string,
   version?: string,
 ): Promise<string> {
-  const condition = version === undefined ? ['if-none-match', '*'] : ['if-match', `"${version}"`]
   const response = await session.request(addressed(path), {
     method: 'POST',
-    headers: [['content-type', 'application/json'], condition as [string, string]],
+    headers: { 'content-type': 'application/json', ...conditionOn(version) },
     body: compact(text),
   })
   return ((await response.json()) as { index: string }).index

@@ -1,5 +1,9 @@
 import { useRef, useState } from 'preact/hooks'
 import { Ask } from '../ask.tsx'
+import { useFleet } from '../fleet-view.ts'
+import { useLoaded } from '../poll.ts'
+import { authorOf } from './changes.tsx'
+import { Copies } from './copies.tsx'
 import { draftOf } from './drafts.ts'
 import { Editor } from './editor.tsx'
 import { History } from './history.tsx'
@@ -8,8 +12,10 @@ import { visible } from '../json.ts'
 import { Failure, Pill } from '../parts.tsx'
 import { useRights } from '../rights.ts'
 import { addressed, type Session } from '../session.ts'
-import { bytes, moment } from '../time.ts'
+import { bytes, dayAndTime, momentMs } from '../time.ts'
+import { restoreVersion } from './restore.tsx'
 import { Value } from './value.tsx'
+import { type Version, versionsOf } from './versions.ts'
 
 export interface EntryProps {
   readonly session: Session
@@ -23,6 +29,8 @@ export function EntryPane({ session, path, close }: EntryProps) {
   const [editing, setEditing] = useState(() => draftOf(path) !== undefined)
   const pane = useRef<HTMLElement>(null)
   const { entry, error, reload } = held
+  const { current, ...history } = useHistory(session, path, held)
+  const hasPeers = useFleet().peers.length > 0
   return (
     <section class="panel entry" aria-label={`Entry ${path}`} ref={pane}>
       <header>
@@ -38,9 +46,7 @@ export function EntryPane({ session, path, close }: EntryProps) {
       {entry === undefined && !error && <p class="quiet">Reading…</p>}
       {entry !== undefined && editing && (
         <Editor
-          session={session}
-          path={path}
-          entry={entry}
+          {...{ session, path, entry, current }}
           done={() => {
             setEditing(false)
             reload()
@@ -50,17 +56,41 @@ export function EntryPane({ session, path, close }: EntryProps) {
         />
       )}
       {entry !== undefined && !editing && (
-        <Shown session={session} path={path} entry={entry} edit={() => setEditing(true)} />
-      )}
-      {entry !== undefined && !editing && (
-        <History session={session} path={path} current={entry?.version} restored={reload} />
+        <>
+          <Shown {...{ session, path, entry, current }} edit={() => setEditing(true)} />
+          {hasPeers && <Copies {...{ session, path, entry }} />}
+          <History path={path} {...history} />
+        </>
       )}
     </section>
   )
 }
 
-function Live({ held: { live, entry } }: { held: Held }) {
+/** Follows the versions of a path. `current` is the version of the entry that is shown, once it is read. */
+function useHistory(session: Session, path: string, { entry, reload }: ReturnType<typeof useHeld>) {
+  const [pages, setPages] = useState(1)
+  // A peer that returns may bring a version that loses: the entry stays, and its history grows.
+  const links = useFleet().peers.map(({ state, missing }) => state === 'linked' && !missing)
+  const loaded = useLoaded(
+    async () => (entry === undefined ? undefined : versionsOf(session, path, pages)),
+    [session, path, entry, pages, links.join()],
+  )
+  const newest = loaded.value?.versions[0]
+  const isShown = entry ? newest?.version === entry.version : newest?.data === null
+  return {
+    loaded,
+    current: isShown ? newest : undefined,
+    loadOlder: () => setPages(pages + 1),
+    restore: (version: string) =>
+      restoreVersion(session, path, version, entry?.version).then(reload),
+  }
+}
+
+function Live({ held: { live, entry, isBehindLeader } }: { held: Held }) {
+  const isCutOff = useFleet().cutOffFrom.length > 0
   if (entry === undefined) return null
+  if (live && isCutOff) return <Pill tone="warn">cut off</Pill>
+  if (live && isBehindLeader) return <Pill tone="warn">not in step</Pill>
   return live ? (
     <Pill tone="good">live</Pill>
   ) : (
@@ -74,10 +104,11 @@ interface ShownProps {
   readonly session: Session
   readonly path: string
   readonly entry: HeldEntry | null
+  readonly current: Version | undefined
   readonly edit: () => void
 }
 
-function Shown({ session, path, entry, edit }: ShownProps) {
+function Shown({ session, path, entry, current, edit }: ShownProps) {
   const rights = useRights()
   const mayWrite = rights.may('write', path)
   if (entry === null) {
@@ -94,17 +125,10 @@ function Shown({ session, path, entry, edit }: ShownProps) {
       </>
     )
   }
-  const { created, updated, data, version } = entry
+  const { data, version } = entry
   return (
     <>
-      <p class="times">
-        <span>created {moment(created)}</span>
-        <span>{updated === 0n ? 'never overwritten' : `updated ${moment(updated)}`}</span>
-        <span>{bytes(new Blob([data]).size)}</span>
-        <span title="Its version: what If-Match takes">
-          <code>{version}</code>
-        </span>
-      </p>
+      <Byline {...{ entry, current }} />
       <Value key={path} data={data} label={`Value of ${path}`} />
       <div class="actions">
         {mayWrite && (
@@ -123,6 +147,36 @@ function Shown({ session, path, entry, edit }: ShownProps) {
         )}
       </div>
     </>
+  )
+}
+
+/** The author and the time of an entry. Its exact times and its version are folded. */
+function Byline({ entry, current }: { entry: HeldEntry; current: Version | undefined }) {
+  const [createdMs, updatedMs] = [
+    Number(entry.created / 1_000_000n),
+    Number(entry.updated / 1_000_000n),
+  ]
+  return (
+    <details class="byline">
+      <summary>
+        {updatedMs === 0 ? 'Created' : 'Changed'}
+        {current && (
+          <>
+            {' '}
+            by <strong>{authorOf(current)}</strong>
+          </>
+        )}
+        , {dayAndTime(updatedMs || createdMs)}
+      </summary>
+      <p class="times">
+        <span>created {momentMs(createdMs)}</span>
+        {updatedMs > 0 && <span>updated {momentMs(updatedMs)}</span>}
+        <span>{bytes(new Blob([entry.data]).size)}</span>
+        <span>
+          version <code>{entry.version}</code>
+        </span>
+      </p>
+    </details>
   )
 }
 

@@ -1,4 +1,5 @@
 import { countOf } from '../../src/core/fleet/words.ts'
+import { useFleet } from '../fleet-view.ts'
 import { visible } from '../json.ts'
 import { hashOf, type Place } from '../place.ts'
 import { useRights } from '../rights.ts'
@@ -17,7 +18,6 @@ export interface GroupsProps {
 /** The way through what is stored: by the first part of the paths, and what is not there any more. */
 export function Groups({ browsed, place, withheld, compose }: GroupsProps) {
   const { groups = [], groupCount = 0, held = 0 } = browsed ?? {}
-  const isAdmin = useRights().may('admin')
   const isAll = place.show === '' && place.group === ''
   return (
     <nav class="panel groups" aria-labelledby="groups-title">
@@ -33,26 +33,27 @@ export function Groups({ browsed, place, withheld, compose }: GroupsProps) {
         {groupCount > groups.length && (
           <li class="quiet">{countOf(groupCount - groups.length)} more: search for them</li>
         )}
-        <li class="apart">
-          <Way
-            title="Recently deleted"
-            place={{ show: 'deleted' }}
-            isHere={place.show === 'deleted'}
-          />
-        </li>
-        {isAdmin && (withheld > 0 || place.show === 'withheld') && (
-          <li>
-            <Way
-              title="Withheld"
-              count={withheld}
-              place={{ show: 'withheld' }}
-              isHere={place.show === 'withheld'}
-            />
-          </li>
-        )}
       </ul>
+      <OtherLists {...{ place, withheld }} />
       <Unsaved place={place} compose={compose} />
     </nav>
+  )
+}
+
+function OtherLists({ place, withheld }: Pick<GroupsProps, 'place' | 'withheld'>) {
+  const isAdmin = useRights().may('admin')
+  const { nodes, peers } = useFleet()
+  const [furthest] = [...peers].sort((a, b) => (b.missing ?? 0) - (a.missing ?? 0))
+  const to = (show: string, node = '') => ({ place: { show, node }, isHere: place.show === show })
+  return (
+    <ul class="apart">
+      <Group title="Recently deleted" {...to('deleted')} />
+      {nodes.length > 1 && <Group title="Conflicts" {...to('conflicts')} />}
+      {furthest && <Group title="What differs" {...to('differences', furthest.id)} />}
+      {isAdmin && (withheld > 0 || place.show === 'withheld') && (
+        <Group title="Withheld" count={withheld} {...to('withheld')} />
+      )}
+    </ul>
   )
 }
 

@@ -13,10 +13,12 @@ export interface Held {
   readonly entry: HeldEntry | null | undefined
   /** True while each change shows by itself. */
   readonly live: boolean
+  /** True if the node tells its clients that it is not in step with its leader. */
+  readonly isBehindLeader: boolean
   readonly error: RequestError | undefined
 }
 
-const UNKNOWN: Held = { entry: undefined, live: false, error: undefined }
+const UNKNOWN: Held = { entry: undefined, live: false, isBehindLeader: false, error: undefined }
 
 /** Follows what a path holds. The watch says that it changed; what it changed to is read exactly, with its version. */
 export function useHeld(session: Session, path: string): Held & { readonly reload: () => void } {
@@ -52,6 +54,11 @@ class Follower {
     this.#tell = (changes) => void (this.#closed || tell(changes))
     const watch = session.client.watch(path)
     watch.listen(() => this.#tell({ live: watch.live }))
+    const { sync } = session.client
+    const tellLeader = (): void =>
+      this.#tell({ isBehindLeader: sync.state.leader?.inStep === false })
+    const unsubscribe = sync.subscribe(tellLeader)
+    tellLeader()
     const impatient = setTimeout(() => this.read(), WATCH_PATIENCE_MS)
     watch.subscribe(
       (entry) => {
@@ -66,6 +73,7 @@ class Follower {
     )
     this.#close = () => {
       clearTimeout(impatient)
+      unsubscribe()
       watch.close()
     }
   }

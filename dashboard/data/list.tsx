@@ -1,41 +1,67 @@
-import { visible, cut } from '../json.ts'
-import { hashOf, type Place } from '../place.ts'
+import { termsOf } from '../../src/core/search.ts'
+import { visible } from '../json.ts'
+import { go, type Place } from '../place.ts'
 import { shortMoment } from '../time.ts'
 import type { Line } from './browse.ts'
-import { type Column, columnsOf } from './columns.ts'
-
-const GLIMPSE_CHARACTERS = 140
-
-export interface ListProps {
-  readonly lines: readonly Line[]
-  readonly place: Place
-}
+import { type Column, columnsOf, paddingOf } from './columns.ts'
+import { PathLink } from './controls.tsx'
+import { Marked, Preview } from './preview.tsx'
 
 /** Entries with their values beside them: the members that tell them apart, else the beginning of each. */
-export function List({ lines, place }: ListProps) {
-  const columns = columnsOf(lines, place.open === '' ? 4 : 2)
+export function List({ lines, place }: { lines: readonly Line[]; place: Place }) {
+  const { words, conditions } = termsOf(place.filter)
+  const sorted = /^-?data\.(.+)/s.exec(place.sort)?.slice(1) ?? []
+  const wanted = [...sorted, ...conditions.map(({ member }) => member)]
+  const columns = columnsOf(lines, place.open === '' ? 4 : 2, wanted)
   return (
     <table class="found">
       <thead>
         <tr>
-          <th scope="col">Path</th>
+          <Heading title="Path" sort="path" place={place} />
           {columns.map(({ name, isNumber }) => (
-            <th key={name} scope="col" class={isNumber ? 'num' : ''}>
-              <code>{visible(name)}</code>
-            </th>
+            <Heading
+              key={name}
+              title={visible(name)}
+              sort={`data.${name}`}
+              {...{ place, isNumber }}
+            />
           ))}
           {columns.length === 0 && <th scope="col">Value</th>}
-          <th scope="col" class="num">
-            Changed
-          </th>
+          <Heading title="Changed" sort="-changed" place={place} isNumber />
         </tr>
       </thead>
       <tbody>
         {lines.map((line) => (
-          <Row key={line.path} line={line} place={place} columns={columns} />
+          <Row key={line.path} {...{ line, place, columns, words }} />
         ))}
       </tbody>
     </table>
+  )
+}
+
+interface HeadingProps {
+  readonly title: string
+  /** The order after the first click; the second reverses it. */
+  readonly sort: string
+  readonly place: Place
+  readonly isNumber?: boolean
+}
+
+function Heading({ title, sort, place, isNumber }: HeadingProps) {
+  const current = place.sort || 'path'
+  const reversed = sort.startsWith('-') ? sort.slice(1) : `-${sort}`
+  const isSorted = current === sort || current === reversed
+  const [order, arrow] = current.startsWith('-')
+    ? (['descending', '↓'] as const)
+    : (['ascending', '↑'] as const)
+  const click = (): void => go({ ...place, sort: current === sort ? reversed : sort, page: 1 })
+  return (
+    <th scope="col" class={isNumber ? 'num' : ''} aria-sort={isSorted ? order : undefined}>
+      <button type="button" class="plain" onClick={click}>
+        {title}
+        {isSorted && <span aria-hidden="true"> {arrow}</span>}
+      </button>
+    </th>
   )
 }
 
@@ -43,34 +69,38 @@ interface RowProps {
   readonly line: Line
   readonly place: Place
   readonly columns: readonly Column[]
+  readonly words: readonly string[]
 }
 
-function Row({ line, place, columns }: RowProps) {
+function Row({ line, place, columns, words }: RowProps) {
   const { path, changedMs, text, error, unread } = line
-  const isOpen = path === place.open
-  const slash = path.indexOf('/') + 1
+  const cells = columns.map((column) => column.cells.get(path) ?? '')
+  const inSight = [path, ...cells].join('\n').toLowerCase()
+  const unseen = words.filter((word) => !inSight.includes(word))
   return (
-    <tr class={isOpen ? 'open' : ''}>
+    <tr class={path === place.open ? 'open' : ''}>
       <th scope="row">
-        <a
-          href={hashOf({ ...place, open: path })}
-          aria-current={isOpen ? 'true' : undefined}
-          data-path={path}
-        >
-          <code>
-            {slash > 0 && <span class="quiet">{visible(path.slice(0, slash))}</span>}
-            {visible(path.slice(slash))}
-          </code>
-        </a>
+        <PathLink {...{ path, place, words }} />
+        {columns.length > 0 && unseen.length > 0 && (
+          <Preview value={line} words={unseen} hitsOnly />
+        )}
       </th>
-      {columns.map(({ name, isNumber, cells }) => (
-        <td key={name} class={isNumber ? 'num' : ''}>
-          {visible(cells.get(path) ?? '')}
+      {columns.map((column, at) => (
+        <td
+          key={column.name}
+          class={column.isNumber ? 'num' : ''}
+          data-pad={paddingOf(column, cells[at]!)}
+        >
+          <Marked text={cells[at]!} words={words} />
         </td>
       ))}
       {columns.length === 0 && (
-        <td class="glimpse">
-          {error ?? cut(text ?? (unread ? 'open it to see it' : 'deleted'), GLIMPSE_CHARACTERS)}
+        <td class="preview">
+          {text === undefined ? (
+            (error ?? (unread ? 'open it to see it' : 'deleted'))
+          ) : (
+            <Preview value={line} words={words} />
+          )}
         </td>
       )}
       <td class="num quiet">{changedMs === undefined ? '' : shortMoment(changedMs)}</td>

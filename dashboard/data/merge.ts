@@ -13,17 +13,30 @@ export interface Difference {
 /** The differences between two versions that were made from the same one. */
 export interface Comparison {
   readonly differences: readonly Difference[]
-  /** Both changes in one value; undefined if something was changed twice. */
+  /** Both changes in one value; undefined while a member that both changed has no choice. */
   readonly both: string | undefined
+}
+
+export type Choice = 'theirs' | 'mine'
+
+/** True if both people changed the member. */
+export function isContested({ before, theirs, mine }: Difference): boolean {
+  return before !== theirs && before !== mine
 }
 
 /**
  * Compares what two people made of a value, member by member. Lists are compared whole.
  * @param before what both began with; undefined: nothing
  * @param theirs JSON text, like `mine`
+ * @param choices the side to keep of each contested member, by its name
  */
-export function compare(before: string | undefined, theirs: string, mine: string): Comparison {
-  const merging = new Merging()
+export function compare(
+  before: string | undefined,
+  theirs: string,
+  mine: string,
+  choices: ReadonlyMap<string, Choice> = new Map(),
+): Comparison {
+  const merging = new Merging(choices)
   const [first, second] = [compact(theirs), compact(mine)]
   const merged = merging.merge(
     '',
@@ -31,12 +44,17 @@ export function compare(before: string | undefined, theirs: string, mine: string
     first,
     second,
   )
-  return { differences: merging.differences, both: merging.isTwice ? undefined : merged }
+  return { differences: merging.differences, both: merging.isUndecided ? undefined : merged }
 }
 
 class Merging {
   readonly differences: Difference[] = []
-  isTwice = false
+  isUndecided = false
+  readonly #choices: ReadonlyMap<string, Choice>
+
+  constructor(choices: ReadonlyMap<string, Choice>) {
+    this.#choices = choices
+  }
 
   /** Texts without white space, so that equal values have equal texts. */
   merge(name: string, before?: string, theirs?: string, mine?: string): string | undefined {
@@ -48,9 +66,12 @@ class Merging {
         mine: membersOf(mine),
       })
     }
-    this.differences.push({ name, before, theirs, mine })
-    if (before !== theirs && before !== mine) this.isTwice = true
-    return before === theirs ? mine : theirs
+    const difference = { name, before, theirs, mine }
+    this.differences.push(difference)
+    if (!isContested(difference)) return before === theirs ? mine : theirs
+    const choice = this.#choices.get(name)
+    if (choice === undefined) this.isUndecided = true
+    return difference[choice ?? 'theirs']
   }
 
   #members(
@@ -65,6 +86,24 @@ class Merging {
     }
     return `{${merged.join()}}`
   }
+}
+
+/**
+ * The merge patch (RFC 7396) that turns one object into another. Both texts are without white space.
+ * @returns undefined if there is none: a value is no object, or a member is set to null
+ */
+export function mergePatchOf(before: string, after: string): string | undefined {
+  if (!isObject(before) || !isObject(after)) return undefined
+  const [old, fresh] = [membersOf(before), membersOf(after)]
+  const members: string[] = []
+  for (const name of new Set([...old.keys(), ...fresh.keys()])) {
+    const [was, is] = [old.get(name), fresh.get(name)]
+    if (was === is) continue
+    const patch = isObject(is) ? mergePatchOf(isObject(was) ? was : '{}', is) : (is ?? 'null')
+    if (is === 'null' || patch === undefined) return undefined
+    members.push(`${JSON.stringify(name)}:${patch}`)
+  }
+  return `{${members.join()}}`
 }
 
 type Members = ReadonlyMap<string, string>

@@ -1,11 +1,10 @@
-import { useMemo } from 'preact/hooks'
+import { useMemo, useState } from 'preact/hooks'
 import { cut, visible } from '../json.ts'
-import { useLoaded } from '../poll.ts'
-import type { Session } from '../session.ts'
-import { shortMoment } from '../time.ts'
+import { dayAndTime } from '../time.ts'
+import { authorOf } from './changes.tsx'
 import type { HeldEntry } from './held.ts'
-import { versionsOf } from './history.tsx'
-import { compare, type Difference } from './merge.ts'
+import { type Choice, compare, type Difference, isContested } from './merge.ts'
+import type { Version } from './versions.ts'
 
 /** The most characters of a value in a comparison. */
 const CELL_CHARACTERS = 120
@@ -14,12 +13,12 @@ const CELL_CHARACTERS = 120
 const MAX_DIFFERENCES = 50
 
 export interface OvertakenProps {
-  readonly session: Session
-  readonly path: string
   /** The data at the beginning of the edit. */
   readonly base: HeldEntry | null
   /** The data that is stored now. */
   readonly entry: HeldEntry | null
+  /** The same in the history, which names its author. */
+  readonly current: Version | undefined
   /** The typed data; undefined while it is no JSON. */
   readonly mine: string | undefined
   readonly busy: boolean
@@ -32,20 +31,34 @@ export interface OvertakenProps {
 /** Somebody else was faster: shows what each changed, and lets one decide. */
 export function Overtaken(props: OvertakenProps) {
   const { base, entry, mine, busy, keep, take } = props
+  const [choices, setChoices] = useState<ReadonlyMap<string, Choice>>(new Map())
+  const choose = (name: string, choice: Choice): void =>
+    setChoices(new Map(choices).set(name, choice))
   const found = useMemo(
-    () => (entry && mine !== undefined ? compare(base?.data, entry.data, mine) : undefined),
-    [base, entry, mine],
+    () =>
+      entry && mine !== undefined ? compare(base?.data, entry.data, mine, choices) : undefined,
+    [base, entry, mine, choices],
   )
-  const both = found?.both
+  const { both, differences = [] } = found ?? {}
+  // A single difference is decided by the other two buttons.
+  const needsChoice = differences.length > 1 && differences.some(isContested)
   return (
     <section class="overtaken" role="alert">
-      <h3>{useHeadline(props)}</h3>
+      <h3>{headlineOf(props)}</h3>
       {mine === undefined && <p>Yours is no JSON yet: mend it to compare the two.</p>}
-      {found && <Differences differences={found.differences} />}
+      {needsChoice && <p>Choose a value for each member that you both changed.</p>}
+      {found && (
+        <Differences {...{ differences, choices }} choose={needsChoice ? choose : undefined} />
+      )}
       <div class="actions">
-        {both !== undefined && (
-          <button type="button" class="primary" disabled={busy} onClick={() => keep(both)}>
-            Keep both changes
+        {(both !== undefined || needsChoice) && (
+          <button
+            type="button"
+            class="primary"
+            disabled={busy || both === undefined}
+            onClick={() => keep(both!)}
+          >
+            {needsChoice ? 'Keep the chosen values' : 'Keep both changes'}
           </button>
         )}
         <button type="button" disabled={busy} onClick={take}>
@@ -62,16 +75,22 @@ export function Overtaken(props: OvertakenProps) {
 }
 
 /** The writer and the time, where the node tells them. */
-function useHeadline({ session, path, entry }: OvertakenProps): string {
-  const load = (): ReturnType<typeof versionsOf> => versionsOf(session, path)
-  const { value } = useLoaded(load, [session, path, entry?.version])
-  const current = value?.versions.find(({ kind }) => kind === 'current')
-  const who = current?.origin ? current.origin : 'Somebody else'
-  const when = current ? ` at ${shortMoment(Number(current.time / 1_000_000n))}` : ''
+function headlineOf({ entry, current }: OvertakenProps): string {
+  const who = current ? authorOf(current) : 'Somebody else'
+  const when = current ? ` at ${dayAndTime(current.atMs)}` : ''
   return `${who} ${entry === null ? 'deleted' : 'changed'} this${when}, while you were editing`
 }
 
-function Differences({ differences }: { differences: readonly Difference[] }) {
+interface Choosing {
+  readonly choices: ReadonlyMap<string, Choice>
+  /** Undefined if there is nothing to choose. */
+  readonly choose: ((name: string, choice: Choice) => void) | undefined
+}
+
+function Differences({
+  differences,
+  ...choosing
+}: Choosing & { differences: readonly Difference[] }) {
   const rest = differences.length - MAX_DIFFERENCES
   return (
     <>
@@ -86,15 +105,8 @@ function Differences({ differences }: { differences: readonly Difference[] }) {
           </tr>
         </thead>
         <tbody>
-          {differences.slice(0, MAX_DIFFERENCES).map(({ name, before, theirs, mine }) => (
-            <tr key={name}>
-              <th scope="row">
-                <code>{name === '' ? 'all of it' : visible(name)}</code>
-              </th>
-              <Cell text={before} before={before} />
-              <Cell text={theirs} before={before} />
-              <Cell text={mine} before={before} />
-            </tr>
+          {differences.slice(0, MAX_DIFFERENCES).map((difference) => (
+            <Row key={difference.name} difference={difference} {...choosing} />
           ))}
         </tbody>
       </table>
@@ -103,18 +115,38 @@ function Differences({ differences }: { differences: readonly Difference[] }) {
   )
 }
 
+function Row({ difference, choices, choose }: Choosing & { difference: Difference }) {
+  const { name, before } = difference
+  return (
+    <tr>
+      <th scope="row">
+        <code>{name === '' ? 'all of it' : visible(name)}</code>
+      </th>
+      <td>
+        <Cell text={before} before={before} />
+      </td>
+      {(['theirs', 'mine'] as const).map((side) => (
+        <td key={side}>
+          <label>
+            {choose && isContested(difference) && (
+              <input
+                type="radio"
+                name={`keep ${name}`}
+                aria-label={`${name}: ${side}`}
+                checked={choices.get(name) === side}
+                onChange={() => choose(name, side)}
+              />
+            )}
+            <Cell text={difference[side]} before={before} />
+          </label>
+        </td>
+      ))}
+    </tr>
+  )
+}
+
 /** Changed values are set in bold. */
 function Cell({ text, before }: { text: string | undefined; before: string | undefined }) {
-  const shown = text === undefined ? 'not there' : cut(text, CELL_CHARACTERS)
-  return (
-    <td>
-      {text === before ? (
-        <code>{shown}</code>
-      ) : (
-        <b>
-          <code>{shown}</code>
-        </b>
-      )}
-    </td>
-  )
+  const shown = <code>{text === undefined ? 'not there' : cut(text, CELL_CHARACTERS)}</code>
+  return text === before ? shown : <b>{shown}</b>
 }

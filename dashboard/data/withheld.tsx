@@ -5,7 +5,7 @@ import { cut, elementsOf, membersOf, visible } from '../json.ts'
 import { Failure } from '../parts.tsx'
 import { useLoaded } from '../poll.ts'
 import { bodyOf, type Session } from '../session.ts'
-import { moment } from '../time.ts'
+import { dayAndTime } from '../time.ts'
 
 const GLIMPSE_CHARACTERS = 200
 
@@ -85,7 +85,7 @@ function WithheldItem({ one, decide }: { one: WithheldVersion; decide: Decide })
       <p>
         <code>{visible(path)}</code>{' '}
         <span class="quiet">
-          written {moment(written).slice(0, -4)}, brought by {peer}
+          written {dayAndTime(Number(written / 1_000_000n))}, brought by {peer}
         </span>
       </p>
       <p class="glimpse">{cut(data, GLIMPSE_CHARACTERS)}</p>

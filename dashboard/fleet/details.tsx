@@ -1,10 +1,13 @@
 import { useState } from 'preact/hooks'
 import type { FleetNode } from '../../src/core/fleet/survey.ts'
 import type { Verdict } from '../../src/core/fleet/verdict.ts'
-import { clockWords, spanOf } from '../../src/core/fleet/words.ts'
+import { spanOf } from '../../src/core/fleet/words.ts'
 import { Ask } from '../ask.tsx'
+import { clockOf, pageOf, useFleet } from '../fleet-view.ts'
+import { hashOf } from '../place.ts'
+import { useRights } from '../rights.ts'
 import type { Session } from '../session.ts'
-import { momentMs, shortMoment } from '../time.ts'
+import { momentMs, dayAndTime } from '../time.ts'
 import { tied } from './items.tsx'
 
 export interface DetailsProps {
@@ -15,19 +18,22 @@ export interface DetailsProps {
 
 /** Details for which a row has no room, and the remedy. On a phone also the columns that the row leaves out. */
 export function Details({ node, verdict: { items, survey }, session }: DetailsProps) {
-  const { id, state, sinceMs, startedMs, via, clockOffsetMs, version, disk } = node
+  const { id, state, sinceMs, startedMs, via, version, disk } = node
   const isSelf = id === survey.nodes[0]!.id
-  const used = disk?.used === undefined ? 'not known' : `${Math.round(disk.used * 100)} %`
+  const used =
+    state !== 'linked' || disk?.used === undefined
+      ? 'not known'
+      : `${Math.round(disk.used * 100)} %`
   const mine = items.filter((item) => item.node === id)
   const facts: readonly (readonly [string, string | undefined, string?])[] = [
-    ['Last heard', state === 'linked' || sinceMs === undefined ? undefined : shortMoment(sinceMs)],
+    ['Last heard', state !== 'away' || sinceMs === undefined ? undefined : dayAndTime(sinceMs)],
     ['Linked with', via],
     ['Running for', running(node, survey.nowMs)],
     [
       'Started',
       startedMs === undefined || state !== 'linked' ? undefined : momentMs(startedMs).slice(0, -4),
     ],
-    ['Clock', isSelf ? 'on time' : clockWords(clockOffsetMs), 'phone'],
+    ['Clock', clockOf(node), 'phone'],
     ['Version', version ?? 'not known', 'phone'],
     ['App', node.app],
     ['Disk used', used, 'phone'],
@@ -48,9 +54,32 @@ export function Details({ node, verdict: { items, survey }, session }: DetailsPr
             ),
           )}
         </dl>
-        {state !== 'linked' && !node.isStranger && <Forget id={id} session={session} />}
+        <div class="actions">
+          {!isSelf && <Links node={node} />}
+          {state !== 'linked' && !node.isStranger && <Forget id={id} session={session} />}
+        </div>
       </td>
     </tr>
+  )
+}
+
+function Links({ node }: { node: FleetNode }) {
+  const mayRead = useRights().mayAny('read')
+  const isPeer = useFleet().peers.includes(node)
+  const page = pageOf(node, { tab: 'fleet' })
+  return (
+    <>
+      {isPeer && mayRead && (
+        <a class="button" href={hashOf({ tab: 'data', show: 'differences', node: node.id })}>
+          What differs
+        </a>
+      )}
+      {page && (
+        <a class="button" href={page}>
+          Open its own page
+        </a>
+      )}
+    </>
   )
 }
 
@@ -69,14 +98,12 @@ function Forget({ id, session }: { id: string; session: Session }) {
   }
   if (isDone) return <p role="status">{id} is forgotten, and leaves the list in a moment.</p>
   return (
-    <div class="actions">
-      <Ask
-        title="It won’t come back: forget it…"
-        question="Deletes wait for it no longer. If it returns, what others deleted is withheld."
-        yes={`Forget ${id}`}
-        no="Keep it"
-        act={forget}
-      />
-    </div>
+    <Ask
+      title="It won’t come back: forget it…"
+      question="Deletes wait for it no longer. If it returns, what others deleted is withheld."
+      yes={`Forget ${id}`}
+      no="Keep it"
+      act={forget}
+    />
   )
 }

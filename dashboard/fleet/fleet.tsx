@@ -1,8 +1,13 @@
 import { useMemo, useRef, useState } from 'preact/hooks'
+import type { JournalPage } from '../../src/core/fleet/journal.ts'
 import type { Item, Verdict } from '../../src/core/fleet/verdict.ts'
+import { happeningsOf } from '../past/happenings.ts'
+import { useJournal } from '../past/journal.ts'
+import { Log } from '../past/log.tsx'
+import { Past } from '../past/past.tsx'
+import type { Place } from '../place.ts'
 import type { Session } from '../session.ts'
 import { Items } from './items.tsx'
-import { Lately } from './lately.tsx'
 import { FleetMap } from './map.tsx'
 import { Icon } from './marks.tsx'
 import { Nodes } from './nodes.tsx'
@@ -10,14 +15,19 @@ import { Nodes } from './nodes.tsx'
 /** With so few things to look into there is room for what happened of late. */
 const MAX_ITEMS_BESIDE = 3
 
+const LATELY_LINES = 6
+
 export interface FleetProps {
+  readonly place: Place
   readonly session: Session
   readonly verdict: Verdict
 }
 
 /** All nodes: what is wrong, what to do, and how each of them is. */
-export function Fleet({ session, verdict }: FleetProps) {
+export function Fleet({ session, place, verdict }: FleetProps) {
   const { items, survey } = verdict
+  const lastDay = useJournal(session, '')
+  const isListedAbove = items.length <= MAX_ITEMS_BESIDE
   const ofNode = useMemo(() => firstOf(items), [items])
   const [opened, setOpened] = useState<ReadonlySet<string>>(new Set())
   const table = useRef<HTMLElement>(null)
@@ -47,13 +57,25 @@ export function Fleet({ session, verdict }: FleetProps) {
             <p class="quiet">{verdict.tally}</p>
           </div>
           <Items items={items} session={session} show={show} />
-          {items.length <= MAX_ITEMS_BESIDE && <Lately survey={survey} />}
+          {isListedAbove && lastDay.value && <Lately journal={lastDay.value} />}
         </section>
         <FleetMap survey={survey} items={ofNode} open={show} />
       </div>
+      <Past {...{ session, place, lastDay, isListedAbove }} />
       <section class="panel nodes" aria-labelledby="nodes-title" ref={table}>
         <Nodes {...{ session, verdict, ofNode, opened, toggle }} />
       </section>
+    </>
+  )
+}
+
+function Lately({ journal }: { journal: JournalPage }) {
+  const happenings = happeningsOf(journal)
+  if (happenings.length === 0) return null
+  return (
+    <>
+      <h3>Lately</h3>
+      <Log happenings={happenings} lines={LATELY_LINES} />
     </>
   )
 }

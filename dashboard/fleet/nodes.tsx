@@ -9,9 +9,10 @@ import {
   NEARLY_FULL,
   type Verdict,
 } from '../../src/core/fleet/verdict.ts'
-import { clockWords, countOf, spanOf } from '../../src/core/fleet/words.ts'
+import { countOf, spanOf } from '../../src/core/fleet/words.ts'
+import { clockOf, useFleet } from '../fleet-view.ts'
 import type { Session } from '../session.ts'
-import { shortMoment } from '../time.ts'
+import { dayAndTime } from '../time.ts'
 import { Details } from './details.tsx'
 import { Icon, markOf } from './marks.tsx'
 
@@ -77,8 +78,8 @@ export function Nodes(props: NodesProps) {
 }
 
 function textOf(node: FleetNode): string {
-  const { id, version = '', clockOffsetMs } = node
-  return `${id} ${GROUPS[groupOf(node)]} ${node.state} ${version} ${clockWords(clockOffsetMs)}`.toLowerCase()
+  const { id, version = '' } = node
+  return `${id} ${GROUPS[groupOf(node)]} ${node.state} ${version} ${clockOf(node)}`.toLowerCase()
 }
 
 type Key = (node: FleetNode) => string | number
@@ -192,6 +193,7 @@ function Row({ node, item, isOpen, verdict, toggle }: RowProps) {
   const self = verdict.survey.nodes[0]!
   const isOff = state === 'linked' && Math.abs(clockOffsetMs ?? 0) >= CLOCK_OFF_MS
   const urgent = item?.urgency === 'now' ? 'bad' : 'warn'
+  const isCutOff = useFleet().cutOffFrom.length > 0 && node === self
   const role = roleOf(node, self)
   return (
     <tr class={state === 'far' ? 'far' : ''}>
@@ -208,16 +210,18 @@ function Row({ node, item, isOpen, verdict, toggle }: RowProps) {
         </button>
         {role !== '' && <span class="role">{role}</span>}
       </th>
-      <td class={`state ${state === 'away' ? urgent : 'fine'}`}>{STATES[state]}</td>
-      <td class="since">{sinceMs === undefined ? '' : shortMoment(sinceMs)}</td>
+      <td class={`state ${state === 'away' ? urgent : 'fine'}`}>
+        {isCutOff ? 'cut off' : STATES[state]}
+      </td>
+      <td class="since">{sinceMs === undefined || state === 'far' ? '' : dayAndTime(sinceMs)}</td>
       <td class={`num ${missing ? '' : 'fine'}`} data-head="missing">
-        {missingWords(node)}
+        {isCutOff ? 'not known' : missingWords(node)}
       </td>
       <td class="num" data-head="behind by">
         {missing ? spanOf(behindMs) : ''}
       </td>
       <td class={isOff ? 'warn' : 'fine'} data-head="clock">
-        {node === self && clockOffsetMs === undefined ? 'on time' : clockWords(clockOffsetMs)}
+        {clockOf(node)}
       </td>
       <td class={version === self.version ? 'fine' : ''} data-head="version">
         {version ?? 'not known'}

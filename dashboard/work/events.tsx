@@ -2,9 +2,11 @@ import { countOf, counted } from '../../src/core/fleet/words.ts'
 import { CopyEvents } from '../fleet/items.tsx'
 import { Facts, Failure, Panel, Table } from '../parts.tsx'
 import { useLoaded } from '../poll.ts'
+import { useRights } from '../rights.ts'
 import { bodyOf, type Session } from '../session.ts'
 import type { EventsStatus, Member } from '../status.ts'
 import { momentMs, shortMoment } from '../time.ts'
+import { EventCurve, LatestEvents } from './latest.tsx'
 import { useRate } from './rate.ts'
 
 /** So many of the events that lack replicas are shown. */
@@ -29,7 +31,8 @@ export interface EventsProps {
 
 /** The state of the events that this node puts. */
 export function Events(props: EventsProps) {
-  const { events, members } = props
+  const { session, events, members, tick } = props
+  const isAdmin = useRights().may('admin')
   const { underReplicated, puts, repair } = events
   const { acknowledged = 0, ...failed } = puts
   const rate = useRate(acknowledged)
@@ -56,8 +59,10 @@ export function Events(props: EventsProps) {
               : [['Oldest event', shortMoment(events.log.oldestMs)] as const]),
           ]}
         />
+        <EventCurve session={session} />
       </section>
       {underReplicated > 0 && <UnderReplicated {...props} />}
+      {isAdmin && <LatestEvents {...{ session, tick }} />}
       <Places members={members} />
     </>
   )

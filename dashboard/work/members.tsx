@@ -11,9 +11,11 @@ import type { Member } from '../status.ts'
 /** The most keys of a member that are listed. */
 const MAX_KEYS = 200
 
-/** True of one that is given work. */
-export function works({ status, ready, draining }: Member): boolean {
-  return status !== 'dead' && ready && !draining
+/** The members that are given work. Once one has a worker, those without one get none. */
+export function workforceOf(members: readonly Member[]): Member[] {
+  const living = members.filter(({ status, weight }) => status !== 'dead' && weight > 0)
+  const working = living.filter(({ hasWorker }) => hasWorker)
+  return (working.length > 0 ? working : living).filter(({ ready, draining }) => ready && !draining)
 }
 
 export interface MembersProps {
@@ -25,7 +27,8 @@ export interface MembersProps {
 export function Members({ session, members }: MembersProps) {
   const [opened, setOpened] = useState<string>()
   const slots = members.reduce((sum, member) => sum + member.slots, 0)
-  const weights = members.reduce((sum, member) => sum + (works(member) ? member.weight : 0), 0)
+  const workforce = workforceOf(members)
+  const weights = workforce.reduce((sum, { weight }) => sum + weight, 0)
   const heads = ['Member', 'State', 'Share', 'Fair share', 'Place', 'Change']
   return (
     <>
@@ -35,7 +38,7 @@ export function Members({ session, members }: MembersProps) {
             key={member.id}
             {...{ session, member }}
             share={slots === 0 ? 0 : member.slots / slots}
-            fair={works(member) ? member.weight / weights : 0}
+            fair={workforce.includes(member) ? member.weight / weights : 0}
             isOpen={opened === member.id}
             toggle={() => setOpened(opened === member.id ? undefined : member.id)}
           />
@@ -59,7 +62,7 @@ interface RowProps {
 
 function Row({ session, member, share, fair, isOpen, toggle }: RowProps) {
   const { id, address, port, zone, region } = member
-  const [mark, state] = stateOf(member)
+  const [mark, state] = stateOf(member, fair)
   const place = [zone, region].filter((part) => part !== '').join(', ')
   return (
     <tr>
@@ -97,10 +100,14 @@ function percent(share: number): string {
   return `${Math.round(share * 100)} %`
 }
 
-function stateOf({ status, ready, draining }: Member): readonly [Mark, string] {
+function stateOf(
+  { status, ready, draining, weight }: Member,
+  fair: number,
+): readonly [Mark, string] {
   if (status === 'dead') return ['away', 'does not answer']
   if (draining) return ['far', 'drained']
   if (!ready) return ['behind', 'not ready']
+  if (fair === 0) return ['far', weight === 0 ? 'has weight 0' : 'has no worker']
   return status === 'suspect' ? ['behind', 'answers late'] : ['ok', 'works']
 }
 

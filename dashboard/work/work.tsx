@@ -2,7 +2,7 @@ import { countOf, counted, listed } from '../../src/core/fleet/words.ts'
 import { Failure } from '../parts.tsx'
 import { RequestError, type Session } from '../session.ts'
 import type { ClusterStatus, Member } from '../status.ts'
-import { Members, works } from './members.tsx'
+import { Members, workforceOf } from './members.tsx'
 import { Owner } from './owner.tsx'
 
 export interface WorkProps {
@@ -35,7 +35,8 @@ export function Work({ session, cluster }: WorkProps) {
 
 function headlineOf(members: readonly Member[]): string {
   if (members.length === 0) return 'Nobody does any work'
-  const idle = members.filter((member) => !works(member))
+  const workforce = workforceOf(members)
+  const idle = members.filter((member) => !workforce.includes(member))
   const busy = members.length - idle.length
   if (idle.length === 0) return `${counted(busy, 'member does', 'members share')} the work`
   const names = listed(idle.map(({ id }) => id))

@@ -70,6 +70,6 @@ test('in Chromium: the first view names what is wrong with each node of a live f
   await expect.poll(() => page.locator(':focus').innerText()).toBe('wick-old')
   await dashboard.button('It won’t come back: forget it…').press('Enter')
   await dashboard.button('Forget wick-old').press('Enter')
-  await expect.poll(() => page.getByText('wick-old').count()).toBe(0)
+  await expect.poll(() => page.locator('.nodes').getByText('wick-old').count()).toBe(0)
   expect(visitor.complaints).toEqual([])
 }, 120_000)

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { faultOf } from '../../dashboard/data/fault.ts'
-import { compare } from '../../dashboard/data/merge.ts'
+import { compare, mergePatchOf } from '../../dashboard/data/merge.ts'
 
 test.each([
   ['', 1, 1, 'a value should'],
@@ -59,4 +59,15 @@ test.each([
   const { differences, both } = compare(before, theirs, mine)
   expect(both).toBeUndefined()
   expect(differences.map((one) => one.name)).toEqual([name])
+})
+
+test.each([
+  ['{"a":1,"b":null}', '{"a":1.50,"b":null}', '{"a":1.50}'],
+  ['{"a":1,"b":{"c":1,"d":2}}', '{"b":{"c":1}}', '{"a":null,"b":{"d":null}}'],
+  ['{"a":1}', '{"a":{},"b":[null]}', '{"a":{},"b":[null]}'],
+  ['{"a":1}', '{"a":null}', undefined],
+  ['{}', '{"a":{"b":null}}', undefined],
+  ['[1]', '{"a":1}', undefined],
+])('the merge patch from %s to %s is %s', (before, after, patch) => {
+  expect(mergePatchOf(before, after)).toBe(patch)
 })

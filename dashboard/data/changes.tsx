@@ -1,0 +1,89 @@
+import { useMemo, useState } from 'preact/hooks'
+import { cut, visible } from '../json.ts'
+import { dayAndTime } from '../time.ts'
+import { compare } from './merge.ts'
+
+/** Changed members that are shown before somebody asks for more, and after that. */
+const FIRST_CHANGES = 6
+const MAX_CHANGES = 500
+
+const VALUE_CHARACTERS = 80
+
+/** Of two long values, so many equal characters are shown before the first difference. */
+const CONTEXT_CHARACTERS = 16
+
+/** The author and the time of a version. */
+export interface Written {
+  readonly atMs: number
+  /** The node or offline client that took the write; empty for a pivot peer. */
+  readonly origin: string
+  /** The holder of the token. */
+  readonly by?: string | undefined
+  /** The node that took the write of an offline client. */
+  readonly via?: string | undefined
+}
+
+/** One of two versions that are compared. */
+export interface Side extends Written {
+  /** JSON; null for a delete, and left out if the node does not send it. */
+  readonly text?: string | null
+}
+
+/** `ada on shop3`, or `shop3`. */
+export function authorOf({ origin, by, via }: Written): string {
+  const node = via ?? (origin || 'a pivot peer')
+  const person = by ?? (via && 'a client')
+  return person ? `${visible(person)} on ${node}` : node
+}
+
+export function signatureOf(written: Written): string {
+  return `${authorOf(written)}, ${dayAndTime(written.atMs)}`
+}
+
+/** A member with its two values, cut so that the place where they differ is in sight. */
+export function changesOf(before: string | undefined, after: string | undefined) {
+  const empty = (other = '') => (other.trimStart().startsWith('{') ? '{}' : undefined)
+  const [old, fresh] = [before ?? empty(after), after ?? empty(before)]
+  const differences =
+    old === undefined || fresh === undefined
+      ? [{ name: '', theirs: old, mine: fresh }]
+      : compare(old, old, fresh).differences
+  return differences.map(({ name, theirs = '', mine = '' }) => {
+    let equal = 0
+    while (equal < mine.length && theirs[equal] === mine[equal]) equal++
+    const isLong = Math.max(theirs.length, mine.length) > VALUE_CHARACTERS
+    const start = isLong ? Math.max(0, equal - CONTEXT_CHARACTERS) : 0
+    const shown = (text: string) =>
+      (start > 0 ? '…' : '') + cut(text.slice(start), VALUE_CHARACTERS)
+    return { name: visible(name), before: shown(theirs), after: shown(mine) }
+  })
+}
+
+/** `price 8.12 → 5.25`, for each member that differs between two JSON texts. */
+export function Changes({ before, after }: { before: string; after: string }) {
+  const changes = useMemo(() => changesOf(before, after), [before, after])
+  const [most, setMost] = useState(FIRST_CHANGES)
+  if (changes.length === 0) return <span class="quiet">the same value</span>
+  return (
+    <span class="members">
+      {changes.slice(0, most).map((change) => (
+        <span key={change.name}>
+          <span class="quiet">{change.name} </span>
+          {change.before !== '' && <del>{change.before}</del>}
+          {change.before === '' ? 'added: ' : change.after === '' ? ' removed' : ' → '}
+          {change.after !== '' && <ins>{change.after}</ins>}{' '}
+        </span>
+      ))}
+      {changes.length > most && (
+        <button
+          type="button"
+          class="plain link"
+          disabled={most === MAX_CHANGES}
+          onClick={() => setMost(MAX_CHANGES)}
+        >
+          {changes.length - most} more
+        </button>
+      )}
+    </span>
+  )
+}

@@ -1,0 +1,65 @@
+import { counted } from '../../src/core/fleet/words.ts'
+import { termsOf } from '../../src/core/search.ts'
+import { Failure } from '../parts.tsx'
+import { dayAndTime } from '../time.ts'
+import type { Side } from './changes.tsx'
+import { Pager, PathLink, Search } from './controls.tsx'
+import { write } from './editor.tsx'
+import { type ListProps, useListing } from './listing.ts'
+import { Restore } from './restore.tsx'
+import { Sides } from './sides.tsx'
+
+/** `stands` is true if the path holds this value now. */
+type Contender = Side & { readonly stands?: boolean }
+
+/** A row of `GET /?api=conflicts`. */
+interface Conflict {
+  readonly atMs: number
+  readonly path: string
+  readonly winner: Contender
+  readonly loser: Contender
+  /** The version that the path holds now. */
+  readonly current?: string
+  readonly restorable: boolean
+}
+
+/** The writes that were made apart, each with the value that won and the value that was overruled. */
+export function Conflicts(props: ListProps) {
+  const { session, place } = props
+  const { value, error, reload } = useListing<{ conflicts: Conflict[]; total: number }>(
+    'conflicts',
+    props,
+  )
+  const { words } = termsOf(place.filter)
+  return (
+    <section class="panel finder" aria-labelledby="conflicts-title">
+      <h2 id="conflicts-title">Conflicts</h2>
+      <Search place={place} label="Search conflicts" hint="A path, or any other words" />
+      <p class="quiet summary">
+        {value && `${counted(value.total, 'conflict')} on this node. `}
+        Of two writes that were made apart, the later one wins.
+      </p>
+      {error && <Failure error={error} />}
+      <ul class="rows">
+        {value?.conflicts.map(({ atMs, path, winner, loser, current, restorable }) => (
+          <li key={`${atMs} ${path} ${loser.atMs}`}>
+            <PathLink {...{ path, place, words }} />
+            <span class="who">
+              {loser.stands ? 'restored; ' : winner.stands === false && 'changed since; '}
+              found at {dayAndTime(atMs)}
+            </span>
+            {restorable && !loser.stands && (
+              <Restore
+                path={path}
+                label={`Restore the overruled value of ${path}`}
+                restore={() => write(session, path, loser.text!, current).then(reload)}
+              />
+            )}
+            <Sides sides={[winner, loser]} />
+          </li>
+        ))}
+      </ul>
+      <Pager total={value?.total ?? 0} place={place} />
+    </section>
+  )
+}

@@ -1,0 +1,110 @@
+import { useEffect, useState } from 'preact/hooks'
+import { go, hashOf, type Place, placeOf } from '../place.ts'
+import { PAGE_ROWS } from './listing.ts'
+import { Marked } from './preview.tsx'
+
+/** The pause in typing after which the search begins. */
+const TYPING_MS = 250
+
+const PLAIN_INPUT = { autocapitalize: 'off', autocomplete: 'off', spellcheck: false } as const
+
+/** The search box of a list. */
+export function Search({ place, label, hint }: { place: Place; label: string; hint: string }) {
+  const [text, setText] = useState(place.filter)
+  const search = (jump: string): void =>
+    go({ ...placeOf(location.hash), filter: text, page: 1, jump }, true)
+  useEffect(() => setText(place.filter), [place.filter])
+  useEffect(() => {
+    if (text === place.filter) return undefined
+    const timer = setTimeout(() => search(''), TYPING_MS)
+    return () => clearTimeout(timer)
+  }, [text, place.filter])
+  return (
+    <form
+      role="search"
+      onSubmit={(event) => {
+        event.preventDefault()
+        search(place.show === '' ? 'yes' : '')
+      }}
+    >
+      <input
+        type="search"
+        aria-label={label}
+        placeholder={hint}
+        {...PLAIN_INPUT}
+        value={text}
+        onInput={({ currentTarget }) => setText(currentTarget.value)}
+      />
+    </form>
+  )
+}
+
+/** The search box at the top of the sections that have no list of entries. */
+export function QuickSearch() {
+  return (
+    <form
+      role="search"
+      class="quick"
+      onSubmit={(event) => {
+        event.preventDefault()
+        const filter = event.currentTarget.querySelector('input')!.value
+        location.hash = hashOf({ tab: 'data', filter, jump: 'yes' })
+      }}
+    >
+      <input
+        type="search"
+        aria-label="Find an entry"
+        placeholder="Find an entry"
+        {...PLAIN_INPUT}
+      />
+    </form>
+  )
+}
+
+export function Pager({ total, place }: { total: number; place: Place }) {
+  const pages = Math.max(1, Math.ceil(total / PAGE_ROWS))
+  if (pages === 1 && place.page === 1) return null
+  const to = (page: number): void => go({ ...place, page: Math.min(page, pages) })
+  return (
+    <nav class="actions pager" aria-label="Pages">
+      <button type="button" disabled={place.page <= 1} onClick={() => to(place.page - 1)}>
+        Previous
+      </button>
+      <span>
+        {place.page} of {pages}
+      </span>
+      <button type="button" disabled={place.page >= pages} onClick={() => to(place.page + 1)}>
+        Next
+      </button>
+    </nav>
+  )
+}
+
+/** Opens an entry beside its list. */
+export function PathLink({
+  path,
+  place,
+  words,
+}: {
+  path: string
+  place: Place
+  words: readonly string[]
+}) {
+  // A word may reach across the first slash.
+  const slash = words.some((word) => word.includes('/')) ? 0 : path.indexOf('/') + 1
+  return (
+    <a
+      class="path"
+      href={hashOf({ ...place, open: path })}
+      aria-current={path === place.open ? 'true' : undefined}
+      data-path={path}
+    >
+      <code>
+        <span class="quiet">
+          <Marked text={path.slice(0, slash)} words={words} />
+        </span>
+        <Marked text={path.slice(slash)} words={words} />
+      </code>
+    </a>
+  )
+}

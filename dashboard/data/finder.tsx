@@ -1,0 +1,79 @@
+import { useEffect } from 'preact/hooks'
+import { counted, countOf } from '../../src/core/fleet/words.ts'
+import { termsOf } from '../../src/core/search.ts'
+import { Failure } from '../parts.tsx'
+import { go, hashOf, type Place } from '../place.ts'
+import { useRights } from '../rights.ts'
+import type { Session } from '../session.ts'
+import type { Browsed } from './browse.ts'
+import { Pager, Search } from './controls.tsx'
+import { List } from './list.tsx'
+import { type Listing, useListing } from './listing.ts'
+
+export interface FinderProps {
+  readonly session: Session
+  readonly found: Listing<Browsed>
+  readonly place: Place
+  readonly compose: () => void
+}
+
+/** The search box and the entries that it finds. */
+export function Finder({ session, found, place, compose }: FinderProps) {
+  const mayWrite = useRights().mayAny('write')
+  const { value, error, isCurrent } = found
+  const result = isCurrent ? value : undefined
+  useEffect(() => {
+    if (place.jump === '' || result === undefined) return
+    const only = result.total === 1 ? result.entries[0]?.path : undefined
+    go({ ...place, jump: '', open: only ?? place.open }, true)
+  }, [place.jump, result])
+  return (
+    <section class="panel finder" aria-label="Entries">
+      <div class="find">
+        <Search place={place} label="Search entries" hint="Words, users/* or price<5" />
+        {mayWrite && (
+          <button type="button" onClick={compose}>
+            {termsOf(place.filter).globs.length > 0 ? 'Push…' : 'New…'}
+          </button>
+        )}
+      </div>
+      <p class="quiet summary" aria-live="polite">
+        {result ? summaryOf(result, place) : '…'}
+      </p>
+      {error && <Failure error={error} />}
+      {result?.total === 0 && place.filter !== '' && <DeletedMatches {...{ session, place }} />}
+      {value !== undefined && value.entries.length > 0 && (
+        <List lines={value.entries} place={place} />
+      )}
+      <Pager total={value?.total ?? 0} place={place} />
+    </section>
+  )
+}
+
+function summaryOf(
+  { total, held, groups, partlySearched }: Browsed,
+  { filter, group }: Place,
+): string {
+  if (held === 0) return 'Nothing is stored yet.'
+  if (filter === '') return counted(total, 'entry', 'entries')
+  const all = group === '' ? held : (groups.find(({ name }) => name === group)?.count ?? total)
+  const rest = partlySearched
+    ? `; ${counted(partlySearched, 'large value')} searched only in part`
+    : ''
+  return `${countOf(total)} of ${counted(all, 'entry', 'entries')} found${rest}`
+}
+
+/** Points to the deleted entries that a search without a result would have found. */
+function DeletedMatches({ session, place }: { session: Session; place: Place }) {
+  const { value, isCurrent } = useListing<{ total: number }>('deleted', {
+    session,
+    place,
+    change: 0,
+  })
+  if (!isCurrent || !value?.total) return null
+  return (
+    <a href={hashOf({ tab: 'data', show: 'deleted', filter: place.filter })}>
+      {counted(value.total, 'deleted entry matches', 'deleted entries match')}
+    </a>
+  )
+}

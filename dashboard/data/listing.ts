@@ -1,0 +1,47 @@
+import { useEffect, useRef, useState } from 'preact/hooks'
+import type { Place } from '../place.ts'
+import { type Loaded, useLoaded } from '../poll.ts'
+import type { Session } from '../session.ts'
+
+export const PAGE_ROWS = 50
+
+/** A list is read again only after a rest of so many times as long as it took. */
+const REST_FACTOR = 9
+
+export interface ListProps {
+  readonly session: Session
+  readonly place: Place
+  /** Changes whenever the data has changed. */
+  readonly change: unknown
+}
+
+export interface Listing<T> extends Loaded<T> {
+  /** False while the value answers an earlier search. */
+  readonly isCurrent: boolean
+  readonly reload: () => void
+}
+
+/** Reads a page of one of the lists of `GET /?api=`, and reads it again when the data changes. */
+export function useListing<T>(api: string, { session, place, change }: ListProps): Listing<T> {
+  const { filter, group, sort, node, page } = place
+  const search = new URLSearchParams({ api, filter, group, sort, node }).toString()
+  const latest = useRef(change)
+  latest.current = change
+  const [asked, setAsked] = useState({ change })
+  const { value, ...loaded } = useLoaded(async () => {
+    const startMs = performance.now()
+    const answer = await session.json<T>(`?${search}&page=${page}&limit=${PAGE_ROWS}`)
+    return { answer, search, asked, tookMs: performance.now() - startMs }
+  }, [session, search, page, asked])
+  const reload = (): void => setAsked({ change: latest.current })
+  // A slow search has to end before it is repeated, or a busy node would never show one.
+  const isAnswered =
+    (value?.asked === asked && value.search === search) || loaded.error !== undefined
+  const isDue = isAnswered && asked.change !== change
+  useEffect(() => {
+    if (!isDue) return undefined
+    const timer = setTimeout(reload, REST_FACTOR * (value?.tookMs ?? 0))
+    return () => clearTimeout(timer)
+  }, [isDue, asked])
+  return { ...loaded, value: value?.answer, isCurrent: value?.search === search, reload }
+}

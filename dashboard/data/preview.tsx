@@ -1,0 +1,70 @@
+import { cut, membersOf, visible } from '../json.ts'
+
+const MAX_MEMBERS = 3
+const VALUE_CHARACTERS = 70
+
+/** Characters of a long value that are shown before a word of the search. */
+const CONTEXT_CHARACTERS = 24
+
+/** The beginning of a value, as lists get it. */
+export interface Previewed {
+  /** The length of the JSON text. */
+  readonly characters?: number
+  /** Its beginning, exact to the digit. */
+  readonly text?: string
+  /** The place in a long value where the search found it. */
+  readonly excerpt?: string
+}
+
+/** A text with the words of a search marked. */
+export function Marked({ text, words }: { text: string; words: readonly string[] }) {
+  if (words.length === 0) return <>{visible(text)}</>
+  const escaped = words.map((word) => word.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&'))
+  const parts = text.split(new RegExp(`(${escaped.join('|')})`, 'iu')).map(visible)
+  return <>{parts.map((part, at) => (at % 2 === 1 ? <mark key={at}>{part}</mark> : part))}</>
+}
+
+export interface PreviewProps {
+  readonly value: Previewed
+  readonly words?: readonly string[]
+  /** True to leave out the members without a word. */
+  readonly hitsOnly?: boolean
+}
+
+/** The first members of a value, and those in which a search found its words. */
+export function Preview({ value, words = [], hitsOnly = false }: PreviewProps) {
+  const members = partsOf(value).filter(([name, text], at) => {
+    const isHit = words.some((word) => `${name} ${text}`.toLowerCase().includes(word))
+    return isHit || (!hitsOnly && at < MAX_MEMBERS)
+  })
+  return (
+    <span class="members">
+      {members.slice(0, 2 * MAX_MEMBERS).map(([name, text]) => (
+        <span key={name}>
+          <span class="quiet">
+            <Marked text={cut(name, VALUE_CHARACTERS)} words={words} />{' '}
+          </span>
+          <Marked text={around(text, words)} words={words} />{' '}
+        </span>
+      ))}
+    </span>
+  )
+}
+
+function partsOf({ text = '', excerpt }: Previewed): (readonly [name: string, text: string])[] {
+  if (excerpt !== undefined) return [['', `…${excerpt}…`]]
+  // A text that is cut still gives its whole members.
+  const members = text.startsWith('{') ? [...membersOf(text)] : []
+  if (members.length === 0) return [['', text]]
+  return members.map(([name, json]) => [
+    name,
+    json.startsWith('"') ? (JSON.parse(json) as string) : json,
+  ])
+}
+
+function around(text: string, words: readonly string[]): string {
+  const places = words.map((word) => text.toLowerCase().indexOf(word))
+  const start = (places.find((at) => at !== -1) ?? 0) - CONTEXT_CHARACTERS
+  const isCut = start > 0 && text.length > VALUE_CHARACTERS
+  return cut(isCut ? `…${text.slice(start)}` : text, VALUE_CHARACTERS)
+}

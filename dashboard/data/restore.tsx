@@ -1,0 +1,56 @@
+import { useState } from 'preact/hooks'
+import { Failure } from '../parts.tsx'
+import { useRights } from '../rights.ts'
+import { addressed, type RequestError, requestErrorOf, type Session } from '../session.ts'
+
+export interface RestoreProps {
+  readonly path: string
+  /** The name of the button for screen readers. */
+  readonly label: string
+  readonly restore: () => Promise<void>
+}
+
+/** A button that writes an earlier value again, for those who may write the path. */
+export function Restore({ path, label, restore }: RestoreProps) {
+  const [error, setError] = useState<RequestError>()
+  const [busy, setBusy] = useState(false)
+  if (!useRights().may('write', path)) return null
+  const click = (): void => {
+    setError(undefined)
+    setBusy(true)
+    restore()
+      .catch((thrown: unknown) => setError(requestErrorOf(thrown)))
+      .finally(() => setBusy(false))
+  }
+  return (
+    <>
+      <button type="button" class="restore" aria-label={label} disabled={busy} onClick={click}>
+        Restore
+      </button>
+      {error && <Failure error={error} />}
+    </>
+  )
+}
+
+/**
+ * Writes a version of the history again.
+ * @param current the version that the path must still hold; undefined: nothing
+ * @throws RequestError
+ */
+export async function restoreVersion(
+  session: Session,
+  path: string,
+  version: string,
+  current?: string,
+): Promise<void> {
+  await session.request(`_skerry/history/${addressed(path)}`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json', ...conditionOn(current) },
+    body: JSON.stringify({ restore: version }),
+  })
+}
+
+/** The header that lets a write pass only over that version; without one, only where nothing is stored. */
+export function conditionOn(version: string | undefined): Record<string, string> {
+  return version === undefined ? { 'if-none-match': '*' } : { 'if-match': `"${version}"` }
+}

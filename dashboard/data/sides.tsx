@@ -1,0 +1,46 @@
+import { changesOf, type Side, signatureOf } from './changes.tsx'
+
+const MAX_MEMBERS = 20
+
+const TITLES = ['Won', 'Overruled']
+
+/** The two versions of a conflict side by side, with the members in which they differ. */
+export function Sides({ sides }: { sides: readonly [winner: Side, loser: Side] }) {
+  const [left, right] = sides.map(({ text }) => text ?? undefined)
+  const changes = changesOf(left, right)
+  return (
+    <table class="sides">
+      <thead>
+        <tr>
+          <td />
+          {sides.map((side, at) => (
+            <th key={at} scope="col">
+              <b>{TITLES[at]}</b> {signatureOf(side)}
+            </th>
+          ))}
+        </tr>
+      </thead>
+      <tbody>
+        {changes.slice(0, MAX_MEMBERS).map(({ name, before, after }) => (
+          <tr key={name}>
+            <th scope="row">{name || 'value'}</th>
+            {[before, after].map((text, at) => (
+              <td key={at}>{text || <i class="quiet">{absenceOf(sides[at]!)}</i>}</td>
+            ))}
+          </tr>
+        ))}
+      </tbody>
+      {changes.length === 0 && (
+        <caption>No differing member is kept here: see the history of the entry.</caption>
+      )}
+      {changes.length > MAX_MEMBERS && (
+        <caption>and {changes.length - MAX_MEMBERS} more members</caption>
+      )}
+    </table>
+  )
+}
+
+function absenceOf(side: Side): string {
+  if (side.text === undefined) return 'not kept'
+  return side.text === null ? 'deleted' : 'not there'
+}

@@ -1,0 +1,58 @@
+import { elementsOf, membersOf } from '../json.ts'
+import { addressed, bodyOf, type Session } from '../session.ts'
+import type { Written } from './changes.tsx'
+
+/** Versions that are asked for at once. */
+const PAGE_VERSIONS = 20
+
+/** A version that a path holds or held. */
+export interface Version extends Written {
+  readonly version: string
+  /** `current`, `superseded` or `overruled`. */
+  readonly kind: string
+  /** True of the write that created the entry. */
+  readonly isFirst: boolean
+  /** JSON, exact to the digit; null for a delete. */
+  readonly data: string | null
+}
+
+export interface Versions {
+  /** The current one first, then by time, newest first. */
+  readonly versions: readonly Version[]
+  readonly hasOlder: boolean
+}
+
+/** Reads the first pages of a path's history. @throws RequestError */
+export async function versionsOf(session: Session, path: string, pages: number): Promise<Versions> {
+  const versions: Version[] = []
+  let next: string | undefined
+  do {
+    const from = next === undefined ? '' : `&before=${next}`
+    const response = await session.request(
+      `_skerry/history/${addressed(path)}?limit=${PAGE_VERSIONS}${from}`,
+    )
+    const page = membersOf(await bodyOf(response, () => response.text()))
+    versions.push(...elementsOf(page.get('versions') ?? '[]').map(versionIn))
+    next = page.get('next')
+  } while (next !== undefined && --pages > 0)
+  versions.sort(
+    (a, b) => Number(b.kind === 'current') - Number(a.kind === 'current') || b.atMs - a.atMs,
+  )
+  return { versions, hasOlder: next !== undefined }
+}
+
+function versionIn(json: string): Version {
+  const members = membersOf(json)
+  const text = (name: string) => JSON.parse(members.get(name) ?? '""') as string
+  const timeMs = (name: string) => Number(BigInt(members.get(name) ?? 0) / 1_000_000n)
+  return {
+    version: text('version'),
+    kind: text('kind'),
+    atMs: Math.max(timeMs('created'), timeMs('updated')),
+    origin: text('origin'),
+    by: text('by') || undefined,
+    via: text('via') || undefined,
+    isFirst: timeMs('updated') === 0,
+    data: members.get('deleted') === 'true' ? null : members.get('data')!,
+  }
+}

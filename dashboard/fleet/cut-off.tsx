@@ -1,0 +1,29 @@
+import { counted, listed } from '../../src/core/fleet/words.ts'
+import { hashOf } from '../place.ts'
+import { useRights } from '../rights.ts'
+import { dayAndTime } from '../time.ts'
+import { useFleet } from '../fleet-view.ts'
+
+/** Warns in every section that the data of this node may differ from that of the others. */
+export function CutOff() {
+  const { cutOffFrom, peers } = useFleet()
+  const mayRead = useRights().mayAny('read')
+  // The node that was reached last says since when, and lacks the changes that nobody else has.
+  const [last] = [...cutOffFrom].sort((a, b) => (b.sinceMs ?? 0) - (a.sinceMs ?? 0))
+  if (last === undefined) return null
+  const { id, sinceMs, missing = 0, more } = last
+  return (
+    <div class="banner warn" role="status">
+      <strong>
+        Cut off from {listed(cutOffFrom.map((node) => node.id))}
+        {sinceMs !== undefined && ` since ${dayAndTime(sinceMs)}`}
+      </strong>
+      {missing > 0 &&
+        `; ${more ? 'at least ' : ''}${counted(missing, 'change waits', 'changes wait')} here`}
+      .{' '}
+      {missing > 0 && mayRead && peers.includes(last) && (
+        <a href={hashOf({ tab: 'data', show: 'differences', node: id })}>See which</a>
+      )}
+    </div>
+  )
+}

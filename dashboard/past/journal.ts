@@ -1,0 +1,20 @@
+import type { JournalPage } from '../../src/core/fleet/journal.ts'
+import { type Loaded, useLoaded } from '../poll.ts'
+import type { Session } from '../session.ts'
+import { useFleet } from '../fleet-view.ts'
+
+/** The journal is read again after so long, and at once when a node changes its state. */
+const REFRESH_MS = 10_000
+
+/** @param range `&from=…&to=…`; empty for the last 24 hours, undefined to read nothing */
+export function useJournal(
+  session: Session,
+  range: string | undefined,
+): Loaded<JournalPage | undefined> {
+  const states = useFleet().nodes.map(({ state, disk }) => `${state} ${disk?.state}`)
+  return useLoaded(
+    async () =>
+      range === undefined ? undefined : session.json<JournalPage>(`?api=journal${range}`),
+    [session, range, states.join(), Math.floor(Date.now() / REFRESH_MS)],
+  )
+}

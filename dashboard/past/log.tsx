@@ -1,0 +1,44 @@
+import { useState } from 'preact/hooks'
+import { countOf } from '../../src/core/fleet/words.ts'
+import { visible } from '../json.ts'
+import { hashOf } from '../place.ts'
+import { useRights } from '../rights.ts'
+import { dayAndTime } from '../time.ts'
+import type { Happening } from './happenings.ts'
+
+/** The lines that a click on "more" adds. */
+const MORE_LINES = 50
+
+/** Lists happenings. Each time leads to the hours around it. */
+export function Log({ happenings, lines }: { happenings: readonly Happening[]; lines: number }) {
+  const [shown, setShown] = useState(lines)
+  const mayRead = useRights().mayAny('read')
+  return (
+    <>
+      <ol class="log">
+        {happenings.slice(0, shown).map(({ atMs, kind, subject, says }) => (
+          <li key={`${atMs} ${kind} ${subject}`}>
+            <a href={hashOf({ tab: 'fleet', at: String(atMs) })} title="Show the hours around it">
+              {dayAndTime(atMs)}
+            </a>
+            <span>
+              <strong>
+                {kind === 'conflicts' && mayRead ? (
+                  <a href="#data?show=conflicts">{subject}</a>
+                ) : (
+                  subject
+                )}
+              </strong>{' '}
+              {visible(says)}
+            </span>
+          </li>
+        ))}
+      </ol>
+      {happenings.length > shown && (
+        <button type="button" class="plain more-items" onClick={() => setShown(shown + MORE_LINES)}>
+          {countOf(happenings.length - shown)} earlier
+        </button>
+      )}
+    </>
+  )
+}
