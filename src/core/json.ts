@@ -41,7 +41,7 @@ export function splitMembers(text: string): Map<string, string> {
 export function membersIn(text: string): Map<string, string> {
   const members = new Map<string, string>()
   let at = skipSpace(text, skipSpace(text, 0) + 1)
-  while (text[at] !== '}') {
+  while (text[at] === '"') {
     const nameEnd = stringEnd(text, at)
     const name = nameIn(text, at, nameEnd)
     const start = skipSpace(text, skipSpace(text, nameEnd) + 1)
@@ -184,7 +184,7 @@ export function valueEnd(text: string, at: number): number {
     } else {
       at++
     }
-  } while (depth > 0)
+  } while (depth > 0 && at < text.length)
   return at
 }
 
@@ -192,6 +192,7 @@ export function valueEnd(text: string, at: number): number {
 export function stringEnd(text: string, at: number): number {
   for (;;) {
     at = text.indexOf('"', at + 1)
+    if (at === -1) return text.length
     let escapes = at
     while (text.charCodeAt(escapes - 1) === BACKSLASH) escapes--
     // A quote behind an odd number of backslashes is a character of the text.

@@ -115,3 +115,31 @@ test.each<Range>([
   // Each entry takes a millisecond, and a turn eight.
   expect(timer.mock.calls.length).toBeGreaterThanOrEqual(100)
 })
+
+test.each([10, 3_000_000])(
+  'many views follow in turns, also when writes of %i characters outrun them',
+  async (length) => {
+    const { env, state, watch } = await filled(1)
+    const watchers = Array.from({ length: 30 }, (_, n) => watch({ where: { n: { lt: n + 1 } } }))
+    await watchers.at(-1)!.frames(1)
+    let ms = 0
+    env.monotonicMs = () => ms++
+    for (let n = 1; n <= 5; n++) {
+      await state.set(`x/${n}`, '{"n":0}')
+      await state.set('other', `"${`${n}`.repeat(length)}"`)
+    }
+    const shown = () => new Set(watchers.map(({ copy }) => names(copy)))
+    expect(shown()).toEqual(new Set(['0']))
+    env.monotonicMs = () => 0
+    env.advance(0)
+    await expect.poll(shown).toEqual(new Set(['5 4 3 2 1 0']))
+    expect(watchers[0]!.texts.at(-1)).toContain(`"snapshot":${length > 10}`)
+  },
+)
+
+test('a text of a peer that is no JSON has no members', async () => {
+  const { store, state } = await filled(1)
+  const texts = ['{', '{"n', '{"n":', '{"n":[', '{"n":"', '{"n":x}', '{"\\x":1}', '{,', '']
+  await store.write(texts.map((text, n) => ({ path: `x/bad${n}`, decide: () => text })))
+  expect(await state.count('x/*', { where: { n: 0 } })).toEqual({ count: 1, source: 'index' })
+})

@@ -1,12 +1,12 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import fc from 'fast-check'
 import { expect, onTestFinished, test } from 'vitest'
 import { Watcher } from '../../sim/watcher.ts'
 import { type Entry, entryJson } from '../../src/core/entry.ts'
-import { machineEnv as env } from '../../src/server/machine/env.ts'
 import type { Range } from '../../src/state/reads/range.ts'
 import { State } from '../../src/state/state.ts'
 import type { Store } from '../../src/store/store.ts'
-import type { VirtualEnv } from '../../src/testing/env.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
 import { redisPlace } from '../redis/place.ts'
 import { RedisServer, whyNoRedis } from '../redis-server.ts'
 import { diskPlace, memoryPlace } from '../store/places.ts'
@@ -14,6 +14,23 @@ import { answer, anyData, anyRange, memberIn } from './oracle.ts'
 
 const RUNS = Number(process.env['FIND_RUNS'] ?? 4)
 const GLOB = 'x/*/*'
+
+/** Ends a turn after a few steps, so that writes come in the middle of all long work. */
+class BusyEnv extends VirtualEnv {
+  #ms = 0
+
+  override monotonicMs(): number {
+    return (this.#ms += 0.2)
+  }
+
+  override setTimer(delayMs: number, callback: () => void): () => void {
+    if (delayMs > 0) return super.setTimer(delayMs, callback)
+    const timer = setImmediate(callback)
+    return () => clearImmediate(timer)
+  }
+}
+
+const env = new BusyEnv()
 
 const anyWrites = (minLength: number) =>
   fc
@@ -71,7 +88,7 @@ async function play(store: Store, writer: Store, { glob, first, later, emptied, 
         }
       }),
     )
-    for (const writes of later) await writer.write(writes)
+    for (const writes of later) await writer.write(await nextTurn(writes))
     await Promise.all(asked.map(({ meanwhile }) => meanwhile))
     if (emptied !== undefined) await states[0]!.delete(emptied)
     for (const writes of later.toReversed()) await writer.write(writes)
@@ -126,9 +143,9 @@ test.for(['memory', 'SQLite', 'Redis', 'a store of a user'])(
         ? diskPlace()
         : memoryPlace())
     const options = { nodeId: 'a', deletesPerStep: 10 }
-    const writer = await place.open(env as VirtualEnv, options)
+    const writer = await place.open(env, options)
     const store = redis
-      ? await place.open(env as VirtualEnv, options)
+      ? await place.open(env, options)
       : kind === 'a store of a user'
         ? minimal(writer)
         : writer

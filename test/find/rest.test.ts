@@ -142,7 +142,9 @@ test('a plain WebSocket takes the same query', async () => {
   const [frame] = (await once(socket, 'message')) as [Buffer]
   socket.close()
   expect(names((JSON.parse(String(frame)) as { data: unknown }).data)).toBe('sencha')
-  await expect(once(new WebSocket(`${address}?limit=0`), 'open')).rejects.toThrow('400')
+  for (const limit of [0, 10_001]) {
+    await expect(once(new WebSocket(`${address}?limit=${limit}`), 'open')).rejects.toThrow('400')
+  }
 })
 
 /** Hides coffee, and the stock of all others. */
@@ -169,7 +171,7 @@ test.each<Filter<Article>>([
   )
   await expect.poll(() => watches.map(({ value }) => names(value))).toEqual(['', 'sencha assam'])
   await state.set('articles/oolong', { group: 'tea', stock: 1 })
-  expect(watches.map(({ value }) => names(value))).toEqual(['', 'oolong sencha'])
+  await expect.poll(() => watches.map(({ value }) => names(value))).toEqual(['', 'oolong sencha'])
 })
 
 test('a query needs the right to read its glob, and an index of a wider one shows no more', async () => {

@@ -14,6 +14,7 @@ import type { Session } from '../access/sessions.ts'
 import { closeReason } from './reason.ts'
 import { RENEWAL_HEADER, renewalIn } from './renewal.ts'
 import type { SubscriptionRequest } from './socket.ts'
+import { assertWatchable } from '../../state/live/live.ts'
 import { queryOf } from '../../state/reads/range.ts'
 import { rangeOf } from '../rest/query.ts'
 
@@ -155,7 +156,8 @@ export class Upgrades {
       this.#targets.assertOpen(pattern)
       const query = targetQuery(upgrade.request.url!)
       const version = query.get('v') ?? undefined
-      const range = isGlob(pattern) ? queryOf(rangeOf(pattern, query)).options : {}
+      const range = isGlob(pattern) ? rangeOf(pattern, query) : {}
+      if (isGlob(pattern)) assertWatchable(pattern, queryOf(range))
       this.#accept(this.#clients, upgrade, (socket) =>
         this.#targets.subscribe(socket, upgrade.stream, { pattern, version, range, principal }),
       )

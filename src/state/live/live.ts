@@ -1,7 +1,7 @@
-import type { Entry } from '../../core/entry.ts'
+import { type Entry, sizeOf } from '../../core/entry.ts'
 import type { CancelTimer, Env } from '../../core/env.ts'
 import { SkerryError, skerryError } from '../../core/errors.ts'
-import { intersect, isGlob } from '../../core/path.ts'
+import { intersect, isGlob, matches } from '../../core/path.ts'
 import { Turns } from '../../core/turns.ts'
 import type { Query } from '../../core/query/query.ts'
 import { invalidRange } from '../../core/query/words.ts'
@@ -16,6 +16,7 @@ import { View } from './view.ts'
 import type { StateOptions } from '../options.ts'
 import { listName } from '../reads/range.ts'
 import type { Search } from '../reads/search.ts'
+import { Backlog, stepOf } from './backlog.ts'
 import { Router } from './router.ts'
 import { WindowDrained } from './window.ts'
 import { wholeWindow, WindowReader } from './window-reader.ts'
@@ -28,6 +29,12 @@ const MAX_LINGERING = 64
 
 /** A view with a limit holds at least so many entries behind it. */
 const RESERVE = 32
+
+/** The highest limit of a view, whose entries are sorted in one go. */
+const MAX_LIMIT = 10_000
+
+/** Views of queries are read anew once they are behind by so many characters of changes. */
+const MAX_BACKLOG = 8 * 1024 * 1024
 
 /** How many watch a path or glob. */
 export interface PatternSubscribers {
@@ -48,11 +55,16 @@ export class Live {
   readonly #maxCharacters: number
   readonly #byPath = new Map<string, View>()
   readonly #byGlob = new Map<string, View>()
+  readonly #byQuery = new Map<string, View>()
+  /** Commits on their way to the views of queries, of which one change may concern thousands. */
+  readonly #backlog: Backlog
   readonly #router = new Router()
   readonly #windows: WindowReader
   readonly #lingering = new Map<View, CancelTimer>()
   readonly #unwatch: () => void
   readonly #versionSuffix: string
+  /** True while commits are left out, since the views of queries are about to be read anew. */
+  #isOverrun = false
   #lastVersion = 0n
   #collapses = 0
 
@@ -62,6 +74,7 @@ export class Live {
     search: Search,
   ) {
     this.#maxCharacters = maxWatchedCharacters
+    this.#backlog = new Backlog(env)
     this.#windows = new WindowReader(search, env, maxWatchedCharacters)
     this.#store = store
     this.#rules = rules
@@ -73,7 +86,7 @@ export class Live {
 
   /** How many patterns have a view now. */
   get size(): number {
-    return this.#byPath.size + this.#byGlob.size
+    return this.#byPath.size + this.#byGlob.size + this.#byQuery.size
   }
 
   /** How often a slow subscriber got a snapshot in the place of patches. */
@@ -83,7 +96,7 @@ export class Live {
 
   /** How many watch what. */
   *subscriptions(): Iterable<PatternSubscribers> {
-    for (const views of [this.#byPath, this.#byGlob]) {
+    for (const views of [this.#byPath, this.#byGlob, this.#byQuery]) {
       for (const { pattern, subscribers } of views.values()) {
         if (subscribers > 0) yield { pattern, subscribers }
       }
@@ -98,10 +111,9 @@ export class Live {
     query: Query,
   ): Subscription {
     const name = listName(pattern, query)
-    if (name !== pattern && !isGlob(pattern))
-      invalidRange('glob', pattern, 'a path takes no options')
+    if (name !== pattern) assertWatchable(pattern, query)
     const asked = { pattern, name, query: name === pattern ? undefined : query }
-    const view = this.#views(pattern).get(name) ?? this.#open(asked)
+    const view = this.#views(asked).get(name) ?? this.#open(asked)
     this.#lingering.get(view)?.()
     this.#lingering.delete(view)
     const left = (): void => this.#rules.presence('onUnsubscribe', pattern)
@@ -114,13 +126,18 @@ export class Live {
   /** Ends every subscription. */
   close(): void {
     this.#unwatch()
-    for (const view of [...this.#byPath.values(), ...this.#byGlob.values()]) {
+    for (const view of [
+      ...this.#byPath.values(),
+      ...this.#byGlob.values(),
+      ...this.#byQuery.values(),
+    ]) {
       this.#drop(view)
       view.end('stopped')
     }
   }
 
-  #views(pattern: string): Map<string, View> {
+  #views({ pattern, query }: Pick<View, 'pattern' | 'query'>): Map<string, View> {
+    if (query !== undefined) return this.#byQuery
     return isGlob(pattern) ? this.#byGlob : this.#byPath
   }
 
@@ -132,10 +149,9 @@ export class Live {
       abandoned: (abandoned) => this.#linger(abandoned),
       collapsed: () => this.#collapses++,
     })
-    this.#views(pattern).set(name, view)
+    this.#views(asked).set(name, view)
     // A read filter may show other values than the router sees.
-    if (isGlob(pattern))
-      this.#router.add(view, this.#rules.reader(pattern) === undefined ? query : undefined)
+    if (query) this.#router.add(view, this.#rules.reader(pattern) === undefined ? query : undefined)
     // The view follows the feed from this very turn on, and the listing shows this turn or a later one.
     this.#fill(view).catch((error: unknown) => this.#fail(view, reasonOf(error)))
     return view
@@ -156,6 +172,7 @@ export class Live {
     const reader = this.#rules.reader(view.pattern)
     for (let reserve = Math.max(RESERVE, query.limit); this.#isOpen(view);) {
       const window = await this.#windows.read(view.pattern, query, reserve)
+      await this.#backlog.passed()
       // Adding up all views takes long, so it is left out for a list that is small for their number.
       const isSmall = window.characters < this.#maxCharacters / (16 * this.size)
       if (
@@ -175,14 +192,16 @@ export class Live {
   }
 
   #isOpen(view: View): boolean {
-    return this.#views(view.pattern).get(view.name) === view
+    return this.#views(view).get(view.name) === view
   }
 
   async #fillWhole(view: View): Promise<void> {
     for (let isFilled = false; !isFilled;) {
       const listing = await this.#list(view.pattern)
+      const contents = await this.#contents(view, listing)
+      if (view.query) await this.#backlog.passed()
       // Much of what it lists may be deleted meanwhile: then it is needed once more.
-      isFilled = view.fill(listing.seq, await this.#contents(view, listing))
+      isFilled = view.fill(listing.seq, contents)
     }
   }
 
@@ -206,7 +225,7 @@ export class Live {
   /** About how many characters all views hold. */
   get #characters(): number {
     let characters = 0
-    for (const views of [this.#byPath, this.#byGlob]) {
+    for (const views of [this.#byPath, this.#byGlob, this.#byQuery]) {
       for (const view of views.values()) characters += view.characters
     }
     return characters
@@ -240,35 +259,66 @@ export class Live {
     this.#lingering.get(view)?.()
     this.#lingering.delete(view)
     this.#router.delete(view)
-    if (this.#isOpen(view)) this.#views(view.pattern).delete(view.name)
+    if (this.#isOpen(view)) this.#views(view).delete(view.name)
   }
 
-  #commit({ changes, seq, deleted = [], rewound, summarized }: Commit): void {
-    if (this.size === 0) return
-    if (rewound) this.#refillAll()
-    for (const glob of deleted) this.#delete(glob)
-    const touched = new Map<View, Map<string, Entry | undefined>>()
+  #commit(commit: Commit): void {
+    if (this.#byQuery.size > 0) this.#enqueue(commit)
+    if (this.#byPath.size + this.#byGlob.size === 0) return
+    const { changes, seq, deleted, rewound } = commit
+    if (rewound || deleted) {
+      for (const view of [...this.#byPath.values(), ...this.#byGlob.values()])
+        this.#sweep(view, commit)
+    }
+    const touched: Touched = new Map()
     for (const { entry, before, after } of changes) {
       // A deferred version changes nothing that readers see.
       if (before === after) continue
       const { path } = entry
-      const note = (view: View): void => {
-        let noted = touched.get(view)
-        if (noted === undefined) touched.set(view, (noted = new Map<string, Entry | undefined>()))
-        noted.set(path, after)
-      }
       const exact = this.#byPath.get(path)
-      if (exact !== undefined) note(exact)
-      if (summarized) this.#router.byPath(path, note)
-      else for (const version of [before, after]) if (version) this.#router.byEntry(version, note)
+      if (exact !== undefined) note(touched, exact, path, after)
+      for (const [glob, view] of this.#byGlob)
+        if (matches(glob, path)) note(touched, view, path, after)
     }
     for (const [view, noted] of touched) this.#tell(view, () => view.change(seq, noted))
   }
 
-  #refillAll(): void {
-    for (const view of [...this.#byPath.values(), ...this.#byGlob.values()]) {
-      this.#refill(view)
+  #enqueue(commit: Commit): void {
+    if (this.#isOverrun) return
+    if (this.#backlog.weight <= MAX_BACKLOG) {
+      const weight = commit.changes.reduce(
+        (sum, { entry, before }) => sum + sizeOf(entry) + (before ? sizeOf(before) : 0),
+        0,
+      )
+      return this.#backlog.add(this.#route(commit), weight)
     }
+    this.#isOverrun = true
+    const refillAll = (): void => {
+      this.#isOverrun = false
+      for (const view of this.#byQuery.values()) this.#refill(view)
+    }
+    this.#backlog.add(stepOf(refillAll), 0)
+  }
+
+  /** Takes a commit to the views of queries, step by step. */
+  *#route(commit: Commit): Iterable<void> {
+    if (this.#isOverrun) return
+    const { changes, seq, deleted, rewound, summarized } = commit
+    const views = this.#byQuery
+    if (rewound || deleted) for (const view of views.values()) yield this.#sweep(view, commit)
+    const touched: Touched = new Map()
+    for (const { entry, before, after } of changes) {
+      if (before === after) continue
+      const touch = (view: View): void => note(touched, view, entry.path, after)
+      if (summarized) {
+        for (const view of views.values()) if (matches(view.pattern, entry.path)) yield touch(view)
+      } else {
+        for (const version of [before, after])
+          if (version) yield* this.#router.byEntry(version, touch)
+      }
+      yield
+    }
+    for (const [view, noted] of touched) yield this.#tell(view, () => view.change(seq, noted))
   }
 
   #refill(view: View): void {
@@ -276,11 +326,11 @@ export class Live {
       this.#fill(view).catch((error: unknown) => this.#fail(view, reasonOf(error)))
   }
 
-  /** All that the glob matches is gone. */
-  #delete(glob: string): void {
-    for (const view of [...this.#byPath.values(), ...this.#byGlob.values()]) {
-      if (intersect(glob, view.pattern) === undefined) continue
-      this.#tell(view, () => view.delete(glob))
+  /** Takes the part of a commit that names no paths: lost data, and emptied globs. */
+  #sweep(view: View, { rewound, deleted = [] }: Commit): void {
+    if (rewound) this.#refill(view)
+    for (const glob of deleted) {
+      if (intersect(glob, view.pattern) !== undefined) this.#tell(view, () => view.delete(glob))
     }
   }
 
@@ -306,6 +356,19 @@ export class Live {
     this.#lastVersion = now > this.#lastVersion ? now : this.#lastVersion + 1n
     return this.#lastVersion.toString(16).padStart(16, '0') + this.#versionSuffix
   }
+}
+
+/** The changes of one commit, by view. */
+type Touched = Map<View, Map<string, Entry | undefined>>
+
+function note(touched: Touched, view: View, path: string, after: Entry | undefined): void {
+  touched.set(view, (touched.get(view) ?? new Map<string, Entry | undefined>()).set(path, after))
+}
+
+/** @throws SKERRY_RANGE_INVALID */
+export function assertWatchable(pattern: string, { options: { limit = 0 } }: Query): void {
+  if (!isGlob(pattern)) invalidRange('glob', pattern, 'a path takes no options')
+  if (limit > MAX_LIMIT) invalidRange('limit', limit, `a watch takes at most ${MAX_LIMIT}`)
 }
 
 function reasonOf(error: unknown): EndReason {

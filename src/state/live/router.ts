@@ -20,7 +20,7 @@ interface Route {
   readonly keys: readonly Key[]
 }
 
-/** Finds the views of globs that an entry belongs to. Any number of views for values of one member cost one look-up. */
+/** Finds the views of queries that an entry belongs to. Any number of views for values of one member cost one look-up. */
 export class Router {
   readonly #tables = new Map<string, Table>()
   readonly #routes = new Map<View, Route>()
@@ -56,19 +56,15 @@ export class Router {
     if (views.size === 0) this.#tables.delete(route.name)
   }
 
-  /** Shows the views whose conditions this version of an entry meets. */
-  byEntry(entry: Entry, visitor: (view: View) => void): void {
+  /** Shows the views whose conditions this version of an entry meets. It takes a step for each view that it tests. */
+  *byEntry(entry: Entry, visitor: (view: View) => void): Iterable<void> {
     const fields = fieldsOf(entry)
     for (const { glob, member, views } of this.#tables.values()) {
       if (!matches(glob, entry.path)) continue
       for (const view of views.get(member === undefined ? undefined : fields(member)) ?? []) {
         if (this.#routes.get(view)!.query?.accepts(entry, fields) !== false) visitor(view)
+        yield
       }
     }
-  }
-
-  /** Shows all views that may hold the path. */
-  byPath(path: string, visitor: (view: View) => void): void {
-    for (const view of this.#routes.keys()) if (matches(view.pattern, path)) visitor(view)
   }
 }

@@ -13,7 +13,6 @@ interface Statement {
   iterate(...values: Row): IterableIterator<Row>
   run(...values: Row): { readonly changes: number | bigint }
   columns(): { readonly name: string }[]
-  readonly sourceSQL: string
   setReturnArrays(isOn: boolean): void
   setReadBigInts(isOn: boolean): void
 }

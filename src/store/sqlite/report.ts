@@ -4,6 +4,8 @@ import { messageOf, skerryErrorFrom } from '../../core/errors.ts'
 import { connect, type Row } from './driver.ts'
 import { DATABASE } from './schema.ts'
 
+const QUOTES_AND_COMMENTS = /'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|--.*|\/\*[^]*?\*\//g
+
 /**
  * Runs one SQL statement on the database of a running or stopped node, read-only and on one snapshot. Rights and read
  * filters don't apply. It holds up the event loop, so don't call it in the process of a node.
@@ -17,8 +19,8 @@ export function* readSql(data: string, sql: string): Generator<Row, void> {
   try {
     const statement = connection.database.prepare(sql)
     // SQLite would ignore the rest.
-    const rest = sql.slice(statement.sourceSQL.length).replace(/--.*|\/\*[^]*?\*\/|[\s;]/g, '')
-    if (rest !== '') throw new Error('another one follows it')
+    if (/;\s*[^;\s]/.test(sql.replace(QUOTES_AND_COMMENTS, '')))
+      throw new Error('another one follows it')
     yield statement.columns().map(({ name }) => name)
     yield* connection.rows(sql)
   } catch (error) {

@@ -1,0 +1,45 @@
+import type { Env } from '../../core/env.ts'
+import { Turns } from '../../core/turns.ts'
+
+interface Job {
+  /** Does one step with each item. */
+  readonly steps: Iterable<unknown>
+  readonly weight: number
+}
+
+/** Does jobs in their order: at once as far as one turn of the event loop allows, and the rest in later turns. */
+export class Backlog {
+  /** The weight of all unfinished jobs. */
+  weight = 0
+  readonly #env: Env
+  readonly #jobs: Job[] = []
+
+  constructor(env: Env) {
+    this.#env = env
+  }
+
+  /** @param steps must not throw */
+  add(steps: Iterable<unknown>, weight: number): void {
+    this.weight += weight
+    if (this.#jobs.push({ steps, weight }) === 1) void this.#run()
+  }
+
+  /** Resolves once the jobs so far are done. */
+  passed(): Promise<void> {
+    return new Promise((resolve) => this.add(stepOf(resolve), 0))
+  }
+
+  async #run(): Promise<void> {
+    const turns = new Turns(this.#env)
+    for (let [job] = this.#jobs; job !== undefined; [job] = this.#jobs) {
+      const steps = job.steps[Symbol.iterator]()
+      while (steps.next().done !== true) if (turns.isOver) await turns.next()
+      this.weight -= this.#jobs.shift()!.weight
+    }
+  }
+}
+
+/** A job of one step. */
+export function* stepOf(step: () => void): Iterable<void> {
+  yield step()
+}
