@@ -30,6 +30,7 @@ export function stateOn(
     maxDataCharacters: bodyLimitBytes,
     maxWatchedCharacters: getHeapStatistics().heap_size_limit / HEAP_PER_WATCHED_CHARACTER,
     index: options.index,
+    unique: options.unique,
     maxIndexBytes: getHeapStatistics().heap_size_limit * HEAP_FOR_INDEXES,
     filters,
     merge: options.merge,

@@ -18,6 +18,7 @@ import { Queries } from './reads/queries.ts'
 import { Search } from './reads/search.ts'
 import type { IndexStatus } from './indexes/index.ts'
 import { Indexes } from './indexes/indexes.ts'
+import { Uniqueness } from './indexes/uniqueness.ts'
 import { PathIndex } from './reads/path-index.ts'
 import { type DeletedPath, Inspector } from './reads/inspector.ts'
 import type { HistoryOptions, PathVersions } from './reads/history-reader.ts'
@@ -60,6 +61,7 @@ export class State extends Queries {
   readonly #writer: Writer
   readonly #rules: Rules
   readonly #indexes: Indexes
+  readonly #uniqueness: Uniqueness
   readonly #paths: PathIndex
   readonly #keepers: readonly Evictor[]
   #unfollow: () => void = () => undefined
@@ -78,13 +80,14 @@ export class State extends Queries {
     this.#store = store
     this.#rules = rules
     this.#indexes = indexes
+    const uniqueness = (this.#uniqueness = new Uniqueness(store, indexes))
     this.#versions = new Versions(env.hash)
     this.#paths = new PathIndex(store, env)
-    const parts = { store, env, versions: this.#versions, rules: this.#rules }
+    const parts = { store, env, uniqueness, versions: this.#versions, rules: this.#rules }
     this.#planner = new Planner({ ...parts, maxDataCharacters, merge: options.merge })
     this.inspector = new Inspector(parts, search)
     const { committer = new LoneCommitter(store) } = options
-    this.#writer = new Writer({ ...parts, planner: this.#planner, committer })
+    this.#writer = new Writer({ ...parts, store: uniqueness, planner: this.#planner, committer })
     this.#live = new Live(options, this.#rules, search)
     this.#keepers = this.#rules.terms().map((term) => new Evictor(term, { store, env, report }))
     if (this.#rules.followsChanges || this.#keepers.length > 0) this.#follow(store)
@@ -287,7 +290,7 @@ export class State extends Queries {
    * @throws SKERRY_REQUEST_INVALID for a client or stamps that can't be; SKERRY_WRITE_FAILED
    */
   async deliver(client: string, writes: readonly DeliveryItem[]): Promise<DeliveryResult[]> {
-    const results = await deliver(this.#store, this.#planner, client, writes)
+    const results = await deliver(this.#uniqueness, this.#planner, client, writes)
     for (const path of writtenPaths(writes, results)) this.#rules.afterWrite(path)
     return results
   }

@@ -1,5 +1,15 @@
 /** The rows of the table of errors of unique members, and of reports. */
 export const findErrors = {
+  VALUE_TAKEN: {
+    status: 409,
+    message: (glob: string, member: string) =>
+      `another entry of '${glob}' has this '${member}'; use another value, or change that entry first`,
+  },
+  INDEX_UNAVAILABLE: {
+    status: 503,
+    message: (glob: string, state: string) =>
+      `unique members of '${glob}' can't be checked while its index is '${state}'; try again, and see the status of the node`,
+  },
   SQL_FAILED: {
     status: 400,
     message: (why: string) =>

@@ -80,6 +80,13 @@ export interface FleetStatus {
     }[]
   }
   readonly events?: { readonly underReplicated: number }
+  readonly indexes?: readonly {
+    readonly pattern: string
+    readonly state: string
+    readonly error?: string
+    readonly duplicateCount: number
+    readonly duplicates: readonly { readonly member: string; readonly paths: readonly string[] }[]
+  }[]
   readonly unshared?: readonly {
     readonly below: string
     readonly count: number

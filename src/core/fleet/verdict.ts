@@ -1,3 +1,4 @@
+import { indexItems } from './indexes.ts'
 import { type FleetNode, type FleetStatus, isBehind, type Survey, surveyOf } from './survey.ts'
 import { troublesOf } from './troubles.ts'
 import { clockWords, counted, countOf, listed, spanOf } from './words.ts'
@@ -36,6 +37,7 @@ export const ITEM_KINDS = [
   'unshared',
   'damaged',
   'withheld',
+  'index',
   'relocation',
   'undeliverable',
   'replaced',
@@ -248,6 +250,7 @@ function statusItems({ status }: Context): Item[] {
     ...refusedWriteItems(status),
     ...deferredItems(status),
     ...unsharedItems(status),
+    ...indexItems(status),
     ...withheldItems(status),
     ...relocationItems(status),
     ...items.filter((item) => item !== false),

@@ -164,6 +164,11 @@ const data = group('Data', {
     text: 'Member of the data to [index](find.md#indexes) for the entries of a glob, such as `articles/*=barcode`.',
     default: {},
   },
+  unique: {
+    kind: membersByGlob,
+    text: 'Member whose value must be [unique](find.md#unique-members) among the entries of a glob, such as `users/*=email`.',
+    default: {},
+  },
   filters: {
     kind: value<Filters>('filters by path or glob', isObject),
     text: '[Filters and hooks](filters.md) by path or glob.',

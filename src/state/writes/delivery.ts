@@ -28,7 +28,7 @@ interface Prepared {
 
 /** See `State.deliver`. */
 export async function deliver(
-  store: EntryStore,
+  store: Pick<EntryStore, 'deliver'>,
   planner: Planner,
   client: string,
   items: readonly DeliveryItem[],
@@ -92,7 +92,7 @@ interface Batch {
 }
 
 async function deliverBatch(
-  store: EntryStore,
+  store: Pick<EntryStore, 'deliver'>,
   planner: Planner,
   { origin, writes }: Batch,
 ): Promise<DeliveryResult[]> {
@@ -115,7 +115,7 @@ async function deliverBatch(
 
 /** Delivers a client's batch. A decision that throws undoes the whole call to the store. */
 async function deliverAtomically(
-  store: EntryStore,
+  store: Pick<EntryStore, 'deliver'>,
   planner: Planner,
   { origin, writes }: Batch,
 ): Promise<DeliveryResult> {

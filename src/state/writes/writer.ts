@@ -16,7 +16,7 @@ import type { Plan, Planner, WriteRequest, WriteResult } from './writing.ts'
 
 /** What writes go through. */
 export interface WriterParts {
-  readonly store: EntryStore
+  readonly store: Pick<EntryStore, 'write'>
   readonly planner: Planner
   readonly rules: Rules
   readonly committer: Committer

@@ -9,6 +9,7 @@ import type { EntryStore } from '../../store/entry-store.ts'
 import type { Decide, Write, Writer, Written } from '../../store/store.ts'
 import { applyMergePatch, mergeData } from './merge.ts'
 import { applyOperations } from './operations.ts'
+import type { Uniqueness } from '../indexes/uniqueness.ts'
 import type { Rules } from '../rules/rules.ts'
 import { Rewriting } from './rewriting.ts'
 import { type Condition, isUnconditional, type Versions } from './version.ts'
@@ -58,6 +59,7 @@ export interface PlannerOptions {
   readonly env: Env
   readonly versions: Versions
   readonly rules: Rules
+  readonly uniqueness: Uniqueness
   readonly maxDataCharacters: number
   /** As in `StateOptions`. */
   readonly merge?: readonly string[] | undefined
@@ -69,16 +71,19 @@ export class Planner {
   readonly #env: Env
   readonly #versions: Versions
   readonly #rules: Rules
+  readonly #uniqueness: Uniqueness
   readonly #maxDataCharacters: number
   readonly #merge: readonly string[]
   #suffix = { epoch: '', digits: '' }
 
-  constructor({ store, env, versions, rules, maxDataCharacters, merge = [] }: PlannerOptions) {
+  constructor(options: PlannerOptions) {
+    const { store, env, versions, rules, uniqueness, maxDataCharacters, merge = [] } = options
     this.#merge = merge
     this.#store = store
     this.#env = env
     this.#versions = versions
     this.#rules = rules
+    this.#uniqueness = uniqueness
     this.#maxDataCharacters = maxDataCharacters
   }
 
@@ -244,6 +249,7 @@ export class Planner {
   #admitted(path: string, data: string, by: Writer | undefined): string {
     const admitted = this.#rules.write(path, data, by)
     this.#assertSize(admitted)
+    this.#uniqueness.claim(path, admitted)
     return admitted
   }
 

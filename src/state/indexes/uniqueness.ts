@@ -1,0 +1,157 @@
+import type { Entry } from '../../core/entry.ts'
+import { skerryError } from '../../core/errors.ts'
+import { matches } from '../../core/path.ts'
+import { fieldsOf } from '../../core/query/fields.ts'
+import { keyJson } from '../../core/query/key.ts'
+import type {
+  Decide,
+  Delivered,
+  Delivery,
+  EntryStore,
+  Write,
+  Written,
+} from '../../store/entry-store.ts'
+import { type Index, isClaimable } from './index.ts'
+import type { Indexes } from './indexes.ts'
+
+/** A value that a write takes. The index shows it only after the commit. */
+interface Claim {
+  /** Glob, member and value. */
+  readonly name: string
+  readonly path: string
+}
+
+/** The claims of one call of the store, by path. Within the call they count instead of the path's row in the index. */
+type Call = Map<string, readonly Claim[]>
+
+/** A write while the store decides on it. */
+interface Decision {
+  readonly call: Call
+  held?: Entry | undefined
+  /** The path of its claims. */
+  path?: string
+}
+
+/**
+ * Keeps the values of unique members apart. Writes reach the store through it, and claim their values while they are
+ * decided. A value that one call gives up is free for other calls only after the commit, since that may fail.
+ */
+export class Uniqueness implements Pick<EntryStore, 'write' | 'deliver'> {
+  readonly #store: EntryStore
+  readonly #indexes: Indexes
+  readonly #unique: readonly Index[]
+  /** The claims of all calls under way, by name. */
+  readonly #taken = new Map<string, Set<Claim>>()
+  #deciding: Decision | undefined
+
+  constructor(store: EntryStore, indexes: Indexes) {
+    this.#store = store
+    this.#indexes = indexes
+    this.#unique = indexes.all.filter(({ definition }) => definition.unique.length > 0)
+  }
+
+  write(writes: readonly Write[]): Promise<Written[]> {
+    return this.#submit(writes, (guarded) => this.#store.write(guarded))
+  }
+
+  deliver(origin: string, deliveries: readonly Delivery[]): Promise<Delivered[]> {
+    return this.#submit(deliveries, (guarded) => this.#store.deliver(origin, guarded))
+  }
+
+  /**
+   * Claims the values of the write that is being decided.
+   * @throws SKERRY_VALUE_TAKEN, SKERRY_INDEX_UNAVAILABLE
+   */
+  claim(path: string, data: string): void {
+    const decision = this.#deciding
+    if (decision === undefined) return
+    const { call, held } = decision
+    // A store that tries a push again mints another path.
+    if (decision.path !== undefined) this.#hold(call, decision.path, [])
+    const [fields, before] = [fieldsOf({ path, data }), held && fieldsOf(held)]
+    const claims: Claim[] = []
+    for (const { definition, state, rows } of this.#unique) {
+      const { pattern, unique } = definition
+      for (const member of matches(pattern, path) ? unique : []) {
+        const key = fields(member)
+        if (!isClaimable(key)) continue
+        const claim = { name: `${pattern}\n${member}\n${keyJson(key)}`, path }
+        claims.push(claim)
+        // Duplicates that came from other nodes can still be edited.
+        if (key === before?.(member)) continue
+        if (state !== 'ready') throw skerryError('INDEX_UNAVAILABLE', pattern, state)
+        if (this.#isTaken(call, claim, rows.holders(member, key)))
+          throw skerryError('VALUE_TAKEN', pattern, member)
+      }
+    }
+    decision.path = path
+    this.#hold(call, path, claims)
+  }
+
+  #submit<W extends Write | Delivery, T>(
+    writes: readonly W[],
+    submit: (writes: readonly W[]) => Promise<T>,
+  ): Promise<T> {
+    const concerned = this.#unique.filter(({ definition: { pattern } }) =>
+      writes.some(({ path }) => matches(pattern, typeof path === 'string' ? path : path(0n))),
+    )
+    if (concerned.length === 0) return submit(writes)
+    const call: Call = new Map()
+    const guarded = writes.map((write) => ({ ...write, decide: this.#guard(call, write) }))
+    return this.#during(concerned, () => submit(guarded)).finally(() => this.#release(call))
+  }
+
+  /** Submits once the indexes are current, and resolves once they show the writes. */
+  async #during<T>(indexes: readonly Index[], submit: () => Promise<T>): Promise<T> {
+    // Without a wait, the call keeps its place among others.
+    if (this.#store.keepsOrder && indexes.every(({ state }) => state === 'ready')) return submit()
+    await Promise.all(indexes.map((index) => this.#indexes.isCurrent(index)))
+    const result = await submit()
+    // The writes are durable, even if the store can't be reached any more.
+    await this.#indexes.caughtUp().catch(() => false)
+    return result
+  }
+
+  #guard(call: Call, { path, decide }: Write | Delivery): Decide {
+    const decision: Decision = { call }
+    return (...seen) => {
+      decision.held = seen[0]
+      this.#deciding = decision
+      try {
+        const data = decide(...seen)
+        if (data === null) this.#hold(call, path as string, [])
+        return data
+      } catch (error) {
+        // The whole call is undone, and the next one of the same commit may have its values.
+        this.#release(call)
+        throw error
+      } finally {
+        this.#deciding = undefined
+      }
+    }
+  }
+
+  #isTaken(call: Call, { name, path }: Claim, holders: Iterable<string>): boolean {
+    for (const holder of holders) if (holder !== path && !call.has(holder)) return true
+    for (const claim of this.#taken.get(name) ?? []) if (claim.path !== path) return true
+    return false
+  }
+
+  /** Replaces the claims that the call has for a path. */
+  #hold(call: Call, path: string, claims: readonly Claim[]): void {
+    for (const claim of call.get(path) ?? []) {
+      const others = this.#taken.get(claim.name)!
+      others.delete(claim)
+      if (others.size === 0) this.#taken.delete(claim.name)
+    }
+    call.set(path, claims)
+    for (const claim of claims) {
+      this.#taken.set(claim.name, (this.#taken.get(claim.name) ?? new Set<Claim>()).add(claim))
+    }
+  }
+
+  #release(call: Call): void {
+    for (const path of call.keys()) this.#hold(call, path, [])
+    call.clear()
+  }
+}
