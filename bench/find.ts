@@ -15,7 +15,7 @@ import { openEngine } from '../src/store/sqlite.ts'
 const given = process.argv.slice(3).map(Number)
 const SIZES = given.length > 0 ? given : [100_000, 1_000_000]
 const WRITERS = 64
-const ROUNDS = 20
+const ROUNDS = 30
 
 setFlagsFromString('--expose-gc')
 const collect = runInNewContext('gc') as () => void

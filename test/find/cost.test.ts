@@ -140,6 +140,11 @@ test.each([10, 3_000_000])(
 test('a text of a peer that is no JSON has no members', async () => {
   const { store, state } = await filled(1)
   const texts = ['{', '{"n', '{"n":', '{"n":[', '{"n":"', '{"n":x}', '{"\\x":1}', '{,', '']
-  await store.write(texts.map((text, n) => ({ path: `x/bad${n}`, decide: () => text })))
+  await store.write(
+    [...texts, ...texts.map((text) => text.padStart(2000))].map((text, n) => ({
+      path: `x/bad${n}`,
+      decide: () => text,
+    })),
+  )
   expect(await state.count('x/*', { where: { n: 0 } })).toEqual({ count: 1, source: 'index' })
 })

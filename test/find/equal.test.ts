@@ -1,8 +1,8 @@
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import fc from 'fast-check'
 import { expect, onTestFinished, test } from 'vitest'
 import { Watcher } from '../../sim/watcher.ts'
 import { type Entry, entryJson } from '../../src/core/entry.ts'
+import { Turns } from '../../src/core/turns.ts'
 import type { Range } from '../../src/state/reads/range.ts'
 import { State } from '../../src/state/state.ts'
 import type { Store } from '../../src/store/store.ts'
@@ -88,7 +88,10 @@ async function play(store: Store, writer: Store, { glob, first, later, emptied, 
         }
       }),
     )
-    for (const writes of later) await writer.write(await nextTurn(writes))
+    for (const writes of later) {
+      await new Turns(env).next()
+      await writer.write(writes)
+    }
     await Promise.all(asked.map(({ meanwhile }) => meanwhile))
     if (emptied !== undefined) await states[0]!.delete(emptied)
     for (const writes of later.toReversed()) await writer.write(writes)

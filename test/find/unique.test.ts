@@ -102,7 +102,7 @@ test('values that two nodes gave out apart both stand, and are reported until on
   const reported = () => [office, shop].flatMap((node) => node.status().indexes[0]!.duplicates)
   const duplicate = { member: 'email', paths: ['users/ada', 'users/eve'] }
   await expect.poll(reported).toEqual([duplicate, duplicate])
-  expect(verdictOf(office.status(), Date.now()).items.map(({ says }) => says)).toContain(
+  expect(verdictOf(office.status(), Date.now(), String).items.map(({ says }) => says)).toContain(
     'users/* has 1 duplicate value: users/ada and users/eve have the same email.',
   )
   await shop.state.patch('users/eve', { name: 'Eve' })

@@ -1,39 +1,44 @@
 import type { Entry } from '../entry.ts'
 import { jsonKind, membersIn } from '../json.ts'
-import { type Fields, type Key, keyOfJson, PATH } from './key.ts'
+import { type Fields, type Key, keyOf, keyOfJson, MAX_KEY_CHARACTERS, PATH } from './key.ts'
+import { memberOf } from './target.ts'
 
-/** Reads members from the JSON text of an entry, exactly. Each object is split once, when it is first needed. */
+/** Reads members from the JSON text of an entry, exactly. The text is read once, when it is first needed. */
 export function fieldsOf(entry: Pick<Entry, 'path' | 'data'>): Fields {
-  let top: Members | undefined
-  let nested: Map<string, Members> | undefined
-  const jsonAt = (member: string): string | undefined => {
-    if (!member.includes('.')) return (top ??= membersOf(entry.data!)).get(member)
-    const parent = member.slice(0, member.lastIndexOf('.'))
-    nested ??= new Map()
-    if (!nested.has(parent)) nested.set(parent, membersOf(jsonAt(parent)))
-    return nested.get(parent)!.get(member.slice(parent.length + 1))
-  }
-  let lastMember = PATH
-  let lastKey: Key = entry.path
-  const keyAt = (member: string): Key => {
+  let parsed: unknown
+  let exact: Fields | undefined
+  return (member) => {
+    if (member === PATH) return entry.path
     try {
-      const json = jsonAt(member)
-      return json === undefined ? undefined : keyOfJson(json)
+      // Parsing is the fastest way for a short text, but it rounds long integers.
+      if (entry.data!.length <= MAX_KEY_CHARACTERS) {
+        const key = keyOf(memberOf((parsed ??= JSON.parse(entry.data!)), member))
+        if (typeof key !== 'bigint') return key
+      }
+      return (exact ??= splitFields(entry.data!))(member)
     } catch {
-      // Links don't check data. A text that is no JSON has no members, and must not fail each query of its glob.
+      // Links don't check data. A text that is no JSON must not fail each query of its glob.
       return undefined
     }
   }
-  return (member) => {
-    // Many views ask for the same member in a row.
-    if (member !== lastMember) lastKey = member === PATH ? entry.path : keyAt(member)
-    lastMember = member
-    return lastKey
-  }
 }
 
-type Members = ReadonlyMap<string, string>
-
-function membersOf(json: string | undefined): Members {
-  return json !== undefined && jsonKind(json) === 'object' ? membersIn(json) : new Map()
+/** Cuts members out of the text, and parses only these. */
+function splitFields(data: string): Fields {
+  const objects = new Map<string, ReadonlyMap<string, string> | undefined>()
+  const keys = new Map<string, Key>()
+  const jsonAt = (member: string): string | undefined => {
+    const dot = member.lastIndexOf('.')
+    const parent = member.slice(0, Math.max(0, dot))
+    if (!objects.has(parent)) {
+      const json = parent === '' ? data : jsonAt(parent)
+      objects.set(parent, json && jsonKind(json) === 'object' ? membersIn(json) : undefined)
+    }
+    return objects.get(parent)?.get(member.slice(dot + 1))
+  }
+  return (member) => {
+    const json = jsonAt(member)
+    if (json !== undefined && !keys.has(member)) keys.set(member, keyOfJson(json))
+    return keys.get(member)
+  }
 }

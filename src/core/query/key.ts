@@ -24,7 +24,7 @@ export function keyOfJson(json: string): Key {
     // A slice would keep the whole text in memory.
     return [...value.slice(0, MAX_KEY_CHARACTERS)].join('')
   }
-  if (!Number.isInteger(value) || Number.isSafeInteger(value)) return value
+  if (!isLong(value)) return value
   return BigInt(/^-?\d+$/.test(json) ? json : (value as number))
 }
 
@@ -32,8 +32,13 @@ export function keyOfJson(json: string): Key {
 export function keyOf(value: unknown): Key {
   if (typeof value === 'object') return value === null ? null : COMPOSITE
   if (typeof value === 'string') return value.slice(0, MAX_KEY_CHARACTERS)
-  const isNumber = typeof value === 'bigint' || Number.isFinite(value)
-  return isNumber ? keyOfJson(`${value as number}`) : (value as Key)
+  return typeof value === 'bigint' || isLong(value)
+    ? keyOfJson(`${value as number}`)
+    : (value as Key)
+}
+
+function isLong(value: unknown): boolean {
+  return Number.isInteger(value) && !Number.isSafeInteger(value)
 }
 
 /** A JSON text that has this key; empty for a missing member. */
@@ -53,6 +58,7 @@ export function rankOf(key: Key): number {
 
 /** One order of all keys. Texts go by their UTF-16 units. */
 export function compareKeys(a: Key, b: Key): number {
+  if (typeof a === 'string' && typeof b === 'string') return a < b ? -1 : a === b ? 0 : 1
   if (a === b) return 0
   return rankOf(a) - rankOf(b) || ((a as string) < (b as string) ? -1 : 1)
 }

@@ -28,7 +28,7 @@ export function withPlace(options: ListOptions): ListOptions {
 
 /** Reads a member of plain data. Arrays have none. */
 export function memberOf(data: unknown, member: string): unknown {
-  for (const name of member.split('.')) {
+  for (const name of member.includes('.') ? member.split('.') : [member]) {
     data =
       isObject(data) && !Array.isArray(data) && Object.hasOwn(data, name) ? data[name] : undefined
   }

@@ -5,7 +5,7 @@ import { intersect, matches } from '../../core/path.ts'
 import { COMPOSITE, type Key } from '../../core/query/key.ts'
 import { Turns } from '../../core/turns.ts'
 import type { Commit, EntryStore } from '../../store/entry-store.ts'
-import { Rows } from './rows.ts'
+import { Rows, take } from './rows.ts'
 
 /** The status names so many duplicate values of a member, and so many paths of each. */
 const MAX_NAMED = 10
@@ -88,9 +88,9 @@ export class Index {
       ...(state === 'failed' && { error: this.#error }),
       duplicateCount: all.reduce((sum, [, keys]) => sum + keys.size, 0),
       duplicates: all.flatMap(([member, keys]) =>
-        first(keys, MAX_NAMED).map((key) => ({
+        take(keys, MAX_NAMED).map((key) => ({
           member,
-          paths: first(rows.holders(member, key), MAX_NAMED),
+          paths: take(rows.holders(member, key), MAX_NAMED),
         })),
       ),
     }
@@ -133,7 +133,7 @@ export class Index {
     for (const row of rows.set(path, entry)) {
       for (const [member, keys] of this.#duplicates) {
         const key = rows.fieldsOf(row)(member)
-        if (isClaimable(key) && first(rows.holders(member, key), 2).length === 2) keys.add(key)
+        if (isClaimable(key) && take(rows.holders(member, key), 2).length === 2) keys.add(key)
         else keys.delete(key)
       }
     }
@@ -144,10 +144,4 @@ export class Index {
 /** Only texts, numbers and booleans have to be unique. */
 export function isClaimable(key: Key): boolean {
   return key !== undefined && key !== null && key !== COMPOSITE
-}
-
-function first<T>(all: Iterable<T>, count: number): T[] {
-  const taken: T[] = []
-  for (const each of all) if (taken.push(each) === count) break
-  return taken
 }

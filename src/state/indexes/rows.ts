@@ -17,13 +17,20 @@ const LAST = '\uffff'.repeat(MAX_KEY_CHARACTERS + 1)
 /** Rows are counted up to this number to choose between two members. */
 const MANY = 1000
 
+/** Up to so many candidates are copied. More need a clone of their tree, which slows down the next writes. */
+const FEW = 64
+
+const NO_KEYS: readonly Key[] = []
+
 /** The memory of a row and of each of its keys, besides their characters. */
-const ROW_BYTES = 170
-const KEY_BYTES = 40
+const ROW_BYTES = 120
+const KEY_BYTES = 50
 
 /** An entry in an index: its place, and a key for each indexed member. */
 export interface Row extends Place {
-  readonly keys: readonly Key[]
+  /** Most indexes have one member. Without a list for it, a row is a quarter smaller and faster to compare. */
+  readonly first: Key
+  readonly others: readonly Key[]
 }
 
 /** Keys from one to another, both included. */
@@ -50,7 +57,7 @@ export class Rows {
       (_, at) =>
         new BTree<Row, undefined>(
           undefined,
-          (a, b) => compareKeys(a.keys[at], b.keys[at]) || byPath(a, b),
+          (a, b) => compareKeys(keyIn(a, at), keyIn(b, at)) || byPath(a, b),
         ),
     )
   }
@@ -63,16 +70,16 @@ export class Rows {
     return member === PATH || this.#members.includes(member)
   }
 
-  fieldsOf({ path, keys }: Row): Fields {
-    return (member) => (member === PATH ? path : keys[this.#members.indexOf(member)])
+  fieldsOf(row: Row): Fields {
+    return (member) => (member === PATH ? row.path : keyIn(row, this.#members.indexOf(member)))
   }
 
   /** Follows a change of a path. @returns the rows that went and came */
   set(path: string, entry: Entry | undefined): Row[] {
     const keys = entry === undefined ? [] : this.#members.map(fieldsOf(entry))
-    const row = { path, created: entry?.created ?? -1n, keys }
+    const row = rowOf(path, entry?.created ?? -1n, keys)
     const old = this.#byPath.get(row)
-    if (old?.created === row.created && keys.every((key, at) => key === old.keys[at])) return []
+    if (old?.created === row.created && keys.every((key, at) => key === keyIn(old, at))) return []
     if (old !== undefined) {
       this.#byPath.delete(old)
       for (const tree of this.#byMember) tree.delete(old)
@@ -103,17 +110,15 @@ export class Rows {
     )
     const member = choices[sizes.indexOf(Math.min(...sizes))] ?? PATH
     const isOrdered = member === orderBy
-    // A clone costs nothing until the next change, and keeps its moment.
-    const tree = this.#treeOf(member).clone()
+    const tree = this.#treeOf(member)
     const course = isOrdered ? { isDescending, after } : {}
-    return { rows: this.#walk(tree, member, spansOf(member, clauses), course), isOrdered }
+    const few = take(this.#walk(tree, member, spansOf(member, clauses), course), FEW)
+    if (few.length < FEW) return { rows: few, isOrdered }
+    return { rows: this.#walk(tree.clone(), member, spansOf(member, clauses), course), isOrdered }
   }
 
   #estimate(member: string, clauses: readonly Clause[]): number {
-    const rows = this.#walk(this.#treeOf(member), member, spansOf(member, clauses))
-    let count = 0
-    while (count < MANY && rows.next().done !== true) count++
-    return count
+    return take(this.#walk(this.#treeOf(member), member, spansOf(member, clauses)), MANY).length
   }
 
   #treeOf(member: string): BTree<Row, unknown> {
@@ -143,7 +148,11 @@ export class Rows {
   /** A row to begin a walk at. */
   #bound(member: string, key: Key, tie: string): Row {
     const asPath = typeof key === 'string' ? key : key === COMPOSITE ? LAST : ''
-    return { path: member === PATH ? asPath : tie, created: 0n, keys: this.#members.map(() => key) }
+    return rowOf(
+      member === PATH ? asPath : tie,
+      0n,
+      this.#members.map(() => key),
+    )
   }
 }
 
@@ -151,10 +160,26 @@ function byPath({ path: a }: Row, { path: b }: Row): number {
   return a < b ? -1 : a === b ? 0 : 1
 }
 
-function bytesOf({ path, keys }: Row): number {
-  let bytes = ROW_BYTES + path.length
-  for (const key of keys) bytes += KEY_BYTES + (typeof key === 'string' ? key.length : 0)
-  return bytes
+function rowOf(path: string, created: bigint, keys: readonly Key[]): Row & { path: string } {
+  return { path, created, first: keys[0], others: keys.length > 1 ? keys.slice(1) : NO_KEYS }
+}
+
+function keyIn(row: Row, at: number): Key {
+  return at === 0 ? row.first : row.others[at - 1]
+}
+
+function bytesOf({ path, first, others }: Row): number {
+  return others.reduce(addBytes, addBytes(ROW_BYTES + path.length, first))
+}
+
+function addBytes(bytes: number, key: Key): number {
+  return bytes + KEY_BYTES + (typeof key === 'string' ? key.length : 0)
+}
+
+export function take<T>(all: Iterable<T>, count: number): T[] {
+  const taken: T[] = []
+  for (const each of all) if (taken.push(each) === count) break
+  return taken
 }
 
 /** The spans, in order, outside of which no key meets the conditions on the member. */
