@@ -50,7 +50,7 @@ export class Ledger {
     const write = this.#writeOf(data)
     if (write === undefined || write.isAtSkerry) return
     write.isAtSkerry = true
-    if (created === updated) write.createdMs = Number((created - wallNs(0)) / NS_PER_MS)
+    if (created >= updated) write.createdMs = Number((created - wallNs(0)) / NS_PER_MS)
   }
 
   /** Gives up a value that a client replaces or deletes at a Go server. */

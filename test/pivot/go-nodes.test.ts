@@ -193,3 +193,23 @@ test('a Go node gets its list in a pause of its writes, or once in 10 s if it ne
   }
   expect(listedMs).toEqual([0, 100, MAX_POSTPONED_MS, 2 * MAX_POSTPONED_MS, 25_500])
 })
+
+test('a Go node that lost a tie is offered the winner under a later time', async () => {
+  const leader = await leaderWith()
+  await leader.state.set('users/a', 'ours')
+  const { created } = (await leader.store.read('users/a'))!
+  const node = await askingNode(leader, { lists: { users: [goEntry('a', created)] } })
+  await register(leader, node.address)
+  await becomes(async () => (await leader.store.read('users/a'))?.updated, created + 1n)
+  await shows(leader, { 'users/a': '"ours"' })
+})
+
+test('a Go node that wrote last and lacks only a delete finds it', async () => {
+  const leader = await leaderWith()
+  await leader.state.set('users/a', 1)
+  await leader.state.delete('users/a')
+  const time = BigInt(Date.now() + 30_000) * 1_000_000n
+  const lists = { users: [goEntry('a', 10n), goEntry('b', time)] }
+  await register(leader, (await askingNode(leader, { lists, last: { users: time } })).address)
+  await becomes(async () => (await activity(leader)).last > time)
+})

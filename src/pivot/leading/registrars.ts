@@ -48,9 +48,12 @@ export class Registrars {
         read?.map((key) => readText(key, 'key')),
       )
     }
-    if ((await store.notes(BEGUN)).some(({ name }) => name === BEGUN)) return
-    const notes = registered.map((path) => ({ name: NOTES + path, value: pack([null]) }))
-    for (const path of registered) this.#rights.set(path, undefined)
+    const hasBegun = (await store.notes(BEGUN)).some(({ name }) => name === BEGUN)
+    const unnoted = registered.filter((path) => !this.#rights.has(path))
+    // A node that leads no key bars nobody, so it makes up for notes that a crash has lost: it may lead later.
+    if (hasBegun && (this.#options.keys.length > 0 || unnoted.length === 0)) return
+    const notes = unnoted.map((path) => ({ name: NOTES + path, value: pack([null]) }))
+    for (const path of unnoted) this.#rights.set(path, undefined)
     await store.saveNotes([...notes, { name: BEGUN, value: pack([1]) }])
   }
 

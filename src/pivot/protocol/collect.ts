@@ -17,7 +17,7 @@ const BATCH = 500
  * Takes over what a Go node has of a key and this leader lacks. A Go node doesn't send again what failed to go out, and
  * deletes it when it next fetches; so its leader fetches first. What the node lacks deletes nothing here.
  * What it offers competes with tombstones as any other version does.
- * @returns true if the node lacks something that is here
+ * @returns true if the node lacks a write or a delete
  */
 export async function collectFrom(
   http: HttpClient,
@@ -33,7 +33,15 @@ export async function collectFrom(
   // A single entry that is not there is a 500.
   const text = status !== 200 ? '[]' : key.isGlob ? body : `[${body}]`
   const { entries } = parseList(text, key)
-  await mergeNews(key, [...entries.values()], peerName(address))
+  const outdated = await mergeNews(key, [...entries.values()], peerName(address))
+  for (const lost of outdated) {
+    // A Go node takes only later times, so the winner of a tie needs one.
+    const tied = (shown?: Entry) =>
+      shown && stampOf(shown) === stampOf(lost) ? shown.data : undefined
+    if (tied(await key.store.read(lost.path)) === undefined) continue
+    await key.store.write([{ path: lost.path, restated: true, decide: tied }])
+  }
+  if (outdated.length > 0) return true
   const listing = await key.store.list(key.path)
   return listing.entries.filter(isForGo).some((entry) => {
     const theirs = entries.get(entry.path)
