@@ -26,11 +26,12 @@ import { seenElsewhere } from './table/seen-elsewhere.ts'
 import { socketWrites } from './table/socket-writes.ts'
 import { storeWrites } from './table/store-writes.ts'
 import { subscription } from './table/subscription.ts'
+import { thinLinks } from './table/thin-links.ts'
 
 const PROGRAMS = ['redis-server', 'etcd', 'nats-server']
 
 /** Questions whose answer does not depend on how much the node holds. */
-const QUESTIONS = { socketWrites, storeWrites, posts, seenElsewhere }
+const QUESTIONS = { socketWrites, storeWrites, posts, seenElsewhere, thinLinks }
 
 /** The others, in their order: the first one brings the data, and the last one deletes some of it. */
 const SIZED = { importing, exporting, backingUp, firstSync, reads, idle, subscription, globDelete }

@@ -22,6 +22,8 @@ export interface LinkStatus {
   readonly repairing?: { readonly key: string; readonly done: number; readonly total: number }
   readonly doubted: readonly string[]
   readonly clockOffsetMs?: number
+  readonly compressed?: boolean
+  readonly metered?: boolean
   readonly bytesSent: number
   readonly bytesReceived: number
   readonly refused: {
@@ -54,6 +56,15 @@ export interface SyncStatus {
   readonly links: readonly LinkStatus[]
   readonly waiting: readonly WaitingStatus[]
   readonly peers: readonly PeerStatus[]
+  readonly traffic?: readonly {
+    readonly peer: string
+    readonly today: readonly {
+      readonly key: string
+      readonly sent: number
+      readonly received: number
+    }[]
+    readonly days: readonly number[]
+  }[]
   readonly leader?: { readonly addresses: readonly string[]; readonly told?: string }
   readonly relocation?: {
     readonly url: string

@@ -5,6 +5,7 @@ import { hashOf } from './place.ts'
 import { RequestError } from './session.ts'
 import type { KeyLag, LinkStatus, PeerStatus, Status, SyncStatus, WaitingStatus } from './status.ts'
 import { bytes, shortMoment } from './time.ts'
+import { Traffic } from './traffic.tsx'
 
 /** How the node stands to others. */
 export function Sync({ status }: { status: Status }) {
@@ -13,6 +14,7 @@ export function Sync({ status }: { status: Status }) {
     <>
       {refusedWrites !== undefined && <Refused refused={refusedWrites} />}
       <Links sync={sync} />
+      <Traffic traffic={sync.traffic} />
       <Relocation sync={sync} />
       <Decisions sync={sync} />
       {unshared.length > 0 && <Unshared unshared={unshared} />}
@@ -191,6 +193,7 @@ function LinkState({ link }: { link: LinkStatus }) {
   return (
     <>
       {!open && <Pill tone="warn">greeting</Pill>} {leads && <Pill>leader</Pill>}{' '}
+      {link.metered && <Pill>metered</Pill>} {link.compressed && <Pill>compressed</Pill>}{' '}
       {refused.count > 0 && <Pill tone="bad">{refused.count} refused</Pill>}
       {repairing !== undefined && (
         <div>

@@ -35,6 +35,8 @@ export interface ClusterPlan {
   readonly leaderWins?: readonly string[]
   /** From so many characters on data travels in parts. */
   readonly partsFrom?: number
+  /** The time that metered links may add until news and the loss of a link are known everywhere. */
+  readonly meteredMs?: number
   /** What the links of a node are sealed with; default: they are not. */
   readonly secrets?: (node: number) => Secrets | undefined
   /** Gives the node the next file of secrets. */

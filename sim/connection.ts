@@ -86,6 +86,7 @@ interface Parcel {
 
 /** One side of a connection: a channel to the process that holds it. */
 class End implements Channel {
+  readonly isRemote = true
   readonly process: Process
   readonly #network: Medium
   #peer!: End

@@ -13,6 +13,7 @@ import { drift } from './scenes/drift.ts'
 import { mixedLeaders } from './scenes/leaders.ts'
 import { returning } from './scenes/returning.ts'
 import { rotationScene } from './scenes/rotation.ts'
+import { thin } from './scenes/thin.ts'
 import { topologyScene } from './scenes/topologies.ts'
 import { watching } from './scenes/watching.ts'
 import { tillsScenario } from './tills/season.ts'
@@ -25,6 +26,7 @@ export const topologies: readonly Scene[] = [
   topologyScene('tree'),
   topologyScene('mesh'),
   mixedLeaders,
+  thin,
 ]
 
 /** What becomes of what was deleted. */

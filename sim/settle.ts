@@ -60,7 +60,7 @@ export async function settle(cluster: Cluster): Promise<void> {
 /** Waits till all nodes have all they share alike. */
 export async function converge(cluster: Cluster): Promise<void> {
   const { world } = cluster
-  const endMs = world.nowMs + CONVERGENCE_LIMIT_MS
+  const endMs = world.nowMs + CONVERGENCE_LIMIT_MS + (cluster.plan.meteredMs ?? 0)
   for (;;) {
     const serving = cluster.nodes.every((node) => node.serving)
     const left = serving ? await difference(cluster) : 'a node has not started'
@@ -95,7 +95,7 @@ async function decide(cluster: Cluster): Promise<void> {
 async function checkCollected(cluster: Cluster): Promise<void> {
   const { world } = cluster
   const intervalMs = cluster.plan.collectIntervalMs ?? 60_000
-  const endMs = world.nowMs + COLLECTION_LIMIT_MS + 4 * intervalMs
+  const endMs = world.nowMs + COLLECTION_LIMIT_MS + 4 * (intervalMs + (cluster.plan.meteredMs ?? 0))
   while ((await tombstonesLeft(cluster)) > 0) {
     if (world.nowMs >= endMs) {
       world.fail('collection', `${await tombstonesLeft(cluster)} tombstones are left`)
@@ -113,7 +113,7 @@ async function checkVisible(cluster: Cluster): Promise<void> {
   const { world } = cluster
   for (const node of cluster.nodes) node.plan.clock.set()
   // A node that finds its clock put right may stamp anew and compare: what is far ahead is deferred from then on.
-  await world.run(MEASURED_MS)
+  await world.run(MEASURED_MS + (cluster.plan.meteredMs ?? 0))
   await converge(cluster)
   if (await anyAside(cluster)) {
     const endMs = world.nowMs + ASIDE_LIMIT_MS

@@ -2,6 +2,7 @@ import { httpUrl } from '../core/address.ts'
 import type { Env } from '../core/env.ts'
 import type { Store } from '../store/store.ts'
 import type { OwnFacts } from '../sync/fleet/gossip.ts'
+import { nodeZlib } from '../sync/link/zlib.ts'
 import type { SyncOptions } from '../sync/options.ts'
 import type { PeerHeaders } from './trust/credentials.ts'
 import type { AccessControl } from './access-control.ts'
@@ -47,6 +48,10 @@ export function syncOptions(
     tombstoneTtlMs,
     leaderWins,
     maxClockDriftMs,
+    zlib: nodeZlib,
+    compress: options.compress,
+    metered: options.metered,
+    first: options.first,
     about,
     onClockMeasured: () => clock.measured(),
     onConflict: (conflict) => {

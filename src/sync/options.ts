@@ -4,6 +4,9 @@ import type { SyncEvent } from './event.ts'
 import type { OwnFacts } from './fleet/gossip.ts'
 import type { UnlinkedPeers } from './peers/unlinked.ts'
 import type { Directions } from './protocol/sharing.ts'
+import type { Zlib } from './link/compression.ts'
+import { LONGEST_METERED_SILENCE_MS } from './link/wire.ts'
+import type { CompressMode, LinkWishes } from './protocol/terms.ts'
 import type { Transport } from './protocol/transport.ts'
 import type { Secrets } from './trust/secrets.ts'
 
@@ -65,6 +68,14 @@ export interface SyncOptions {
   readonly leaderWins?: readonly string[]
   /** From so many characters on the data of an entry travels in parts, beside the stream. Default 131,072. */
   readonly partsFrom?: number
+  /** Compresses frames. Default: links are not compressed. */
+  readonly zlib?: Zlib
+  /** Default `auto`. */
+  readonly compress?: CompressMode
+  /** True if links with leaders are paid by the byte; on a node without a leader, all links. Default false. */
+  readonly metered?: boolean
+  /** Paths and globs that go before all others, in this order. Default: none. */
+  readonly first?: readonly string[]
   /** Peers that share keys of the store by another protocol. Default: none. */
   readonly unlinkedPeers?: UnlinkedPeers
   /** How far clocks may be apart before that is told. Default 60,000 ms. */
@@ -77,4 +88,19 @@ export interface SyncOptions {
   readonly onClockMeasured?: () => bigint
   /** Called of what whoever runs the node wants to know. */
   readonly onEvent?: (event: SyncEvent) => void
+}
+
+/** The settings of links that follow from the options for thin lines. */
+export function thinLinks(options: SyncOptions) {
+  const { zlib, compress = 'auto', metered = false, first = [], leader } = options
+  const { tombstoneTtlMs = DEFAULT_TOMBSTONE_TTL_MS } = options
+  return {
+    zlib,
+    mayPingRarely: tombstoneTtlMs >= 2 * LONGEST_METERED_SILENCE_MS,
+    wishes: (leads: boolean): LinkWishes => ({
+      compress: zlib === undefined ? 'never' : compress,
+      metered: metered && (leads || leader === undefined),
+      first,
+    }),
+  }
 }

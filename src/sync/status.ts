@@ -7,6 +7,7 @@ import type { Dialer } from './link/dialer.ts'
 import type { Link } from './link/link.ts'
 import type { KnownPeer } from './peers/known.ts'
 import type { KeyLag } from './peers/lag.ts'
+import type { PeerTraffic } from './peers/traffic.ts'
 import type { OversizedEntry } from './protocol/carrier.ts'
 import type { RefusedEntry } from './stream/refused.ts'
 import type { RepairProgress } from './repair/repairs.ts'
@@ -42,6 +43,12 @@ export interface LinkStatus {
   readonly doubted: readonly string[]
   /** The peer's clock minus this node's, in milliseconds, measured every 10 s; undefined before that was done once. */
   readonly clockOffsetMs: number | undefined
+  /** True while this node compresses its frames. */
+  readonly compressed: boolean
+  /** True if either side pays for the link by the byte. */
+  readonly metered: boolean
+  /** Keys that go before all others, named by either side. */
+  readonly first: readonly string[]
   readonly bytesSent: number
   readonly bytesReceived: number
   readonly refused: { readonly count: number; readonly named: readonly RefusedEntry[] }
@@ -105,6 +112,8 @@ export interface SyncStatus {
   readonly links: readonly LinkStatus[]
   readonly waiting: readonly WaitingStatus[]
   readonly peers: readonly PeerStatus[]
+  /** The cost of the links with each peer. */
+  readonly traffic: readonly PeerTraffic[]
   /** Where this node looks for its leader; undefined if it has none. */
   readonly leader: LeaderStatus | undefined
   /** Where this node moves, which may lead others; undefined if it stays. */
@@ -166,6 +175,9 @@ export function linkStatus(link: Link, dialer: Dialer | undefined): LinkStatus {
     repairing: session?.repairing,
     doubted: session?.doubted ?? [],
     clockOffsetMs: clockOffsetNs === undefined ? undefined : offsetMs(clockOffsetNs),
+    compressed: link.compresses,
+    metered: link.terms.metered,
+    first: link.terms.first,
     bytesSent,
     bytesReceived,
     refused: session?.refused ?? { count: 0, named: [] },

@@ -26,6 +26,7 @@ import {
   DEFAULT_REPAIR_INTERVAL_MS,
   DEFAULT_TOMBSTONE_TTL_MS,
   type SyncOptions,
+  thinLinks,
 } from './options.ts'
 import { Partials } from './parts/partials.ts'
 import { DEFAULT_PARTS_FROM } from './parts/text.ts'
@@ -127,8 +128,8 @@ export class Sync {
       rule: () => this.#collectionRule(),
     })
     this.#host = {
-      store,
-      env,
+      ...{ store, env, traffic: fleet.traffic },
+      ...thinLinks(options),
       partials: new Partials(env.hash),
       partsFrom: options.partsFrom ?? DEFAULT_PARTS_FROM,
       offer: offerToOthers(this.#keys, options.directions),
@@ -191,6 +192,7 @@ export class Sync {
     return {
       ...{ nodeId, epoch, run, seq, keys: this.#keys, links, waiting },
       peers: this.peers,
+      traffic: this.fleet.traffic.status,
       ...this.leadership.status,
       collection: { collected, lastError },
       withheld: withheldCount,

@@ -15,6 +15,8 @@ import { Loop, loopNode } from './loop.ts'
 /** A link for streams without large data. */
 const small = {
   peerId: 'there',
+  env: new VirtualEnv(),
+  first: [],
   isDoubted: () => false,
   carrier: new EntryCarrier({ partsFrom: Infinity, bring: () => undefined }, { parts: true }),
 }

@@ -15,7 +15,13 @@ test('the side that opened a link pings as it answers, and by itself once the ot
   peer.listen({ frame: (bytes) => heard.push(decodeFrame(bytes).message.kind), closed })
   const clock = new PeerClock({ env, leads: false, time: () => env.now() })
   const host = { env, partials: new Partials(env.hash), partsFrom: Infinity }
-  const ignore = { message: closed, measured: closed, tick: closed, closed }
+  const ignore = {
+    message: closed,
+    measured: closed,
+    carried: () => undefined,
+    tick: closed,
+    closed,
+  }
   new Wire(host, channel, { clock, dialed: true }, ignore)
   let frames = 0
   const after = async (ms: number, isPinged: boolean) => {

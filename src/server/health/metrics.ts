@@ -172,6 +172,25 @@ export class Metrics {
     const seconds = 'How long ago the oldest change was written that a peer lacks.'
     this.#lagGauge('skerry_link_lag_seconds', seconds, (lag) => lag.seconds)
     this.#cloneGauge()
+    this.#trafficGauge()
+  }
+
+  #trafficGauge(): void {
+    const gauge = new Gauge({
+      name: 'skerry_link_today_bytes',
+      help: 'Bytes of frames between this node and a peer since midnight UTC.',
+      labelNames: ['peer', 'key', 'way'] as const,
+      registers: [this.registry],
+      collect: () => {
+        gauge.reset()
+        for (const { peer, today } of this.#status().sync.traffic.slice(0, MAX_NAMED_PEERS)) {
+          for (const { key, sent, received } of today) {
+            gauge.set({ peer, key, way: 'sent' }, sent)
+            gauge.set({ peer, key, way: 'received' }, received)
+          }
+        }
+      },
+    })
   }
 
   /** By addresses without their ports, which change with each attempt to link. */

@@ -96,14 +96,17 @@ export const pattern = text('<path>', 'a path or glob', (given) => {
   return true
 })
 
-export function list<In, Out>(each: Kind<In, Out>): Kind<readonly In[], readonly Out[]> {
-  const expected = `use a list of at most ${MAX_ELEMENTS} elements`
+export function list<In, Out>(
+  each: Kind<In, Out>,
+  most = MAX_ELEMENTS,
+): Kind<readonly In[], readonly Out[]> {
+  const expected = `use a list of at most ${most} elements`
   return {
     ...each,
     repeats: true,
     schema: { type: 'array', items: each.schema },
     read(name, given) {
-      if (!Array.isArray(given) || given.length > MAX_ELEMENTS) invalid(name, given, expected)
+      if (!Array.isArray(given) || given.length > most) invalid(name, given, expected)
       return Object.freeze(given.map((element: In) => each.read(name, element)))
     },
   }

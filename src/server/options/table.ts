@@ -7,6 +7,7 @@ import {
   DEFAULT_TOMBSTONE_TTL_MS,
   MIN_TOMBSTONE_TTL_MS,
 } from '../../sync/options.ts'
+import { COMPRESS_MODES, MAX_FIRST_KEYS } from '../../sync/protocol/terms.ts'
 import type { Logger } from '../log.ts'
 import { access, https, limits } from './access.ts'
 import { hostAndPort, keyLeaderUrl, nodeUrl } from './addresses.ts'
@@ -17,6 +18,7 @@ import {
   isObject,
   list,
   membersByGlob,
+  oneOf,
   pattern,
   text,
   toggle,
@@ -133,6 +135,21 @@ const links = group('Other nodes', {
     kind: list(pattern),
     text: 'Path or glob where deletes of this leader hold for nodes that were [away for long](deletes.md#who-decides).',
     default: [],
+  },
+  metered: {
+    kind: toggle,
+    text: 'The link with the leader is [paid by the byte](thin-links.md#metered-links): compress it, and ping and report rarely. Without a leader: all links.',
+    default: false,
+  },
+  first: {
+    kind: list(pattern, MAX_FIRST_KEYS),
+    text: 'Path or glob whose changes [go before all others](thin-links.md#important-keys-first), both ways. Several go in their order.',
+    default: [],
+  },
+  compress: {
+    kind: oneOf('<when>', COMPRESS_MODES),
+    text: 'When links and sockets of clients are [compressed](thin-links.md#compression): `auto`, `always` or `never`.',
+    default: 'auto',
   },
   waitForSync: {
     kind: toggle,

@@ -2,6 +2,7 @@ import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { WebSocket } from 'ws'
 import type { Channel, ChannelListener } from '../../sync/protocol/transport.ts'
+import { isLoopback } from '../access/host.ts'
 import { hostAndPort } from '../http/address.ts'
 import { closeReason } from './reason.ts'
 import { renewalIn } from './renewal.ts'
@@ -54,6 +55,11 @@ export class SocketChannel implements Channel {
   get remoteAddress(): string | undefined {
     const { remoteAddress, remotePort } = this.#stream as Partial<Socket>
     return remoteAddress === undefined ? undefined : hostAndPort(remoteAddress, remotePort ?? 0)
+  }
+
+  get isRemote(): boolean {
+    const { remoteAddress } = this.#stream as Partial<Socket>
+    return remoteAddress !== undefined && !isLoopback(remoteAddress)
   }
 
   close(reason: string): void {

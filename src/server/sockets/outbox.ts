@@ -2,6 +2,7 @@ import type { Duplex } from 'node:stream'
 import type { WebSocket } from 'ws'
 import type { Frame } from '../../state/live/subscription.ts'
 import { Joining } from '../../core/joined.ts'
+import { type Fragment, isWorthDeflating, writeDeflated } from './deflate.ts'
 
 /** What waits of one turn goes out early once it is as long as that, in bytes. */
 const MAX_CORKED_BYTES = 64 * 1024
@@ -20,7 +21,8 @@ export class Outbox {
   readonly #socket: WebSocket
   readonly #stream: Duplex
   /** Answers of this turn, for a client that takes them joined. */
-  readonly #answers = new Joining((text) => this.#write(() => this.#socket.send(text)))
+  readonly #answers = new Joining((text) => this.#write(() => this.#putText(text)))
+  readonly #deflates: boolean
   #corked = false
   /** Writes that wait for the end of a long frame: nothing may come between its parts. */
   #held: [write: () => void, frame: Frame | undefined][] | undefined
@@ -33,6 +35,7 @@ export class Outbox {
   constructor(socket: WebSocket, stream: Duplex) {
     this.#socket = socket
     this.#stream = stream
+    this.#deflates = socket.extensions === 'permessage-deflate'
   }
 
   /** Bytes sent that have not gone out yet. */
@@ -48,7 +51,7 @@ export class Outbox {
   /** Answers a request; with the other answers of this turn, if the client takes them so. */
   answer(id: number, result: string): void {
     const text = `${id}\n${result}`
-    if (!this.joins) return this.#write(() => this.#socket.send(text), { text })
+    if (!this.joins) return this.#write(() => this.#putText(text), { text })
     if (!this.#corked) this.#cork()
     this.#answers.add(text)
   }
@@ -57,28 +60,41 @@ export class Outbox {
   sendAs(id: number, frame: Frame): void {
     // Earlier answers come first.
     this.#answers.flush()
-    this.#write(() => {
-      this.#socket.send(`${id}\n`, { binary: false, fin: false })
-      this.#put(frame, false)
-    }, frame)
+    this.#write(() => this.#put(frame, false, `${id}\n`), frame)
   }
 
-  /** Sends the rest of a message. A long frame goes part by part, as the client takes it. */
-  #put(frame: Frame, binary: boolean): void {
+  #putText(text: string): void {
+    if (this.#deflates) this.#put({ text }, false)
+    else this.#socket.send(text)
+  }
+
+  /** Sends a message. A long frame goes part by part, as the client takes it. */
+  #put(frame: Frame, binary: boolean, prefix = ''): void {
     const { parts } = frame
-    if (parts === undefined) return this.#socket.send(bytesOf(frame), { binary, fin: true })
+    const whole = { prefix, binary, isFirst: true, isLast: true }
+    if (parts === undefined) {
+      return this.#putFragment(frame, whole, this.#deflates && isWorthDeflating(frame))
+    }
     this.#held = []
     this.#heldCharacters = lengthOf(frame)
-    this.#putParts(parts, binary)
+    this.#putParts(parts, whole)
   }
 
-  #putParts([part, ...rest]: readonly Frame[], binary: boolean): void {
+  #putFragment(frame: Frame, fragment: Fragment, isDeflated: boolean): void {
+    if (isDeflated) return writeDeflated(this.#stream, frame, fragment)
+    const { prefix, binary, isLast } = fragment
+    if (prefix !== '') this.#socket.send(prefix, { binary, fin: false })
+    this.#socket.send(bytesOf(frame), { binary, fin: isLast })
+  }
+
+  #putParts([part, ...rest]: readonly Frame[], fragment: Fragment): void {
     if (this.#socket.readyState !== this.#socket.OPEN) return
     this.#heldCharacters -= part!.text.length
-    this.#socket.send(bytesOf(part!), { binary, fin: rest.length === 0 })
+    this.#putFragment(part!, { ...fragment, isLast: rest.length === 0 }, this.#deflates)
     if (rest.length > 0) {
       // A client that reads fast drains the stream at once, so that has others wait, too.
-      const next = (): unknown => setImmediate(() => this.#putParts(rest, binary))
+      const next = (): unknown =>
+        setImmediate(() => this.#putParts(rest, { ...fragment, prefix: '', isFirst: false }))
       if (this.#stream.writableNeedDrain) this.#stream.once('drain', next)
       else next()
       return

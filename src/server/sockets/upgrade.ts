@@ -11,6 +11,8 @@ import { LINK_RIGHT } from '../access/policy.ts'
 import { answerRaw, failureOf } from '../http/failure.ts'
 import type { AccessControl } from '../access-control.ts'
 import type { Session } from '../access/sessions.ts'
+import type { CompressMode } from '../../sync/protocol/terms.ts'
+import { acceptsDeflate, AGREE_ONLY } from './deflate.ts'
 import { closeReason } from './reason.ts'
 import { RENEWAL_HEADER, renewalIn } from './renewal.ts'
 import type { SubscriptionRequest } from './socket.ts'
@@ -41,10 +43,11 @@ export interface UpgradeTargets {
   link(socket: WebSocket, stream: Duplex, principal: Principal): void
 }
 
-/** How many sockets may be open at once. */
+/** How many sockets may be open at once, and when those of clients are compressed. */
 export interface SocketBounds {
   readonly maxSockets: number
   readonly maxSocketsPerClient: number
+  readonly compress: CompressMode
 }
 
 /** A request to upgrade, as Node hands it over. */
@@ -169,6 +172,10 @@ export class Upgrades {
     { request, stream, head, principal }: Admitted,
     take: (socket: WebSocket) => void,
   ): void {
+    // Links compress before they seal.
+    if (server === this.#links || !acceptsDeflate(this.#bounds.compress, request)) {
+      delete request.headers['sec-websocket-extensions']
+    }
     server.handleUpgrade(request, stream, head, (socket) => {
       this.#open.add(socket)
       // A broken frame closes the socket by itself, with the code that says why.
@@ -207,7 +214,7 @@ function webSockets(maxPayload: number): WebSocketServer {
   const server = new WebSocketServer({
     noServer: true,
     clientTracking: false,
-    perMessageDeflate: false,
+    perMessageDeflate: AGREE_ONLY,
     maxPayload,
     handleProtocols: chooseProtocol,
   })

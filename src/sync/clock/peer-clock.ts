@@ -28,6 +28,8 @@ export interface ClockReader {
  * That of a leader is followed, and so it tells the time that it goes by itself.
  */
 export class PeerClock {
+  /** The time that the latest answer took. */
+  roundTripMs = 0
   readonly #reader: ClockReader
   readonly #filter = new ClockFilter()
   readonly #asked: Asked[] = []
@@ -63,6 +65,7 @@ export class PeerClock {
     const wallNs = env.now()
     const atMs = env.monotonicMs()
     const roundTripMs = atMs - asked.atMs
+    this.roundTripMs = roundTripMs
     const setMs = Math.abs(Number((wallNs - asked.wallNs) / NS_PER_MS) - roundTripMs)
     if (setMs > RESOLUTION_MS + roundTripMs * DRIFT_RATE) return false
     const halfNs = BigInt(Math.round((roundTripMs * Number(NS_PER_MS)) / 2))

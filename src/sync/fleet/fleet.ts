@@ -9,6 +9,7 @@ import { Gossip, type OwnFacts } from './gossip.ts'
 import { LinkQuality } from './link-quality.ts'
 import type { KnownPeer, KnownPeers } from '../peers/known.ts'
 import type { KeyLag } from '../peers/lag.ts'
+import { Traffic } from '../peers/traffic.ts'
 import type { Link } from '../link/link.ts'
 
 /** The interval for noting that links last: after a power cut, their end is known to within that. */
@@ -38,6 +39,7 @@ export interface FleetHost {
 /** All nodes, as far as this one knows: how they are, who is linked with whom, and what was known last of those away. */
 export class Fleet {
   readonly quality: LinkQuality
+  readonly traffic: Traffic
   readonly #host: FleetHost
   readonly #departures: Departures
   readonly #gossip: Gossip
@@ -46,6 +48,7 @@ export class Fleet {
   constructor(host: FleetHost) {
     this.#host = host
     this.quality = new LinkQuality(host.env)
+    this.traffic = new Traffic(host.store, host.env)
     this.#departures = new Departures(host.store)
     const { env, store, about, known, admitted } = host
     this.#gossip = new Gossip({
@@ -160,14 +163,16 @@ export class Fleet {
 
   async #noteLinked(): Promise<void> {
     const { about, admitted, env } = this.#host
-    if (about === undefined || admitted.size === 0) return
+    if (about === undefined) return
+    const noted = admitted.size > 0 ? [this.#departures.noteLinked(env.now())] : []
     // A disk that fails says so by itself.
-    await this.#departures.noteLinked(env.now()).catch(() => undefined)
+    await Promise.allSettled([...noted, this.traffic.save()])
   }
 
   async #load(): Promise<void> {
     const { known } = this.#host
     await known.load()
+    if (this.#host.about !== undefined) await this.traffic.load()
     await this.#departures.load((nodeId) => known.get(nodeId)?.forgotten === false)
     const peers = known.all.filter(({ forgotten }) => !forgotten)
     await this.#departures.endAll(peers.map(({ nodeId, since }) => [nodeId, since]))

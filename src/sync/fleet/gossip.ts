@@ -21,6 +21,9 @@ export const FIGURES_INTERVAL_MS = 30_000
 /** What all links together may carry of this: a round that took more is followed by a longer pause. */
 const CHARACTERS_PER_SECOND = 50_000
 
+/** The least time between two reports over a metered link: from the node that dialed, and to it. */
+const METERED_PAUSE_MS = { up: 600_000, down: 3_600_000 }
+
 /** Lag that is made up for sooner is nobody's news. */
 const TOLD_LAG_MS = 10_000
 
@@ -57,6 +60,8 @@ export class Gossip {
   /** By link, when the reports were made that its peer has. */
   readonly #had = new WeakMap<Link, Map<string, number>>()
   #own: { readonly body: string; readonly told: Told } | undefined
+  /** By metered link, the end of the pause after its last report. */
+  readonly #pausedUntilMs = new WeakMap<Link, number>()
   #madeMs = 0
   #cancel: CancelTimer = () => undefined
   #cancelLook: CancelTimer = () => undefined
@@ -165,7 +170,8 @@ export class Gossip {
     let characters = 0
     for (const link of this.#host.links()) {
       if (link.peer?.reports !== true || link.session?.open !== true) continue
-      const isWhole = !link.restricted && (link.dialed || others.length < MAX_TOLD_REPORTS)
+      const isCheap = !link.terms.metered && others.length < MAX_TOLD_REPORTS
+      const isWhole = !link.restricted && (link.dialed || isCheap)
       characters += this.#tell(link, isWhole ? [own, ...others] : [withoutPeers(own)])
     }
     this.#restMs = this.#host.env.monotonicMs() + (characters / CHARACTERS_PER_SECOND) * 1000
@@ -173,9 +179,14 @@ export class Gossip {
 
   /** Sends what the peer does not have; returns how much that was. */
   #tell(link: Link, all: readonly Told[]): number {
+    const nowMs = this.#host.env.monotonicMs()
+    if (nowMs < (this.#pausedUntilMs.get(link) ?? nowMs)) return 0
     const had = this.#hadBy(link)
     const news = all.filter(({ report }) => report.madeMs > (had.get(report.id) ?? -Infinity))
     for (const { report } of news) had.set(report.id, report.madeMs)
+    if (link.terms.metered && news.length > 0) {
+      this.#pausedUntilMs.set(link, nowMs + METERED_PAUSE_MS[link.dialed ? 'up' : 'down'])
+    }
     return link.tellReports(news.map(({ text }) => text))
   }
 

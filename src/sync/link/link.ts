@@ -19,12 +19,17 @@ import {
   plainKeys,
   Sharing,
 } from '../protocol/sharing.ts'
+import type { Traffic } from '../peers/traffic.ts'
+import { type LinkTerms, type LinkWishes, termsOf } from '../protocol/terms.ts'
 import type { Channel } from '../protocol/transport.ts'
 import { asSkerryError, Wire, type WireHost } from './wire.ts'
 import type { WithheldCounts } from '../tombstones/withheld-counts.ts'
 
 /** Both sides have this long to agree on what they share. */
 const HANDSHAKE_LIMIT_MS = 10_000
+
+/** A metered link compares its keys so many times less often: every 6 hours by default. */
+const METERED_REPAIR_FACTOR = 36
 
 /** The most messages that wait while the handshake goes on. */
 const MAX_WAITING = 1000
@@ -35,6 +40,9 @@ export interface LinkHost extends WireHost {
   readonly offer: Offer
   readonly precedence: Precedence
   readonly repairIntervalMs: number
+  readonly traffic: Traffic
+  /** The wishes of this node for a link with a leader, or with another node. */
+  wishes(leads: boolean): LinkWishes
   /** This node has dialed itself. */
   metSelf(link: Link): void
   /** Throws if the peer has another link already, in the turn in which it introduces itself: so it keeps that one. */
@@ -104,6 +112,9 @@ export class Link {
   readonly #nodes: readonly string[] | undefined
   readonly #waiting: { message: Message; bytes: number }[] = []
   readonly #cancelHandshake: CancelTimer
+  readonly #isRemote: boolean
+  #greeting: Hello | undefined
+  #count: ReturnType<Traffic['counter']> | undefined
   #handling = false
   #peer: Hello | undefined
   #session: Session | undefined
@@ -118,6 +129,7 @@ export class Link {
     this.#host = host
     this.dialed = dialed
     this.remoteAddress = channel.remoteAddress
+    this.#isRemote = channel.isRemote === true
     this.leads = leads
     this.#rights = rights
     this.#offer = host.offer
@@ -128,7 +140,8 @@ export class Link {
     this.#wire = new Wire(host, channel, peer, {
       message: (message, bytes) => this.#arrived(message, bytes),
       measured: () => this.#host.measured(this),
-      tick: () => this.#saveProgress(),
+      carried: (way, bytes, message) => this.#count?.(way, bytes, message),
+      tick: (isQuiet) => this.#saveProgress(isQuiet),
       closed: (error) => this.#end(error),
     })
     this.#cancelHandshake = env.setTimer(HANDSHAKE_LIMIT_MS, () =>
@@ -161,6 +174,15 @@ export class Link {
   /** The peer's clock minus this node's, in nanoseconds; undefined before it was measured. */
   get clockOffsetNs(): bigint | undefined {
     return this.#clock.offsetNs
+  }
+
+  get terms(): LinkTerms {
+    return this.#wire.terms
+  }
+
+  /** True while this node compresses its frames. */
+  get compresses(): boolean {
+    return this.#wire.compresses
   }
 
   get bytesSent(): number {
@@ -271,6 +293,8 @@ export class Link {
       this.#offer = offerWithin(this.#offer, offerOf(hello), this.#rights)
       this.#introduce()
     }
+    const own = this.#greeting!
+    this.#wire.terms = this.dialed ? termsOf(own, hello) : termsOf(hello, own)
     await this.#host.greeted(this)
     // Whether anything is stamped too far ahead can be judged only now.
     await this.#wire.measureClock()
@@ -281,13 +305,25 @@ export class Link {
     if (store.epoch !== this.#epoch) this.#host.renewed()
     if (this.#closed) return
     const link = this.#sessionLink(hello.nodeId, known?.forgotten === true)
-    this.#session = new Session(link, hello, this.sharing(hello))
+    const sharing = this.sharing(hello)
+    this.#count = this.#host.traffic.counter(hello.nodeId, [...this.terms.first, ...sharing.keys])
+    this.#count('sent', this.bytesSent)
+    this.#count('received', this.bytesReceived)
+    this.#session = new Session(link, hello, sharing)
   }
 
   #introduce(): void {
     const { store, reports } = this.#host
     const bounded = this.#rights !== undefined
-    this.#wire.send(greeting(store, { offer: this.#offer, bounded, reports, follows: this.leads }))
+    this.#greeting = greeting(store, {
+      offer: this.#offer,
+      bounded,
+      reports,
+      follows: this.leads,
+      wishes: this.#host.wishes(this.leads),
+      isRemote: this.#isRemote,
+    })
+    this.#wire.send(this.#greeting)
   }
 
   /** What this node shares with a peer that introduces itself so. */
@@ -303,7 +339,8 @@ export class Link {
       partsFrom,
       forgotten,
       env,
-      repairIntervalMs,
+      repairIntervalMs: repairIntervalMs * (this.terms.metered ? METERED_REPAIR_FACTOR : 1),
+      first: this.terms.first,
       dialed: this.dialed,
       leads: this.leads,
       precedence: this.#host.precedence,
@@ -323,8 +360,8 @@ export class Link {
     }
   }
 
-  #saveProgress(): void {
-    this.#session?.saveProgress().catch((error: unknown) => this.close(asSkerryError(error)))
+  #saveProgress(isQuiet = false): void {
+    this.#session?.saveProgress(isQuiet).catch((error: unknown) => this.close(asSkerryError(error)))
   }
 
   #end(error: SkerryError): void {

@@ -16,6 +16,8 @@ export interface SessionLink extends CarrierLink {
   readonly leads: boolean
   readonly precedence: Precedence
   readonly repairIntervalMs: number
+  /** Keys that go before all others. */
+  readonly first: readonly string[]
   /** True if an operator has said that the peer won't come back. */
   readonly forgotten: boolean
   /** Sends a message; returns its size in bytes. */

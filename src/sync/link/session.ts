@@ -89,7 +89,7 @@ export class Session {
       env,
       sharing,
       following: this.#following,
-      ...{ intervalMs: repairIntervalMs, copies: peer.features?.includes('copy') === true },
+      ...{ intervalMs: repairIntervalMs, peer, first: link.first },
       send: (message) => this.#send(message),
       carrier: this.#carrier,
       failed: (error) => link.failed(error),
@@ -176,12 +176,10 @@ export class Session {
       case 'ack':
         return this.#acknowledge(message)
       case 'compare':
-        return this.#answer(this.#repairs.compare(message, this.#key(message)))
       case 'copy':
       case 'items':
-        return this.#answer(this.#repairs.items(message, this.#key(message)))
       case 'push':
-        return this.#answer(this.#repairs.push(message, this.#key(message)))
+        return this.#answer(this.#repairs.answer(message))
       case 'compared':
       case 'entries':
       case 'pushed':
@@ -226,10 +224,10 @@ export class Session {
     this.#outgoing?.ask(seq)
   }
 
-  /** Keeps what was learnt meanwhile: called now and then, and at the end. */
-  async saveProgress(): Promise<void> {
+  /** Keeps what was learnt meanwhile: called now and then, and at the end. A quiet link tells no mere progress. */
+  async saveProgress(isQuiet = false): Promise<void> {
     this.#tellHorizons()
-    this.#outgoing?.reportProgress()
+    if (!isQuiet) this.#outgoing?.reportProgress()
     if (this.#settle()) await this.#saveAcknowledged()
     await this.#told.tellWithheld()
   }
@@ -280,6 +278,7 @@ export class Session {
     return {
       peerId: this.#peer.nodeId,
       peerEpoch: this.#peer.epoch,
+      ...{ env: this.#link.env, first: this.#link.first },
       sharing: this.sharing,
       unrepaired: this.#repairs.open,
       isDoubted: () => this.doubted.length > 0,
@@ -356,8 +355,8 @@ export class Session {
 
   #acknowledge({ upTo, seq, aside }: Ack): void {
     if (this.#outgoing === undefined) return
-    this.#notShown.note(aside, upTo)
     this.#outgoing.acknowledge(upTo, seq)
+    this.#notShown.note(aside, Math.max(upTo, this.#outgoing.reached))
     this.#link.acknowledged()
   }
 

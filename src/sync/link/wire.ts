@@ -8,6 +8,9 @@ import { PartReceiver } from '../parts/receiver.ts'
 import { PartSender } from '../parts/sender.ts'
 import type { PeerClock } from '../clock/peer-clock.ts'
 import type { Channel } from '../protocol/transport.ts'
+import type { Way } from '../peers/traffic.ts'
+import { PLAIN_TERMS } from '../protocol/terms.ts'
+import { Compression, isWorthDeflating, type Zlib } from './compression.ts'
 
 /** How often a link pings, and saves what it learnt meanwhile. */
 export const PING_INTERVAL_MS = 10_000
@@ -24,6 +27,21 @@ export const LOOKED_AT_MS = 2000
 /** The longest that a link stands which has gone silent: that is looked at with each ping. */
 export const LONGEST_SILENCE_MS = SILENCE_LIMIT_MS + PING_INTERVAL_MS
 
+/** How often a metered link pings at rest. Many mobile networks forget a connection after five minutes. */
+export const METERED_PING_MS = 240_000
+
+/** The longest that a silent metered link stands. */
+export const LONGEST_METERED_SILENCE_MS = METERED_PING_MS + PING_INTERVAL_MS + LONGEST_SILENCE_MS
+
+/** A metered link tells progress through changes that it does not carry once in so many intervals: 12 minutes. */
+const METERED_PROGRESS_TICKS = 72
+
+/** More bytes than this in one interval are more than pings and acknowledgements. */
+const BUSY_BYTES = 512
+
+/** A link whose pings take so long leaves the local network, or is full. */
+const SLOW_ROUND_TRIP_MS = 10
+
 /** How often a link that waits for the peer's clock asks again at once, where an answer said nothing. */
 export const MAX_ASKED_AGAIN = 8
 
@@ -32,8 +50,10 @@ export interface WireListener {
   message(message: Message, bytes: number): void
   /** The peer's clock was measured. */
   measured(): void
-  /** Called at each ping interval. */
-  tick(): void
+  /** A frame of so many bytes has crossed the channel. */
+  carried(way: Way, bytes: number, message: Message): void
+  /** Called at each ping interval. @param isQuiet a metered link tells no progress this time */
+  tick(isQuiet: boolean): void
   /** Called once, whichever side ended it. */
   closed(error: SkerryError): void
 }
@@ -52,6 +72,9 @@ export interface WireHost {
   readonly partials: Partials
   /** From so many characters on data travels in parts. */
   readonly partsFrom: number
+  readonly zlib?: Zlib | undefined
+  /** True if tombstones outlive {@link LONGEST_METERED_SILENCE_MS}. Otherwise a metered link pings as others do. */
+  readonly mayPingRarely?: boolean
 }
 
 /**
@@ -60,6 +83,13 @@ export interface WireHost {
  * repeats or reorders, the session above sees each message once, in order.
  */
 export class Wire {
+  terms = PLAIN_TERMS
+  readonly #compression: Compression | undefined
+  readonly #mayPingRarely: boolean
+  /** True from the sending of changes until the peer is heard. */
+  #awaitsAck = false
+  /** The counts at the end of the last interval. */
+  #before = { framesSent: 0, heardBytes: 0 }
   readonly #env: Env
   readonly #channel: Channel
   readonly #clock: PeerClock
@@ -74,6 +104,7 @@ export class Wire {
   #probes: (() => void)[] = []
   #measuring: (() => void)[] = []
   #askedAgain = 0
+  #ticks = 0
   #lastAskedMs: number
   /** True if the ping of this interval went with an answer to that of the peer. */
   #hasPinged = false
@@ -88,6 +119,8 @@ export class Wire {
   constructor(host: WireHost, channel: Channel, peer: WirePeer, listener: WireListener) {
     const { env, partials, partsFrom } = host
     this.#env = env
+    this.#compression = host.zlib && new Compression(host.zlib)
+    this.#mayPingRarely = host.mayPingRarely === true
     this.#sender = new PartSender(env, partsFrom, (part) => this.send(part))
     this.#receiver = new PartReceiver(partials)
     this.#clock = peer.clock
@@ -111,6 +144,17 @@ export class Wire {
     return this.#bytesReceived
   }
 
+  get compresses(): boolean {
+    const { compress } = this.terms
+    return compress === 'if slow'
+      ? this.#clock.roundTripMs >= SLOW_ROUND_TRIP_MS
+      : compress === 'always'
+  }
+
+  get #pingsRarely(): boolean {
+    return this.terms.metered && this.#mayPingRarely
+  }
+
   get silentMs(): number {
     this.#hearBytes()
     return this.#env.monotonicMs() - this.#lastHeardMs
@@ -124,15 +168,22 @@ export class Wire {
 
   /** Asks a peer for a sign of life that has given none for a moment: somebody wants to know now. */
   look(): void {
+    if (this.terms.metered) return
     if (this.silentMs >= LOOKED_AT_MS && this.#askedMs === undefined) this.#sendPing()
   }
 
-  /** Sends a message; returns the size in bytes of its frame, and of what went ahead of it. */
+  /** Sends a message; returns the size in bytes of its uncompressed frame, and of what went ahead of it. */
   send(message: Message): number {
     if (this.#closed) return 0
-    const frame = encodeFrame(this.#framesSent++, message, (data) => this.#sender.refer(data))
-    this.#bytesSent += frame.length
-    this.#channel.send(frame)
+    const number = this.#framesSent++
+    const frame = encodeFrame(number, message, (data) => this.#sender.refer(data))
+    const bytes =
+      this.compresses && isWorthDeflating(message, frame) && this.#compression?.deflate(frame)
+    const sent = bytes ? encodeFrame(number, { kind: 'deflated', bytes }) : frame
+    this.#bytesSent += sent.length
+    this.#awaitsAck ||= message.kind === 'changes'
+    this.#listener.carried('sent', sent.length, message)
+    this.#channel.send(sent)
     return frame.length + this.#sender.takeReferred()
   }
 
@@ -174,6 +225,7 @@ export class Wire {
   #receive(bytes: Uint8Array): void {
     if (this.#closed) return
     this.#hear()
+    this.#heardBytes = this.#channel.receivedBytes
     this.#bytesReceived += bytes.length
     try {
       const opened = openFrame(bytes)
@@ -182,11 +234,20 @@ export class Wire {
       if (frame > this.#framesReceived) throw skerryError('LINK_GAP', this.#framesReceived, frame)
       this.#framesReceived++
       this.#answerProbes()
-      const message = opened.message((id) => this.#receiver.named(id))
-      this.#deliver(message, bytes.length + this.#receiver.takeNamed())
+      const named = (id: string): string => this.#receiver.named(id)
+      const outer = opened.message(named)
+      const plain = outer.kind === 'deflated' ? this.#inflate(outer.bytes) : bytes
+      const message = plain === bytes ? outer : openFrame(plain).message(named)
+      this.#listener.carried('received', bytes.length, message)
+      this.#deliver(message, plain.length + this.#receiver.takeNamed())
     } catch (error) {
       this.close(asSkerryError(error))
     }
+  }
+
+  #inflate(bytes: Uint8Array): Uint8Array {
+    if (this.#compression !== undefined) return this.#compression.inflate(bytes)
+    throw skerryError('LINK_PROTOCOL', 'compression was not agreed')
   }
 
   #deliver(message: Message, bytes: number): void {
@@ -202,7 +263,8 @@ export class Wire {
   #answer(): void {
     this.send(this.#clock.answer())
     if (!this.#dialed || this.#hasPinged) return
-    if (this.#env.monotonicMs() - this.#lastAskedMs < PING_INTERVAL_MS / 2) return
+    const intervalMs = this.#pingsRarely ? METERED_PING_MS : PING_INTERVAL_MS
+    if (this.#env.monotonicMs() - this.#lastAskedMs < intervalMs / 2) return
     this.#hasPinged = true
     this.#sendPing()
   }
@@ -253,17 +315,34 @@ export class Wire {
   #hear(): void {
     this.#lastHeardMs = this.#env.monotonicMs()
     this.#askedMs = undefined
+    this.#awaitsAck = false
   }
 
   #ping(): void {
-    if (this.silentMs >= SILENCE_LIMIT_MS) {
+    if (this.#overdueMs >= SILENCE_LIMIT_MS) {
       this.close(skerryError('LINK_TIMEOUT', SILENCE_LIMIT_MS))
       return
     }
     this.#cancelPing = this.#pingLater()
-    if (!this.#hasPinged) this.#sendPing()
+    if (!this.#hasPinged && (!this.#pingsRarely || this.#isMeteredPingDue)) this.#sendPing()
     this.#hasPinged = false
-    this.#listener.tick()
+    this.#listener.tick(this.#pingsRarely && this.#ticks++ % METERED_PROGRESS_TICKS > 0)
+    this.#before = { framesSent: this.#framesSent, heardBytes: this.#heardBytes ?? 0 }
+  }
+
+  /** The time for which the peer has owed a sign of life. */
+  get #overdueMs(): number {
+    if (!this.#pingsRarely) return this.silentMs
+    return Math.max(this.unansweredMs, this.silentMs - METERED_PING_MS - PING_INTERVAL_MS)
+  }
+
+  get #isMeteredPingDue(): boolean {
+    const { framesSent, heardBytes } = this.#before
+    // The peer's own ping waits behind its long frame, so it has to hear of this node meanwhile.
+    const isInLongFrame =
+      framesSent === this.#framesSent && (this.#heardBytes ?? 0) - heardBytes > BUSY_BYTES
+    const isTime = this.#env.monotonicMs() - this.#lastAskedMs >= METERED_PING_MS
+    return isTime || isInLongFrame || this.#awaitsAck
   }
 
   /** All links ping at the same moments, so that the node wakes once for them. */

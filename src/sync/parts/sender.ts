@@ -3,6 +3,7 @@ import type { Entry, Hash } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { type SkerryError } from '../../core/errors.ts'
 import type { Part, PartReceived } from '../protocol/messages.ts'
+import { SendWindow } from '../protocol/window.ts'
 import { largeTexts, partBytes } from './text.ts'
 
 /** Bytes of parts that may be on their way, however fast the line is. */
@@ -10,10 +11,6 @@ const MAX_WINDOW_BYTES = 1024 * 1024
 
 /** Fewer parts than this on their way would leave a line idle that takes its time to answer. */
 const LEAST_PARTS = 2
-
-/** An answer within the first time says that the line carries more, one after the second that it carries less. */
-const QUICK_MS = 500
-const SLOW_MS = 2000
 
 /** A text on its way. */
 interface Passage {
@@ -37,14 +34,12 @@ const NONE: ReadonlyMap<string, Brought> = new Map()
 /**
  * Sends large data ahead of the frame that needs it, in parts: the peer says how much it has, from whichever link, and
  * the rest follows. No more is under way than the line carries in a moment, so that other frames get through between.
- *
- * After: the congestion window of TCP (double while answers are quick, halve when they are slow).
  */
 export class PartSender {
   readonly #env: Env
   readonly #from: number
   readonly #send: (part: Part) => void
-  #window: number
+  readonly #window: SendWindow
   /** When an answer about a certain part was last waited for. */
   #timed: { readonly upTo: number; readonly atMs: number } | undefined
   #passage: Passage | undefined
@@ -59,7 +54,7 @@ export class PartSender {
     this.#env = env
     this.#from = from
     this.#send = send
-    this.#window = LEAST_PARTS * partBytes(from)
+    this.#window = new SendWindow(LEAST_PARTS * partBytes(from), MAX_WINDOW_BYTES)
   }
 
   /**
@@ -144,7 +139,7 @@ export class PartSender {
   #fill(passage: Passage): void {
     const { id, bytes } = passage
     const total = bytes.length
-    while (passage.sent < total && passage.sent - passage.there < this.#window) {
+    while (passage.sent < total && passage.sent - passage.there < this.#window.bytes) {
       const at = passage.sent
       const part = bytes.subarray(at, at + partBytes(this.#from))
       passage.sent += part.length
@@ -160,8 +155,6 @@ export class PartSender {
     if (this.#timed === undefined || upTo < this.#timed.upTo) return
     const tookMs = this.#env.monotonicMs() - this.#timed.atMs
     this.#timed = undefined
-    const least = LEAST_PARTS * partBytes(this.#from)
-    if (tookMs < QUICK_MS) this.#window = Math.min(this.#window * 2, MAX_WINDOW_BYTES)
-    else if (tookMs > SLOW_MS) this.#window = Math.max(Math.ceil(this.#window / 2), least)
+    this.#window.adapt(tookMs)
   }
 }

@@ -9,6 +9,8 @@ export const FRAME_RIGHTS: Readonly<Record<Message['kind'], 'none' | 'shared' | 
   ping: 'none',
   pong: 'none',
   bye: 'none',
+  // The frame inside needs its own rights.
+  deflated: 'none',
   resume: 'shared',
   stream: 'shared',
   changes: 'shared',

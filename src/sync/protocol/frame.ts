@@ -143,6 +143,11 @@ const relocationAnswer: Codec<'relocation-answer'> = {
   }),
 }
 
+const deflated: Codec<'deflated'> = {
+  fields: (m) => [m.bytes],
+  read: ([bytes]) => ({ bytes: readBytes(bytes, 'bytes') }),
+}
+
 const bye: Codec<'bye'> = {
   fields: (m) => [m.code, m.message],
   read: ([code, message]) => ({
@@ -179,6 +184,7 @@ const codecs: readonly (readonly [Kind, AnyCodec])[] = [
   ['relocation', relocation],
   ['relocation-answer', relocationAnswer],
   ['copy', copy],
+  ['deflated', deflated],
 ]
 
 const numbers = new Map(codecs.map(([kind], number) => [kind, number]))

@@ -19,6 +19,7 @@ export const hello: Codec<'hello'> = {
     m.parts === true,
     ...(m.features ? [m.reports === true, m.features] : m.reports === true ? [true] : []),
     ...(m.offer ? [offerTuple(m.offer, m.keys), m.bounded === true] : []),
+    ...(m.offer && m.first ? [m.first] : []),
   ],
   read: ([oldest, newest, nodeId, epoch, run, durable, keys, clock, window, ...later]) => ({
     oldest: readCount(oldest, 'oldest protocol'),
@@ -39,6 +40,7 @@ export const hello: Codec<'hello'> = {
     }),
     ...(later[4] !== undefined && { offer: readOffer(later[4], readKeys(keys)) }),
     ...(later[5] === true && { bounded: true }),
+    ...(later[6] !== undefined && { first: readKeys(later[6]) }),
   }),
 }
 

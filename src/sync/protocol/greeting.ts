@@ -4,6 +4,7 @@ import { NODE_ID } from '../../core/entry.ts'
 import type { Store } from '../../store/store.ts'
 import { FEATURES, FOLLOWS, type Hello, OLDEST_PROTOCOL, PROTOCOL } from './messages.ts'
 import { type Offer, offerOf, plainKeys } from './sharing.ts'
+import { firstWithin, type LinkWishes, MAX_FIRST_KEYS, wishedFeatures } from './terms.ts'
 
 /** Bytes of changes that a peer may have on their way to this node, not yet merged. */
 export const WINDOW_BYTES = 1024 * 1024
@@ -23,12 +24,15 @@ export interface GreetingOptions {
   readonly reports: boolean
   /** True if this node follows the peer. */
   readonly follows: boolean
+  readonly wishes: LinkWishes
+  /** True if the peer is on another machine. */
+  readonly isRemote: boolean
 }
 
 /** The first message of this node on a link. */
 export function greeting(
   store: Store,
-  { offer, bounded, reports, follows }: GreetingOptions,
+  { offer, bounded, reports, follows, wishes, isRemote }: GreetingOptions,
 ): Hello {
   return {
     kind: 'hello',
@@ -44,9 +48,10 @@ export function greeting(
     previousEpochs: store.formerly,
     parts: true,
     reports,
-    features: follows ? [...FEATURES, FOLLOWS] : FEATURES,
+    features: [...FEATURES, ...(follows ? [FOLLOWS] : []), ...wishedFeatures(wishes, isRemote)],
     offer,
     bounded,
+    first: firstWithin(wishes.first, offer),
   }
 }
 
@@ -55,9 +60,9 @@ export function greeting(
  * @throws SKERRY_LINK_VERSION, SKERRY_NODE_SELF, SKERRY_LINK_PROTOCOL, SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED
  */
 export function checkGreeting(hello: Hello, nodeId: string): void {
-  const { oldest, newest } = hello
+  const { oldest, newest, first = [] } = hello
   const { sends, takes, follows } = offerOf(hello)
-  const keys = [...sends, ...takes, ...follows]
+  const keys = [...sends, ...takes, ...follows, ...first]
   if (newest < OLDEST_PROTOCOL || oldest > PROTOCOL) {
     throw skerryError('LINK_VERSION', `${oldest} to ${newest}`, `${OLDEST_PROTOCOL} to ${PROTOCOL}`)
   }
@@ -68,6 +73,9 @@ export function checkGreeting(hello: Hello, nodeId: string): void {
   }
   if (hello.previousEpochs.length > MAX_FORMERLY) {
     throw skerryError('LINK_PROTOCOL', `more than ${MAX_FORMERLY} former epochs`)
+  }
+  if (first.length > MAX_FIRST_KEYS) {
+    throw skerryError('LINK_PROTOCOL', `more than ${MAX_FIRST_KEYS} first keys`)
   }
   keys.forEach(assertKey)
 }

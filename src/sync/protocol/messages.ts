@@ -45,6 +45,8 @@ export interface Hello {
   readonly offer?: Offer | undefined
   /** True if the rights of the receiver bound what is offered. */
   readonly bounded?: boolean | undefined
+  /** Keys that are to go before all others; left out by nodes that know no such order. */
+  readonly first?: readonly string[] | undefined
 }
 
 /** How far the sender has merged the receiver's feed, a position for each shared key, in order. */
@@ -275,6 +277,12 @@ export interface RelocationAnswer {
   readonly refusal: string | undefined
 }
 
+/** Another frame, compressed. */
+export interface Deflated {
+  readonly kind: 'deflated'
+  readonly bytes: Uint8Array
+}
+
 /** Why the sender ends the link. */
 export interface Bye {
   readonly kind: 'bye'
@@ -309,3 +317,4 @@ export type Message =
   | Relocation
   | RelocationAnswer
   | Copy
+  | Deflated

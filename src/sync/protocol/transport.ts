@@ -17,6 +17,8 @@ export interface Channel {
   readonly receivedBytes?: number | undefined
   /** The other end's address and port. Left out: the network does not tell. */
   readonly remoteAddress?: string | undefined
+  /** True if the other end is on another machine. */
+  readonly isRemote?: boolean | undefined
   /** Closes it, telling the other side why. */
   close(reason: string): void
 }

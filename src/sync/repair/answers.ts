@@ -5,6 +5,7 @@ import type { SequencedEntry, Store } from '../../store/store.ts'
 import type { EntryCarrier } from '../protocol/carrier.ts'
 import { freshOf, type IsSettled, itemOf, newer, unpackItems } from './items.ts'
 import type { Compare, Compared, Copy, Entries, Items } from '../protocol/messages.ts'
+import type { RepairTarget } from './order.ts'
 import { childrenOf, MAX_PAGE_ENTRIES } from './repair.ts'
 import type { Sharing } from '../protocol/sharing.ts'
 
@@ -53,13 +54,13 @@ export interface AnswerRules {
 /** What the peer lacks of a stretch of hashes, and what it has that is missing or older here. */
 export async function answerItems(
   store: Store,
-  key: string,
+  { key, paths }: RepairTarget,
   question: Items,
   { hash, isSettled, carrier, sharing, had }: AnswerRules,
 ): Promise<Entries> {
   const { id, from, to } = question
   const theirs = unpackItems(question.items)
-  const page = await store.hashed(key, from, to, MAX_PAGE_ENTRIES)
+  const page = await store.hashed(paths, from, to, MAX_PAGE_ENTRIES)
   const [isSent, isTaken] = [sharing.sent, sharing.taken].map((keys) => keys.includes(key))
   // A peer that follows this node gets its version even in the place of a newer one.
   const leads = sharing.leads(key)
@@ -95,7 +96,7 @@ export async function answerItems(
 /** All that is here, page by page: for a peer that has nothing, and so need not tell what it has. */
 export async function answerCopy(
   store: Store,
-  key: string,
+  { key, paths }: RepairTarget,
   { id, after }: Copy,
   { isSettled, carrier, sharing, had }: Omit<AnswerRules, 'hash'>,
 ): Promise<Entries> {
@@ -103,7 +104,7 @@ export async function answerCopy(
   if (!isSent || store.pages === undefined) {
     return { kind: 'entries', id, entries: [], wanted: [], upTo: '', fresh: [] }
   }
-  const { placed, mark } = await store.pages.after(key, after)
+  const { placed, mark } = await store.pages.after(paths, after)
   const found = placed.filter(
     (each) => !(each.entry.data === null && isSettled(each)) && carrier.fits(each.entry),
   )

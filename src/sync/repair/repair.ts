@@ -24,6 +24,7 @@ const MERGES_AHEAD = 8
 
 /** How many stretches of hashes are exchanged at the same time. */
 const CONCURRENCY = 8
+const CONCURRENCY_LEAVING_ROOM = 2
 
 /** A question before it has got its id. */
 type Question<M> = Omit<M, 'id' | 'kind'>
@@ -44,6 +45,8 @@ export interface RepairLink {
   /** True of a tombstone that the peer has acknowledged. */
   readonly isSettled: IsSettled
   readonly carrier: EntryCarrier
+  /** True if urgent changes must not wait behind many pages. */
+  readonly leavesRoom: boolean
   /** Places of entries that the peer once had; undefined if it did not ask, or nobody can tell. */
   had(found: readonly SequencedEntry[]): Promise<readonly number[] | undefined>
   /** Of the `total` entries that the peer has, this node now has about `done`. */
@@ -69,7 +72,7 @@ export class Repair {
   readonly #link: RepairLink
   readonly #hash: Hash
   readonly #key: string
-  /** The key's place in the list of shared keys. */
+  /** The number by which messages name the key. */
   readonly #index: number
   /** Tombstones go at their own time on each node: where the streams have carried them they are left out. */
   readonly #scope: DigestScope
@@ -110,7 +113,8 @@ export class Repair {
           }
         }
       }
-      await eachOf(stretches, CONCURRENCY, (stretch) => this.#exchange(digest, stretch))
+      const concurrency = this.#link.leavesRoom ? CONCURRENCY_LEAVING_ROOM : CONCURRENCY
+      await eachOf(stretches, concurrency, (stretch) => this.#exchange(digest, stretch))
       if (deeper.length === 0) return
       parents = deeper
     }

@@ -10,12 +10,14 @@ import type {
   Compared,
   Copy,
   Entries,
+  Hello,
   Items,
   Message,
   Push,
   Pushed,
 } from '../protocol/messages.ts'
 import { type Brought, Repair, type RepairLink } from './repair.ts'
+import { repairOrder, type RepairTarget } from './order.ts'
 import { Requests } from './requests.ts'
 import type { Following } from './following.ts'
 import type { Sharing } from '../protocol/sharing.ts'
@@ -34,8 +36,9 @@ export interface RepairsSession {
   readonly sharing: Sharing
   readonly following: Following
   readonly intervalMs: number
-  /** True if the peer can be asked for all that it has. */
-  readonly copies: boolean
+  readonly peer: Hello
+  /** Keys that are repaired before all others. */
+  readonly first: readonly string[]
   send(message: Message): void
   readonly carrier: EntryCarrier
   failed(error: unknown): void
@@ -55,6 +58,7 @@ export interface RepairsSession {
 export class Repairs {
   readonly #session: RepairsSession
   readonly #requests: Requests
+  readonly #targets: readonly RepairTarget[]
   /** Keys whose two sides may differ in what no stream will carry. */
   readonly #open = new Set<string>()
   /** Keys whose repair is under way. */
@@ -67,7 +71,9 @@ export class Repairs {
   #closed = false
 
   constructor(session: RepairsSession) {
+    const { sharing, first, peer } = session
     this.#session = session
+    this.#targets = repairOrder(sharing.keys, first, peer.first !== undefined)
     this.#requests = new Requests((message) => session.send(message))
   }
 
@@ -106,19 +112,27 @@ export class Repairs {
     this.#requests.answered(answer)
   }
 
-  compare(message: Compare, key: string): Promise<Message> {
-    this.#active.add(key)
-    return answerCompare(this.#session.store, key, message)
+  /** Answers a question of the peer that drives. @throws SKERRY_LINK_PROTOCOL */
+  answer(question: Compare | Items | Copy | Push): Promise<Message> {
+    const target = this.#targets.find(({ index }) => index === question.key)
+    if (target === undefined) throw skerryError('LINK_PROTOCOL', 'there is no such shared key')
+    if (question.kind === 'push') return this.#push(question, target.key)
+    if (question.kind !== 'compare') return this.#items(question, target)
+    this.#active.add(target.key)
+    return answerCompare(this.#session.store, target.paths, question)
   }
 
-  items(message: Items | Copy, key: string): Promise<Message> {
+  #items(message: Items | Copy, target: RepairTarget): Promise<Message> {
+    const { key, paths } = target
     const hash: Hash = this.#session.env.hash
     const isSettled = (placed: SequencedEntry): boolean => this.#session.isSettled(placed, key)
     const { store, carrier, sharing } = this.#session
     const had: AnswerRules['had'] = (found) => this.#session.had(found, key)
     const rules = { hash, isSettled, carrier, sharing, had }
-    if (message.kind === 'items') return answerItems(store, key, message, rules)
-    return this.#page(key, message, (after) => answerCopy(store, key, { ...message, after }, rules))
+    if (message.kind === 'items') return answerItems(store, target, message, rules)
+    return this.#page(paths, message, (after) =>
+      answerCopy(store, target, { ...message, after }, rules),
+    )
   }
 
   /** A page of a copy; the next one is read while the peer takes this one. */
@@ -140,7 +154,7 @@ export class Repairs {
     return { ...page, id }
   }
 
-  async push(message: Push, key: string): Promise<Message> {
+  async #push(message: Push, key: string): Promise<Message> {
     await this.#session.merge(message, key)
     return { kind: 'pushed', id: message.id }
   }
@@ -164,14 +178,17 @@ export class Repairs {
   }
 
   async #driveAll(keys: readonly string[]): Promise<void> {
-    const { store, env, sharing } = this.#session
-    for (const key of keys) {
+    const { store, env } = this.#session
+    for (const { key, paths, index } of this.#targets) {
+      const isPart = paths !== key
+      if (!keys.includes(key) || (isPart && !this.#open.has(key))) continue
       // Once the streams carry tombstones, those that one side has collected are no difference.
       const scope: DigestScope = this.#open.has(key) ? 'all' : 'live'
-      const shared = { key, index: sharing.keys.indexOf(key), scope }
+      const shared = { key: paths, index, scope }
       this.#active.add(key)
       await new Repair(store, this.#repairLink(key), env.hash, shared).run()
       this.#progress = undefined
+      if (isPart) continue
       this.#session.send({ kind: 'repaired', key: shared.index })
       await this.done(key)
     }
@@ -184,7 +201,7 @@ export class Repairs {
         this.#requests.ask('compared', (id) => ({ ...question, kind: 'compare', id })),
       items: (question) =>
         this.#requests.ask('entries', (id) => ({ ...question, kind: 'items', id })),
-      ...(this.#session.copies && {
+      ...(this.#session.peer.features?.includes('copy') && {
         copy: (question) =>
           this.#requests.ask('entries', (id) => ({ ...question, kind: 'copy', id })),
       }),
@@ -195,6 +212,7 @@ export class Repairs {
         return pushed
       },
       carrier,
+      leavesRoom: this.#session.first.length > 0,
       merge: (brought) => this.#session.merge(brought, key),
       ...(sharing.follows(key) && { following }),
       isSettled: (hashed) => this.#session.isSettled(hashed, key),

@@ -1,4 +1,5 @@
 import { sizeOf } from '../../core/entry.ts'
+import type { Env } from '../../core/env.ts'
 import { matches } from '../../core/path.ts'
 import { wholeOrigin } from '../../core/members/entries.ts'
 import type { FeedPage, SequencedEntry, Store } from '../../store/store.ts'
@@ -7,12 +8,14 @@ import type { EntryCarrier } from '../protocol/carrier.ts'
 import type { Changes } from '../protocol/messages.ts'
 import { type Passed, PassedEntries } from './passed.ts'
 import type { Sharing } from '../protocol/sharing.ts'
+import { SendWindow } from '../protocol/window.ts'
+import { type LanePage, Lanes, MAX_FRAME_CHARACTERS, MAX_FRAME_ENTRIES } from './lanes.ts'
 
-/** The most changes that one frame carries. */
-const MAX_FRAME_ENTRIES = 256
+/** A backlog of no more changes than this is not worth overtaking. */
+const SHORT_BACKLOG = 16
 
-/** Where a frame of changes is closed, in characters of paths and data. */
-const MAX_FRAME_CHARACTERS = 256 * 1024
+/** The least window of a stream with `first` keys: their changes can't overtake frames on the way. */
+const LEAST_WINDOW_BYTES = 64 * 1024
 
 /** The most paths that wait to be sent once more; what is beyond that is left to the next repair. */
 const MAX_AGAIN = 1000
@@ -21,6 +24,9 @@ const MAX_AGAIN = 1000
 export interface OutgoingLink {
   readonly peerId: string
   readonly peerEpoch?: string
+  readonly env: Env
+  /** Keys whose changes overtake a backlog. */
+  readonly first: readonly string[]
   readonly sharing: Sharing
   /** Shared keys of which the peer may lack what this stream did not bring. */
   readonly unrepaired: ReadonlySet<string>
@@ -44,6 +50,9 @@ interface SentFrame {
   readonly bytes: number
   /** Versions in it at whose paths the stream had gone past one. */
   readonly late: readonly Passed[]
+  readonly ahead: LanePage | undefined
+  /** The time of sending, if the frame filled the window: only those tell the speed of the line. */
+  readonly filledMs: number | undefined
 }
 
 /**
@@ -53,7 +62,8 @@ interface SentFrame {
 export class Outgoing {
   readonly #store: Store
   readonly #link: OutgoingLink
-  readonly #window: number
+  readonly #window: SendWindow
+  readonly #lanes: Lanes
   /** For each shared key, up to where the peer has it already. */
   readonly #floors: ReadonlyMap<string, number>
   /** Where the store's feed ended as the link began: what is older may be deleted elsewhere. */
@@ -94,7 +104,8 @@ export class Outgoing {
     this.#link = link
     this.#floors = new Map(link.sharing.keys.map((key, i) => [key, floors[i]!]))
     this.#began = store.seq
-    this.#window = window
+    this.#window = new SendWindow(link.first.length > 0 ? LEAST_WINDOW_BYTES : window, window)
+    this.#lanes = new Lanes(store, link.first, (change) => this.#mayOvertake(change))
     this.#cursor = Math.min(...floors, store.seq)
     this.#sent = this.#cursor
     this.acknowledged = new Acknowledged(this.#cursor)
@@ -106,6 +117,11 @@ export class Outgoing {
   /** Where the stream begins. */
   get start(): number {
     return this.#sent
+  }
+
+  /** The newest change that the peer has acknowledged, also beyond the stream's position. */
+  get reached(): number {
+    return Math.max(this.#reachedThere, this.#lanes.reached)
   }
 
   /** Sends what there is to send. Called after each commit. */
@@ -122,6 +138,8 @@ export class Outgoing {
       this.#completeThere = frame.complete
       this.#reachedThere = Math.max(frame.reached, this.#reachedThere)
       this.#passed.acknowledged(frame.late)
+      if (frame.ahead) this.#lanes.acknowledge(frame.ahead)
+      if (frame.filledMs) this.#window.adapt(this.#link.env.monotonicMs() - frame.filledMs)
       // Frames that don't move the stream end where others do; each is acknowledged by itself.
       if (frame.upTo === upTo) break
     }
@@ -147,7 +165,9 @@ export class Outgoing {
     const lacking = this.#passed.lackingNow
     const { sharing, carrier } = this.#link
     const carries = (path: string) => sharing.sends(path) && carrier.takes(path)
-    return (path, seq) => seq <= upTo && seq > (lacking.get(path) ?? 0) && carries(path)
+    const ahead = this.#lanes.acknowledgedNow
+    return (path, seq) =>
+      (seq <= upTo || seq <= ahead(path)) && seq > (lacking.get(path) ?? 0) && carries(path)
   }
 
   /** Up to where the peer has made this store's changes of a shared key durable. */
@@ -207,7 +227,7 @@ export class Outgoing {
   }
 
   get #hasRoom(): boolean {
-    return this.#bytesInFlight < this.#window
+    return this.#bytesInFlight < this.#window.bytes
   }
 
   /** Changes that overtake a large entry keep its place in the feed, and a peer that doubts goes by this. */
@@ -232,6 +252,7 @@ export class Outgoing {
       while (this.#hasWork()) {
         if (this.#again.size > 0) await this.#sendAgain()
         if (this.#closed || this.#cursor >= this.#store.seq) continue
+        if (this.#isOvertaken && (await this.#sendAhead())) continue
         const page = await this.#store.changesAfter(this.#cursor, MAX_FRAME_ENTRIES)
         if (this.#closed) return
         this.#sendPage(page)
@@ -240,6 +261,28 @@ export class Outgoing {
     } finally {
       this.#pumping = false
     }
+  }
+
+  /** A peer that doubts judges changes by the stream's position, so none may go ahead of that. */
+  get #isOvertaken(): boolean {
+    const backlog = this.#store.seq - this.#cursor
+    return this.#link.first.length > 0 && backlog > SHORT_BACKLOG && !this.#link.isDoubted()
+  }
+
+  #mayOvertake({ entry, from, seq }: SequencedEntry): boolean {
+    const { peerId, carrier } = this.#link
+    const isDue = from !== peerId && this.#lacks(entry.path, seq)
+    return isDue && carrier.fits(entry) && !carrier.isLarge(entry)
+  }
+
+  /** Sends a frame of the first keys ahead of the stream; false if it is the stream's turn. */
+  async #sendAhead(): Promise<boolean> {
+    const page = await this.#lanes.next(this.#cursor)
+    if (!this.#hasWork()) return true
+    if (page === undefined || !this.#isOvertaken) return false
+    this.#lanes.sent(page)
+    this.#sendPlaced(page.changes, this.#sent, page)
+    return true
   }
 
   /** A frame of what is due once more, which moves the stream no further. */
@@ -310,6 +353,7 @@ export class Outgoing {
     const entries = new Map<string, SequencedEntry>()
     let characters = 0
     let end = upTo
+    let hasSkipped = false
     for (const change of changes) {
       const { seq, entry, from } = change
       if (characters > MAX_FRAME_CHARACTERS) {
@@ -324,7 +368,9 @@ export class Outgoing {
       this.#cursor = seq
       this.#passed.replaced(entry.path)
       if (from === this.#link.peerId || !this.#lacks(entry.path, seq)) continue
-      if (this.#goesBeside(change)) {
+      const wentAhead = this.#lanes.hasSent(change) && !this.#passed.lacks(entry.path, 0)
+      hasSkipped ||= wentAhead
+      if (wentAhead || this.#goesBeside(change)) {
         entries.delete(entry.path)
         continue
       }
@@ -335,16 +381,16 @@ export class Outgoing {
     }
     this.#cursor = end
     if (end === this.#store.seq) this.#complete = end
-    if (entries.size > 0) this.#sendPlaced([...entries.values()], end)
+    if (entries.size > 0 || hasSkipped) this.#sendPlaced([...entries.values()], end)
   }
 
   #isForPeer({ entry, from }: SequencedEntry): boolean {
     return from !== this.#link.peerId && this.#link.carrier.isLarge(entry)
   }
 
-  #sendPlaced(placed: readonly SequencedEntry[], upTo: number): void {
+  #sendPlaced(placed: readonly SequencedEntry[], upTo: number, ahead?: LanePage): void {
     const heard = placed.flatMap((each, place) => (this.#isHeard(each) ? [place] : []))
-    this.#send(placed, upTo, heard)
+    this.#send(placed, upTo, heard, ahead)
   }
 
   /** True of a write of this node, from before the link, that somebody has: it may have been deleted since. */
@@ -361,19 +407,26 @@ export class Outgoing {
     return this.#floors.get(key) ?? 0
   }
 
-  #send(placed: readonly SequencedEntry[], reached: number, heard: readonly number[] = []): void {
+  #send(
+    placed: readonly SequencedEntry[],
+    reached: number,
+    heard: readonly number[] = [],
+    ahead?: LanePage,
+  ): void {
     const entries = placed.map(({ entry }) => entry)
     // Entries that the stream went past are still to come, so it ends where it did.
     const upTo = this.#passed.isEmpty ? reached : this.#sent
+    const newest = ahead?.upTo ?? reached
     const bytes = this.#link.send({
       ...({ kind: 'changes', since: this.#sent, upTo, entries } as const),
       ...(heard.length > 0 && { heard }),
-      ...(reached > upTo && { reached }),
+      ...(newest > upTo && { reached: newest }),
     })
     const late = this.#passed.lackingOf(placed)
     this.#sent = upTo
     this.#completeSent = this.#complete
-    this.#inFlight.push({ upTo, reached, complete: this.#complete, bytes, late })
     this.#bytesInFlight += bytes
+    const filledMs = this.#hasRoom ? undefined : this.#link.env.monotonicMs()
+    this.#inFlight.push({ upTo, reached, complete: this.#complete, bytes, late, ahead, filledMs })
   }
 }

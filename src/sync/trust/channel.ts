@@ -71,6 +71,10 @@ export class SealedChannel implements Channel {
     return this.#channel.remoteAddress
   }
 
+  get isRemote(): boolean | undefined {
+    return this.#channel.isRemote
+  }
+
   close(reason: string): void {
     if (this.#closed) return
     this.#ended(reason)

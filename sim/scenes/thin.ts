@@ -1,0 +1,34 @@
+import { LONGEST_METERED_SILENCE_MS } from '../../src/sync/link/wire.ts'
+import { nodeZlib } from '../../src/sync/link/zlib.ts'
+import type { SyncOptions } from '../../src/sync/options.ts'
+import { COMPRESS_MODES } from '../../src/sync/protocol/terms.ts'
+import { TOPOLOGIES } from '../layout.ts'
+import { randomPlan } from '../plans.ts'
+import type { Random } from '../random.ts'
+import type { Scene } from '../scene.ts'
+
+const FIRST = [[], ['settings'], ['users/*'], ['log/*', 'users/**', 'users/*']]
+
+/** Each node has wishes of its own for its links, or none, as the released builds. */
+export const thin: Scene = {
+  name: 'thin',
+  summary: 'compressed, plain and metered links side by side, with keys that overtake others',
+  plan: (random) => {
+    const plan = randomPlan(random, random.pick(TOPOLOGIES))
+    const wishes = new Map(Array.from({ length: plan.size }, (_, i) => [`n${i}`, wishesOf(random)]))
+    const isMetered = [...wishes.values()].some(({ metered }) => metered)
+    return {
+      ...plan,
+      meteredMs: isMetered ? 2 * LONGEST_METERED_SILENCE_MS : 0,
+      // Long waits would be full of collections.
+      collectIntervalMs: Math.max(plan.collectIntervalMs!, isMetered ? 5000 : 0),
+      sync: (options) => ({ ...options, ...wishes.get(options.store.nodeId) }),
+    }
+  },
+}
+
+function wishesOf(random: Random): Partial<SyncOptions> {
+  if (random.chance(0.2)) return {}
+  const compress = random.pick(COMPRESS_MODES)
+  return { zlib: nodeZlib, compress, metered: random.chance(0.25), first: random.pick(FIRST) }
+}

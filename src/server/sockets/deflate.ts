@@ -1,0 +1,81 @@
+import type { IncomingMessage } from 'node:http'
+import type { Duplex } from 'node:stream'
+import { constants, deflateRawSync } from 'node:zlib'
+import type { PerMessageDeflateOptions } from 'ws'
+import type { Frame } from '../../state/live/subscription.ts'
+import type { CompressMode } from '../../sync/protocol/terms.ts'
+import { isLoopback } from '../access/host.ts'
+
+// Messages to clients with permessage-deflate (RFC 7692). `ws` would compress a frame anew for each subscriber. Here it
+// is compressed once, without reference to earlier messages, and the same bytes go to all.
+
+/** Lets `ws` agree on the extension and inflate the messages of clients, but never deflate. */
+export const AGREE_ONLY: PerMessageDeflateOptions = {
+  serverNoContextTakeover: true,
+  threshold: Infinity,
+}
+
+/** Shorter texts fit one packet anyway, and longer ones in one piece would hold up the node. */
+const MIN_CHARACTERS = 1024
+const MAX_CHARACTERS = 4 * 1024 * 1024
+
+/** Bits of a WebSocket frame's first byte (RFC 6455, 5.2). */
+const FINAL = 0x80
+const COMPRESSED = 0x40
+const TEXT = 1
+const BINARY = 2
+
+/** Begins the empty block that ends a message; the receiver adds its rest. */
+const END = Buffer.of(0)
+
+const deflated = new WeakMap<Frame, Buffer>()
+
+/** True if the client's offer of compression is to be accepted. */
+export function acceptsDeflate(mode: CompressMode, { headers, socket }: IncomingMessage): boolean {
+  // Shared bytes can't heed the smaller window of one client.
+  if (headers['sec-websocket-extensions']?.includes('server_max_window_bits')) return false
+  const isProxied = headers['x-forwarded-for'] !== undefined || headers.forwarded !== undefined
+  if (mode !== 'auto') return mode === 'always'
+  return isProxied || !isLoopback(socket.remoteAddress ?? '')
+}
+
+export function isWorthDeflating(frame: Frame): boolean {
+  return frame.text.length >= MIN_CHARACTERS && frame.text.length <= MAX_CHARACTERS
+}
+
+/** The place of a frame in its message. */
+export interface Fragment {
+  /** Text of this client alone that goes before the frame. */
+  readonly prefix: string
+  readonly binary: boolean
+  readonly isFirst: boolean
+  readonly isLast: boolean
+}
+
+/** Writes a frame as a fragment of a compressed message. */
+export function writeDeflated(stream: Duplex, frame: Frame, fragment: Fragment): void {
+  const { prefix, binary, isFirst, isLast } = fragment
+  const body =
+    deflated.get(frame) ?? deflateRawSync(frame.text, { finishFlush: constants.Z_SYNC_FLUSH })
+  deflated.set(frame, body)
+  const pieces = [...(prefix === '' ? [] : [storedBlock(prefix)]), body, ...(isLast ? [END] : [])]
+  const bits = (isLast ? FINAL : 0) | (isFirst ? COMPRESSED | (binary ? BINARY : TEXT) : 0)
+  const length = pieces.reduce((sum, piece) => sum + piece.length, 0)
+  stream.cork()
+  for (const piece of [header(bits, length), ...pieces]) stream.write(piece)
+  stream.uncork()
+}
+
+/** A DEFLATE block that holds a few ASCII characters as they are (RFC 1951, 3.2.4). */
+function storedBlock(text: string): Buffer {
+  return Buffer.of(0, text.length, 0, 0xff - text.length, 0xff, ...Buffer.from(text))
+}
+
+function header(bits: number, length: number): Buffer {
+  if (length < 126) return Buffer.of(bits, length)
+  if (length < 0x1_0000) return Buffer.of(bits, 126, length >> 8, length & 0xff)
+  const long = Buffer.alloc(10)
+  long.set([bits, 127])
+  long.writeUInt32BE(length, 6)
+  return long
+}

@@ -1,0 +1,148 @@
+import { pack, readText, unpack } from '../../core/codec.ts'
+import { type Entry, sizeOf } from '../../core/entry.ts'
+import { type Env, NS_PER_MS } from '../../core/env.ts'
+import { EVERYTHING, matches } from '../../core/path.ts'
+import type { Store } from '../../store/store.ts'
+import type { Message } from '../protocol/messages.ts'
+
+const NOTES = 'traffic/'
+const DAY_MS = 86_400_000
+const DAYS_KEPT = 31
+
+/** The most keys of a peer that are counted apart on one day. Further ones count as `**`. */
+const MAX_KEYS = 32
+
+/** Names for the bytes without a key: pings, acknowledgements, reports and digests; and the parts of large values. */
+const LINK_ITSELF = '(link)'
+const LARGE_VALUES = '(large values)'
+
+export type Way = 'sent' | 'received'
+
+/** The bytes of the frames between this node and a peer: after compression, without seals and network headers. */
+export interface PeerTraffic {
+  readonly peer: string
+  /** Since midnight UTC. */
+  readonly today: readonly ({ readonly key: string } & Readonly<Record<Way, number>>)[]
+  /** Both ways together on each of the last 31 days, today first. */
+  readonly days: readonly number[]
+}
+
+interface Account {
+  /** Days since 1970. */
+  day: number
+  today: ({ readonly key: string } & Record<Way, number>)[]
+  /** The sums of the days before, yesterday first. */
+  earlier: number[]
+}
+
+/** Counts the cost of links by peer, key and day. A crash loses the counts since the last {@link Traffic.save}. */
+export class Traffic {
+  readonly #store: Store
+  readonly #env: Env
+  readonly #accounts = new Map<string, Account>()
+  readonly #unsaved = new Set<string>()
+
+  constructor(store: Store, env: Env) {
+    this.#store = store
+    this.#env = env
+  }
+
+  async load(): Promise<void> {
+    for (const { name, value } of await this.#store.notes(NOTES)) {
+      const account = JSON.parse(readText(unpack(value), 'traffic')) as Account
+      this.#accounts.set(name.slice(NOTES.length), account)
+    }
+  }
+
+  /** Saves the counts, and drops peers without traffic on any of the days. */
+  async save(): Promise<void> {
+    for (const { peer, days } of this.status) {
+      if (days.some((bytes) => bytes > 0)) continue
+      this.#accounts.delete(peer)
+      this.#unsaved.add(peer)
+    }
+    const notes = [...this.#unsaved].map((peer) => {
+      const account = this.#accounts.get(peer)
+      return { name: NOTES + peer, ...(account && { value: pack(JSON.stringify(account)) }) }
+    })
+    this.#unsaved.clear()
+    if (notes.length > 0) await this.#store.saveNotes(notes)
+  }
+
+  get status(): PeerTraffic[] {
+    return [...this.#accounts.keys()].map((peer) => {
+      const account = this.#accountOf(peer)
+      const today = account.today.map((counts) => ({ ...counts }))
+      return { peer, today, days: [sumOf(account), ...account.earlier] }
+    })
+  }
+
+  /** Returns the counter of one link. It divides a frame among the keys by the size of its entries. */
+  counter(peer: string, keys: readonly string[]) {
+    return (way: Way, bytes: number, message?: Message): void => {
+      const account = this.#accountOf(peer)
+      this.#unsaved.add(peer)
+      const entries = message !== undefined && 'entries' in message ? message.entries : []
+      if (entries.length === 0) {
+        countsOf(account, message?.kind === 'part' ? LARGE_VALUES : LINK_ITSELF)[way] += bytes
+      }
+      for (const [key, share] of divide(bytes, entries, keys)) countsOf(account, key)[way] += share
+    }
+  }
+
+  #accountOf(peer: string): Account {
+    const day = Math.floor(Number(this.#env.now() / NS_PER_MS) / DAY_MS)
+    const account = this.#accounts.get(peer) ?? { day, today: [], earlier: [] }
+    for (let passed = Math.min(day - account.day, DAYS_KEPT); passed > 0; passed--) {
+      account.earlier = [sumOf(account), ...account.earlier].slice(0, DAYS_KEPT - 1)
+      account.today = []
+    }
+    account.day = day
+    this.#accounts.set(peer, account)
+    return account
+  }
+}
+
+function sumOf({ today }: Account): number {
+  return today.reduce((sum, { sent, received }) => sum + sent + received, 0)
+}
+
+function countsOf(account: Account, key: string): Record<Way, number> {
+  const { today } = account
+  const known = today.find((counts) => counts.key === key)
+  if (known !== undefined) return known
+  if (today.length >= MAX_KEYS && key !== EVERYTHING) return countsOf(account, EVERYTHING)
+  today.push({ key, sent: 0, received: 0 })
+  return today.at(-1)!
+}
+
+/** Whole shares that add up to `bytes`. */
+function divide(
+  bytes: number,
+  entries: readonly Entry[],
+  keys: readonly string[],
+): Map<string, number> {
+  const shares = new Map<string, number>()
+  let sizeLeft = 0
+  for (const entry of entries) {
+    const key = keyOf(entry.path, keys)
+    shares.set(key, (shares.get(key) ?? 0) + sizeOf(entry))
+    sizeLeft += sizeOf(entry)
+  }
+  let bytesLeft = bytes
+  for (const [key, size] of shares) {
+    const share = size === sizeLeft ? bytesLeft : Math.round((bytesLeft * size) / sizeLeft)
+    shares.set(key, share)
+    bytesLeft -= share
+    sizeLeft -= size
+  }
+  return shares
+}
+
+/** Under `**`, the first segment tells more than the key. */
+function keyOf(path: string, keys: readonly string[]): string {
+  const key = keys.find((one) => matches(one, path))
+  if (key !== EVERYTHING) return key ?? LINK_ITSELF
+  const slash = path.indexOf('/')
+  return slash < 0 ? path : `${path.slice(0, slash)}/**`
+}

@@ -1,0 +1,59 @@
+import { sharedKeys } from '../../core/path.ts'
+import type { Hello } from './messages.ts'
+import type { Offer } from './sharing.ts'
+
+/** The most keys that one side names as `first`. Each costs a pass over the backlog. */
+export const MAX_FIRST_KEYS = 16
+
+/** When to compress. `auto`: on metered links, and on slow ones to other machines. */
+export const COMPRESS_MODES = ['auto', 'always', 'never'] as const
+export type CompressMode = (typeof COMPRESS_MODES)[number]
+
+/** The wishes of one side for a link, which it names in its greeting. */
+export interface LinkWishes {
+  readonly compress: CompressMode
+  readonly metered: boolean
+  readonly first: readonly string[]
+}
+
+/** The terms of a link. Both sides derive the same from the two greetings. */
+export interface LinkTerms {
+  readonly compress: 'always' | 'if slow' | 'never'
+  readonly metered: boolean
+  /** Keys that go before all others, in this order. */
+  readonly first: readonly string[]
+}
+
+/** The terms before both sides have greeted. */
+export const PLAIN_TERMS: LinkTerms = { compress: 'never', metered: false, first: [] }
+
+/**
+ * The features that tell the wishes to a peer.
+ * @param isRemote the peer is on another machine; behind a proxy, only the side that dials can tell
+ */
+export function wishedFeatures({ compress, metered }: LinkWishes, isRemote: boolean): string[] {
+  return [
+    ...(compress === 'never' ? [] : ['deflate']),
+    ...(compress === 'always' ? ['deflate-always'] : []),
+    ...(metered ? ['metered'] : []),
+    ...(isRemote ? ['remote'] : []),
+  ]
+}
+
+/** Cuts keys down to an offer, so that a peer learns no name beyond its rights. */
+export function firstWithin(first: readonly string[], { sends, takes }: Offer): string[] {
+  return first.flatMap((key) => sharedKeys([key], [...sends, ...takes])).slice(0, MAX_FIRST_KEYS)
+}
+
+export function termsOf(dialer: Hello, acceptor: Hello): LinkTerms {
+  const both = [dialer, acceptor]
+  const sides = (name: string) => both.filter(({ features }) => features?.includes(name)).length
+  const metered = sides('metered') > 0
+  const unasked = sides('remote') > 0 ? 'if slow' : 'never'
+  const wished = metered || sides('deflate-always') > 0 ? 'always' : unasked
+  return {
+    compress: sides('deflate') === both.length ? wished : 'never',
+    metered,
+    first: [...new Set(both.flatMap(({ first = [] }) => first))],
+  }
+}

@@ -1,0 +1,97 @@
+import { sizeOf } from '../../core/entry.ts'
+import { matches } from '../../core/path.ts'
+import type { FeedPage, SequencedEntry, Store } from '../../store/store.ts'
+
+/** The most changes that one frame carries. */
+export const MAX_FRAME_ENTRIES = 256
+
+/** Where a frame of changes is closed, in characters of paths and data. */
+export const MAX_FRAME_CHARACTERS = 256 * 1024
+
+/** Changes of one lane that fit a frame, and the place in the feed up to which they were looked for. */
+export interface LanePage extends FeedPage {
+  readonly lane: number
+}
+
+/**
+ * A lane for each `first` key reads the feed ahead of the stream. Its frames don't move the stream's position, so a link
+ * that breaks loses nothing; the stream skips their changes when it gets there.
+ */
+export class Lanes {
+  readonly #store: Store
+  readonly #keys: readonly string[]
+  readonly #mayOvertake: (change: SequencedEntry) => boolean
+  /** For each lane, the place up to which its changes were sent, and acknowledged. */
+  readonly #sent: number[]
+  #acknowledged: readonly number[]
+
+  constructor(
+    store: Store,
+    keys: readonly string[],
+    mayOvertake: (change: SequencedEntry) => boolean,
+  ) {
+    this.#store = store
+    this.#keys = keys
+    this.#mayOvertake = mayOvertake
+    this.#sent = keys.map(() => 0)
+    this.#acknowledged = [...this.#sent]
+  }
+
+  /** Finds the most urgent changes beyond the stream's cursor; undefined if all were sent. */
+  async next(cursor: number): Promise<LanePage | undefined> {
+    for (const [lane, sent] of this.#sent.entries()) {
+      const page = await this.#read(lane, Math.max(sent, cursor))
+      if (page.changes.length > 0) return page
+      this.sent(page)
+    }
+    return undefined
+  }
+
+  sent({ lane, upTo }: LanePage): void {
+    this.#sent[lane] = upTo
+  }
+
+  acknowledge({ lane, upTo }: LanePage): void {
+    this.#acknowledged = this.#acknowledged.with(lane, upTo)
+  }
+
+  /** True of a change beyond the stream's cursor that a lane has sent. */
+  hasSent(change: SequencedEntry): boolean {
+    const lane = this.#laneOf(change.entry.path)
+    return lane >= 0 && change.seq <= this.#sent[lane]! && this.#mayOvertake(change)
+  }
+
+  /** The furthest place that the peer has acknowledged in any lane. */
+  get reached(): number {
+    return Math.max(0, ...this.#acknowledged)
+  }
+
+  /** Tells for a path up to where the peer has acknowledged its lane by now, whatever comes later. */
+  get acknowledgedNow(): (path: string) => number {
+    const acknowledged = this.#acknowledged
+    return (path) => acknowledged[this.#laneOf(path)] ?? 0
+  }
+
+  #laneOf(path: string): number {
+    return this.#keys.findIndex((key) => matches(key, path))
+  }
+
+  async #read(lane: number, after: number): Promise<LanePage> {
+    const found = new Map<string, SequencedEntry>()
+    const pageTo = (upTo: number): LanePage => ({ lane, changes: [...found.values()], upTo })
+    let characters = 0
+    let at = after
+    for (const end = this.#store.seq; at < end;) {
+      const { changes, upTo } = await this.#store.changesAfter(at, MAX_FRAME_ENTRIES)
+      for (const change of changes) {
+        if (this.#laneOf(change.entry.path) !== lane || !this.#mayOvertake(change)) continue
+        found.set(change.entry.path, change)
+        characters += sizeOf(change.entry)
+        const isFull = found.size === MAX_FRAME_ENTRIES || characters > MAX_FRAME_CHARACTERS
+        if (isFull) return pageTo(change.seq)
+      }
+      at = upTo
+    }
+    return pageTo(at)
+  }
+}
