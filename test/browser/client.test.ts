@@ -247,3 +247,17 @@ test('in Chromium: React shows what is watched, as it changes, and how the clien
   await expect.poll(text).toBe('online: third')
   expect(browser.failures).toEqual([])
 })
+
+test('in Chromium: sales arrive in order though the clock of the device is set between them', async (context) => {
+  const scene = await Scene.open(context)
+  scene.cutter.cut()
+  const till = await scene.visit()
+  for (const days of [0, 2, -2]) {
+    await till.page.evaluate(`Date.now = () => ${Date.now() + days * 86_400_000}`)
+    await till.call('push', 'box/*', days)
+  }
+  scene.cutter.mend()
+  await till.page.evaluate("window.dispatchEvent(new Event('online'))")
+  await till.until({ online: true, pending: 0, refused: 0 })
+  expect((await scene.server.state.list('box/*')).map(({ data }) => data)).toEqual([-2, 2, 0])
+})

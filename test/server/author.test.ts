@@ -122,3 +122,14 @@ test('an author beyond the limits is refused', () => {
   expect(entryFault({ ...plain, by: 'a'.repeat(257) })).toMatch(/too long/)
   expect(entryFault({ ...plain, via: 'a b' })).toMatch(/node id/)
 })
+
+test('a deferred version and the visible one below it each keep their author on the disk', async () => {
+  const disk = { memory: false, data: await directory() }
+  const visible = { ...plain, by: 'ada' }
+  const deferred = { ...plain, updated: 2n ** 62n, by: 'bob', via: 'shop' }
+  const before = await runningNode(disk)
+  await before.store.merge([visible, deferred], { peer: 'shop' })
+  await before.close()
+  const { store } = await runningNode(disk)
+  expect([await store.read('a'), await store.newest('a')]).toEqual([visible, deferred])
+})
