@@ -442,21 +442,6 @@ export class Client {
   }
 }
 
-/**
- * Connects to a node. The connection is made in the background, and again whenever it is lost; what is asked meanwhile
- * waits for it.
- *
- * @param url `http(s)://host:port`, `ws(s)://host:port` or `host:port`
- * @throws SKERRY_CLIENT_OPTION_INVALID
- * @example
- * const client = connect('https://state.example', { token, offline: true })
- * await client.set('users/ada', { name: 'Ada' })
- * for await (const users of client.watch<User>('users/*')) render(users)
- */
-export function connect(url: string, options: ClientOptions = {}): Client {
-  return new Client(url, options)
-}
-
 function refusal(json: string): ClientError {
   return new ClientError(JSON.parse(json) as Refusal)
 }

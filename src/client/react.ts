@@ -5,6 +5,7 @@ import type { Entry } from './entry.ts'
 import type { ClientError } from './error.ts'
 import { type SyncState, UNCONNECTED } from './status.ts'
 import { targetFor } from './find.ts'
+import type { DataAt, Known, ListAt, TypedClient, ValueAt } from './typed.ts'
 
 /** What a component sees of a path or glob. */
 export interface Seen<V> {
@@ -67,10 +68,19 @@ export function useWatch<T = unknown>(
   glob: string,
   options: ListOptions<NoInfer<T>>,
 ): Seen<readonly Entry<T>[]>
-export function useWatch(client: Client, path: string, options?: object): Seen<unknown> {
+export function useWatch<S, P extends string>(
+  client: TypedClient<S>,
+  pattern: Known<NoInfer<S>, P>,
+): Seen<ValueAt<S, P>>
+export function useWatch<S, P extends string>(
+  client: TypedClient<S>,
+  glob: Known<NoInfer<S>, P>,
+  options: NoInfer<ListOptions<DataAt<S, P>>>,
+): Seen<ListAt<S, P>>
+export function useWatch(client: object, path: string, options?: object): Seen<unknown> {
   // The options are a new object at each render, and their text stays the same.
   const pattern = targetFor(path, options)
-  const store = useMemo(() => new WatchStore(client, pattern), [client, pattern])
+  const store = useMemo(() => new WatchStore(client as Client, pattern), [client, pattern])
   return useSyncExternalStore(store.subscribe, store.snapshot, nothing)
 }
 
@@ -80,7 +90,7 @@ export function useWatch(client: Client, path: string, options?: object): Seen<u
  * @example
  * const { online, pending } = useSync(client)
  */
-export function useSync(client: Client): SyncState {
+export function useSync(client: Pick<Client, 'sync'>): SyncState {
   const source = useMemo(() => {
     const { sync } = client
     return { subscribe: (tell: () => void) => sync.subscribe(tell), state: () => sync.state }

@@ -1,0 +1,120 @@
+import type { Count, CountOptions, Found, ListOptions } from '../core/query/options.ts'
+import type { Watch } from '../core/watch.ts'
+import type { Client } from './client.ts'
+import type { Entry } from './entry.ts'
+import type { ClientError } from './error.ts'
+import type { WriteOutcome } from './outbox.ts'
+import type { WriteOptions, Written } from './writes.ts'
+
+// Types only. `S` maps paths and globs to the types of their data, and `P` is the path of a call.
+
+type Glob = `${string}*${string}`
+
+type Segment<Key> = Key extends '*' ? string : Key
+
+type Covers<Key, P> = Key extends '**'
+  ? true
+  : [Key, P] extends [`${infer KeyHead}/${infer KeyRest}`, `${infer Head}/${infer Rest}`]
+    ? Head extends Segment<KeyHead>
+      ? Covers<KeyRest, Rest>
+      : false
+    : P extends `${string}/${string}`
+      ? false
+      : P extends Segment<Key>
+        ? true
+        : false
+
+/** The type of the data at a path; `unknown` for a plain `string`, and `never` if no key covers it. */
+export type DataAt<S, P> = string extends P
+  ? unknown
+  : P extends keyof S
+    ? S[P]
+    : { [Key in keyof S]: Covers<Key, P> extends true ? S[Key] : never }[keyof S]
+
+/** The path if a key covers it. Otherwise the keys, so that the compiler's message lists them. */
+export type Known<S, P> = [DataAt<S, P>] extends [never] ? keyof S : P
+
+export type ListAt<S, P> = readonly Entry<DataAt<S, P>>[]
+
+/** The value of a watch. A plain `string` may be a glob or a path. */
+export type ValueAt<S, P> = string extends P
+  ? ListAt<S, P> | Entry | null
+  : P extends Glob
+    ? ListAt<S, P>
+    : Entry<DataAt<S, P>> | null
+
+/** A merge patch: `null` removes an optional member, and arrays are replaced whole. */
+type Patch<T> = T extends readonly unknown[]
+  ? T
+  : T extends object
+    ? { readonly [Name in keyof T]?: Patch<T[Name]> | (undefined extends T[Name] ? null : never) }
+    : T
+
+type Amounts<T> = unknown extends T
+  ? Readonly<Record<string, number>>
+  : { readonly [Name in keyof T]?: NonNullable<T[Name]> extends number ? number : never }
+
+type PathsOf<Key> = Key extends `${infer Head}*${infer Rest}`
+  ? `${Head}${string}${PathsOf<Rest>}`
+  : Key
+
+/** One write of a batch. */
+export type BatchWrite<S> =
+  | { readonly op: 'delete'; readonly path: string }
+  | {
+      [Key in keyof S]: { readonly path: PathsOf<Key> } & (
+        | { readonly op: 'set' | 'push'; readonly data: S[Key] }
+        | { readonly op: 'patch'; readonly data: Patch<S[Key]> }
+        | { readonly op: 'add'; readonly data: Amounts<S[Key]> }
+      )
+    }[keyof S]
+
+type Failed = (error: ClientError) => void
+
+interface TypedMethods<S> {
+  get<P extends string>(path: Known<S, P>): Promise<Entry<DataAt<S, P>> | null>
+  list<P extends string>(
+    glob: Known<S, P>,
+    options?: NoInfer<ListOptions<DataAt<S, P>>>,
+  ): Promise<Found<Entry<DataAt<S, P>>>>
+  count<P extends string>(
+    glob: Known<S, P>,
+    options?: NoInfer<CountOptions<DataAt<S, P>>>,
+  ): Promise<Count>
+  set<P extends string>(
+    path: Known<S, P>,
+    data: NoInfer<DataAt<S, P>>,
+    options?: WriteOptions,
+  ): Promise<Written>
+  push<P extends string>(
+    glob: Known<S, P>,
+    data: NoInfer<DataAt<S, P>>,
+    options?: WriteOptions,
+  ): Promise<Written>
+  patch<P extends string>(
+    path: Known<S, P>,
+    changes: NoInfer<Patch<DataAt<S, P>>>,
+    options?: WriteOptions,
+  ): Promise<Written>
+  add<P extends string>(
+    path: Known<S, P>,
+    amounts: NoInfer<Amounts<DataAt<S, P>>>,
+    options?: WriteOptions,
+  ): Promise<Written>
+  delete<P extends string>(pattern: Known<S, P>, options?: WriteOptions): Promise<WriteOutcome>
+  batch(writes: readonly BatchWrite<S>[], options?: WriteOptions): Promise<Written[]>
+  watch<P extends string>(
+    pattern: Known<S, P>,
+    listener?: (value: ValueAt<S, P>) => void,
+    failed?: Failed,
+  ): Watch<ValueAt<S, P>, ClientError>
+  watch<P extends string>(
+    glob: Known<S, P>,
+    options: NoInfer<ListOptions<DataAt<S, P>>>,
+    listener?: (list: ListAt<S, P>) => void,
+    failed?: Failed,
+  ): Watch<ListAt<S, P>, ClientError>
+}
+
+/** A {@link Client} whose paths and data the compiler checks, as `connect<{ 'sales/*': Sale }>()` makes it. */
+export interface TypedClient<S> extends TypedMethods<S>, Omit<Client, keyof TypedMethods<object>> {}
