@@ -1,10 +1,11 @@
 /**
- * What adapters and embedders test their own code with: virtual time, and the conformance suites that
+ * What adapters and embedders test their own code with: outages, virtual time, and the conformance suites that
  * every adapter of a port passes.
  *
  * @module
  */
 export { VirtualEnv } from './testing/env.ts'
+export { LinkProxy } from './testing/proxy.ts'
 export { engineSuite } from './testing/engine.ts'
 export type { EnginePlace, EngineSuiteOptions } from './testing/engine.ts'
 export { storeSuite } from './testing/store.ts'

@@ -14,6 +14,8 @@ interface CommandFile {
 export const commandFiles: readonly CommandFile[] = [
   { names: ['serve'], load: async () => (await import('./serve.ts')).addServe },
   { names: ['demo'], load: async () => (await import('./demo.ts')).addDemo },
+  { names: ['new'], load: async () => (await import('./new.ts')).addNew },
+  { names: ['token'], load: async () => (await import('./token.ts')).addToken },
   { names: ['status'], load: async () => (await import('./status.ts')).addStatus },
   {
     names: ['get', 'list', 'set', 'push', 'patch', 'add', 'delete'],

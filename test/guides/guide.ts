@@ -63,6 +63,7 @@ export function project(): string {
   const bin = join(dir, 'node_modules', '.bin')
   mkdirSync(bin, { recursive: true })
   symlinkSync(root, join(dir, 'node_modules', 'skerry'))
+  symlinkSync(join(root, 'node_modules/ws'), join(dir, 'node_modules', 'ws'))
   symlinkSync(join(root, 'dist'), join(dir, 'dist'))
   symlinkSync(join(root, 'node_modules/.bin/esbuild'), join(bin, 'esbuild'))
   const skerry = join(bin, 'skerry')

@@ -25,7 +25,7 @@ const arrows: Record<string, readonly string[]> = {
   ],
   // A door brings a whole part of the product along; a command that asks a node needs none.
   cli: ['door', 'core'],
-  tools: ['cli', 'core'],
+  tools: ['cli', 'testing', 'core'],
   sim: ['testing', 'client', 'events', 'cluster', 'pivot', 'sync', 'state', 'store', 'core'],
   examples: ['door'],
   // Of the doors only that of clients, see below: it is a user of nodes as any other. The command
@@ -43,6 +43,8 @@ const exceptions: Record<string, readonly string[]> = {
   'src/cli/options.ts': ['assembly', 'server'],
   'src/cli/serve.ts': ['server'],
   'src/cli/settings.ts': ['server'],
+  // A new token is checked as a node would check it.
+  'src/cli/token.ts': ['server'],
   // The only files that name the features.
   'src/assembly/plugins.ts': ['pivot', 'cluster', 'events'],
   'src/cli/commands.ts': ['cluster', 'events'],

@@ -2,8 +2,12 @@ import { once } from 'node:events'
 import { type AddressInfo, type Server, type Socket, connect, createServer } from 'node:net'
 
 /**
- * Stands between the nodes and their leader, and can cut the cable: open connections are reset and
+ * Stands between a node and its clients or followers, and can cut the cable: open connections are reset and
  * new ones refused, while the processes on both ends keep running.
+ * @example
+ * const line = await LinkProxy.open(office.url)
+ * const shop = await createServer({ memory: true, port: 0, leader: line.url })
+ * line.cut()
  */
 export class LinkProxy {
   readonly #server: Server
@@ -44,6 +48,7 @@ export class LinkProxy {
     return this.#reset() / 2
   }
 
+  /** Lets new connections through again. */
   heal(): void {
     this.#cut = false
   }
@@ -65,7 +70,7 @@ export class LinkProxy {
       socket.resetAndDestroy()
       return
     }
-    const onward = connect(Number(this.#target.port), this.#target.hostname)
+    const onward = connect(Number(this.#target.port || 80), this.#target.hostname)
     this.#follow(socket, onward)
     this.#follow(onward, socket)
     socket.pipe(onward).pipe(socket)

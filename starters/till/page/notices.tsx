@@ -1,0 +1,34 @@
+import { useEffect, useState } from 'react'
+import { useSync } from 'skerry/react'
+import type { Shop } from './sales.ts'
+
+/** Tells the cashier of everything that needs a person. */
+export function Notices({ shop, isIdle }: { shop: Shop; isIdle: boolean }) {
+  const { refused, leader, storage = 'lasting', lastError } = useSync(shop)
+  const [hasUpdate, setHasUpdate] = useState(false)
+  useEffect(() => {
+    const updated = () => setHasUpdate(true)
+    addEventListener('skerry:update', updated)
+    return () => removeEventListener('skerry:update', updated)
+  }, [])
+  return (
+    <>
+      {lastError?.status === 401 && <p role="alert">The token is not valid. Sign in again.</p>}
+      {leader?.inStep === false && <p role="alert">No news from the office. Prices may be old.</p>}
+      {storage !== 'lasting' && (
+        <p role="alert">This browser may delete unsent sales. Install the page.</p>
+      )}
+      {refused.length > 0 && (
+        <p role="alert">
+          {refused.length} refused, and kept here: {refused[0].error.message}{' '}
+          <button onClick={() => shop.sync.retry()}>Try again</button>
+        </p>
+      )}
+      {hasUpdate && isIdle && (
+        <p role="alert">
+          A new version is ready. <button onClick={() => location.reload()}>Reload</button>
+        </p>
+      )}
+    </>
+  )
+}

@@ -1,0 +1,39 @@
+import { type BatchWrite, ClientError, type TypedClient } from 'skerry/client'
+
+export interface Line {
+  article: string
+  name: string
+  cents: number
+  count: number
+}
+
+/** All data of the till. The compiler checks each read and write against it. */
+export interface Paths {
+  'articles/*': { name: string; cents: number }
+  'stock/*': { left: number }
+  'sales/*': { cashier: string; cents: number; lines: Line[] }
+}
+
+export type Shop = TypedClient<Paths>
+
+export function totalOf(lines: Line[]): number {
+  return lines.reduce((sum, { cents, count }) => sum + cents * count, 0)
+}
+
+/** Books a sale together with its stock moves. Resolves once it is safe on this device. */
+export async function sell(shop: Shop, cashier: string, lines: Line[]): Promise<void> {
+  const sale = { cashier, cents: totalOf(lines), lines }
+  // Additions of several tills all count. With `set`, the last till would win.
+  const moves = lines.map(({ article, count }): BatchWrite<Paths> => {
+    return { op: 'add', path: `stock/${article}`, data: { left: -count } }
+  })
+  try {
+    await shop.batch([{ op: 'push', path: 'sales/*', data: sale }, ...moves])
+  } catch (error) {
+    // A refused sale stays on the device, so ringing it up again would book it twice.
+    const { refused } = shop.sync.state
+    const isKept =
+      error instanceof ClientError && refused.some((kept) => kept.error.code === error.code)
+    if (!isKept) throw error
+  }
+}

@@ -1,0 +1,89 @@
+import { useState } from 'react'
+import { useSync, useWatch } from 'skerry/react'
+import { Notices } from './notices.tsx'
+import { type Line, sell, type Shop, totalOf } from './sales.ts'
+
+const euros = new Intl.NumberFormat('en', { style: 'currency', currency: 'EUR' })
+const money = (cents: number) => euros.format(cents / 100)
+
+export function Till({ shop, cashier, signOut }: { shop: Shop; cashier: string; signOut(): void }) {
+  const { online, pending } = useSync(shop)
+  const [cart, setCart] = useState<Record<string, Line>>({})
+  const lines = Object.values(cart)
+  const pick = (line: Omit<Line, 'count'>) => {
+    setCart({ ...cart, [line.article]: { ...line, count: (cart[line.article]?.count ?? 0) + 1 } })
+  }
+  const pay = () => {
+    setCart({})
+    sell(shop, cashier, lines).catch((error: Error) => {
+      setCart(cart)
+      alert(`The sale was not booked: ${error.message}`)
+    })
+  }
+  return (
+    <>
+      <header>
+        <h1>Till</h1>
+        <p role="status">
+          {online ? 'Online' : 'Offline'}
+          {pending > 0 && `, ${pending} to send`}
+        </p>
+        <button onClick={signOut}>Sign out {cashier}</button>
+      </header>
+      <Notices shop={shop} isIdle={lines.length === 0} />
+      <main>
+        <Articles shop={shop} pick={pick} />
+        <section>
+          <h2>Cart</h2>
+          <ul>
+            {lines.map(({ article, name, count, cents }) => (
+              <li key={article}>
+                {count} × {name} <span>{money(count * cents)}</span>
+              </li>
+            ))}
+          </ul>
+          <button className="primary" disabled={lines.length === 0} onClick={pay}>
+            Pay {money(totalOf(lines))}
+          </button>{' '}
+          <button onClick={() => setCart({})}>Clear</button>
+          <h2>Last sales</h2>
+          <Sales shop={shop} />
+        </section>
+      </main>
+    </>
+  )
+}
+
+function Articles({ shop, pick }: { shop: Shop; pick(line: Omit<Line, 'count'>): void }) {
+  const { value: articles = [] } = useWatch(shop, 'articles/*', { orderBy: 'name' })
+  const { value: stock = [] } = useWatch(shop, 'stock/*')
+  const left = new Map(stock.map(({ index, data }) => [index, data.left]))
+  return (
+    <section className="articles">
+      {articles.map(({ index, data: { name, cents } }) => (
+        <button
+          key={index}
+          disabled={!left.has(index)}
+          onClick={() => pick({ article: index, name, cents })}
+        >
+          <strong>{name}</strong> {money(cents)}{' '}
+          <small>{left.has(index) ? `${left.get(index)} left` : 'no stock entry'}</small>
+        </button>
+      ))}
+    </section>
+  )
+}
+
+function Sales({ shop }: { shop: Shop }) {
+  // With a limit the page starts as fast after 40,000 sales as after ten.
+  const { value: sales = [] } = useWatch(shop, 'sales/*', { limit: 10 })
+  return (
+    <ul aria-label="Last sales">
+      {sales.map(({ path, data, pending }) => (
+        <li key={path}>
+          {data.cashier} {pending && '(not sent yet)'} <span>{money(data.cents)}</span>
+        </li>
+      ))}
+    </ul>
+  )
+}

@@ -1,0 +1,55 @@
+// Builds the page whenever it changes, and runs an office and a shop on this machine.
+import { context } from 'esbuild'
+import { randomUUID } from 'node:crypto'
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { createServer } from 'skerry'
+
+const { SHOP_PORT = 8800, OFFICE_PORT = 8801 } = process.env
+
+const page = await context({
+  entryPoints: ['page/index.html', 'page/main.tsx', 'page/style.css'],
+  loader: { '.html': 'copy' },
+  outdir: 'dist',
+  bundle: true,
+  minify: true,
+  format: 'esm',
+})
+await page.rebuild()
+await page.watch()
+
+const tokenFile = 'data/tokens.json'
+if (!existsSync(tokenFile)) {
+  const rights = [
+    { verbs: ['read'], paths: ['articles/*'] },
+    { verbs: ['read', 'write'], paths: ['sales/*', 'stock/*'] },
+  ]
+  const tokens = [{ name: 'till-1', token: randomUUID(), rights }]
+  mkdirSync('data', { recursive: true, mode: 0o700 })
+  writeFileSync(tokenFile, JSON.stringify({ tokens }, null, 2), { mode: 0o600 })
+}
+
+const office = await createServer({ id: 'office', data: 'data/office', port: Number(OFFICE_PORT) })
+await office.listen()
+if ((await office.state.list('articles/*')).length === 0) {
+  for (const [name, cents] of Object.entries({ Coffee: 320, Tea: 280, Cake: 450, Soup: 690 })) {
+    await office.state.set(`stock/${name.toLowerCase()}`, { left: 20 })
+    await office.state.set(`articles/${name.toLowerCase()}`, { name, cents })
+  }
+}
+
+const shop = await createServer({
+  id: 'shop',
+  data: 'data/shop',
+  port: Number(SHOP_PORT),
+  leader: office.url,
+  app: 'dist',
+  tokenFile,
+})
+await shop.listen()
+
+const [{ token }] = JSON.parse(readFileSync(tokenFile, 'utf8')).tokens
+console.log(`Till:   ${shop.url}/#${token}\nOffice: ${office.url}`)
+
+for (const signal of ['SIGINT', 'SIGTERM']) {
+  process.on(signal, () => Promise.all([shop.close(), office.close()]).then(() => process.exit()))
+}

@@ -1,0 +1,36 @@
+import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { createServer } from 'skerry'
+import { connect } from 'skerry/client'
+import { LinkProxy } from 'skerry/testing'
+import { WebSocket } from 'ws'
+import { type Paths, sell } from './page/sales.ts'
+
+test('a sale made offline outlives a restart, and counts once', { timeout: 60_000 }, async (t) => {
+  const shop = await createServer({ memory: true, port: 0 })
+  await shop.listen()
+  await shop.state.set('stock/tea', { left: 10 })
+  const line = await LinkProxy.open(shop.url)
+  const directory = mkdtempSync(join(tmpdir(), 'till-'))
+  const open = () => connect<Paths>(line.url, { offline: true, directory, WebSocket })
+  line.cut()
+  let till = open()
+  t.after(async () => {
+    await till.close()
+    await shop.close()
+    line.close()
+    rmSync(directory, { recursive: true })
+  })
+
+  await sell(till, 'Ada', [{ article: 'tea', name: 'Tea', cents: 280, count: 2 }])
+  assert.equal(await till.close(), 1, 'one sale waits')
+  till = open()
+  line.heal()
+
+  for await (const sales of shop.state.watch('sales/*')) if (sales.length > 0) break
+  assert.equal((await shop.state.list('sales/*')).length, 1)
+  assert.deepEqual((await shop.state.get('stock/tea'))?.data, { left: 8 })
+})
