@@ -50,7 +50,7 @@ export class Client {
   constructor(url: string, options: ClientOptions) {
     const resolved = resolveClientOptions(url, options)
     this.sync = new SyncStatus(
-      async (what, chosen) => this.#offline?.[what](chosen),
+      async (what, pattern) => this.#offline?.decide(what, pattern),
       resolved.storage === undefined,
     )
     this.#requests = new Requests(

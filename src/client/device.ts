@@ -1,3 +1,4 @@
+import { matches } from '../core/path.ts'
 import { timed } from './clock.ts'
 import { MemoryEngine } from './engine.ts'
 import { type DatabaseFactory, IndexedEngine } from './indexeddb.ts'
@@ -5,15 +6,21 @@ import { CopyKeeper } from './keeper.ts'
 import { knownLocally } from './local.ts'
 import { isNode } from './node.ts'
 import { Outbox, type OutboxUser } from './outbox.ts'
+import { partsOf } from './overlay.ts'
 import { type Places, placed, settled } from './places.ts'
 import { globals, platform } from './platform.ts'
 import type { SyncState } from './status.ts'
-import { Storage } from './storage.ts'
+import { type RefusedWrite, Storage } from './storage.ts'
 
 // What only offline mode needs: it is loaded where somebody uses that.
 export { CopyKeeper, knownLocally, Outbox, type OutboxUser, type Places, placed, settled, timed }
 export { copiesOf, countedLocally } from './local.ts'
 export { overlaid, overlayOf } from './overlay.ts'
+
+/** Chooses the refused writes at a path or glob; a batch counts with each of its paths. */
+export function refusedAt(pattern: string): (refused: RefusedWrite) => boolean {
+  return ({ write }) => partsOf(write).some(({ path }) => matches(pattern, path))
+}
 
 /** How long a storage keeps things. Safari spares pages that were put on the home screen or into the dock. */
 export function durationOf(lasts: boolean): SyncState['storage'] {

@@ -6,9 +6,10 @@ import { ClientError, storageError } from './error.ts'
 import type { CopyKeeper } from './keeper.ts'
 import type { Outbox, OutboxUser } from './outbox.ts'
 import type { Overlay } from './overlay.ts'
-import { keyOf, type Places, type Resident } from './places.ts'
-import type { RefusedWrite, Storage } from './storage.ts'
+import type { Places, Resident } from './places.ts'
+import type { Storage } from './storage.ts'
 import type { Subject } from './subject.ts'
+import { keyOf } from './token-key.ts'
 
 interface Opened {
   readonly name: string
@@ -210,12 +211,10 @@ export class Offline {
     return outbox.write(drafts)
   }
 
-  async dismiss(chosen: (refused: RefusedWrite) => boolean): Promise<void> {
-    await (await this.#opening).outbox.dismiss(chosen)
-  }
-
-  async retry(chosen: (refused: RefusedWrite) => boolean): Promise<void> {
-    await (await this.#opening).outbox.retry(chosen)
+  /** Retries or dismisses the refused writes at a path or glob. */
+  async decide(what: 'retry' | 'dismiss', pattern: string): Promise<void> {
+    const { refusedAt } = await this.#device
+    await (await this.#opening).outbox[what](refusedAt(pattern))
   }
 
   /** @param erase true to remove all that is kept for the principal */

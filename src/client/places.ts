@@ -8,26 +8,12 @@ export type Places = Readonly<Record<string, string>>
 export interface Resident {
   /** The name of the first storage, which release 0.1.0 used for everybody. */
   readonly base: string
-  /** The key of its token, see {@link keyOf}. */
+  /** The key of its token, see `token-key.ts`. */
   readonly key: string
 }
 
 /** The most tokens that are known of holders whom a node named; the oldest go first. */
 const MAX_TOKENS = 100
-
-/** A key for a token that does not reveal it. All tokens of one JWT subject have the same key. */
-export function keyOf(token: string): string {
-  try {
-    const claims = atob(token.split('.')[1]!.replaceAll('-', '+').replaceAll('_', '/'))
-    const { sub } = JSON.parse(claims) as { sub?: string }
-    if (sub) return `j${sub}`
-  } catch {
-    // It is no JWT.
-  }
-  let hash = 0
-  for (const char of token) hash = Math.imul(hash ^ char.codePointAt(0)!, 16_777_619)
-  return `t${hash}`
-}
 
 /** Gives a token its storage, under `last`: of an unknown one a storage that is nobody's. */
 export function placed(places: Places, { base, key }: Resident): Places {

@@ -1,7 +1,6 @@
 import type { ClientError } from './error.ts'
-import { EVERYTHING, matches } from '../core/path.ts'
+import { EVERYTHING } from '../core/path.ts'
 import { tell } from './listeners.ts'
-import { partsOf } from './overlay.ts'
 import type { RefusedWrite } from './storage.ts'
 
 /** By verb the paths and globs that a token allows it with. */
@@ -54,10 +53,7 @@ export const UNCONNECTED: SyncState = Object.freeze({
 })
 
 /** What is to become of refused writes. */
-type Decide = (
-  what: 'retry' | 'dismiss',
-  chosen: (refused: RefusedWrite) => boolean,
-) => Promise<void>
+type Decide = (what: 'retry' | 'dismiss', pattern: string) => Promise<void>
 
 /** The sync state, and whom to tell of its changes. */
 export class SyncStatus {
@@ -86,13 +82,13 @@ export class SyncStatus {
    * Tries refused writes again: all, or those at a path or glob. What rights, filters or schemas refuse is tried again
    * by itself too, with growing pauses, and at each new connection. Resolves once they wait for their delivery.
    */
-  retry(pattern?: string): Promise<void> {
-    return this.#decide('retry', chosenBy(pattern))
+  retry(pattern = EVERYTHING): Promise<void> {
+    return this.#decide('retry', pattern)
   }
 
   /** Forgets refused writes, once somebody has seen them: all, or those at a path or glob. */
-  dismiss(pattern?: string): Promise<void> {
-    return this.#decide('dismiss', chosenBy(pattern))
+  dismiss(pattern = EVERYTHING): Promise<void> {
+    return this.#decide('dismiss', pattern)
   }
 
   /** Used by the client. */
@@ -100,8 +96,4 @@ export class SyncStatus {
     this.#state = Object.freeze({ ...this.#state, ...changes })
     tell(this.#listeners, this.#state)
   }
-}
-
-function chosenBy(pattern = EVERYTHING): (refused: RefusedWrite) => boolean {
-  return ({ write }) => partsOf(write).some(({ path }) => matches(pattern, path))
 }
