@@ -15,6 +15,9 @@ const DAYS = 90
 /** The time that a till gets to deliver once all is mended. */
 const DELIVERY_MS = 600_000
 
+/** Each sale with a move also takes one from this count. */
+const STOCK = 'stock/lamp'
+
 const PEOPLE = [DEVICE, 'early shift', 'late shift']
 
 /** Two tills of a shop sell, are refused, put right, killed and handed over. */
@@ -44,6 +47,7 @@ class Season {
   async play(): Promise<void> {
     const { random } = this.#world
     this.#cluster.start()
+    await this.#stockUp()
     for (const till of this.#tills) till.signIn(random.pick(PEOPLE))
     for (let day = 0; day < DAYS; day++) {
       const till = random.pick(this.#tills)
@@ -60,10 +64,21 @@ class Season {
     await stopAll(this.#cluster)
   }
 
+  /** Sets the count as of long ago, since additions from before that moment would not count. */
+  async #stockUp(): Promise<void> {
+    const { node } = this.#shop
+    await this.#world.runUntil(() => node.serving, DELIVERY_MS)
+    void node.state!.deliver('0'.repeat(32), [
+      { kind: 'set', path: STOCK, data: '{"left":0}', stamp: 1n },
+    ])
+    await this.#world.run(100)
+  }
+
   #sell(till: Till): void {
     const data = this.#sales.length
     const paths = this.#world.random.pick([['sales/*'], ['moves/*', 'sales/*']])
     const drafts = paths.map((path): Draft => ({ op: 'push', path, data }))
+    if (paths.length > 1) drafts.unshift({ op: 'add', path: STOCK, data: { left: -1 } })
     const sale = { entries: paths.length, isKept: false }
     this.#sales.push(sale)
     this.#world.note(`${till.name} makes sale ${data}`)
@@ -105,6 +120,9 @@ class Season {
 
   #check({ disk }: Node): void {
     const held = [...disk.visiblePaths].map((path): Entry => disk.shown(path)!)
+    const moves = held.filter(({ path }) => path.startsWith('moves/')).length
+    const { left } = JSON.parse(disk.shown(STOCK)!.data!) as { left: number }
+    if (left !== -moves) this.#world.fail('sales', `the stock is ${left} after ${moves} moves`)
     for (const [number, { entries, isKept }] of this.#sales.entries()) {
       const found = held.filter(({ data }) => data === String(number))
       if (found.length !== entries && (isKept || found.length > 0)) {

@@ -30,14 +30,21 @@ export class Shop {
   /** Answers a delivery; undefined while the node is down. */
   async deliver(name: string, request: string): Promise<string | undefined> {
     const { node, forbidden } = this
-    if (node.state === undefined) return undefined
+    const { state } = node
+    if (state === undefined) return undefined
     const members = splitMembers(`{${request}}`)
     const may = (_verb: string, path: string) => !forbidden || !path.startsWith(forbidden)
-    const items = readDelivery(members.get('data')!, { name, authenticated: true, may })
+    const items = readDelivery(
+      members.get('data')!,
+      { name, authenticated: true, may },
+      members.get('receipts'),
+    )
     const isAllowed = (item: DeliveryItem) => [item].flat().every(({ path }) => may('write', path))
     const client = JSON.parse(members.get('client')!) as string
-    const results = await node.state.deliver(client, items.filter(isAllowed))
+    const delivered = await state.deliver(client, items.filter(isAllowed))
     const refusal = () => skerryError('FORBIDDEN', name, 'write', `${forbidden}*`)
-    return resultsJson(items.map((item) => (isAllowed(item) ? results.shift()! : refusal())))
+    const results = items.map((item) => (isAllowed(item) ? delivered.shift()! : refusal()))
+    const taken = items.filter((_item, at) => typeof results[at] === 'string')
+    return resultsJson(results, await state.receipts(client, taken))
   }
 }

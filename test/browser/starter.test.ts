@@ -31,12 +31,14 @@ async function newTill(): Promise<string> {
 async function start(cwd: string, ports: Record<string, string>) {
   const child = spawn(process.execPath, ['--import', 'tsx', 'start.ts'], {
     cwd,
+    // In a group of its own, so that the bundler's process dies with it.
+    detached: true,
     env: { ...process.env, ...ports },
     stdio: ['ignore', 'pipe', 'inherit'],
   })
   const ended = once(child, 'exit')
   const kill = async (): Promise<void> => {
-    child.kill('SIGKILL')
+    if ((child.exitCode ?? child.signalCode) === null) process.kill(-child.pid!, 'SIGKILL')
     await ended
   }
   onTestFinished(kill)
