@@ -25,13 +25,13 @@ export interface ClusterParts {
   readonly prober: Prober
   readonly options: ResolvedClusterOptions
   /**
-   * Set where the owner goes on trying to connect: workers can then be made before, and everything else fails with this
-   * error meanwhile.
+   * Makes the error for calls before the first connection. Set by an owner that retries; workers can be made
+   * meanwhile.
    */
   readonly waiting?: (() => Error) | undefined
 }
 
-/** While waiting for a drain, looks this many times in a lease. */
+/** Polls per lease while waiting for a drain. */
 const LOOKS_PER_LEASE = 10
 
 /**
@@ -77,7 +77,7 @@ export class Cluster extends EventStream<ClusterEvent> {
   }
 
   /**
-   * Connects to the registry and learns who is there. Owners can be asked for when it resolves.
+   * Connects to the registry and loads members and owners.
    * @throws SKERRY_REGISTRY_UNAVAILABLE, SKERRY_CLUSTER_MISMATCH
    */
   async start(): Promise<void> {
@@ -134,7 +134,7 @@ export class Cluster extends EventStream<ClusterEvent> {
     await this.#change(({ members }) => {
       const known = members.get(member.id)
       const incarnation = this.#fresh((known?.incarnation ?? 0) + 1)
-      // Its worker is about to start again: until then, it keeps its place among those who work.
+      // Keeps the member in the workforce, since its worker is about to start again.
       const hasWorker = known?.hasWorker === true || this.#workers.get(member.id)?.started === true
       return { members: [{ ...member, incarnation, ...(hasWorker && { hasWorker }) }] }
     })
@@ -171,10 +171,8 @@ export class Cluster extends EventStream<ClusterEvent> {
   }
 
   /**
-   * Takes a member out of the ring at once, as its health check would when it is next asked: for a
-   * process that is about to stop. Nobody is told of a death then. It takes work again once it joins,
-   * or its health check is asked and answers 2xx. With `restartGraceMs` it keeps its slots for that
-   * time, and loses none if it joins before.
+   * Takes a member out of the ring before its process stops, so that no `died` follows. The member gets work again
+   * once it joins or passes a health check. With `restartGraceMs` it keeps its slots for that time.
    * @throws SKERRY_MEMBER_UNKNOWN
    */
   async stepAside(id: string): Promise<void> {
@@ -281,8 +279,7 @@ export class Cluster extends EventStream<ClusterEvent> {
   }
 
   /**
-   * The right to work on what is assigned to a member; one for each member in a process; a
-   * new one after the last has stopped.
+   * Returns the worker of a member in this process, or a new one if the last has stopped.
    * @throws SKERRY_MEMBER_INVALID
    */
   worker(id: string): Worker {
@@ -331,7 +328,7 @@ export class Cluster extends EventStream<ClusterEvent> {
     await this.#replica.change(draft)
   }
 
-  /** An incarnation that no earlier member of this id had, even one that left: at least the time. */
+  /** Returns an incarnation above all earlier ones of this id. The clock covers members that have left. */
   #fresh(incarnation: number): number {
     return Math.max(incarnation, this.#nowMs)
   }
@@ -398,7 +395,7 @@ export class Cluster extends EventStream<ClusterEvent> {
     })
   }
 
-  /** A failure that repeats with every poll is told once, until something else fails. */
+  /** Reports an error unless it repeats the previous one. */
   #report(error: unknown): void {
     const event = errorEvent(this.#parts.options.id, error)
     if (this.#state === 'destroyed' || event.error.message === this.#lastError) return
@@ -429,7 +426,7 @@ export class Cluster extends EventStream<ClusterEvent> {
   }
 }
 
-/** True while a registry takes no change, since others may know newer ones. */
+/** True while a recovering registry refuses changes. */
 function isClosedTo(head: Head | undefined): boolean {
   return head?.recovering === true && !head.isWhole
 }

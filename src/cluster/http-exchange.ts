@@ -34,7 +34,6 @@ export class Agents {
   readonly http = new http.Agent({ keepAlive: true })
   readonly https = new https.Agent({ keepAlive: true })
 
-  /** Closes them all. */
   destroy(): void {
     this.http.destroy()
     this.https.destroy()
@@ -50,7 +49,6 @@ export interface SignedRequest {
   readonly body: string
 }
 
-/** The answer to a request. */
 export interface Reply {
   readonly status: number
   readonly body: string

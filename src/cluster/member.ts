@@ -24,7 +24,7 @@ export interface MemberInput {
   meta?: unknown
 }
 
-/** A member as everybody in the cluster sees it. */
+/** A member as all processes of the cluster see it. */
 export interface Member extends Readonly<Required<MemberInput>> {
   readonly status: MemberStatus
   /** False while its health check answers 503: it lives, but takes no work. */
@@ -33,7 +33,7 @@ export interface Member extends Readonly<Required<MemberInput>> {
   readonly draining: boolean
   /** Misses in a row. */
   readonly failures: number
-  /** Grows with each join and reset: what was learnt about an earlier one no longer counts. */
+  /** Grows with each join and reset, so that results of earlier health checks are ignored. */
   readonly incarnation: number
   /**
    * Set while its process restarts: it keeps its slots for so long, in milliseconds, unless it joins
@@ -45,8 +45,8 @@ export interface Member extends Readonly<Required<MemberInput>> {
   /** True from when its process said that it stops until it is back. */
   readonly stopped?: boolean
   /**
-   * Set while it is away: when it stopped, or a health check failed first, in milliseconds since 1970. Members that are
-   * here have none, nor have those that are known from version 0.1.
+   * Time of the stop or the first failed check, in milliseconds since 1970. Set only while the member is away, and
+   * not by version 0.1.
    */
   readonly awaySinceMs?: number
 }
@@ -58,15 +58,12 @@ export function withHealth(
   nowMs: number,
 ): Member {
   const found = { ...member, status, ready, failures }
-  // While it stops, it still answers that it takes no work.
+  // A stopping member still answers, with 503.
   if (status === 'alive' && (ready || !stopped)) return found
   return { ...found, awaySinceMs: awaySinceMs ?? nowMs, ...(stopped && { stopped }) }
 }
 
-/**
- * The members that may own slots. While one that lives has a worker, those without one don't count:
- * nobody would do their work.
- */
+/** Returns the members that may own slots. Once a living member has a worker, members without one are left out. */
 export function workforceOf(members: Iterable<Member>): Member[] {
   const living = [...members].filter(({ status, weight }) => status !== 'dead' && weight > 0)
   const working = living.filter(({ hasWorker = false }) => hasWorker)
@@ -83,7 +80,7 @@ export function isReady(member: Member): boolean {
   return member.status !== 'dead' && member.ready && !member.draining
 }
 
-/** Of a member as it is shown; whoever joins with what it was shown has them, and they don't count. */
+/** Read-only fields. `join` ignores them, so that a listed member can be passed back. */
 const SHOWN = [
   ...['status', 'ready', 'draining', 'failures', 'incarnation', 'restartGraceMs', 'hasWorker'],
   ...['stopped', 'awaySinceMs', 'slots'],
@@ -136,7 +133,7 @@ export function probeUrl({
 }
 
 /**
- * Reads a row of a registry, written by anyone.
+ * Parses and validates a row of the registry.
  * @throws SKERRY_REGISTRY_ROW_INVALID
  */
 export function parseMember(id: string, text: string): Member {
@@ -188,7 +185,7 @@ function assertText(field: string, value: unknown): void {
 
 const META_MAX = 16_384
 
-/** `meta` as it is after a way through JSON, so that every process sees the same. */
+/** Passes `meta` through JSON, so that every process sees the same value. */
 function json(meta: unknown): unknown {
   try {
     const text = JSON.stringify(meta)

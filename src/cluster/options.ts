@@ -13,9 +13,9 @@ export interface ClusterOptions {
   id?: string
   /** Whether this process may lead the watch over the members; default true. */
   monitor?: boolean
-  /** Between two probes of one member, milliseconds; default 30,000. */
+  /** Time between two probes of one member, in milliseconds; default 30,000. */
   heartbeatIntervalMs?: number
-  /** Until an unanswered probe is a miss, milliseconds; default 5,000. */
+  /** Time until an unanswered probe is a miss, in milliseconds; default 5,000. */
   heartbeatTimeoutMs?: number
   /** Probes that are being opened at one time; default 16. */
   heartbeatConcurrency?: number
@@ -36,12 +36,9 @@ export interface ClusterOptions {
   balanceFactor?: number
   /** Slots a worker hands over at one time; default 64. */
   moveConcurrency?: number
-  /** Until slots are handed over although the work on them isn't finished, ms; default 30,000. */
+  /** Time after which slots are handed over with work unfinished, in milliseconds; default 30,000. */
   handoverTimeoutMs?: number
-  /**
-   * For how long a member that stepped aside keeps its slots, since its process only restarts, ms;
-   * default 0.
-   */
+  /** Time for which a member keeps its slots after `stepAside`, in milliseconds; default 0. */
   restartGraceMs?: number
 }
 

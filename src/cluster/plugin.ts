@@ -6,7 +6,7 @@ import { clusterOptions } from './server/table.ts'
 
 export type { ServerClusterOptions } from './server/options.ts'
 
-/** Makes a node a member of a cluster. Most nodes are none, and load nothing more of it. */
+/** Makes a node a member of a cluster. The code is loaded only if the option is set. */
 export const cluster: Plugin = {
   options: clusterOptions,
   adjust: (all) => ({ ...all, advertised: [...all.advertised, all.cluster?.advertise] }),

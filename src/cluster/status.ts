@@ -17,7 +17,7 @@ export interface NodeHealth {
 
 /** The state of a cluster, for operators. */
 export interface ClusterStatus {
-  /** Of this process. */
+  /** The id of this process. */
   readonly id: string
   /** The id of the monitor that leads; empty while there is none. */
   readonly leader: string

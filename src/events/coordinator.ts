@@ -116,7 +116,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     this.#opening.catch((error: unknown) => this.#failed(error))
   }
 
-  /** Fulfilled once hints and list of an earlier run are read; puts wait for it by themselves. */
+  /** Resolves once hints and under-replicated events are loaded. Puts wait for this by themselves. */
   ready(): Promise<void> {
     return this.#opening
   }
@@ -134,8 +134,8 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   }
 
   /**
-   * Forgets a peer, wherever it was filed; an unknown one is no matter. What it held is copied to
-   * others in the background. The second argument is alldata's and says nothing new.
+   * Removes a peer, if known, and copies its events to others in the background. The second argument exists for
+   * alldata and is ignored.
    */
   dropPeer(peer: Pick<Peer, 'id'>, _location?: PeerLocation): void {
     if (!this.#peers.drop(peer.id)) return
@@ -190,7 +190,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     const wanted = typeof levelOrCallback === 'function' ? undefined : levelOrCallback
     const level = wanted ?? this.#options.commitLevel
     const result = new Promise<PutResult>((resolve, reject) => {
-      // An event in the place of the key, which was left out, is no fault of the event.
+      // Blames the missing key if the caller passed only an event.
       if (typeof key !== 'string') throw skerryError('EVENTS_KEY_INVALID', quoted(key))
       this.#put({ replica: { key, text: eventText(event) }, level, resolve, reject })
     })
@@ -247,9 +247,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   }
 
   /**
-   * Reads an event: from whoever answers first of those that should have it, else from the rest.
-   * Nodes that should have it and don't get it in the background.
-   *
+   * Reads an event from its intended nodes, else from the others. Missing replicas are repaired in the background.
    * @returns the event, or nothing if nobody has it
    * @throws SKERRY_EVENTS_INCOMPLETE nobody who answered has it, but others did not answer
    */
@@ -397,7 +395,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     return this.#retention !== undefined && key < this.#retention.start
   }
 
-  /** The nodes an acknowledgement of the default level stands for at least. */
+  /** The least number of copies of an event acknowledged at the default level. */
   #leastCopies(): number {
     const { commitLevel, replicationFactor } = this.#options
     if (commitLevel === 'QUORUM') return quorum(replicationFactor)

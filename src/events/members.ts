@@ -36,7 +36,7 @@ export function followMembers(
   const known = new Map<string, string>()
   let own: EventMember | undefined
   return (members) => {
-    // A node that left still knows where it stands, and whom it may send replicas to.
+    // A node that left keeps its last location, to place replicas.
     own = members.find(({ id }) => id === self) ?? own
     if (!own) return
     const standing = own

@@ -104,7 +104,7 @@ const OTHERS = [
 ]
 
 /**
- * Checks and completes options; what was handed in is left as it is.
+ * Validates options and fills in defaults, without changing the argument.
  * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID
  */
 export function resolveOptions(options: CoordinatorOptions): ResolvedOptions {

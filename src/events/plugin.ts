@@ -6,7 +6,7 @@ import type { CoordinatorStatus } from './status.ts'
 
 export type { ServerEventsOptions } from './server/options.ts'
 
-/** Has a node keep events with the other members of its cluster. Other nodes load nothing more of it. */
+/** Has a node keep events with the other members of its cluster. The code is loaded only if the option is set. */
 export const events: Plugin = {
   options: eventOptions,
   adjust: (options) => (options.events ? { ...options, cluster: options.cluster ?? {} } : options),

@@ -27,7 +27,7 @@ export interface RedisOptions {
     /** TLS towards the sentinels themselves; default as `tls` has it. */
     readonly tls?: boolean | ConnectionOptions
   }
-  /** Until a connection attempt or a command that isn't answered fails; default 5,000. */
+  /** Timeout of a connection attempt or a command, in milliseconds; default 5,000. */
   timeoutMs?: number
 }
 
@@ -49,8 +49,7 @@ const OPTIONS = [
 ]
 
 /**
- * A client that is not connected yet. It never queues commands while it is offline: they fail, and
- * whoever sent them tries again, so nothing old is executed late.
+ * Makes an unconnected client. Commands fail while it is offline instead of queuing, so none is executed late.
  * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID
  */
 export function newClient(given: RedisOptions): Client {

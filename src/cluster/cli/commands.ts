@@ -62,7 +62,7 @@ function act(command: (control: ClusterControl, flags: ClusterFlags) => Promise<
   return (flags: ClusterFlags) => using(flags, (control) => command(control, flags))
 }
 
-/** A command with one or two arguments, flags behind them; `events` has none. */
+/** Wraps a command with one or two arguments before its flags. */
 function actWith<F extends ClusterFlags>(
   command: (control: ClusterControl, flags: F, first?: string, second?: string) => Promise<void>,
 ) {

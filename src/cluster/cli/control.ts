@@ -4,7 +4,7 @@ import { liveLines, Remote, type RemoteFlags, withQuery } from '../../cli/remote
 /** A member with its share of the slots. */
 export type MemberRow = Member & { readonly slots: number }
 
-/** Whose work a key is: its owner, if any, and other nodes for it. */
+/** The owner of a key, if any, and its fallback nodes. */
 export interface Ownership {
   readonly key: string
   readonly node: string | null
@@ -14,7 +14,7 @@ export interface Ownership {
 /** A member as the command line gives it. */
 type Joining = { [Field in keyof MemberInput]: MemberInput[Field] | undefined }
 
-/** A cluster as the commands see it, whoever answers for it. */
+/** The operations of the commands, answered by a node or by the registry. */
 export interface ClusterControl {
   members(): Promise<readonly MemberRow[]>
   /** @param member undefined: the node asked, again */
@@ -36,7 +36,7 @@ export function nodeControl(flags: RemoteFlags): ClusterControl {
   const remote = new Remote(flags)
   const get = async <T>(target: string, query: Readonly<Record<string, string>> = {}): Promise<T> =>
     JSON.parse(await (await remote.ask('GET', withQuery(`${CLUSTER}${target}`, query))).text()) as T
-  // A drain waits until workers have finished what they are at, and so does who asks for it.
+  // Waits as long as a drain takes: until workers have finished their jobs.
   const post = async (target: string, body?: unknown): Promise<{ readonly id: string }> => {
     const asked = { unhurried: true, ...(body !== undefined && { body: JSON.stringify(body) }) }
     const answer = await remote.ask('POST', `${CLUSTER}${target}`, asked)

@@ -2,9 +2,9 @@ import { murmur3 } from '../ring/hash.ts'
 import type { Member, MemberStatus } from '../member.ts'
 
 export interface DetectorOptions {
-  /** Between two probes of one member. */
+  /** Time between two probes of one member. */
   readonly intervalMs: number
-  /** Until an unanswered probe counts as a miss. */
+  /** Time until an unanswered probe counts as a miss. */
   readonly timeoutMs: number
   /** Probes that are being opened at one time. */
   readonly concurrency: number
@@ -32,16 +32,16 @@ export interface Health {
 
 /** Lifeguard's upper bound of the local health score. */
 const SCORE_MAX = 7
-/** Rounds of nearly nothing but failures until this monitor believes what it sees. */
+/** Rounds of widespread failure before this monitor blames the members instead of itself. */
 const DISBELIEF_ROUNDS = 3
-/** Nearly everything fails: this share, of at least so many members. */
+/** Failure is widespread from this share of members on, given a minimum number of them. */
 const BROAD_SHARE = 0.75
 const BROAD_MEMBERS_MIN = 4
-/** A probe that hangs gives its lane back after this share of its deadline, and hinders nobody. */
+/** A hanging probe stops counting against the concurrency after this share of its timeout. */
 const LANE_SHARE = 0.1
-/** Whoever reaches a member whose worker is silent says so within this share of the deadline. */
+/** Share of the timeout in which other monitors may vouch for a member with a silent worker. */
 const SILENT_SHARE = 0.3
-/** A deadline that is noticed later than this share of it says more about us than about the peer. */
+/** A timer that fires later than this share of the timeout shows a stall of this process. */
 const LATE_SHARE = 0.25
 
 /**
@@ -72,14 +72,14 @@ export class Detector {
     return this.#score
   }
 
-  /** The members as the registry has them now. */
+  /** Takes the current members of the registry. */
   watch(members: Iterable<Member>, now: number): void {
     const gone = new Set(this.#patients.keys())
     for (const member of members) {
       gone.delete(member.id)
       const known = this.#patients.get(member.id)
       if (known?.incarnation === member.incarnation) {
-        // A registry that lost its latest changes has it as it was before.
+        // A rewound registry may show an older health.
         if (!isSameHealth(known, member)) this.#report(known)
         continue
       }
@@ -121,7 +121,7 @@ export class Detector {
     return this.#take()
   }
 
-  /** Another monitor reached the member: it lives, whatever this one's path to it says. */
+  /** Counts the member as alive, since another monitor reached it. */
   vouched(id: string, incarnation: number): void {
     const patient = this.#patients.get(id)
     if (patient?.incarnation !== incarnation || patient.status !== 'suspect') return
@@ -137,7 +137,7 @@ export class Detector {
     for (const patient of this.#patients.values()) {
       const isSilent = silent.has(patient.id)
       if (isSilent && !patient.silent) patient.probeAt = now
-      // It is heard again before its death was made known, so one miss is not enough any more.
+      // The worker is back before the death was announced, so one miss is no longer enough.
       if (!isSilent && patient.silent && patient.failures < this.#options.maxFailures) {
         patient.condemnedAt = undefined
         patient.askedAt = undefined
@@ -173,7 +173,7 @@ export class Detector {
   }
 
   #miss(patient: Patient, now: number): void {
-    // While the others are asked, its case is open: more misses add nothing.
+    // Further misses add nothing while other monitors are asked.
     if (patient.status === 'dead' || patient.condemnedAt !== undefined) return
     patient.failures++
     patient.status = 'suspect'
@@ -185,7 +185,7 @@ export class Detector {
     if (patient.condemnedAt <= now) this.#condemn(patient)
   }
 
-  /** The others had their time to vouch for it. */
+  /** Declares the member dead after no monitor has vouched for it. */
   #condemn(patient: Patient): void {
     patient.condemnedAt = undefined
     patient.askedAt = undefined
@@ -233,7 +233,7 @@ export class Detector {
     return counted >= BROAD_MEMBERS_MIN && failing >= counted * BROAD_SHARE
   }
 
-  /** Somewhere in the interval, the same for every monitor: no burst when a leader begins. */
+  /** Spreads first probes over the interval, so that a new leader sends no burst. */
   #firstProbeAt(id: string, now: number): number {
     return now + (murmur3(id) / 0x1_0000_0000) * this.#options.intervalMs
   }
@@ -252,18 +252,18 @@ interface Patient {
   status: MemberStatus
   ready: boolean
   failures: number
-  /** When its next probe is due. */
+  /** Due time of the next probe. */
   probeAt: number
-  /** When the probe in flight was sent. */
+  /** Start of the probe in flight. */
   sentAt: number | undefined
   /** A miss of the probe in flight proves nothing. */
   tainted: boolean
-  /** When the others were asked about it. */
+  /** Time at which other monitors were asked. */
   askedAt: number | undefined
   vouched: boolean
   /** Its worker gives no sign of life. */
   silent: boolean
-  /** When its death is made known, unless it answers or somebody vouches for it. */
+  /** Time at which the death is announced, unless the member answers or a monitor vouches for it. */
   condemnedAt: number | undefined
 }
 
@@ -275,7 +275,6 @@ const WELL = {
   condemnedAt: undefined,
 } as const
 
-/** Compares what is told of a member's health. */
 export function isSameHealth(one: Health, other: Health): boolean {
   const { status, ready, failures } = one
   return status === other.status && ready === other.ready && failures === other.failures

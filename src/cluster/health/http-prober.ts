@@ -96,13 +96,13 @@ export class HttpProber implements Prober {
     const reach = this.#reachFor(url)
     reach?.assertAllowed(new URL(url).hostname)
     if (this.#fetch === undefined) return this.#get(url, signal, reach)
-    // A function of the user's need not heed the signal.
+    // A custom `fetch` may ignore the signal.
     const aborted = new Promise<never>((_, reject) => {
       signal.addEventListener('abort', () => reject(signal.reason as Error))
     })
     const answer = this.#fetch(url, { headers: { ...this.#headers }, signal })
     const { status, body } = await Promise.race([answer, aborted])
-    // Nobody waits for the rest.
+    // Discards the body.
     body?.cancel().catch(() => undefined)
     return status
   }

@@ -15,7 +15,6 @@ export interface MonitorOptions extends DetectorOptions {
   readonly leaseMs: number
 }
 
-/** The parts of a monitor. */
 export interface MonitorParts {
   readonly env: Env
   readonly registry: Registry
@@ -26,16 +25,13 @@ export interface MonitorParts {
   readonly onError: (error: unknown) => void
 }
 
-/**
- * Looks at the registry so often in a lease. A silence counts from when it is noticed, and that of a
- * worker whose process also led is noticed two looks late.
- */
+/** Polls of the registry per lease. A lost process that both led and worked is noticed two polls late. */
 const POLLS_PER_LEASE = 15
 /** A worker is silent after this share of its lease: it missed two beats. */
 const SILENT_SHARE = 0.5
 /**
- * A leader is replaced after standing still for this share of the lease. It may have been the only one to see that a
- * worker beside it is gone, and its term keeps it from doing harm.
+ * Share of the lease after which a silent leader is replaced. An early takeover is safe, since the term fences the
+ * old leader.
  */
 const TAKEOVER_SHARE = 0.5
 /** A member whose worker is gone for so many leases has none any more. */
@@ -46,7 +42,7 @@ export const LEASE_MARGIN = 1.25
 const TICKS_PER_INTERVAL = 200
 const TICK_MIN_MS = 5
 const TICK_MAX_MS = 100
-/** Second opinions that are being formed at one time; more questions go unanswered. */
+/** The most probes at once on behalf of the leader; further questions go unanswered. */
 const OPINIONS_MAX = 64
 
 /**
@@ -120,7 +116,7 @@ export class Monitor {
     const { monitor, term, beat } = leadership
     const seenMs = this.#leaders.since(monitor, `${term} ${beat}`, now)
     this.#leaders.keep([monitor])
-    // The process that led may have worked too. Its lease is not counted anew by the next leader.
+    // The lost leader may have had a worker too, so the silence observed so far counts against its lease.
     if (seenMs > 0) {
       const sessions = await this.#parts.registry.sessions()
       this.#workers.watch(sessions, this.#parts.env.monotonicMs())
@@ -208,7 +204,7 @@ class Office {
     this.detector.watch(watched, this.#parts.env.monotonicMs())
   }
 
-  /** Once a poll: leases that ran out, and health that could not be made known before. */
+  /** Ends expired leases and commits pending health changes, once per poll. */
   async govern(head: Head): Promise<void> {
     await this.#endRecovery(head)
     const working = await this.#fenceSilent()
@@ -289,7 +285,7 @@ class Office {
     return working
   }
 
-  /** Members whose worker has been gone for so long: it never came back to a new registry, for instance. */
+  /** Lists members whose worker has had no session for at least this long. */
   #missingFor(leastMs: number, working: ReadonlySet<string>): string[] {
     const now = this.#parts.env.monotonicMs()
     const idle = [...this.#parts.replica.view.members.values()].filter(
@@ -335,7 +331,7 @@ class Office {
     try {
       await this.#parts.registry.publish({ type: 'ask', id, incarnation })
     } catch (error) {
-      // Cut off from the others, this monitor can't tell whose fault it is: it condemns nobody.
+      // A monitor that can't ask the others may be cut off itself, so it declares no death.
       this.detector.vouched(id, incarnation)
       this.#parts.onError(error)
     }
@@ -351,7 +347,7 @@ class Office {
     this.#carryOut(this.detector.answered(id, incarnation, outcome, this.#parts.env.monotonicMs()))
   }
 
-  /** Commits what the detector found, as many members at a time as there are. */
+  /** Commits the findings of the detector in one change. */
   async #report(): Promise<void> {
     if (this.#reporting || this.#health.size === 0 || this.#closed) return
     this.#reporting = true
@@ -374,7 +370,7 @@ class Office {
   }
 }
 
-/** The members that are not as they were found, as they should be. */
+/** Returns updated rows for members whose health has changed. */
 function changed(
   members: ReadonlyMap<string, Member>,
   found: ReadonlyMap<string, Health & { incarnation: number }>,

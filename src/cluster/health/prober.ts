@@ -6,11 +6,11 @@ export interface ProbeResult {
   readonly status?: number
   /** Milliseconds until the answer or the failure. */
   readonly tookMs: number
-  /** Why it is `missed`. */
+  /** The reason for a miss. */
   readonly reason?: string
 }
 
-/** Asks members how they are. `http-prober.ts` does it over the network. */
+/** Runs health checks; `http-prober.ts` does so over the network. */
 export interface Prober {
   /** Never rejects; settles within `timeoutMs`, or at once with `missed` when the prober closes. */
   probe(url: string, timeoutMs: number): Promise<ProbeResult>

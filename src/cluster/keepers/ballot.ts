@@ -1,6 +1,5 @@
 import type { KeeperReply } from './messages.ts'
 
-/** The voters of an election. */
 export interface Electorate {
   readonly voters: number
   /** Votes that win. */
@@ -9,7 +8,7 @@ export interface Electorate {
 
 /** Counts the votes of one election, that of the candidate included. */
 export class Ballot {
-  /** For how long all who voted have heard of no leader; nothing once it can't be won. */
+  /** The shortest time since any voter heard a leader; undefined if the election is lost. */
   readonly result: Promise<number | undefined>
   readonly #electorate: Electorate
   #end: (silentMs: number | undefined) => void = () => {}

@@ -4,33 +4,32 @@ import { comparePositions } from './messages.ts'
 import type { KeeperMessage, KeeperReply, KeptChange, Position } from './messages.ts'
 import type { Row } from '../registry/embedded.ts'
 
-/** Changes that are sent one by one; who lacks more gets everything. */
+/** Changes kept for followers. A follower that lacks older ones gets a snapshot. */
 const RECENT_MAX = 200
 
-/** What a leader works with. */
 export interface FollowersParts {
   readonly env: Env
   readonly peers: readonly string[]
   readonly heartbeatMs: number
-  /** A leader that less than half answer for so long steps down. */
+  /** The leader steps down after this time without answers from a majority. */
   readonly patienceMs: number
   ask(peer: string, message: KeeperMessage): Promise<KeeperReply>
   everything(): Promise<{ readonly position: Position; readonly rows: readonly Row[] }>
-  /** Somebody has seen a higher term. */
+  /** Called when a follower has seen a higher term. */
   replaced(term: number): void
-  /** Too few answer. */
+  /** Called when no majority answers. */
   forsaken(): void
 }
 
 interface Follower {
   readonly id: string
-  /** As it said last. */
+  /** The position in the follower's last reply. */
   position?: Position
-  /** It followed after so many rounds had begun. */
+  /** The latest confirmation round that the follower has answered. */
   confirmed: number
   heardAt: number
   isAsked: boolean
-  /** Something is new since it was asked. */
+  /** True if another message is due after the one in flight. */
   isBehind: boolean
 }
 
@@ -55,7 +54,7 @@ export class Followers {
     this.#parts = parts
   }
 
-  /** This keeper leads now. */
+  /** Starts replication for a new term. */
   begin(term: number, from: string): void {
     this.#term = term
     this.#from = from
@@ -67,7 +66,7 @@ export class Followers {
     this.#beat()
   }
 
-  /** It leads no more. Whoever waits gets an error. */
+  /** Stops replication, and rejects all pending waits. */
   end(): void {
     this.#cancelTimer()
     this.#followers = []
@@ -125,7 +124,7 @@ export class Followers {
     for (const follower of this.#followers) void this.#ask(follower)
   }
 
-  /** One message at a time, and another one after it if something is new by then. */
+  /** Sends to a follower, one message at a time. */
   async #ask(follower: Follower): Promise<void> {
     follower.isBehind = true
     if (follower.isAsked) return
@@ -136,7 +135,7 @@ export class Followers {
       try {
         this.#take(follower, round, await this.#parts.ask(follower.id, await this.#news(follower)))
       } catch {
-        // It is asked again with the next heartbeat.
+        // The next heartbeat tries again.
         break
       }
     }
@@ -155,11 +154,11 @@ export class Followers {
     this.#settle()
   }
 
-  /** The changes that it lacks, or everything. */
+  /** Builds a message with the missing changes, or a snapshot. */
   async #news({ position }: Follower): Promise<KeeperMessage> {
     const about = { term: this.#term, from: this.#from }
     const latest = this.#recent.at(-1)?.position
-    // It has to say first how far it is.
+    // A follower with an unknown position gets a heartbeat first.
     const isCurrent = latest === undefined || position === undefined
     if (isCurrent || comparePositions(position, latest) === 0) {
       return { type: 'follow', ...about, changes: [] }

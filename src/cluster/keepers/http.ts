@@ -7,7 +7,7 @@ import { readKeeperReply } from './wire.ts'
 
 /** A keeper that is silent for longer is asked again. */
 const TIMEOUT_MS = 800
-/** For everything that a registry holds. */
+/** Timeout for a snapshot of the whole registry. */
 const REPLACE_TIMEOUT_MS = 30_000
 const REPLY_BYTES_MAX = 65_536
 

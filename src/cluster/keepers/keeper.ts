@@ -23,7 +23,6 @@ export interface KeeperStore {
   replace(record: KeeperRecord, rows: readonly Row[]): Promise<void>
 }
 
-/** What a keeper works with. */
 export interface KeeperParts {
   readonly env: Env
   readonly id: string
@@ -33,14 +32,14 @@ export interface KeeperParts {
   /** Rejects if there is no answer in time. */
   ask(peer: string, message: KeeperMessage): Promise<KeeperReply>
   /**
-   * It leads from now on.
+   * Called when this keeper has won an election.
    * @param silentMs for at least so long, no earlier leader can have answered anybody
    */
   elected(term: number, silentMs: number): void
   deposed(): void
 }
 
-/** A keeper that hears of no leader for a random time between these wants to lead. */
+/** Bounds of the random election timeout. */
 export const PATIENCE_MIN_MS = 1_000
 export const PATIENCE_MAX_MS = 2_000
 const HEARTBEAT_MS = 250
@@ -59,13 +58,13 @@ export class Keeper {
   #record: KeeperRecord = { term: 0, vote: '', position: { term: 0, index: 0 } }
   #role: 'following' | 'leading' = 'following'
   #leader = ''
-  /** When a leader was heard last; at first, when this keeper started. */
+  /** Time of the last message from a leader, or of the start. */
   #heardAt: number
   /** The leader has said that it stops. */
   #isOrphaned = false
   #cancelTimer: CancelTimer = () => {}
   #isClosed = false
-  /** Messages and changes, one after the other. */
+  /** Serialises messages and writes. */
   #turn: Promise<unknown> = Promise.resolve()
 
   constructor(parts: KeeperParts) {
@@ -146,7 +145,7 @@ export class Keeper {
     })
   }
 
-  /** Less than half of the keepers have answered this leader of late. */
+  /** Steps down, since no majority has answered recently. */
   protected forsaken(): void {
     this.#stepDown()
   }
@@ -157,7 +156,7 @@ export class Keeper {
 
   async #vote(message: KeeperMessage & { type: 'elect' }): Promise<boolean> {
     const { term, from, position, isTrial } = message
-    // Nobody replaces a leader that this keeper still hears.
+    // Refuses votes while the current leader is heard.
     const hearsLeader = this.#silentMs < PATIENCE_MIN_MS && !this.#isOrphaned
     if (term < this.#record.term || hearsLeader) return false
     if (!isTrial) await this.#adopt(term)
@@ -205,7 +204,7 @@ export class Keeper {
     this.#record = record
   }
 
-  /** Takes over a higher term: whoever led or voted before counts no more. */
+  /** Moves to a higher term, as a follower without a vote. */
   async #adopt(term: number): Promise<void> {
     if (term <= this.#record.term) return
     this.#stepDown()
@@ -277,7 +276,7 @@ export class Keeper {
     const { id, peers } = this.#parts
     const { position } = this.#record
     const voters = peers.length + 1
-    // One that has nothing yet leads only if nobody else has more, so at first all have to be there.
+    // An empty keeper needs all votes, since another one may hold a registry that it kept alone.
     const isEmpty = position.term === 0 && position.index === 0
     const needed = isEmpty ? voters : Math.floor(voters / 2) + 1
     const ballot = new Ballot({ voters, needed }, this.#silentMs)

@@ -1,6 +1,6 @@
 import type { Row } from '../registry/embedded.ts'
 
-/** A place in the history of the registry. Those of a later term are newer; one place has one content. */
+/** A position in the Raft log. Equal positions mean equal contents. */
 export interface Position {
   readonly term: number
   readonly index: number
@@ -13,9 +13,9 @@ export interface KeptChange {
   readonly rows: readonly Row[]
 }
 
-/** What keepers say to each other. Each message carries the term of its sender. */
+/** A message between keepers, with the term of its sender. */
 export type KeeperMessage =
-  /** Asks for a vote; on trial, only whether there would be one. */
+  /** Asks for a vote. A trial is Raft's pre-vote, and changes no term. */
   | {
       readonly type: 'elect'
       readonly term: number
@@ -23,14 +23,14 @@ export type KeeperMessage =
       readonly position: Position
       readonly isTrial: boolean
     }
-  /** The leader lives, and made these changes. */
+  /** A heartbeat of the leader, with any new changes. */
   | {
       readonly type: 'follow'
       readonly term: number
       readonly from: string
       readonly changes: readonly KeptChange[]
     }
-  /** The leader gives everything to one that is too far behind. */
+  /** A snapshot for a follower that is too far behind. */
   | {
       readonly type: 'replace'
       readonly term: number
@@ -43,12 +43,12 @@ export type KeeperMessage =
 
 /** The answer to each message. */
 export interface KeeperReply {
-  /** Of who answers: higher than that of the message if the sender was replaced. */
+  /** The receiver's term; higher than that of the message if the sender was deposed. */
   readonly term: number
-  /** The vote is given, or the leader followed. */
+  /** True if the vote was granted, or the leader accepted. */
   readonly isGranted: boolean
   readonly position: Position
-  /** For so long it has heard of no leader. */
+  /** Time since the receiver last heard a leader. */
   readonly silentMs: number
 }
 

@@ -11,7 +11,6 @@ import type { RowStore } from './row-store.ts'
 
 type Verb<V extends StateVerb> = (...given: Given<V>) => Promise<Result<V>>
 
-/** What one of several keepers of a registry works with. */
 export interface KeptRegistryParts {
   readonly env: Env
   readonly id: string
@@ -24,9 +23,9 @@ export interface KeptRegistryParts {
 }
 
 /**
- * A registry that several nodes keep together, on one of them. The keeper that leads has it in memory and answers for all.
- * Each change is on the disks of more than half of the keepers before it is answered, and each answer counts only if more
- * than half still followed after it was made. So there is never a second one that gives rights away.
+ * One keeper's part of a replicated registry. The leader holds the registry in memory and answers all calls. A
+ * change is durable on a majority before it is answered, and a majority confirms the leader after each answer. So
+ * a deposed leader grants no right.
  */
 export class KeptRegistry extends RegistryProxy {
   readonly #parts: KeptRegistryParts
@@ -49,7 +48,6 @@ export class KeptRegistry extends RegistryProxy {
     })
   }
 
-  /** Takes part from now on. */
   start(): Promise<void> {
     return this.#keeper.start()
   }
@@ -70,7 +68,7 @@ export class KeptRegistry extends RegistryProxy {
     await this.#answer((registry) => registry.publish(notice))
   }
 
-  /** Nothing is heard while another keeper leads. */
+  /** Subscribes to notices; only the leader has any. */
   subscribe(listener: (notice: Notice) => void): () => void {
     return this.#listeners.subscribe(listener)
   }
@@ -94,7 +92,7 @@ export class KeptRegistry extends RegistryProxy {
 
   async #begin(term: number, silentMs: number): Promise<void> {
     const { env, rows, slots, leaseMs } = this.#parts
-    // Whatever earlier leaders left counts once a change of this term does.
+    // Commits the changes of earlier terms by an empty change of this term.
     await this.#keeper.write(term, [])
     const registry = new EmbeddedRegistry(env, {
       ...{ shared: true, openStore: async () => rows.store },

@@ -4,10 +4,10 @@ import type { KeeperRecord, KeeperStore } from './keeper.ts'
 const RECORD = 'cluster/keeper'
 
 const UNUSED: KeeperRecord = { term: 0, vote: '', position: { term: 0, index: 0 } }
-/** One node kept this registry by itself so far. It is newer than an empty one. */
+/** The record of a registry that one node has kept alone. It wins elections against empty keepers. */
 const ALONE: KeeperRecord = { term: 0, vote: '', position: { term: 0, index: 1 } }
 
-/** What a keeper has on its disk: the records of a registry, and how far they are. */
+/** A keeper's disk: the rows of the registry, with term, vote and position. */
 export class RowStore implements KeeperStore {
   readonly store: RegistryStore
 

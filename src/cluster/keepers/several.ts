@@ -7,17 +7,17 @@ import type { Notice, Registry } from '../registry/registry.ts'
 
 type Verb<V extends StateVerb> = (...given: Given<V>) => Promise<Result<V>>
 
-/** How long a verb looks for the keeper that leads. */
+/** Time limit for finding the leader. */
 const SEARCH_MS = 4_000
-/** Without an answer for so long, the other keepers are asked whether one of them leads by now. */
+/** Time without an answer after which the other keepers are asked for a new leader. */
 const DOUBT_MS = 500
-/** Between two questions to one keeper. */
+/** Pause between two questions to one keeper. */
 const PAUSE_MS = 200
 
 /** A connection to the keeper that leads. */
 interface Lead {
   readonly registry: Registry
-  /** Broken once another keeper is found: what waits for an answer is sent there. */
+  /** Rejected once another leader is found, so that pending calls are sent there. */
   readonly lasting: Pledge<never>
 }
 
@@ -61,7 +61,7 @@ export class SeveralRegistry extends RegistryProxy {
     return this.#ask((registry) => (registry[verb] as Verb<V>).apply(registry, given))
   }
 
-  /** A verb that failed may have happened all the same. Each can be sent again: at worst it finds what it did itself. */
+  /** Sends a call to the leader, and again after a failure. All calls are safe to repeat. */
   async #ask<T>(verb: (registry: Registry) => Promise<T>): Promise<T> {
     const until = elapsedMs(this.#env) + SEARCH_MS
     for (;;) {
@@ -95,7 +95,7 @@ export class SeveralRegistry extends RegistryProxy {
     return this.#search
   }
 
-  /** Asks all keepers again and again. The first one that opens leads. */
+  /** Polls all keepers until one accepts `open`; only the leader does. */
   async #askAll(): Promise<void> {
     const until = elapsedMs(this.#env) + SEARCH_MS
     const found = new Pledge<Registry>()
@@ -127,7 +127,7 @@ export class SeveralRegistry extends RegistryProxy {
   }
 }
 
-/** True of an error that no other keeper would mend. */
+/** True if another keeper would fail with the same error. */
 function isLasting(error: unknown): boolean {
   return error instanceof SkerryError && error.code === 'SKERRY_CLUSTER_MISMATCH'
 }

@@ -20,7 +20,6 @@ export function readKeeperMessage(value: unknown): KeeperMessage {
   }
 }
 
-/** Reads its answer. */
 export function readKeeperReply(value: unknown): KeeperReply {
   const { term, isGranted, position, silentMs } = fields(value)
   return {

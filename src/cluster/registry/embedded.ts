@@ -62,10 +62,10 @@ export class EmbeddedRegistry extends RegistryProxy {
   #state: RegistryState
   #store: RegistryStore | undefined
   #epochsUntil = 0
-  /** It came from a backup, so that others may know newer changes. */
+  /** True after a restore from a backup: other processes may know newer changes. */
   #isRewound = false
   #isOpen = false
-  /** Changes one after the other: what one decides on is durable before the next looks at it. */
+  /** Serialises changes, so that each is durable before the next is decided. */
   #turn: Promise<unknown> = Promise.resolve()
 
   constructor(env: Env, options: EmbeddedOptions = {}) {
@@ -96,7 +96,6 @@ export class EmbeddedRegistry extends RegistryProxy {
     })
   }
 
-  /** Whether others may use it. */
   get isOpen(): boolean {
     return this.#isOpen
   }
@@ -138,7 +137,7 @@ export class EmbeddedRegistry extends RegistryProxy {
     })
   }
 
-  /** Only what is kept in memory, by a process that others take part in, can have been lost. */
+  /** Restores members and table, if this registry can have lost them. */
   override async restore(snapshot: Snapshot): Promise<void> {
     await this.#inTurn(async () => {
       const before = this.#state.data
@@ -289,7 +288,7 @@ export class EmbeddedRegistry extends RegistryProxy {
       tableVersion: table.tableVersion,
       epoch: table.epoch,
       leadership: { monitor: '', term: 0, beat: 0 },
-      // One of version 0.1 has no name yet, and keeps the one that it gets by its first change.
+      // A table of version 0.1 has no `life`; the next change stores this one.
       life: table.life ?? randomId(this.#env),
       checkpoints: new Map(
         checkpoints.map(({ path, data }) => [fromHex(path.slice(CHECKPOINTS.length + 1)), data!]),
@@ -317,9 +316,8 @@ export class EmbeddedRegistry extends RegistryProxy {
 }
 
 /**
- * Makes a registry from a backup safe to open: it does not know which rights were granted since. Its
- * epochs begin `aheadMs` later than it knows, and since some were used it recovers first: nothing is
- * granted until a lease has passed, and whoever knows more of members and table restores them.
+ * Makes a registry from a backup safe to open, though rights were granted since. Moves its epochs `aheadMs` ahead
+ * and has it recover first: no right is granted for a lease, and processes restore newer members and tables.
  */
 export async function supersedeEpochs(store: Store, env: Env, aheadMs: number): Promise<void> {
   const nowMs = Number(env.now() / NS_PER_MS)
@@ -341,7 +339,7 @@ interface TableRecord {
   /** No epoch up to this one is used again. */
   readonly epoch: number
   readonly slots: number
-  /** Missing from one of version 0.1. */
+  /** Missing in data of version 0.1. */
   readonly life?: string
   readonly owners: string
   /** Set by a restore from a backup, until the next change. */
@@ -357,7 +355,7 @@ function memberPath(id: string): string {
   return `${MEMBERS}/${toHex(id)}`
 }
 
-/** A text in UTF-16, four digits a unit: every string has one, and only one. */
+/** Encodes any string one to one, as four hex digits per UTF-16 unit. */
 function toHex(text: string): string {
   const units = Array.from({ length: text.length }, (_, at) => text.charCodeAt(at))
   return units.map((unit) => unit.toString(16).padStart(4, '0')).join('')

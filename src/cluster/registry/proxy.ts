@@ -12,9 +12,7 @@ import type {
 
 /** The verbs that only read or change data. */
 export type StateVerb = Exclude<keyof Registry, 'open' | 'close' | 'publish' | 'subscribe'>
-/** The arguments of a verb. */
 export type Given<V extends keyof Registry> = Parameters<Required<Registry>[V]>
-/** The result of a verb. */
 export type Result<V extends keyof Registry> = Awaited<ReturnType<Required<Registry>[V]>>
 
 /**

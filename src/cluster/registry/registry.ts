@@ -20,7 +20,7 @@ import type { SlotMove } from '../ring/table.ts'
 export interface Registry extends Partial<Checkpoints> {
   /** Connects, and agrees on the number of slots. @throws SKERRY_CLUSTER_MISMATCH */
   open(slots: number): Promise<void>
-  /** Ends what is under way, `open` too; its callers get an error. May be called again. */
+  /** Fails all pending calls, `open` included. May be called again. */
   close(): Promise<void>
 
   head(): Promise<Head>
@@ -43,7 +43,7 @@ export interface Registry extends Partial<Checkpoints> {
   /** The leader's sign of life. @returns false if somebody else leads by now */
   lead(term: number): Promise<boolean>
   resign(term: number): Promise<void>
-  /** All who held something have reasserted it or lost it. */
+  /** Ends the recovery, once all earlier rights are reasserted or expired. */
   endRecovery(term: number, run: string): Promise<void>
 
   openSession(session: string, worker: string): Promise<void>
@@ -77,7 +77,7 @@ export interface Registry extends Partial<Checkpoints> {
   subscribe(listener: (notice: Notice) => void): () => void
 }
 
-/** Where the latest worker on a key left off. A registry of your own may do without. */
+/** The progress of jobs, by key. Optional for a custom registry. */
 export interface Checkpoints {
   /** JSON text; undefined if there is none. */
   checkpoint(key: string): Promise<string | undefined>
@@ -91,10 +91,10 @@ export interface Checkpoint {
   readonly text: string
 }
 
-/** `moved`: somebody else holds the slot, or nobody. `unknown`: see {@link SessionAnswer}. */
+/** `moved`: the session does not hold the slot. `unknown`: see {@link SessionAnswer}. */
 export type CheckpointAnswer = 'done' | 'moved' | 'unknown'
 
-/** The few fields that everybody looks at often. */
+/** The fields that every process polls. */
 export interface Head {
   /** Changes whenever the registry's history could have been lost or rewound. */
   readonly run: string
@@ -147,7 +147,7 @@ export interface Proposal extends Omit<Change, 'version'> {
   readonly owners: readonly string[]
 }
 
-/** `stale`: somebody changed something since `base`. `deposed`: the term is over. */
+/** `stale`: the version is no longer `base`. `deposed`: the term is over. */
 export type CommitAnswer = 'done' | 'stale' | 'deposed' | 'recovering'
 
 /** `unknown`: fenced, closed, or lost in a restart. */

@@ -16,7 +16,7 @@ export interface RemoteOptions {
   readonly url: string
   /** Name of the cluster; the server refuses any but its own. */
   readonly name: string
-  /** Until a verb without an answer fails, milliseconds; default 5,000. */
+  /** Timeout of a call, in milliseconds; default 5,000. */
   readonly timeoutMs?: number | undefined
   /** Headers for a request, for instance its signature. */
   readonly headers?: ((request: SignedRequest) => Readonly<Record<string, string>>) | undefined
@@ -35,7 +35,7 @@ const SLOTS_BATCH = 512
 /** The server sends something more often than this, so a silent stream is broken. */
 const SILENCE_MAX_MS = 15_000
 const RECONNECT_MS = 500
-/** Characters of a line of notices that never ends. */
+/** The longest line of notices, in characters. */
 const LINE_MAX = 65_536
 
 /** A registry that another Skerry server keeps: each verb is a request to it. */
@@ -129,15 +129,15 @@ export class RemoteRegistry extends RegistryProxy {
   }
 
   /**
-   * Notices only hasten what polling finds, so a stream that broke, or could not be asked for, is simply opened
-   * again. Resolves once the first attempt succeeded or failed.
+   * Opens the stream of notices, and reopens it after a failure; polling covers the gap. Resolves after the first
+   * attempt.
    */
   async #listen(): Promise<void> {
     if (this.#isClosed) return
     try {
       await this.#follow(this.#openStream())
     } catch {
-      // Its credentials can't be read, for instance: the next poll fails for the same reason, and tells it.
+      // The next poll fails for the same reason, such as unreadable credentials, and reports it.
       this.#listenSoon()
     }
   }

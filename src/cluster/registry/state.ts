@@ -28,7 +28,7 @@ export interface RegistryData {
   keys: Map<number, Set<string>>
   /** JSON text by key. */
   checkpoints: Map<string, string>
-  /** Names this data as long as none of it was lost. */
+  /** An id that changes whenever the data was lost. */
   life: string
   leadership: Leadership
   epoch: number
@@ -49,7 +49,7 @@ export class RegistryState implements StateVerbs {
   /** True while a recovery takes changes: it began empty, or lost nothing but sessions and rights. */
   #writable = false
   readonly #isWhole: boolean
-  /** Of the data that it began with. */
+  /** The version at the start. */
   readonly #firstVersion: number
   #keyChanges = 0
   #log: Change[] = []
@@ -236,7 +236,7 @@ export class RegistryState implements StateVerbs {
     if (this.#recovering) return 'recovering'
     if (version < this.data.tableVersion) return 'stale'
     const granted: Right[] = []
-    // One for all of them: epochs that ran ahead of the clock could come again after a loss.
+    // Uses one epoch for all slots: epochs ahead of the clock could repeat after a loss.
     const epoch = Math.max(this.data.epoch + 1, this.#nowMs())
     for (const slot of slots) {
       const holder = this.#rights.get(slot)?.session

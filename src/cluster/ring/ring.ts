@@ -54,8 +54,8 @@ export function assertWeight(weight: unknown): asserts weight is number {
 }
 
 /**
- * The nodes of a ring, sorted by id, so that nothing depends on the order they came in. What a ring
- * computes from them is thrown away on a change and built again by the next lookup.
+ * The nodes of a ring, sorted by id so that the order of adding does not matter. Lookup tables are rebuilt lazily
+ * after a change.
  */
 export abstract class NodeRing implements Ring {
   readonly #members = new Map<string, RingMember>()

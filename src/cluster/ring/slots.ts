@@ -55,7 +55,7 @@ export class SlotRing extends NodeRing {
   }
 }
 
-/** The owner of a slot, then everybody else in an order drawn for the slot. */
+/** Lists the owner of a slot, then all other nodes in an order specific to the slot. */
 export function ownerFirst(owner: string, slot: number, rendezvous: Rendezvous): RingMember[] {
   const ranking = rendezvous.ranking(murmur3(`slot ${slot}`))
   const first = ranking.filter(({ id }) => id === owner)

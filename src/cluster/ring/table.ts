@@ -39,8 +39,7 @@ export function rebalance(
 }
 
 /**
- * Does the same while few slots are used: each node gets its share of those, rounded up or down, and
- * the unused ones make up for them.
+ * Rebalances while few slots have keys: each node gets its share of those, and empty slots even out the totals.
  * @param used in ascending order; at most half of all slots
  */
 export function rebalanceUsed(
@@ -169,7 +168,7 @@ export function formatSlots(slots: readonly number[]): string {
 }
 
 /**
- * Reads what {@link formatSlots} wrote, by anyone.
+ * Parses and validates the text of {@link formatSlots}.
  * @throws RangeError unless it is ranges that ascend, all of them below `end`
  */
 export function parseSlots(text: string, end: number): number[] {
@@ -197,7 +196,7 @@ export function formatTable(owners: readonly string[]): string {
 }
 
 /**
- * Reads what {@link formatTable} wrote, by anyone.
+ * Parses and validates the text of {@link formatTable}.
  * @throws Error if it is no table of `slots` slots, each owned by one at most
  */
 export function parseTable(text: string | null, slots: number): string[] {

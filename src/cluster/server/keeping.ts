@@ -10,7 +10,6 @@ import { LocalStore } from '../../store/local.ts'
 import type { PeerTls } from '../../server/access/tls.ts'
 import type { PeerHeaders } from '../../server/trust/credentials.ts'
 
-/** What a node that keeps the registry together with others works with. */
 export interface KeepingParts {
   readonly env: Env
   readonly options: ResolvedClusterOptions

@@ -19,52 +19,49 @@ import { addressOf, type ResolvedServerCluster } from './options.ts'
 import { Keeping } from './keeping.ts'
 import { distantRegistry, keepersIn, ownRegistry } from './registries.ts'
 
-/** What a membership works with. */
 export interface MembershipParts {
   readonly env: Env
   readonly logger: Logger
   readonly options: ResolvedServerCluster
-  /** Where the node's own registry is kept; undefined: in memory. */
+  /** Directory of the node's own registry; undefined: in memory. */
   readonly directory: string | undefined
-  /** Of requests to other nodes. */
+  /** Headers of requests to other nodes. */
   readonly headers: PeerHeaders
-  /** What others are shown over TLS. */
+  /** Certificates for calls to other nodes. */
   readonly tls: PeerTls | undefined
-  /** Where members may be called; undefined: anywhere. */
+  /** Limits the addresses of members; undefined: no limit. */
   readonly reach: Reach | undefined
 }
 
-/** How a node stands in its cluster. */
+/** The state of a node in its cluster. */
 export interface MembershipStatus extends Partial<ClusterStatus> {
   readonly name: string
-  /** Where the registry is: `own`, or its address without a password. */
+  /** The address of the registry without its password, or `own`. */
   readonly registry: string
   /** `joining`: it could not reach the registry yet, and goes on trying. */
   readonly state: 'joining' | 'joined' | 'left'
-  /** Why it could not join, or what went wrong last. */
+  /** The latest error, such as the reason for a failed join. */
   readonly lastError?: string
 }
 
-/** Between two attempts to join. */
+/** Bounds of the pause between two attempts to join. */
 const RETRY_MIN_MS = 250
 const RETRY_MAX_MS = 10_000
 
-/** What is worth a line in the log. */
+/** Events that are logged. */
 const TOLD = ['joined', 'suspect', 'died', 'revived', 'stopped', 'left', 'draining'] as const
-/** What is counted. */
+/** Events that are counted. */
 const HEARD = [...TOLD, 'rebalanced', 'error'] as const
 
 /** The heartbeat asks whether a node serves, not only whether it lives: 503 takes it out of the ring. */
 const HEARTBEAT_PATH = '/readyz'
 
 /**
- * A node's part in a cluster. It joins by itself under its own id, and goes on trying while the
- * registry is out of reach: what a node serves by itself it serves meanwhile.
- *
- * A node that stops does not leave: it is meant to come back. Others see it unready, then dead.
+ * A node's membership in a cluster. The node joins under its own id, and serves its data while it retries. A node
+ * that stops stays a member, since it is expected back.
  */
 export class Membership {
-  /** How many events of each type were heard since the node joined. */
+  /** Counts of events by type since the node joined. */
   readonly heard = new Map<ClusterEventType, number>(HEARD.map((type) => [type, 0]))
   readonly #own: EmbeddedRegistry | undefined
   /** Set if it keeps the registry together with others. */
@@ -85,7 +82,7 @@ export class Membership {
     this.#parts = parts
     const { options, env, directory } = parts
     if (options.registry === undefined) this.#own = ownRegistry(env, directory)
-    // Bad options are to be told at once and not with the first attempt.
+    // Validates the options now, before the first attempt.
     else void distantRegistry(options.registry, options.cluster).close()
     this.#cluster = this.#newCluster()
     this.#cluster.on('error', ({ error }) => this.#hear(error))
@@ -97,7 +94,7 @@ export class Membership {
     throw this.#joiningError()
   }
 
-  /** The same before it has joined: workers can be made of it, and everything else fails until it has connected. */
+  /** The cluster, even before the node has joined. Until then it only makes workers. */
   get awaited(): Cluster {
     return this.#cluster
   }
@@ -174,10 +171,7 @@ export class Membership {
     return { ...about, state: isMember ? 'joined' : 'left', ...lastError, ...status }
   }
 
-  /**
-   * Takes the node out of the ring at once, for it is about to stop. Others would see that with their
-   * next heartbeat only.
-   */
+  /** Takes the node out of the ring before it stops, without waiting for a health check. */
   async stepAside(): Promise<void> {
     try {
       if (this.status().state === 'joined') await this.cluster.stepAside(this.#id)
@@ -232,7 +226,6 @@ export class Membership {
     return Keeping.start({ ...this.#parts, options, failed }, own, keepers)
   }
 
-  /** The node is a member from now on. */
   #welcome(): void {
     const { logger } = this.#parts
     const cluster = this.#cluster
@@ -263,12 +256,12 @@ export class Membership {
     })
   }
 
-  /** The node that leads the watch asks itself, too, wherever it listens. */
+  /** True for this node's own health check, which is allowed at any address. */
   #isOwn(url: string): boolean {
     return url === probeUrl({ ...this.#place, path: HEARTBEAT_PATH })
   }
 
-  /** Where other nodes reach this one. */
+  /** The address at which other nodes reach this one. */
   get #place(): ReturnType<typeof addressOf> {
     return addressOf(this.#parts.options.advertise ?? this.#url)
   }

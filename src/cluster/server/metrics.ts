@@ -4,11 +4,11 @@ import { isReady } from '../../cluster/member.ts'
 import type { Member } from '../../cluster/member.ts'
 import type { Membership } from './membership.ts'
 
-/** How members are counted: each once, by what says most about it. */
+/** Conditions by which members are counted; each member has exactly one. */
 const CONDITIONS = ['alive', 'unready', 'draining', 'suspect', 'stopped', 'dead'] as const
 type Condition = (typeof CONDITIONS)[number]
 
-/** Adds what a node knows of its cluster to its metrics; `docs/metrics.md` lists it. */
+/** Adds the cluster metrics of `docs/metrics.md`. */
 export function clusterMetrics(registry: Registry, membership: Membership): void {
   const registers = [registry]
   const gauge = (name: string, help: string, value: () => number): void => {

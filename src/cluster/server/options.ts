@@ -5,21 +5,18 @@ import type { RedisOptions } from '../../redis/connection.ts'
 import { skerryError } from '../../core/errors.ts'
 import { assertRegistryUrl } from './registries.ts'
 
-/** How a node takes part in a cluster. Besides these, every option of `createCluster`. */
+/** Cluster options of a node, besides all options of `createCluster`. */
 export interface ServerClusterOptions extends Omit<ClusterOptions, 'id'> {
   /**
-   * Where the cluster keeps what all its nodes share. Default: with this node's own data; other
-   * nodes name this one then, `http://host:port`. Or Redis or Valkey: `redis://…`, `rediss://…`, or
-   * {@link RedisOptions}.
+   * The registry of the cluster: `http://host:port` of the node that keeps it, three or five such addresses with
+   * commas, the address of a Redis, or {@link RedisOptions}. Default: this node keeps it.
    */
   readonly registry?: string | RedisOptions
-  /**
-   * Where other nodes reach this one: `host:port`, or `http(s)://host:port`. Default: where it listens.
-   */
+  /** The address for other nodes: `host:port`, or `http(s)://host:port`. Default: the listening address. */
   readonly advertise?: string
-  /** Of this node; zones are told apart within their region. Default none. */
+  /** The zone of this node within its region. Default none. */
   readonly zone?: string
-  /** Of this node. Default none. */
+  /** The region of this node. Default none. */
   readonly region?: string
   /** Its share of the work compared with the others; 0, for none, to 1,000. Default 1. */
   readonly weight?: number
@@ -32,7 +29,6 @@ export interface ServerClusterOptions extends Omit<ClusterOptions, 'id'> {
   readonly probe?: ProbeOptions
 }
 
-/** How a node takes part, complete. */
 export interface ResolvedServerCluster {
   readonly cluster: ResolvedClusterOptions
   readonly registry: string | RedisOptions | undefined

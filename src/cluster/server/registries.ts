@@ -12,7 +12,6 @@ import { LocalStore } from '../../store/local.ts'
 import type { PeerHeaders } from '../../server/trust/credentials.ts'
 import type { PeerTls } from '../../server/access/tls.ts'
 
-/** Which cluster's registry. */
 export interface ClusterNames {
   /** Begins every key in Redis. */
   readonly prefix: string
@@ -46,7 +45,7 @@ const KEEPER_TIMEOUT_MS = 2_000
 
 /** The addresses of the nodes that keep a registry: one, or several with commas between. */
 export function keepersIn(place: string): string[] {
-  // The commas in the address of a Redis part its own nodes.
+  // Commas in the address of a Redis separate its own nodes.
   if (/^rediss?\+/.test(place)) return [place]
   return place.split(',').map((url) => url.trim().replace(/\/$/, ''))
 }

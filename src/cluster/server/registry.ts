@@ -7,10 +7,9 @@ import { perform } from '../../cluster/registry/verbs.ts'
 import { skerryError } from '../../core/errors.ts'
 import type { Streams } from '../../server/streams.ts'
 
-/** A batch of 20,000 keys, as long as they may be in practice. */
+/** Fits a batch of 20,000 long keys. */
 const BODY_LIMIT_BYTES = 32 * 1024 * 1024
 
-/** Where the registry is that is served. */
 export interface RegistryHost {
   /** @throws what is to be answered if there is none for that cluster */
   registryFor(name: string): Registry

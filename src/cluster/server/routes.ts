@@ -13,13 +13,10 @@ const NODES_MAX = 1_000
 /** Keys of one request: `distribute` and `release`. */
 const KEYS_BODY_LIMIT_BYTES = 32 * 1024 * 1024
 
-/**
- * The cluster of a node over HTTP, as a Fastify plugin; `docs/cluster.md` lists the routes. What is
- * asked of one node is answered for the whole cluster.
- */
+/** Serves the routes of `docs/cluster.md`, as a Fastify plugin. Any node answers for the whole cluster. */
 export function clusterRoutes(membership: Membership, streams: Streams) {
   return async function cluster(app: FastifyInstance): Promise<void> {
-    // Whatever the content type says: the body is JSON.
+    // Parses every body as JSON, whatever its content type.
     app.removeAllContentTypeParsers()
     app.addContentTypeParser('*', { parseAs: 'string' }, (_request, body, done) => {
       try {
@@ -38,7 +35,6 @@ export function clusterRoutes(membership: Membership, streams: Streams) {
   }
 }
 
-/** What changes the members. */
 function memberRoutes(app: FastifyInstance, membership: Membership): void {
   app.post<{ Body: unknown }>('/_skerry/cluster/join', async ({ body }): Promise<Member> => {
     if (body === undefined) return membership.rejoin()
@@ -58,7 +54,6 @@ function memberRoutes(app: FastifyInstance, membership: Membership): void {
   }
 }
 
-/** What only looks. */
 function lookRoutes(app: FastifyInstance, membership: Membership): void {
   app.get('/_skerry/cluster', async () => membership.status())
   app.get('/_skerry/cluster/members', async () => membership.cluster.status().members)
@@ -78,7 +73,6 @@ function lookRoutes(app: FastifyInstance, membership: Membership): void {
   })
 }
 
-/** The work that is dealt out. */
 function keyRoutes(app: FastifyInstance, membership: Membership): void {
   const options = { bodyLimit: KEYS_BODY_LIMIT_BYTES }
   app.get<{ Querystring: Query }>('/_skerry/cluster/keys', async ({ query }) => {
@@ -93,7 +87,7 @@ function keyRoutes(app: FastifyInstance, membership: Membership): void {
   })
 }
 
-/** All events from now on, a line each. */
+/** Streams all further events as NDJSON. */
 function tellEvents(membership: Membership, reply: FastifyReply, streams: Streams): void {
   const events = membership.cluster.events()
   const stream = streams.begin(reply, () => void events.return?.())
@@ -113,7 +107,7 @@ async function pump(
       await stream.drained()
     }
   } catch (error) {
-    // More than can be kept waited for this reader: it has to begin anew.
+    // The reader fell too far behind, and has to start over.
     stream.send(JSON.stringify({ type: 'error', nodeId: '', error: messageOf(error) }))
   } finally {
     stream.end()

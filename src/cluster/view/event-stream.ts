@@ -16,8 +16,8 @@ type OfType<E extends Typed, T extends E['type']> = E extends { readonly type: i
 type ByType<E extends Typed> = { readonly [T in E['type']]: [event: OfType<E, T>] }
 
 /**
- * Events that carry their type, by listeners or by `for await`. What a listener throws shows as an `error` event;
- * an `error` event that nobody listens to is dropped.
+ * Emits typed events to listeners and `for await` loops. An exception of a listener becomes an `error` event,
+ * which is dropped without a listener.
  */
 export class EventStream<E extends Typed> extends Emitter<ByType<E>> {
   readonly #asError: (error: unknown) => E
@@ -55,12 +55,12 @@ export class EventStream<E extends Typed> extends Emitter<ByType<E>> {
   }
 
   protected override listenerFailed(type: E['type'], error: unknown): void {
-    // A failing error listener has nobody left to tell.
+    // Drops the failure of an error listener, to avoid a loop.
     if (type === 'error') super.listenerFailed(type, error)
     else this.publish(this.#asError(error))
   }
 
-  /** Ends every `for await`; what was told before is still read. */
+  /** Ends every `for await` after its buffered events. */
   protected close(): void {
     for (const reader of this.#readers) reader.end()
   }

@@ -16,8 +16,8 @@ export type ClusterEvent =
   /** Slots changed their assigned node to `nodeId`, from `from`; either may be empty. */
   | ({ readonly type: 'moved'; readonly nodeId: string; readonly version: number } & SlotMove)
   /**
-   * All slots that moved for one change, `nodeId` being the member that brought it about; empty where
-   * few keys were spread anew, or the leader mended a table that was broken from outside.
+   * All moves of one change. `nodeId` is the member that caused it; empty if keys were spread or a damaged table
+   * was repaired.
    */
   | {
       readonly type: 'rebalanced'
@@ -67,7 +67,7 @@ function happened(was: Member | undefined, is: Member | undefined): MemberEventT
   const [stopped, stops] = [was?.stopped === true, is.stopped === true]
   if (was === undefined || (stopped && !stops)) types.push('joined')
   if (!stopped && stops) types.push('stopped')
-  // Its end was expected, so nobody is told of a death, nor of a return from one.
+  // A planned stop emits neither `died` nor `revived`.
   if (!stopped && !stops) types.push(...changeOfHealth(was?.status ?? 'alive', is.status))
   if (is.draining && was?.draining !== true) types.push('draining')
   if (types.length === 0 && was !== undefined && movedPlace(was, is)) types.push('joined')
@@ -82,14 +82,14 @@ function changeOfHealth(before: MemberStatus, now: MemberStatus): MemberEventTyp
   return types
 }
 
-/** Joined again with another address or place, and alive all along. */
+/** True if a living member joined again with another address or place. */
 function movedPlace(was: Member, is: Member): boolean {
   return (['address', 'port', 'path', 'zone', 'region'] as const).some(
     (field) => was[field] !== is[field],
   )
 }
 
-/** All that decides on a member's share of the work. */
+/** Returns the fields that decide a member's share of the work. */
 function worksAs(member: Member | undefined): string {
   if (member === undefined || !isReady(member) || member.weight === 0) return ''
   const { weight, hasWorker = false } = member

@@ -10,9 +10,9 @@ import type { Draft, View } from './view.ts'
 
 /** Attempts of one change while others change the cluster too. */
 const ATTEMPTS_MAX = 100
-/** Between two attempts: up to this, growing with the attempts. */
+/** The longest pause between two attempts. */
 const BACKOFF_MAX_MS = 200
-/** Waiting for the end of a recovery costs less of an attempt: it takes a lease or two. */
+/** Fraction of an attempt that a retry costs during a recovery, which takes a lease or two. */
 const RECOVERY_COST = 0.2
 
 /** This process's copy of members and table, kept in step with the registry. */
@@ -66,9 +66,7 @@ export class Replica {
   }
 
   /**
-   * Changes the cluster: `draft` says from the newest view what to change, or that there is nothing
-   * to. Tried again as long as others change something in between.
-   *
+   * Commits the change that `draft` derives from the newest view, if any. Retries after concurrent changes.
    * @param term of the leader, for what only it may do.
    * @returns false if the term is over
    * @throws SKERRY_CLUSTER_CONTENDED, SKERRY_REGISTRY_UNAVAILABLE, and what `draft` throws
@@ -124,7 +122,7 @@ export class Replica {
     this.#onEvent({ type: 'error', nodeId: '', error: skerryError('REGISTRY_EMPTIED') })
   }
 
-  /** Gives a registry that lost its latest changes, or everything, what this process knows. */
+  /** Writes this process's view back to a registry that has lost changes. */
   async #writeBack(run: string): Promise<void> {
     const known = this.#view
     await this.#registry.restore({

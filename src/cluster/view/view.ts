@@ -30,10 +30,7 @@ export function advance(view: View, { version, members, left, moves }: Change): 
   return { ...view, version, members: next, owners }
 }
 
-/**
- * A requested change: members to add or replace, and ids to remove. One that names none asks for
- * slots to be dealt out anew.
- */
+/** A requested change: members to add or replace, and ids to remove. An empty draft asks for a rebalance. */
 export interface Draft {
   readonly members?: readonly Member[]
   readonly left?: readonly string[]
@@ -59,7 +56,7 @@ export async function planFor(
     return { members, left, owners: view.owners, moves: [] }
   }
   const owning = new Set(view.owners)
-  // A node of version 0.1 does not keep who has a worker. Whoever owns nothing may have none.
+  // Version 0.1 drops `hasWorker`, so a member without slots may have no worker.
   const shares = stays ? workforce.filter(({ id }) => owning.has(id)) : workforce
   // If no member can take over, slots stay where they are.
   const owners =
@@ -70,9 +67,8 @@ export async function planFor(
 }
 
 /**
- * True if a slot is not assigned to a member that takes work, though there is one. This happens only
- * after a row or the table was damaged from outside, or a process of version 0.1 dealt out slots: it
- * gives them to members without a worker too.
+ * True if a slot lacks a working owner though one is available. Causes are a damaged registry, or version 0.1
+ * assigning slots to members without a worker.
  */
 export function hasOrphans({ members, owners }: View): boolean {
   const takers = new Set(workforceOf(members.values()).map(({ id }) => id))

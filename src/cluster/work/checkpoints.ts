@@ -5,14 +5,12 @@ import type { Registry, Right } from '../registry/registry.ts'
 /** Pause between two attempts while the registry is away or has just returned. */
 const RETRY_MS = 200
 
-/** What they work with. */
 export interface CheckpointsParts {
   readonly env: Env
   readonly registry: Registry
   readonly options: { readonly leaseMs: number }
 }
 
-/** What the checkpoints need of their worker. */
 export interface CheckpointsHost {
   session(): string | undefined
   /** True while the worker holds the right, or finishes work on it. */
@@ -21,7 +19,7 @@ export interface CheckpointsHost {
   look(): void
 }
 
-/** Reads and writes the checkpoints of a worker. A registry that is away for less than a lease fails nobody. */
+/** Reads and writes the checkpoints of a worker. Retries for a lease while the registry is away. */
 export class WorkerCheckpoints {
   readonly #parts: CheckpointsParts
   readonly #host: CheckpointsHost

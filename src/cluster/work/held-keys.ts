@@ -1,11 +1,11 @@
 import { type Env, elapsedMs } from '../../core/env.ts'
 import type { Head, Registry } from '../registry/registry.ts'
 
-/** How long {@link HeldKeys.renew} waits for the registry. */
+/** Timeout of {@link HeldKeys.renew}. */
 const PATIENCE_MS = 500
 
 interface Keys {
-  /** Number of the request that brought them. */
+  /** Number of the request that read these keys. */
   readonly asked: number
   readonly names: readonly string[]
 }
@@ -38,8 +38,7 @@ export class HeldKeys {
   }
 
   /**
-   * Asks for the keys of these slots. If the registry has lost everything since the last time, it gets back first what is
-   * known here.
+   * Reads the keys of these slots. An emptied registry first gets the known keys back.
    * @throws SKERRY_REGISTRY_UNAVAILABLE
    */
   async read(slots: readonly number[]): Promise<void> {
@@ -56,7 +55,7 @@ export class HeldKeys {
     }
   }
 
-  /** The same, but after a moment or a failure it leaves everything as it is. */
+  /** Tries {@link read}, and keeps the known keys after a timeout or failure. */
   async renew(slots: readonly number[]): Promise<void> {
     await new Promise<void>((resolve) => {
       const cancel = this.#env.setTimer(PATIENCE_MS, resolve)

@@ -6,13 +6,13 @@ import type { Right } from '../registry/registry.ts'
 /** Characters of a checkpoint as JSON. */
 const CHECKPOINT_MAX = 65_536
 
-/** What a job is given besides its key. */
+/** The context of a job. */
 export interface Job {
   /** Aborted once the job has to end: it moves to another worker, was released, or this worker stops. */
   readonly signal: AbortSignal
   /** Higher than that of every earlier worker on this key. */
   readonly epoch: number
-  /** Where the job left off, on whichever worker that was. */
+  /** The progress of the job, kept across workers. */
   readonly checkpoint: JobCheckpoint
 }
 
@@ -31,7 +31,6 @@ export interface JobCheckpoint {
 /** Works on one key until `job.signal` is aborted. */
 export type JobFunction = (key: string, job: Job) => unknown
 
-/** What jobs need of their worker. */
 export interface JobsHost {
   readonly env: Env
   /** Every key that may be worked on now, with its slot and epoch. */
@@ -58,7 +57,7 @@ export class Jobs {
     this.#work = work
   }
 
-  /** Starts what is missing, and ends what may not go on. */
+  /** Starts jobs for new keys, and aborts those of lost keys. */
   look(): void {
     const keys = this.#host.keys()
     for (const [key, { right, abort }] of this.#running) {
@@ -80,12 +79,12 @@ export class Jobs {
     this.#running.set(key, running)
     running.ended = this.#run(key, running).finally(() => {
       this.#running.delete(key)
-      // It may have come back while it ended.
+      // The key may have returned while the job was ending.
       this.look()
     })
   }
 
-  /** Resolves once the job has ended for good, which takes an abort: one that returns early is not started anew. */
+  /** Runs a job with retries. Resolves only after the abort, so that a finished job is not started again. */
   async #run(key: string, { right, abort }: Running): Promise<void> {
     const { signal } = abort
     const job = { signal, epoch: right.epoch, checkpoint: this.#checkpoint(key, right) }
@@ -94,7 +93,7 @@ export class Jobs {
         await this.#work(key, job)
         break
       } catch (error) {
-        // Whatever it waited for ends with an error when it is aborted.
+        // Errors after an abort are expected.
         if (signal.aborted) return
         this.#host.failed(skerryError('JOB_FAILED', key, messageOf(error)))
         await this.#pause(backoffMs(failures, this.#host.env.random()), signal)

@@ -26,7 +26,7 @@ export type WorkerEvent =
   | {
       readonly type: 'revoked'
       readonly nodeId: string
-      /** `moved`: somebody else gets them once this worker is done; `lost`: the lease ran out. */
+      /** `moved`: another worker gets the slots once this one is done; `lost`: the lease ran out. */
       readonly reason: 'moved' | 'lost'
       readonly slots: readonly Right[]
       /** The slots are given back when all these promises are settled. */
@@ -39,7 +39,7 @@ export interface WorkerOptions {
   readonly leaseMs: number
   /** Slots in handover at one time, of one worker. */
   readonly moveConcurrency: number
-  /** Until slots are given back although `waitUntil` is not settled. */
+  /** Time after which slots are given back although `waitUntil` is not settled. */
   readonly handoverTimeoutMs: number
 }
 
@@ -48,7 +48,7 @@ export interface WorkerParts {
   readonly registry: Registry
   readonly replica: Replica
   readonly options: WorkerOptions
-  /** Kept once the cluster has started. */
+  /** Resolves once the cluster has started. */
   readonly started: Promise<void>
 }
 
@@ -119,7 +119,7 @@ export class Worker extends EventStream<WorkerEvent> {
     return this.#session !== undefined && !this.#stopping
   }
 
-  /** Takes up its slots from now on. Listen first. */
+  /** Starts claiming slots. Add listeners first. */
   async start(): Promise<void> {
     await this.#parts.started
     if (this.#stopping) throw skerryError('CLUSTER_CLOSED')
@@ -157,7 +157,7 @@ export class Worker extends EventStream<WorkerEvent> {
   /** Gives everything back, once jobs and the listeners of `revoked` are done. */
   async stop(): Promise<void> {
     this.#stopping = true
-    // It goes on beating meanwhile, since whoever finishes still needs the right to.
+    // Keeps renewing the lease, since finishing jobs still need their rights.
     await this.#giveBack([...this.#held.keys()], 'moved')
     await this.#task.stop()
     await this.#giveBack([...this.#held.keys()], 'moved')
@@ -207,7 +207,7 @@ export class Worker extends EventStream<WorkerEvent> {
     return found
   }
 
-  /** Looks at once for what changed in the table. */
+  /** Checks the table for changes now. */
   look(): void {
     if (this.#session !== undefined) void this.#task.wake()
   }
@@ -230,7 +230,7 @@ export class Worker extends EventStream<WorkerEvent> {
       await this.#closeSession()
     }
     if (this.#session === undefined && this.#stopping) return
-    // The lease counts from here: whoever fences sees this beat later than it is sent.
+    // Counts the lease from before the beat is sent, so that it ends here before the leader fences it.
     const sentAt = elapsedMs(env)
     if (this.#session === undefined) {
       const session = randomId(env)
@@ -246,7 +246,7 @@ export class Worker extends EventStream<WorkerEvent> {
     else this.#expire()
   }
 
-  /** Has its member counted among those who work, and all others with a worker too. */
+  /** Sets `hasWorker` for this member and all others with a session. */
   async #enlist(): Promise<void> {
     const { registry, replica } = this.#parts
     const member = replica.view.members.get(this.id)
@@ -254,7 +254,7 @@ export class Worker extends EventStream<WorkerEvent> {
     await this.#quietly(async () => this.#workforce.note(workersOf(await registry.sessions())))
   }
 
-  /** Brings what is held in line with what is assigned. */
+  /** Claims assigned slots, and hands over all others. */
   async #settle(): Promise<void> {
     const { replica, options } = this.#parts
     const session = this.#session
@@ -325,9 +325,8 @@ export class Worker extends EventStream<WorkerEvent> {
   }
 
   /**
-   * Gives back what this session may have a right to and doesn't hold. Never while a claim is under
-   * way, and by the table it looked at: a release that arrives late takes nothing away that was
-   * claimed anew.
+   * Releases slots that the registry may still attribute to this session. Runs between claims and names the table
+   * version, so a late release can't undo a newer claim.
    */
   async #releaseStrays(session: string): Promise<void> {
     const { registry, replica } = this.#parts
@@ -358,7 +357,7 @@ export class Worker extends EventStream<WorkerEvent> {
     })
   }
 
-  /** The registry lost its sessions: tell it what this worker held all along. */
+  /** Reasserts the held rights after the registry has lost its sessions. */
   async #reassert(sentAt: number): Promise<void> {
     const { registry } = this.#parts
     const session = this.#session
@@ -403,7 +402,7 @@ export class Worker extends EventStream<WorkerEvent> {
     })
   }
 
-  /** From now on nothing is held; the next beat begins a new session. */
+  /** Drops all rights; the next beat opens a new session. */
   #expire(): void {
     this.#validUntil = 0
     void this.#task.wake()

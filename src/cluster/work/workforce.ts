@@ -9,10 +9,10 @@ export function workersOf(sessions: readonly Session[]): Set<string> {
   return new Set(sessions.map(({ worker }) => worker))
 }
 
-/** Between two attempts to note a worker where the notes get lost. */
+/** Pause between two attempts if the registry drops `hasWorker`. */
 const RETRY_MS = 60_000
 
-/** Notes in the rows of members who has a worker, so that all processes deal out work alike. */
+/** Sets `hasWorker` in the rows of members, so that all processes assign work alike. */
 export class Workforce {
   readonly #env: Pick<Env, 'monotonicMs'>
   readonly #replica: Replica
@@ -41,7 +41,7 @@ export class Workforce {
     const now = this.#env.monotonicMs()
     if (now < this.#retryAt || draft(this.#replica.view) === undefined) return
     await this.#replica.change(draft, term)
-    // A registry that a node of version 0.1 keeps for the others drops what it does not know.
+    // A registry of version 0.1 drops unknown fields.
     if (noted.some((member) => this.#isLost(member))) this.#retryAt = now + RETRY_MS
   }
 

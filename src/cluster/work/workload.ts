@@ -7,7 +7,7 @@ import { slotOf } from '../ring/slots.ts'
 const KEYS_BATCH = 100_000
 /** Keys are few while there are at least so many slots for each. */
 const SLOTS_PER_KEY = 4
-/** Slots that are looked at first. If there are very many keys, that is enough to see it. */
+/** Slots sampled first, to detect a large number of keys cheaply. */
 const SAMPLE = 16
 const SAMPLE_GROWTH = 8
 

@@ -3,10 +3,7 @@ import { Progress } from '../../cli/progress.ts'
 
 const FORMAT = '{bar} {percentage} % | {events} events | {duration_formatted}'
 
-/**
- * How far a walk over events in the order of their keys has come: their keys tell the time, so what
- * lies behind is known in proportion to what lies ahead.
- */
+/** Estimates the progress of a scan from the times in its keys. */
 export class EventProgress {
   readonly #progress = new Progress(FORMAT, 100, { events: 0 })
   readonly #endMs: number

@@ -42,7 +42,7 @@ export class AlldataPeerClient {
     this.#options = { ...options }
   }
 
-  /** Stores an event on the peer; calls back with nothing once it is there, else with why not. */
+  /** Stores an event on the peer, and calls back with the error, if any. */
   _put(options: AlldataClientOptions, key: string, event: unknown, callback: Answer): void {
     const { hostname = 'localhost', port = 80, path = '/' } = { ...this.#options, ...options }
     const { method = 'POST', timeoutMs = 5_000 } = { ...this.#options, ...options }
@@ -95,18 +95,21 @@ abstract class AlldataHttpServer<
     return (this.#server.address() as AddressInfo).port
   }
 
-  /** Hands on what was posted. @throws if it makes no sense */
+  /**
+   * Handles a posted body.
+   * @throws if it makes no sense
+   */
   protected abstract accept(body: unknown, callback: Answer): void
 
   protected abstract failed(error: Error): void
 
-  /** Has listeners take what was posted. What one throws is an `error` event, and no fault of the sender. */
+  /** Passes a posted body to listeners. Their exceptions become `error` events. */
   protected deliver(emitted: () => boolean, callback: Answer): void {
     try {
       if (!emitted()) callback(new Error('nobody listens'))
     } catch (error) {
       callback(error)
-      // Out of this request: without a listener, Node throws the event.
+      // Emits outside this request, since Node throws an `error` event without a listener.
       setImmediate(() => this.failed(error as Error))
     }
   }

@@ -48,7 +48,7 @@ export function createKeyGenerator(options: KeyGeneratorOptions): KeyGenerator {
 const KEY = /^\d{8}T\d{18}$/
 const SECOND = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)$/
 
-/** The second of the last key and its time: most keys that come together have the same one. */
+/** Caches the last parsed second, which most keys of a batch share. */
 let last: { readonly second: string; readonly ms: number | undefined } = { second: '', ms: 0 }
 
 /** The milliseconds since the epoch that a key names, or nothing if it is no such key. */
@@ -70,7 +70,7 @@ function secondMs(second: string): number | undefined {
 
 type Parts = [number, number, number, number, number, number]
 
-/** The first key there can be at or after a moment: what ranges begin and end with. */
+/** Returns the lowest possible key at a moment, for the bounds of ranges. */
 export function keyAt(timeMs: number): string {
   return timeText(timeMs).padEnd(27, '0')
 }

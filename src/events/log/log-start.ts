@@ -42,8 +42,7 @@ export class LogStart {
   async moveTo(key: string): Promise<number> {
     if (key > this.#key) {
       const before = this.#key
-      // Set first: an event that comes meanwhile is refused, and those on their way are on the disk
-      // before the new start is.
+      // Sets the start first, so that later puts are refused and earlier ones reach the disk before it.
       this.#key = key
       this.#isClean = false
       try {

@@ -38,12 +38,11 @@ export interface EventLogOptions {
   readonly subject?: string | undefined
 }
 
-/** An interval of the log and how it stands. */
+/** An interval of the log with its state. */
 export interface IntervalStatus extends Interval {
   readonly state: 'open' | 'closing' | 'closed'
 }
 
-/** The events that a log emits. */
 export interface EventLogEvents {
   /** No event will be accepted any more with a key in this interval: it can be exported. */
   intervalClosed: [interval: Interval]
@@ -51,7 +50,7 @@ export interface EventLogEvents {
   error: [error: unknown]
 }
 
-/** A replica on its way to the disk, refused, or (without either) there already. */
+/** The outcome of a write: pending, refused, or (with neither field) stored before. */
 interface Written {
   readonly done?: Promise<void> | undefined
   readonly error?: unknown
@@ -76,7 +75,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
   readonly #start: LogStart
   readonly #subjects: SubjectIndex | undefined
   #oldest: string | undefined
-  /** No event has a higher key, nor is one on its way to the disk: a new one needs no look there. */
+  /** An upper bound of all stored and pending keys. A higher key needs no lookup for conflicts. */
   #newest = ''
   #droppable = ''
   #closedUpTo: string
@@ -105,7 +104,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
     })
   }
 
-  /** Announces what closed since the last run, and watches the clock from here on. */
+  /** Announces intervals that closed since the last run, and starts watching the clock. */
   async open(): Promise<void> {
     await this.#subjects?.open(EVENTS)
     await this.#findOldest()
@@ -280,7 +279,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
   }
 
   /**
-   * A contradiction is one even while the first event is on its way to the disk.
+   * Checks for a conflict, also with an event that is not durable yet.
    * @returns whether the event is there, or on its way
    */
   #assertSame(key: string, text: string): boolean {
@@ -301,7 +300,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
     return below <= this.#openInterval().from ? 'closing' : 'open'
   }
 
-  /** Closes what has to be closed by now, and announces it. */
+  /** Closes and announces the intervals that are due. */
   async #rotate(): Promise<void> {
     const upTo = this.#calendar.openAt(wallMs(this.#env) - this.#graceMs).from
     if (upTo <= this.#closedUpTo) return

@@ -20,7 +20,7 @@ export interface RecordRange {
 /** A record as it is read back. */
 export type TextRecord = readonly [key: string, value: string]
 
-/** A group waiting for the disk, with everybody who waits for it. */
+/** A group of changes that waits for the disk. */
 interface Group {
   readonly ops: EngineOp[]
   readonly changes: RecordChange[]
@@ -111,7 +111,7 @@ export class Records {
     return { ops, changes: [], done, start }
   }
 
-  /** One group after the other; whoever waits for a group learns of its failure. */
+  /** Writes the groups in order. A failure rejects the promise of its group. */
   async #flush(): Promise<void> {
     this.#isWriting = true
     await Promise.resolve()

@@ -1,7 +1,7 @@
 import { type RecordChange, type Records, segment, under } from './records.ts'
 
 const BY_SUBJECT = 'subject/by/'
-/** The member that the index is of. */
+/** The record that names the indexed member. */
 const MEMBER = 'subject/of'
 /** Characters of a subject; events of longer ones have none. */
 export const SUBJECT_MAX = 256
@@ -42,7 +42,7 @@ export class SubjectIndex {
     await this.#records.write([{ key: MEMBER, value: this.#member }])
   }
 
-  /** What to write along with an event, or to delete along with it. */
+  /** Returns the index changes for storing or deleting an event. */
   changes(key: string, text: string, isDropped = false): RecordChange[] {
     const subject = subjectOf(text, this.#member)
     if (subject === undefined) return []

@@ -24,16 +24,16 @@ export interface AttemptHost {
 }
 
 /**
- * One node asked to take one replica. An object of its own in the place of a closure for each
- * answer: a put makes three of them, and they are most of what it costs.
+ * A request to one node to store one replica. A class instead of closures, since these allocations dominate the
+ * cost of a put.
  */
 export class Attempt {
   readonly node: WriteNode
-  /** The attempt at the node that the replica was meant for: this one, but for a substitute. */
+  /** The attempt at the intended node; differs from this one only for a substitute. */
   readonly original: Attempt
   readonly startedMs: number
   outcome: Outcome = 'pending'
-  /** Whether somebody has the replica; only the original knows. */
+  /** True once the intended node or a substitute has the replica. Set on the original only. */
   isFilled = false
   readonly #host: AttemptHost
 
@@ -61,7 +61,7 @@ export class Attempt {
     return isGivenUp && !this.isSubstitute
   }
 
-  /** The node's answer: nothing or an error, now or later, maybe twice. */
+  /** Takes the node's answer: an error, or nothing for success. May be called twice. */
   answer(error?: unknown): void {
     this.#host.take(this, error)
   }

@@ -39,9 +39,9 @@ export interface PlacedPeer {
   readonly seed: number
 }
 
-/** The peers a coordinator knows, each once, wherever it stands. */
+/** The peers of a coordinator, by id. */
 export class PeerBook {
-  /** False while there may be nodes that nobody has named yet. */
+  /** False while further peers may be unknown. */
   isComplete = true
   readonly #peers = new Map<string, PlacedPeer>()
   #list: readonly PlacedPeer[] | undefined
@@ -87,7 +87,10 @@ export class PeerBook {
     return isNew
   }
 
-  /** Forgets a peer wherever it was filed. @returns the forgotten peer, if it was known */
+  /**
+   * Removes a peer.
+   * @returns the forgotten peer, if it was known
+   */
   drop(id: string): PlacedPeer | undefined {
     const dropped = this.#peers.get(id)
     this.#peers.delete(id)

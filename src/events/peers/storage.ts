@@ -4,7 +4,7 @@ import { equalJson } from '../../core/json.ts'
 /** Answers an operation: nothing for success, anything else for failure. */
 export type Answer = (error?: unknown) => void
 
-/** Is told the answer to a replica: nothing for success; now or later, maybe twice. */
+/** Takes the answer to a replica: an error, or nothing for success. May be called twice. */
 export interface Recipient {
   answer(error?: unknown): void
 }
@@ -34,7 +34,7 @@ export interface ReplicaRange {
 /** The key of an event with its JSON text, or with the digest of that text. */
 export type ReplicaRow = readonly [key: string, value: string]
 
-/** The start of a node's log, and how far it may move: told so that all nodes drop the same events. */
+/** The start of a node's log and its limit, exchanged so that all nodes drop the same events. */
 export interface LogExtent {
   /** The lowest key that an event can have here; those below were dropped. */
   readonly start: string
@@ -70,7 +70,7 @@ export interface ReplicaStore {
   /** Durable once it returns, or the promise is fulfilled. Writing the same again changes nothing. */
   writeReplica(key: string, text: string): void | Promise<void>
   /**
-   * The same for many in one piece. Left out by a storage that can't.
+   * Writes many replicas at once. Optional.
    * @returns an answer for each, in their order: nothing for success, else its error
    */
   writeReplicas?(replicas: readonly StoredReplica[]): Promise<readonly unknown[]>
@@ -84,7 +84,7 @@ export interface DroppingStore extends ReplicaStore {
   readonly start: string
   /** The lowest key that an event has, if there is any event. */
   readonly oldest: string | undefined
-  /** Says with each page from now on that events with lower keys may be dropped, as far as this node is concerned. */
+  /** Announces with each further page that this node agrees to drop lower keys. */
   agreeToDrop(droppable: string): void
   /** The highest start with which a log keeps everything from a moment on, and all open intervals. */
   startFor(timeMs: number): string
@@ -152,7 +152,7 @@ export function eventText(event: unknown): string {
   return text
 }
 
-/** Whether two JSON texts say the same, numbers to the last digit; what is no JSON equals itself only. */
+/** Compares two JSON texts by value, numbers to the last digit. Invalid JSON equals only itself. */
 export function sameEvent(a: string, b: string): boolean {
   try {
     return equalJson(a, b)

@@ -1,7 +1,6 @@
 /** The replicas that a put waits for. */
 export type CommitLevel = 'ONE' | 'QUORUM' | 'ALL' | 'LOCAL_QUORUM' | 'EACH_QUORUM'
 
-/** Every commit level. */
 export const COMMIT_LEVELS: readonly CommitLevel[] = [
   'ONE',
   'QUORUM',
@@ -27,7 +26,7 @@ export interface ReplicaNode {
   readonly region: string | undefined
 }
 
-/** So many distinct nodes of those that it covers must have the event. */
+/** A number of distinct nodes from a group that must have the event. */
 export interface Requirement {
   readonly needed: number
   covers(node: ReplicaNode): boolean

@@ -92,7 +92,7 @@ export function spread(ranked: readonly PlacedPeer[], count: number): readonly P
   return chosen
 }
 
-/** One text for the zone or region a peer stands in, unlike that of any other. */
+/** Returns a unique name for the zone or region of a peer. */
 function domainOf({ zone, region }: Pick<PlacedPeer, 'zone' | 'region'>): string {
   if (zone !== undefined) return `zone ${zone}`
   return region === undefined ? '' : `region ${region}`

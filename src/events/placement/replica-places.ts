@@ -10,7 +10,7 @@ interface CopyOptions {
   readonly replicationStrategy: ReplicationStrategy
 }
 
-/** A node and where it stands. An empty name is the place of the node that looks, or an unknown zone. */
+/** A node with its location. An empty name means the location of this node, or an unknown zone. */
 interface Site {
   readonly id: string
   readonly seed: number
@@ -36,9 +36,9 @@ interface Wanted {
 interface Shortfall {
   /** Copies to make, because there are too few or because a place has none. */
   readonly missing: number
-  /** Those of them that belong in another zone or region. */
+  /** Missing copies that belong in another zone or region. */
   readonly elsewhere: number
-  /** Copies that would rather be in the own zone; none is made for that alone. */
+  /** Copies that the own zone lacks; these alone cause no repair. */
   readonly nearby: number
 }
 
@@ -126,7 +126,7 @@ export class ReplicaPlaces {
     return isTooFew || helps ? best.id : undefined
   }
 
-  /** The least that is lacking as seen from one of the origins. */
+  /** Returns the smallest shortfall over all possible origins. */
   #shortfall(holders: readonly string[], origins: readonly string[]): Shortfall {
     const tooFew = Math.max(0, this.#options.replicationFactor - holders.length)
     const sites = this.#known()

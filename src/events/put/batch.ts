@@ -31,25 +31,20 @@ export function assertBatchLength(events: number): void {
   throw skerryError('EVENTS_BATCH_TOO_LARGE', events, BATCH_EVENTS_MAX, 'events')
 }
 
-/** The parts of the coordinator that a batch uses. */
 export interface BatchHost {
   readonly env: Env
   readonly replicaTimeoutMs: number
   /** Carries replicas to a node. @returns an answer for each: nothing for success */
   sendMany(id: string, replicas: readonly Replica[]): Promise<readonly unknown[]>
-  /**
-   * Goes on with an event by itself, for its verdict or for the replicas that it still lacks. Some
-   * nodes may have it, so it must not be refused as if nothing were written.
-   */
+  /** Continues with one event as a single put. Some nodes may have it, so it must not fail as unwritten. */
   goOn(request: PutRequest): void
-  /** So many events are on all their nodes. */
+  /** Counts events that have reached all their nodes. */
   completed(events: number): void
 }
 
 /**
- * Events with the same nodes, sent to each of them in one piece. An event that a node refuses, and all
- * of them if a node fails or stays silent, are put singly: what is there already changes nothing, and
- * hints, substitutes and verdicts are as with any other put.
+ * Sends events with the same nodes to each node in one request. Refused or unanswered events fall back to single
+ * puts, with their hints, substitutes and verdicts.
  */
 export class Batch {
   readonly #host: BatchHost

@@ -1,6 +1,6 @@
 import type { CancelTimer, Env } from '../../core/env.ts'
 
-/** The place of an item in the row of those that wait. */
+/** An item's link in the queue of deadlines. */
 export class Deadline<Item> {
   readonly item: Item
   readonly dueMs: number
@@ -16,9 +16,8 @@ export class Deadline<Item> {
 }
 
 /**
- * Items that all wait equally long, watched over by a single timer: the first one in is the first
- * one due, so adding and removing cost no timer of their own. They stand in a row, linked one to
- * the next: a hash of items would cost a put more than anything else it does here.
+ * A queue of items with equal timeouts, on a single timer. A linked list, since a hash map would be the largest
+ * cost of a put here.
  */
 export class Deadlines<Item> {
   readonly #env: Env
@@ -39,7 +38,7 @@ export class Deadlines<Item> {
     return this.#size
   }
 
-  /** Everything that waits, whoever is due first in front. */
+  /** All waiting items, the earliest first. */
   get items(): Item[] {
     const items: Item[] = []
     for (let next = this.#first; next; next = next.after) items.push(next.item)
@@ -57,7 +56,7 @@ export class Deadlines<Item> {
     return deadline
   }
 
-  /** Ends a wait of this row; one that is over already is no matter. */
+  /** Ends a wait, unless it is over already. */
   end(deadline: Deadline<Item>): void {
     if (!deadline.isWaiting) return
     const { before, after } = deadline
@@ -67,7 +66,7 @@ export class Deadlines<Item> {
     else this.#last = before
     this.#size--
     deadline.isWaiting = false
-    // It must keep no other alive.
+    // Unlinks the neighbours, so that they can be garbage-collected.
     deadline.before = deadline.after = undefined
   }
 

@@ -17,7 +17,7 @@ export interface Plan {
   readonly spares: readonly PlacedPeer[]
   readonly requirements: readonly Requirement[]
   readonly replicationFactor: number
-  /** Whether there are nodes enough, and enough of them up. Else nothing is to be written. */
+  /** False if too few nodes are known or up; nothing is written then. */
   readonly isPossible: boolean
 }
 

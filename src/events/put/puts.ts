@@ -17,7 +17,6 @@ export type PutOutcome = 'acknowledged' | 'failed' | 'timeout' | 'unavailable'
 /** Verdicts since the start. */
 export type PutCounts = Readonly<Record<PutOutcome, number>>
 
-/** The parts of the coordinator that puts use. */
 export interface PutsHost {
   readonly options: ResolvedOptions
   readonly peers: PeerBook
@@ -29,11 +28,11 @@ export interface PutsHost {
   readonly conflict: (key: string, nodes: readonly string[]) => void
 }
 
-/** The puts on their way: which may begin, how long they may take, and how they ended. */
+/** Admits puts, watches their deadlines and counts their verdicts. */
 export class Puts implements WriteHost {
   readonly #host: PutsHost
   readonly #planner: Planner
-  /** All of them, by when their silent nodes are given up (again). */
+  /** Pending writes, by the next timeout of their silent nodes. */
   readonly #writes: Deadlines<Write>
   readonly #deadlines: Deadlines<Write>
   readonly #idle: (() => void)[] = []
@@ -119,13 +118,13 @@ export class Puts implements WriteHost {
     while (this.size > 0) await new Promise<void>((resolve) => this.#idle.push(resolve))
   }
 
-  /** Waits for nobody any more. */
+  /** Cancels all deadlines. */
   close(): void {
     this.#writes.close()
     this.#deadlines.close()
   }
 
-  /** Whole milliseconds: the engine keeps those, unlike fractions, without a box for each. */
+  /** Rounds to milliseconds, since V8 allocates each fraction on the heap. */
   nowMs(): number {
     return Math.floor(this.#host.options.env.monotonicMs())
   }
@@ -171,7 +170,7 @@ export class Puts implements WriteHost {
     return store?.checkReplica(key, text)
   }
 
-  /** The plan of an event that can go with others; none for one that fails a check or lacks nodes. */
+  /** Plans an event for a batch; undefined if it fails a check or lacks nodes. */
   #planOfMany(request: PutRequest, size: number): Plan | undefined {
     if (!this.#host.sender.takesMany) return undefined
     try {
@@ -236,7 +235,7 @@ export class Puts implements WriteHost {
     write.patience = this.#writes.add(write, write.startedMs)
   }
 
-  /** The first time around, what is left of the put's own time begins too. */
+  /** Gives up the silent nodes of a write. The first call also starts the rest of the put's timeout. */
   #giveUp(write: Write): void {
     const nowMs = this.nowMs()
     write.deadline ??= this.#deadlines.add(write, nowMs)

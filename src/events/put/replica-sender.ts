@@ -15,7 +15,6 @@ import type { Replica } from '../peers/transport.ts'
 /** A listener of the coordinator's `_put`. */
 type PutListener = Listener<[peer: Peer, key: string, event: unknown, callback: Answer]>
 
-/** The parts of the coordinator that a sender uses. */
 export interface ReplicaSenderHost {
   peer(id: string): Peer | undefined
   listeners(): readonly PutListener[]
@@ -37,7 +36,7 @@ export class ReplicaSender {
     this.#host = host
   }
 
-  /** Sends a replica to a node, and tells `recipient` what came of it. */
+  /** Sends a replica to a node, and passes the answer to `recipient`. */
   send(id: string, replica: Replica, recipient: Recipient): void {
     if (id === this.#options.id) {
       this.#store(replica, recipient)
@@ -113,7 +112,7 @@ export class ReplicaSender {
 
 const NO_REASON = 'failed without a reason'
 
-/** Passes on the answer of what has returned, or promised to. */
+/** Passes on the result of a synchronous or asynchronous call. */
 function settle(called: Promise<void> | void, recipient: Recipient): void {
   if (!called) {
     recipient.answer()
@@ -125,7 +124,7 @@ function settle(called: Promise<void> | void, recipient: Recipient): void {
   )
 }
 
-/** Each listener gets its own copy of the event: what one does to it must not reach another. */
+/** Gives each listener its own copy of the event, which it may change. */
 function call(listener: PutListener, peer: Peer, { key, text }: Replica, answer: Answer): void {
   const event: unknown = JSON.parse(text)
   answerOf((callback) => listener(peer, key, event, callback), listener.length > 3, answer)

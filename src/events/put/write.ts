@@ -16,7 +16,7 @@ export interface PutResult {
   readonly hinted: readonly string[]
 }
 
-/** A put that was refused, with what each node made of it. */
+/** The error of a failed put, with the outcome at each node. */
 export class PutError extends SkerryError {
   readonly outcomes: ReadonlyMap<string, Outcome>
 
@@ -27,7 +27,6 @@ export class PutError extends SkerryError {
   }
 }
 
-/** The parts of the coordinator that a write uses. */
 export interface WriteHost {
   nowMs(): number
   /** Carries the event to the node; must answer the attempt, now or later, and may do so twice. */
@@ -50,10 +49,10 @@ interface GivenAnswer {
 
 /** A put as it was asked for. */
 export interface PutRequest {
-  /** The replica to send, only key and text, since transports of others get it. */
+  /** The replica to send. It has only key and text, since custom transports get it. */
   readonly replica: Replica
   readonly level: CommitLevel
-  /** The ends of its promise. One of them is called once, with the verdict; they must not throw. */
+  /** Settle the promise of the put. Exactly one is called, and neither may throw. */
   readonly resolve: (result: PutResult) => void
   readonly reject: (error: unknown) => void
 }
@@ -67,7 +66,7 @@ export interface PutRequest {
 export class Write {
   readonly request: PutRequest
   readonly startedMs: number
-  /** Until when its silent nodes are waited for, and until when the put itself is. */
+  /** Deadlines for silent nodes, and for the put itself. */
   patience: Deadline<Write> | undefined
   deadline: Deadline<Write> | undefined
   readonly #host: WriteHost
@@ -76,7 +75,7 @@ export class Write {
   readonly #attempts: Attempt[]
   /** Peers that nothing was sent to yet, best first. */
   readonly #untried: PlacedPeer[]
-  /** Replicas that nobody is left for, told by the node they were meant for. */
+  /** Original attempts for which no substitute is left. */
   #vacant: Attempt[] | undefined
   #answers: GivenAnswer[] | undefined
   #firstError: unknown
@@ -171,7 +170,7 @@ export class Write {
     this.#work()
   }
 
-  /** Gives up waiting for whoever was asked before `beforeMs`. */
+  /** Gives up the nodes that were asked before `beforeMs`. */
   giveUp(beforeMs: number): void {
     this.#working = true
     for (const attempt of [...this.#attempts]) {
@@ -181,7 +180,7 @@ export class Write {
     this.#work()
   }
 
-  /** The put's own deadline: what is undecided stays so for ever, and nobody else is asked. */
+  /** Ends the put at its deadline; no further node is asked. */
   expire(): void {
     this.#over = true
     if (!this.#decided) this.#decide('timeout')
@@ -222,7 +221,7 @@ export class Write {
     if (this.#working) return
     if (this.#answers) {
       this.#working = true
-      // Judging one may bring others.
+      // Handling one answer may queue more.
       for (const { attempt, error } of this.#answers) this.#judge(attempt, error)
       this.#answers = undefined
       this.#working = false
@@ -254,7 +253,7 @@ export class Write {
     this.#tracker.lost(node)
     attempt.outcome = outcomeOf(error)
     if (error !== DOWN) this.#firstError ??= error
-    // A copy of the event elsewhere would only spread the contradiction.
+    // A substitute would only spread the conflict.
     if (attempt.outcome === 'conflict') this.#host.conflict(this, node)
     else if (outcome === 'pending') this.#replace(attempt)
   }

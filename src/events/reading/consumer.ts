@@ -18,10 +18,9 @@ export interface ConsumeOptions {
   readonly lateMs?: number | undefined
 }
 
-/** The parts of the coordinator that consumers use. */
 export interface ConsumerHost {
   readonly env: Env
-  /** Where they note what was handled. */
+  /** Keeps the keys of handled events. */
   readonly records: Records
   scan(options: ScanOptions): AsyncIterable<readonly StoredText[]>
   /** Keys below it belong to closed intervals: no event is put there any more. */
@@ -29,18 +28,16 @@ export interface ConsumerHost {
   failed(error: unknown): void
 }
 
-/** Each look covers so much again, since events don't arrive in the order of their keys. */
+/** Overlap of two polls, since events don't arrive in the order of their keys. */
 const OVERLAP_MS = 10_000
-/** Until the next look for late events while a node is out of reach. */
+/** Pause between two scans for late events while a node is out of reach. */
 const INCOMPLETE_MS = 60_000
 /** Notes that are deleted in one step. */
 const BATCH = 1_000
 
 /**
- * Hands each event of a cluster to a handler once, and goes on after a restart where it stopped.
- *
- * The keys of handled events are noted. Notes and looks back end where no more can come: in closed
- * intervals of which all nodes have told their events.
+ * Hands each event of a cluster to a handler once, and resumes after a restart. Handled keys are recorded until
+ * their interval is closed and all nodes have reported its events.
  */
 export class Consumer {
   readonly name: string
@@ -49,7 +46,7 @@ export class Consumer {
   readonly #options: ConsumeOptions
   readonly #position: string
   readonly #notes: string
-  /** Fulfilled once it handles nothing any more. */
+  /** Resolves once the consumer has stopped. */
   readonly ended: Promise<void>
   /** All events below it were handled. */
   #from: string
@@ -74,7 +71,7 @@ export class Consumer {
     this.ended = this.#run()
   }
 
-  /** Ends it, once the handler has returned. The next consumer of this name goes on from there. */
+  /** Stops after the current handler has returned. The next consumer of this name resumes there. */
   async close(): Promise<void> {
     this.#isClosed = true
     this.#cancel()
@@ -83,7 +80,7 @@ export class Consumer {
   }
 
   async #run(): Promise<void> {
-    // Whoever made it may still add listeners.
+    // Lets the caller add listeners first.
     await Promise.resolve()
     while (!this.#isClosed) {
       const beganMs = wallMs(this.#host.env)
@@ -99,7 +96,7 @@ export class Consumer {
     }
   }
 
-  /** Handles what came late, and forgets what can't come any more. */
+  /** Handles late events, and drops the records of complete intervals. */
   async #lookBack(): Promise<void> {
     const { env } = this.#host
     const upTo = this.#host.closedUpTo()
@@ -167,7 +164,6 @@ export class Consumer {
   }
 }
 
-/** All consumers of a coordinator. */
 export class Consumers {
   readonly #host: ConsumerHost
   readonly #running = new Map<string, Consumer>()

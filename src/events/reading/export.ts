@@ -67,7 +67,7 @@ export async function exportLines(
     await write(createWriteStream(file))
   } else {
     const part = `${file}.part`
-    // One that was left behind would keep its mode.
+    // A leftover file would keep its permissions.
     await rm(part, { force: true })
     try {
       await write(createWriteStream(part, { flush: true, mode: PRIVATE_FILE }))

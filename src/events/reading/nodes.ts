@@ -82,7 +82,7 @@ export class Nodes {
     return placed
   }
 
-  /** A peer that stays silent must not hold up whoever asked it. */
+  /** Limits the wait for a peer. */
   #inTime<T>(answer: Promise<T>): Promise<T> {
     const { env, replicaTimeoutMs } = this.#options
     return new Promise<T>((resolve, reject) => {

@@ -35,16 +35,16 @@ export interface ScanOptions {
   readonly subject?: string | undefined
 }
 
-/** Nodes of which some hold different contents under one key. */
+/** Reports nodes that hold different events under one key. */
 type ReportConflict = (key: string, nodes: readonly string[]) => void
 
 /** The answers of all nodes that were asked for one event. */
 interface Census {
   readonly text: string | undefined
   readonly holders: readonly string[]
-  /** Those that answered without having it, in the order in which they were to be asked. */
+  /** Nodes that answered without the event, in order of preference. */
   readonly lacking: readonly string[]
-  /** Those that did not answer. */
+  /** Nodes that did not answer. */
   readonly unknown: readonly string[]
   readonly conflict: boolean
 }
@@ -59,7 +59,7 @@ interface Inquiry {
   readonly found: (text: string) => void
 }
 
-/** Asks those that should have an event and, if any of them doesn't, the rest too. */
+/** Asks the intended nodes for an event, and all others too if one of these lacks it. */
 async function askAround(nodes: Nodes, inquiry: Inquiry): Promise<Census> {
   const { ids, replicationFactor } = inquiry
   const down = new Set(nodes.all().down)
@@ -98,14 +98,13 @@ function ask(nodes: Nodes, ids: readonly string[], inquiry: Inquiry): Promise<An
   )
 }
 
-/** The parts of the coordinator that reading uses. */
 export interface ReaderHost {
   readonly nodes: Nodes
   readonly replicationFactor: number
   readonly pageRows: number
   /** Member of events that names their subject. */
   readonly subject: string | undefined
-  /** Nodes that have an event at least once it is acknowledged. */
+  /** The least number of copies of an acknowledged event. */
   readonly leastCopies: number
   /** Every known node, best first for the key. */
   readonly rankedNodes: (key: string) => readonly string[]
@@ -191,7 +190,7 @@ function isFailure(made: PromiseSettledResult<void> | undefined): boolean {
   return made?.status === 'rejected' && !isExpired(made.reason)
 }
 
-/** The text the holders agree on; when they don't, the same one whoever asks. */
+/** Returns the holders' text. In a conflict, every reader picks the same one. */
 function agreedText({ key, holders }: WalkedRow, conflict: ReportConflict): string {
   const [first, ...others] = holders as readonly [Held, ...Held[]]
   if (others.every(({ value }) => value === first.value)) return first.value

@@ -7,7 +7,6 @@ export interface TailSource {
   scanTexts(options: ScanOptions): AsyncIterable<readonly StoredText[]>
 }
 
-/** Options of a tail. */
 export interface TailOptions {
   readonly env: Env
   /** First key, inclusive; default: the first there can be from now on. */
@@ -21,18 +20,16 @@ export interface TailOptions {
    * 10,000, twice what a put may take.
    */
   readonly overlapMs?: number | undefined
-  /** Hears of a look that failed, for instance while too many nodes are down; it is repeated. */
+  /** Called when a poll fails, for instance while too many nodes are down. The poll is repeated. */
   readonly failed?: ((error: unknown) => void) | undefined
 }
 
-/** Keys that are remembered so that none is told twice. */
+/** The most keys remembered to leave out duplicates. */
 const SEEN_MAX = 200_000
 
 /**
- * Follows the events of a cluster: all from a key on, then each new one as it arrives, once.
- *
- * Events don't arrive in the order of their keys, so each look covers the last `overlapMs` again
- * and leaves out what was told. What arrives later than that is not told; a scan finds it.
+ * Follows the events of a cluster from a key on, each once. Events arrive out of order, so each poll covers the
+ * last `overlapMs` again. Later arrivals are missed; a scan finds them.
  */
 export class Tail {
   readonly #source: TailSource
@@ -64,7 +61,7 @@ export class Tail {
         }
         this.#advance(keyAt(beganMs - overlapMs))
       } catch (error) {
-        // Not advanced: the next look covers the same again.
+        // The next poll covers the same range again.
         failed?.(error)
       }
       await this.#pause()

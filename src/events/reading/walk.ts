@@ -12,13 +12,12 @@ export interface Held {
   readonly value: string
 }
 
-/** A key with everybody who holds it. */
+/** A key with all its holders. */
 export interface WalkedRow {
   readonly key: string
   readonly holders: readonly Held[]
 }
 
-/** Options of a walk. */
 export interface WalkOptions extends ReplicaRange {
   /** Called once for a node that can't be walked (any further); may throw to end the walk. */
   unreachable(id: string, error: unknown): void
@@ -100,7 +99,7 @@ class Cursor {
     return this.#at >= this.#rows.length && this.#more
   }
 
-  /** Passes by the rows at hand with lower keys. */
+  /** Skips loaded rows with lower keys. */
   skipTo(start: string): void {
     for (let { key } = this; key !== undefined && key < start; key = this.key) this.#at++
   }
@@ -110,7 +109,7 @@ class Cursor {
     return value
   }
 
-  /** Brings in the page that is missing, and sends for the one after it. */
+  /** Awaits the missing page, and prefetches the next one. */
   async fill(): Promise<void> {
     if (!this.mustFill) return
     const page = await (this.#next ?? this.#fetch())
@@ -142,7 +141,7 @@ class Cursor {
   }
 }
 
-/** A page that is not in order, or that promises more and brings nothing, would spoil the walk. */
+/** Rejects a page that is unordered, or empty though more follows. */
 function assertPage({ rows, more }: ReplicaPage, { from, below }: ReplicaRange): void {
   let least = from
   for (const [key] of rows) {

@@ -12,7 +12,6 @@ import { Records } from '../log/records.ts'
 import { UnderReplicatedEvents, type UnderReplicated } from './under-replicated.ts'
 import { Sweep, type RepairOptions } from './sweep.ts'
 
-/** The parts of the coordinator that anti-entropy uses. */
 export interface AntiEntropyHost {
   readonly options: ResolvedOptions
   /** Reading and copying; absent where storage or transport can only write. */
@@ -85,7 +84,7 @@ export class AntiEntropy {
     this.#armSweep()
   }
 
-  /** Stops everything that waits for its time. */
+  /** Cancels scheduled retries and sweeps. */
   close(): void {
     this.#isClosed = true
     this.#cancelRetry?.()
@@ -156,7 +155,7 @@ export class AntiEntropy {
     await Promise.all([this.hints.removeBefore(start), this.underReplicated.removeBefore(start)])
   }
 
-  /** A peer joined, or is back: what waited for it is done now. */
+  /** Starts handoff and repair for a peer that has joined or returned. */
   welcome(target: string): void {
     this.#retryFactor = 1
     if (this.hints.countFor(target) > 0) this.later(() => this.#handOver(target))
@@ -199,7 +198,6 @@ export class AntiEntropy {
     return report
   }
 
-  /** Counts of sweeps since the start. */
   get repaired(): RepairCounts {
     return { sweeps: this.#sweeps, copied: this.#copied }
   }

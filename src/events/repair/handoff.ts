@@ -3,7 +3,6 @@ import type { Hint, Hints } from './hints.ts'
 import { wallMs } from '../log/key.ts'
 import { isConflict, isExpired } from '../peers/attempt.ts'
 
-/** The parts of the coordinator that handing over uses. */
 export interface HandoffHost {
   readonly env: Env
   readonly hints: Hints

@@ -13,14 +13,14 @@ export interface Hint {
 const PREFIX = 'hint/'
 
 /**
- * The hints of this node, by peer, durable in records. A hint is told by peer and event key, so
- * keeping it twice, or handing it over twice, changes nothing.
+ * The durable hints of this node. Peer and event key identify a hint, so storing or delivering it twice does no
+ * harm.
  */
 export class Hints {
   readonly #records: Records
   readonly #env: Pick<Env, 'now'>
   readonly #max: number
-  /** The keys hinted per peer: what the records hold, for counting and for asking quickly. */
+  /** The hinted keys by peer, cached from the records. */
   readonly #keys = new Map<string, Set<string>>()
   #total = 0
 
@@ -31,7 +31,7 @@ export class Hints {
     this.#max = max
   }
 
-  /** Reads what an earlier run left; to be awaited before anything else is called. */
+  /** Loads the stored hints. Await this before any other call. */
   async open(): Promise<void> {
     const { below } = under(PREFIX)
     for (let from = PREFIX; ;) {

@@ -18,7 +18,6 @@ export interface RepairOptions {
   readonly onProgress?: ((events: number, key: string) => void) | undefined
 }
 
-/** The parts of the coordinator that a sweep uses. */
 export interface SweepHost {
   readonly nodes: Nodes
   readonly underReplicated: UnderReplicatedEvents
@@ -114,7 +113,7 @@ export class Sweep {
         holders.push(target)
         this.#counts.copied++
       } catch (error) {
-        // It was dropped there since the walk began, and will be here.
+        // The node has dropped the event since the walk began, and this one will too.
         if (isExpired(error)) return NOTHING_LEFT
         reasons.push(`${target}: ${messageOf(error)}`)
       }
@@ -139,7 +138,7 @@ export class Sweep {
     throw failure
   }
 
-  /** Digests that differ may belong to texts that say the same in another order. */
+  /** Compares the texts, since equal events with reordered members have different digests. */
   async #agree(key: string, holders: readonly string[]): Promise<boolean> {
     const asked = await Promise.allSettled(holders.map((id) => this.#fetch(key, [id])))
     const texts = asked.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : []))
@@ -147,7 +146,7 @@ export class Sweep {
   }
 }
 
-/** The holder that takes care of an event: another one for every key. */
+/** Picks the holder that repairs an event, spread by key. */
 function firstInLine(key: string, holders: readonly string[]): string | undefined {
   const keyHash = hashOf(key)
   let first: string | undefined

@@ -21,7 +21,7 @@ const PREFIX = 'shortfall/'
 export class UnderReplicatedEvents {
   readonly #records: Records
   readonly #env: Pick<Env, 'now'>
-  /** The keys on the list: what the records hold, for counting and for asking quickly. */
+  /** The listed keys, cached from the records. */
   readonly #keys = new Set<string>()
 
   constructor(records: Records, env: Pick<Env, 'now'>) {
@@ -29,7 +29,7 @@ export class UnderReplicatedEvents {
     this.#env = env
   }
 
-  /** Reads what an earlier run left; to be awaited before anything else is called. */
+  /** Loads the stored list. Await this before any other call. */
   async open(): Promise<void> {
     const { below } = under(PREFIX)
     for (let from = PREFIX; ;) {
@@ -49,7 +49,10 @@ export class UnderReplicatedEvents {
     return this.#keys.has(key)
   }
 
-  /** Lists an event, or says anew how it stands. @returns the entry of the list */
+  /**
+   * Adds an event to the list, or updates it.
+   * @returns the entry of the list
+   */
   async set(event: Omit<UnderReplicated, 'sinceMs'>): Promise<UnderReplicated> {
     const { key, ...rest } = event
     const sinceMs = this.get(key)?.sinceMs ?? Number(this.#env.now() / NS_PER_MS)

@@ -6,7 +6,6 @@ import type { PeerBook } from '../peers/peers.ts'
 import type { DroppingStore, LogExtent } from '../peers/storage.ts'
 import { TrustedStart } from './trusted-start.ts'
 
-/** The parts of the coordinator that retention uses. */
 export interface RetentionHost {
   readonly options: ResolvedOptions
   readonly store: DroppingStore
@@ -37,7 +36,7 @@ type Answers = ReadonlyMap<string, LogExtent | undefined>
 
 const CHECK_INTERVAL_MS = 60_000
 
-/** A node that does not answer is waited for by so much of the retention: it may have to export. */
+/** Share of the retention for which an absent node holds back a drop, since it may have to export. */
 const ABSENCE = 0.1
 
 /**
@@ -52,7 +51,7 @@ export class Retention {
   readonly #trusted: TrustedStart
   /** Intervals below it have passed `beforeDrop`. */
   #released = ''
-  /** The highest start of a log that a peer told. */
+  /** The highest log start reported by a peer. */
   #told = ''
   #waitingFor: readonly string[] = []
   #isRunning = false
@@ -77,7 +76,7 @@ export class Retention {
     return { oldestMs, start, waitingFor: this.#waitingFor }
   }
 
-  /** Looks now, and then again and again. */
+  /** Checks now, and then periodically. */
   check(): void {
     this.#isWanted = this.#isRunning
     if (this.#host.options.retentionMs === undefined || this.#isRunning) return
@@ -104,7 +103,7 @@ export class Retention {
     const due = store.startFor(wallMs(env) - retentionMs)
     const trusted = this.#trusted.update(due)
     const extents = await this.#ask()
-    // All nodes had agreed on drops that others have made. This node's own clock must confirm it, but for no time.
+    // Follows a drop that all nodes had agreed on, as soon as this node's clock confirms it.
     await this.#dropBefore(least(due, this.#told))
     await this.#release(trusted)
     const droppable = least(trusted, this.#released)

@@ -3,8 +3,8 @@ import type { ResolvedOptions } from '../options.ts'
 const TRUST_MS = 3_600_000
 
 /**
- * The start of the log as a clock has demanded it for an hour, or for a tenth of a shorter retention:
- * a clock that is wrong for a while, such as before it was set after a start, drops nothing.
+ * Trusts a new log start only after the clock has demanded it for an hour, or a tenth of a shorter retention. So a
+ * briefly wrong clock drops nothing.
  */
 export class TrustedStart {
   readonly #options: ResolvedOptions

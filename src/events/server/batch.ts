@@ -7,7 +7,6 @@ import type { KeyGenerator } from '../../events/log/key.ts'
 import { isCommitLevel } from '../../events/placement/commit.ts'
 import type { Replica } from '../../events/peers/transport.ts'
 
-/** The parts of a node that take batches. */
 export interface BatchOptions {
   readonly coordinator: Coordinator
   readonly generateKey: KeyGenerator
@@ -51,7 +50,7 @@ export function batchRoute(app: FastifyInstance, { coordinator, generateKey }: B
   )
 }
 
-/** An item of a batch, and what its sender knows it by. */
+/** An item of a batch, with its position in the request. */
 interface Item {
   readonly text: string
   readonly index: number

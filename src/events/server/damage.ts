@@ -3,17 +3,16 @@ import { Damage } from '../../store/disk/damage.ts'
 import type { Engine } from '../../store/engine.ts'
 import type { PartDamage } from '../../store/disk-health.ts'
 
-/** The parts that restore damaged or lost events. */
 export interface EventDamageParts {
   readonly env: Env
-  /** Of the event log, and of hints and list. */
+  /** The engines of the event log, and of hints and under-replicated events. */
   readonly log: Engine
   readonly hints: Engine
-  /** Has all nodes compare what they have, and copies made of what is missing somewhere. */
+  /** Runs a sweep over all nodes. */
   readonly repair: () => Promise<unknown>
 }
 
-/** Damage on the disks of the events of a node. Other nodes give back what they have, once it has joined them. */
+/** Tracks damage to the stored events, and restores them from other nodes after the join. */
 export class EventDamage {
   /** Damage, by the part of the data. */
   readonly found: readonly PartDamage[]
@@ -31,7 +30,7 @@ export class EventDamage {
       ...{ env, engine: hints },
       mend: async () => {
         await mend()
-        // The events themselves are complete again, so nobody needs what told of them.
+        // Drops the damaged hints, since the sweep has completed their events.
         await hints.write(kept.keys.map((key) => ({ key })))
         kept.forget()
       },

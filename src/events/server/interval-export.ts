@@ -17,7 +17,7 @@ export async function exportInterval(
   { from, below }: Interval,
   directory: string,
 ): Promise<void> {
-  // With both ends: after the length of intervals was changed, the file of an hour is not that of its day.
+  // Names both ends, so that files of different interval lengths can't collide.
   const name = `${from.slice(0, MINUTE)}-${below.slice(0, MINUTE)}`
   const file = join(directory, `${name}.ndjson.gz`)
   const isThere = await access(file).then(

@@ -14,7 +14,7 @@ export class KnownMembers {
     this.#kept = this.#records.get(LATEST)
   }
 
-  /** Undefined before it has joined. Whoever was away then may be back, so all count as alive. */
+  /** Returns the saved members, all as alive since absent ones may be back. Undefined before the first join. */
   read(): EventMember[] | undefined {
     if (this.#kept === undefined) return undefined
     const members = JSON.parse(this.#kept) as EventMember[]

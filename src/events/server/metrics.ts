@@ -29,7 +29,7 @@ const COUNTERS: readonly Told[] = [
   ['errors', 'Failures of work in the background; it is tried again.', ({ errors }) => errors],
 ]
 
-/** Adds what a node knows of its events to its metrics; `docs/metrics.md` lists it. */
+/** Adds the event metrics of `docs/metrics.md`. */
 export function eventMetrics(registry: Registry, coordinator: Coordinator): void {
   const registers = [registry]
   putCounter(registers, coordinator)

@@ -28,18 +28,17 @@ import { exportInterval } from './interval-export.ts'
 import type { LiveStream, Streams } from '../../server/streams.ts'
 import type { ResolvedServerEvents } from './options.ts'
 
-/** What the events of a node work with. */
 export interface EventNodeParts {
   readonly env: Env
   readonly logger: Logger
-  /** Of the node: its name among the members of the cluster. */
+  /** The node's id in the cluster. */
   readonly id: string
   readonly options: ResolvedServerEvents
-  /** Of requests to other nodes. */
+  /** Headers of requests to other nodes. */
   readonly headers: PeerHeaders
-  /** What others are shown over TLS. */
+  /** Certificates for calls to other nodes. */
   readonly tls: PeerTls | undefined
-  /** Where members may be called; undefined: anywhere. */
+  /** Limits the addresses of members; undefined: no limit. */
   readonly reach: Reach | undefined
   /** Directory of the node's data; undefined: in memory. */
   readonly directory: string | undefined
@@ -48,9 +47,9 @@ export interface EventNodeParts {
 }
 
 interface Opened {
-  /** Of the log. */
+  /** The engine of the log. */
   readonly engine: Engine
-  /** Of hints and list. */
+  /** The engine of hints and under-replicated events. */
   readonly hints: Engine
   readonly log: EventLog
   readonly transport: HttpTransport
@@ -112,7 +111,7 @@ export class EventNode {
     follow()
     this.coordinator.knowsPeers = true
     this.damage.joined()
-    // Its disk may have less than it had: a new one, or one from a backup.
+    // Sweeps at the start, since the disk may be new or restored from a backup.
     const sweeps = options.coordinator.sweepIntervalMs !== 0 && cluster.members().length > 1
     if (sweeps) this.#sweep = this.coordinator.repair().catch(failed)
   }
@@ -131,10 +130,7 @@ export class EventNode {
     })
   }
 
-  /**
-   * What it keeps, as the bytes of a backup. Hints and list come first: of what they say that this
-   * node has, nothing must be missing from the log.
-   */
+  /** Returns the parts of a backup. Hints come first, so that the log has every event they refer to. */
   backup(): BackupPart[] {
     const { engine, hints } = this.#opened
     return [

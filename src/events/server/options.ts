@@ -3,20 +3,19 @@ import { skerryError } from '../../core/errors.ts'
 import { isIntervalLength, type IntervalLength } from '../../events/log/interval.ts'
 import { resolveOptions, type CoordinatorOptions } from '../../events/options.ts'
 
-/** How a node of a cluster keeps events: the options of `createCoordinator`, and those of the log. */
+/** Event options of a node: those of `createCoordinator` and of the log. */
 export interface ServerEventsOptions extends Omit<
   CoordinatorOptions,
   'id' | 'engine' | 'transport' | 'env'
 > {
   /** Length of a consolidation interval of the log; default `P1D`. */
   readonly interval?: IntervalLength | undefined
-  /** Until an interval that takes no more events is announced as closed, in ms; default 10,000. */
+  /** Delay before a finished interval is announced as closed, in milliseconds; default 10,000. */
   readonly closeGraceMs?: number | undefined
   /** Directory to which each interval is written before `retention` drops it; default: none. */
   readonly exportDirectory?: string | undefined
 }
 
-/** What a node keeps events with, checked. */
 export interface ResolvedServerEvents {
   readonly coordinator: Omit<CoordinatorOptions, 'id' | 'engine' | 'transport' | 'env'>
   readonly interval: IntervalLength
@@ -24,7 +23,7 @@ export interface ResolvedServerEvents {
   readonly exportDirectory: string | undefined
 }
 
-/** A library does only what it is told to; a server looks after its events by itself. */
+/** A node sweeps by default, unlike a bare coordinator. */
 const SWEEP_INTERVAL_MS = 600_000
 const CLOSE_GRACE_MS = 10_000
 

@@ -13,7 +13,6 @@ import { sendAll } from '../../server/http/ending.ts'
 import { batchRoute } from './batch.ts'
 import type { ReplicaPage } from '../../events/peers/storage.ts'
 
-/** What the routes of events serve. */
 export interface EventRoutesOptions {
   readonly coordinator: Coordinator
   readonly log: EventLog
@@ -25,7 +24,7 @@ const MAX_PAGE_ROWS = 5_000
 /** The newest events that are listed, and the characters of each. */
 const LATEST_EVENTS = 10
 const LATEST_CHARACTERS = 1000
-/** Between two lines about the progress of a repair. */
+/** Pause between two progress lines of a repair. */
 const PROGRESS_MS = 500
 /** Bytes of one request with replicas: more than a transport puts into one. */
 const REPLICAS_BODY_LIMIT = 32 * 1024 * 1024
@@ -152,7 +151,7 @@ async function* scanLines(coordinator: Coordinator, options: ScanOptions) {
   }
 }
 
-/** How far it is, each second at most; last its report, or why it failed. */
+/** Yields the progress of a repair, then its report or error. */
 async function* repairLines(coordinator: Coordinator, range: RepairOptions) {
   let seen = 0
   let last = ''
@@ -208,7 +207,6 @@ function readReplicas(body: string): readonly (readonly [key: string, text: stri
   throw skerryError('JSON_INVALID', 'an array of [key, text] is expected')
 }
 
-/** What a program goes by. */
 function codeOf(error: unknown): string {
   return error instanceof SkerryError ? error.code : messageOf(error)
 }

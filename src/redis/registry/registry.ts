@@ -340,7 +340,7 @@ export class RedisRegistry implements Registry {
   }
 }
 
-/** Undefined if one of them can't be read: then everything is read anew. */
+/** Parses records of the log; undefined if one is unreadable, which leads to a full read. */
 function changesIn(records: readonly string[]): Change[] | undefined {
   try {
     return records.map((text) => JSON.parse(text) as Change)

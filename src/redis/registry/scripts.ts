@@ -15,10 +15,8 @@ export const SCRIPT_KEYS = [
 ] as const
 
 /**
- * Before anything else: is this still the server that wrote `run`? If it restarted or a replica took
- * its place, its latest writes may be lost, so sessions and rights start anew. The same holds for a
- * server that was emptied, or threw away a part without which the rest is wrong: `life` tells what it
- * holds now from what it held before.
+ * Starts a recovery if Redis has restarted, failed over, been emptied or evicted a key: sessions and rights are
+ * dropped. `life` changes whenever data was lost.
  */
 const PRELUDE = `
 local head, members, table_, log, sessions, rights, checkpoints = unpack(KEYS)

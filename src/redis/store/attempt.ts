@@ -12,17 +12,17 @@ const MAX_GROUP_CHARACTERS = 16 * 1024 * 1024
 /** The most paths that one call may change: all of them go into one script. */
 const MAX_CHANGES = 20_000
 
-/** How often a request is tried whose paths others change in between. */
+/** The most attempts of a request that conflicts with other servers. */
 const MAX_TRIES = 64
 
-/** What is to be done as one atomic step. */
+/** One atomic step of the store. */
 export interface Work<T> {
   /** The paths it looks at, as far as they are known before it has run. */
   readonly paths: readonly string[]
   readonly run: (group: Group) => T
   /** True if only the server that holds the lease may do it. */
   readonly fenced?: boolean
-  /** The result with the numbers that the changes of the group got in the end, for those that `run` was told. */
+  /** Replaces provisional sequence numbers in the result by the committed ones. */
   numbered?(result: T, renumber: (seq: number) => number): T
 }
 
@@ -31,7 +31,7 @@ export interface Request {
   readonly work: Work<unknown>
   readonly resolve: (result: never) => void
   readonly reject: (error: unknown) => void
-  /** What was read for it, at submission or when others were quicker. */
+  /** Records read at submission, or after a conflict. */
   readonly loaded: Map<string, Held | undefined>
   tries: number
 }
@@ -40,7 +40,7 @@ export interface Request {
 export interface Accepted {
   readonly request: Request
   readonly result: unknown
-  /** The changes of the group that are its own. */
+  /** The range of this request among the group's changes. */
   readonly from: number
   readonly to: number
 }
@@ -53,11 +53,10 @@ export interface Attempt {
   readonly checks: ReadonlyMap<string, Held | undefined>
   readonly provisional: number
   readonly remains: number
-  /** What did not fit, or has to be tried again. */
+  /** Requests postponed to the next group. */
   readonly later: readonly Request[]
 }
 
-/** What an attempt begins with. */
 export interface Basis {
   readonly clock: HybridClock
   /** Stamps that Redis has set aside, if the first ones were too low. */
@@ -66,7 +65,7 @@ export interface Basis {
   /** The newest sequence number that this server knows. */
   readonly provisional: number
   readonly remains: number
-  /** What is known of a path without asking. */
+  /** Returns the cached record of a path. */
   known(path: string): Held | undefined
 }
 
@@ -93,14 +92,14 @@ export function attempt(requests: readonly Request[], basis: Basis): Attempt {
   return { group, accepted, clock, checks, provisional, remains, later }
 }
 
-/** Counts a try that came to nothing; false if it was the last one, and the request was told. */
+/** Counts a failed attempt. After the last one, rejects the request and returns false. */
 export function mayTryAgain(request: Request): boolean {
   if (++request.tries < MAX_TRIES) return true
   request.reject(skerryError('WRITE_CONTENDED', MAX_TRIES))
   return false
 }
 
-/** Undefined if it threw, and was answered. */
+/** Runs a request. If it throws, rejects it and returns undefined. */
 function run(request: Request, group: Group): Accepted | 'later' | undefined {
   const from = group.changes.length
   const before = countChanges(group)
@@ -120,7 +119,7 @@ function run(request: Request, group: Group): Accepted | 'later' | undefined {
   }
 }
 
-/** Of what was read for the requests, the newest of each path. */
+/** Returns the newest loaded record of each path. */
 function newestOf(requests: readonly Request[]): ReadonlyMap<string, Held | undefined> {
   if (requests.length === 1) return requests[0]!.loaded
   const newest = new Map<string, Held | undefined>()
@@ -130,7 +129,7 @@ function newestOf(requests: readonly Request[]): ReadonlyMap<string, Held | unde
   return newest
 }
 
-/** Of two records of a path the one that was written later; a release keeps the number. */
+/** Picks the later of two records of a path. A released version keeps its sequence number. */
 function newer(a: Held | undefined, b: Held | undefined): Held | undefined {
   if (a === undefined || b === undefined) return a ?? b
   if (a.seq !== b.seq) return a.seq > b.seq ? a : b

@@ -1,6 +1,6 @@
 import { HybridClock } from '../../core/hlc.ts'
 
-/** A row of stamps that the commit script has set aside for one group. */
+/** A range of stamps reserved for one group by the commit script. */
 export interface Grant {
   readonly first: bigint
   readonly count: number
@@ -10,9 +10,8 @@ export interface Grant {
 export class StampsSpent extends Error {}
 
 /**
- * The clock as one group sees it. At first a group is stamped with what this server believes is above
- * every stamp of the node; if another server was quicker, the commit script grants it a row of stamps
- * that no other gets, and it is run once more with those.
+ * The clock of one group. The first attempt uses this server's clock. If another server has stamped higher, the
+ * group runs again with reserved stamps.
  */
 export class GroupClock extends HybridClock {
   readonly #clock: HybridClock
@@ -49,7 +48,7 @@ export class GroupClock extends HybridClock {
     const grant = this.#grant
     if (grant !== undefined && this.#minted >= grant.count) throw new StampsSpent()
     const stamp = grant === undefined ? this.#clock.next() : grant.first + BigInt(this.#minted)
-    // What the group itself merged before may be above the stamps it was granted.
+    // Versions merged earlier in the group may be stamped above the reserved range.
     if (stamp <= this.#observed) throw new StampsSpent()
     this.#minted++
     this.#first ??= stamp

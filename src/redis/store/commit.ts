@@ -7,7 +7,6 @@ import { seqAndPath } from './layout.ts'
 import { type Hash, stampOf } from '../../core/entry.ts'
 import { stampDigits } from './head.ts'
 
-/** What the commit script is given. */
 export interface Commit {
   readonly hash: Hash
   readonly group: Group
@@ -20,11 +19,11 @@ export interface Commit {
   /** The term of the lease if only its holder may do this, else empty. */
   readonly term: string
   readonly server: string
-  /** What is left of tombstones and withheld, as the group knew it. */
+  /** The revision of GC horizons and withheld versions that the group relied on. */
   readonly remains: number
   /** The lowest stamp of the group, if it has to be above the mark. */
   readonly first: bigint | undefined
-  /** How many stamps are to be set aside if it is not. */
+  /** Number of stamps to reserve if `first` is too low. */
   readonly stamps: number
   readonly mark: bigint
   readonly channel: string
@@ -35,12 +34,12 @@ export interface Commit {
 
 type Argument = string | number | Buffer
 
-/** How many records and steps of bookkeeping the group writes. */
+/** Counts the records that the group writes or removes. */
 export function countChanges(group: Group): number {
   return group.records.size + group.collected.size
 }
 
-/** What `skerryCommit` is given, in its order. */
+/** Builds the arguments of `skerryCommit`. */
 export function commitArguments(commit: Commit): Argument[] {
   const { group, provisional, first } = commit
   const checks: Argument[] = []

@@ -32,11 +32,10 @@ const MAX_GROUP = 1024
 /** Stamps granted beyond what the first attempt took. */
 const SPARE_STAMPS = 16
 
-/** The most characters of paths and data kept of what was committed or read lately. */
+/** Size of the record cache, in characters of paths and data. */
 const CACHE_CHARACTERS = 8 * 1024 * 1024
 const RECORD_OVERHEAD = 200
 
-/** What the committer needs of its store. */
 export interface CommitHost {
   readonly server: string
   readonly clock: HybridClock
@@ -45,11 +44,11 @@ export interface CommitHost {
   seq(): number
   /** The term of the lease that this server holds. */
   term(): string | undefined
-  /** What is left of tombstones, or withheld, as this server knows it, by number. */
+  /** The known revision of GC horizons and withheld versions. */
   remains(): number
-  /** That number is not the one in Redis. */
+  /** Reloads these after Redis has shown another revision. */
   remainsTurned(): Promise<void>
-  /** What groups run on, without their records. */
+  /** The context of a group, without records and clock. */
   context(): Omit<GroupContext, 'held' | 'clock'>
   committed(group: Group, reached: Reached, remains: number): void
   /** The store's epoch is not the one that this server knows, or Redis has lost something. */
@@ -69,7 +68,7 @@ export class Committer {
   #draining: Promise<void> | undefined
   #unfinished = 0
   #commits = 0
-  /** The commit that is on its way, and what messages told of it. */
+  /** The commit in flight, and its notice if that came before the answer. */
   #sent: { readonly commit: number; heard?: { from: Point; to: Point } } = { commit: 0 }
   #closed = false
   #finished: () => void = () => undefined
@@ -102,35 +101,35 @@ export class Committer {
     }
   }
 
-  /** What is known of a path without asking. */
+  /** Returns the cached record of a path. */
   known(path: string): Held | undefined {
     return this.#cache.get(path)
   }
 
-  /** Another server has changed it. */
+  /** Caches a committed record. */
   note(held: Held): void {
     const { entry } = held
     this.#cache.set(entry.path, held, sizeOf(entry) + RECORD_OVERHEAD)
   }
 
-  /** Its tombstone is gone; unless something newer is known. */
+  /** Evicts a collected tombstone, unless a newer record is cached. */
   collected(path: string, seq: number): void {
     if (this.#cache.get(path)?.seq === seq) this.#cache.delete(path)
   }
 
-  /** What was known may be gone. */
+  /** Clears the cache after a change of epoch. */
   forget(): void {
     this.#cache = new ClockCache(CACHE_CHARACTERS)
   }
 
-  /** A message told of a commit of this server. */
+  /** Takes the notice of an own commit; false if that commit is no longer in flight. */
   heard(commit: number, at: { from: Point; to: Point }): boolean {
     if (commit !== this.#sent.commit) return false
     this.#sent.heard = at
     return true
   }
 
-  /** Refuses further work and finishes what waits. */
+  /** Refuses further work, and finishes pending requests. */
   async close(): Promise<void> {
     this.#closed = true
     if (this.#unfinished > 0) await new Promise<void>((resolve) => (this.#finished = resolve))
@@ -151,7 +150,7 @@ export class Committer {
       grant = undefined
       const { group, accepted, clock } = tried
       if (accepted.length === 0) return
-      // What only the leader may do also rests on its lease, and on what is withheld: Redis compares both.
+      // Fenced work goes to Redis even without changes, to verify the lease and the withheld versions.
       const fenced = accepted.some(({ request }) => request.work.fenced === true)
       if (group.isEmpty && !fenced) return accepted.forEach(settle)
       const outcome = await this.#send(tried)
@@ -186,7 +185,7 @@ export class Committer {
     return tried
   }
 
-  /** Undefined if it failed, and everybody was told. */
+  /** Sends a group. After a failure, rejects its requests and returns undefined. */
   async #send({ group, accepted, clock, checks, provisional, remains }: Attempt) {
     const sent = (this.#sent = { commit: ++this.#commits })
     const { server } = this.#host
@@ -239,7 +238,7 @@ export class Committer {
     }
   }
 
-  /** Puts off what touches paths that others changed; the rest goes on at once. */
+  /** Postpones requests on conflicting paths, and returns the others. */
   #withoutConflicts(
     { group, accepted }: Attempt,
     records: ReadonlyMap<string, Held | undefined>,
@@ -261,7 +260,7 @@ export class Committer {
     return rest
   }
 
-  /** Learns of the new epoch, or of what else has turned, and tries everything anew. */
+  /** Reloads the epoch or the GC horizons, and returns the requests to retry. */
   async #turn(
     requests: readonly Request[],
     what: 'turned' | 'remains',
@@ -280,7 +279,7 @@ function failureOf(error: unknown): SkerryError {
   if (!isRefusal(error)) return skerryErrorFrom(error, 'WRITE_UNCERTAIN', messageOf(error))
   const reply = messageOf((error as Error).cause)
   if (reply.startsWith('OOM')) return skerryErrorFrom(error, 'REDIS_FULL')
-  // These pass with the end of a failover, so callers are to try again.
+  // These refusals end with the failover, so callers should retry.
   const isPassing = /^(NOREPLICAS|READONLY|LOADING|MASTERDOWN)/.test(reply)
   return skerryErrorFrom(error, isPassing ? 'REDIS_UNAVAILABLE' : 'WRITE_FAILED', reply)
 }

@@ -6,7 +6,7 @@ import type { Point } from './head.ts'
 import { afterKey, type Keyspace, parseHeld } from './keyspace.ts'
 import type { Step } from './steps.ts'
 
-/** How often a digest is begun anew because the feed was cut meanwhile, before it is given up. */
+/** The most restarts of a digest's build after gaps in the feed. */
 const MAX_BUILDS = 10
 
 /** A stretch of keys, up to `to`, as read at a point of the feed. */
@@ -20,7 +20,7 @@ interface Stretch {
 class KeptDigest {
   readonly digest: Digest
   readonly ready: Promise<Digest>
-  /** What was read so far, in order of keys; forgotten once the feed has come by. */
+  /** Key ranges read so far; dropped once the feed has passed them. */
   stretches: Stretch[] = []
   /** Steps that came since the page under way was asked for. */
   waiting: Step[] = []
@@ -65,7 +65,7 @@ export class RedisDigests {
     for (const [key, kept] of this.#digests) {
       if (!matches(key, step.change.entry.path)) continue
       if (!step.collected) follow(kept, step)
-      // What was read lately has it or not; it can't be told which.
+      // Recently read pages may or may not include this step.
       else if (kept.building || kept.stretches.length > 0) this.#digests.delete(key)
       else kept.digest.remove(step.change.entry)
     }
@@ -79,7 +79,7 @@ export class RedisDigests {
     }
   }
 
-  /** Steps were missed: what is known is worth nothing any more. */
+  /** Drops all digests after a gap in the feed. */
   reset(): void {
     this.#digests.clear()
   }
@@ -101,7 +101,7 @@ export class RedisDigests {
       const came = kept.waiting
       kept.waiting = []
       kept.building = !last
-      // What lies beyond the page is read later, and then has these steps.
+      // Later pages will already include these steps.
       for (const step of came) if (heldKey(step.change.entry.path) < next) apply(kept, step)
       if (last) return kept.digest
     }
@@ -114,7 +114,7 @@ function follow(kept: KeptDigest, step: Step): void {
   else kept.waiting.push(step)
 }
 
-/** Applies a step to what was read, unless it was read after it. */
+/** Applies a step to the digest, unless its page was read after the step. */
 function apply({ digest, stretches }: KeptDigest, { change, old }: Step): void {
   const key = heldKey(change.entry.path)
   const stretch = stretches.find(({ to }) => key < to)

@@ -2,7 +2,7 @@ import { Cluster } from 'ioredis'
 import { messageOf, skerryError, SkerryError } from '../../core/errors.ts'
 import type { Client } from '../connection.ts'
 
-/** What Redis must be set to, so that nothing it acknowledged is lost with the power. */
+/** Settings with which Redis keeps acknowledged writes over a power cut. */
 const REQUIRED: ReadonlyMap<string, (value: string) => boolean> = new Map([
   ['appendonly', (value: string) => value === 'yes'],
   ['appendfsync', (value: string) => value === 'always'],

@@ -9,50 +9,49 @@ import type { ResolvedRedisOptions } from './options.ts'
 import { RELAYED } from './relay.ts'
 import { type Step, unpackSteps } from './steps.ts'
 
-/** How long a commit may wait for one before it, which may still be on its way. */
+/** Time for which a commit waits for a missing predecessor. */
 const GAP_MS = 50
 
 /** The most commits that wait for one before them; beyond, the feed is read. */
 const MAX_WAITING = 1000
 
-/** A commit as the script told of it. */
+/** A commit as published by the script. */
 export interface Reached {
   readonly from: Point
   readonly to: Point
   /** Undefined if the message could not carry them. */
   readonly steps: readonly Step[] | undefined
-  /** To be done in the turn in which listeners are told, before them. */
+  /** Runs just before listeners get the commit. */
   readonly afterwards?: () => void
 }
 
-/** What the follower needs of its store. */
 export interface FollowerHost {
   readonly env: Env
-  /** This server's id: what it commits itself it takes from the answer. */
+  /** This server's id. Its own commits come by the script's answer. */
   readonly server: string
   /** The epoch whose numbers this server follows. */
   epoch(): string
   /** The record of a path that this server still knows, if it does. */
   known(path: string): Held | undefined
-  /** A step is now seen. */
+  /** Called for each step, in order. */
   seen(step: Step): void
   /** All steps up to the point are seen. */
   reached(point: Point): void
   /** Steps were missed, up to the point that is now reached. */
   missed(): void
-  /** A commit of this server was heard of before its answer came, or though none came. */
+  /** Takes the notice of an own commit, which may come before its answer or without one. */
   heardOwn(commit: number, reached: Omit<Reached, 'steps'>): void
   /** The epoch or the lease has changed. */
   turned(what: 'epoch' | 'lease'): void
   /** Takes a message for the relay. */
   relayed(text: string): Promise<void>
-  /** Something could not be read; it is tried again at the next beat. */
+  /** Takes a failed read; the next beat retries it. */
   failed(error: unknown): void
 }
 
 /**
- * Tells this server's listeners of each commit, whoever made it, in order and without gaps. Messages carry the
- * changes; where one is missing, the feed is read by sequence number instead.
+ * Passes the commits of all servers to local listeners, in order and without gaps. Messages carry the changes; a
+ * missing message is made up from the feed.
  */
 export class Follower {
   readonly #keyspace: Keyspace
@@ -76,7 +75,7 @@ export class Follower {
     this.#subscriber.on('messageBuffer', (_channel: Buffer, message: Buffer) => this.#hear(message))
   }
 
-  /** Begins at a point; listeners are told of what comes after it. */
+  /** Starts following after this point. */
   async open(at: Point): Promise<void> {
     this.#restart(at)
     await connect(this.#subscriber, this.#timeoutMs)
@@ -106,7 +105,7 @@ export class Follower {
     return this.#feed.after(seq, limit)
   }
 
-  /** Takes a commit; it is told of when all before it are. */
+  /** Publishes a commit once all earlier ones are published. */
   take(reached: Reached): void {
     const { from, to } = reached
     // A commit of nothing but bookkeeping has no place in the order.
@@ -120,7 +119,7 @@ export class Follower {
     this.#takeWaiting()
   }
 
-  /** Reads what the feed has beyond what was told. */
+  /** Reads unpublished changes from the feed. */
   catchUp(): Promise<void> {
     this.#readAgain = true
     this.#reading ??= this.#readOn().finally(() => {
@@ -130,12 +129,12 @@ export class Follower {
     return this.#reading
   }
 
-  /** The same, in the background. */
+  /** Catches up in the background. */
   catchUpSoon(): void {
     if (!this.#closed) this.catchUp().catch((error: unknown) => this.#host.failed(error))
   }
 
-  /** Goes on from another point: what was there may be gone. */
+  /** Continues from another point after a change of epoch. */
   restartAt(at: Point): void {
     this.#waiting.clear()
     this.#restart(at)
@@ -172,7 +171,7 @@ export class Follower {
     const from = { seq: fromSeq!, released: fromReleased! }
     const to = { seq: seq!, released: released! }
     if (server === this.#host.server) return this.#host.heardOwn(Number(commit), { from, to })
-    // Numbers of another history: this server is late to learn of it, or it is that of a master that was deposed.
+    // The message is of a newer epoch, or from a deposed master.
     if (epoch !== this.#host.epoch()) return this.#host.turned('epoch')
     const payload = message.subarray(end + 1)
     try {
@@ -237,12 +236,12 @@ export class Follower {
     while (this.#readAgain) {
       this.#readAgain = false
       const from = this.#at
-      // Told all at once: the last page is of one moment, and what changed since an earlier one is in it.
+      // Publishes all pages as one commit, since only the last one completes a consistent state.
       const records = new Map<string, Held>()
       for (let seq = from.seq; ;) {
         const page = await this.#keyspace.changes(seq, Infinity)
         for (const held of page.changes) records.set(held.entry.path, held)
-        // What it remembers may be all there is of the lost: it is kept until the new epoch is known.
+        // Keeps the recent changes until the new epoch is known: they may be the only copy.
         if (page.seq < from.seq || page.epoch !== this.#host.epoch()) {
           if (this.#at === from) this.#host.turned('epoch')
           break
@@ -261,14 +260,14 @@ export class Follower {
     }
   }
 
-  /** What was released since, as far as it is still known; a release that is read twice does no harm. */
+  /** Reads the versions released since the point. Reading one twice does no harm. */
   async #released({ released }: Point): Promise<Held[]> {
     const paths = await this.#keyspace.releasedAfter(released)
     const records = await this.#keyspace.heldMany(paths)
     return records.filter((held) => held !== undefined && held.visibleEntry === undefined) as Held[]
   }
 
-  /** Tells of records that were read instead of heard of. */
+  /** Publishes records that were read from the feed. */
   #tell(records: readonly Held[], to: Point): void {
     const changes = records.map((held) => this.#changeTo(held))
     this.#restart(to)
@@ -280,13 +279,12 @@ export class Follower {
     const { entry, seq, from } = held
     const after = visible(held)
     const known = visible(this.#host.known(entry.path))
-    // Listeners take a change that leaves nothing to see for none if nothing was seen before; what was is not known.
+    // Listeners ignore a delete without `before`, so the tombstone stands in for an unknown previous entry.
     const before = after === undefined && held.visibleEntry === undefined ? (known ?? entry) : known
     return { seq, entry, before, after, from }
   }
 }
 
-/** The same point. */
 function isSame(a: Point, b: Point): boolean {
   return a.seq === b.seq && a.released === b.released
 }

@@ -2,7 +2,7 @@ import { skerryError } from '../../core/errors.ts'
 import { FORMAT } from './layout.ts'
 import type { Identity } from '../../store/epochs/identity.ts'
 
-/** Who runs links and collection, as Redis has it. */
+/** The lease on links and tombstone collection. */
 export interface Lease {
   /** The server; empty if nobody. */
   readonly holder: string
@@ -10,20 +10,19 @@ export interface Lease {
   readonly beat: string
 }
 
-/** How far commits and releases have come. */
+/** A position in the order of commits and releases. */
 export interface Point {
   readonly seq: number
   /** Deferred versions that were shown to readers; they keep their sequence numbers. */
   readonly released: number
 }
 
-/** A new epoch, and the newest sequence number that was left of the one before as it began. */
+/** A new epoch, with the last surviving sequence number of the previous one. */
 export interface Rewind {
   readonly epoch: string
   readonly to: number
 }
 
-/** The memory of Redis. */
 export interface Memory {
   /** True if it refuses writes for lack of memory. */
   readonly isFull: boolean
@@ -32,15 +31,15 @@ export interface Memory {
   readonly maxBytes: number
 }
 
-/** What Redis knows of the store as a whole. */
+/** The store's metadata in Redis. */
 export interface Head extends Point {
   readonly identity: Identity
   /** The clock's highest stamp. */
   readonly mark: bigint
-  /** The latest epochs, the newest one last, and up to where the history before each was still there. */
+  /** The latest epochs, the newest last. */
   readonly rewinds: readonly Rewind[]
   readonly lease: Lease
-  /** How often what is left of tombstones, or withheld, has changed. */
+  /** The revision of GC horizons and withheld versions. */
   readonly remains: number
   /** False if another Redis, or the same one restarted, holds the data since the epoch began. */
   readonly sameRedis: boolean
@@ -51,7 +50,7 @@ export interface Head extends Point {
 }
 
 /**
- * Reads what the scripts tell of the head; undefined if there is no store.
+ * Parses the head from a script's answer; undefined if there is no store.
  * @throws SKERRY_DATA_DIR_NEWER if a newer version wrote it
  */
 export function parseHead(told: readonly (string | null)[]): Head | undefined {

@@ -14,10 +14,10 @@ import type { Follower } from './follower.ts'
 import { formerText, type Head, parseHead, type Rewind, stampDigits } from './head.ts'
 import type { Keyspace } from './keyspace.ts'
 
-/** The most changes looked through at once for what Redis has lost. */
+/** Changes per page in the search for lost entries. */
 const LOST_PAGE = 1000
 
-/** How a new epoch begins. */
+/** The parameters of a new epoch. */
 interface Renewal {
   /** The epoch that ends. */
   readonly before: string
@@ -29,15 +29,14 @@ interface Renewal {
   readonly all?: boolean
 }
 
-/** What a history needs of its store. */
 export interface HistoryHost {
   readonly server: string
   readonly follower: Follower
-  /** Looks whether Redis still is set to lose nothing. */
+  /** Checks the durability settings of Redis again. */
   checkDurability(): Promise<void>
   /** Redis has lost the changes after this number. Called before `renewed`. */
   rewound(to: number): void
-  /** A new epoch has begun, with these entries lost that were acknowledged; `own` if this server asked for it. */
+  /** Called at a new epoch with the entries that Redis has lost; `own` if this server began it. */
   renewed(head: Head, lost: readonly Entry[], own: boolean): void
 }
 
@@ -62,9 +61,8 @@ export async function findOrMake(
 }
 
 /**
- * Who the store is and which history it lives through. A sequence lower than one that was seen, or another
- * Redis than the one that the epoch began on, may have lost something: a new epoch begins, by compare-and-set,
- * and what this server still knows of the lost is written again.
+ * Tracks the identity and epoch of the store. A lower sequence number or another Redis may mean lost writes. A new
+ * epoch then begins by compare-and-set, and this server writes its recent changes again.
  */
 export class History {
   readonly #keyspace: Keyspace
@@ -125,7 +123,7 @@ export class History {
     return head.identity.epoch === this.epoch
   }
 
-  /** Looks at Redis, begins a new epoch if it must, and adopts the one that there is. */
+  /** Adopts the epoch in Redis, after beginning a new one if writes may be lost. */
   turn(): Promise<void> {
     this.#turning ??= this.#turn().finally(() => (this.#turning = undefined))
     return this.#turning
@@ -161,7 +159,7 @@ export class History {
     head ??= await findOrMake(this.#keyspace, this.#env, { nodeId: this.nodeId, seq })
     if (!head.sameRedis || head.seq < seq) {
       const next = renewed(this.#env, head.identity, seq + 1)
-      // Whatever peers said last may be lost with the rest: all there is counts as acknowledged.
+      // The latest acknowledgements may be lost too, so all remaining changes count as acknowledged.
       await this.#renew({
         before: head.identity.epoch,
         term: '',
@@ -200,7 +198,7 @@ export class History {
     const lost = new Map<string, Entry>()
     for (let seq = rewoundTo; seq < follower.seq;) {
       const page = follower.recent(seq, LOST_PAGE)
-      // More was lost than memory holds: what there is of it is worth keeping all the same.
+      // Skips to the oldest change in memory.
       if (page === undefined) {
         seq = Math.max(seq + 1, follower.oldest - 1)
         continue
@@ -213,8 +211,8 @@ export class History {
 }
 
 /**
- * How much is left of what a server of that epoch has seen. Several epochs may have begun since, by servers that
- * had seen less: what they wrote under numbers that were given out before is not what was lost.
+ * Returns the last sequence number of `epoch` that has survived all later epochs. These may have reused higher
+ * numbers for other changes.
  */
 function leftSince(rewinds: readonly Rewind[], epoch: string): number {
   const at = rewinds.findIndex((rewind) => rewind.epoch === epoch)

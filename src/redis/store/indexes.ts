@@ -9,7 +9,7 @@ import type { HeldStep } from '../../store/store-engine.ts'
 
 const NOTHING = new Uint8Array(0)
 
-/** The steps that keep all indexes as something takes the place of what a path held. */
+/** Returns the index changes for replacing the record of a path. */
 export function indexOps({ path, held, old }: HeldStep, hash: Hash): EngineOp[] {
   const ops: EngineOp[] = []
   const hashed = hashKey(pathHash(path, hash), path)

@@ -16,7 +16,7 @@ const LOAD_BATCH = 1000
 const PAGE_ITEMS = 1000
 const PAGE_BYTES = 1024 * 1024
 
-/** Where the path begins in the key of a record and of a hash, counted from 1 as Lua does. */
+/** Offsets of the path in the keys of records and hashes, counted from 1 as in Lua. */
 const PATH_AT = heldKey('a').length
 const HASHED_AT = hashKey('0'.repeat(16), 'a').length
 
@@ -37,7 +37,7 @@ export interface ChangePage extends Point {
   readonly epoch: string
 }
 
-/** What a store asks of Redis; every failure is a Skerry error. */
+/** The store's commands to Redis. Every failure becomes a Skerry error. */
 export class Keyspace {
   readonly base: string
   readonly #client: Client
@@ -58,7 +58,7 @@ export class Keyspace {
     return `${this.base}news`
   }
 
-  /** The client, for what belongs to the server and not to the store. */
+  /** The raw client, for settings and messages. */
   get client(): Client {
     return this.#client
   }
@@ -67,8 +67,7 @@ export class Keyspace {
   async connect(): Promise<void> {
     try {
       await connect(this.#client, this.#timeoutMs)
-      // A commit that may not tell the others of itself fails after it is done: notice that before the first one.
-      // The message has each server look at the lease, which changes nothing.
+      // Tests the right to publish, since a commit would fail only after it has written. The message is harmless.
       await this.#client.publish(this.channel, 'lease\n')
     } catch (error) {
       throw skerryErrorFrom(error, 'REDIS_UNAVAILABLE', messageOf(error))
@@ -91,7 +90,7 @@ export class Keyspace {
     return parseHead((await this.script('skerryHead', [])) as (string | null)[])
   }
 
-  /** The same, once the beat of the lease is raised, if the server holds it. */
+  /** Renews the lease if this server holds it, and reads the head. */
   async beat(server: string, term: string): Promise<Head | undefined> {
     return parseHead((await this.script('skerryBeat', [server, term])) as (string | null)[])
   }
@@ -104,7 +103,7 @@ export class Keyspace {
     return value === null ? undefined : parseHeld(value)
   }
 
-  /** What a key that is no record holds. */
+  /** Reads the value of a bookkeeping key. */
   async data(key: string): Promise<Buffer | undefined> {
     return (await this.try(() => this.#client.hgetBuffer(this.#key('data'), key))) ?? undefined
   }
@@ -120,7 +119,7 @@ export class Keyspace {
     return values.map((value) => (value === null ? undefined : parseHeld(value)))
   }
 
-  /** A page of keys: those of records with the record, others with what they hold. */
+  /** Reads a page of keys, each with its record or value. */
   async page({ from, to, limit = PAGE_ITEMS }: EngineRange): Promise<KeyPage> {
     const given = [from, to, Math.min(limit, PAGE_ITEMS), PAGE_BYTES, PATH_AT, HASHED_AT]
     const [point, flat] = readPage(await this.binaryScript('skerryPage', given))
@@ -201,7 +200,7 @@ export class Keyspace {
     // `defineCommand` adds the scripts as methods that the types don't know.
     const run = (this.#client as unknown as Record<string, Script>)[method]!
     const keys = SCRIPT_KEYS.map((key) => this.#key(key))
-    // As one list: arguments by the ten thousand do not fit on the stack.
+    // Passes one list, since tens of thousands of arguments overflow the stack.
     return this.try(() => run.call(this.#client, ...keys, given))
   }
 

@@ -8,7 +8,7 @@ import { escapePath, unescapePath } from '../../store/layout.ts'
 //   a <stamp> <path>          paths whose newest version is deferred until that time
 //   t <seq> <path>            tombstones, in the order of the feed
 
-/** The version of what lies in Redis. */
+/** The version of the layout in Redis. */
 export const FORMAT = 2
 
 export function hashKey(hash: string, path: string): string {
@@ -30,7 +30,7 @@ export function afterHash(hash: string): string {
   return `${hash}\x7f`
 }
 
-/** Where the hash ends and the path begins in a key of the index by hash. */
+/** Offset of the path in a key of the index by hash. */
 const HASH_KEY_PATH = 17
 
 /** Splits a key of a deferred version. */

@@ -1,10 +1,9 @@
 import type { Head, Lease as Seen } from './head.ts'
 import type { Keyspace } from './keyspace.ts'
 
-/** A beat, or a look at the other's, comes so many times in the time of a lease. */
+/** Beats per lease. */
 const BEATS = 3
 
-/** What the lease needs of its store. */
 export interface LeaseHost {
   readonly server: string
   /** An id for the run that begins if the lease is won. */
@@ -20,9 +19,9 @@ export interface LeaseHost {
 }
 
 /**
- * Which server runs links and collection. The lease is a counter that its holder raises: whoever wants to take it
- * over has seen the same count for a whole lease by its own monotonic clock; the holder counts from the moment
- * that it sent its last beat. So no wall clock matters, and the term in each script is the fence.
+ * Elects the server that runs links and tombstone collection. The holder raises a counter, and counts its lease
+ * from the sending of each beat. Another server takes over after seeing the same count for a whole lease. So no
+ * wall clock matters, and the term fences each script.
  */
 export class Lease {
   readonly #keyspace: Keyspace
@@ -58,7 +57,7 @@ export class Lease {
     this.#schedule()
   }
 
-  /** Looks at once. */
+  /** Beats now. */
   look(): Promise<void> {
     this.#looking ??= this.#look().finally(() => (this.#looking = undefined))
     return this.#looking

@@ -16,9 +16,8 @@ import { afterKey, type KeyPage, type Keyspace, parseHeld } from './keyspace.ts'
 const MAX_ATTEMPTS = 16
 
 /**
- * What readers see of a path or glob, all at one moment: pages are read while others write, then what
- * changed since the first one is read again; the last page of that tells the moment.
- *
+ * Lists the visible entries of a path or glob as of one moment. Reads pages while others write, then the changes
+ * since the first page.
  * @throws SKERRY_REDIS_UNAVAILABLE, SKERRY_STORE_BUSY
  */
 export async function listing(keyspace: Keyspace, pattern: string): Promise<Listing> {
@@ -30,7 +29,7 @@ export async function listing(keyspace: Keyspace, pattern: string): Promise<List
   throw skerryError('STORE_BUSY')
 }
 
-/** What readers see of one path, with the number at which they see it. */
+/** Reads the visible entry of one path, with the current sequence number. */
 async function listingOfPath(keyspace: Keyspace, path: string): Promise<Listing> {
   const key = heldKey(path)
   const { items, seq } = await keyspace.page({ from: key, to: afterKey(key) })
@@ -56,7 +55,7 @@ async function attemptListing(keyspace: Keyspace, pattern: string): Promise<List
   for (let seq = first.seq; ;) {
     const page = await keyspace.changes(seq, Infinity)
     page.changes.forEach(take)
-    // A release has no new number: which entries it showed can't be told from the feed.
+    // A release keeps its sequence number, so the feed does not show it.
     if (page.released !== first.released) return undefined
     if (page.last) return seenOf(found, page.seq)
     seq = page.changes.at(-1)!.seq

@@ -4,7 +4,7 @@ import type { Keyspace } from './keyspace.ts'
 /** Records by path, as they were when they were read. */
 export type Records = ReadonlyMap<string, Held | undefined>
 
-/** Reads records for all who ask in the same turn in one round trip. */
+/** Batches the reads of one turn into one round trip. */
 export class Loader {
   readonly #keyspace: Keyspace
   #paths = new Set<string>()

@@ -1,25 +1,25 @@
 import { skerryError } from '../../core/errors.ts'
 import type { RedisOptions } from '../connection.ts'
 
-/** How a store lies on Redis. */
+/** Options of a store on Redis. */
 export interface RedisStoreOptions extends Omit<RedisOptions, 'url'> {
   /** Name of the store; servers that give the same name are one node. Default `default`. */
   readonly name?: string
-  /** What its keys begin with. Default `skerry`. */
+  /** Prefix of its keys. Default `skerry`. */
   readonly prefix?: string
   /**
    * `full`: refuse a Redis that may lose what it acknowledged when its power is cut. `relaxed`: take it; the
    * status of the node then says that it is not durable. Default `full`.
    */
   readonly durability?: 'full' | 'relaxed'
-  /** How long a server that is not heard keeps the links, before another one takes them. Default 5,000. */
+  /** Time for which a silent server keeps the links, in milliseconds. Default 5,000. */
   readonly leaseMs?: number
 }
 
 /** Options checked and completed. */
 export interface ResolvedRedisOptions {
   readonly connection: RedisOptions
-  /** What the keys of the store begin with; the braces keep them on one shard of a Redis Cluster. */
+  /** Prefix of all keys. Its braces keep them on one shard of a Redis Cluster. */
   readonly base: string
   readonly durability: 'full' | 'relaxed'
   readonly leaseMs: number

@@ -3,7 +3,7 @@ import { unescapePath } from '../../store/layout.ts'
 import type { Point } from './head.ts'
 import { parseHeld } from './keyspace.ts'
 
-/** What came of the commit script. */
+/** The result of the commit script. */
 export type Outcome =
   | { readonly kind: 'done'; readonly from: Point; readonly to: Point }
   | { readonly kind: 'conflict'; readonly records: Map<string, Held | undefined> }

@@ -7,12 +7,12 @@ import { isHeldStep } from '../../store/store-engine.ts'
 import { unpackWithheld } from '../../store/withheld/withheld.ts'
 import type { Keyspace } from './keyspace.ts'
 
-/** How often what others change meanwhile is read, before it is given up. */
+/** The most attempts to load a consistent revision. */
 const MAX_READS = 64
 
 /**
- * What is left of collected tombstones, and what is withheld because of that, as this server knows it. Each change
- * of it has a number in Redis: a commit that rests on an older one is refused, and decided again.
+ * Caches GC horizons and withheld versions. Redis numbers their revisions, and refuses a commit that relies on an
+ * older one.
  */
 export class Remains {
   readonly #keyspace: Keyspace
@@ -24,7 +24,7 @@ export class Remains {
     this.#keyspace = keyspace
   }
 
-  /** The number of the last change that is known; -1 if nothing is. */
+  /** The cached revision; -1 if there is none. */
   get version(): number {
     return this.#version
   }
@@ -41,7 +41,7 @@ export class Remains {
     return this.#withheld.get(path)
   }
 
-  /** What was known may be gone. */
+  /** Invalidates the cache after a change of epoch. */
   forget(): void {
     this.#version = -1
   }
@@ -57,7 +57,7 @@ export class Remains {
       }
       const after = await this.#number()
       if (after === version) {
-        // This server has changed it since.
+        // This server has committed a newer revision meanwhile.
         if (version < this.#version) return
         this.#version = version
         this.#horizons = horizons
@@ -69,12 +69,12 @@ export class Remains {
     throw skerryError('STORE_BUSY')
   }
 
-  /** Follows a group of this server's that rested on change `version`. */
+  /** Applies an own group that relied on revision `version`. */
   apply(group: Group, version: number): void {
     const ops = group.steps().flatMap((step) => {
       return !isHeldStep(step) && /^[wz]/.test(step.key) ? step : []
     })
-    // If it was read meanwhile, it has all this already.
+    // A reload in between already includes these changes.
     if (ops.length === 0 || version !== this.#version) return
     this.#version = version + 1
     for (const { key, value } of ops) {

@@ -9,7 +9,6 @@ import type { Commit } from '../../store/store.ts'
 import type { Work } from './attempt.ts'
 import { type Keyspace, parseHeld } from './keyspace.ts'
 
-/** What stamping anew needs of its store. */
 export interface RestampHost {
   readonly keyspace: Keyspace
   readonly clock: HybridClock
@@ -21,7 +20,7 @@ export interface RestampHost {
 }
 
 /**
- * Stamps anew, in order, what this node stamped too far ahead and no peer has acknowledged.
+ * Restamps, in order, this node's unacknowledged versions that are stamped too far ahead.
  * @returns how many versions
  */
 export async function restamp(host: RestampHost): Promise<number> {
@@ -34,8 +33,8 @@ export async function restamp(host: RestampHost): Promise<number> {
       for (const [, value] of chunk) survey.note(parseHeld(value as Buffer).entry)
     }
     clock.lower(survey.highest)
-    // A peer may have merged what it had no time to acknowledge: only a full repair is sure. With the epoch the
-    // mark is lowered, and every other server learns of both.
+    // Begins a new epoch to force a full repair, since a peer may have merged versions without acknowledging them.
+    // Other servers learn the lowered mark with it.
     await host.renew(survey.highest)
     const run = (group: Group) => restampOwn(host, survey, group)
     return await host.submit({ paths: [...survey.ahead], fenced: true, run })

@@ -32,8 +32,8 @@ end
 `
 
 /**
- * The lag of the last beat, in seconds, up to which a Redis names its former id if it was a replica since. By default
- * it does for an hour.
+ * The longest gap between beats, in seconds, for trusting `master_replid2`. By default Redis keeps that id for an
+ * hour.
  */
 const MAX_ABSENCE_S = 60
 
@@ -81,7 +81,7 @@ local function tellHead()
 end
 `
 
-/** Runs are kept as `id:firstSeq`, the newest one last; of them 50. So are epochs, with what was left as each began. */
+/** Appends `id:firstSeq` to a list of runs or epochs, and keeps the last 50. */
 const RUNS = `
 local function addRun(runs, id, firstSeq)
   local all = {}
@@ -206,7 +206,7 @@ return tellHead()
 return tellHead()
 `,
 
-  /** `committer.ts` composes what it is given → what came of it */
+  /** the arguments from `commit.ts` → the outcome for `outcome.ts` */
   skerryCommit: COMMIT,
 
   /**

@@ -19,7 +19,6 @@ import { RedisRelay } from './relay.ts'
 import { Remains } from './remains.ts'
 import { heldAfter, type Step } from './steps.ts'
 
-/** What a store is made of when it opens. */
 export interface Opened {
   readonly keyspace: Keyspace
   readonly options: ResolvedRedisOptions
@@ -29,10 +28,7 @@ export interface Opened {
   readonly durable: boolean
 }
 
-/**
- * One server of the node that all servers of a store on Redis are together: what it knows, follows, commits
- * and leads, wired to one another.
- */
+/** Wires committer, follower, history and lease of one server. All servers of a store together are one node. */
 export class NodeServer {
   /** Random; tells the servers of one node apart. */
   readonly id: string
@@ -53,9 +49,9 @@ export class NodeServer {
   #deferred: DeferredVersions
   #durable: boolean
   #available = true
-  /** The newest number at the last beat: what has not come since then was missed. */
+  /** The sequence number at the last beat. A follower still below it has missed a message. */
   #expected = 0
-  /** What Redis has lost and this server still knows. */
+  /** Entries that Redis has lost, to be written again. */
   #lost: readonly Entry[] = []
   /** True while listeners may hold entries that Redis has lost. */
   #isRewound = false
@@ -97,7 +93,7 @@ export class NodeServer {
     return this.#closing !== undefined
   }
 
-  /** What peers and this node have of each other; only the holder of the lease keeps it up to date. */
+  /** Checkpoints and acknowledgements of peers; current only at the holder of the lease. */
   get ledger(): PeerLedger {
     return this.#ledger
   }
@@ -137,7 +133,7 @@ export class NodeServer {
     this.keyspace.close()
   }
 
-  /** Does what only the holder of the lease may do. */
+  /** Commits work that needs the lease. */
   submitFenced<T>(run: (group: Group) => T, paths: readonly string[]): Promise<T> {
     return this.committer.submit({ paths, fenced: true, run })
   }
@@ -204,7 +200,7 @@ export class NodeServer {
         }
       },
       turned: () => this.#look(),
-      // What failed is read again with the next beat.
+      // The next beat reads again.
       failed: () => undefined,
     }
   }
@@ -259,7 +255,7 @@ export class NodeServer {
     this.#ledger.raiseFloor(head.identity.acknowledgedTo)
     this.committer.forget()
     this.remains.forget()
-    // Another server may have put right what was stamped by a clock gone wild.
+    // Another server may have lowered the mark after a wrong clock.
     if (this.clock.isAhead(this.clock.mark)) this.clock.lower(head.mark)
     const { seq, released } = this.follower.at
     const at = { seq: Math.min(seq, head.seq), released: Math.min(released, head.released) }
@@ -272,7 +268,7 @@ export class NodeServer {
     this.#tellLeaders(true)
   }
 
-  /** Writes again what Redis has lost; the newest version of each path wins, whoever has it. */
+  /** Merges the lost entries back; newer versions in Redis win. */
   async #restore(): Promise<void> {
     const lost = this.#lost
     if (lost.length === 0) return

@@ -14,16 +14,16 @@ import type { Held, Replaced } from '../../store/held.ts'
 import { readReplaced, replacedTuple } from '../../store/layout.ts'
 import type { Change } from '../../store/store.ts'
 
-/** Where a message carries no changes for their size, in characters of paths and data: servers read the feed. */
+/** The largest message with changes, in characters. Servers read larger commits from the feed. */
 const MAX_MESSAGE_CHARACTERS = 256 * 1024
 
-/** One change, with what the path held before: what digests take away. */
+/** A change with the previous version of its path, which digests subtract. */
 export interface Step {
   readonly change: Change
   readonly old: Entry | undefined
-  /** It leaves a version that is deferred for its stamp. */
+  /** True if the new version is deferred. */
   readonly isDeferred: boolean
-  /** What it took the place of, if it was written here. */
+  /** The replaced version, for a local write. */
   readonly replaced: Replaced | undefined
   /** A version that was deferred is shown now; it keeps its number. */
   readonly release: boolean
@@ -32,7 +32,7 @@ export interface Step {
 }
 
 /**
- * What a group did, under the numbers that the commit script gave it.
+ * Returns a group's steps with their committed sequence numbers.
  * @param provisional the newest number when the group began, as this server believed
  * @param seq the same, as Redis knew it
  */
