@@ -133,7 +133,7 @@ export class Cluster extends EventStream<ClusterEvent> {
     const member = newMember(input, 0)
     await this.#change(({ members }) => {
       const known = members.get(member.id)
-      const incarnation = this.#fresh((known?.incarnation ?? 0) + 1)
+      const incarnation = this.#nextIncarnation((known?.incarnation ?? 0) + 1)
       // Keeps the member in the workforce, since its worker is about to start again.
       const hasWorker = known?.hasWorker === true || this.#workers.get(member.id)?.started === true
       return { members: [{ ...member, incarnation, ...(hasWorker && { hasWorker }) }] }
@@ -181,7 +181,7 @@ export class Cluster extends EventStream<ClusterEvent> {
     await this.#change((view) => {
       const member = memberOf(view, id)
       if (member.stopped || member.status === 'dead') return undefined
-      const incarnation = this.#fresh(member.incarnation + 1)
+      const incarnation = this.#nextIncarnation(member.incarnation + 1)
       const awaySinceMs = member.awaySinceMs ?? this.#nowMs
       return { members: [{ ...member, ...aside, incarnation, stopped: true, awaySinceMs }] }
     })
@@ -195,7 +195,7 @@ export class Cluster extends EventStream<ClusterEvent> {
   async distribute(keys: Iterable<string>): Promise<number> {
     this.#assertStarted()
     const added = await this.#workload.add(keys)
-    if (added > 0) await this.#evenOut()
+    if (added > 0) await this.#spreadKeys()
     return added
   }
 
@@ -207,7 +207,7 @@ export class Cluster extends EventStream<ClusterEvent> {
   async release(keys: Iterable<string>): Promise<number> {
     this.#assertStarted()
     const removed = await this.#workload.remove(keys)
-    if (removed > 0) await this.#evenOut()
+    if (removed > 0) await this.#spreadKeys()
     return removed
   }
 
@@ -272,7 +272,7 @@ export class Cluster extends EventStream<ClusterEvent> {
   async resetNodeFailures(id: string): Promise<void> {
     await this.#change((view) => {
       const member = memberOf(view, id)
-      const incarnation = this.#fresh(member.incarnation + 1)
+      const incarnation = this.#nextIncarnation(member.incarnation + 1)
       const health = { status: 'alive', ready: member.ready, failures: 0 } as const
       return { members: [{ ...withHealth(member, health, this.#nowMs), incarnation }] }
     })
@@ -329,7 +329,7 @@ export class Cluster extends EventStream<ClusterEvent> {
   }
 
   /** Returns an incarnation above all earlier ones of this id. The clock covers members that have left. */
-  #fresh(incarnation: number): number {
+  #nextIncarnation(incarnation: number): number {
     return Math.max(incarnation, this.#nowMs)
   }
 
@@ -341,7 +341,7 @@ export class Cluster extends EventStream<ClusterEvent> {
    * Spreads few keys by their number, and tells all workers that keys came or went. After a recovery of the registry, the
    * leader spreads them.
    */
-  async #evenOut(): Promise<void> {
+  async #spreadKeys(): Promise<void> {
     try {
       await this.#replica.change(() => (isClosedTo(this.#replica.head) ? undefined : {}))
       await this.#parts.registry.publish({ type: 'changed' })

@@ -57,7 +57,7 @@ const LATE_SHARE = 0.25
  */
 export class Detector {
   readonly #options: DetectorOptions
-  readonly #patients = new Map<string, Patient>()
+  readonly #targets = new Map<string, Target>()
   #effects: DetectorEffect[] = []
   #score = 0
   #lagged = false
@@ -74,59 +74,59 @@ export class Detector {
 
   /** Takes the current members of the registry. */
   watch(members: Iterable<Member>, now: number): void {
-    const gone = new Set(this.#patients.keys())
+    const gone = new Set(this.#targets.keys())
     for (const member of members) {
       gone.delete(member.id)
-      const known = this.#patients.get(member.id)
+      const known = this.#targets.get(member.id)
       if (known?.incarnation === member.incarnation) {
         // A rewound registry may show an older health.
         if (!isSameHealth(known, member)) this.#report(known)
         continue
       }
-      this.#patients.set(member.id, newPatient(member, this.#firstProbeAt(member.id, now)))
+      this.#targets.set(member.id, newPatient(member, this.#firstProbeAt(member.id, now)))
     }
-    for (const id of gone) this.#patients.delete(id)
+    for (const id of gone) this.#targets.delete(id)
   }
 
   /** The actions that are due. Call it many times in an interval, so that probes are spread evenly. */
   tick(now: number): DetectorEffect[] {
     this.#endRound(now)
-    const due: Patient[] = []
+    const due: Target[] = []
     let lanes = this.#options.concurrency
-    for (const patient of this.#patients.values()) {
-      if (patient.sentAt !== undefined) {
-        if (now - patient.sentAt < this.#options.timeoutMs * LANE_SHARE) lanes--
-      } else if (patient.probeAt <= now) due.push(patient)
-      if (patient.condemnedAt !== undefined && patient.condemnedAt <= now) this.#condemn(patient)
+    for (const target of this.#targets.values()) {
+      if (target.sentAt !== undefined) {
+        if (now - target.sentAt < this.#options.timeoutMs * LANE_SHARE) lanes--
+      } else if (target.probeAt <= now) due.push(target)
+      if (target.deadAt !== undefined && target.deadAt <= now) this.#declareDead(target)
     }
     due.sort((a, b) => a.probeAt - b.probeAt)
-    for (const patient of due.slice(0, Math.max(0, lanes))) this.#probe(patient, now)
+    for (const target of due.slice(0, Math.max(0, lanes))) this.#probe(target, now)
     return this.#take()
   }
 
   /** A probe of this member has ended. */
   answered(id: string, incarnation: number, outcome: ProbeOutcome, now: number): DetectorEffect[] {
-    const patient = this.#patients.get(id)
-    const sentAt = patient?.sentAt
-    if (patient?.incarnation !== incarnation || sentAt === undefined) return []
+    const target = this.#targets.get(id)
+    const sentAt = target?.sentAt
+    if (target?.incarnation !== incarnation || sentAt === undefined) return []
     const { timeoutMs } = this.#options
     const late = now - sentAt > timeoutMs * (1 + LATE_SHARE)
-    const inconclusive = patient.tainted || late
+    const inconclusive = target.tainted || late
     if (outcome === 'missed' && late) this.#lagged = true
-    patient.sentAt = undefined
-    patient.tainted = false
-    if (outcome !== 'missed') this.#recover(patient, outcome === 'alive')
-    else if (!inconclusive) this.#miss(patient, now)
-    else if (patient.condemnedAt === undefined) patient.askedAt = undefined
+    target.sentAt = undefined
+    target.tainted = false
+    if (outcome !== 'missed') this.#recover(target, outcome === 'alive')
+    else if (!inconclusive) this.#miss(target, now)
+    else if (target.deadAt === undefined) target.askedAt = undefined
     return this.#take()
   }
 
   /** Counts the member as alive, since another monitor reached it. */
   vouched(id: string, incarnation: number): void {
-    const patient = this.#patients.get(id)
-    if (patient?.incarnation !== incarnation || patient.status !== 'suspect') return
-    if (patient.askedAt === undefined && patient.condemnedAt === undefined) return
-    patient.vouched = true
+    const target = this.#targets.get(id)
+    if (target?.incarnation !== incarnation || target.status !== 'suspect') return
+    if (target.askedAt === undefined && target.deadAt === undefined) return
+    target.vouched = true
   }
 
   /**
@@ -134,15 +134,15 @@ export class Detector {
    * is enough. All others are judged by their probes alone.
    */
   listened(silent: ReadonlySet<string>, now: number): void {
-    for (const patient of this.#patients.values()) {
-      const isSilent = silent.has(patient.id)
-      if (isSilent && !patient.silent) patient.probeAt = now
+    for (const target of this.#targets.values()) {
+      const isSilent = silent.has(target.id)
+      if (isSilent && !target.silent) target.probeAt = now
       // The worker is back before the death was announced, so one miss is no longer enough.
-      if (!isSilent && patient.silent && patient.failures < this.#options.maxFailures) {
-        patient.condemnedAt = undefined
-        patient.askedAt = undefined
+      if (!isSilent && target.silent && target.failures < this.#options.maxFailures) {
+        target.deadAt = undefined
+        target.askedAt = undefined
       }
-      patient.silent = isSilent
+      target.silent = isSilent
     }
   }
 
@@ -150,61 +150,61 @@ export class Detector {
   lagged(lagMs: number): void {
     if (lagMs < this.#options.timeoutMs * LATE_SHARE) return
     this.#lagged = true
-    for (const patient of this.#patients.values()) patient.tainted = patient.sentAt !== undefined
+    for (const target of this.#targets.values()) target.tainted = target.sentAt !== undefined
   }
 
-  #probe(patient: Patient, now: number): void {
-    const { id, incarnation } = patient
+  #probe(target: Target, now: number): void {
+    const { id, incarnation } = target
     const { intervalMs, maxFailures } = this.#options
-    patient.sentAt = now
+    target.sentAt = now
     const stretched = intervalMs * (1 + this.#score)
     // Keeps to its own beat, so that members stay spread over the interval, unless far behind.
-    patient.probeAt = Math.max(patient.probeAt + stretched, now + stretched / 2)
+    target.probeAt = Math.max(target.probeAt + stretched, now + stretched / 2)
     this.#effects.push({ kind: 'probe', id, incarnation })
-    const mayBeLast = patient.failures > 0 && patient.failures >= maxFailures - 1
-    const asks = patient.status === 'suspect' && mayBeLast && patient.askedAt === undefined
-    if (asks) this.#ask(patient, now)
+    const mayBeLast = target.failures > 0 && target.failures >= maxFailures - 1
+    const asks = target.status === 'suspect' && mayBeLast && target.askedAt === undefined
+    if (asks) this.#ask(target, now)
   }
 
-  #ask(patient: Patient, now: number): void {
-    patient.askedAt = now
-    patient.vouched = false
-    this.#effects.push({ kind: 'ask', id: patient.id, incarnation: patient.incarnation })
+  #ask(target: Target, now: number): void {
+    target.askedAt = now
+    target.vouched = false
+    this.#effects.push({ kind: 'ask', id: target.id, incarnation: target.incarnation })
   }
 
-  #miss(patient: Patient, now: number): void {
+  #miss(target: Target, now: number): void {
     // Further misses add nothing while other monitors are asked.
-    if (patient.status === 'dead' || patient.condemnedAt !== undefined) return
-    patient.failures++
-    patient.status = 'suspect'
-    this.#report(patient)
-    if (patient.failures < this.#options.maxFailures && !patient.silent) return
-    if (patient.askedAt === undefined) this.#ask(patient, now)
-    const waitMs = this.#options.timeoutMs * (patient.silent ? SILENT_SHARE : 1)
-    patient.condemnedAt = patient.askedAt! + waitMs
-    if (patient.condemnedAt <= now) this.#condemn(patient)
+    if (target.status === 'dead' || target.deadAt !== undefined) return
+    target.failures++
+    target.status = 'suspect'
+    this.#report(target)
+    if (target.failures < this.#options.maxFailures && !target.silent) return
+    if (target.askedAt === undefined) this.#ask(target, now)
+    const waitMs = this.#options.timeoutMs * (target.silent ? SILENT_SHARE : 1)
+    target.deadAt = target.askedAt! + waitMs
+    if (target.deadAt <= now) this.#declareDead(target)
   }
 
   /** Declares the member dead after no monitor has vouched for it. */
-  #condemn(patient: Patient): void {
-    patient.condemnedAt = undefined
-    patient.askedAt = undefined
-    if (patient.vouched || this.#disbelieves()) {
-      patient.vouched = false
-      patient.failures = Math.max(1, this.#options.maxFailures - 1)
+  #declareDead(target: Target): void {
+    target.deadAt = undefined
+    target.askedAt = undefined
+    if (target.vouched || this.#distrustsItself()) {
+      target.vouched = false
+      target.failures = Math.max(1, this.#options.maxFailures - 1)
       return
     }
-    patient.status = 'dead'
-    this.#report(patient)
+    target.status = 'dead'
+    this.#report(target)
   }
 
-  #recover(patient: Patient, ready: boolean): void {
-    const changed = patient.status !== 'alive' || patient.failures > 0 || patient.ready !== ready
-    Object.assign(patient, { ...WELL, ready })
-    if (changed) this.#report(patient)
+  #recover(target: Target, ready: boolean): void {
+    const changed = target.status !== 'alive' || target.failures > 0 || target.ready !== ready
+    Object.assign(target, { ...WELL, ready })
+    if (changed) this.#report(target)
   }
 
-  #report({ id, incarnation, status, ready, failures }: Patient): void {
+  #report({ id, incarnation, status, ready, failures }: Target): void {
     this.#effects.push({ kind: 'health', id, incarnation, status, ready, failures })
   }
 
@@ -218,14 +218,14 @@ export class Detector {
     this.#lagged = false
   }
 
-  #disbelieves(): boolean {
+  #distrustsItself(): boolean {
     return this.#failsBroadly() && this.#score < DISBELIEF_ROUNDS
   }
 
   #failsBroadly(): boolean {
     let counted = 0
     let failing = 0
-    for (const { status } of this.#patients.values()) {
+    for (const { status } of this.#targets.values()) {
       if (status === 'dead') continue
       counted++
       if (status === 'suspect') failing++
@@ -246,7 +246,7 @@ export class Detector {
 }
 
 /** The record of one member. */
-interface Patient {
+interface Target {
   readonly id: string
   readonly incarnation: number
   status: MemberStatus
@@ -264,7 +264,7 @@ interface Patient {
   /** Its worker gives no sign of life. */
   silent: boolean
   /** Time at which the death is announced, unless the member answers or a monitor vouches for it. */
-  condemnedAt: number | undefined
+  deadAt: number | undefined
 }
 
 const WELL = {
@@ -272,7 +272,7 @@ const WELL = {
   failures: 0,
   askedAt: undefined,
   vouched: false,
-  condemnedAt: undefined,
+  deadAt: undefined,
 } as const
 
 export function isSameHealth(one: Health, other: Health): boolean {
@@ -280,7 +280,7 @@ export function isSameHealth(one: Health, other: Health): boolean {
   return status === other.status && ready === other.ready && failures === other.failures
 }
 
-function newPatient(member: Member, probeAt: number): Patient {
+function newPatient(member: Member, probeAt: number): Target {
   const { id, incarnation, status, ready, failures } = member
   const fresh = { ...WELL, sentAt: undefined, tainted: false, silent: false, probeAt }
   return { ...fresh, id, incarnation, status, ready, failures }

@@ -55,11 +55,11 @@ export class Monitor {
   readonly id: string
   readonly #parts: MonitorParts
   readonly #poll: PeriodicTask
-  readonly #leaders = new Standstill()
-  readonly #workers = new Standstill()
+  readonly #leaders = new StallTimer()
+  readonly #workers = new StallTimer()
   readonly #opinions = new Set<string>()
   #unsubscribe: () => void = () => {}
-  #office: Office | undefined
+  #leaderTerm: LeaderTerm | undefined
 
   constructor(id: string, parts: MonitorParts) {
     this.id = id
@@ -70,7 +70,7 @@ export class Monitor {
 
   /** Whether this monitor leads, as far as it knows. */
   get leads(): boolean {
-    return this.#office !== undefined
+    return this.#leaderTerm !== undefined
   }
 
   async start(): Promise<void> {
@@ -83,20 +83,20 @@ export class Monitor {
   async stop(): Promise<void> {
     this.#unsubscribe()
     await this.#poll.stop()
-    const office = this.#office
+    const office = this.#leaderTerm
     this.#leave()
     if (office) await this.#parts.registry.resign(office.term).catch(this.#parts.onError)
   }
 
   /** Tells the detector about new members at once rather than with the next poll. */
   see(view: View): void {
-    this.#office?.see(view)
+    this.#leaderTerm?.see(view)
   }
 
   async #step(): Promise<void> {
     try {
       const head = await this.#parts.replica.refresh()
-      const office = this.#office
+      const office = this.#leaderTerm
       if (office === undefined) await this.#follow(head)
       else if (this.#isSucceeded(office, head)) this.#leave()
       else if (await this.#parts.registry.lead(office.term)) await office.govern(head)
@@ -107,7 +107,7 @@ export class Monitor {
   }
 
   /** A registry that lost the latest term gives it out again, so two can lead with the same one. */
-  #isSucceeded({ term }: Office, { leadership }: Head): boolean {
+  #isSucceeded({ term }: LeaderTerm, { leadership }: Head): boolean {
     return leadership.term >= term && leadership.monitor !== this.id
   }
 
@@ -124,12 +124,12 @@ export class Monitor {
     if (monitor !== '' && seenMs < this.#parts.options.leaseMs * TAKEOVER_SHARE) return
     const won = await this.#parts.registry.campaign(this.id, leadership)
     if (won === undefined) return
-    this.#office = new Office(won, this.#workers, this.#parts)
+    this.#leaderTerm = new LeaderTerm(won, this.#workers, this.#parts)
   }
 
   #leave(): void {
-    this.#office?.close()
-    this.#office = undefined
+    this.#leaderTerm?.close()
+    this.#leaderTerm = undefined
   }
 
   async #hear(notice: Notice): Promise<void> {
@@ -138,10 +138,10 @@ export class Monitor {
         // The owner of the replica refreshes it; the rest can wait for the next poll.
         return
       case 'ask':
-        if (this.#office === undefined) await this.#giveOpinion(notice.id, notice.incarnation)
+        if (this.#leaderTerm === undefined) await this.#giveOpinion(notice.id, notice.incarnation)
         return
       case 'vouch':
-        this.#office?.detector.vouched(notice.id, notice.incarnation)
+        this.#leaderTerm?.detector.vouched(notice.id, notice.incarnation)
     }
   }
 
@@ -166,14 +166,14 @@ export class Monitor {
 }
 
 /** The work of the leading monitor. */
-class Office {
+class LeaderTerm {
   readonly term: number
   readonly detector: Detector
   readonly #parts: MonitorParts
-  readonly #workers: Standstill
-  readonly #recoveries = new Standstill()
-  readonly #restarts = new Standstill()
-  readonly #absences = new Standstill()
+  readonly #workers: StallTimer
+  readonly #recoveries = new StallTimer()
+  readonly #restarts = new StallTimer()
+  readonly #absences = new StallTimer()
   readonly #workforce: Workforce
   readonly #health = new Map<string, Health & { incarnation: number }>()
   /** Members whose worker gives no sign of life. */
@@ -183,7 +183,7 @@ class Office {
   #reporting = false
   #closed = false
 
-  constructor(term: number, workers: Standstill, parts: MonitorParts) {
+  constructor(term: number, workers: StallTimer, parts: MonitorParts) {
     this.term = term
     this.#workers = workers
     this.#parts = parts
@@ -386,7 +386,7 @@ function changed(
 }
 
 /** Measures for how long counters have not changed, on the monotonic clock of this process. */
-class Standstill {
+class StallTimer {
   readonly #seen = new Map<string, { count: string; at: number }>()
 
   /** Milliseconds since `count` was first seen for `name`. */

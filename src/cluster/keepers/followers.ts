@@ -63,7 +63,7 @@ export class Followers {
     this.#followers = this.#parts.peers.map((id) => {
       return { id, confirmed: 0, heardAt, isAsked: false, isBehind: false }
     })
-    this.#beat()
+    this.#heartbeat()
   }
 
   /** Stops replication, and rejects all pending waits. */
@@ -78,7 +78,7 @@ export class Followers {
   tell(change: KeptChange): void {
     this.#recent.push(change)
     if (this.#recent.length > RECENT_MAX) this.#recent.shift()
-    this.#askAll()
+    this.#replicateAll()
   }
 
   /** Resolves once more than half of all keepers have everything up to a position of this term. */
@@ -90,7 +90,7 @@ export class Followers {
   confirm(): Promise<void> {
     const round = ++this.#round
     const confirmed = this.#until((follower) => follower.confirmed >= round)
-    this.#askAll()
+    this.#replicateAll()
     return confirmed
   }
 
@@ -112,20 +112,20 @@ export class Followers {
     for (const { resolve } of done) resolve()
   }
 
-  #beat(): void {
+  #heartbeat(): void {
     const { env, heartbeatMs, patienceMs } = this.#parts
     const since = elapsedMs(env) - patienceMs
     if (!this.#isMajority(({ heardAt }) => heardAt >= since)) return this.#parts.forsaken()
-    this.#askAll()
-    this.#cancelTimer = env.setTimer(heartbeatMs, () => this.#beat())
+    this.#replicateAll()
+    this.#cancelTimer = env.setTimer(heartbeatMs, () => this.#heartbeat())
   }
 
-  #askAll(): void {
-    for (const follower of this.#followers) void this.#ask(follower)
+  #replicateAll(): void {
+    for (const follower of this.#followers) void this.#replicate(follower)
   }
 
   /** Sends to a follower, one message at a time. */
-  async #ask(follower: Follower): Promise<void> {
+  async #replicate(follower: Follower): Promise<void> {
     follower.isBehind = true
     if (follower.isAsked) return
     follower.isAsked = true
@@ -133,7 +133,11 @@ export class Followers {
       follower.isBehind = false
       const round = this.#round
       try {
-        this.#take(follower, round, await this.#parts.ask(follower.id, await this.#news(follower)))
+        this.#takeReply(
+          follower,
+          round,
+          await this.#parts.ask(follower.id, await this.#nextMessage(follower)),
+        )
       } catch {
         // The next heartbeat tries again.
         break
@@ -142,7 +146,7 @@ export class Followers {
     follower.isAsked = false
   }
 
-  #take(follower: Follower, round: number, reply: KeeperReply): void {
+  #takeReply(follower: Follower, round: number, reply: KeeperReply): void {
     if (!this.#followers.includes(follower)) return
     if (reply.term > this.#term) return this.#parts.replaced(reply.term)
     follower.position = reply.position
@@ -155,7 +159,7 @@ export class Followers {
   }
 
   /** Builds a message with the missing changes, or a snapshot. */
-  async #news({ position }: Follower): Promise<KeeperMessage> {
+  async #nextMessage({ position }: Follower): Promise<KeeperMessage> {
     const about = { term: this.#term, from: this.#from }
     const latest = this.#recent.at(-1)?.position
     // A follower with an unknown position gets a heartbeat first.

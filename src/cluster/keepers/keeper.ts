@@ -40,8 +40,8 @@ export interface KeeperParts {
 }
 
 /** Bounds of the random election timeout. */
-export const PATIENCE_MIN_MS = 1_000
-export const PATIENCE_MAX_MS = 2_000
+export const ELECTION_MIN_MS = 1_000
+export const ELECTION_MAX_MS = 2_000
 const HEARTBEAT_MS = 250
 
 /**
@@ -61,7 +61,7 @@ export class Keeper {
   /** Time of the last message from a leader, or of the start. */
   #heardAt: number
   /** The leader has said that it stops. */
-  #isOrphaned = false
+  #hasLeaderResigned = false
   #cancelTimer: CancelTimer = () => {}
   #isClosed = false
   /** Serialises messages and writes. */
@@ -74,10 +74,10 @@ export class Keeper {
       env: parts.env,
       peers: parts.peers,
       heartbeatMs: HEARTBEAT_MS,
-      patienceMs: PATIENCE_MAX_MS,
+      patienceMs: ELECTION_MAX_MS,
       ask: (peer, message) => parts.ask(peer, message),
-      everything: () => this.#inTurn(async () => this.#everything()),
-      replaced: (term) => this.#notice(term),
+      everything: () => this.#inTurn(async () => this.#snapshot()),
+      replaced: (term) => this.#adoptTermSoon(term),
       forsaken: () => this.forsaken(),
     })
   }
@@ -89,7 +89,7 @@ export class Keeper {
 
   async start(): Promise<void> {
     this.#record = await this.#parts.store.read()
-    this.#wait()
+    this.#resetElectionTimer()
   }
 
   /** Stops, and has the others elect a leader at once if it was this one. */
@@ -157,14 +157,14 @@ export class Keeper {
   async #vote(message: KeeperMessage & { type: 'elect' }): Promise<boolean> {
     const { term, from, position, isTrial } = message
     // Refuses votes while the current leader is heard.
-    const hearsLeader = this.#silentMs < PATIENCE_MIN_MS && !this.#isOrphaned
+    const hearsLeader = this.#silentMs < ELECTION_MIN_MS && !this.#hasLeaderResigned
     if (term < this.#record.term || hearsLeader) return false
-    if (!isTrial) await this.#adopt(term)
+    if (!isTrial) await this.#adoptTerm(term)
     if (comparePositions(position, this.#record.position) < 0) return false
     if (isTrial) return true
     if (this.#record.vote !== '' && this.#record.vote !== from) return false
     if (this.#record.vote === '') await this.#save({ ...this.#record, vote: from })
-    this.#wait()
+    this.#resetElectionTimer()
     return true
   }
 
@@ -174,28 +174,28 @@ export class Keeper {
   ): Promise<boolean> {
     const { term, from } = message
     if (term < this.#record.term) return false
-    await this.#adopt(term)
+    await this.#adoptTerm(term)
     if (message.type === 'resign') {
-      this.#isOrphaned = true
-      this.#wait(this.#parts.env.random() * HEARTBEAT_MS)
+      this.#hasLeaderResigned = true
+      this.#resetElectionTimer(this.#parts.env.random() * HEARTBEAT_MS)
       return true
     }
     this.#leader = from
-    this.#isOrphaned = false
+    this.#hasLeaderResigned = false
     this.#heardAt = heardAt
-    this.#wait()
+    this.#resetElectionTimer()
     if (message.type === 'replace') {
-      await this.#replace(message.position, message.rows)
-    } else for (const change of message.changes) await this.#take(change)
+      await this.#installSnapshot(message.position, message.rows)
+    } else for (const change of message.changes) await this.#append(change)
     return true
   }
 
-  async #take({ after, position, rows }: KeptChange): Promise<void> {
+  async #append({ after, position, rows }: KeptChange): Promise<void> {
     if (comparePositions(after, this.#record.position) !== 0) return
     await this.#save({ ...this.#record, position }, rows)
   }
 
-  async #replace(position: Position, rows: readonly Row[]): Promise<void> {
+  async #installSnapshot(position: Position, rows: readonly Row[]): Promise<void> {
     // A snapshot that timed out may arrive after later changes of the same leader.
     const { term, position: held } = this.#record
     if (held.term === term && comparePositions(position, held) <= 0) return
@@ -205,18 +205,18 @@ export class Keeper {
   }
 
   /** Moves to a higher term, as a follower without a vote. */
-  async #adopt(term: number): Promise<void> {
+  async #adoptTerm(term: number): Promise<void> {
     if (term <= this.#record.term) return
     this.#stepDown()
     await this.#save({ ...this.#record, term, vote: '' })
   }
 
   /** Adopts a term from a reply. If the disk refuses it, the next message of that term tries again. */
-  #notice(term: number): void {
-    this.#inTurn(() => this.#adopt(term)).catch(() => undefined)
+  #adoptTermSoon(term: number): void {
+    this.#inTurn(() => this.#adoptTerm(term)).catch(() => undefined)
   }
 
-  async #everything(): Promise<{ position: Position; rows: readonly Row[] }> {
+  async #snapshot(): Promise<{ position: Position; rows: readonly Row[] }> {
     return { position: this.#record.position, rows: await this.#parts.store.rows() }
   }
 
@@ -238,26 +238,26 @@ export class Keeper {
     this.#role = 'following'
     this.#heardAt = elapsedMs(this.#parts.env)
     this.#parts.deposed()
-    this.#wait()
+    this.#resetElectionTimer()
   }
 
   /** Stands for election unless a leader is heard before. */
-  #wait(delayMs = this.#patienceMs()): void {
+  #resetElectionTimer(delayMs = this.#electionTimeoutMs()): void {
     this.#cancelTimer()
     if (this.#isClosed || this.#role === 'leading') return
     this.#cancelTimer = this.#parts.env.setTimer(delayMs, () => {
-      this.#wait()
-      void this.#stand().catch(() => undefined)
+      this.#resetElectionTimer()
+      void this.#campaign().catch(() => undefined)
     })
   }
 
-  #patienceMs(): number {
-    return PATIENCE_MIN_MS + (PATIENCE_MAX_MS - PATIENCE_MIN_MS) * this.#parts.env.random()
+  #electionTimeoutMs(): number {
+    return ELECTION_MIN_MS + (ELECTION_MAX_MS - ELECTION_MIN_MS) * this.#parts.env.random()
   }
 
-  async #stand(): Promise<void> {
+  async #campaign(): Promise<void> {
     this.#leader = ''
-    const trial = await this.#poll(this.#record.term + 1, true)
+    const trial = await this.#requestVotes(this.#record.term + 1, true)
     if (trial === undefined) return
     const term = await this.#inTurn(async () => {
       // A leader was heard meanwhile.
@@ -267,12 +267,12 @@ export class Keeper {
       return next
     })
     if (term === undefined) return
-    const silentMs = await this.#poll(term, false)
+    const silentMs = await this.#requestVotes(term, false)
     if (silentMs !== undefined) await this.#inTurn(async () => this.#lead(term, silentMs))
   }
 
   /** @returns for how long no majority can have followed a leader; nothing without enough votes */
-  #poll(term: number, isTrial: boolean): Promise<number | undefined> {
+  #requestVotes(term: number, isTrial: boolean): Promise<number | undefined> {
     const { id, peers } = this.#parts
     const { position } = this.#record
     const voters = peers.length + 1
@@ -284,7 +284,7 @@ export class Keeper {
     for (const peer of peers) {
       this.#parts.ask(peer, message).then(
         (reply) => {
-          if (reply.term > term) this.#notice(reply.term)
+          if (reply.term > term) this.#adoptTermSoon(reply.term)
           ballot.count(reply)
         },
         () => ballot.count(undefined),

@@ -31,7 +31,7 @@ export class KeptRegistry extends RegistryProxy {
   readonly #parts: KeptRegistryParts
   readonly #keeper: Keeper
   readonly #listeners = new NoticeListeners()
-  #office: { readonly term: number; readonly registry: EmbeddedRegistry } | undefined
+  #leaderTerm: { readonly term: number; readonly registry: EmbeddedRegistry } | undefined
 
   /** @param KeeperClass a broken one, for tests */
   constructor(parts: KeptRegistryParts, KeeperClass = Keeper) {
@@ -44,7 +44,7 @@ export class KeptRegistry extends RegistryProxy {
       elected: (term, silentMs) => {
         this.#begin(term, silentMs).catch((error: unknown) => parts.failed(error))
       },
-      deposed: () => (this.#office = undefined),
+      deposed: () => (this.#leaderTerm = undefined),
     })
   }
 
@@ -79,7 +79,7 @@ export class KeptRegistry extends RegistryProxy {
 
   /** @throws SKERRY_REGISTRY_ELSEWHERE */
   get #leading() {
-    if (this.#office) return this.#office
+    if (this.#leaderTerm) return this.#leaderTerm
     throw skerryError('REGISTRY_ELSEWHERE', this.#keeper.leader || 'nobody leads at the moment')
   }
 
@@ -101,7 +101,7 @@ export class KeptRegistry extends RegistryProxy {
     registry.subscribe((notice) => this.#listeners.notify(notice))
     await registry.open(slots)
     await this.#keeper.confirm(term)
-    this.#office = { term, registry }
+    this.#leaderTerm = { term, registry }
     // Rights that an earlier leader gave have ended by then, or their holders have told this one.
     const restMs = Math.max(0, leaseMs * LEASE_MARGIN - silentMs)
     env.setTimer(restMs, () => {
@@ -110,7 +110,7 @@ export class KeptRegistry extends RegistryProxy {
   }
 
   async #endRecovery(registry: EmbeddedRegistry): Promise<void> {
-    if (this.#office?.registry !== registry) return
+    if (this.#leaderTerm?.registry !== registry) return
     const { run, leadership } = await registry.head()
     await registry.endRecovery(leadership.term, run)
     await registry.publish({ type: 'changed' })

@@ -49,9 +49,9 @@ const RETRY_MIN_MS = 250
 const RETRY_MAX_MS = 10_000
 
 /** Events that are logged. */
-const TOLD = ['joined', 'suspect', 'died', 'revived', 'stopped', 'left', 'draining'] as const
+const LOGGED = ['joined', 'suspect', 'died', 'revived', 'stopped', 'left', 'draining'] as const
 /** Events that are counted. */
-const HEARD = [...TOLD, 'rebalanced', 'error'] as const
+const COUNTED = [...LOGGED, 'rebalanced', 'error'] as const
 
 /** The heartbeat asks whether a node serves, not only whether it lives: 503 takes it out of the ring. */
 const HEARTBEAT_PATH = '/readyz'
@@ -62,7 +62,7 @@ const HEARTBEAT_PATH = '/readyz'
  */
 export class Membership {
   /** Counts of events by type since the node joined. */
-  readonly heard = new Map<ClusterEventType, number>(HEARD.map((type) => [type, 0]))
+  readonly heard = new Map<ClusterEventType, number>(COUNTED.map((type) => [type, 0]))
   readonly #own: EmbeddedRegistry | undefined
   /** Set if it keeps the registry together with others. */
   #keeping: Keeping | undefined
@@ -85,7 +85,7 @@ export class Membership {
     // Validates the options now, before the first attempt.
     else void distantRegistry(options.registry, options.cluster).close()
     this.#cluster = this.#newCluster()
-    this.#cluster.on('error', ({ error }) => this.#hear(error))
+    this.#cluster.on('error', ({ error }) => this.#noteError(error))
   }
 
   /** @throws SKERRY_CLUSTER_JOINING while it has not joined */
@@ -176,7 +176,7 @@ export class Membership {
     try {
       if (this.status().state === 'joined') await this.cluster.stepAside(this.#id)
     } catch (error) {
-      this.#hear(error)
+      this.#noteError(error)
     }
   }
 
@@ -194,24 +194,24 @@ export class Membership {
     const { env } = this.#parts
     this.#attempts++
     try {
-      this.#keeping ??= await this.#keep()
+      this.#keeping ??= await this.#startKeeper()
       if (!this.#isConnected) await this.#cluster.connect()
       this.#isConnected = true
       await this.#join(this.#cluster)
     } catch (error) {
       if (this.#closed) return
-      this.#hear(error)
+      this.#noteError(error)
       const delayMs = Math.min(RETRY_MAX_MS, RETRY_MIN_MS * 2 ** this.#attempts)
       this.#cancelRetry = env.setTimer(delayMs * (0.5 + env.random() / 2), () => {
         this.#attempt = this.#tryToJoin()
       })
       return
     }
-    this.#welcome()
+    this.#onJoined()
   }
 
   /** Begins to keep the registry if this node is one of several that do. */
-  async #keep(): Promise<Keeping | undefined> {
+  async #startKeeper(): Promise<Keeping | undefined> {
     const { registry, cluster: options } = this.#parts.options
     if (typeof registry !== 'string') return undefined
     const keepers = keepersIn(registry)
@@ -222,18 +222,18 @@ export class Membership {
       return hostname === host && Number(at || (protocol === 'https:' ? 443 : 80)) === port
     })
     if (keepers.length === 1 || own === undefined) return undefined
-    const failed = (error: unknown): void => this.#hear(error)
+    const failed = (error: unknown): void => this.#noteError(error)
     return Keeping.start({ ...this.#parts, options, failed }, own, keepers)
   }
 
-  #welcome(): void {
+  #onJoined(): void {
     const { logger } = this.#parts
     const cluster = this.#cluster
     this.#hasJoined = true
     this.#lastError = undefined
     logger.info({ cluster: this.name, id: this.#id }, 'joined the cluster')
-    for (const type of TOLD) cluster.on(type, (event) => this.#tell(event))
-    for (const type of HEARD) {
+    for (const type of LOGGED) cluster.on(type, (event) => this.#tell(event))
+    for (const type of COUNTED) {
       cluster.on(type, () => this.heard.set(type, this.heard.get(type)! + 1))
     }
     this.#joined.resolve(cluster)
@@ -279,7 +279,7 @@ export class Membership {
     })
   }
 
-  #hear(error: unknown): void {
+  #noteError(error: unknown): void {
     const message = messageOf(error)
     if (message !== this.#lastError) this.#parts.logger.warn({ err: error }, 'cluster')
     this.#lastError = message

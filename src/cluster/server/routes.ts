@@ -26,10 +26,10 @@ export function clusterRoutes(membership: Membership, streams: Streams) {
       }
     })
     memberRoutes(app, membership)
-    lookRoutes(app, membership)
+    readRoutes(app, membership)
     keyRoutes(app, membership)
     app.get('/_skerry/cluster/events', async (_request, reply) => {
-      tellEvents(membership, reply, streams)
+      streamEvents(membership, reply, streams)
     })
     registryRoutes(app, membership, streams)
   }
@@ -54,7 +54,7 @@ function memberRoutes(app: FastifyInstance, membership: Membership): void {
   }
 }
 
-function lookRoutes(app: FastifyInstance, membership: Membership): void {
+function readRoutes(app: FastifyInstance, membership: Membership): void {
   app.get('/_skerry/cluster', async () => membership.status())
   app.get('/_skerry/cluster/members', async () => membership.cluster.status().members)
   app.get<{ Querystring: Query }>('/_skerry/cluster/owner', async ({ query }) => {
@@ -88,7 +88,7 @@ function keyRoutes(app: FastifyInstance, membership: Membership): void {
 }
 
 /** Streams all further events as NDJSON. */
-function tellEvents(membership: Membership, reply: FastifyReply, streams: Streams): void {
+function streamEvents(membership: Membership, reply: FastifyReply, streams: Streams): void {
   const events = membership.cluster.events()
   const stream = streams.begin(reply, () => void events.return?.())
   void pump(events, stream, membership.cluster.options.id)

@@ -19,7 +19,7 @@ const RECOVERY_COST = 0.2
 export class Replica {
   readonly #env: Env
   readonly #registry: Registry
-  readonly #deal: SlotAssigner
+  readonly #assigner: SlotAssigner
   readonly #onEvent: (event: ClusterEvent) => void
   readonly #onView: (view: View) => void
   /** Faults of the latest snapshot; each is reported once. */
@@ -36,7 +36,7 @@ export class Replica {
   ) {
     this.#env = env
     this.#registry = registry
-    this.#deal = deal
+    this.#assigner = deal
     this.#onEvent = on.event
     this.#onView = on.view
   }
@@ -79,7 +79,7 @@ export class Replica {
       const view = this.#view
       const wanted = draft(view)
       if (wanted === undefined) return true
-      const plan = await planFor(view, wanted, this.#deal)
+      const plan = await planFor(view, wanted, this.#assigner)
       if (plan.members.length + plan.left.length + plan.moves.length === 0) return true
       const proposal = {
         base: view.version,
@@ -138,7 +138,7 @@ export class Replica {
       const joined = new Set(found.members.map(({ id }) => id))
       const members = [...known.members.values()].filter(({ id }) => !joined.has(id))
       if (members.length === 0) return
-      const { owners } = await planFor(known, { members: found.members }, this.#deal)
+      const { owners } = await planFor(known, { members: found.members }, this.#assigner)
       const moves = movesBetween(found.owners, owners)
       answer = await this.#registry.commit({
         base: found.version,
@@ -156,17 +156,17 @@ export class Replica {
     const same = run === this.#view.run
     const changes = same ? await this.#registry.changesAfter(run, version) : undefined
     if (changes) {
-      for (const change of changes) this.#show(advance(this.#view, change))
+      for (const change of changes) this.#setView(advance(this.#view, change))
       return true
     }
     const snapshot = await this.#registry.read()
     if (snapshot.run !== run) return false
     this.#reportFaults(snapshot.faults)
-    this.#show(viewOf(snapshot))
+    this.#setView(viewOf(snapshot))
     return true
   }
 
-  #show(view: View): void {
+  #setView(view: View): void {
     const before = this.#view
     this.#view = view
     this.#onView(view)

@@ -31,14 +31,14 @@ export class WorkerCheckpoints {
 
   /** @throws SKERRY_REGISTRY_UNAVAILABLE */
   read(key: string): Promise<string | undefined> {
-    return this.#patiently(async (registry) => ({ text: await registry.checkpoint?.(key) })).then(
+    return this.#withRetries(async (registry) => ({ text: await registry.checkpoint?.(key) })).then(
       ({ text }) => text,
     )
   }
 
   /** @throws SKERRY_JOB_MOVED, SKERRY_REGISTRY_UNAVAILABLE */
   async write(key: string, right: Right, text: string): Promise<void> {
-    const answer = await this.#patiently(async (registry) => {
+    const answer = await this.#withRetries(async (registry) => {
       const session = this.#host.session()
       if (session === undefined || !this.#host.mayWrite(right)) return 'moved'
       const saved = await registry.saveCheckpoint?.(session, right, { key, text })
@@ -50,7 +50,7 @@ export class WorkerCheckpoints {
   }
 
   /** Tries until there is an answer, for a lease at most. */
-  async #patiently<T>(step: (registry: Registry) => Promise<T | undefined>): Promise<T> {
+  async #withRetries<T>(step: (registry: Registry) => Promise<T | undefined>): Promise<T> {
     const { env, registry, options } = this.#parts
     if (!registry.checkpoint || !registry.saveCheckpoint) {
       throw skerryError('REGISTRY_UNAVAILABLE', 'it keeps no checkpoints')

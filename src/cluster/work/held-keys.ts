@@ -2,7 +2,7 @@ import { type Env, elapsedMs } from '../../core/env.ts'
 import type { Head, Registry } from '../registry/registry.ts'
 
 /** Timeout of {@link HeldKeys.renew}. */
-const PATIENCE_MS = 500
+const RENEW_TIMEOUT_MS = 500
 
 interface Keys {
   /** Number of the request that read these keys. */
@@ -58,7 +58,7 @@ export class HeldKeys {
   /** Tries {@link read}, and keeps the known keys after a timeout or failure. */
   async renew(slots: readonly number[]): Promise<void> {
     await new Promise<void>((resolve) => {
-      const cancel = this.#env.setTimer(PATIENCE_MS, resolve)
+      const cancel = this.#env.setTimer(RENEW_TIMEOUT_MS, resolve)
       const done = (): void => {
         cancel()
         resolve()

@@ -83,7 +83,7 @@ export class Worker extends EventStream<WorkerEvent> {
   /** Revoked, but not given back yet. */
   readonly #leaving = new Map<number, number>()
   /** Not held, though the registry may think so: revoked just now, or the answer to a claim was lost. */
-  readonly #unsure = new Set<number>()
+  readonly #strays = new Set<number>()
   readonly #workforce: Workforce
   readonly #keys: HeldKeys
   readonly #checkpoints: WorkerCheckpoints
@@ -217,7 +217,7 @@ export class Worker extends EventStream<WorkerEvent> {
       await this.#beat()
       // Not awaited: while others change the cluster too, it may take longer than the lease lasts.
       this.#enlisting ??= this.#enlist().finally(() => (this.#enlisting = undefined))
-      await this.#settle()
+      await this.#reconcile()
     } catch (error) {
       this.#fail(error)
     }
@@ -236,7 +236,7 @@ export class Worker extends EventStream<WorkerEvent> {
       const session = randomId(env)
       await registry.openSession(session, this.id)
       this.#session = session
-      this.#unsure.clear()
+      this.#strays.clear()
       this.#extend(sentAt)
       return
     }
@@ -255,7 +255,7 @@ export class Worker extends EventStream<WorkerEvent> {
   }
 
   /** Claims assigned slots, and hands over all others. */
-  async #settle(): Promise<void> {
+  async #reconcile(): Promise<void> {
     const { replica, options } = this.#parts
     const session = this.#session
     if (session === undefined || this.#stopping) return
@@ -279,12 +279,12 @@ export class Worker extends EventStream<WorkerEvent> {
     })
     for (let at = 0; at < missing.length; at += BATCH) {
       const batch = missing.slice(at, at + BATCH)
-      for (const slot of batch) this.#unsure.add(slot)
+      for (const slot of batch) this.#strays.add(slot)
       const answer = await registry.claim(session, version, batch)
       if (typeof answer !== 'string' && answer.granted.length > 0) {
         await this.#take(session, answer.granted)
       }
-      for (const slot of batch) this.#unsure.delete(slot)
+      for (const slot of batch) this.#strays.delete(slot)
       if (typeof answer === 'string') return
     }
   }
@@ -320,7 +320,7 @@ export class Worker extends EventStream<WorkerEvent> {
     this.#keys.forget(rights.map(({ slot }) => slot))
     for (const { slot } of rights) {
       this.#leaving.delete(slot)
-      if (this.#session === session) this.#unsure.add(slot)
+      if (this.#session === session) this.#strays.add(slot)
     }
   }
 
@@ -331,9 +331,9 @@ export class Worker extends EventStream<WorkerEvent> {
   async #releaseStrays(session: string): Promise<void> {
     const { registry, replica } = this.#parts
     const { owners, version } = replica.view
-    const stray = [...this.#unsure].filter((slot) => owners[slot] !== this.id)
+    const stray = [...this.#strays].filter((slot) => owners[slot] !== this.id)
     if (stray.length === 0 || !(await registry.release(session, version, stray))) return
-    for (const slot of stray) this.#unsure.delete(slot)
+    for (const slot of stray) this.#strays.delete(slot)
     await registry.publish({ type: 'changed' })
   }
 

@@ -45,13 +45,13 @@ export class Consumer {
   readonly #handler: EventHandler
   readonly #options: ConsumeOptions
   readonly #position: string
-  readonly #notes: string
+  readonly #handledPrefix: string
   /** Resolves once the consumer has stopped. */
   readonly ended: Promise<void>
   /** All events below it were handled. */
   #from: string
   #recent = ''
-  #lookBackAt = -Infinity
+  #lateScanAt = -Infinity
   #cancel: CancelTimer = () => {}
   #wake: () => void = () => {}
   #isClosed = false
@@ -66,7 +66,7 @@ export class Consumer {
     this.#handler = handler
     this.#options = options
     this.#position = `at/${segment(name)}`
-    this.#notes = `done/${segment(name)}/`
+    this.#handledPrefix = `done/${segment(name)}/`
     this.#from = host.records.get(this.#position) ?? options.from ?? ''
     this.ended = this.#run()
   }
@@ -85,7 +85,7 @@ export class Consumer {
     while (!this.#isClosed) {
       const beganMs = wallMs(this.#host.env)
       try {
-        if (this.#host.env.monotonicMs() >= this.#lookBackAt) await this.#lookBack()
+        if (this.#host.env.monotonicMs() >= this.#lateScanAt) await this.#scanForLate()
         else await this.#handleAll({ from: this.#recent })
         const recent = keyAt(beganMs - OVERLAP_MS)
         this.#recent = recent > this.#from ? recent : this.#from
@@ -97,13 +97,13 @@ export class Consumer {
   }
 
   /** Handles late events, and drops the records of complete intervals. */
-  async #lookBack(): Promise<void> {
+  async #scanForLate(): Promise<void> {
     const { env } = this.#host
     const upTo = this.#host.closedUpTo()
     const { lateMs = 600_000 } = this.#options
     const isWhole = await this.#handleFromAll()
     const pauseMs = isWhole ? lateMs : Math.min(lateMs, INCOMPLETE_MS)
-    this.#lookBackAt = env.monotonicMs() + pauseMs
+    this.#lateScanAt = env.monotonicMs() + pauseMs
     if (isWhole && upTo > this.#from && !this.#isClosed) await this.#advance(upTo)
   }
 
@@ -126,7 +126,7 @@ export class Consumer {
     for await (const batch of this.#host.scan(range)) {
       for (const event of batch) {
         if (this.#isClosed) return
-        if (records.get(this.#notes + event.key) === undefined) await this.#handle(event)
+        if (records.get(this.#handledPrefix + event.key) === undefined) await this.#handle(event)
       }
     }
   }
@@ -135,7 +135,7 @@ export class Consumer {
     for (let failures = 1; !this.#isClosed; failures++) {
       try {
         await this.#handler({ key, event: JSON.parse(text) as unknown })
-        return await this.#host.records.write([{ key: this.#notes + key, value: '' }])
+        return await this.#host.records.write([{ key: this.#handledPrefix + key, value: '' }])
       } catch (error) {
         this.#host.failed(error)
         await this.#pause(backoffMs(failures, this.#host.env.random()))
@@ -147,7 +147,7 @@ export class Consumer {
     const { records } = this.#host
     await records.write([{ key: this.#position, value: from }])
     this.#from = from
-    const range = { ...under(this.#notes), below: this.#notes + from, limit: BATCH }
+    const range = { ...under(this.#handledPrefix), below: this.#handledPrefix + from, limit: BATCH }
     for (;;) {
       const old = await records.range(range)
       if (old.length === 0) return

@@ -70,7 +70,7 @@ export class AntiEntropy {
     this.#handoff = new Handoff({
       ...{ env, hintWindowMs, hintsPerSecond, hints: this.hints },
       deliver: (target, { key, text }) => host.deliver(target, key, text),
-      delivered: (target, keys) => this.#gained(target, keys),
+      delivered: (target, keys) => this.#noteDelivered(target, keys),
       expired: (target, hint) => this.#abandon(target, hint, TOO_LONG_AWAY),
       refused: (target, hint) => this.#abandon(target, hint, 'holds another event'),
       dropped: (target, { key }) => this.hints.remove(target, [key]),
@@ -80,8 +80,8 @@ export class AntiEntropy {
 
   async open(): Promise<void> {
     await Promise.all([this.hints.open(), this.underReplicated.open()])
-    this.#arm()
-    this.#armSweep()
+    this.#scheduleRetry()
+    this.#scheduleSweep()
   }
 
   /** Cancels scheduled retries and sweeps. */
@@ -115,7 +115,7 @@ export class AntiEntropy {
       else if (!(await this.hints.add(target, key, text))) {
         await this.list(key, [], `no room for a hint to ${target}`, text)
       }
-      this.#arm()
+      this.#scheduleRetry()
     })
   }
 
@@ -147,7 +147,7 @@ export class AntiEntropy {
       ...(keepText ? { text: known?.text ?? text } : {}),
     })
     if (!known) this.#host.listed(event)
-    this.#arm()
+    this.#scheduleRetry()
   }
 
   /** Events with lower keys were dropped because of their age: they lack nothing any more. */
@@ -229,7 +229,7 @@ export class AntiEntropy {
     }
   }
 
-  async #gained(target: string, keys: readonly string[]): Promise<void> {
+  async #noteDelivered(target: string, keys: readonly string[]): Promise<void> {
     for (const key of keys) if (this.underReplicated.has(key)) await this.list(key, [target], '')
   }
 
@@ -242,7 +242,7 @@ export class AntiEntropy {
   }
 
   /** Schedules the next retry if anything is open. Pauses grow while nothing succeeds. */
-  #arm(): void {
+  #scheduleRetry(): void {
     const isIdle = this.hints.total === 0 && this.underReplicated.size === 0
     if (this.#cancelRetry || this.#isClosed || isIdle) return
     const { env, retryIntervalMs } = this.#host.options
@@ -253,7 +253,7 @@ export class AntiEntropy {
           this.#cancelRetry = undefined
           const better = this.hints.total + this.underReplicated.size < before
           this.#retryFactor = better ? 1 : Math.min(this.#retryFactor * 2, MAX_RETRY_FACTOR)
-          this.#arm()
+          this.#scheduleRetry()
         })
       })
     })
@@ -309,12 +309,12 @@ export class AntiEntropy {
     }
   }
 
-  #armSweep(): void {
+  #scheduleSweep(): void {
     const { env, sweepIntervalMs } = this.#host.options
     if (sweepIntervalMs === 0 || this.#isClosed) return
     this.#cancelSweep = env.setTimer(sweepIntervalMs, () => {
       // Not shared, so that it also finds events that their holder failed to repair.
-      this.later(() => this.repair({}, false).finally(() => this.#armSweep()))
+      this.later(() => this.repair({}, false).finally(() => this.#scheduleSweep()))
     })
   }
 }

@@ -52,7 +52,7 @@ export class Retention {
   /** Intervals below it have passed `beforeDrop`. */
   #released = ''
   /** The highest log start reported by a peer. */
-  #told = ''
+  #peerStart = ''
   #waitingFor: readonly string[] = []
   #isRunning = false
   #isWanted = false
@@ -67,7 +67,7 @@ export class Retention {
   /** Events with lower keys were dropped here or on another node. */
   get start(): string {
     const { start } = this.#host.store
-    return this.#told > start ? this.#told : start
+    return this.#peerStart > start ? this.#peerStart : start
   }
 
   get status(): RetentionStatus {
@@ -104,7 +104,7 @@ export class Retention {
     const trusted = this.#trusted.update(due)
     const extents = await this.#ask()
     // Follows a drop that all nodes had agreed on, as soon as this node's clock confirms it.
-    await this.#dropBefore(least(due, this.#told))
+    await this.#dropBefore(least(due, this.#peerStart))
     await this.#release(trusted)
     const droppable = least(trusted, this.#released)
     store.agreeToDrop(droppable)
@@ -124,7 +124,7 @@ export class Retention {
       answers.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : [])),
     )
     for (const extent of extents.values()) {
-      if (extent && extent.start > this.#told) this.#told = extent.start
+      if (extent && extent.start > this.#peerStart) this.#peerStart = extent.start
     }
     return extents
   }

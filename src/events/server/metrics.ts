@@ -4,9 +4,13 @@ import type { Coordinator } from '../../events/coordinator.ts'
 import type { CoordinatorStatus } from '../../events/status.ts'
 
 /** A number in the status of a coordinator, with its name and what it counts. */
-type Told = readonly [name: string, help: string, read: (status: CoordinatorStatus) => number]
+type StatusMetric = readonly [
+  name: string,
+  help: string,
+  read: (status: CoordinatorStatus) => number,
+]
 
-const GAUGES: readonly Told[] = [
+const GAUGES: readonly StatusMetric[] = [
   ['in_flight', 'Puts whose replicas have not all answered yet.', ({ inFlight }) => inFlight],
   ['hints', 'Copies kept for nodes that missed them.', ({ hints }) => hints],
   [
@@ -21,7 +25,7 @@ const GAUGES: readonly Told[] = [
   ],
 ]
 
-const COUNTERS: readonly Told[] = [
+const COUNTERS: readonly StatusMetric[] = [
   ['handed_off', 'Kept copies that were handed over.', ({ handedOff }) => handedOff],
   ['sweeps', 'Sweeps of repair that came to their end.', ({ repair }) => repair.sweeps],
   ['repaired', 'Copies that sweeps made.', ({ repair }) => repair.copied],

@@ -19,7 +19,7 @@ import type { Point } from './head.ts'
 import type { RedisHealth } from './health.ts'
 import { isRefusal, type Keyspace } from './keyspace.ts'
 import { Loader } from './loader.ts'
-import type { Reached } from './follower.ts'
+import type { CommitNotice } from './follower.ts'
 import { readOutcome } from './outcome.ts'
 import { packSteps, stepsOf } from './steps.ts'
 
@@ -50,7 +50,7 @@ export interface CommitHost {
   remainsTurned(): Promise<void>
   /** The context of a group, without records and clock. */
   context(): Omit<GroupContext, 'held' | 'clock'>
-  committed(group: Group, reached: Reached, remains: number): void
+  committed(group: Group, reached: CommitNotice, remains: number): void
   /** The store's epoch is not the one that this server knows, or Redis has lost something. */
   turned(): Promise<void>
 }
@@ -167,7 +167,7 @@ export class Committer {
       } else if (outcome.kind === 'fenced') {
         rest = refuse(rest, ({ work }) => work.fenced === true)
       } else {
-        rest = await this.#turn(rest, outcome.kind)
+        rest = await this.#reload(rest, outcome.kind)
       }
     }
   }
@@ -261,7 +261,7 @@ export class Committer {
   }
 
   /** Reloads the epoch or the GC horizons, and returns the requests to retry. */
-  async #turn(
+  async #reload(
     requests: readonly Request[],
     what: 'turned' | 'remains',
   ): Promise<readonly Request[]> {

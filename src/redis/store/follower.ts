@@ -16,7 +16,7 @@ const GAP_MS = 50
 const MAX_WAITING = 1000
 
 /** A commit as published by the script. */
-export interface Reached {
+export interface CommitNotice {
   readonly from: Point
   readonly to: Point
   /** Undefined if the message could not carry them. */
@@ -40,7 +40,7 @@ export interface FollowerHost {
   /** Steps were missed, up to the point that is now reached. */
   missed(): void
   /** Takes the notice of an own commit, which may come before its answer or without one. */
-  heardOwn(commit: number, reached: Omit<Reached, 'steps'>): void
+  heardOwn(commit: number, reached: Omit<CommitNotice, 'steps'>): void
   /** The epoch or the lease has changed. */
   turned(what: 'epoch' | 'lease'): void
   /** Takes a message for the relay. */
@@ -58,7 +58,7 @@ export class Follower {
   readonly #host: FollowerHost
   readonly #subscriber: Client
   readonly #timeoutMs: number
-  readonly #waiting = new Map<string, Reached>()
+  readonly #waiting = new Map<string, CommitNotice>()
   readonly #feed: Feed
   #at: Point = { seq: 0, released: 0 }
   #reading: Promise<void> | undefined
@@ -72,7 +72,9 @@ export class Follower {
     this.#feed = new Feed(host.env, 0)
     this.#timeoutMs = options.timeoutMs
     this.#subscriber = newClient(options.connection)
-    this.#subscriber.on('messageBuffer', (_channel: Buffer, message: Buffer) => this.#hear(message))
+    this.#subscriber.on('messageBuffer', (_channel: Buffer, message: Buffer) =>
+      this.#receive(message),
+    )
   }
 
   /** Starts following after this point. */
@@ -106,12 +108,12 @@ export class Follower {
   }
 
   /** Publishes a commit once all earlier ones are published. */
-  take(reached: Reached): void {
+  take(reached: CommitNotice): void {
     const { from, to } = reached
     // A commit of nothing but bookkeeping has no place in the order.
     if (isSame(from, to) || isWithin(to, this.#at)) return reached.afterwards?.()
     if (!isSame(from, this.#at) || this.#reading !== undefined) {
-      this.#await(reached)
+      this.#buffer(reached)
       this.#gap ??= setTimeout(() => this.#lookForGap(), GAP_MS).unref()
       return
     }
@@ -122,7 +124,7 @@ export class Follower {
   /** Reads unpublished changes from the feed. */
   catchUp(): Promise<void> {
     this.#readAgain = true
-    this.#reading ??= this.#readOn().finally(() => {
+    this.#reading ??= this.#readFeed().finally(() => {
       this.#reading = undefined
       this.#takeWaiting()
     })
@@ -157,7 +159,7 @@ export class Follower {
     this.#feed.restart(at.seq)
   }
 
-  #hear(message: Buffer): void {
+  #receive(message: Buffer): void {
     const end = message.indexOf('\n')
     const line = message.toString('latin1', 0, end)
     if (line === RELAYED) {
@@ -186,7 +188,7 @@ export class Follower {
     }
   }
 
-  #await(reached: Reached): void {
+  #buffer(reached: CommitNotice): void {
     const key = keyOf(reached.from)
     if (!this.#waiting.has(key)) this.#waiting.set(key, reached)
     if (this.#waiting.size <= MAX_WAITING) return
@@ -219,7 +221,7 @@ export class Follower {
     })
   }
 
-  #publish({ to, steps, afterwards }: Reached): void {
+  #publish({ to, steps, afterwards }: CommitNotice): void {
     if (steps === undefined) return this.catchUpSoon()
     this.#at = to
     for (const step of steps) this.#host.seen(step)
@@ -232,7 +234,7 @@ export class Follower {
     if (changes.length > 0) this.#feed.publish({ changes, seq: to.seq })
   }
 
-  async #readOn(): Promise<void> {
+  async #readFeed(): Promise<void> {
     while (this.#readAgain) {
       this.#readAgain = false
       const from = this.#at
@@ -253,7 +255,7 @@ export class Follower {
           for (const held of await this.#released(from)) records.set(held.entry.path, held)
         }
         if (!this.#closed && this.#at === from && !isSame(from, to)) {
-          this.#tell([...records.values()], to)
+          this.#publishRead([...records.values()], to)
         }
         break
       }
@@ -268,7 +270,7 @@ export class Follower {
   }
 
   /** Publishes records that were read from the feed. */
-  #tell(records: readonly Held[], to: Point): void {
+  #publishRead(records: readonly Held[], to: Point): void {
     const changes = records.map((held) => this.#changeTo(held))
     this.#restart(to)
     this.#host.missed()

@@ -8,7 +8,7 @@ import { PeerLedger } from '../../store/epochs/peer-ledger.ts'
 import { Committer } from './committer.ts'
 import { RedisDigests } from './digests.ts'
 import { checkDurability } from './durability.ts'
-import { Follower, type Reached } from './follower.ts'
+import { Follower, type CommitNotice } from './follower.ts'
 import type { Head } from './head.ts'
 import { RedisHealth } from './health.ts'
 import { History } from './history.ts'
@@ -43,14 +43,14 @@ export class NodeServer {
   readonly relay: RedisRelay
   readonly #env: Env
   readonly #options: ResolvedRedisOptions
-  readonly #leaders = new Set<(leads: boolean) => void>()
+  readonly #leadListeners = new Set<(leads: boolean) => void>()
   readonly remains: Remains
   #ledger: PeerLedger
   #deferred: DeferredVersions
   #durable: boolean
   #available = true
   /** The sequence number at the last beat. A follower still below it has missed a message. */
-  #expected = 0
+  #seqAtLastBeat = 0
   /** Entries that Redis has lost, to be written again. */
   #lost: readonly Entry[] = []
   /** True while listeners may hold entries that Redis has lost. */
@@ -104,9 +104,9 @@ export class NodeServer {
 
   /** See `Store.lead`. */
   lead(listener: (leads: boolean) => void): () => void {
-    this.#leaders.add(listener)
+    this.#leadListeners.add(listener)
     listener(this.lease.holds)
-    return () => this.#leaders.delete(listener)
+    return () => this.#leadListeners.delete(listener)
   }
 
   async begin(head: Head): Promise<void> {
@@ -172,7 +172,7 @@ export class NodeServer {
     }
   }
 
-  #committed(group: Group, reached: Reached, remains: number): void {
+  #committed(group: Group, reached: CommitNotice, remains: number): void {
     const afterwards = (): void => {
       this.remains.apply(group, remains)
       group.finish()
@@ -187,7 +187,7 @@ export class NodeServer {
       server: this.id,
       epoch: () => this.history.epoch,
       known: (path) => this.committer.known(path),
-      seen: (step) => this.#seen(step),
+      seen: (step) => this.#applyStep(step),
       reached: (point) => this.digests.reached(point),
       missed: () => {
         this.digests.reset()
@@ -205,7 +205,7 @@ export class NodeServer {
     }
   }
 
-  #seen(step: Step): void {
+  #applyStep(step: Step): void {
     if (step.collected) {
       this.committer.collected(step.change.entry.path, step.change.seq)
     } else {
@@ -264,8 +264,8 @@ export class NodeServer {
     this.#lost = [...this.#lost, ...lost]
     if (own || !this.lease.holds) return
     // Links that were greeted with the old epoch start over.
-    this.#tellLeaders(false)
-    this.#tellLeaders(true)
+    this.#announceLead(false)
+    this.#announceLead(true)
   }
 
   /** Merges the lost entries back; newer versions in Redis win. */
@@ -283,21 +283,21 @@ export class NodeServer {
     return {
       server: this.id,
       newRun: () => randomId(this.#env),
-      beaten: (head) => this.#beaten(head),
-      won: (run) => this.#won(run),
-      ready: () => this.#tellLeaders(true),
+      beaten: (head) => this.#onBeat(head),
+      won: (run) => this.#onLeaseWon(run),
+      ready: () => this.#announceLead(true),
       lost: () => {
         this.#deferred.close()
-        this.#tellLeaders(false)
+        this.#announceLead(false)
       },
       failed: () => (this.#available = false),
     }
   }
 
-  async #beaten(head: Head | undefined): Promise<void> {
+  async #onBeat(head: Head | undefined): Promise<void> {
     if (!this.history.fits(head)) await this.history.turn()
-    else if (this.follower.seq < this.#expected) await this.follower.catchUp()
-    if (head !== undefined) this.#expected = head.seq
+    else if (this.follower.seq < this.#seqAtLastBeat) await this.follower.catchUp()
+    if (head !== undefined) this.#seqAtLastBeat = head.seq
     if (head !== undefined && head.remains !== this.remains.version) await this.remains.load()
     if (head?.memory) this.health.noteMemory(head.memory)
     await this.#restore()
@@ -310,7 +310,7 @@ export class NodeServer {
     this.#available = true
   }
 
-  async #won(run: string): Promise<void> {
+  async #onLeaseWon(run: string): Promise<void> {
     const head = await this.keyspace.head()
     if (head === undefined || !this.history.fits(head)) await this.history.turn()
     else this.history.began(run, head)
@@ -323,7 +323,7 @@ export class NodeServer {
     await this.#deferred.trim()
   }
 
-  #tellLeaders(leads: boolean): void {
-    for (const listener of [...this.#leaders]) listener(leads)
+  #announceLead(leads: boolean): void {
+    for (const listener of [...this.#leadListeners]) listener(leads)
   }
 }
