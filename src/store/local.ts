@@ -376,7 +376,7 @@ export class LocalStore implements port.Store {
     this.#digests.clear()
     if (loss !== undefined) this.#records.forget()
     await this.#queue.submit((group) => this.#renew(group, loss === undefined ? renewed : rewound))
-    this.#feed.publish({ changes: [], seq: this.#seq })
+    this.#feed.publish({ changes: [], seq: this.#seq, ...(loss && { rewound: true }) })
   }
 
   #renew(group: Group, begin: typeof renewed): void {

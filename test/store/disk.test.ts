@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { Trouble, TroubleListener } from '../../src/store/engine.ts'
+import type { LossListener, Trouble, TroubleListener } from '../../src/store/engine.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
@@ -15,5 +15,19 @@ test('a disk that stays full is told once, however often that is found', async (
   const full = { kind: 'full', why: 'no room is left on it' } as const
   for (const trouble of [full, { ...full }, undefined, full]) tell(trouble)
   expect(told).toEqual([full, undefined, full])
+  await store.close()
+})
+
+test('listeners learn that their copies are void when a running store loses data', async () => {
+  let report: LossListener = () => undefined
+  const engine = Object.assign(new MemoryEngine(), {
+    watchLoss: (listener: LossListener) => void (report = listener),
+  })
+  const env = new VirtualEnv()
+  const store = await LocalStore.open(engine, env)
+  const commit = new Promise((resolve) => store.watch(resolve))
+  report({ why: 'a page is unreadable', isOfAnyAge: true, settle: () => Promise.resolve() })
+  env.advance(1000)
+  expect(await commit).toMatchObject({ rewound: true })
   await store.close()
 })

@@ -1,7 +1,7 @@
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import { messageOf, skerryErrorFrom } from '../../core/errors.ts'
-import { connect, type Row } from './driver.ts'
+import { Connection, openDatabase, type Row } from './driver.ts'
 import { DATABASE } from './schema.ts'
 
 const QUOTES_AND_COMMENTS = /'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|--.*|\/\*[^]*?\*\//g
@@ -34,7 +34,8 @@ function open(data: string) {
   let file = data
   try {
     if (statSync(data).isDirectory()) file = join(data, DATABASE)
-    return connect(file, true)
+    // `VACUUM INTO` and `sqlite_schema` mean the main database, so the file is not attached.
+    return new Connection(openDatabase(file, true), 'PRAGMA busy_timeout = 5000; PRAGMA schema_version')
   } catch (error) {
     const why = `${messageOf(error)}; name the data directory of a node that this release has run on`
     throw skerryErrorFrom(error, 'FILE_FAILED', file, why)
