@@ -1,4 +1,4 @@
-/** Which tombstones may go. */
+/** The conditions under which tombstones are collected. */
 export interface CollectionRule {
   /** A tombstone goes once each of these that shares its path has acknowledged it in its epoch. */
   readonly waitFor: readonly {
@@ -6,25 +6,19 @@ export interface CollectionRule {
     readonly epoch: string
     /** The key paths that both share. */
     readonly keys: readonly string[]
-    /** False of a path that the peer does not take: then it can't have acknowledged anything there. Left out: it takes all. */
+    /** False for paths that the peer can't take, and so never acknowledged. Default: it takes all. */
     readonly takes?: ((path: string) => boolean) | undefined
   }[]
   /** A tombstone stamped at or below goes whoever of these has acknowledged it. */
   readonly expired: bigint
-  /**
-   * True of a change that a peer, linked at this moment, may have yet to get: nothing else would tell it of that any
-   * more, so it stays, expired or not. Left out: there is none.
-   */
+  /** True if a linked peer still waits for the change. Its tombstone stays, even if expired. */
   readonly isOwed?: (path: string, seq: number) => boolean
-  /** True of a path that another node is to learn of: a delete made here stays until one has it, expired or not. */
+  /** True if another node has to learn of deletes at the path. A local tombstone stays until one has it. */
   readonly isAwaited?: (path: string) => boolean
-  /**
-   * True of a delete that a peer will never get, while it goes on to send what was deleted: without the tombstone that
-   * would come back, so it stays, expired or not. Left out: there is none.
-   */
+  /** True if a peer never gets the delete but keeps sending the entry. Its tombstone stays, even if expired. */
   readonly stays?: (path: string) => Promise<boolean>
   /** The key paths whose horizons are kept, besides those that have one already. */
   readonly keys: readonly string[]
-  /** False if no other node can hold what was deleted: then no stamp is noted. */
+  /** False if no other node can have the deleted entries: then horizons keep no stamp. */
   readonly linked: boolean
 }

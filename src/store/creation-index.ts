@@ -1,11 +1,11 @@
 import type { Entry } from '../core/entry.ts'
 
-/** Which stretch of a glob to read, and in which direction. */
+/** A range of creation times, and the direction to read it in. */
 export interface CreationRange {
   /** Only entries created at or after this, and at or before `to`. */
   readonly from?: bigint | undefined
   readonly to?: bigint | undefined
-  /** True begins with what was created last. */
+  /** True begins with the newest entry. */
   readonly reverse?: boolean
   /** Number of entries that the reader will probably take. */
   readonly expected?: number

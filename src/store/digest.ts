@@ -14,7 +14,7 @@ export function pathHash(path: string, hash: Hash): string {
   return hash(path).slice(0, 16)
 }
 
-/** What a digest is asked about: everything, or only what is not deleted. */
+/** The scope of a digest: with or without tombstones. */
 export type DigestScope = 'all' | 'live'
 
 /**
@@ -46,7 +46,7 @@ export class Digest {
     this.#change(entry, pathHash(entry.path, this.#hash), -1)
   }
 
-  /** How many entries stand below the node. */
+  /** The number of entries below the node. */
   count(level: number, index: number, scope: DigestScope = 'all'): number {
     return this.#of(scope).counts[firstNode(level) + index]!
   }

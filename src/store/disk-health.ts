@@ -10,7 +10,7 @@ export interface DamageHealth {
   list(limit: number): readonly string[]
   /** Paths of all damaged entries. */
   paths(): readonly string[]
-  /** Has `listener` called whenever there is news, and now if there is anything to tell. */
+  /** Calls `listener` at each new damage or loss, and at once if there is any. */
   watch(listener: () => void): void
 }
 
@@ -31,9 +31,9 @@ export interface DiskHealth {
   readonly space?: Space | undefined
   /** The reason why it takes no writes, if there is one; the store recovers by itself. */
   readonly trouble: Trouble | undefined
-  /** For the moment in which it is opened anew, and only `read` of the store waits: resolves at its end. */
+  /** Set while the database is reopened; resolves at the end. */
   readonly reopening: Promise<void> | undefined
   readonly damage: DamageHealth
-  /** Has `listener` told of each change of `trouble`. */
+  /** Calls `listener` at each change of `trouble`. */
   watch(listener: TroubleListener): void
 }

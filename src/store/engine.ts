@@ -17,7 +17,7 @@ export interface EngineRange {
   readonly reverse?: boolean
   /** True lets an engine leave the values empty. */
   readonly keysOnly?: boolean
-  /** Is told of records in that range that are left out because they are damaged. */
+  /** Gets the key of each damaged record that the scan skips. */
   readonly damaged?: DamageListener | undefined
 }
 
@@ -28,10 +28,10 @@ export interface Trouble {
   readonly why: string
 }
 
-/** Is told what keeps an engine from taking writes, or undefined once nothing does. */
+/** Gets the engine's trouble, or undefined once it is over. */
 export type TroubleListener = (trouble: Trouble | undefined) => void
 
-/** Is told the key of a record whose checksum does not hold. */
+/** Gets the key of a record with a wrong checksum. */
 export type DamageListener = (key: string) => void
 
 /** Acknowledged writes that were missing when an engine was opened. */
@@ -44,17 +44,15 @@ export interface Loss {
   settle(): Promise<void>
 }
 
-/** Is told of acknowledged writes that are missing. */
 export type LossListener = (loss: Loss) => void
 
 /**
- * The port to an ordered key-value engine: what a store needs of a disk.
+ * The port to an ordered key-value engine.
  *
- * Keys are ASCII text in code-unit order. Readers see what the last *completed* write left, never one that
- * is still on its way to the disk. The store has at most one write under way at a time.
+ * Keys are ASCII text in code-unit order. Readers see only completed writes. A store runs one write at a time.
  */
 export interface Engine {
-  /** False if what it holds goes with the process. */
+  /** False if the data ends with the process. */
   readonly durable: boolean
   get(key: string): Uint8Array | undefined
   /** The range in chunks, as it was at the moment of the call, whatever is written meanwhile. */
@@ -67,24 +65,21 @@ export interface Engine {
   write(ops: readonly EngineOp[], shown?: () => void): Promise<void>
   /** Gives back the room of keys in that range that were deleted. Left out where that happens at once. */
   compact?(range: Pick<EngineRange, 'from' | 'to'>): Promise<void>
-  /**
-   * Has `listener` told, before the reader gets its answer, of each record that is damaged: readers get the others only.
-   * Left out by an engine whose records don't lie on a disk.
-   */
+  /** Calls `listener` for each damaged record, before the reader gets the others. Engines without a disk leave it out. */
   watchDamage?(listener: DamageListener): void
-  /** Has `listener` told of writes that were missing when it was opened: at once, and if it is opened anew. */
+  /** Calls `listener` with a loss found at the start, and after each reopening. */
   watchLoss?(listener: LossListener): void
   /** The reason why it takes no writes, if there is one. */
   readonly trouble?: Trouble | undefined
-  /** Has `listener` told of each change of {@link Engine.trouble}. */
+  /** Calls `listener` at each change of {@link Engine.trouble}. */
   watchTrouble?(listener: TroubleListener): void
-  /** For the moment in which it is opened anew, and can't be read: resolves at its end. */
+  /** Set while the engine is reopened and can't be read; resolves at the end. */
   readonly reopening?: Promise<void> | undefined
   /** Ends it; calling it twice does nothing more. */
   close(): Promise<void>
 }
 
-/** How many items a scan hands over at once. */
+/** The most items in a chunk. */
 export const SCAN_CHUNK = 1000
 
 /** All items of a short scan or walk. */

@@ -7,12 +7,12 @@ import type { DiskHealth } from './disk-health.ts'
 import type { RangeDelete } from './range-delete.ts'
 
 /**
- * Decides, on what readers see at the path, what to write: JSON text, null to delete, undefined to leave it.
+ * Decides from the visible entry: JSON text to write, null to delete, undefined to change nothing.
  * @param isDamaged true if something is there that the disk has damaged, so that nobody can see it
  */
 export type Decide = (held: Entry | undefined, isDamaged?: boolean) => string | null | undefined
 
-/** Somebody with rights of their own. */
+/** A principal with its rights. */
 export interface Writer {
   readonly name?: string
   /** True if a token proves the name. */
@@ -32,20 +32,19 @@ export function authorName(writer: Writer | undefined): string | undefined {
 
 /** A local write; the store stamps it. */
 export interface Write {
-  /** The writer, by whose rights those who watch judge it. Default: this process. */
+  /** The principal whose rights listeners check. Default: this process. */
   readonly by?: Writer | undefined
-  /** Where to write; or a function that mints a fresh path from the stamp, called again if it is taken. */
+  /** The path, or a function that mints one from the stamp and is called again if the path is taken. */
   readonly path: string | ((stamp: bigint) => string)
   readonly decide: Decide
   /** Names the members that the write is about, so that it merges with changes of others. Default: it replaces all. */
   readonly edit?: ((seen: Entry) => Edit | undefined) | undefined
   /**
-   * A delete that a rule infers, not a person: its tombstone takes stamp and origin of the version it removes, so
-   * that every node mints the identical one, and any newer write beats it. Such a write only deletes; what lies
-   * under a deferred version stays until that one is resolved.
+   * Marks a delete by a rule. Its tombstone takes the stamp and origin of the removed version, so all nodes make the same
+   * one and any newer write beats it. It skips a path with a deferred version.
    */
   readonly inferred?: true
-  /** The same data a nanosecond later, so that others take it over what they have: no version of its own in history. */
+  /** Writes the same data under a new stamp, so that peers prefer it. History gets no new version. */
   readonly restated?: true
 }
 
@@ -66,7 +65,7 @@ export interface Delivery extends Pick<Write, 'edit'> {
   readonly path: string
   readonly stamp: bigint
   readonly decide: Decide
-  /** What to keep of it, where a history is kept and it comes too late, as `decide` says it. Default: nothing. */
+  /** Decides the version for the history if the write comes too late. Default: none. */
   readonly lost?: Decide
   /** For an addition: the client's earlier ones. */
   readonly receipts?: Receipts | undefined
@@ -93,7 +92,7 @@ export interface Delivered {
   readonly outcome: 'written' | 'overruled' | 'known' | 'left' | 'ahead' | 'passed'
 }
 
-/** One change of the feed: the newest version of a path, and what readers saw before and see now. */
+/** A change of the feed: the newest version of a path, with the visible entries before and after. */
 export interface Change {
   readonly seq: number
   readonly entry: Entry
@@ -146,7 +145,7 @@ export interface EntryStore {
   readonly durable: boolean
   /** True if writes take effect in the order in which they were asked for, though none is over yet. */
   readonly keepsOrder?: boolean
-  /** False while what keeps the entries can't be reached. A store in the process has no such thing. */
+  /** False while the store's backend is out of reach. */
   readonly available?: boolean
   /** Health of its disk; left out by a store that can't tell. */
   readonly disk?: DiskHealth
@@ -154,7 +153,7 @@ export interface EntryStore {
   readonly creations?: CreationIndex
   /** The entry that readers see at the path. */
   read(path: string): Promise<Entry | undefined>
-  /** The same at once; only stores have it that need not wait to read, unless the disk is being reopened. */
+  /** Reads without waiting. Only local stores have it, and it fails while the disk is reopened. */
   readNow?(path: string): Entry | undefined
   /** The entries that readers see under the path, glob or `**`, in no particular order. */
   list(pattern: string): Promise<Listing>
@@ -170,17 +169,17 @@ export interface EntryStore {
    * @throws whatever `decide` throws; then nothing was written
    */
   write(writes: readonly Write[]): Promise<Written[]>
-  /** Deletes what a glob matches in one atomic step of any size; resolves to how many. What `allow` throws keeps all. */
+  /** Deletes all matches of a glob atomically, and resolves to their number. If `allow` throws, nothing is deleted. */
   deleteAll?(glob: string, allow: (path: string) => void, by?: Writer): Promise<number>
   /**
-   * Writes what a client stamped, under its own origin, as the newest version of each path or not at all. A client
-   * delivers in the order of its stamps; what it delivers again is `known`, and changes nothing.
+   * Applies a client's writes under its own stamps and origin; each counts only if it is the newest version. Clients
+   * deliver in the order of their stamps. A repeated write is `known` and changes nothing.
    */
   deliver(origin: string, deliveries: readonly Delivery[]): Promise<Delivered[]>
   /** Calls the listener with each commit, in order. Returns how to stop it. */
   watch(listener: (commit: Commit) => void): () => void
   /** The changes after `seq`, oldest first, a page of them. The older ones of a path may be missing. */
   changesAfter(seq: number, limit: number): Promise<FeedPage>
-  /** Wall time in nanoseconds, corrected by what is known of other nodes' clocks. */
+  /** Wall time in nanoseconds, corrected by the clocks of other nodes. */
   time(): bigint
 }

@@ -3,18 +3,15 @@ import type { Entry } from '../core/entry.ts'
 /** A version that is not the newest one of its path any more, or never was. */
 export interface KeptVersion {
   readonly entry: Entry
-  /**
-   * `superseded`: it was what the path held here, until a later one came. `overruled`: it lost against one whose writer
-   * did not know it, as far as this node can tell; it may never have been held here.
-   */
+  /** `superseded`: a later version replaced it here. `overruled`: it lost to a concurrent version, maybe on arrival. */
   readonly kind: 'superseded' | 'overruled'
-  /** When it was kept: nanoseconds of this node's wall time. */
+  /** The time at which it entered the history, in nanoseconds of this node's clock. */
   readonly keptAt: bigint
-  /** Counts what was kept of the path. */
+  /** The position in the path's history. */
   readonly place: number
 }
 
-/** Which stretch of a history to read. */
+/** The bounds of a page of history. */
 export interface HistoryRange {
   /** The most versions. */
   readonly limit: number
@@ -28,7 +25,7 @@ export interface HistoryPage {
   readonly current: Entry | undefined
   /** The last one that was kept comes first. */
   readonly versions: readonly KeptVersion[]
-  /** Where the next page begins; left out if there is none. */
+  /** The start of the next page, if there is one. */
   readonly next?: number
 }
 
@@ -46,6 +43,6 @@ export interface HistoryStore {
   history?(path: string, range: HistoryRange): Promise<HistoryPage>
   /** All deletions that the store remembers, in no particular order. */
   deletions?(): AsyncIterable<readonly Deletion[]>
-  /** Lets go of what is kept of the path, or of all that the glob matches; resolves to how many paths that were. */
+  /** Clears the history of a path or glob; resolves to the number of paths. */
   clearHistory?(pattern: string): Promise<number>
 }

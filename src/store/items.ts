@@ -3,8 +3,7 @@ import { heldKey, packHeld, pathOfHeldKey, unpackHeld } from './layout.ts'
 import type { StoreStep } from './store-engine.ts'
 import type { Held } from './held.ts'
 
-// Backups, and data directories of earlier releases, have everything as pairs of keys and values: what a path holds
-// lies under `heldKey`. Earlier releases kept their indexes the same way. An engine has its own, so these are left out.
+// Backups and earlier releases keep everything as keys and values, with entries under `heldKey`.
 
 /** Keys of indexes: changelog, path hashes, creation, deferred versions, tombstones, and notes about some of these. */
 const INDEX = /^([shiat]|mchangelog$|mcreations$)/
@@ -13,7 +12,6 @@ export function isIndex(key: string): boolean {
   return INDEX.test(key)
 }
 
-/** What a path holds, as a pair. */
 export function itemOf(held: Held): EngineItem {
   return [heldKey(held.entry.path), packHeld(held)]
 }

@@ -14,7 +14,7 @@ import type { CreationRange } from './creation-index.ts'
 import type { EngineRange } from './engine.ts'
 import type { Held, Replaced } from './held.ts'
 
-// How the records of a store lie in its engine, beside what paths hold. One letter tells the kind of key:
+// The keys of a store's records. The first letter tells the kind:
 //
 //   o <stamp> <path>          deferred versions that a later write overruled
 //   c <peer> <key>            checkpoints: how far a peer's feed is merged here
@@ -27,8 +27,7 @@ import type { Held, Replaced } from './held.ts'
 //   u, v, y                   history, which `archive/record.ts` lays out
 //   m…                        format, identity and clock
 //
-// Keys are ASCII; `escapePath` writes the other characters of paths. Where everything has to be a pair of key and value,
-// as in a backup, what a path holds lies at `e <depth> <path>`; see `items.ts`.
+// Keys are ASCII; `escapePath` encodes other characters. Backups keep entries at `e <depth> <path>`.
 
 /** The version of this layout. A store of a higher one is refused. Data on LevelDB had the versions 1 to 3. */
 export const FORMAT = 4
@@ -131,7 +130,7 @@ export function nameInKey(key: string): string {
   return unescapePath(key.slice(1))
 }
 
-/** Splits what follows the letter in a checkpoint's or acknowledgement's key. */
+/** Splits the key of a checkpoint or acknowledgement. */
 export function peerAndKey(key: string): [peer: string, key: string] {
   const space = key.indexOf(' ')
   return [key.slice(1, space), unescapePath(key.slice(space + 1))]

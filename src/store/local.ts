@@ -84,7 +84,7 @@ export class LocalStore implements port.Store {
       const opened = await openStore(engine, env, options)
       const store = new LocalStore(engine, env, options, opened)
       await store.#ranges.load()
-      // Numbers may be given out again, which nobody can tell from those of before.
+      // Sequence numbers may repeat, so a new epoch begins.
       if (opened.isForgetful) await store.#queue.submit((group) => store.#renew(group, rewound))
       await store.disk.damage.open()
       await store.#deferred.review()
@@ -371,7 +371,7 @@ export class LocalStore implements port.Store {
     await this.#engine.close()
   }
 
-  /** Has each link compare all that it shares: what was damaged or lost here comes back. */
+  /** Begins a new epoch, so each link repairs its keys and brings back missing entries. */
   async #mend(loss: Loss | undefined): Promise<void> {
     this.#digests.clear()
     if (loss !== undefined) this.#records.forget()

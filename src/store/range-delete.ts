@@ -8,7 +8,7 @@ import { rangeDeleteKey } from './layout.ts'
 export interface RangeDelete {
   readonly pattern: string
   readonly stamp: bigint
-  /** The newest sequence number when it was made: what came later stays. */
+  /** The last sequence number that it covers. */
   readonly seq: number
   /** The author of its tombstones. */
   readonly by?: string | undefined
@@ -20,7 +20,7 @@ export function coveredBy(held: Held, deletes: readonly RangeDelete[]): RangeDel
   return deletes.find(({ pattern, seq }) => held.seq <= seq && matches(pattern, path))
 }
 
-/** The one of these deletes that took from readers what they saw of the record. */
+/** The range delete that hides the record's visible entry, if any. */
 export function deletedBy(
   held: Held | undefined,
   deletes: readonly RangeDelete[],

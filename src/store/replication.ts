@@ -11,8 +11,8 @@ export interface Position {
 }
 
 /**
- * In the place of a key: the furthest point at which a peer was seen, whatever of it is merged. Something here may
- * come from there, so a peer that lacks it was taken back. It outlives this store's own history.
+ * A pseudo key for the furthest position at which a peer was seen, merged or not. A peer without that position was rewound.
+ * This checkpoint outlives the store's epoch.
  */
 export const HIGH_WATERMARK = ''
 
@@ -22,10 +22,7 @@ export interface Checkpoint {
   /** The key, or {@link HIGH_WATERMARK}. */
   readonly key: string
   readonly position: Position
-  /**
-   * This store's epoch when the peer's stream began. Once the store has begun a new history, it
-   * drops the checkpoint: what it covers may be gone.
-   */
+  /** This store's epoch when the stream began. A new epoch drops the checkpoint, as merged data may be gone. */
   readonly ownEpoch: string
 }
 
@@ -34,11 +31,11 @@ export interface Acknowledgement {
   readonly peer: string
   readonly key: string
   readonly epoch: string
-  /** All up to here is merged there, and what the peer sent before that has arrived here. */
+  /** The peer has merged all changes up to here, and its own earlier changes have arrived. */
   readonly seq: number
   /** The most that it ever acknowledged. */
   readonly ever: number
-  /** This store's epoch as the peer said so: of a history that was lost since, its word tells nothing. */
+  /** This store's epoch at the time. After a loss the acknowledgement is void. */
   readonly ownEpoch: string
 }
 
@@ -60,14 +57,11 @@ export interface MergeSource {
   /** As in {@link Write}. */
   readonly by?: Writer | undefined
   readonly checkpoints?: readonly Checkpoint[]
-  /**
-   * Paths of entries that may be from before a delete which is forgotten here. Where nothing is held at such
-   * a path, and the entry is stamped at or below the horizon, it is withheld instead of merged.
-   */
+  /** Paths that may predate a collected delete. An entry there is withheld if it is new here and not above the horizon. */
   readonly doubted?: ReadonlySet<string>
-  /** The same of entries that this store had: in place of being withheld they are deleted, as of their own stamps. */
+  /** Like `doubted`, for entries that this store once had: they are deleted under their own stamps instead. */
   readonly deleted?: ReadonlySet<string>
-  /** A repair offers them, so they are no news: what is withheld stays so until an operator decides. */
+  /** True for entries from a repair, which releases no withheld version. */
   readonly repair?: boolean
 }
 
@@ -105,13 +99,13 @@ export interface Horizon {
   /** The highest stamp ever collected, here or by a node that this one was repaired from. */
   readonly stamp: bigint
   /**
-   * The highest sequence number collected here, or the next one when the stamp of another node was taken over: who
-   * has less of the feed may have missed a delete.
+   * The highest collected sequence number, or the next one after adopting a peer's stamp. A peer below it may lack a
+   * delete.
    */
   readonly seq: number
 }
 
-/** A version from a peer that may undo a delete nobody remembers. Only an operator decides on it. */
+/** A peer's version that may undo a collected delete. An operator decides on it. */
 export interface Withheld {
   readonly entry: Entry
   readonly peer: string
@@ -137,14 +131,14 @@ export interface HashedPage {
 export interface OrderedReads {
   /** The entries of {@link EntryStore.list}, piece by piece, as fast as it is taken. */
   stream(pattern: string): AsyncIterable<readonly Entry[]>
-  /** The newest versions, tombstones included, of what a key covers behind a mark; a page of them. */
+  /** A page of the newest versions under a key after a mark, tombstones included. */
   after(key: string, mark: string): Promise<OrderedPage>
 }
 
 /** A stretch of the entries in the order of their store. */
 export interface OrderedPage {
   readonly placed: readonly SequencedEntry[]
-  /** Where the next page begins; empty, as at the beginning, if this is the last one. */
+  /** The start of the next page; empty after the last one. */
   readonly mark: string
 }
 
@@ -159,11 +153,11 @@ export interface ReplicationStore {
   readonly pages?: OrderedReads
   /** The newest version at the path, tombstones and deferred versions included. */
   newest(path: string): Promise<Entry | undefined>
-  /** The same, with its sequence number and the peer that it came from. */
+  /** The newest version with its sequence number and source. */
   placed(path: string): Promise<SequencedEntry | undefined>
   /** Merges versions from a peer, last write wins. */
   merge(entries: readonly Entry[], source: MergeSource): Promise<Merged>
-  /** The digest over what the key covers; built on first use, then kept up to date. */
+  /** The digest of a key; built on first use, then kept up to date. */
   digest(key: string): Promise<Digest>
   /** The entries a key covers with `from` ≤ path hash < `to`, in order of path hash; a page of them. */
   hashed(key: string, from: string, to: string, limit: number): Promise<HashedPage>
@@ -175,33 +169,24 @@ export interface ReplicationStore {
   acknowledged(peer: string, key: string): Acknowledgement | undefined
   /** True if some peer, in whatever epoch, has acknowledged the change of that number at the path. */
   wasAcknowledged(path: string, seq: number): boolean
-  /** Has what a peer acknowledges count for {@link ReplicationStore.wasAcknowledged} at once, before it is kept. */
+  /** Counts an acknowledgement for {@link ReplicationStore.wasAcknowledged} before it is saved. */
   hear(heard: AckRange): void
   /** Keeps acknowledgements; they may lag behind, never run ahead. */
   saveAcknowledgements(acknowledgements: readonly Acknowledgement[]): Promise<void>
-  /**
-   * False if a position of this epoch, or of one named in `formerly`, names a run or a sequence this store lacks: it
-   * was rewound. False also of epochs that are not this store's.
-   */
+  /** True if the position is in this store's history. An unknown one of its own epochs proves a rewind. */
   knows(position: Position): boolean
-  /**
-   * True if the position is of a run that is remembered. Of an older one it can't be told whether it was taken back
-   * since: it proves nothing, and a stream does not take up there.
-   */
+  /** True if the position's run is remembered. Streams resume only from such positions. */
   remembers(position: Position): boolean
   /**
-   * Starts a new history, because a peer proved that this store was taken back: a new epoch, and no
-   * checkpoint of any peer but {@link HIGH_WATERMARK}. All that was held when this run began counts as acknowledged.
+   * Begins a new epoch after a rewind, and drops all checkpoints but {@link HIGH_WATERMARK}. Changes from before this run
+   * count as acknowledged.
    */
   renewEpoch(): Promise<void>
   /** Removes tombstones that the rule lets go, a batch of them; the horizons rise in the same step. */
   collect(rule: CollectionRule): Promise<number>
   /** The traces of collected tombstones. */
   horizons(): readonly Horizon[]
-  /**
-   * Raises horizons to those of a node that this one was repaired from. A key path that has none begins one
-   * with that; at 0, so that what is deleted under it is remembered from now on.
-   */
+  /** Raises horizons to those of a peer after a repair. A stamp of 0 starts tracking a key. */
   raiseHorizons(horizons: readonly Pick<Horizon, 'key' | 'stamp'>[]): Promise<void>
   /**
    * Versions that an operator has to decide on, in order of path.
@@ -217,7 +202,7 @@ export interface ReplicationStore {
   resolveWithheld(paths: readonly string[], how: 'release' | 'drop'): Promise<number>
   /** Corrects the clock that judges drift by `offsetNs`: the leader's time minus this node's. */
   correctClock(offsetNs: bigint): void
-  /** Stamps anew, in order, what this node stamped too far ahead and no peer has acknowledged. */
+  /** Restamps unacknowledged local versions from a wrong clock, in their order. */
   restamp(): Promise<number>
   /** Versions that are deferred for their stamps, soonest first. */
   aside(limit: number): Promise<Entry[]>

@@ -11,7 +11,7 @@ import type { StoreEngine } from './store-engine.ts'
 export interface EngineOptions {
   /** True keeps some room on the disk, by which a full one can still take deletes. Default false. */
   readonly reserve?: boolean
-  /** Is told how far the data of an earlier release is converted, if there is any. */
+  /** Gets the progress of a conversion from an earlier release. */
   readonly converting?: ConversionListener
 }
 

@@ -6,9 +6,9 @@ import type { Held } from './held.ts'
 /** A step that changes the version of a path. A write has at most one for each path. */
 export interface HeldStep {
   readonly path: string
-  /** What is held from now on; left out: nothing. */
+  /** The new record; left out to remove the path. */
   readonly held?: Held
-  /** What was held until now: the engine may rely on it. */
+  /** The previous record. The engine may rely on it. */
   readonly old: Held | undefined
 }
 
@@ -16,7 +16,7 @@ export interface HeldStep {
 export type StoreStep = EngineOp | HeldStep
 
 /**
- * What to go through, and in which order:
+ * The selection and order of a walk:
  *
  * - `path`: all that the pattern may match, in the order of depth and path, behind `after`; others may be among it
  * - `change`: what changed after that number of the feed, in the order of the feed
@@ -32,21 +32,17 @@ export type Order =
   | { readonly by: 'hash'; readonly hash: Hash; readonly from: string; readonly to: string }
   | { readonly by: 'due' }
 
-/** A walk through what is held. */
 export type Walk = Order & {
   /** The most items to return; all of them by default. */
   readonly limit?: number
-  /** Is told of what is left out of that walk because it is damaged, by `heldKey` of its path. */
+  /** Gets the `heldKey` of each damaged record that the walk skips. */
   readonly damaged?: DamageListener | undefined
 }
 
-/**
- * The port to what a store needs of a disk: beside the records of an {@link Engine}, what is held at each path, with the
- * orders in which a store reads it. Readers see what the last completed write left.
- */
+/** The port from a store to its disk: an {@link Engine} that also keeps the record of each path, in several orders. */
 export interface StoreEngine extends Engine {
   held(path: string): Held | undefined
-  /** What is held in chunks, as it was at the moment of the call, whatever is written meanwhile. */
+  /** Reads records in chunks, from a snapshot taken at the call. */
   walk(walk: Walk): AsyncIterable<readonly Held[]>
   write(steps: readonly StoreStep[], shown?: () => void): Promise<void>
 }

@@ -43,7 +43,7 @@ export interface Note {
   readonly value?: Uint8Array
 }
 
-/** Where a page is closed, in characters of paths and data, however few entries it has. */
+/** The size at which a page ends, in characters of paths and data. */
 export const MAX_PAGE_CHARACTERS = 256 * 1024
 
 /** A step that only the server with the links can take. */
@@ -61,10 +61,8 @@ export interface LeaderRelay {
 }
 
 /**
- * The port to a store of entries: merge by last write wins, a feed of changes, digests, checkpoints.
- * What one call writes becomes durable in one atomic step; promises resolve after that, and
- * readers and listeners see nothing earlier.
- * `local.ts` implements it in one process, `src/redis/store/store.ts` on Redis.
+ * The port to a store of entries: merges, feed, digests and checkpoints. Each call commits atomically; its promise, readers
+ * and listeners follow the commit. `local.ts` implements it in one process, `src/redis` on Redis.
  */
 export interface Store extends EntryStore, ReplicationStore, HistoryStore {
   /**
@@ -83,6 +81,6 @@ export interface Store extends EntryStore, ReplicationStore, HistoryStore {
    * system keeps, which has backups of its own.
    */
   backup?(): AsyncIterable<Uint8Array>
-  /** Finishes what is under way and lets go of the disk. Later calls throw SKERRY_STORE_CLOSED. */
+  /** Finishes pending writes and releases the disk. Later calls throw SKERRY_STORE_CLOSED. */
   close(): Promise<void>
 }

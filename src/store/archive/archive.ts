@@ -24,16 +24,14 @@ import {
 } from './record.ts'
 import { type ArchiveParts, oldestOf, Step } from './step.ts'
 
-/** About how many kept versions, and how many paths, one step removes. */
+/** Limits of one step: versions to clear, and paths whose history ends. */
 const CLEAR_BATCH = 1000
 const GONE_BATCH = 100
 
-/** What an archive needs of its store. */
 interface ArchiveStore extends Omit<ArchiveParts, 'policy'> {
   readonly ledger: PeerLedger
 }
 
-/** What an archive does with a group of its store. */
 interface ArchiveGroup {
   keep(op: EngineOp): void
   clearHistory(path: string): void
@@ -42,10 +40,7 @@ interface ArchiveGroup {
 
 type Submit = (run: (group: ArchiveGroup) => void) => Promise<void>
 
-/**
- * The versions of paths that are not the newest any more: what was superseded here, and what lost without ever
- * having been seen. Decided and trimmed within the atomic step that brings them about; other nodes have no part in it.
- */
+/** Superseded and overruled versions, local to this node. They are added and trimmed in the commit that causes them. */
 export class Archive {
   readonly #parts: ArchiveParts
   readonly #ledger: PeerLedger
@@ -66,7 +61,7 @@ export class Archive {
     return this.#policy.versions(path) > 0
   }
 
-  /** What a record leaves behind that takes the place of another one. */
+  /** The history changes for a replaced record. */
   changes(old: Held, record: Held): HistoryChange[] {
     const { path } = record.entry
     if (isInferred(record, old) && this.#policy.expires(path)) return [{ does: 'clear', path }]
@@ -83,7 +78,7 @@ export class Archive {
     return step.ops()
   }
 
-  /** What is kept of a path, newest first, a page of it, and what it holds now. */
+  /** A page of a path's history, newest first, with its current version. */
   page(path: string, held: Held | undefined, { limit, before = Infinity }: HistoryRange) {
     const versions: KeptVersion[] = []
     const packed = this.#parts.engine.get(indexKey(path))
@@ -104,7 +99,7 @@ export class Archive {
     return place > first ? { ...page, next: place } : page
   }
 
-  /** Lets go of the history of the path, or of all that the glob matches; resolves to how many paths that were. */
+  /** Clears the history of a path or glob; resolves to the number of paths. */
   async clear(pattern: string, submit: Submit): Promise<number> {
     let count = 0
     for await (const paths of this.#paths(pattern)) {
@@ -114,10 +109,7 @@ export class Archive {
     return count
   }
 
-  /**
-   * Lets go of the history of paths of which nothing else is left: that were deleted up to `expired`, or of which there
-   * are too many.
-   */
+  /** Clears the history of collected paths: those deleted up to `expired`, and the oldest beyond the limit. */
   async end(expired: bigint, submit: Submit): Promise<void> {
     if (!this.active) return
     for (let keys = await this.#due(expired); keys.length > 0; keys = await this.#due(expired)) {
@@ -164,7 +156,7 @@ export class Archive {
     return oldest.filter((key, at) => at < surplus || stampOfGone(key) <= expired)
   }
 
-  /** True if who wrote the version of a peer can't have known the one held, as far as this node can tell. */
+  /** True if the writer of a peer's version can't have known the held one. */
   #isUnseen(entry: Entry, held: Held): boolean {
     // Peers of the pivot protocol acknowledge nothing.
     if (entry.origin === '' || conflictsOf(entry, held, entry).length === 0) return false
@@ -177,7 +169,7 @@ export async function holdsHistory(engine: Pick<Engine, 'scan'>): Promise<boolea
   return (await allOf(engine.scan({ ...prefixRange('u'), limit: 1 }))).length > 0
 }
 
-/** What a path holds now: what readers see, else the delete that they see the effect of. */
+/** The visible entry, or else the tombstone in effect. */
 function currentOf(held: Held | undefined): HistoryPage['current'] {
   if (held === undefined) return undefined
   return visible(held) ?? (held.visibleEntry === undefined ? held.entry : undefined)

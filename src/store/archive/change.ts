@@ -2,21 +2,20 @@ import { type Entry, stampOf } from '../../core/entry.ts'
 import { type Held, visible } from '../held.ts'
 import type { KeptVersion } from '../store.ts'
 
-/** What one change means for the history of its path. */
+/** A change to the history of a path. */
 export type HistoryChange =
   | {
       readonly does: 'keep'
       readonly path: string
       readonly entry: Entry
       readonly kind: KeptVersion['kind']
-      /** What it gave way to. */
+      /** The version that replaced or beat it. */
       readonly by: Entry
-      /** It was offered by somebody and lost at once: kept only if nobody had it here before. */
+      /** Marks a version that lost on arrival. It is kept only if it is new here. */
       readonly offered?: true
     }
   /** The tombstone of the path goes: its history is all that is left. */
   | { readonly does: 'outlive'; readonly path: string; readonly tombstone: Entry }
-  /** Nothing of it is to be kept. */
   | { readonly does: 'clear'; readonly path: string }
   /** The path holds something again. */
   | { readonly does: 'return'; readonly path: string }
@@ -25,11 +24,11 @@ export type HistoryChange =
 export interface Replacement {
   readonly old: Held
   readonly record: Held
-  /** True if who wrote the new version can't have known the old one. */
+  /** True if the new version's writer can't have known the old one. */
   readonly unseen: boolean
 }
 
-/** What a record leaves behind that takes the place of another one, oldest first. */
+/** The versions that a replacement moves into the history, oldest first. */
 export function historyChangesOf({ old, record, unseen }: Replacement): HistoryChange[] {
   const { entry: by } = record
   const { path } = by
@@ -37,7 +36,7 @@ export function historyChangesOf({ old, record, unseen }: Replacement): HistoryC
     entry === null ? [] : [{ does: 'keep', path, entry, kind, by }]
   const wasAside = old.visibleEntry !== undefined
   if (record.visibleEntry !== undefined) {
-    // Readers go on seeing what they saw; only what they never saw, or a delete, is not held any more.
+    // The visible entry stays, so only a deferred version or tombstone is replaced.
     if (wasAside) return leave(old.entry, 'overruled')
     return old.entry.data === null ? leave(old.entry, 'superseded') : []
   }
@@ -47,7 +46,7 @@ export function historyChangesOf({ old, record, unseen }: Replacement): HistoryC
   return released ? shown : [...shown, ...leave(old.entry, 'overruled')]
 }
 
-/** True if the record deletes what readers saw by a rule: its tombstone has the stamp and origin of that. */
+/** True for a delete by a rule: its tombstone has the stamp and origin of the visible entry. */
 export function isInferred(record: Held, old: Held): boolean {
   const { entry } = record
   const seen = visible(old)

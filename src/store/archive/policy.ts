@@ -1,10 +1,10 @@
-/** What of the past a store keeps, by path. */
+/** The history that a store keeps, by path. */
 export interface HistoryPolicy {
-  /** False if it is none of any path. */
+  /** False if no path keeps a history. */
   readonly keepsSome: boolean
-  /** How many versions that are not the newest any more; 0: none. */
+  /** The number of earlier versions to keep. */
   versions(path: string): number
-  /** How old, in nanoseconds since they were written, versions may get; undefined: as old as they like. */
+  /** The greatest age of a kept version in nanoseconds; undefined for no limit. */
   maxAgeNs(path: string): bigint | undefined
   /** True if entries of the path end by a rule of this node: then nothing of them outlives that. */
   expires(path: string): boolean

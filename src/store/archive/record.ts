@@ -12,23 +12,23 @@ import { escapePath, stampKey, unescapePath } from '../layout.ts'
 import type { KeptVersion } from '../store.ts'
 import { type Seen, SeenWrites } from './seen-writes.ts'
 
-// What is kept of a path lies under three kinds of key:
+// The history of a path lies under three kinds of key:
 //
 //   u<path>                  which places are taken, and what else must be known to decide
 //   v<path> <place>          one kept version
 //   y<stamp><path>           paths of which nothing but history is left, by the stamp of their delete
 
-/** What is known of the history of a path without reading its versions. */
+/** The summary of a path's history. */
 export interface HistoryIndex {
   /** The place of the oldest kept version. */
   readonly first: number
   /** The place that the next one gets. */
   readonly next: number
-  /** What the kept ones take. */
+  /** The size of the kept versions. */
   readonly bytes: number
   /** The stamp of the delete that is forgotten, if nothing is held at the path; 0 if it may hold something. */
   readonly gone: bigint
-  /** Whose writes were held here. */
+  /** The writes seen at the path. */
   readonly seen: readonly Seen[]
 }
 

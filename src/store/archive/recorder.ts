@@ -4,7 +4,7 @@ import type { Held } from '../held.ts'
 import type { Archive } from './archive.ts'
 import type { HistoryChange } from './change.ts'
 
-/** What one group leaves to history, in the order in which it does so. */
+/** Collects one group's changes to the history, in order. */
 export class HistoryRecorder {
   readonly #archive: Archive | undefined
   readonly #changes: HistoryChange[] = []
@@ -46,7 +46,6 @@ export class HistoryRecorder {
     this.#changes.push({ does: 'outlive', path: tombstone.path, tombstone })
   }
 
-  /** Nothing is to be kept of the path. */
   clear(path: string): void {
     this.#changes.push({ does: 'clear', path })
   }

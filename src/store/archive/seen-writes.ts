@@ -2,7 +2,6 @@ import { readStamp, readText, readTuple } from '../../core/codec.ts'
 import { type Entry, stampOf } from '../../core/entry.ts'
 import { isMergedOrigin } from '../../core/members/entries.ts'
 
-/** A write that was held here: who made it, and when. */
 export type Seen = readonly [origin: string, stamp: bigint]
 
 /** The most writers of a path that are remembered, and the most writes of those without a name. */
@@ -10,8 +9,8 @@ const MAX_NAMED = 16
 const MAX_NAMELESS = 16
 
 /**
- * Tells whether a version that lost was known here before. A node stamps its writes in order, so whoever has one of
- * its writes needs none of its older ones. Peers of the pivot protocol name nobody: of theirs each is remembered.
+ * Tells whether a losing version was known here before. A node stamps in order, so its newest stamp covers all earlier
+ * writes. Writes of pivot peers have no origin, and are remembered one by one.
  */
 export class SeenWrites {
   readonly #seen: Seen[]
@@ -40,7 +39,7 @@ export class SeenWrites {
     })
   }
 
-  /** Remembers a write; who wrote longest ago is forgotten first. */
+  /** Remembers a write, and forgets the oldest origin if there are too many. */
   note(entry: Entry): void {
     if (this.knows(entry)) return
     const { origin } = entry

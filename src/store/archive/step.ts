@@ -18,7 +18,6 @@ import { SeenWrites } from './seen-writes.ts'
 
 const NOTHING = new Uint8Array(0)
 
-/** What an archive needs of its store. */
 export interface ArchiveParts {
   readonly engine: Pick<Engine, 'get' | 'scan'>
   readonly policy: HistoryPolicy
@@ -32,7 +31,7 @@ export function oldestOf(parts: ArchiveParts, path: string): bigint {
   return maxAge === undefined ? 0n : parts.time() - maxAge
 }
 
-/** The changes of one atomic write to the archive; each sees what those before it did. */
+/** Applies the history changes of one atomic write, in order. */
 export class Step {
   readonly #parts: ArchiveParts
   readonly #indexes = new Map<string, HistoryIndex>()
@@ -110,7 +109,7 @@ export class Step {
     return { ...index, next: index.next + 1, bytes: index.bytes + value.length }
   }
 
-  /** Lets go of the oldest: of those beyond the number and the bytes that are allowed, and of what is too old. */
+  /** Drops the oldest versions beyond the limits of number, size and age. */
   #trimmed(path: string, index: HistoryIndex): HistoryIndex {
     const most = this.#parts.policy.versions(path)
     let { first, bytes } = index

@@ -11,10 +11,10 @@ import { MAX_OVERRULED } from '../store.ts'
 /** The longest wait in one go: clocks may be corrected meanwhile. */
 const MAX_WAIT_MS = 3_600_000
 
-/** How long a release that failed waits before it is tried again. */
+/** Wait before a failed release is repeated. */
 const RETRY_MS = 1000
 
-/** How many overruled versions are listed before the list is cut again. */
+/** Number of new overruled versions that triggers a trim of their list. */
 const TRIM_AFTER = 1000
 
 /** The most versions that are shown to readers in one request. */
@@ -48,7 +48,7 @@ export class DeferredVersions {
     this.#submit = submit
   }
 
-  /** Notes what the group has deferred, now that it is durable. */
+  /** Schedules the versions that a committed group has deferred. */
   follow(group: Group): void {
     this.#listed += group.kept('o').length
     // A list that could not be cut now is cut when it has grown again, or at the next start.
@@ -64,9 +64,9 @@ export class DeferredVersions {
     if (this.#soonest !== undefined) this.#wait(this.#soonest)
   }
 
-  /** Releases what is due, and waits for what comes next. */
+  /** Releases due versions, and sets the timer for the next. */
   async review(): Promise<void> {
-    // From here on follow() notes what is deferred meanwhile, which the scan may miss.
+    // The walk may miss versions deferred from now on; follow() schedules those.
     this.#soonest = undefined
     const paths: string[] = []
     let next: bigint | undefined

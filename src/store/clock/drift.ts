@@ -1,7 +1,7 @@
 import { type Entry, stampOf } from '../../core/entry.ts'
 import type { HybridClock } from '../../core/hlc.ts'
 
-/** Sorts what a store holds by the clock: which paths are stamped too far ahead, and how far the rest goes. */
+/** Finds the paths that are stamped too far ahead, and the highest stamp of the others. */
 export class DriftSurvey {
   /** Paths that hold, or held, a version stamped too far ahead. */
   readonly ahead = new Set<string>()

@@ -10,7 +10,6 @@ import type { StoreEngine } from '../store-engine.ts'
 import type { Knowledge } from '../commit/replaced.ts'
 import type { WriteTimes } from './write-times.ts'
 
-/** What stamping anew needs of its store. */
 export interface RestampHost {
   readonly engine: Pick<StoreEngine, 'walk'>
   readonly clock: HybridClock
@@ -23,8 +22,7 @@ export interface RestampHost {
 }
 
 /**
- * Stamps anew what this node stamped by a wrong clock and no peer has acknowledged: with the time at which it was
- * written, so that it wins over what is older and loses to what is newer.
+ * Gives unacknowledged local versions from a wrong clock the true time of their writing.
  * @returns how many versions
  */
 export async function restamp(host: RestampHost): Promise<number> {
@@ -48,9 +46,9 @@ export async function restamp(host: RestampHost): Promise<number> {
   }
 }
 
-/** True of a version of this node that no peer has acknowledged, so that it may be stamped anew. */
+/** True for a local version that no peer has acknowledged. */
 export function mayLower({ entry, seq, from }: Held, knowledge: RestampHost['knowledge']): boolean {
-  // What overruled another version would fall below that.
+  // A lower stamp would lose to the overruled version.
   if (stampOrigin(entry) !== knowledge.nodeId || entry.overrules === true) return false
   // Members that came back from a peer hold the stamps of others too, and nothing tells which.
   if (entry.members !== undefined && from !== '') return false
@@ -77,7 +75,7 @@ function restampOwn(host: RestampHost, { survey, wrong }: Found, group: Group): 
   due.sort((a, b) => (stampOf(a.held.entry) < stampOf(b.held.entry) ? -1 : 1))
   if (clock.isAhead(clock.mark)) clock.lower(survey.highest)
   for (const { held, stamp } of due) group.restamp(held, stamp)
-  // A peer may have merged what it had no time to acknowledge: only a full repair is sure.
+  // A peer may have merged versions without acknowledging them, so a full repair follows.
   if (due.length > 0) host.renew(group)
   group.afterwards(() => written.clear())
   return due.length

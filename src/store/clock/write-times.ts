@@ -35,9 +35,8 @@ export async function readMoments(engine: Engine, env: Env): Promise<Moment[]> {
 }
 
 /**
- * Times of this node's writes, counted from the start of the machine, which nobody sets. Once the right time is
- * known, so is what each write should have been stamped with, whatever the wall clock showed then. Where the machine
- * does not tell that time, only the present run is known.
+ * Times of local writes by the machine's uptime. Once the right time is known, they give each write its true stamp. Without
+ * an uptime they cover only the present run.
  */
 export class WriteTimes {
   readonly #env: Env
@@ -112,7 +111,7 @@ export class WriteTimes {
     return right + (isByClock ? after : BigInt(seq - moment.seq))
   }
 
-  /** All that was stamped wrong has been put right. */
+  /** Forgets all times after a restamp. */
   clear(): void {
     this.#forget(this.#moments)
     this.#moments = []

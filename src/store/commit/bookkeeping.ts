@@ -1,6 +1,6 @@
 import type { EngineOp } from '../engine.ts'
 
-/** The steps of a group besides its entries, and what is to be done once all of it is durable. */
+/** A group's records other than entries, and the actions that follow its commit. */
 export class Bookkeeping {
   readonly #ops: EngineOp[] = []
   readonly #afterwards: (() => void)[] = []
@@ -34,12 +34,11 @@ export class Bookkeeping {
       .map(({ key }) => key)
   }
 
-  /** Has `action` run once the group is durable, before anybody is told of it. */
+  /** Runs `action` after the commit, before any listener. */
   afterwards(action: () => void): void {
     this.#afterwards.push(action)
   }
 
-  /** Runs what was to be done afterwards. */
   finish(): void {
     for (const action of this.#afterwards) action()
   }

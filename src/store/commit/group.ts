@@ -37,13 +37,10 @@ import type { StoreStep } from '../store-engine.ts'
 import { Staging } from './staging.ts'
 import { Withholding } from '../withheld/withholding.ts'
 
-/**
- * The writes that one sync to the disk makes durable together. Each request sees what earlier ones of
- * the group did, though nobody else does yet; a request that throws leaves no trace.
- */
+/** The writes of one sync to the disk. Each request sees the earlier ones; a request that throws leaves no trace. */
 export class Group extends Bookkeeping {
   readonly #context: GroupContext
-  /** What is durable at the paths looked at so far. */
+  /** The durable records of the paths read so far. */
   readonly #durable = new Map<string, Held | undefined>()
   readonly #staged: Staging
   readonly #withholding: Withholding
@@ -191,9 +188,9 @@ export class Group extends Bookkeeping {
     return { entry, changed: true, seq: this.#staged.seq }
   }
 
-  /** Makes a version of this node's of what is held, stamped `next` or above what that has to be above. */
+  /** Makes a local version with the stamp `next`, or a higher one if the held record demands it. */
   #version(held: Held | undefined, { path, data, next, by }: Decided): Entry {
-    // Where nothing is held, others may still hold a tombstone that was collected here.
+    // Peers may still have a tombstone that was collected here.
     const floor = held === undefined ? this.#horizon(path) : ceilingOf(held)
     // Only a version stamped too far ahead can be above the clock: land on it, and be seen at once.
     const overrules = floor >= next
@@ -203,7 +200,7 @@ export class Group extends Bookkeeping {
     return overrules ? { ...version, overrules } : version
   }
 
-  /** A delete that follows from a rule: it adds nothing to what is known, so it takes no new stamp. */
+  /** Deletes by a rule, under the stamp of the deleted version. */
   #infer({ path, decide }: Write): Written {
     const at = path as string
     const held = this.held(at)
@@ -239,7 +236,7 @@ export class Group extends Bookkeeping {
     return 'written'
   }
 
-  /** A write that comes too late: history has what it would have made of things. */
+  /** Records a late write in the history only. */
   #lose({ path, lost }: Delivery, hand: Hand, held: Held): 'overruled' {
     if (lost === undefined || !this.#history.keeps(path)) return 'overruled'
     const data = lost(visible(held))
@@ -343,8 +340,7 @@ export class Group extends Bookkeeping {
   }
 
   /**
-   * Gives the newest version of a path a new stamp, above what it took the place of and
-   * others have: if that is too far ahead, as a write that lands there would be.
+   * Gives a version a new stamp, above all replaced versions that peers have.
    * @param at the stamp it should have; left out: the next one
    */
   restamp(held: Held, at?: bigint): void {
@@ -358,7 +354,7 @@ export class Group extends Bookkeeping {
     this.#number(clock.isAhead(floor) ? { ...entry, overrules: true } : entry, held)
   }
 
-  /** A peer is told that what is held here is newer than its version: so it stays that. */
+  /** Keeps the held version above the peer's through later restamps. */
   #overrule(entry: Entry, held: Held): void {
     const { path } = entry
     const replaced = overruling(entry, held, this.#context)
@@ -366,7 +362,7 @@ export class Group extends Bookkeeping {
     this.#staged.restate(path, { ...held, replaced })
   }
 
-  /** Has the held version win again over one that it had replaced before it was stamped anew. */
+  /** Raises a restamped version above its own predecessor, which a peer has sent back. */
   #outlive(entry: Entry, held: Held): boolean {
     const { clock, nodeId } = this.#context
     if (!clock.isAhead(stampOf(entry)) || !isOutlived(entry, held, nodeId)) return false
@@ -375,12 +371,11 @@ export class Group extends Bookkeeping {
     return true
   }
 
-  /** Lets go of what is kept of the path's past. */
   clearHistory(path: string): void {
     this.#history.clear(path)
   }
 
-  /** The same, unless the path holds something again. */
+  /** Clears the history of a path, unless it was written again. */
   endHistory(path: string): void {
     if (this.held(path) === undefined) this.#history.clear(path)
     else this.#history.return(path)
@@ -396,7 +391,7 @@ export class Group extends Bookkeeping {
     return steps
   }
 
-  /** How many more versions are withheld once the group is durable. */
+  /** The change in the number of withheld versions. */
   get withheldMore(): number {
     return this.#withholding.more(this.#staged.records)
   }
@@ -423,7 +418,7 @@ export class Group extends Bookkeeping {
     this.#staged.record(record, old)
   }
 
-  /** The same write under another stamp. */
+  /** Records a restamped version under a new sequence number, without history. */
   #number(entry: Entry, old: Held): void {
     const replaced = this.#replacing(entry, '', old)
     this.#staged.record(

@@ -22,7 +22,7 @@ export function mint(
   throw skerryError('WRITE_FAILED', `${MAX_MINTS} paths were minted, and each was taken`)
 }
 
-/** Who writes, and when. */
+/** The writer and stamp of a new version. */
 export interface Hand extends AuthorFields {
   readonly stamp: bigint
   readonly origin: string
@@ -31,7 +31,7 @@ export interface Hand extends AuthorFields {
 /** A local write whose data is decided, with the next stamp of the clock. */
 export type Decided = Pick<Entry, 'path' | 'data'> & Pick<Hand, 'by'> & { readonly next: bigint }
 
-/** The version that a write makes of what readers see; null data deletes. */
+/** The version that follows the visible entry; null data makes a tombstone. */
 export function versionOf(
   path: string,
   seen: Pick<Entry, 'created'> | undefined,
@@ -44,12 +44,11 @@ export function versionOf(
   return withAuthor({ path, created: seen?.created ?? stamp, updated, origin, data }, hand)
 }
 
-/** What came of a write that left things. */
+/** The result of a write that changed nothing. */
 export function left(held: Held | undefined): Written {
   return { entry: held?.entry, changed: false, seq: held?.seq ?? 0 }
 }
 
-/** The same write as of another stamp. */
 export function restamped(entry: Entry, stamp: bigint): Entry {
   const { path, created, updated, origin, data, by, via } = entry
   const overwritten = updated > created ? { created: created < stamp ? created : stamp } : undefined

@@ -19,11 +19,10 @@ interface Accepted {
   readonly result: unknown
 }
 
-/** What the queue needs of its store. */
 export interface CommitTarget {
-  /** An empty group on top of what is durable. */
+  /** Starts an empty group on the durable state. */
   begin(): Group
-  /** Throws if what the group holds now can't be taken. */
+  /** Throws to refuse the group's last request. */
   admit?(group: Group): void
   /** Makes the group durable, in one atomic step, and then shows it to readers and listeners. */
   commit(group: Group): Promise<void>
@@ -37,7 +36,7 @@ export class CommitQueue {
   readonly #target: CommitTarget
   #waiting: Request[] = []
   #draining: Promise<void> | undefined
-  /** Those of the group that is on its way to the disk. */
+  /** The requests of the group that is being committed. */
   #underWay: readonly Accepted[] = []
   #refusal: SkerryError | undefined
   #closed = false

@@ -2,7 +2,7 @@ import { type Entry, stampOf } from '../../core/entry.ts'
 import { stampOrigin } from '../../core/members/entries.ts'
 import type { Held, Replaced } from '../held.ts'
 
-/** What a store knows of others. */
+/** The store's knowledge of its peers' acknowledgements. */
 export interface Knowledge {
   readonly nodeId: string
   /** True if some peer has acknowledged the change of that number at the path. */
@@ -10,7 +10,7 @@ export interface Knowledge {
 }
 
 /**
- * What a version takes the place of; undefined if that is nothing.
+ * The stamps that a new version replaces, if any.
  * @param horizon where nothing is held, the highest stamp that a collected tombstone of the path may have had
  */
 export function replacing(
@@ -31,10 +31,7 @@ export function replacing(
   return { ...replaced, known: higher(known, stamp) }
 }
 
-/**
- * What a version of another node stays above in name only: it is older than a delete that was forgotten here, which
- * others may still have.
- */
+/** Remembers a collected tombstone that is newer than a peer's version: other nodes may still have it. */
 function lagging(entry: Entry, old: Held | undefined, horizon: bigint): Replaced | undefined {
   const known = old === undefined ? horizon : (old.replaced?.known ?? 0n)
   return known > stampOf(entry) ? { known } : undefined
@@ -45,23 +42,20 @@ export function ceilingOf({ entry, replaced }: Held): bigint {
   return higher(stampOf(entry), replaced?.known ?? 0n)
 }
 
-/**
- * What the held version takes the place of once it has beaten one of a peer; undefined if that makes no difference. The
- * peer counts on it from then on.
- */
+/** Raises the floor of an unacknowledged version to the stamp of a beaten one; undefined if nothing changes. */
 export function overruling(beaten: Entry, held: Held, knowledge: Knowledge): Replaced | undefined {
   const stamp = stampOf(beaten)
   if (!isUnheard(held, knowledge) || stamp <= (held.replaced?.known ?? 0n)) return undefined
   return { ...held.replaced, known: stamp }
 }
 
-/** True of a version that was written here and that no peer has acknowledged. */
+/** True for a local version that no peer has acknowledged. */
 function isUnheard({ entry, seq, from }: Held, knowledge: Knowledge): boolean {
   const own = from === '' && stampOrigin(entry) === knowledge.nodeId
   return own && !knowledge.acknowledged(entry.path, seq)
 }
 
-/** The stamp that the version must stay above: others have what it replaced. */
+/** The floor for a restamp: the highest replaced stamp that peers have. */
 export function floorOf({ entry, replaced }: Held, knowledge: Knowledge): bigint {
   if (replaced === undefined) return 0n
   const { known, own } = replaced
@@ -69,10 +63,7 @@ export function floorOf({ entry, replaced }: Held, knowledge: Knowledge): bigint
   return higher(known, own.stamp)
 }
 
-/**
- * True of a version of this node from before it stamped the held one, or what that came of, anew: some peer had
- * merged it, and could not say so. It is told by its stamp, from when the clock was ahead.
- */
+/** True for a local predecessor of the held version, stamped by a fast clock and merged by a peer unacknowledged. */
 export function isOutlived(entry: Entry, held: Held, nodeId: string): boolean {
   const own = held.replaced?.own
   const ours = entry.origin === nodeId && stampOrigin(held.entry) === nodeId && held.from === ''

@@ -42,7 +42,7 @@ export class Staging {
     this.characters += sizeOf(entry)
   }
 
-  /** Changes what is kept beside an entry; that is no change of the feed. */
+  /** Changes the metadata of a record without a change in the feed. */
   restate(path: string, held: Held): void {
     this.#set(this.records, path, held)
   }

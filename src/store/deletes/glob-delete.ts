@@ -5,19 +5,18 @@ import type { Group } from '../commit/group.ts'
 import type { RangeDeletes } from './range-deletes.ts'
 import type { Change, Writer } from '../store.ts'
 
-/** Is asked for each path before anything is deleted; what it throws keeps all. */
+/** Checks each path before anything is deleted; an error cancels the whole delete. */
 export type AllowDelete = (path: string) => void
 
 /** The parts of the store that deletes by glob use. */
 export interface GlobDeleteParts {
   readonly feed: Pick<Feed, 'watch'>
   readonly pages: {
-    /** Calls the visitor with what readers see under the glob, in no particular order. */
     visit(glob: string, visitor: (entry: Entry) => void): Promise<void>
   }
   readonly ranges: Pick<RangeDeletes, 'pending' | 'settled' | 'add'>
   submit<T>(run: (group: Group) => T): Promise<T>
-  /** Up to so many entries get their tombstones in the step itself; more are deleted by one record. */
+  /** The most entries that get their tombstones at once; a larger delete becomes a range delete. */
   readonly deletesPerStep: number
 }
 
@@ -63,7 +62,7 @@ function deleteEach(group: Group, paths: Iterable<string>, by: Writer | undefine
   return deleted
 }
 
-/** All that a glob matches, from the moment in which this is made. */
+/** Counts the matches of a glob, and follows writes during the count. */
 class Matches {
   readonly #glob: string
   readonly #allow: AllowDelete
@@ -86,7 +85,6 @@ class Matches {
     if (this.#paths !== undefined && this.#paths.size > this.#maxPaths) this.#paths = undefined
   }
 
-  /** Takes what was written since. */
   change({ entry: { path }, before, after }: Change): void {
     const more = Number(after !== undefined) - Number(before !== undefined)
     if (more === 0 || !matches(this.#glob, path)) return
@@ -102,7 +100,7 @@ class Matches {
     }
   }
 
-  /** @throws what was thrown for a path that came meanwhile */
+  /** @throws the refusal of a path that was written during the count */
   allowed() {
     if (this.#refusal !== undefined) throw this.#refusal.error
     return { paths: this.#paths, count: this.#count }

@@ -20,8 +20,7 @@ export interface RangeDeletesParts {
 }
 
 /**
- * The range deletes whose tombstones are not all written yet. Until then readers pass by what they cover, and a write
- * to such a path begins with its tombstone.
+ * Range deletes with unwritten tombstones. Readers skip covered entries, and a write there first adds the tombstone.
  *
  * After: range tombstones, as RocksDB (DeleteRange) and Apache Cassandra have them.
  */
@@ -42,14 +41,13 @@ export class RangeDeletes {
     return this.#pending
   }
 
-  /** Takes over what an earlier run has left. */
+  /** Loads the pending range deletes of an earlier run. */
   async load(): Promise<void> {
     for await (const chunk of this.#parts.engine.scan(prefixRange('r'))) {
       this.#pending = [...this.#pending, ...chunk.map(([, value]) => unpackRangeDelete(value))]
     }
   }
 
-  /** Goes on with what an earlier run has left. */
   resume(): void {
     this.#work()
   }
@@ -60,13 +58,13 @@ export class RangeDeletes {
     this.#work()
   }
 
-  /** Resolves once all tombstones are written of what is deleted by now. */
+  /** Resolves once all pending tombstones are written. */
   settled(): Promise<void> {
     if (this.#pending.length === 0 || this.#isClosed) return Promise.resolve()
     return new Promise((resolve) => this.#settled.push(resolve))
   }
 
-  /** Has the tombstone of a path written now. */
+  /** Writes the tombstone of one path now. */
   settle(path: string): Promise<void> {
     return this.#parts.submit((group) => void group.held(path))
   }
@@ -108,7 +106,7 @@ export class RangeDeletes {
     const write = async (): Promise<void> => {
       const due = paths
       paths = []
-      // A group deletes what it looks at.
+      // Reading a covered path in a group writes its tombstone.
       await this.#parts.submit((group) => due.forEach((path) => group.held(path)))
     }
     for await (const chunk of engine.walk({ by: 'path', pattern: range.pattern })) {

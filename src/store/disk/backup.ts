@@ -17,20 +17,17 @@ import { itemOf } from '../items.ts'
 import { prefixRange } from '../layout.ts'
 import type { StoreEngine } from '../store-engine.ts'
 
-// A backup is what an engine holds, key by key, as it was at one moment, in frames: four bytes with the
-// length of what follows, big-endian, and a MessagePack tuple of [key, value] pairs behind a checksum, see
-// `checksum.ts`. The last frame holds the number of pairs instead: a stream that was cut short has none.
-// A pair may have a third member: keys of damaged records that were left out around it.
-// The backup of a node is several of these, one behind the other, behind a frame with a text: their names
-// in that order.
+// A backup is a snapshot of an engine, in frames: a big-endian length of four bytes, a checksum, and a MessagePack tuple of
+// [key, value] pairs. A third member of a pair names damaged keys nearby. The last frame has the number of pairs, so a cut
+// is noticed. A node's backup is several of these, after a frame with their names.
 
-/** What the only part of a backup without names is: the store. */
+/** The name of the only part in a backup without names. */
 const ONLY_PART = 'store'
 
 /** The longest frame that is read: more than a thousand records of the largest usual size. */
 const MAX_FRAME_BYTES = 512 * 1024 * 1024
 
-/** Where a frame is closed, in bytes of keys and values. */
+/** The size of a frame, in bytes of keys and values. */
 const FRAME_BYTES = 256 * 1024
 
 const LENGTH_BYTES = 4
@@ -56,7 +53,7 @@ export async function* backupBytes(
   const held = engine.walk?.({ by: 'path', pattern: EVERYTHING, damaged })
   for await (const chunk of inTurn(held === undefined ? [records] : [itemsOf(held), records])) {
     for (const [key, value] of chunk) {
-      // Closed only once there is another pair, which has room for what is missing behind the last one.
+      // A frame closes late, so a last pair is left to carry damaged keys.
       if (bytes >= FRAME_BYTES) yield close()
       pairs.push([key, value])
       bytes += key.length + value.length

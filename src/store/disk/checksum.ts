@@ -10,7 +10,7 @@ const EXTENSION = 0xd6
 const TYPE = 0x69
 const HEAD_BYTES = 6
 
-/** CRC-32 of bytes, going on from that of what stands before them. */
+/** Continues a CRC-32 over more bytes. */
 export type Crc32 = (bytes: Uint8Array, before: number) => number
 
 /** Puts the checksum before a value. An empty value needs none. */
@@ -27,7 +27,7 @@ export function hasChecksum(record: Uint8Array): boolean {
   return record[0] === EXTENSION && record[1] === TYPE
 }
 
-/** The value of a record, or undefined if it or its key is not what was written. */
+/** The value of a record; undefined if its checksum fails. */
 export function checkedValue(
   key: string,
   record: Uint8Array,

@@ -14,7 +14,7 @@ const GATHER_MS = 100
 /** Wait before a repair that failed is tried again. */
 const RETRY_MS = 5000
 
-/** When all records are read once after the start, with the first requests behind them. */
+/** Delay of the scrub after the start, so the first requests go ahead. */
 const SCRUB_AFTER_MS = 1000
 
 /** The most damaged records that are remembered one by one. */
@@ -24,19 +24,16 @@ const MAX_REMEMBERED = 10_000
 export interface DamageParts {
   readonly env: Env
   readonly engine: Engine
-  /** The same engine, if paths hold anything there. */
+  /** The engine's entries; left out for events. */
   readonly held?: Pick<StoreEngine, 'held' | 'walk'>
   /**
-   * Has peers give back what is missing here.
+   * Fetches missing data from peers.
    * @param loss writes that the disk had acknowledged and lost
    */
   mend(loss: Loss | undefined): Promise<void>
 }
 
-/**
- * Damage and losses on the disk of a store. Records whose checksums do not hold count as not there, and peers are
- * asked for what is missing.
- */
+/** Damage and losses on a disk. A record with a wrong checksum counts as missing, and is fetched from peers. */
 export class Damage implements DamageHealth {
   readonly #parts: DamageParts
   readonly #keys = new Set<string>()
@@ -54,13 +51,13 @@ export class Damage implements DamageHealth {
     parts.engine.watchDamage((key) => this.#found(key))
   }
 
-  /** Makes good what was lost before the engine was opened, and watches for more. */
+  /** Repairs a loss from before the start, and watches for more. */
   async open(): Promise<void> {
     this.watchLoss()
     if (this.#loss !== undefined) await this.#mend()
   }
 
-  /** Makes good in the background what was lost, now and later. */
+  /** Repairs losses in the background. */
   watchLoss(): void {
     this.#parts.engine.watchLoss?.((loss) => {
       this.#loss = loss
@@ -118,7 +115,7 @@ export class Damage implements DamageHealth {
     return { ...source, doubted: whole(doubted), deleted: whole(deleted) }
   }
 
-  /** Whole records have taken the place of what these paths held. */
+  /** Forgets the damage of overwritten paths. */
   replaced(paths: Iterable<string>): void {
     if (this.#keys.size === 0) return
     for (const path of paths) this.#keys.delete(heldKey(path))
@@ -129,7 +126,7 @@ export class Damage implements DamageHealth {
     this.#keys.clear()
   }
 
-  /** Reads all records once, a moment from now: damage that nobody reads would go unnoticed. */
+  /** Schedules one read of all records, to find damage in unused ones. */
   scrubLater(): void {
     if (this.#parts.engine.watchDamage === undefined || !this.#parts.engine.durable) return
     this.#cancelScrub = this.#parts.env.setTimer(SCRUB_AFTER_MS, () => {

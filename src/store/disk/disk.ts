@@ -23,7 +23,7 @@ export class Disk implements DiskHealth {
   #isAbandoned = false
   #onAbandoned: () => void = () => undefined
 
-  /** @param mend has peers give back what is damaged or lost */
+  /** @param mend fetches damaged or lost data from peers */
   constructor(
     env: Env,
     engine: StoreEngine,

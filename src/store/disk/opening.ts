@@ -16,7 +16,7 @@ import { CLOCK_KEY, FORMAT, FORMAT_KEY, IDENTITY_KEY, prefixRange } from '../lay
 /** The state that a store finds when it opens. */
 export type Opened = Awaited<ReturnType<typeof openStore>>
 
-/** Reads who the store is, or makes it somebody, and notes durably that it was started once more. */
+/** Reads or makes the store's identity, and records the start of a new run. */
 export async function openStore(
   engine: StoreEngine,
   env: Env,
@@ -28,7 +28,7 @@ export async function openStore(
   const notes = [FORMAT_KEY, IDENTITY_KEY, CLOCK_KEY].map((key) => engine.get(key))
   const [format, stored, time] = notes
   const missing = notes.filter((note) => note === undefined).length
-  // All of them are there from the first start on, so whatever is missing beside others was damaged.
+  // The first start writes all three, so a missing one means damage.
   const isForgetful = missing > 0 && missing < notes.length
   const remains = await readRemains(engine, isForgetful)
   if (missing === notes.length && remains === undefined) await assertEmpty(engine)

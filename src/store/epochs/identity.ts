@@ -2,10 +2,10 @@ import { pack, readCount, readText, readTuple, unpack } from '../../core/codec.t
 import { type Env, randomId } from '../../core/env.ts'
 import type { Position } from '../store.ts'
 
-/** How many starts a store remembers. */
+/** Number of remembered runs. */
 const RUNS_KEPT = 50
 
-/** How many epochs that ended without loss a store remembers, and how many of the starts of each. */
+/** Numbers of remembered former epochs, and of runs for each. */
 const FORMER_KEPT = 10
 const FORMER_RUNS_KEPT = 10
 
@@ -23,14 +23,14 @@ export interface FormerEpoch {
   readonly ending?: { readonly runs: readonly Run[]; readonly seq: number } | undefined
 }
 
-/** Who a store is: its node, its epoch, and its last runs, the newest one at the end. */
+/** A store's node, epoch and last runs, oldest first. */
 export interface Identity {
   readonly nodeId: string
   readonly epoch: string
   readonly runs: readonly Run[]
   /** Epochs before this one that ended without any loss, newest first. */
   readonly formerly: readonly FormerEpoch[]
-  /** Changes up to here count as acknowledged, since what was said of them may be lost. */
+  /** Changes up to here count as acknowledged, since their acknowledgements may be lost. */
   readonly acknowledgedTo: number
 }
 
@@ -39,13 +39,12 @@ export function newIdentity(env: Env, nodeId: string): Identity {
   return { nodeId, epoch: randomId(env), runs: [], formerly: [], acknowledgedTo: 0 }
 }
 
-/** The same store started once more. */
 export function startRun(env: Env, identity: Identity, firstSeq: number): Identity {
   const runs = [...identity.runs, { id: randomId(env), firstSeq }].slice(-RUNS_KEPT)
   return { ...identity, runs }
 }
 
-/** The same node with a new history, whose old one is whole but told in other stamps. */
+/** Begins a new epoch without a loss: positions of the old one stay known. */
 export function renewed(env: Env, identity: Identity, firstSeq: number): Identity {
   const { nodeId, epoch, acknowledgedTo } = identity
   const ending = { runs: identity.runs.slice(-FORMER_RUNS_KEPT), seq: firstSeq - 1 }
@@ -53,7 +52,7 @@ export function renewed(env: Env, identity: Identity, firstSeq: number): Identit
   return startRun(env, { ...newIdentity(env, nodeId), formerly, acknowledgedTo }, firstSeq)
 }
 
-/** The same node with a new history, because the old one was found to have been taken back. */
+/** Begins a new epoch after a loss: positions of the old one become unknown. */
 export function rewound(env: Env, identity: Identity, firstSeq: number): Identity {
   const { nodeId, runs } = identity
   const acknowledgedTo = runs.at(-1)!.firstSeq - 1
@@ -61,9 +60,8 @@ export function rewound(env: Env, identity: Identity, firstSeq: number): Identit
 }
 
 /**
- * True if the position lies in the history of `identity`, whose newest sequence number is `seq`: in its epoch, or
- * in one before that ended without loss. A peer may name only what this store once made durable: if it is not
- * there, the store was rewound.
+ * True if the position lies in the present epoch up to `seq`, or in a former one. Peers name only durable positions, so an
+ * unknown one proves that the store was rewound.
  */
 export function inHistory(identity: Identity, seq: number, position: Position): boolean {
   const { epoch, runs, formerly } = identity
@@ -75,7 +73,7 @@ export function inHistory(identity: Identity, seq: number, position: Position): 
 
 function inRuns(runs: readonly Run[], kept: number, seq: number, position: Position): boolean {
   const at = runs.findIndex((run) => run.id === position.run)
-  // Of runs too old to be kept only this is known: they ended before the oldest one kept began.
+  // A forgotten run ended before the oldest remembered one began.
   if (at === -1) return runs.length === kept && position.seq < runs[0]!.firstSeq
   const next = runs[at + 1]
   return position.seq <= (next ? next.firstSeq - 1 : seq)

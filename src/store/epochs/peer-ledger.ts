@@ -10,18 +10,17 @@ import {
   HIGH_WATERMARK,
 } from '../store.ts'
 
-/** What a ledger does with a group of its store. */
 interface LedgerGroup {
   readonly epoch: string
   keep(op: EngineOp): void
   afterwards(action: () => void): void
 }
 
-/** What this store has of its peers, and they of it: checkpoints and acknowledgements, in memory. */
+/** Checkpoints and acknowledgements of all peers, in memory. */
 export class PeerLedger {
   readonly #checkpoints = new Map<string, Position>()
   readonly #acknowledged = new Map<string, Acknowledgement>()
-  /** What peers have said in this run, by peer and key: it is kept only every few seconds. */
+  /** Acknowledgements of this run, by peer and key. They are saved only every few seconds. */
   readonly #heard = new Map<string, AckRange>()
   /** Changes up to here count as acknowledged. */
   #floor: number
@@ -65,11 +64,11 @@ export class PeerLedger {
     return false
   }
 
-  /** Has what a peer said count at once, kept or not. */
+  /** Counts an acknowledgement before it is saved. */
   hear(heard: AckRange): void {
     const ledgerKey = acknowledgementKey(heard.peer, heard.key)
     const before = this.#heard.get(ledgerKey)
-    // What an earlier link heard was kept as it ended.
+    // The range of an earlier link was saved when that ended.
     const apart = before === undefined || heard.after > before.upTo
     const after = apart ? heard.after : Math.min(heard.after, before.after)
     const upTo = apart ? heard.upTo : Math.max(heard.upTo, before.upTo)
@@ -91,7 +90,7 @@ export class PeerLedger {
     return (this.#checkedScope = [epoch, ...[...epochs.values()].sort()].join())
   }
 
-  /** Has all changes up to `seq` count as acknowledged. */
+  /** Counts all changes up to `seq` as acknowledged. */
   raiseFloor(seq: number): void {
     this.#floor = seq
   }
@@ -127,7 +126,7 @@ export class PeerLedger {
     return { key: acknowledgementKey(peer, key), value: pack([epoch, seq, ever, ownEpoch]) }
   }
 
-  /** What was ever acknowledged stays so, whatever happens to the peer. */
+  /** Keeps `ever` from falling when a peer loses data. */
   #atLeast(said: Acknowledgement): Acknowledgement {
     const before = this.#acknowledged.get(acknowledgementKey(said.peer, said.key))
     return { ...said, ever: Math.max(said.seq, said.ever, before?.ever ?? 0) }
@@ -144,7 +143,7 @@ export class PeerLedger {
   }
 }
 
-/** True of the engine's key of a checkpoint that covers something. */
+/** True for the key of any checkpoint but a high watermark. */
 export function endsWithEpoch(key: string): boolean {
   return peerAndKey(key)[1] !== HIGH_WATERMARK
 }

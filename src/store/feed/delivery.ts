@@ -26,7 +26,7 @@ export class Deliveries {
     this.#clock = clock
   }
 
-  /** Decides, as part of the group, what comes of each write. Writes of one call may share a stamp. */
+  /** Decides the outcome of each write in the group. Writes of one call may share a stamp. */
   run(group: Group, origin: string, deliveries: readonly Delivery[]): Delivered[] {
     const noted = this.#note(group, markKey(origin))
     const before = noted === undefined ? 0n : readStamp(unpack(noted), 'mark')

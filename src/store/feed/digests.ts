@@ -5,9 +5,8 @@ import type { Group } from '../commit/group.ts'
 import type { StoreEngine } from '../store-engine.ts'
 
 /**
- * The digests of a store, one a key, each built on first use from what the engine holds. While that
- * scan runs, commits change the digest already: sums don't mind the order. Digests live in memory; they are
- * built anew after a restart, which also catches what a disk may have lost in silence.
+ * The digests of a store by key, in memory, each built by a walk on first use. Commits during the walk apply at once, since
+ * sums ignore order.
  */
 export class Digests {
   readonly #engine: Pick<StoreEngine, 'walk'>
@@ -30,7 +29,7 @@ export class Digests {
     return known.ready
   }
 
-  /** Forgets all digests: what they were built from is not there any more. */
+  /** Forgets all digests, after damage or a loss. */
   clear(): void {
     this.#digests.clear()
   }

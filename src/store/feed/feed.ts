@@ -14,7 +14,7 @@ export class Feed {
   readonly #listeners = new Set<(commit: Commit) => void>()
   /** The change numbered `seq` lies at `seq % RECENT_CHANGES`. */
   readonly #recent = new Array<Recent | undefined>(RECENT_CHANGES)
-  /** The newest remembered change of each path, as far as `#lookedAt`: only who reads the feed needs it. */
+  /** The newest remembered change of each path up to `#lookedAt`, filled when the feed is read. */
   readonly #newest = new Map<string, number>()
   #lookedAt: number
   /** The oldest and the newest change remembered; none while the oldest is above the newest. */

@@ -1,6 +1,5 @@
 /**
- * A cache of bounded size that drops what has not been used for long. All items stand in a circle that a hand goes
- * round: what was used since its last visit stays, and what was not makes room.
+ * A bounded cache. A hand goes round all items, and evicts those unused since its last visit.
  *
  * After: the CLOCK algorithm of F. J. Corbató. Using an item costs one look into the map, and moves nothing.
  */
@@ -56,7 +55,6 @@ export class ClockCache<Value> {
     this.#size = 0
   }
 
-  /** How many items it holds. */
   get count(): number {
     return this.#items.size
   }

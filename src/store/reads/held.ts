@@ -12,7 +12,7 @@ const DEFAULT_CHARACTERS = 32 * 1024 * 1024
 /** The size of a record in the cache besides its path and data. */
 const OVERHEAD = 200
 
-/** So many records at once come from a copy: what is new in them doesn't displace what is in use. */
+/** A group of this size is a bulk copy: its new records stay out of the cache. */
 const COPY_RECORDS = 512
 
 /** The durable records of a store by their paths, those that were used last from memory. */
@@ -21,7 +21,7 @@ export class HeldRecords {
   readonly #ranges: Pick<RangeDeletes, 'pending' | 'settle'>
   readonly #cache: ClockCache<Held>
 
-  /** @param characters bound of what memory holds, in characters of paths and data */
+  /** @param characters bound of the cache, in characters of paths and data */
   constructor(
     engine: ClosableEngine,
     ranges: Pick<RangeDeletes, 'pending' | 'settle'>,
@@ -53,7 +53,7 @@ export class HeldRecords {
     return pending.length > 0 && deletedBy(this.get(path), pending) !== undefined
   }
 
-  /** The record, once a tombstone is written in the place of what a range delete covers. */
+  /** The record after a pending range delete has written its tombstone. */
   async settled(path: string): Promise<Held | undefined> {
     if (this.isDeleted(path)) await this.#ranges.settle(path)
     return this.get(path)

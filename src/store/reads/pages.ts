@@ -21,7 +21,7 @@ import {
   type OrderedReads,
 } from '../store.ts'
 
-/** Reads stretches of what lies in an engine, page by page. */
+/** Reads ranges of entries from an engine. */
 export class Pages implements OrderedReads, CreationIndex {
   readonly #engine: StoreEngine
   readonly #hash: Hash
@@ -35,7 +35,7 @@ export class Pages implements OrderedReads, CreationIndex {
     this.#ranges = ranges
   }
 
-  /** What readers see of a path or glob, in no particular order. */
+  /** Visits the visible entries of a path or glob, in no particular order. */
   async visit(pattern: string, visitor: (entry: Entry) => void, turns?: Turns): Promise<void> {
     for await (const entries of this.stream(pattern)) {
       if (turns === undefined) entries.forEach(visitor)
@@ -43,7 +43,6 @@ export class Pages implements OrderedReads, CreationIndex {
     }
   }
 
-  /** The same, piece by piece, as fast as it is taken. */
   async *stream(pattern: string): AsyncGenerator<readonly Entry[]> {
     if (!isGlob(pattern)) {
       const entry = this.#records.visible(pattern)
@@ -75,7 +74,7 @@ export class Pages implements OrderedReads, CreationIndex {
     }
   }
 
-  /** The newest versions of what a key covers behind the mark, which is a path. */
+  /** A page of the newest versions under a key. The mark is a path. */
   async after(key: string, mark: string): Promise<OrderedPage> {
     const placed: Held[] = []
     let characters = 0
@@ -85,7 +84,7 @@ export class Pages implements OrderedReads, CreationIndex {
     for await (const chunk of this.#engine.walk(walk)) {
       for (const held of chunk) {
         const { path } = held.entry
-        // The tombstone of what a range delete covers comes later in the feed.
+        // A pending range delete sends its tombstones later, by the feed.
         if (!matches(key, path) || deletedBy(held, this.#ranges.pending) !== undefined) continue
         placed.push(held)
         characters += sizeOf(held.entry)
@@ -122,7 +121,7 @@ export class Pages implements OrderedReads, CreationIndex {
     for await (const chunk of this.#engine.walk({ by: 'hash', hash, from, to })) {
       for (const { entry, seq, from: peer } of chunk) {
         const { path } = entry
-        // The tombstone of what a range delete covers comes later in the feed.
+        // A pending range delete sends its tombstones later, by the feed.
         if (!matches(key, path) || this.#records.isDeleted(path)) continue
         const hashed = pathHash(path, hash)
         // Paths of one hash share a page: the next one begins above it.

@@ -11,7 +11,7 @@ const FRAME_HEAD_BYTES = 24
 /** The kind of a page that has rows of a table. */
 const LEAF = 13
 
-/** The first byte of what the map of pages says of one that is free. */
+/** The type of a free page in SQLite's pointer map. */
 const FREE = 2
 const MAP_ENTRY_BYTES = 5
 const MAPPED = Math.floor(PAGE_BYTES / MAP_ENTRY_BYTES)
@@ -28,7 +28,7 @@ const INTEGER_BYTES = [0, 1, 2, 3, 4, 6, 8]
 export class Pages {
   readonly #file: number
   readonly #log: number | undefined
-  /** Where the newest version of a page lies in the log. */
+  /** The offset of each page's newest copy in the log. */
   readonly #logged = new Map<number, number>()
 
   constructor(path: string) {

@@ -30,7 +30,7 @@ const OLDER_SEEN = 2
 
 export function recordSum(key: string, value: Uint8Array): number {
   const sum = crc32(key)
-  // Of no bytes zlib may find the sum 0, whatever stands before them.
+  // For an empty buffer zlib may return 0 instead of the running sum.
   return value.length === 0 ? sum : crc32(value, sum)
 }
 
@@ -67,7 +67,7 @@ export function deferredRow(entry: Entry): Row {
   return [stampOf(entry), ...columns, crc32(columns.join('\n'))]
 }
 
-/** The rest of what is held, packed; null for most versions. */
+/** Packs the fields without a column of their own; null if there are none. */
 function moreOf({ entry, visibleEntry, replaced }: Held): Uint8Array | null {
   const state =
     visibleEntry === undefined ? NEWEST : visibleEntry === null ? NOTHING_SEEN : OLDER_SEEN
@@ -130,7 +130,7 @@ function sumOf(columns: readonly (string | bigint | number | null)[], more: Uint
   return more instanceof Uint8Array ? crc32(more, sum) : more === null ? sum : NaN
 }
 
-/** Halves of characters can't be stored: they become what UTF-8 has for them. */
+/** Replaces lone surrogates, as UTF-8 would. */
 function wellFormed(data: string | null): string | null {
   return data === null ? null : (data as string & { toWellFormed(): string }).toWellFormed()
 }

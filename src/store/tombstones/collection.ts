@@ -18,7 +18,6 @@ interface Due {
   readonly stamp: bigint
 }
 
-/** What a collection needs of its store. */
 export interface CollectionParts {
   readonly engine: Pick<StoreEngine, 'walk'>
   readonly ledger: PeerLedger
@@ -28,8 +27,7 @@ export interface CollectionParts {
 }
 
 /**
- * Removes tombstones that nobody needs any more. In the same atomic step the horizons rise, which are all
- * that is left of them: whoever has less of the feed than that may have missed a delete.
+ * Removes unneeded tombstones, and raises the horizons in the same step. A peer below a horizon may lack a delete.
  *
  * After: causal stability, as reconcile-rs has it (drop a tombstone once every member acknowledged it).
  */
@@ -49,7 +47,7 @@ export class Collection {
       const paths = due.map(({ path }) => path)
       const gone = await this.#parts.submit((group) => this.#collect(group, due, rule), paths)
       if (gone > 0) return gone
-      // A whole batch may have to stay, and what comes after it may go.
+      // Later tombstones may go although this whole batch stays.
       after = last.seq
     }
   }
@@ -81,7 +79,7 @@ export class Collection {
     })
   }
 
-  /** True of a delete that was made here and that no other node has yet: once it went, nobody would ever know of it. */
+  /** True for a local delete that no other node has yet. */
   #isOnlyHere(held: Held | undefined, { isAwaited }: CollectionRule): boolean {
     if (held?.from !== '') return false
     const { path } = held.entry
@@ -90,13 +88,13 @@ export class Collection {
 
   #collect(group: Group, due: readonly Due[], rule: CollectionRule): number {
     const { keys, linked, isOwed } = rule
-    // Somebody may have come since they were found.
+    // A peer may have linked since the walk.
     const free = due.filter(({ path, seq }) => {
       return isOwed?.(path, seq) !== true && !this.#isOnlyHere(group.held(path), rule)
     })
     const gone = free.filter(({ path, seq }) => group.collect(path, seq))
     const { horizons } = this.#parts
-    // What is not shared any more may be shared again, with peers that hold what was deleted meanwhile.
+    // A key may be shared again later, with peers that missed its deletes.
     const shared = new Set([...keys, ...horizons.list().map(({ key }) => key)])
     const raised = new Map<string, Horizon>()
     for (const { path, seq, stamp } of gone) {
@@ -112,10 +110,7 @@ export class Collection {
   }
 }
 
-/**
- * Raises horizons to those of another node, in the atomic step of the group. What that one has collected was never in
- * this feed, so whoever has nothing of what comes after may lack it, however much of the feed it has.
- */
+/** Adopts a peer's horizons. Its collected deletes were never in this feed, so any earlier position may lack them. */
 export function takeHorizonsOver(
   group: Group,
   horizons: Horizons,

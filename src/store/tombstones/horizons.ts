@@ -4,7 +4,7 @@ import type { Engine, EngineOp } from '../engine.ts'
 import { horizonKey, nameInKey, prefixRange } from '../layout.ts'
 import type { Horizon } from '../store.ts'
 
-/** What is left of collected tombstones, by key path, in memory. */
+/** The horizons of collected tombstones by key, in memory. */
 export class Horizons {
   readonly #horizons = new Map<string, Horizon>()
   #list: readonly Horizon[] | undefined
@@ -17,12 +17,12 @@ export class Horizons {
     return horizons
   }
 
-  /** All of them; the same list as long as none has risen. */
+  /** Returns the same array until a horizon rises. */
   list(): readonly Horizon[] {
     return (this.#list ??= [...this.#horizons.values()])
   }
 
-  /** What at the path is stamped above was never collected; 0 if nothing was. */
+  /** The highest stamp that a collected tombstone of the path may have had; 0 if none. */
   at(path: string): bigint {
     let highest = 0n
     for (const { key, stamp } of this.#horizons.values()) {

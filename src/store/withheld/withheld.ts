@@ -3,7 +3,7 @@ import { allOf, type Engine, type EngineOp, type EngineRange } from '../engine.t
 import { prefixRange, withheldKey } from '../layout.ts'
 import type { Withheld } from '../store.ts'
 
-/** Versions that may undo a forgotten delete, one a path: neither merged nor lost until somebody decides. */
+/** Versions that may undo a collected delete, one for each path, until an operator decides. */
 export class WithheldShelf {
   readonly #engine: Engine
   #count: number
@@ -41,7 +41,7 @@ export class WithheldShelf {
   }
 }
 
-/** The stretch of records with what is withheld at later paths. */
+/** The range of withheld versions after a path. */
 export function withheldAfter(path: string | undefined): EngineRange {
   const all = prefixRange('w')
   return path === undefined ? all : { ...all, from: `${withheldKey(path)}\0` }

@@ -5,12 +5,11 @@ import { nameInKey, withheldKey } from '../layout.ts'
 import type { MergeSource, Withheld } from '../store.ts'
 import { withheldOp } from './withheld.ts'
 
-/** What withholding needs of its group's store. */
 export interface WithholdingContext {
   readonly hash: Hash
   /** The durable version withheld at a path. */
   withheld(path: string): Withheld | undefined
-  /** Number of them; left out if nobody knows. */
+  /** The number of withheld versions, if known. */
   readonly withheldCount?: number
 }
 
@@ -35,10 +34,7 @@ export class Withholding {
     this.#withheld.length = size
   }
 
-  /**
-   * Withholds what may be from before a delete that nobody remembers; what is withheld stays so. `deleted` is not to wait
-   * but to be deleted again.
-   */
+  /** Decides whether a version may predate a collected delete, and so is withheld or deleted again. */
   judge(
     entry: Entry,
     held: Entry | undefined,
@@ -49,13 +45,13 @@ export class Withholding {
     const kept = context.withheld(entry.path)
     const waits = kept !== undefined && !this.#decides(held, kept.entry)
     const order = waits ? compareVersions(entry, kept.entry, context.hash) : 0
-    // A peer that is told of an older delete offers it again: that is no news, unless somebody wrote there since.
+    // A peer answers an older delete with the same version again. That counts only after a new write here.
     const isRepeated = kept?.peer === peer && (held === undefined || held.data === null)
     if (waits && order <= 0 && (repair === true || isRepeated)) return 'withheld'
     // An older delete may have come after the newer one was forgotten.
     const older = held?.data === null && wholeStamp(held) < wholeStamp(entry)
     if ((held !== undefined && !older) || entry.data === null) return undefined
-    // Who holds what is withheld here lets in whatever others bring over it, doubted or not.
+    // The peer with the withheld version accepts newer ones unchecked, so those are suspect too.
     const passedOn = order > 0 && kept!.peer === peer && entry.origin !== peer
     const isDeleted = !passedOn && deleted?.has(entry.path) === true
     if (!passedOn && !isDeleted && doubted?.has(entry.path) !== true) return undefined
@@ -66,7 +62,7 @@ export class Withholding {
   }
 
   /**
-   * What is withheld, and what is so no more because the path holds that or something newer.
+   * The steps that add withheld versions, and remove superseded ones.
    * @param records by the paths that hold something new
    */
   ops(records: ReadonlyMap<string, { readonly entry: Entry }>): EngineOp[] {
@@ -89,7 +85,7 @@ export class Withholding {
     return ops
   }
 
-  /** How many more versions are withheld once the group is durable. */
+  /** The change in the number of withheld versions. */
   more(records: ReadonlyMap<string, { readonly entry: Entry }>): number {
     let more = 0
     for (const { value, key } of this.ops(records)) {
@@ -99,7 +95,7 @@ export class Withholding {
     return more
   }
 
-  /** True if what is held ends that the version is withheld: an older delete, which came later, does not. */
+  /** True if the held version is at least as new as the withheld one. */
   #decides(held: Entry | undefined, withheld: Entry): boolean {
     return held !== undefined && compareVersions(held, withheld, this.#context.hash) >= 0
   }
