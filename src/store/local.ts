@@ -41,7 +41,7 @@ import type { CollectionRule } from './collection-rule.ts'
 import * as port from './store.ts'
 import type { StoreEngine } from './store-engine.ts'
 import type { LocalStoreOptions } from './options.ts'
-import type { WithheldShelf } from './withheld/withheld.ts'
+import type { WithheldVersions } from './withheld/withheld.ts'
 
 /** A store on an engine that one process owns: in memory or embedded on the disk. */
 export class LocalStore implements port.Store {
@@ -49,7 +49,7 @@ export class LocalStore implements port.Store {
   readonly #env: Env
   readonly #engine: ClosableEngine
   readonly #clock: HybridClock
-  readonly #written: WriteTimes
+  readonly #writeTimes: WriteTimes
   readonly #ledger: PeerLedger
   readonly #feed: Feed
   readonly #digests: Digests
@@ -61,7 +61,7 @@ export class LocalStore implements port.Store {
   readonly #deferred: DeferredVersions
   readonly #deliveries: Deliveries
   readonly #horizons: Horizons
-  readonly #withheld: WithheldShelf
+  readonly #withheld: WithheldVersions
   readonly #collection: Collection
   readonly #archive: Archive
   readonly creations: Pages
@@ -110,7 +110,7 @@ export class LocalStore implements port.Store {
     this.#feed = new Feed(env, opened.seq)
     const drift = options.maxClockDriftMs ?? DEFAULT_MAX_CLOCK_DRIFT_MS
     this.#clock = new HybridClock(() => env.now(), opened.mark, drift)
-    this.#written = new WriteTimes(env, this.#clock, opened.moments)
+    this.#writeTimes = new WriteTimes(env, this.#clock, opened.moments)
     this.#digests = new Digests(this.#engine, env.hash)
     this.#deliveries = new Deliveries(this.#engine, this.#clock)
     const submit = <T>(run: (group: Group) => T): Promise<T> => this.#queue.submit(run)
@@ -331,7 +331,7 @@ export class LocalStore implements port.Store {
       engine: this.#engine,
       clock: this.#clock,
       feed: this.#feed,
-      written: this.#written,
+      written: this.#writeTimes,
       knowledge: this.#knowledge,
       renew: (group) => this.#renew(group, renewed),
       submit: (run) => this.#queue.submit(run),
@@ -407,7 +407,7 @@ export class LocalStore implements port.Store {
       withheldCount: this.#withheld.count,
       ...(this.#archive.active && { archive: this.#archive }),
     }
-    this.#written.note(this.#seq + 1)
+    this.#writeTimes.note(this.#seq + 1)
     return new Group(context, this.#seq)
   }
 
@@ -415,7 +415,7 @@ export class LocalStore implements port.Store {
     try {
       const withheldMore = group.withheldMore
       const clock = pack([group.seq, this.#clock.mark])
-      const steps = [...group.steps(), ...this.#written.takeUnsaved()]
+      const steps = [...group.steps(), ...this.#writeTimes.takeUnsaved()]
       steps.push({ key: layout.CLOCK_KEY, value: clock })
       await this.#engine.write(steps, () => {
         this.#withheld.changed(withheldMore)

@@ -34,13 +34,13 @@ export function historyChangesOf({ old, record, unseen }: Replacement): HistoryC
   const { path } = by
   const leave = (entry: Entry | null, kind: KeptVersion['kind']): HistoryChange[] =>
     entry === null ? [] : [{ does: 'keep', path, entry, kind, by }]
-  const wasAside = old.visibleEntry !== undefined
+  const wasDeferred = old.visibleEntry !== undefined
   if (record.visibleEntry !== undefined) {
     // The visible entry stays, so only a deferred version or tombstone is replaced.
-    if (wasAside) return leave(old.entry, 'overruled')
+    if (wasDeferred) return leave(old.entry, 'overruled')
     return old.entry.data === null ? leave(old.entry, 'superseded') : []
   }
-  if (!wasAside) return leave(old.entry, unseen ? 'overruled' : 'superseded')
+  if (!wasDeferred) return leave(old.entry, unseen ? 'overruled' : 'superseded')
   const released = old.entry === by
   const shown = leave(old.visibleEntry, 'superseded')
   return released ? shown : [...shown, ...leave(old.entry, 'overruled')]

@@ -60,14 +60,14 @@ export class Step {
 
   #keep({ path, entry, kind, by, offered }: HistoryChange & { does: 'keep' }): void {
     const index = this.#index(path)
-    const witness = new SeenWrites(index.seen)
+    const writes = new SeenWrites(index.seen)
     if (offered === true) {
-      witness.note(by)
-      if (witness.knows(entry)) return
+      writes.note(by)
+      if (writes.knows(entry)) return
     }
-    witness.note(entry)
-    witness.note(by)
-    const added = this.#added(path, { ...index, seen: witness.seen }, { entry, kind })
+    writes.note(entry)
+    writes.note(by)
+    const added = this.#added(path, { ...index, seen: writes.seen }, { entry, kind })
     this.#set(path, this.#trimmed(path, added))
   }
 

@@ -164,7 +164,7 @@ export class Group extends Bookkeeping {
   /** A local write, stamped above everything that this node has seen. */
   write(write: Write): Written {
     this.#staged.by = write.by
-    if (write.inferred) return this.#infer(write)
+    if (write.inferred) return this.#deleteByRule(write)
     const { path, decide } = write
     const { clock } = this.#context
     const isTaken = (minted: string): boolean => this.held(minted) !== undefined
@@ -183,7 +183,7 @@ export class Group extends Bookkeeping {
     const by = write.restated ? seen?.by : authorName(write.by)
     const made = { path: at, data, next, by }
     const entry = editedEntry(held, write, made, this.#context) ?? this.#version(held, made)
-    if (write.restated && data === held?.entry.data) this.#number(entry, held)
+    if (write.restated && data === held?.entry.data) this.#recordRestamped(entry, held)
     else this.#put(entry, '', held)
     return { entry, changed: true, seq: this.#staged.seq }
   }
@@ -201,7 +201,7 @@ export class Group extends Bookkeeping {
   }
 
   /** Deletes by a rule, under the stamp of the deleted version. */
-  #infer({ path, decide }: Write): Written {
+  #deleteByRule({ path, decide }: Write): Written {
     const at = path as string
     const held = this.held(at)
     const seen = visible(held)
@@ -222,9 +222,9 @@ export class Group extends Bookkeeping {
     const newest = held === undefined ? -1n : wholeStamp(held.entry)
     if (newest === stamp && wholeOrigin(held!.entry) === origin) return 'known'
     // Compared by itself: the version to make would inherit a later creation, and look as new as that.
-    if (newest > stamp) return this.#lose(delivery, hand, held!)
+    if (newest > stamp) return this.#recordLate(delivery, hand, held!)
     const entry = deliveredEntry(held, delivery, hand, this.#context)
-    if (entry === 'overruled') return this.#lose(delivery, hand, held!)
+    if (entry === 'overruled') return this.#recordLate(delivery, hand, held!)
     if (typeof entry === 'string') return entry
     const winner = this.#winner(held, entry)
     if (winner === held?.entry) {
@@ -237,7 +237,7 @@ export class Group extends Bookkeeping {
   }
 
   /** Records a late write in the history only. */
-  #lose({ path, lost }: Delivery, hand: Hand, held: Held): 'overruled' {
+  #recordLate({ path, lost }: Delivery, hand: Hand, held: Held): 'overruled' {
     if (lost === undefined || !this.#history.keeps(path)) return 'overruled'
     const data = lost(visible(held))
     if (data !== undefined) {
@@ -263,7 +263,7 @@ export class Group extends Bookkeeping {
         continue
       }
       const order = held && compareVersions(entry, held.entry, this.#context.hash)
-      if (held !== undefined && order! > 0 && this.#outlive(entry, held)) {
+      if (held !== undefined && order! > 0 && this.#beatPredecessor(entry, held)) {
         beaten.push({ entry, by: this.held(path)! })
         continue
       }
@@ -277,7 +277,7 @@ export class Group extends Bookkeeping {
         const by = this.held(path)!
         beaten.push({ entry, by })
         if (this.#history.keeps(path) && lossOf(entry, winner)) this.#history.offer(entry, by)
-        this.#overrule(entry, by)
+        this.#raiseFloor(entry, by)
       }
       if (this.held(path)!.visibleEntry !== undefined) aside.push(path)
     }
@@ -351,11 +351,11 @@ export class Group extends Bookkeeping {
     const stamp = floor < next ? next : floor + 1n
     const entry = restampedMembers(held.entry, floor, stamp) ?? restamped(held.entry, stamp)
     clock.observe(stampOf(entry))
-    this.#number(clock.isAhead(floor) ? { ...entry, overrules: true } : entry, held)
+    this.#recordRestamped(clock.isAhead(floor) ? { ...entry, overrules: true } : entry, held)
   }
 
   /** Keeps the held version above the peer's through later restamps. */
-  #overrule(entry: Entry, held: Held): void {
+  #raiseFloor(entry: Entry, held: Held): void {
     const { path } = entry
     const replaced = overruling(entry, held, this.#context)
     if (replaced === undefined) return
@@ -363,11 +363,11 @@ export class Group extends Bookkeeping {
   }
 
   /** Raises a restamped version above its own predecessor, which a peer has sent back. */
-  #outlive(entry: Entry, held: Held): boolean {
+  #beatPredecessor(entry: Entry, held: Held): boolean {
     const { clock, nodeId } = this.#context
     if (!clock.isAhead(stampOf(entry)) || !isOutlived(entry, held, nodeId)) return false
     const stamp = held.replaced!.own!.stamp + 1n
-    this.#number({ ...restamped(held.entry, stamp), overrules: true }, held)
+    this.#recordRestamped({ ...restamped(held.entry, stamp), overrules: true }, held)
     return true
   }
 
@@ -419,7 +419,7 @@ export class Group extends Bookkeeping {
   }
 
   /** Records a restamped version under a new sequence number, without history. */
-  #number(entry: Entry, old: Held): void {
+  #recordRestamped(entry: Entry, old: Held): void {
     const replaced = this.#replacing(entry, '', old)
     this.#staged.record(
       { entry, seq: ++this.#staged.seq, from: '', ...(replaced && { replaced }) },

@@ -24,7 +24,7 @@ export function replacing(
   const { seq, replaced } = old
   const stamp = stampOf(old.entry)
   const known = replaced?.known ?? 0n
-  if (isUnheard(old, knowledge)) {
+  if (isUnacknowledged(old, knowledge)) {
     const before = replaced?.own
     return { known, own: { seq: before?.seq ?? seq, stamp: higher(before?.stamp ?? 0n, stamp) } }
   }
@@ -45,12 +45,12 @@ export function ceilingOf({ entry, replaced }: Held): bigint {
 /** Raises the floor of an unacknowledged version to the stamp of a beaten one; undefined if nothing changes. */
 export function overruling(beaten: Entry, held: Held, knowledge: Knowledge): Replaced | undefined {
   const stamp = stampOf(beaten)
-  if (!isUnheard(held, knowledge) || stamp <= (held.replaced?.known ?? 0n)) return undefined
+  if (!isUnacknowledged(held, knowledge) || stamp <= (held.replaced?.known ?? 0n)) return undefined
   return { ...held.replaced, known: stamp }
 }
 
 /** True for a local version that no peer has acknowledged. */
-function isUnheard({ entry, seq, from }: Held, knowledge: Knowledge): boolean {
+function isUnacknowledged({ entry, seq, from }: Held, knowledge: Knowledge): boolean {
   const own = from === '' && stampOrigin(entry) === knowledge.nodeId
   return own && !knowledge.acknowledged(entry.path, seq)
 }

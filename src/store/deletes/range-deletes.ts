@@ -31,7 +31,7 @@ export class RangeDeletes {
   #working: Promise<void> | undefined
   #cancelRetry: CancelTimer | undefined
   #isClosed = false
-  #settled: (() => void)[] = []
+  #waiters: (() => void)[] = []
 
   constructor(parts: RangeDeletesParts) {
     this.#parts = parts
@@ -61,7 +61,7 @@ export class RangeDeletes {
   /** Resolves once all pending tombstones are written. */
   settled(): Promise<void> {
     if (this.#pending.length === 0 || this.#isClosed) return Promise.resolve()
-    return new Promise((resolve) => this.#settled.push(resolve))
+    return new Promise((resolve) => this.#waiters.push(resolve))
   }
 
   /** Writes the tombstone of one path now. */
@@ -72,7 +72,7 @@ export class RangeDeletes {
   close(): void {
     this.#isClosed = true
     this.#cancelRetry?.()
-    this.#tellSettled()
+    this.#wakeWaiters()
   }
 
   #work(): void {
@@ -97,7 +97,7 @@ export class RangeDeletes {
         group.afterwards(() => (this.#pending = this.#pending.filter((each) => each !== done)))
       })
     }
-    this.#tellSettled()
+    this.#wakeWaiters()
   }
 
   async #writeTombstones(range: RangeDelete): Promise<void> {
@@ -120,7 +120,7 @@ export class RangeDeletes {
     if (paths.length > 0) await write()
   }
 
-  #tellSettled(): void {
-    for (const tell of this.#settled.splice(0)) tell()
+  #wakeWaiters(): void {
+    for (const tell of this.#waiters.splice(0)) tell()
   }
 }

@@ -6,7 +6,7 @@ import { newIdentity, packIdentity, startRun, unpackIdentity } from '../epochs/i
 import { Horizons } from '../tombstones/horizons.ts'
 import { PeerLedger } from '../epochs/peer-ledger.ts'
 import { holdsHistory } from '../archive/archive.ts'
-import { WithheldShelf } from '../withheld/withheld.ts'
+import { WithheldVersions } from '../withheld/withheld.ts'
 import { readRemains } from './remains.ts'
 import { readMoments } from '../clock/write-times.ts'
 import { allOf } from '../engine.ts'
@@ -48,7 +48,7 @@ export async function openStore(
   ])
   const ledger = await PeerLedger.load(engine, identity.acknowledgedTo)
   const horizons = await Horizons.load(engine)
-  const withheld = await WithheldShelf.load(engine)
+  const withheld = await WithheldVersions.load(engine)
   const archived = await holdsHistory(engine)
   const moments = await readMoments(engine, env)
   const shelves = { ledger, horizons, withheld, archived, moments, isForgetful }

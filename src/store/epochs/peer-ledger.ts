@@ -21,7 +21,7 @@ export class PeerLedger {
   readonly #checkpoints = new Map<string, Position>()
   readonly #acknowledged = new Map<string, Acknowledgement>()
   /** Acknowledgements of this run, by peer and key. They are saved only every few seconds. */
-  readonly #heard = new Map<string, AckRange>()
+  readonly #recentAcks = new Map<string, AckRange>()
   /** Changes up to here count as acknowledged. */
   #floor: number
   #checkedScope: string | undefined
@@ -58,21 +58,21 @@ export class PeerLedger {
     for (const { key, ever } of this.#acknowledged.values()) {
       if (ever >= seq && matches(key, path)) return true
     }
-    for (const { key, after, upTo } of this.#heard.values()) {
+    for (const { key, after, upTo } of this.#recentAcks.values()) {
       if (seq > after && seq <= upTo && matches(key, path)) return true
     }
     return false
   }
 
   /** Counts an acknowledgement before it is saved. */
-  hear(heard: AckRange): void {
-    const ledgerKey = acknowledgementKey(heard.peer, heard.key)
-    const before = this.#heard.get(ledgerKey)
+  hear(range: AckRange): void {
+    const ledgerKey = acknowledgementKey(range.peer, range.key)
+    const before = this.#recentAcks.get(ledgerKey)
     // The range of an earlier link was saved when that ended.
-    const apart = before === undefined || heard.after > before.upTo
-    const after = apart ? heard.after : Math.min(heard.after, before.after)
-    const upTo = apart ? heard.upTo : Math.max(heard.upTo, before.upTo)
-    this.#heard.set(ledgerKey, { ...heard, after, upTo })
+    const apart = before === undefined || range.after > before.upTo
+    const after = apart ? range.after : Math.min(range.after, before.after)
+    const upTo = apart ? range.upTo : Math.max(range.upTo, before.upTo)
+    this.#recentAcks.set(ledgerKey, { ...range, after, upTo })
   }
 
   /**
@@ -84,7 +84,7 @@ export class PeerLedger {
     if (this.#checkedScope?.startsWith(epoch)) return this.#checkedScope
     const known = [...this.#checkpoints.keys(), ...this.#acknowledged.keys()]
     if (known.length === 0) return `${epoch} alone`
-    const inStep = [...this.#heard.values()].filter(({ after }) => after === 0)
+    const inStep = [...this.#recentAcks.values()].filter(({ after }) => after === 0)
     const epochs = new Map(inStep.map(({ peer, peerEpoch }) => [peer, peerEpoch]))
     if (!known.every((key) => epochs.has(peerAndKey(key)[0]))) return `${epoch} ${run}`
     return (this.#checkedScope = [epoch, ...[...epochs.values()].sort()].join())
@@ -116,20 +116,20 @@ export class PeerLedger {
   }
 
   setAcknowledgements(acknowledgements: readonly Acknowledgement[]): void {
-    for (const said of acknowledgements) {
-      this.#acknowledged.set(acknowledgementKey(said.peer, said.key), this.#atLeast(said))
+    for (const ack of acknowledgements) {
+      this.#acknowledged.set(acknowledgementKey(ack.peer, ack.key), this.#withHighestEver(ack))
     }
   }
 
-  #acknowledgementOp(said: Acknowledgement): EngineOp {
-    const { peer, key, epoch, seq, ever, ownEpoch } = this.#atLeast(said)
+  #acknowledgementOp(ack: Acknowledgement): EngineOp {
+    const { peer, key, epoch, seq, ever, ownEpoch } = this.#withHighestEver(ack)
     return { key: acknowledgementKey(peer, key), value: pack([epoch, seq, ever, ownEpoch]) }
   }
 
   /** Keeps `ever` from falling when a peer loses data. */
-  #atLeast(said: Acknowledgement): Acknowledgement {
-    const before = this.#acknowledged.get(acknowledgementKey(said.peer, said.key))
-    return { ...said, ever: Math.max(said.seq, said.ever, before?.ever ?? 0) }
+  #withHighestEver(ack: Acknowledgement): Acknowledgement {
+    const before = this.#acknowledged.get(acknowledgementKey(ack.peer, ack.key))
+    return { ...ack, ever: Math.max(ack.seq, ack.ever, before?.ever ?? 0) }
   }
 
   /** The keys under which the engine holds checkpoints that end with this store's epoch. */

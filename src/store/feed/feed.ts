@@ -14,9 +14,9 @@ export class Feed {
   readonly #listeners = new Set<(commit: Commit) => void>()
   /** The change numbered `seq` lies at `seq % RECENT_CHANGES`. */
   readonly #recent = new Array<Recent | undefined>(RECENT_CHANGES)
-  /** The newest remembered change of each path up to `#lookedAt`, filled when the feed is read. */
+  /** The newest remembered change of each path up to `#indexedTo`, filled when the feed is read. */
   readonly #newest = new Map<string, number>()
-  #lookedAt: number
+  #indexedTo: number
   /** The oldest and the newest change remembered; none while the oldest is above the newest. */
   #first: number
   #last: number
@@ -27,7 +27,7 @@ export class Feed {
     this.#env = env
     this.#first = seq + 1
     this.#last = seq
-    this.#lookedAt = seq
+    this.#indexedTo = seq
   }
 
   /** The number of the oldest change that is remembered, or of the next one. */
@@ -44,13 +44,13 @@ export class Feed {
     // A deferred version that is released has its old number: it is news to readers only.
     for (const change of commit.changes) if (change.seq > this.#last) this.#remember(change)
     for (const listener of [...this.#listeners]) {
-      if (this.#listeners.has(listener)) this.#tell(listener, commit)
+      if (this.#listeners.has(listener)) this.#notify(listener, commit)
     }
   }
 
   /** Leaves out of later pages the change of that number, which is gone from the store. */
   drop(path: string, seq: number): void {
-    this.#lookAtNew()
+    this.#indexNewChanges()
     if (this.#newest.get(path) === seq) this.#newest.delete(path)
   }
 
@@ -61,13 +61,13 @@ export class Feed {
     this.#characters = 0
     this.#first = seq + 1
     this.#last = seq
-    this.#lookedAt = seq
+    this.#indexedTo = seq
   }
 
   /** A page of the changes after `seq`, if memory still has all of them; of each path its newest. */
   after(seq: number, limit: number): FeedPage | undefined {
     if (seq + 1 < this.#first) return undefined
-    this.#lookAtNew()
+    this.#indexNewChanges()
     const changes: Recent[] = []
     let characters = 0
     let upTo = seq
@@ -81,7 +81,7 @@ export class Feed {
   }
 
   /** A listener that throws makes no durable commit fail, and the others are told of it all the same. */
-  #tell(listener: (commit: Commit) => void, commit: Commit): void {
+  #notify(listener: (commit: Commit) => void, commit: Commit): void {
     try {
       listener(commit)
     } catch (error) {
@@ -101,15 +101,15 @@ export class Feed {
     const slot = this.#first % RECENT_CHANGES
     const { entry } = this.#recent[slot]!
     this.#recent[slot] = undefined
-    if (this.#first > this.#lookedAt) this.#lookedAt = this.#first
+    if (this.#first > this.#indexedTo) this.#indexedTo = this.#first
     else if (this.#newest.get(entry.path) === this.#first) this.#newest.delete(entry.path)
     this.#characters -= sizeOf(entry)
     this.#first++
   }
 
-  #lookAtNew(): void {
-    while (this.#lookedAt < this.#last) {
-      const seq = ++this.#lookedAt
+  #indexNewChanges(): void {
+    while (this.#indexedTo < this.#last) {
+      const seq = ++this.#indexedTo
       this.#newest.set(this.#recent[seq % RECENT_CHANGES]!.entry.path, seq)
     }
   }

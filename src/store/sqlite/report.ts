@@ -35,7 +35,10 @@ function open(data: string) {
   try {
     if (statSync(data).isDirectory()) file = join(data, DATABASE)
     // `VACUUM INTO` and `sqlite_schema` mean the main database, so the file is not attached.
-    return new Connection(openDatabase(file, true), 'PRAGMA busy_timeout = 5000; PRAGMA schema_version')
+    return new Connection(
+      openDatabase(file, true),
+      'PRAGMA busy_timeout = 5000; PRAGMA schema_version',
+    )
   } catch (error) {
     const why = `${messageOf(error)}; name the data directory of a node that this release has run on`
     throw skerryErrorFrom(error, 'FILE_FAILED', file, why)

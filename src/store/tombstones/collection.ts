@@ -73,8 +73,8 @@ export class Collection {
       const sharing = keys.filter((key) => matches(key, path))
       if (sharing.length > 0 && takes?.(path) === false) return false
       return sharing.every((key) => {
-        const said = this.#parts.ledger.acknowledged(peer, key)
-        return said?.epoch === epoch && said.seq >= seq
+        const ack = this.#parts.ledger.acknowledged(peer, key)
+        return ack?.epoch === epoch && ack.seq >= seq
       })
     })
   }

@@ -4,17 +4,17 @@ import { prefixRange, withheldKey } from '../layout.ts'
 import type { Withheld } from '../store.ts'
 
 /** Versions that may undo a collected delete, one for each path, until an operator decides. */
-export class WithheldShelf {
+export class WithheldVersions {
   readonly #engine: Engine
   #count: number
 
-  static async load(engine: Engine): Promise<WithheldShelf> {
+  static async load(engine: Engine): Promise<WithheldVersions> {
     let count = 0
     for await (const chunk of engine.scan(prefixRange('w'))) count += chunk.length
-    return new WithheldShelf(engine, count)
+    return new WithheldVersions(engine, count)
   }
 
-  /** Use {@link WithheldShelf.load}. */
+  /** Use {@link WithheldVersions.load}. */
   constructor(engine: Engine, count: number) {
     this.#engine = engine
     this.#count = count

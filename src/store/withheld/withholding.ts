@@ -43,7 +43,7 @@ export class Withholding {
     const { peer, doubted, deleted, repair } = source
     const context = this.#context
     const kept = context.withheld(entry.path)
-    const waits = kept !== undefined && !this.#decides(held, kept.entry)
+    const waits = kept !== undefined && !this.#supersedes(held, kept.entry)
     const order = waits ? compareVersions(entry, kept.entry, context.hash) : 0
     // A peer answers an older delete with the same version again. That counts only after a new write here.
     const isRepeated = kept?.peer === peer && (held === undefined || held.data === null)
@@ -73,13 +73,13 @@ export class Withholding {
       const { path } = withheld.entry
       const other = newest.get(path) ?? this.#context.withheld(path)
       const older = other && compareVersions(withheld.entry, other.entry, this.#context.hash) < 0
-      if (older || this.#decides(records.get(path)?.entry, withheld.entry)) continue
+      if (older || this.#supersedes(records.get(path)?.entry, withheld.entry)) continue
       newest.set(path, withheld)
     }
     for (const withheld of newest.values()) ops.push(withheldOp(withheld))
     for (const [path, { entry }] of records) {
       const kept = this.#context.withheld(path)
-      if (kept === undefined || !this.#decides(entry, kept.entry)) continue
+      if (kept === undefined || !this.#supersedes(entry, kept.entry)) continue
       ops.push({ key: withheldKey(path) })
     }
     return ops
@@ -96,7 +96,7 @@ export class Withholding {
   }
 
   /** True if the held version is at least as new as the withheld one. */
-  #decides(held: Entry | undefined, withheld: Entry): boolean {
+  #supersedes(held: Entry | undefined, withheld: Entry): boolean {
     return held !== undefined && compareVersions(held, withheld, this.#context.hash) >= 0
   }
 }
