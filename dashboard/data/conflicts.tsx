@@ -1,10 +1,14 @@
 import { counted } from '../../src/core/fleet/words.ts'
+import { joinMembers } from '../../src/core/json.ts'
 import { termsOf } from '../../src/core/search.ts'
+import { membersOf } from '../json.ts'
 import { Failure } from '../parts.tsx'
+import type { Session } from '../session.ts'
 import { dayAndTime } from '../time.ts'
 import type { Side } from './changes.tsx'
 import { Pager, PathLink, Search } from './controls.tsx'
-import { write } from './editor.tsx'
+import { saveChanges, write } from './editor.tsx'
+import { entryAt } from './held.ts'
 import { type ListProps, useListing } from './listing.ts'
 import { Restore } from './restore.tsx'
 import { Sides } from './sides.tsx'
@@ -20,6 +24,8 @@ interface Conflict {
   readonly loser: Contender
   /** The version that the path holds now. */
   readonly current?: string
+  /** True if only some members were in conflict: the two texts have only those. */
+  readonly partial: boolean
   readonly restorable: boolean
 }
 
@@ -41,7 +47,7 @@ export function Conflicts(props: ListProps) {
       </p>
       {error && <Failure error={error} />}
       <ul class="rows">
-        {value?.conflicts.map(({ atMs, path, winner, loser, current, restorable }) => (
+        {value?.conflicts.map(({ atMs, path, winner, loser, restorable }, at) => (
           <li key={`${atMs} ${path} ${loser.atMs}`}>
             <PathLink {...{ path, place, words }} />
             <span class="who">
@@ -52,7 +58,7 @@ export function Conflicts(props: ListProps) {
               <Restore
                 path={path}
                 label={`Restore the overruled value of ${path}`}
-                restore={() => write(session, path, loser.text!, current).then(reload)}
+                restore={() => restore(session, value.conflicts[at]!).then(reload)}
               />
             )}
             <Sides sides={[winner, loser]} />
@@ -62,4 +68,17 @@ export function Conflicts(props: ListProps) {
       <Pager total={value?.total ?? 0} place={place} />
     </section>
   )
+}
+
+/** Writes the overruled value over the version that was listed. Members that were not in conflict stay. */
+async function restore(
+  session: Session,
+  { path, winner, loser, current, partial }: Conflict,
+): Promise<unknown> {
+  if (!partial) return write(session, path, loser.text!, current)
+  const { data = '{}' } = (await entryAt(session, path)) ?? {}
+  const members = membersOf(data.startsWith('{') ? data : '{}')
+  for (const name of membersOf(winner.text!).keys()) members.delete(name)
+  const text = joinMembers(new Map([...members, ...membersOf(loser.text!)]))
+  return saveChanges(session, path, text, { data, version: current! })
 }

@@ -148,11 +148,11 @@ function textOf(entry: HeldEntry | null): string {
 }
 
 /** Sends only the changed members where it can: the others may be hidden by a filter, or changed on another node. */
-async function saveChanges(
+export async function saveChanges(
   session: Session,
   path: string,
   text: string,
-  over: HeldEntry | null,
+  over: Pick<HeldEntry, 'data' | 'version'> | null,
 ): Promise<unknown> {
   const body = over === null ? undefined : mergePatchOf(compact(over.data), compact(text))
   if (body === undefined) return write(session, path, text, over?.version)

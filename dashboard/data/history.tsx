@@ -56,6 +56,16 @@ function baseOf({ origin, kind }: Version, older: readonly Version[]): Version |
   )
 }
 
+/** The authors of a line. A merge may bring members that another node changed before the version's own time. */
+function signaturesOf(one: Version, base: Version | undefined): string {
+  const fresh = [...one.memberChanges].filter(
+    ([change]) => base?.memberChanges.has(change) === false,
+  )
+  return (
+    [...new Set(fresh.map(([, written]) => signatureOf(written)))].join('; ') || signatureOf(one)
+  )
+}
+
 interface LineProps extends Pick<HistoryProps, 'path' | 'restore'> {
   readonly one: Version
   readonly base: Version | undefined
@@ -84,7 +94,7 @@ function Line({ one, base, path, restore }: LineProps) {
         aria-expanded={open}
         onClick={() => setOpen(!open)}
       >
-        {signatureOf(one)}
+        {signaturesOf(one, base)}
       </button>
       {kind === 'current' && <span class="restore quiet">current</span>}
       {kind !== 'current' && data !== null && (

@@ -14,6 +14,8 @@ export interface Version extends Written {
   readonly isFirst: boolean
   /** JSON, exact to the digit; null for a delete. */
   readonly data: string | null
+  /** The newest change of each member that is merged apart, by its JSON text. */
+  readonly memberChanges: ReadonlyMap<string, Written>
 }
 
 export interface Versions {
@@ -43,16 +45,24 @@ export async function versionsOf(session: Session, path: string, pages: number):
 
 function versionIn(json: string): Version {
   const members = membersOf(json)
+  const changes = elementsOf(members.get('members') ?? '[]')
+  return {
+    ...writtenIn(members),
+    version: JSON.parse(members.get('version')!) as string,
+    kind: JSON.parse(members.get('kind')!) as string,
+    isFirst: members.get('updated') === '0',
+    data: members.get('deleted') === 'true' ? null : members.get('data')!,
+    memberChanges: new Map(changes.map((change) => [change, writtenIn(membersOf(change))])),
+  }
+}
+
+function writtenIn(members: ReadonlyMap<string, string>): Written {
   const text = (name: string) => JSON.parse(members.get(name) ?? '""') as string
   const timeMs = (name: string) => Number(BigInt(members.get(name) ?? 0) / 1_000_000n)
   return {
-    version: text('version'),
-    kind: text('kind'),
     atMs: Math.max(timeMs('created'), timeMs('updated')),
     origin: text('origin'),
     by: text('by') || undefined,
     via: text('via') || undefined,
-    isFirst: timeMs('updated') === 0,
-    data: members.get('deleted') === 'true' ? null : members.get('data')!,
   }
 }

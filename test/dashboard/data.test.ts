@@ -3,6 +3,7 @@ import { shareChromium } from '../browser/chromium.ts'
 import { withhold } from '../server/withheld.ts'
 import { builtNode, write } from './node.ts'
 import { Visitor } from './page.ts'
+import { Shops } from './shops.ts'
 
 shareChromium()
 
@@ -185,5 +186,31 @@ test('in Chromium: headings sort, each contested member is chosen, and only chan
   await dashboard.button('Keep the chosen values').click()
   expect((await sent).postData()).toBe('{"price":8.50}')
   await expect.poll(() => dashboard.value.innerText()).toMatch(/8\.50.*"tin"/s)
+  expect(visitor.complaints).toEqual([])
+})
+
+test('in Chromium: where members are merged apart, a conflict shows and restores only the member that lost', async (context) => {
+  const visitor = await Visitor.open(context)
+  const shops = new Shops(builtNode)
+  const options = { merge: ['stock/*'], history: { '**': 9 } }
+  const { url, state } = await shops.open('office', options)
+  await state.set('stock/lamp', { price: 1, shelf: 'A', colour: 'red' })
+  const shop = await shops.openShop('shop', options)
+  await shops.cut('shop')
+  await state.patch('stock/lamp', { price: 2 })
+  await shops.pass(10)
+  await shop.state.patch('stock/lamp', { price: 3, shelf: 'B' })
+  await shops.pass(10)
+  await state.patch('stock/lamp', { colour: 'blue' })
+  await shops.mend('shop')
+  const dashboard = await visitor.visit(url, 'data?show=conflicts&open=stock/lamp')
+  const { page } = dashboard
+  expect(await page.locator('.sides').innerText()).toMatch(
+    /Won\s+shop,.*Overruled\s+office,.*price\s+3\s+2\s*$/s,
+  )
+  expect(await page.locator('.history li').first().innerText()).toMatch(/shelf "A" → "B".*shop, /s)
+  await dashboard.button('Restore the overruled value of stock/lamp').click()
+  await dashboard.shows('restored; ')
+  expect((await state.get('stock/lamp'))?.data).toEqual({ price: 2, shelf: 'B', colour: 'blue' })
   expect(visitor.complaints).toEqual([])
 })

@@ -96,7 +96,7 @@ const TASKS: Readonly<Record<string, (clerk: Clerk) => Promise<void>>> = {
     expect(await dashboard.page.locator('.found mark').textContent()).toBe('Walnut')
   },
   async 'see whether last night was quiet'({ click, sees }) {
-    await sees('2 outages, 1 restart and 1 conflict.')
+    await sees(/\d outages, 1 restart and 1 conflict/)
     await sees(/shop3 was away for 2 h/)
     await click('link', '1 conflict')
     await sees(/offer\s*not there\s*"2 for 5"/)

@@ -44,7 +44,7 @@ export class Overruled {
 }
 
 /** The write that gave a member its value; without a member, the newest one of the entry. */
-function writeOf(entry: Entry, member: string | undefined): Stamped {
+export function writeOf(entry: Entry, member: string | undefined): Stamped {
   const version = versionIn(entry)
   if (member === undefined) return lastWrite(version)
   return version.members.get(member)?.assignment ?? version.whole

@@ -3,6 +3,7 @@ import type { Entry } from '../../core/entry.ts'
 import { matches } from '../../core/path.ts'
 import type { Inspector } from '../../state/reads/inspector.ts'
 import type { Conflict } from '../../sync/options.ts'
+import { writeOf } from '../health/overruled.ts'
 import { NoteLog, type NoteStore } from './note-log.ts'
 
 export const MAX_CONFLICTS = 500
@@ -26,6 +27,8 @@ export interface LoggedConflict {
   readonly path: string
   readonly winner: LoggedVersion
   readonly loser: LoggedVersion
+  /** The members whose values lost; left out if the whole version did. */
+  readonly members?: readonly string[] | undefined
 }
 
 /** The latest conflicts with both their values, also of paths without a history. */
@@ -37,9 +40,12 @@ export class ConflictLog extends NoteLog<LoggedConflict> {
     this.#inspector = inspector
   }
 
-  note({ winner, loser }: Conflict, atMs: number): void {
-    const { path } = winner
-    this.add(atMs, { atMs, path, winner: this.#logged(winner), loser: this.#logged(loser) })
+  note(conflict: Conflict, atMs: number): void {
+    const winner = this.#logged(conflict.winner, conflict.members?.[0])
+    const loser = this.#logged(conflict.loser, conflict.members?.[0])
+    // Without the values their names are of no use, and have no bound.
+    const members = loser.data === undefined ? undefined : conflict.members
+    this.add(atMs, { atMs, path: conflict.winner.path, winner, loser, members })
     this.trim(MAX_CONFLICTS)
   }
 
@@ -51,12 +57,14 @@ export class ConflictLog extends NoteLog<LoggedConflict> {
     this.trim(0, ({ path }) => matches(pattern, path))
   }
 
-  #logged(entry: Entry): LoggedVersion {
-    const { path, created, updated, by, via, data } = entry
+  #logged(entry: Entry, member: string | undefined): LoggedVersion {
+    const { path, created, data } = entry
+    const { stamp: updated, author } = writeOf(entry, member)
+    const { by, via } = author
     // A value with a time to live must not outlive it here.
     const isKept =
       data === null || (data.length <= MAX_VALUE_CHARACTERS && !this.#inspector.expires(path))
-    const origin = this.#inspector.originOf(entry)
+    const origin = this.#inspector.originOf({ path, created, updated, data, origin: author.origin })
     return {
       created: String(created),
       updated: String(updated),

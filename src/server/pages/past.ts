@@ -1,10 +1,16 @@
 import type { Entry } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import type { JournalPage } from '../../core/fleet/journal.ts'
+import { joinMembers } from '../../core/json.ts'
+import { valuesOf } from '../../core/members/version.ts'
 import { EVERYTHING } from '../../core/path.ts'
 import { Turns } from '../../core/turns.ts'
 import { assertMay, type Principal } from '../access/access.ts'
-import type { LoggedConflict, LoggedVersion } from '../journal/conflicts.ts'
+import {
+  type LoggedConflict,
+  type LoggedVersion,
+  MAX_VALUE_CHARACTERS,
+} from '../journal/conflicts.ts'
 import { sideOf } from './line.ts'
 import { Matcher } from './matcher.ts'
 import { isOnPage, searchIn, timeIn } from './query.ts'
@@ -69,26 +75,45 @@ export async function conflictsPage(
 
 /** A conflict as readers see it; undefined if a filter hides one of its versions, or the present one. */
 async function shownConflict({ state }: PagesSource, logged: LoggedConflict) {
-  const { atMs, path } = logged
+  const { atMs, path, members } = logged
   const { inspector } = state
   const winner = inspector.shown(entryOf(path, logged.winner))
   const loser = inspector.shown(entryOf(path, logged.loser))
   if (winner === undefined || loser === undefined) return undefined
   const current = await state.get(path)
   if (current === undefined && inspector.isFiltered(path)) return undefined
+  const present = current === undefined ? null : current.data!
+  const isSmall = (present?.length ?? 0) <= MAX_VALUE_CHARACTERS
   const side = (entry: Entry, { data, origin }: LoggedVersion) => {
     if (data === undefined) return { ...sideOf(state, entry), origin, text: undefined }
-    return { ...sideOf(state, entry), origin, stands: entry.data === (current?.data ?? null) }
+    const text = only(members, entry.data)
+    return {
+      ...sideOf(state, entry),
+      origin,
+      text,
+      stands: isSmall && text === only(members, present),
+    }
   }
   return {
     atMs,
     path,
     winner: side(winner, logged.winner),
     loser: side(loser, logged.loser),
+    partial: members !== undefined,
     current: current && state.versionOf(current),
     // Writing a filtered value back would erase the members that the filter hides.
-    restorable: loser.data !== null && loser.data === logged.loser.data,
+    restorable:
+      loser.data !== null &&
+      loser.data === logged.loser.data &&
+      (members === undefined || (present !== null && winner.data !== null)),
   }
+}
+
+/** Narrows a value to the members that were in conflict. */
+function only(members: readonly string[] | undefined, data: string | null): string | null {
+  if (members === undefined || data === null) return data
+  const names = new Set(members)
+  return joinMembers(new Map([...valuesOf(data)].filter(([name]) => names.has(name))))
 }
 
 function entryOf(path: string, { created, updated, data = null, ...author }: LoggedVersion): Entry {
