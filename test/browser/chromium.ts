@@ -19,6 +19,10 @@ export function whyNoChromium(): string | undefined {
   return whyMissing('chromium')
 }
 
+export function launchChromium(): Promise<Chromium> {
+  return chromium.launch({ executablePath: pathOf('chromium'), headless: true, args: FLAGS })
+}
+
 let shared: Promise<Chromium> | undefined
 
 /** Has the tests of a file share one process of Chromium, which takes seconds to start; call it at its top. */
@@ -40,11 +44,7 @@ export class Browser {
   }
 
   static async open(): Promise<Browser> {
-    shared ??= chromium.launch({
-      executablePath: pathOf('chromium'),
-      headless: true,
-      args: FLAGS,
-    })
+    shared ??= launchChromium()
     const context = await (await shared).newContext()
     onTestFinished(() => context.close())
     return new Browser(context)

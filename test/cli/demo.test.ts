@@ -23,9 +23,10 @@ test.each(['SIGINT', 'SIGTERM'] as const)(
   async (signal) => {
     const dir = scratchDir()
     const demo = new SkerryCommand(['demo', '--port=0'], { TMPDIR: dir })
-    const invited = await demo.prints('_skerry/status')
+    const invited = await demo.prints('in a browser')
     const [, url = ''] = /curl (http:\/\/\S+)\/countries\/FR/.exec(invited) ?? []
     expect((await fetch(`${url}/countries/FR`)).status).toBe(200)
+    expect(invited).toContain(`Open ${url} in a browser`)
     demo.kill(signal)
     const { code, stdout } = await demo.ending()
     expect(code).toBe(0)

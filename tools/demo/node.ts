@@ -34,6 +34,7 @@ export class NodeProcess {
   constructor({ name, main, port, dir, leader }: NodeStart) {
     this.name = name
     const flags = ['--json', '--log-level=warn', `--id=${name}`, `--port=${port}`, `--data=${dir}`]
+    flags.push('--history=countries/*=10')
     if (leader !== undefined) flags.push(`--leader=${leader}`)
     this.#child = spawn(process.execPath, [...process.execArgv, main, 'serve', ...flags], {
       // Its channel ends with this process, and then the node stops, even if this one is killed.

@@ -58,6 +58,7 @@ export class Demo {
     await new Story(screen, nodes, this.#proxy!).tell()
     screen.good('Converged: the three nodes are equal, and nothing that was acknowledged is lost.')
     if (this.#flags.once !== true) this.#invite(nodes)
+    else screen.line(`Without --once the nodes stay up, with a dashboard at ${nodes.leader.url}`)
   }
 
   async #start(): Promise<Trio<NodeProcess>> {
@@ -100,6 +101,7 @@ export class Demo {
       ['list everything', `curl '${north.url}/countries/*'`],
       ['see the links', `curl ${south.url}/_skerry/status`],
     ])
+    screen.good(`Open ${leader.url} in a browser to see the dashboard.`)
   }
 
   async #clear(): Promise<void> {
