@@ -1,8 +1,9 @@
 import { expect, onTestFinished, test } from 'vitest'
-import type { Conflict, Filter, Server, ServerOptions } from '../../src/index.ts'
+import { type Conflict, type Filter, restoreBackup, type Server, type ServerOptions, writeBackup } from '../../src/index.ts'
 import { State } from '../../src/state/state.ts'
 import { Cutter } from '../browser/cutter.ts'
 import { GoPeer } from '../pivot/go-peer.ts'
+import { directory } from '../server/directory.ts'
 import { runningNode } from '../server/running.ts'
 import { Loop, type LoopNode, loopNode, put } from '../sync/loop.ts'
 import { PATH } from './shop.ts'
@@ -11,6 +12,8 @@ import { RELEASES, releasedBuild } from '../released/builds.ts'
 const LAMP = { price: 20, shelf: 'A1', left: 1 }
 const SALE = { left: -1 }
 const merge = ['stock/*']
+
+const sell = (node: LoopNode) => new State(node).patch(PATH, '{"left":-1}', { form: 'add' })
 
 async function released(name: (typeof RELEASES)[number], options: ServerOptions): Promise<Server> {
   const release = await releasedBuild(name)
@@ -143,11 +146,44 @@ test('a repair brings additions that are older than the version of a node that o
   const shop = await loopNode(loop, 'shop', { leader: 'office', keys: merge, directions })
   await put(shop, PATH, { left: 10 })
   await office.store.merge([(await shop.store.newest(PATH))!], { peer: '' })
-  const sell = (node: LoopNode) => new State(node).patch(PATH, '{"left":-1}', { form: 'add' })
   for (const node of [shop, office, office]) await sell(node)
   loop.cut(false)
   for (const { env } of [office, shop]) env.advance(5000)
   await expect.poll(() => office.store.readNow(PATH)?.data).toBe('{"left":7}')
+})
+
+test('under a key that only comes from the leader, additions from before give way', async () => {
+  const loop = new Loop()
+  const office = await loopNode(loop, 'office')
+  const directions = new Map([['stock/*', 'pull'] as const])
+  const shop = await loopNode(loop, 'shop', { leader: 'office', keys: merge, directions })
+  await put(office, PATH, { left: 10 })
+  await loop.settled()
+  await sell(shop)
+  for (const left of [9, 8, 7]) {
+    for (const { env } of [office, shop]) env.advance(100)
+    await sell(office)
+    await loop.settled()
+    expect(shop.store.readNow(PATH)?.data).toBe(`{"left":${left}}`)
+  }
+})
+
+test('a node that is restored from its backup counts on, and gets back what it added since', async () => {
+  const office = await runningNode()
+  const [data, restored, file] = [await directory(), await directory(), `${await directory()}/backup`]
+  const shop = await runningNode({ memory: false, data, leader: office.url })
+  await office.state.set(PATH, { left: 10 })
+  await inStep([shop], { left: 10 })
+  await shop.state.add(PATH, SALE)
+  await writeBackup(file, (await fetch(`${shop.url}/_skerry/backup`)).body!)
+  await shop.state.add(PATH, SALE)
+  await inStep([office], { left: 8 })
+  await shop.close()
+  await restoreBackup(file, restored)
+  const alone = await runningNode({ memory: false, data: restored })
+  expect((await alone.state.add(PATH, SALE)).data).toEqual({ left: 8 })
+  await alone.close()
+  await inStep([office, await runningNode({ memory: false, data: restored, leader: office.url })], { left: 7 })
 })
 
 test('nodes of earlier releases and a Go node get the merged data, and take no sale away', async () => {

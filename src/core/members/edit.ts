@@ -51,13 +51,15 @@ const SETTLED_AFTER_NS = 90n * 86_400n * 1_000_000_000n
 export function changesOf(before: string, after: string, edit: Edit): Changes {
   const [old, values] = [valuesOf(before), valuesOf(after)]
   const changes = new Map<string, bigint | string | undefined>()
-  for (const [name, value] of values) if (!isSame(old.get(name), value)) changes.set(name, value)
-  for (const name of old.keys()) if (!values.has(name)) changes.set(name, undefined)
   for (const [name, amount] of edit) {
     const value = values.get(name)
     if (amount === undefined) changes.set(name, value)
     else if (isSame(plus(old.get(name), amount), value)) changes.set(name, amount)
   }
+  for (const [name, value] of values) {
+    if (!changes.has(name) && !isSame(old.get(name), value)) changes.set(name, value)
+  }
+  for (const name of old.keys()) if (!values.has(name)) changes.set(name, undefined)
   return changes
 }
 
