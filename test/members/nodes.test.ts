@@ -1,5 +1,12 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { type Conflict, type Filter, restoreBackup, type Server, type ServerOptions, writeBackup } from '../../src/index.ts'
+import {
+  type Conflict,
+  type Filter,
+  restoreBackup,
+  type Server,
+  type ServerOptions,
+  writeBackup,
+} from '../../src/index.ts'
 import { State } from '../../src/state/state.ts'
 import { Cutter } from '../browser/cutter.ts'
 import { GoPeer } from '../pivot/go-peer.ts'
@@ -170,7 +177,11 @@ test('under a key that only comes from the leader, additions from before give wa
 
 test('a node that is restored from its backup counts on, and gets back what it added since', async () => {
   const office = await runningNode()
-  const [data, restored, file] = [await directory(), await directory(), `${await directory()}/backup`]
+  const [data, restored, file] = [
+    await directory(),
+    await directory(),
+    `${await directory()}/backup`,
+  ]
   const shop = await runningNode({ memory: false, data, leader: office.url })
   await office.state.set(PATH, { left: 10 })
   await inStep([shop], { left: 10 })
@@ -183,7 +194,9 @@ test('a node that is restored from its backup counts on, and gets back what it a
   const alone = await runningNode({ memory: false, data: restored })
   expect((await alone.state.add(PATH, SALE)).data).toEqual({ left: 8 })
   await alone.close()
-  await inStep([office, await runningNode({ memory: false, data: restored, leader: office.url })], { left: 7 })
+  await inStep([office, await runningNode({ memory: false, data: restored, leader: office.url })], {
+    left: 7,
+  })
 })
 
 test('nodes of earlier releases and a Go node get the merged data, and take no sale away', async () => {

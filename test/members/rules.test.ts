@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { entryTuple, pack } from '../../src/core/codec.ts'
 import { type Entry, stampOf } from '../../src/core/entry.ts'
-import { MAX_MEMBERS, membersFault, versionIn } from '../../src/core/members/entries.ts'
+import { MAX_CHANGED_MEMBERS, membersFault, versionIn } from '../../src/core/members/entries.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
 import { meet, PATH, type Shop, shop, Till, twoShops } from './shop.ts'
 
@@ -179,10 +179,21 @@ test('tallies of writers that have gone are summed up, and a shop that is away f
 
 test('with too many changed members the entry keeps its data and drops their record', async () => {
   const { a, b } = await twoShops('{}')
-  const many = Object.fromEntries(Array.from({ length: MAX_MEMBERS }, (_, i) => [`m${i}`, i]))
+  const many = Object.fromEntries(
+    Array.from({ length: MAX_CHANGED_MEMBERS }, (_, i) => [`m${i}`, i]),
+  )
   await Promise.all([a.patch(JSON.stringify(many)), sell(b)])
   expect(JSON.parse((await meet(a, b))!)).toEqual({ ...many, left: -1 })
   expect((await a.entry()).members).toBeUndefined()
+})
+
+test('the members of an entry count towards what a batch may write anew', async () => {
+  const { a } = await twoShops(LAMP, { maxDataCharacters: 2000 })
+  const sale = { op: 'patch', path: PATH, data: SALE, form: 'add' } as const
+  await expect(a.state.batch(Array<typeof sale>(50).fill(sale))).rejects.toMatchObject({
+    code: 'SKERRY_BATCH_TOO_HEAVY',
+  })
+  expect(a.data()).toBe(LAMP)
 })
 
 test('a change of a member does not bring back an entry whose delete is forgotten', async () => {

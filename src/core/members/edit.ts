@@ -42,7 +42,7 @@ export type Receipts = ReadonlyMap<string, Pick<Tally, 'serial' | 'steps'>>
 export const CLIENT_SLOT = 0
 
 /** A member with more tallies has the old ones summed up. */
-export const MAX_UNSETTLED_TALLIES = 64
+const MAX_UNSETTLED_TALLIES = 64
 
 /** The least age of additions that are summed up: 90 days. */
 const SETTLED_AFTER_NS = 90n * 86_400n * 1_000_000_000n

@@ -10,8 +10,8 @@ import { dataOf, join, lastWrite, type Member, type Version } from './version.ts
 // no rule of their own. Such a peer drops the members; the origin tells its flat copy from a whole write.
 
 /** The most changed members of an entry, and the most bytes of their record. Beyond either it becomes a flat copy. */
-export const MAX_MEMBERS = 1024
-export const MAX_MEMBERS_BYTES = 256 * 1024
+export const MAX_CHANGED_MEMBERS = 1024
+const MAX_MEMBERS_BYTES = 256 * 1024
 
 const MERGED_ORIGIN = /^merged\.[0-9a-z]{6}$/
 
@@ -38,7 +38,7 @@ export function versionIn(entry: Entry): Version {
 /** @param stamp not below any stamp of the version */
 export function mergedEntry(path: string, version: Version, stamp: bigint): Entry {
   const members = packMembers(version, stamp)
-  const fits = version.members.size <= MAX_MEMBERS && members.length <= MAX_MEMBERS_BYTES
+  const fits = version.members.size <= MAX_CHANGED_MEMBERS && members.length <= MAX_MEMBERS_BYTES
   const entry = {
     path,
     created: version.whole.created,

@@ -3,7 +3,7 @@ import { skerryError } from '../../core/errors.ts'
 import { joinMembers, membersIn } from '../../core/json.ts'
 import { AMOUNT_DIGITS, boundedAmountOf, plus } from '../../core/members/amount.ts'
 import type { Edit } from '../../core/members/edit.ts'
-import { MAX_MEMBERS, versionIn } from '../../core/members/entries.ts'
+import { MAX_CHANGED_MEMBERS, versionIn } from '../../core/members/entries.ts'
 import { isObject } from '../../core/members/version.ts'
 
 // Tells which members a patch is about, and applies the form `add`.
@@ -19,7 +19,8 @@ export function amountsIn(patch: string): Map<string, bigint> {
   if (!isObject(patch)) invalid('add takes an object of numbers, such as {"left":-1}')
   const amounts = new Map<string, bigint>()
   for (const [name, text] of membersIn(patch)) {
-    if (amounts.size === MAX_MEMBERS) invalid(`add takes at most ${MAX_MEMBERS} members`)
+    if (amounts.size === MAX_CHANGED_MEMBERS)
+      invalid(`add takes at most ${MAX_CHANGED_MEMBERS} members`)
     amounts.set(
       name,
       boundedAmountOf(text) ?? invalid(`the amount for '${name}' is not ${A_NUMBER}`),
@@ -59,13 +60,18 @@ export function operationsEdit(patch: string): Edit | undefined {
 
 function editSetting(names: readonly string[]): Edit | undefined {
   const edit = new Map(names.map((name) => [name, undefined]))
-  return edit.size > MAX_MEMBERS ? undefined : edit
+  return edit.size > MAX_CHANGED_MEMBERS ? undefined : edit
 }
 
 /** True if something was added to a number of the entry since that was set. */
 export function isCounted(entry: Entry): boolean {
   if (entry.members === undefined) return false
   return [...versionIn(entry).members.values()].some(({ tallies }) => tallies.size > 0)
+}
+
+/** The work of rewriting an entry's members, in characters of data: each byte is unpacked, and not only copied. */
+export function membersWeight(entry: Entry | undefined): number {
+  return 8 * (entry?.members?.length ?? 0)
 }
 
 function invalid(why: string): never {

@@ -13,7 +13,14 @@ import type { Uniqueness } from '../indexes/uniqueness.ts'
 import type { Rules } from '../rules/rules.ts'
 import { Rewriting } from './rewriting.ts'
 import { type Condition, isUnconditional, type Versions } from './version.ts'
-import { amountsIn, applyAddition, isCounted, mergeEdit, operationsEdit } from './members.ts'
+import {
+  amountsIn,
+  applyAddition,
+  isCounted,
+  membersWeight,
+  mergeEdit,
+  operationsEdit,
+} from './members.ts'
 
 /**
  * How a patch is to be read: `merge`, members into members, nothing removed; `merge-patch`, RFC 7396;
@@ -100,14 +107,15 @@ export class Planner {
   /** About how many characters the write reads and makes: those of its own, and for a patch those of the entry. */
   weightOf({ op, path, ...request }: WriteRequest): number {
     const { data } = request as { data?: string }
-    return (data?.length ?? 0) + (op === 'patch' ? (this.#heldAt(path)?.length ?? 0) : 0)
+    const held = op === 'patch' ? this.#heldAt(path) : undefined
+    return (data?.length ?? 0) + (held?.data?.length ?? 0) + membersWeight(held)
   }
 
-  /** Data at the path, as far as that is known without waiting. What can't be read is told where it is written. */
-  #heldAt(path: string): string | undefined {
+  /** The entry at the path, as far as that is known without waiting. What can't be read is told where it is written. */
+  #heldAt(path: string): Entry | undefined {
     if (pathFault(path) !== undefined || this.#store.disk?.reopening !== undefined) return undefined
     try {
-      return this.#store.readNow?.(path)?.data ?? undefined
+      return this.#store.readNow?.(path)
     } catch {
       return undefined
     }
@@ -174,7 +182,7 @@ export class Planner {
     assertSingle(path, 'a glob names many; patch one by one')
     this.#assertData(data)
     const apply = (base: string): string => this.#patched(base, data, form)
-    const made = rewriting?.patches(path, () => this.#heldAt(path), apply)
+    const made = rewriting?.patches(path, () => this.#heldAt(path)?.data ?? undefined, apply)
     const edit = (seen: Entry) =>
       form === 'add' || this.#merges(seen) ? edits[form](data) : undefined
     // The store may ask for the edit first, which must not throw.
@@ -184,7 +192,7 @@ export class Planner {
       this.#assertCondition(request, held)
       if (held === undefined) throw skerryError('NOT_FOUND', path)
       const patched = made?.base === held.data ? made.text : apply(held.data!)
-      rewriting?.writes(patched.length)
+      rewriting?.writes(patched.length + membersWeight(held))
       return this.#admitted(path, patched, request.by)
     })
   }
