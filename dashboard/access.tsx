@@ -7,9 +7,9 @@ import { shortMoment } from './time.ts'
 export interface AccessProps {
   /** True if this tab has a token. */
   readonly held: boolean
-  /** The message with which the node asked for a token or for another one; undefined if it did not. */
+  /** The node's message if it asked for a token, or for another one. */
   readonly refusal: string | undefined
-  /** Called once the token is another one. */
+  /** Called after the token has changed. */
   readonly changed: () => void
 }
 
@@ -25,7 +25,7 @@ export function Access({ held, refusal, changed }: AccessProps) {
       </div>
     )
   }
-  // Who brought none may see some of it all the same.
+  // A visitor without a token may still have some rights.
   if (!held && rights.may('admin')) return null
   if (!held) {
     return (
@@ -77,7 +77,7 @@ function whyOf(held: boolean, refusal = ''): readonly [what: string, next: strin
   ]
 }
 
-/** Takes a token, and says what is wrong with the one before. */
+/** Takes a token, and explains the refusal of the previous one. */
 export function TokenForm({ held, refusal, changed }: AccessProps) {
   const [text, setText] = useState('')
   const [invalid, setInvalid] = useState(false)

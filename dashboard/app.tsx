@@ -21,19 +21,19 @@ import { clockTime, shortMoment } from './time.ts'
 import { Events } from './work/events.tsx'
 import { Work } from './work/work.tsx'
 
-/** How often is asked how the node is, while somebody looks. */
+/** The pause between two requests for the status, while the page is visible. */
 const STATUS_INTERVAL_MS = 2000
 
-/** Who may not see the status is told of changes by nobody: so many times as long is waited. */
+/** A visitor without the status can't see changes, so lists are read again after this many intervals. */
 const BLIND_INTERVALS = 2
 
-/** The page. Another token is another session: nothing of the one before stays on the screen. */
+/** The page. A new token starts a new session, so no data of the old one stays on the screen. */
 export function App() {
   const [turn, setTurn] = useState(0)
-  return <Sitting key={turn} changed={() => setTurn(turn + 1)} />
+  return <SessionPage key={turn} changed={() => setTurn(turn + 1)} />
 }
 
-function Sitting({ changed }: { readonly changed: () => void }) {
+function SessionPage({ changed }: { readonly changed: () => void }) {
   const [refusals, setRefusals] = useState(0)
   const session = useMemo(() => new Session(keptToken(), () => setRefusals((n) => n + 1)), [])
   useEffect(() => () => session.close(), [session])
@@ -56,7 +56,7 @@ function Sitting({ changed }: { readonly changed: () => void }) {
         <Marks />
         <header class="top">
           <Title name={status?.id} />
-          <Fresh loaded={loaded} />
+          <Freshness loaded={loaded} />
           <Access held={session.token !== undefined} refusal={refusal} changed={changed} />
         </header>
         {refusal === undefined && <Tabs tabs={tabs} tab={tab} verdict={verdict} />}
@@ -86,7 +86,7 @@ function useRightsOf(session: Session, refusals: number) {
   return { rights, refusal }
 }
 
-/** Once the node answers again, the client need not wait for its next try: it is told what a browser would tell it. */
+/** Sends the event `online` when the node answers again, so that the client reconnects at once. */
 function useRecovery(failing: boolean): void {
   const failed = useRef(false)
   useEffect(() => {
@@ -103,7 +103,7 @@ function useTitle(verdict: Verdict | undefined): void {
   }, [count, name])
 }
 
-/** The data only where nothing else may be seen. */
+/** The sections that the rights allow. Without the status there is only the data. */
 function tabsOf(status: Status | undefined, rights: Rights): string[] {
   if (status === undefined) return ['data']
   const own = ['fleet']
@@ -132,11 +132,11 @@ interface TabsProps {
 
 function Tabs({ tabs, tab, verdict }: TabsProps) {
   const nav = useRef<HTMLElement>(null)
-  // On a phone not all of them have room.
+  // A phone has no room for all tabs.
   useEffect(() => {
     nav.current?.querySelector('[aria-current]')?.scrollIntoView({ block: 'nearest' })
   }, [tab, tabs.length])
-  // One who may see one thing only needs no way there.
+  // A single section needs no tabs.
   if (tabs.length === 1) return <div class="tabs" />
   return (
     <div class="sections">
@@ -182,7 +182,7 @@ function Title({ name }: { name: string | undefined }) {
   )
 }
 
-function Fresh({ loaded: { error, loadedMs } }: { loaded: Loaded<Look> }) {
+function Freshness({ loaded: { error, loadedMs } }: { loaded: Loaded<Look> }) {
   const state = useFleet().cutOffFrom.length > 0 ? 'cut off,' : 'live,'
   if (loadedMs === undefined) return <p class="fresh" />
   return (

@@ -13,7 +13,7 @@ export interface AskProps {
   readonly act: () => Promise<void>
 }
 
-/** A button for what is hard to take back: it is done once it is said twice. */
+/** A button that asks for confirmation, for actions that are hard to undo. */
 export function Ask({ title, question, yes, no, act }: AskProps) {
   // The state when the question was asked: the page may change until the answer.
   const [asked, setAsked] = useState<() => Promise<void>>()

@@ -1,13 +1,13 @@
-/** Deeper than this, lines are not moved in any further. */
+/** The deepest level of indentation. */
 const MAX_INDENT = 40
 
-/** What ends a number or a name. */
+/** Characters that end a number or a literal. */
 const MARKS = new Set('{}[],:" \t\r\n')
 
 /** JSON made readable, or the beginning of it. */
 export interface Readable {
   readonly text: string
-  /** False if there is more than was asked for. */
+  /** False if the text was cut. */
   readonly whole: boolean
 }
 
@@ -15,7 +15,7 @@ export interface Readable {
  * JSON with a member or element a line. Only white space changes: a number keeps all its digits, where parsing and
  * printing again would round it.
  * @param text valid JSON
- * @param characters how many of them are enough
+ * @param characters the length at which the result is cut
  */
 export function indented(text: string, characters = Infinity): Readable {
   const parts: string[] = []
@@ -96,7 +96,7 @@ function* tokensOf(text: string): Generator<Token> {
   }
 }
 
-/** Behind the quote that ends the string which begins there. No regular expression: a string may be megabytes. */
+/** Finds the offset after a string's closing quote. A regular expression could overflow on megabytes. */
 function stringEnd(text: string, start: number): number {
   for (let at = text.indexOf('"', start + 1); at !== -1; at = text.indexOf('"', at + 1)) {
     let escapes = 0
@@ -113,7 +113,7 @@ function stringEnd(text: string, start: number): number {
 const UNSEEN =
   /[\x00-\x08\x0b-\x1f\x7f-\x9f\xad\u061c\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff\ufff9-\ufffb]/g
 
-/** The text with such characters as JSON escapes them: a value stays the same, and each can be seen. */
+/** Escapes invisible characters as JSON does, so the value stays the same. */
 export function visible(text: string): string {
   return text.replace(UNSEEN, (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`)
 }

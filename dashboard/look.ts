@@ -4,13 +4,13 @@ import { RequestError, type Session } from './session.ts'
 import type { Status } from './status.ts'
 import { shortMoment } from './time.ts'
 
-/** The state of the node; with few rights, only that it answers. */
+/** The result of one poll. The status is missing without the right to see it. */
 export interface Look {
   readonly status: Status | undefined
   readonly turn: number
 }
 
-/** Asks for the status, or only whether the node is there, once it is known that the status is refused. */
+/** Makes the function that polls the status. After a refusal it only checks that the node answers. */
 export function useLook(session: Session): () => Promise<Look> {
   return useMemo(() => {
     let isRefused = false

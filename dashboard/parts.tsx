@@ -2,7 +2,7 @@ import type { ComponentChildren } from 'preact'
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import type { RequestError } from './session.ts'
 
-/** Says what went wrong, and by which code it can be looked up. */
+/** Shows an error with its code. */
 export function Failure({ error }: { error: RequestError }) {
   return (
     <p class="failure" role="alert">
@@ -31,7 +31,7 @@ export function Panel({ title, children }: { title: string; children: ComponentC
   )
 }
 
-/** Names and what they stand for; those that are undefined are left out. */
+/** A list of names and values. Undefined values are left out. */
 export function Facts({ facts }: { facts: readonly (readonly [string, ComponentChildren])[] }) {
   return (
     <dl class="facts">
@@ -53,7 +53,7 @@ export interface TableProps {
   readonly children: ComponentChildren
 }
 
-/** A table that scrolls by itself; where the screen is narrow each row is a block, and each cell says what it is. */
+/** A table with its own scroll bar. On a narrow screen each row is a block of labelled cells. */
 export function Table({ label, heads, children }: TableProps) {
   const body = useRef<HTMLTableSectionElement>(null)
   useLayoutEffect(() => {

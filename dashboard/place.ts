@@ -44,7 +44,7 @@ export function hashOf({ tab, page = 1, ...texts }: Partial<Place> & { tab: stri
   return `#${tab}${query === '' ? '' : `?${query}`}`
 }
 
-/** Goes elsewhere. @param replace true: the way back does not lead through here */
+/** Navigates. @param replace true to replace the current step of the browser's history */
 export function go(place: Place, replace = false): void {
   const hash = hashOf(place)
   if (hash === location.hash) return

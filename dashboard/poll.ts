@@ -2,17 +2,17 @@ import { useEffect, useRef, useState } from 'preact/hooks'
 import { type RequestError, requestErrorOf } from './session.ts'
 
 /** Wait before a request that did not reach the node is repeated. */
-const AGAIN_MS = 2000
+const RETRY_MS = 2000
 
-/** What was loaded last, and what went wrong since. */
+/** The last loaded value, and any failure since. */
 export interface Loaded<T> {
-  /** Stays while newer ones can't be had. */
+  /** Stays while later loads fail. */
   readonly value: T | undefined
-  /** The time of that, in milliseconds since the epoch. */
+  /** The time of the value, in milliseconds since the epoch. */
   readonly loadedMs: number | undefined
-  /** Why the newest could not be had; undefined if it could. */
+  /** The error of the last load, if it failed. */
   readonly error: RequestError | undefined
-  /** When it went wrong first, in milliseconds since the epoch; undefined if it did not. */
+  /** The time of the first failure in a row, in milliseconds since the epoch. */
   readonly failingSinceMs: number | undefined
 }
 
@@ -22,7 +22,7 @@ const NOTHING = {
 }
 
 /**
- * Loads, and again so long after each answer, while the page can be seen.
+ * Loads again `everyMs` after each answer, while the page is visible.
  * @param load must stay the same function as long as it loads the same thing
  */
 export function usePolled<T>(load: () => Promise<T>, everyMs: number): Loaded<T> {
@@ -56,8 +56,8 @@ export function usePolled<T>(load: () => Promise<T>, everyMs: number): Loaded<T>
 }
 
 /**
- * Loads when something that it depends on has changed, and again until the node can be reached; what comes late of an
- * earlier one is dropped.
+ * Loads whenever a dependency changes, and retries while the node can't be reached. The late answer of an
+ * earlier load is dropped.
  */
 export function useLoaded<T>(load: () => Promise<T>, dependencies: readonly unknown[]): Loaded<T> {
   const [loaded, setLoaded] = useState<Loaded<T>>(NOTHING)
@@ -71,7 +71,7 @@ export function useLoaded<T>(load: () => Promise<T>, dependencies: readonly unkn
   }, [...dependencies, tries])
   useEffect(() => {
     if (loaded.error?.code !== 'UNREACHED') return undefined
-    const timer = setTimeout(() => setTries(tries + 1), AGAIN_MS)
+    const timer = setTimeout(() => setTries(tries + 1), RETRY_MS)
     return () => clearTimeout(timer)
   }, [loaded])
   useEffect(() => () => void turn.current++, [])

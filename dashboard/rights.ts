@@ -8,17 +8,17 @@ export type Verb = 'read' | 'write' | 'delete' | 'monitor' | 'admin'
 /** The answer of `GET /?api=rights`. */
 export interface RightsAnswer {
   readonly name: string
-  /** By verb the paths and globs. */
+  /** The paths and globs of each verb. */
   readonly rights: Readonly<Record<Verb, readonly string[]>>
   /** The end of the token, in milliseconds since the epoch; left out if it has none, or there is no token. */
   readonly expiresMs?: number
 }
 
-/** Tells what may be done, so that nothing is offered that the node would refuse. */
+/** The rights of the visitor. The page offers only actions that they allow. */
 export class Rights {
   readonly answer: RightsAnswer | undefined
 
-  /** @param answer undefined while it is not known, and of nodes that don't tell: then all is offered */
+  /** @param answer undefined while unknown, and from older nodes: then every action is offered */
   constructor(answer?: RightsAnswer) {
     this.answer = answer
   }
@@ -28,7 +28,7 @@ export class Rights {
     return this.answer.rights[verb].some((path) => covers(path, pattern))
   }
 
-  /** True if there is anything that may be done so. */
+  /** True if the verb is allowed on any path. */
   mayAny(verb: Verb): boolean {
     return this.answer === undefined || this.answer.rights[verb].length > 0
   }
@@ -37,10 +37,10 @@ export class Rights {
 /** @throws RequestError with status 401 if the node wants a token, or another one */
 export async function rightsOf(session: Session): Promise<RightsAnswer | undefined> {
   try {
-    // By a session of its own: that this is refused is no news to the page.
+    // Uses a separate session, so that a refusal does not make the page ask for the rights again.
     return await new Session(session.token, () => undefined).json<RightsAnswer>('?api=rights')
   } catch (error) {
-    // A node of before does not tell.
+    // Older nodes don't have this page.
     if (error instanceof RequestError && error.status === 400) return undefined
     throw error
   }

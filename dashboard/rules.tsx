@@ -27,7 +27,7 @@ interface Subscription {
   readonly subscribers: number
 }
 
-/** What holds for which paths, and who watches them. @param tick another one when it is time to look again */
+/** Shows the filters and the watched paths. @param tick changes with each poll */
 export function Rules({ session, tick }: { session: Session; tick: unknown }) {
   const filters = useLoaded<readonly Filter[]>(() => session.json('?api=filters'), [session])
   const state = useLoaded<readonly Subscription[]>(

@@ -3,16 +3,15 @@ import { type Client, connect } from '../src/client.ts'
 /** The root of the node. The page has several addresses, but its script is always in `_skerry/dashboard/`. */
 export const NODE_URL = new URL('../../', import.meta.url).href
 
-/** Where a tab keeps its token: gone with the tab, and never in an address. */
+/** The key of the token in `sessionStorage`: it ends with the tab, and never stands in an address. */
 const TOKEN_ITEM = 'skerry token'
 
-/** How long an answer may take before it is given up. */
 const ANSWER_TIMEOUT_MS = 15_000
 
-/** What headers can carry. */
+/** Characters that a header can carry. */
 const TOKEN = /^[\x21-\x7e]+$/
 
-/** Why something could not be had or done. */
+/** The failure of a request. */
 export class RequestError extends Error {
   /** `SKERRY_…`, as the node says; `UNREACHED` without an answer. */
   readonly code: string
@@ -27,19 +26,18 @@ export class RequestError extends Error {
   }
 }
 
-/** A request. */
-export interface Asked extends RequestInit {
+export interface RequestOptions extends RequestInit {
   /** The longest wait for its answer. Default 15 s. */
   readonly timeoutMs?: number
 }
 
-/** A page's dealings with its node, under one token or none. */
+/** The requests and the socket of the page, under one token or none. */
 export class Session {
   readonly token: string | undefined
   #client: Client | undefined
   readonly #unauthenticated: () => void
 
-  /** @param unauthenticated called when the node asks for a token, or for another one, whatever it is for */
+  /** @param unauthenticated called on each answer with status 401 */
   constructor(token: string | undefined, unauthenticated: () => void) {
     this.token = token
     this.#unauthenticated = unauthenticated
@@ -57,7 +55,7 @@ export class Session {
    * @param path from the root of the node, without the slash
    * @throws RequestError
    */
-  async request(path: string, init: Asked = {}): Promise<Response> {
+  async request(path: string, init: RequestOptions = {}): Promise<Response> {
     const headers = new Headers(init.headers)
     if (this.token !== undefined) headers.set('authorization', `Bearer ${this.token}`)
     const response = await answerOf(new URL(`./${path}`, NODE_URL), { ...init, headers })
@@ -83,7 +81,7 @@ export function keptToken(): string | undefined {
   return sessionStorage.getItem(TOKEN_ITEM) ?? undefined
 }
 
-/** Keeps a token for this tab, or forgets it. @returns false if it can't be one */
+/** Keeps a token for this tab, or forgets it. @returns false if it has invalid characters */
 export function keepToken(token: string | undefined): boolean {
   if (token === undefined) sessionStorage.removeItem(TOKEN_ITEM)
   else if (TOKEN.test(token)) sessionStorage.setItem(TOKEN_ITEM, token)
@@ -92,7 +90,7 @@ export function keepToken(token: string | undefined): boolean {
 }
 
 /**
- * A path as it stands in an address.
+ * Encodes a path for a URL.
  * @throws RequestError for one that an address would lead elsewhere
  */
 export function addressed(path: string): string {
@@ -102,14 +100,13 @@ export function addressed(path: string): string {
   return path.split('/').map(encodeURIComponent).join('/')
 }
 
-/** Whatever was thrown, as people are told it. */
 export function requestErrorOf(thrown: unknown): RequestError {
   if (thrown instanceof RequestError) return thrown
   const { code, status, message } = thrown as Partial<RequestError>
   return new RequestError(code ?? 'UNREACHED', status ?? 0, message ?? String(thrown))
 }
 
-async function answerOf(url: URL, { timeoutMs, ...init }: Asked): Promise<Response> {
+async function answerOf(url: URL, { timeoutMs, ...init }: RequestOptions): Promise<Response> {
   const timeout = AbortSignal.timeout(timeoutMs ?? ANSWER_TIMEOUT_MS)
   const signal = init.signal ? AbortSignal.any([init.signal, timeout]) : timeout
   try {
@@ -138,7 +135,7 @@ function unreached(error: unknown, isRead: boolean): RequestError {
   return new RequestError('UNREACHED', 0, `${what}: ${why}.`)
 }
 
-/** What the node says; in front of it there may be others, who say it in their own way. */
+/** Reads the error of an answer. It may come from a proxy, in any format. */
 async function refusalOf(response: Response): Promise<RequestError> {
   const { status, statusText } = response
   try {

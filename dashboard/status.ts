@@ -1,14 +1,14 @@
-// What the dashboard reads of GET /_skerry/status. A node may be older or newer than its page: what may be missing is
-// optional, and what is not known here is not shown.
+// The members of GET /_skerry/status that the dashboard reads. A node may be older or newer than its page, so
+// members of later versions are optional.
 
 import type { FleetStatus } from '../src/core/fleet/survey.ts'
 
-/** How far a peer is behind with a key. */
+/** The lag of a peer under one key. */
 export interface KeyLag {
   readonly key: string
   readonly entries: number
   readonly seconds: number
-  /** True: both are "at least". */
+  /** True if both figures are lower bounds. */
   readonly more?: boolean
 }
 
@@ -92,7 +92,7 @@ export interface PivotNode {
 
 export interface PivotLeader {
   readonly leader: string
-  /** False while a native link does all this. */
+  /** False while a native link replaces the pivot protocol. */
   readonly active: boolean
   readonly failures: number
   readonly lastError: string | null

@@ -7,7 +7,7 @@ import type { KeyLag, LinkStatus, PeerStatus, Status, SyncStatus, WaitingStatus 
 import { bytes, shortMoment } from './time.ts'
 import { Traffic } from './traffic.tsx'
 
-/** How the node stands to others. */
+/** The links of the node, and data that did not get across them. */
 export function Sync({ status }: { status: Status }) {
   const { sync, refusedWrites, unshared = [] } = status
   return (
@@ -106,7 +106,7 @@ function Links({ sync: { links, waiting, peers } }: { sync: SyncStatus }) {
   )
 }
 
-/** Where the leader of this node is to be found, and this node itself if it moves. */
+/** Shows the addresses of the leader, and the new address of this node if it moves. */
 function Relocation({ sync: { leader, relocation } }: { sync: SyncStatus }) {
   if (leader?.told === undefined && relocation === undefined) return null
   return (
@@ -237,7 +237,7 @@ function WaitingRow({ waiting: { url, leads, failures, lastError } }: { waiting:
 
 function PeerState({ known }: { known: PeerStatus }) {
   const { linked, forgotten, durable, sinceMs, endedMs } = known
-  // Of one that is away, `sinceMs` is when it was let in last.
+  // `sinceMs` of an unlinked peer is the start of its last link.
   const since = linked ? sinceMs : endedMs
   return (
     <>
@@ -249,7 +249,7 @@ function PeerState({ known }: { known: PeerStatus }) {
   )
 }
 
-/** How far somebody is behind, key by key; only where they are. */
+/** Lists the keys under which a peer lags. */
 export function Lags({ lags }: { lags: readonly KeyLag[] }) {
   const behind = lags.filter(({ entries, seconds, more }) => entries > 0 || seconds > 0 || more)
   if (behind.length === 0) return <span class="quiet">nothing</span>

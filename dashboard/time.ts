@@ -33,7 +33,7 @@ export function clockTime(milliseconds: number): string {
   return new Date(milliseconds).toLocaleTimeString('en-GB')
 }
 
-/** So many bytes, with a unit that fits. */
+/** Formats a number of bytes. */
 export function bytes(count: number): string {
   if (count < 1000) return `${count} B`
   if (count < 1_000_000) return `${(count / 1000).toFixed(1)} kB`

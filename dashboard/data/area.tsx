@@ -11,7 +11,7 @@ export interface JsonAreaProps {
   readonly changed: (text: string) => void
 }
 
-/** Takes JSON, and says while it is typed where it is none. */
+/** A text area that points out JSON errors during typing. */
 export function JsonArea({ label, rows, text, fault, area, changed }: JsonAreaProps) {
   return (
     <>
@@ -36,7 +36,7 @@ export function JsonArea({ label, rows, text, fault, area, changed }: JsonAreaPr
   )
 }
 
-/** Leads to where the text is no JSON. */
+/** Moves the cursor to the JSON error. */
 export function showFault(
   { current: area }: RefObject<HTMLTextAreaElement | null>,
   fault: Fault,

@@ -5,9 +5,9 @@ export interface Line extends Previewed {
   readonly path: string
   /** Undefined if the entry is gone. */
   readonly changedMs?: number
-  /** Why it can't be read, as a code. */
+  /** The error code if the entry can't be read. */
   readonly error?: string
-  /** True if it was not read, as those before it are large. */
+  /** True if the value was skipped because earlier values of the page are large. */
   readonly unread?: boolean
 }
 

@@ -7,14 +7,14 @@ export interface Column {
   readonly isNumber: boolean
   /** The longest fraction among its numbers, with the point. */
   readonly fractionLength: number
-  /** By path, as it is to be shown. */
+  /** The text of each cell, by path. */
   readonly cells: ReadonlyMap<string, string>
 }
 
 /** The share of the entries that must have a member. */
 const MOST = 0.8
 
-/** Longer than this, a text is no cell. */
+/** Longer texts get no cell. */
 const MAX_CELL_CHARACTERS = 48
 
 /**
@@ -45,7 +45,7 @@ export function columnsOf(
   return found
 }
 
-/** Undefined if it is no object, or too long to be told whole. */
+/** The members of an entry; undefined if it is no object, or its text was cut. */
 function membersIn({ text = '', characters }: Line): ReadonlyMap<string, string> | undefined {
   return text.startsWith('{') && text.length === characters ? membersOf(text) : undefined
 }

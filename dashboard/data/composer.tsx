@@ -84,7 +84,7 @@ export function Composer({ session, path: first, done }: ComposerProps) {
   )
 }
 
-/** A path and a text, as they were left if there is a draft. */
+/** Holds the path and text of a new entry, starting from its draft. */
 function useNewEntry(first: string) {
   const [{ path, text }, setEntry] = useState(() => {
     const draft = draftOf(NEW_ENTRY)

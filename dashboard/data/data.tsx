@@ -59,7 +59,7 @@ function beginningOf({ filter, group }: Place): string {
   return termsOf(filter).globs[0] ?? (group === '' ? '' : `${group}/`)
 }
 
-/** Back to the list, and to the line that one came from. */
+/** Closes the entry, and focuses its row in the list. */
 function leave(place: Place): void {
   go({ ...place, open: '' })
   requestAnimationFrame(() => {

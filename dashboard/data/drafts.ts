@@ -10,10 +10,10 @@ export interface Draft {
   readonly path?: string
 }
 
-/** In the place of a path: an entry that is yet to be made. */
+/** The key of the draft of a new entry. */
 export const NEW_ENTRY = ''
 
-/** By path; kept while the page is open, wherever one goes in it. */
+/** Drafts by path. They last until the page is closed. */
 const drafts = new Map<string, Draft>()
 const listeners = new Set<() => void>()
 
@@ -31,7 +31,7 @@ export function keepDraft(path: string, draft: Draft | undefined): void {
 
 /** Asks before typed text is lost. @returns true if there is none, or if it may go */
 export function dropDrafts(): boolean {
-  // The browser's own question: whatever else is on the page is about to go.
+  // Uses the browser's dialog, as the page is about to be replaced.
   if (drafts.size > 0 && !confirm('What you typed and did not save will be lost.')) return false
   for (const path of drafts.keys()) keepDraft(path, undefined)
   return true

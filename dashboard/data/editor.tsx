@@ -11,7 +11,6 @@ import { Overtaken } from './overtaken.tsx'
 import { conditionOn } from './restore.tsx'
 import type { Version } from './versions.ts'
 
-/** The subject of an editor. */
 export interface EditorProps {
   readonly session: Session
   readonly path: string
@@ -19,11 +18,11 @@ export interface EditorProps {
   readonly entry: HeldEntry | null
   /** The same in the history, which names its author. */
   readonly current: Version | undefined
-  /** Called once it is saved, or given up. */
+  /** Called after the edit is saved or discarded. */
   readonly done: () => void
 }
 
-/** Changes the JSON of an entry, unless somebody else did so in between: then both are shown. */
+/** Edits the JSON of an entry. After a concurrent change it shows both versions. */
 export function Editor(props: EditorProps) {
   const { path, entry, current } = props
   const { text, type, base, error, busy, save, discard } = useEditing(props)
@@ -86,7 +85,7 @@ export interface LeavingProps {
   readonly stay: () => void
 }
 
-/** Asks before what was typed is lost. */
+/** Asks before typed text is lost. */
 export function Leaving({ discard, stay }: LeavingProps) {
   return (
     <div class="actions" role="group" aria-label="Confirm">
@@ -105,7 +104,7 @@ function focus(element: HTMLElement | null): void {
   element?.focus()
 }
 
-/** A text that began as the entry was, or as it was left. */
+/** Holds the text of an edit, starting from the draft or the entry. */
 function useEditing({ session, path, entry, done }: EditorProps) {
   const [{ text, base }, setDraft] = useState(
     () => draftOf(path) ?? { text: textOf(entry), base: entry },
@@ -137,7 +136,7 @@ function useEditing({ session, path, entry, done }: EditorProps) {
   return { text, base, type, error, busy, save, discard }
 }
 
-/** Formatted once: a value may be large, and it is compared with each key that is pressed. */
+/** Formatted texts are cached: a large value is compared at each key press. */
 const texts = new WeakMap<HeldEntry, string>()
 
 function textOf(entry: HeldEntry | null): string {
@@ -161,8 +160,8 @@ export async function saveChanges(
 }
 
 /**
- * Writes JSON, without the white space that is there for people, or pushes it to a glob.
- * @param version what the path must still hold; undefined: nothing
+ * Writes JSON without its indentation, or pushes it to a glob.
+ * @param version the version that the path must still hold; undefined: nothing
  * @returns the index of the entry
  * @throws RequestError
  */

@@ -23,7 +23,7 @@ export interface EntryProps {
   readonly close: () => void
 }
 
-/** One entry, as it changes. */
+/** Shows one entry and follows its changes. */
 export function EntryPane({ session, path, close }: EntryProps) {
   const held = useHeld(session, path)
   const [editing, setEditing] = useState(() => draftOf(path) !== undefined)
@@ -50,7 +50,7 @@ export function EntryPane({ session, path, close }: EntryProps) {
           done={() => {
             setEditing(false)
             reload()
-            // Whoever used the keyboard goes on where the edit began.
+            // Returns the focus to the button that began the edit.
             requestAnimationFrame(() => pane.current?.querySelector<HTMLElement>('.edit')?.focus())
           }}
         />
@@ -180,7 +180,7 @@ function Byline({ entry, current }: { entry: HeldEntry; current: Version | undef
   )
 }
 
-/** Deletes what is shown, and nothing else. @throws RequestError */
+/** Deletes the entry only if it still has this version. @throws RequestError */
 async function remove(session: Session, path: string, version: string): Promise<void> {
   const headers = { 'if-match': `"${version}"` }
   await session.request(addressed(path), { method: 'DELETE', headers })

@@ -4,7 +4,7 @@ export interface Fault {
   readonly line: number
   /** From 1. */
   readonly column: number
-  /** From 0, in the whole text. */
+  /** The offset in the whole text, from 0. */
   readonly at: number
   readonly says: string
 }
@@ -25,7 +25,7 @@ const SPACE = /[ \t\n\r]*/y
 const PLAIN = /(?:-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?|true|false|null)(?![\w.+-])/y
 const ESCAPE = /\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4})/y
 
-/** Browsers tell it each in its own way, or not at all. Undefined for JSON. */
+/** Finds the first JSON error, if any. The messages of browsers differ, and some name no place. */
 export function faultOf(text: string): Fault | undefined {
   try {
     JSON.parse(text)
@@ -56,7 +56,7 @@ class Scan {
     return { at: this.#at, says: this.#says ?? EXPECTED[this.#expected] }
   }
 
-  /** Goes past the next mark, if it may stand there. */
+  /** Consumes the next token if it is allowed here. */
   #step(mark: string): boolean {
     switch (this.#expected) {
       case 'value':

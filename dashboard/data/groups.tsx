@@ -11,11 +11,11 @@ export interface GroupsProps {
   readonly place: Place
   /** The number of versions that wait for a decision. */
   readonly withheld: number
-  /** Goes on with a new entry. */
+  /** Reopens the draft of a new entry. */
   readonly compose: () => void
 }
 
-/** The way through what is stored: by the first part of the paths, and what is not there any more. */
+/** The navigation of the data: groups, other lists, and drafts. */
 export function Groups({ browsed, place, withheld, compose }: GroupsProps) {
   const { groups = [], groupCount = 0, held = 0 } = browsed ?? {}
   const isAll = place.show === '' && place.group === ''
@@ -57,7 +57,7 @@ function OtherLists({ place, withheld }: Pick<GroupsProps, 'place' | 'withheld'>
   )
 }
 
-/** The way back to what was typed and not saved. */
+/** Links to the drafts. */
 function Unsaved({ place, compose }: Pick<GroupsProps, 'place' | 'compose'>) {
   const drafts = useDrafts()
   if (drafts.length === 0) return null
@@ -72,7 +72,7 @@ function Unsaved({ place, compose }: Pick<GroupsProps, 'place' | 'compose'>) {
                 New entry
               </button>
             ) : (
-              <Way title={path} place={{ ...place, open: path }} isHere={path === place.open} />
+              <NavLink title={path} place={{ ...place, open: path }} isHere={path === place.open} />
             )}
           </li>
         ))}
@@ -81,22 +81,22 @@ function Unsaved({ place, compose }: Pick<GroupsProps, 'place' | 'compose'>) {
   )
 }
 
-interface WayProps {
+interface NavLinkProps {
   readonly title: string
   readonly count?: number
   readonly place: Partial<Place>
   readonly isHere: boolean
 }
 
-function Group(props: WayProps) {
+function Group(props: NavLinkProps) {
   return (
     <li>
-      <Way {...props} />
+      <NavLink {...props} />
     </li>
   )
 }
 
-function Way({ title, count, place, isHere }: WayProps) {
+function NavLink({ title, count, place, isHere }: NavLinkProps) {
   return (
     <a href={hashOf({ tab: 'data', ...place })} aria-current={isHere ? 'true' : undefined}>
       <span>{visible(title)}</span>

@@ -7,11 +7,11 @@ export interface HeldEntry extends ExactEntry {
   readonly version: string
 }
 
-/** What is known of a path. */
+/** The state of a watched path. */
 export interface Held {
   /** Undefined before anything is known; null where nothing is stored. */
   readonly entry: HeldEntry | null | undefined
-  /** True while each change shows by itself. */
+  /** True while changes arrive over the socket. */
   readonly live: boolean
   /** True if the node tells its clients that it is not in step with its leader. */
   readonly isBehindLeader: boolean
@@ -20,7 +20,7 @@ export interface Held {
 
 const UNKNOWN: Held = { entry: undefined, live: false, isBehindLeader: false, error: undefined }
 
-/** Follows what a path holds. The watch says that it changed; what it changed to is read exactly, with its version. */
+/** Follows a path. The watch signals a change; a REST read then gets the exact digits and the version. */
 export function useHeld(session: Session, path: string): Held & { readonly reload: () => void } {
   const [held, setHeld] = useState<Held>(UNKNOWN)
   const [follower, setFollower] = useState<Follower>()
@@ -35,53 +35,53 @@ export function useHeld(session: Session, path: string): Held & { readonly reloa
   return { ...held, reload: () => follower?.read() }
 }
 
-/** How long the watch has for its first value, before it is read without it: some proxies let no sockets pass. */
-const WATCH_PATIENCE_MS = 2000
+/** The wait for the watch's first value before REST is used alone: some proxies block sockets. */
+const WATCH_TIMEOUT_MS = 2000
 
 class Follower {
   readonly #session: Session
   readonly #path: string
-  readonly #tell: (changes: Partial<Held>) => void
+  readonly #update: (changes: Partial<Held>) => void
   readonly #close: () => void
   #known: HeldEntry | null | undefined
   #reading = false
-  #again = false
+  #isStale = false
   #closed = false
 
-  constructor(session: Session, path: string, tell: (changes: Partial<Held>) => void) {
+  constructor(session: Session, path: string, update: (changes: Partial<Held>) => void) {
     this.#session = session
     this.#path = path
-    this.#tell = (changes) => void (this.#closed || tell(changes))
+    this.#update = (changes) => void (this.#closed || update(changes))
     const watch = session.client.watch(path)
-    watch.listen(() => this.#tell({ live: watch.live }))
+    watch.listen(() => this.#update({ live: watch.live }))
     const { sync } = session.client
-    const tellLeader = (): void =>
-      this.#tell({ isBehindLeader: sync.state.leader?.inStep === false })
-    const unsubscribe = sync.subscribe(tellLeader)
-    tellLeader()
-    const impatient = setTimeout(() => this.read(), WATCH_PATIENCE_MS)
+    const updateLeader = (): void =>
+      this.#update({ isBehindLeader: sync.state.leader?.inStep === false })
+    const unsubscribe = sync.subscribe(updateLeader)
+    updateLeader()
+    const fallback = setTimeout(() => this.read(), WATCH_TIMEOUT_MS)
     watch.subscribe(
       (entry) => {
-        clearTimeout(impatient)
+        clearTimeout(fallback)
         if (entry === null) this.#missing()
         else this.read()
       },
       (error) => {
-        clearTimeout(impatient)
-        this.#tell({ error: requestErrorOf(error), live: false })
+        clearTimeout(fallback)
+        this.#update({ error: requestErrorOf(error), live: false })
       },
     )
     this.#close = () => {
-      clearTimeout(impatient)
+      clearTimeout(fallback)
       unsubscribe()
       watch.close()
     }
   }
 
-  /** Reads once more; what changes while a read is on its way is read after it. */
+  /** Reads the entry. A call during a read causes one more read after it. */
   read(): void {
-    this.#again = true
-    if (!this.#reading) void this.#readOn()
+    this.#isStale = true
+    if (!this.#reading) void this.#readWhileStale()
   }
 
   close(): void {
@@ -90,20 +90,20 @@ class Follower {
   }
 
   #missing(): void {
-    this.#again = false
+    this.#isStale = false
     this.#known = null
-    this.#tell({ entry: null, error: undefined })
+    this.#update({ entry: null, error: undefined })
   }
 
-  async #readOn(): Promise<void> {
+  async #readWhileStale(): Promise<void> {
     this.#reading = true
-    while (this.#again && !this.#closed) {
-      this.#again = false
+    while (this.#isStale && !this.#closed) {
+      this.#isStale = false
       try {
         this.#known = await entryAt(this.#session, this.#path, this.#known)
-        this.#tell({ entry: this.#known, error: undefined })
+        this.#update({ entry: this.#known, error: undefined })
       } catch (error) {
-        this.#tell({ error: requestErrorOf(error) })
+        this.#update({ error: requestErrorOf(error) })
       }
     }
     this.#reading = false
@@ -112,7 +112,7 @@ class Follower {
 
 /**
  * The entry at a path, or null where nothing is stored.
- * @param known what is known of it: not sent again if it is still that
+ * @param known the entry that was read before; the node does not send it again
  * @throws RequestError
  */
 export async function entryAt(
@@ -135,7 +135,7 @@ export async function entryAt(
   throw new RequestError('NO_ENTRY', 200, 'What is there is no entry.')
 }
 
-/** Without the quotes, and without the mark of a proxy that compressed it. */
+/** The ETag without its quotes, and without the `W/` of a compressing proxy. */
 function versionOf(response: Response): string | undefined {
   return /^(?:W\/)?"([^"]*)"$/.exec(response.headers.get('etag') ?? '')?.[1]
 }

@@ -25,8 +25,8 @@ export function isContested({ before, theirs, mine }: Difference): boolean {
 }
 
 /**
- * Compares what two people made of a value, member by member. Lists are compared whole.
- * @param before what both began with; undefined: nothing
+ * Compares two edits of a value, member by member. Lists are compared whole.
+ * @param before the value that both began with; undefined: nothing
  * @param theirs JSON text, like `mine`
  * @param choices the side to keep of each contested member, by its name
  */

@@ -22,13 +22,13 @@ export interface OvertakenProps {
   /** The typed data; undefined while it is no JSON. */
   readonly mine: string | undefined
   readonly busy: boolean
-  /** Saves a text over what is stored now. */
+  /** Saves a text over the stored version. */
   readonly keep: (text: string) => void
-  /** Leaves what is stored, and lets go of what was typed. */
+  /** Keeps the stored version and discards the edit. */
   readonly take: () => void
 }
 
-/** Somebody else was faster: shows what each changed, and lets one decide. */
+/** Shows an edit beside a concurrent change, and lets the user decide. */
 export function Overtaken(props: OvertakenProps) {
   const { base, entry, mine, busy, keep, take } = props
   const [choices, setChoices] = useState<ReadonlyMap<string, Choice>>(new Map())
@@ -74,7 +74,6 @@ export function Overtaken(props: OvertakenProps) {
   )
 }
 
-/** The writer and the time, where the node tells them. */
 function headlineOf({ entry, current }: OvertakenProps): string {
   const who = current ? authorOf(current) : 'Somebody else'
   const when = current ? ` at ${dayAndTime(current.atMs)}` : ''

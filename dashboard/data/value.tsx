@@ -2,7 +2,7 @@ import { useMemo, useState } from 'preact/hooks'
 import { indented } from '../json.ts'
 import { bytes } from '../time.ts'
 
-/** How much of a value is shown before somebody asks for all of it. */
+/** The length to which a value is cut until the user asks for all of it. */
 const SHOWN_CHARACTERS = 20_000
 
 /** JSON as text: nothing in it is ever taken for HTML. */

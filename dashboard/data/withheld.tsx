@@ -23,11 +23,11 @@ type Decide = (how: 'release' | 'drop', paths: readonly string[]) => Promise<voi
 
 export interface WithheldProps {
   readonly session: Session
-  /** Another one once there are others. */
+  /** Changes whenever the withheld versions do. */
   readonly change: unknown
 }
 
-/** Entries that a node brought back and others may have deleted: people decide which of them stay. */
+/** Lists the withheld versions, to restore or delete them. */
 export function Withheld({ session, change }: WithheldProps) {
   const [turn, setTurn] = useState(0)
   const { value, error } = useLoaded(() => withheldOf(session), [session, change, turn])

@@ -8,7 +8,7 @@ import { hashOf } from '../place.ts'
 import { useRights } from '../rights.ts'
 import type { Session } from '../session.ts'
 import { momentMs, dayAndTime } from '../time.ts'
-import { tied } from './items.tsx'
+import { unbrokenUnits } from './items.tsx'
 
 export interface DetailsProps {
   readonly node: FleetNode
@@ -16,7 +16,7 @@ export interface DetailsProps {
   readonly session: Session
 }
 
-/** Details for which a row has no room, and the remedy. On a phone also the columns that the row leaves out. */
+/** The remedies and further facts of a node. On a phone it also has the hidden columns. */
 export function Details({ node, verdict: { items, survey }, session }: DetailsProps) {
   const { id, state, sinceMs, startedMs, via, version, disk } = node
   const isSelf = id === survey.nodes[0]!.id
@@ -42,7 +42,7 @@ export function Details({ node, verdict: { items, survey }, session }: DetailsPr
     <tr class="more">
       <td colSpan={8}>
         {mine.map(({ kind, says, advice }) => (
-          <p key={`${kind} ${says}`}>{tied(advice)}</p>
+          <p key={`${kind} ${says}`}>{unbrokenUnits(advice)}</p>
         ))}
         <dl>
           {facts.map(([name, value, only]) =>
@@ -88,7 +88,7 @@ function running({ state, startedMs }: FleetNode, nowMs: number): string {
   return spanOf(nowMs - startedMs)
 }
 
-/** Says that a node won't come back, once it is said twice. */
+/** Forgets a node after confirmation. */
 function Forget({ id, session }: { id: string; session: Session }) {
   const [isDone, setDone] = useState(false)
   const forget = async (): Promise<void> => {

@@ -12,7 +12,7 @@ import { FleetMap } from './map.tsx'
 import { Icon } from './marks.tsx'
 import { Nodes } from './nodes.tsx'
 
-/** With so few things to look into there is room for what happened of late. */
+/** "Lately" has room beside up to this many problems. */
 const MAX_ITEMS_BESIDE = 3
 
 const LATELY_LINES = 6
@@ -23,7 +23,7 @@ export interface FleetProps {
   readonly verdict: Verdict
 }
 
-/** All nodes: what is wrong, what to do, and how each of them is. */
+/** The fleet: its problems, its map, its past and its nodes. */
 export function Fleet({ session, place, verdict }: FleetProps) {
   const { items, survey } = verdict
   const lastDay = useJournal(session, '')
@@ -36,10 +36,10 @@ export function Fleet({ session, place, verdict }: FleetProps) {
     if (!next.delete(id)) next.add(id)
     setOpened(next)
   }
-  /** Shows what there is to say of a node, and leads there. */
+  /** Opens the details of a node, and focuses its row. */
   const show = (id: string): void => {
     setOpened(new Set([...opened, id]))
-    // The row may be left out by what is searched for until it is drawn again.
+    // The row may not exist before the next rendering.
     requestAnimationFrame(() => {
       const name = [...(table.current?.querySelectorAll<HTMLElement>('.name') ?? [])]
       name.find((one) => one.dataset['node'] === id)?.focus()
@@ -80,7 +80,7 @@ function Lately({ journal }: { journal: JournalPage }) {
   )
 }
 
-/** The most urgent of what is said about each node. */
+/** The most urgent problem of each node. */
 function firstOf(items: readonly Item[]): ReadonlyMap<string, Item> {
   const first = new Map<string, Item>()
   for (const item of items) {

@@ -5,13 +5,13 @@ import { Failure } from '../parts.tsx'
 import { type RequestError, requestErrorOf, type Session } from '../session.ts'
 import { Icon } from './marks.tsx'
 
-/** The most that are listed of one urgency before somebody asks for all. */
+/** The problems of one urgency that are listed until the user asks for all. */
 const MAX_SHOWN = 8
 
 export interface ItemsProps {
   readonly items: readonly Item[]
   readonly session: Session
-  /** Leads to what there is to say about a node. */
+  /** Opens the details of a node. */
   readonly show: (node: string) => void
 }
 
@@ -47,7 +47,7 @@ function Listed({ title, urgency, items, session, show }: ListedProps) {
             />
             <p>
               {item.node !== undefined && <strong>{item.node} </strong>}
-              {tied(item.says)}
+              {unbrokenUnits(item.says)}
             </p>
             <Action item={item} session={session} show={show} />
           </li>
@@ -62,8 +62,8 @@ function Listed({ title, urgency, items, session, show }: ListedProps) {
   )
 }
 
-/** A number stays with its unit. */
-export function tied(text: string): string {
+/** Keeps a number on one line with its unit. */
+export function unbrokenUnits(text: string): string {
   return text.replace(/(\d) (?=[a-z%])/g, '$1\u00a0')
 }
 
@@ -92,7 +92,7 @@ function Action({ item, session, show }: ActionProps) {
   )
 }
 
-/** Has events copied that are on fewer nodes than they should be. */
+/** Starts the repair of under-replicated events. */
 export function CopyEvents({ session, action }: { session: Session; action: string }) {
   const [state, setState] = useState<string>()
   const [error, setError] = useState<RequestError>()

@@ -41,12 +41,12 @@ export function spotsOf(
   return points.map((point) => ({ ...point, x: x(point.x), y: y(point.y) }))
 }
 
-/** True if all stand in one line. */
+/** True if all nodes stand in one line. */
 export function isFlat(points: readonly { readonly y: number }[]): boolean {
   return points.every(({ y }) => Math.abs(y - points[0]!.y) < 1e-6)
 }
 
-/** Equals stand on one ring, none of them in the middle. */
+/** The nodes of a mesh stand on one ring. */
 function ringOf(ids: readonly string[]): Point[] {
   return ids.map((id, at) => {
     const angle = (at * 2 * Math.PI) / ids.length

@@ -5,12 +5,12 @@ import { isFlat, type Spot, spotsOf } from './layout.ts'
 import { Icon, MARK_WORDS, markClass, markOf } from './marks.tsx'
 import { type Shape, shapeOf } from './shape.ts'
 
-/** Up to so many nodes all have their names, and a mesh all its links. */
+/** Maps of up to this many nodes show all names and all links. */
 const MAX_NAMED = 12
 
 export interface MapProps {
   readonly survey: Survey
-  /** The most urgent of what is said about each node. */
+  /** The most urgent problem of each node. */
   readonly items: ReadonlyMap<string, Item>
   readonly open: (id: string) => void
 }
@@ -115,7 +115,7 @@ function Lines({ shape: { parents, isMesh }, spots, nodes, items }: LinesProps) 
   return (
     <>
       {shown
-        // Of a large mesh only what is down is drawn: all the rest would be a blot.
+        // A large mesh shows only the links that are down: the others would be a blot.
         .filter(({ isCut }) => isCut || !isMesh || spots.length <= MAX_NAMED)
         .sort((a, b) => Number(a.isCut) - Number(b.isCut))
         .map(({ a, b, isCut, isNow }) => (
@@ -138,7 +138,7 @@ interface NamesProps {
 
 const LINE_HEIGHT = 15
 
-/** Below the nodes in the middle and in a line; else beside them, in a column on either side where there are many. */
+/** Names stand below the middle node and the nodes of a line, else beside their nodes or in two columns. */
 function Names({ spots, shape: { parents, isMesh }, isNamed, size }: NamesProps) {
   const [first] = spots
   const flat = isFlat(spots)

@@ -19,7 +19,7 @@ const OF_GROUP: Readonly<Record<Group, Mark>> = {
   step: 'ok',
 }
 
-/** The mark of a node, and the most urgent of what is said about it. */
+/** The mark of a node, given its most urgent problem. */
 export function markOf(node: FleetNode, item: Item | undefined): Mark {
   return item !== undefined && node.state === 'linked' ? 'look' : OF_GROUP[groupOf(node)]
 }

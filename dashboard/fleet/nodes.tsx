@@ -19,9 +19,9 @@ import { Icon, markOf } from './marks.tsx'
 export interface NodesProps {
   readonly session: Session
   readonly verdict: Verdict
-  /** The most urgent of what is said about each node. */
+  /** The most urgent problem of each node. */
   readonly ofNode: ReadonlyMap<string, Item>
-  /** Nodes of which more is shown. */
+  /** Nodes with open details. */
   readonly opened: ReadonlySet<string>
   readonly toggle: (id: string) => void
 }
@@ -84,7 +84,6 @@ function textOf(node: FleetNode): string {
 
 type Key = (node: FleetNode) => string | number
 
-/** Title, what is sorted by, which way first, and whether it is a number. */
 const COLUMNS: readonly (readonly [title: string, by: Key, down: 1 | -1, isNumber?: true])[] = [
   ['Node', ({ id }) => id, 1],
   ['State', (node) => GROUP_RANKS.indexOf(groupOf(node)), 1],
@@ -104,10 +103,10 @@ interface Sorting {
 function NodeTable(props: NodesProps & { readonly shown: readonly FleetNode[] }) {
   const { shown, verdict, ofNode, opened, toggle, session } = props
   const [sorting, setSorting] = useState<Sorting>()
-  const { rows, table } = useSteady(sorted(shown, verdict, sorting), sorting)
+  const { rows, table } = useStableOrder(sorted(shown, verdict, sorting), sorting)
   const sort = (at: number): void => {
     const [, , down] = COLUMNS[at]!
-    // Once more turns it round, a third time goes back to what needs somebody first.
+    // A second click reverses the order, and a third restores the order by urgency.
     if (sorting?.at !== at) setSorting({ at, down })
     else setSorting(sorting.down === down ? { at, down: down === 1 ? -1 : 1 } : undefined)
   }
@@ -143,7 +142,7 @@ function NodeTable(props: NodesProps & { readonly shown: readonly FleetNode[] })
   )
 }
 
-/** As in the list above; then who is away, out of sight, catching up; then this node, then the others by name. */
+/** Orders nodes by their problems, then by state; among equals this node comes first, then the others by name. */
 function sorted(nodes: readonly FleetNode[], { items, survey }: Verdict, sorting?: Sorting) {
   const ranks = new Map<string, number>()
   for (const { node } of items) if (node && !ranks.has(node)) ranks.set(node, ranks.size)
@@ -165,7 +164,7 @@ function compare(a: string | number, b: string | number): number {
 }
 
 /** Rows keep their places as long as the pointer or the focus is among them. */
-function useSteady(rows: readonly FleetNode[], sorting: Sorting | undefined) {
+function useStableOrder(rows: readonly FleetNode[], sorting: Sorting | undefined) {
   const table = useRef<HTMLTableElement>(null)
   const last = useRef({ order: [] as readonly string[], sorting })
   const isWatched = table.current?.matches(':hover, :focus-within') === true

@@ -3,11 +3,11 @@ import { counted, countOf, listed } from '../../src/core/fleet/words.ts'
 
 /** The shape of a fleet: the same from every node. */
 export interface Shape {
-  /** Each node with the one before it on the way from the first, which has none. */
+  /** The parent of each node in the tree; the root has none. */
   readonly parents: ReadonlyMap<string, string | undefined>
-  /** True where each is linked with each: then nobody stands in the middle. */
+  /** True if all nodes are linked with each other. */
   readonly isMesh: boolean
-  /** The same in a sentence. */
+  /** The shape in a sentence. */
   readonly says: string
 }
 
@@ -19,14 +19,14 @@ export function shapeOf({ nodes, links }: Survey): Shape {
   return { parents, isMesh, says }
 }
 
-/** True if all that are there are linked with each other; who is away was, as far as anybody knows. */
+/** True if all reachable nodes are linked with each other, and the others were. */
 function isWhole(nodes: readonly FleetNode[], links: Survey['links']): boolean {
   const there = nodes.filter(({ state }) => state === 'linked').length
   const up = links.filter(([, , isUp]) => isUp).length
   return there > 2 && up === (there * (there - 1)) / 2
 }
 
-/** From the leader, else from the node that is asked, over links that are up; others hang where they were. */
+/** Builds the tree over working links, from the leader or else this node. Unreachable nodes keep their last parent. */
 function parentsOf(nodes: readonly FleetNode[], links: Survey['links']) {
   const near = new Map<string, string[]>(nodes.map(({ id }) => [id, []]))
   for (const [a, b, isUp] of links) {
@@ -43,7 +43,7 @@ function parentsOf(nodes: readonly FleetNode[], links: Survey['links']) {
   }
   const rest = nodes.filter(({ id }) => !parents.has(id))
   for (const { id, via, replacedBy } of rest) {
-    // One that was replaced stood where the new one stands.
+    // A replaced node takes the place of its successor.
     const parent = replacedBy === undefined ? via : (parents.get(replacedBy) ?? replacedBy)
     const isKnown = parent !== undefined && near.has(parent) && parent !== id
     parents.set(id, isKnown ? parent : first.id)
@@ -51,12 +51,12 @@ function parentsOf(nodes: readonly FleetNode[], links: Survey['links']) {
   return parents
 }
 
-/** The distance of each node from the first one. */
+/** The distance of each node from the root. */
 export function depthsOf(parents: Shape['parents']): Map<string, number> {
   const depths = new Map<string, number>()
   for (const id of parents.keys()) {
     let depth = 0
-    // No way is longer than all nodes: what hangs on each other in a ring ends there.
+    // The number of nodes bounds the walk, in case parents form a cycle.
     for (let at = parents.get(id); at !== undefined && depth < parents.size; depth++) {
       at = parents.get(at)
     }

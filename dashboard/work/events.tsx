@@ -9,7 +9,7 @@ import { momentMs, shortMoment } from '../time.ts'
 import { EventCurve, LatestEvents } from './latest.tsx'
 import { useRate } from './rate.ts'
 
-/** So many of the events that lack replicas are shown. */
+/** The most under-replicated events that are shown. */
 const MAX_SHORTFALLS = 100
 
 /** An event that lacks replicas. */
@@ -25,7 +25,7 @@ export interface EventsProps {
   readonly session: Session
   readonly events: EventsStatus
   readonly members: readonly Member[]
-  /** Another one when it is time to look again. */
+  /** Changes with each poll. */
   readonly tick: unknown
 }
 
@@ -126,7 +126,7 @@ function UnderReplicated({ session, events, tick }: EventsProps) {
   )
 }
 
-/** The first of the list, a line each; what comes behind them is not fetched. */
+/** Reads the first lines of the list, and cancels the rest. */
 async function shortfalls(session: Session): Promise<readonly Shortfall[]> {
   const response = await session.request('_skerry/events/under-replicated')
   const lines = await bodyOf(response, () => firstLines(response, MAX_SHORTFALLS))

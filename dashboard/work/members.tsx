@@ -23,7 +23,7 @@ export interface MembersProps {
   readonly members: readonly Member[]
 }
 
-/** Each member with its share of the work, and what can be done about it. */
+/** Lists the members with their shares of the work and their actions. */
 export function Members({ session, members }: MembersProps) {
   const [opened, setOpened] = useState<string>()
   const slots = members.reduce((sum, member) => sum + member.slots, 0)
@@ -52,9 +52,9 @@ export function Members({ session, members }: MembersProps) {
 interface RowProps {
   readonly session: Session
   readonly member: Member
-  /** Of all slots, the part that it has. */
+  /** The member's share of all slots. */
   readonly share: number
-  /** The part that it should have. */
+  /** The share that its weight calls for. */
   readonly fair: number
   readonly isOpen: boolean
   readonly toggle: () => void

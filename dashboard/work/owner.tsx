@@ -5,7 +5,7 @@ import { type RequestError, requestErrorOf, type Session } from '../session.ts'
 /** The members that would take over from the owner. */
 const NEXT = 2
 
-/** Tells who works on a key. */
+/** Finds the owner of a key. */
 export function Owner({ session }: { session: Session }) {
   const [key, setKey] = useState('')
   const [found, setFound] = useState<{ key: string; nodes: readonly string[] }>()

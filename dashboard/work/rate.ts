@@ -2,7 +2,7 @@ import { useRef } from 'preact/hooks'
 
 const WINDOW_MS = 60_000
 
-/** Shorter than this, nothing can be said of a minute. */
+/** The shortest observation that gives a rate. */
 const LEAST_MS = 4000
 
 interface Sample {
@@ -18,7 +18,7 @@ export function useRate(count: number): number | undefined {
   const samples = useRef<readonly Sample[]>([])
   const atMs = Date.now()
   const last = samples.current.at(-1)
-  // A count that fell began anew with its node.
+  // A count falls when its node restarts.
   const before = last === undefined || last.count > count ? [] : samples.current
   samples.current = [...before.filter((one) => atMs - one.atMs <= WINDOW_MS), { atMs, count }]
   const first = samples.current[0]!

@@ -7,7 +7,7 @@ export const MAX_REPORT_CHARACTERS = 256 * 1024
 export interface DiskReport {
   /** `full`: only deletes are taken; `failed`: no write is. */
   readonly state: 'ok' | 'full' | 'failed'
-  /** Since when writes are refused, in milliseconds since the epoch; left out while they are not. */
+  /** The time since which writes are refused, in milliseconds since the epoch. */
   readonly refusingSinceMs?: number | undefined
   /** Used share of the file system, from 0 to 1; left out where there is none or it can't be told. */
   readonly used?: number | undefined
@@ -17,13 +17,13 @@ export interface DiskReport {
   readonly medium?: 'redis'
 }
 
-/** A node as another one sees it that was linked with it. */
+/** A peer as the reporting node sees it. */
 export interface PeerReport {
   readonly id: string
   readonly linked: boolean
-  /** When the link began, or ended if it is over: milliseconds since the epoch; left out if that is not known. */
+  /** The start of the link, or its end if it is over, in milliseconds since the epoch; left out if unknown. */
   readonly sinceMs?: number | undefined
-  /** When the link before this one ended. */
+  /** The end of the previous link. */
   readonly endedMs?: number | undefined
   /** True if it leads the node that reports. */
   readonly leads?: boolean | undefined
@@ -33,18 +33,18 @@ export interface PeerReport {
   readonly clockOffsetMs?: number | undefined
   /** Changes that it lacks; left out for none. */
   readonly missing?: number | undefined
-  /** When the oldest of them was written, in milliseconds since the epoch. */
+  /** The time of the oldest missing change, in milliseconds since the epoch. */
   readonly behindSinceMs?: number | undefined
-  /** True if these two are "at least". */
+  /** True if the lag was not counted to its end. */
   readonly more?: boolean | undefined
   /** The node that was found at its address since it left. */
   readonly replacedBy?: string | undefined
 }
 
-/** A node as it sees itself, and those that it was linked with: nodes pass this on to each other. */
+/** A node's description of itself and its peers. Nodes pass reports on to each other. */
 export interface NodeReport {
   readonly id: string
-  /** When it was made, by the clock of its node, in milliseconds since the epoch: a later one takes its place. */
+  /** The time of the report by its node's clock, in milliseconds since the epoch. A later report replaces it. */
   readonly madeMs: number
   /** The version of Skerry. */
   readonly version: string
@@ -57,7 +57,7 @@ export interface NodeReport {
   readonly peers: readonly PeerReport[]
 }
 
-/** Reads what a node reports, each member checked; undefined if it is no report. What is unknown here is left out. */
+/** Parses and checks a report; undefined if it is invalid. Unknown members are left out. */
 export function readReport(text: string): NodeReport | undefined {
   if (text.length > MAX_REPORT_CHARACTERS) return undefined
   let value: unknown

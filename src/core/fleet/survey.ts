@@ -1,19 +1,19 @@
 import type { DiskReport, NodeReport, PeerReport } from './report.ts'
 
-/** A node that is in memory only and away for so long is gone with what it held: it is left out. */
+/** A node without a disk is left out after being away for this long: its data is gone. */
 const GONE_MS = 3_600_000
 
-/** Lag that is younger is what any write makes for a moment. */
+/** Younger lag is normal after any write. */
 const CATCHING_UP_MS = 2000
 
-/** How far somebody is behind with a key. */
+/** The lag of a peer under one key. */
 interface Lag {
   readonly entries: number
   readonly seconds: number
   readonly more?: boolean
 }
 
-/** What is read of the status of a node, of whatever version: what may be missing is optional. */
+/** The members of a status that a survey reads. Those of later versions are optional. */
 export interface FleetStatus {
   readonly id: string
   readonly version: string
@@ -107,22 +107,22 @@ export interface FleetStatus {
 /** `far`: behind a node that is away, so nobody can tell. */
 export type NodeState = 'linked' | 'away' | 'far'
 
-/** A node as the fleet sees it; undefined is what is not known. */
+/** A node as the fleet sees it. Unknown values are undefined. */
 export interface FleetNode {
   readonly id: string
   readonly state: NodeState
-  /** Since when it is linked or away, in milliseconds since the epoch. */
+  /** The start of its present state, in milliseconds since the epoch. */
   readonly sinceMs: number | undefined
-  /** True if that is the latest that it can have been. */
+  /** True if the state may have begun before `sinceMs`. */
   readonly atLeast: boolean
-  /** When its link before this one ended. */
+  /** The end of its previous link. */
   readonly endedMs: number | undefined
-  /** The node that it is linked with on the way to this one; undefined of this one. */
+  /** The next node on its route to this one; undefined for this node. */
   readonly via: string | undefined
   readonly missing: number | undefined
   /** True if more may be missing. */
   readonly more: boolean
-  /** For how long it has lacked something. */
+  /** The age of its oldest missing change. */
   readonly behindMs: number
   /** Its clock minus that of most nodes. */
   readonly clockOffsetMs: number | undefined
@@ -134,9 +134,9 @@ export interface FleetNode {
   readonly url?: string | undefined
   readonly isLeader: boolean
   readonly replacedBy: string | undefined
-  /** Why it can't be reached, as far as this node was told. */
+  /** The error of the last attempt to reach it. */
   readonly lastError: string | undefined
-  /** True if it never was reached: it has an address for a name. */
+  /** True if it was never reached: its id is then its address. */
   readonly isStranger: boolean
 }
 
@@ -149,14 +149,14 @@ export interface Survey {
   readonly nowMs: number
 }
 
-/** True of a node that is linked and lacks something for longer than a moment. */
+/** True if a linked node has been missing changes for more than a moment. */
 export function isBehind({ state, missing, more, behindMs }: FleetNode): boolean {
   return state === 'linked' && ((missing ?? 0) > 0 || more) && behindMs >= CATCHING_UP_MS
 }
 
 /**
- * Puts together what nodes say of themselves and of each other.
- * @param nowMs the time, for nodes that don't tell theirs
+ * Combines the reports of all nodes into one view of the fleet.
+ * @param nowMs the time, used if the status has no report
  */
 export function surveyOf(status: FleetStatus, nowMs: number): Survey {
   const reports = new Map(reportsOf(status, nowMs).map((report) => [report.id, report]))
@@ -167,7 +167,7 @@ export function surveyOf(status: FleetStatus, nowMs: number): Survey {
   const nodes = routes.all.map((route): FleetNode => {
     const { id, by, peer, state, offsetMs } = route
     const report = reports.get(id)
-    // A node that was not there to see the end knows that it was before its start.
+    // A link without a recorded end ended before the start of the reporting node.
     const atLeast = state === 'away' && peer?.sinceMs === undefined
     return {
       ...lagIn(peer, self.madeMs),
@@ -191,7 +191,7 @@ export function surveyOf(status: FleetStatus, nowMs: number): Survey {
   return { nodes: shown, links: linksOf(shown, reports, routes), nowMs: self.madeMs }
 }
 
-/** A node of before reports nothing: then its peers are told by what else it says. */
+/** The reports in a status. For an older node, one is made from its list of peers. */
 function reportsOf(
   { id, version, fleet, sync }: FleetStatus,
   nowMs: number,
@@ -214,22 +214,22 @@ function lagOf(lag: readonly Lag[], nowMs: number): Partial<PeerReport> {
   return { missing, more: lag.some(({ more }) => more), behindSinceMs: nowMs - seconds * 1000 }
 }
 
-/** How a node is come to from the one that was asked, and who says so. */
+/** The last step of the route from this node to another. */
 interface Route {
   readonly id: string
   readonly state: NodeState
-  /** The node before it; undefined of the one that was asked. */
+  /** The node that reports it; undefined for this node. */
   readonly by: string | undefined
   readonly peer: PeerReport | undefined
-  /** Its clock minus that of the node that was asked. */
+  /** Its clock minus that of this node. */
   readonly offsetMs: number | undefined
 }
 
-/** The way to each node: over links that are up, then to those that are away, then on to those behind them. */
+/** Finds routes: first to reachable nodes, then to nodes that are away, then to the nodes behind those. */
 class Routes {
-  /** Nodes that lead one that is there. */
+  /** Leaders of reachable nodes. */
   readonly leaders = new Set<string>()
-  /** Nodes of which nobody says that they keep their data on a disk. */
+  /** Nodes that every report describes as having no disk. */
   readonly inMemory = new Set<string>()
   readonly #self: string
   readonly #reports: ReadonlyMap<string, NodeReport>
@@ -259,7 +259,7 @@ class Routes {
     if (!this.#routes.has(route.id)) this.#routes.set(route.id, route)
   }
 
-  /** From all nodes that are known so far, those found on the way included, to their peers. */
+  /** Adds the peers of all known nodes, breadth first. */
   #follow(state: 'linked' | 'far'): void {
     for (const [by, { offsetMs: base }] of this.#routes) {
       const report = this.#reports.get(by)
@@ -268,12 +268,12 @@ class Routes {
         if (state === 'linked' && !peer.linked) continue
         this.#add({ id: peer.id, state, by, peer, offsetMs: this.#offset(by, base, peer) })
       }
-      // A link that only one end tells of: the other is of a version that reports nothing.
-      if (state === 'linked' && report === undefined) this.#addOthersOf(by)
+      // An older node sends no report, so its links come from the reports of its peers.
+      if (state === 'linked' && report === undefined) this.#addReportersOf(by)
     }
   }
 
-  #addOthersOf(by: string): void {
+  #addReportersOf(by: string): void {
     for (const { id, peers } of this.#reports.values()) {
       const peer = peers.find((one) => one.id === by)
       if (peer?.leads) this.leaders.add(by)
@@ -284,10 +284,10 @@ class Routes {
     }
   }
 
-  /** Those whom somebody misses who is there; who saw them last tells of them. */
+  /** Adds the nodes that a reachable node reports as away; the latest report counts. */
   #addAway(): void {
-    const there = [...this.#routes.values()]
-    const missed = there.flatMap(({ id: by, offsetMs: base }) => {
+    const reachable = [...this.#routes.values()]
+    const missed = reachable.flatMap(({ id: by, offsetMs: base }) => {
       const peers = this.#reports.get(by)?.peers.filter(({ linked }) => !linked) ?? []
       return peers.map((peer) => ({ by, base, peer }))
     })
@@ -301,15 +301,15 @@ class Routes {
   }
 
   #offset(by: string, base: number | undefined, { clockOffsetMs }: PeerReport): number | undefined {
-    // What is told of by others only has no offset that is under a second.
+    // Reports of other nodes leave out offsets below a second.
     const its = by === this.#self ? clockOffsetMs : (clockOffsetMs ?? 0)
     return base === undefined || its === undefined ? undefined : base + its
   }
 }
 
 /**
- * The clock that others are held against, as its distance from that of the node that was asked: the one in the middle;
- * of two, that of the leader, else its own.
+ * The offset of the reference clock from this node's: the median of all clocks.
+ * With two nodes it is the leader's clock, or else this node's.
  */
 function referenceOf(self: NodeReport, routes: Routes): number {
   const offsets = routes.all.flatMap(({ state, offsetMs }) => {
@@ -361,7 +361,7 @@ function pivotNodes({ pivot }: FleetStatus, self: NodeReport): FleetNode[] {
   ]
 }
 
-/** Addresses at which nobody was ever found. */
+/** Addresses at which no node ever answered. */
 function strangers({ sync }: FleetStatus, self: NodeReport): FleetNode[] {
   return sync.waiting
     .filter(({ peer, failures }) => peer === undefined && failures > 0)
@@ -386,7 +386,7 @@ function linksOf(
       pairs.set(pair.join(' '), [...pair, isUp || before?.[2] === true])
   }
   for (const { id, peers } of reports.values()) {
-    // What one said last that is away itself is no news of a link.
+    // The last report of an unreachable node does not prove that a link is up.
     for (const peer of peers)
       add(id, peer.id, peer.linked && routes.isUp(id) && routes.isUp(peer.id))
   }

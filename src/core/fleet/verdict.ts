@@ -3,22 +3,22 @@ import { type FleetNode, type FleetStatus, isBehind, type Survey, surveyOf } fro
 import { troublesOf } from './troubles.ts'
 import { clockWords, counted, countOf, listed, spanOf } from './words.ts'
 
-/** Shorter than this, nobody need look for a node: most are back by then. */
+/** A shorter absence is no problem: most nodes return by then. */
 export const AWAY_MS = 300_000
 
-/** A node that is away for so long needs somebody now. */
+/** A longer absence is urgent. */
 export const LONG_AWAY_MS = 3_600_000
 
-/** A clock that is off by so much is to be set. */
+/** A larger clock offset is a problem. */
 export const CLOCK_OFF_MS = 60_000
 
-/** From this share on a disk is nearly full. */
+/** The used share from which a disk counts as nearly full. */
 export const NEARLY_FULL = 0.85
 
 /** `now`: it gets worse, or data are refused; `later`: it can wait. */
 export type Urgency = 'now' | 'later'
 
-/** What is to be looked into, most urgent first. */
+/** The kinds of problems, most urgent first. */
 export const ITEM_KINDS = [
   'disk-full',
   'disk-failed',
@@ -45,38 +45,38 @@ export const ITEM_KINDS = [
 ] as const
 export type ItemKind = (typeof ITEM_KINDS)[number]
 
-/** Something to be looked into. */
+/** A problem and its remedy. */
 export interface Item {
   readonly kind: ItemKind
   readonly urgency: Urgency
-  /** The node that it is about; undefined if it is about all. */
+  /** The affected node; undefined for the whole fleet. */
   readonly node: string | undefined
-  /** What is wrong: a sentence that begins with the node, if there is one. */
+  /** The problem as a sentence. It follows the name of the node, if there is one. */
   readonly says: string
-  /** What to do, in two or three words; with `…` if it asks before it acts. */
+  /** The remedy in two or three words; with `…` if it asks before it acts. */
   readonly action: string
-  /** The same at length. */
+  /** The remedy in full. */
   readonly advice: string
-  /** The command that does it, if there is one. */
+  /** The command of the remedy, if there is one. */
   readonly command?: string
 }
 
-/** How a fleet is, in words. */
+/** The state of a fleet in words. */
 export interface Verdict {
   readonly survey: Survey
   readonly items: readonly Item[]
   /** The first line. */
   readonly headline: string
-  /** How many nodes are how. */
+  /** The number of nodes in each state. */
   readonly tally: string
-  /** True if there is nothing to say but that. */
+  /** True if there is no problem and no node is away. */
   readonly isWell: boolean
 }
 
 /**
- * Judges how a fleet is.
- * @param nowMs the time, for nodes that don't tell theirs
- * @param moment a time as people say it: `13:52` of today, else `3 Dec`
+ * Finds the problems of a fleet.
+ * @param nowMs the time, used if the status has no report
+ * @param moment formats a time: `13:52` of today, else `3 Dec`
  */
 export function verdictOf(
   status: FleetStatus,
@@ -168,7 +168,7 @@ function awayItem(node: FleetNode, { survey: { nodes, nowMs } }: Context): Item 
   const { id, state, sinceMs = nowMs, isStranger } = node
   const awayMs = nowMs - sinceMs
   if (state !== 'away' || awayMs < AWAY_MS || node.replacedBy !== undefined) return undefined
-  // It ends its links because of its disk, which is said already.
+  // A node with a disk problem ends its links, and that problem is listed already.
   if (node.disk !== undefined && node.disk.state !== 'ok') return undefined
   const behind = nodesBehind(id, nodes)
   const atLeast = node.atLeast ? 'at least ' : ''
@@ -202,7 +202,7 @@ function nodesBehind(id: string, nodes: readonly FleetNode[]): number {
   return next.reduce((sum, node) => sum + 1 + nodesBehind(node.id, nodes), 0)
 }
 
-/** Where all are away at once, it is the line of this node that is to be looked at. */
+/** Blames this node's own line if all others are away at once. */
 function cutOffItem({ survey: { nodes, nowMs }, moment }: Context): Item | undefined {
   const [self, ...others] = nodes.filter(({ replacedBy, isStranger }) => !replacedBy && !isStranger)
   if (others.length < 3 || others.some(({ state }) => state === 'linked')) return undefined
@@ -226,7 +226,7 @@ function replacedItem({ id, state, replacedBy }: FleetNode): Item | undefined {
   }
 }
 
-/** What is known of this node only. */
+/** The problems that only this node's status shows. */
 function statusItems({ status }: Context): Item[] {
   const underReplicated = status.events?.underReplicated ?? 0
   const undeliverable = undeliverableOf(status)
@@ -260,7 +260,7 @@ function statusItems({ status }: Context): Item[] {
 const CLONE_ADVICE =
   'A data directory was copied. Start each but one with an id of its own, and keep its data: what was written there arrives then.'
 
-/** Ids that several processes have, and this node, if it is the one that is kept out. */
+/** Node ids that several processes use, also where this node is the refused one. */
 function cloneItems({ id, sync: { clones = [], waiting } }: FleetStatus): Item[] {
   const item = { kind: 'cloned' as const, urgency: 'now' as const, action: 'What to do' }
   const items: Item[] = clones.map(({ peer, holders }) => {
@@ -295,7 +295,7 @@ function refusedWriteItems({ refusedWrites }: FleetStatus): Item[] {
   ]
 }
 
-/** Versions that are here and that nobody sees, since they were stamped ahead. */
+/** Versions that are deferred because their stamps lie in the future. */
 function deferredItems({ id, deferred = 0 }: FleetStatus): Item[] {
   if (deferred === 0) return []
   const hides = `hides ${counted(deferred, 'version')} until ${deferred === 1 ? 'its' : 'their'} time has come`
@@ -321,7 +321,7 @@ function unsharedItems({ unshared = [] }: FleetStatus): Item[] {
     }))
 }
 
-/** Nodes that would not find this one after its move: those that learn of it by themselves, and those that won't. */
+/** Nodes that don't know the new address of this one yet. */
 function relocationItems({ sync: { relocation } }: FleetStatus): Item[] {
   const { url, nodes = [] } = relocation ?? {}
   const named = (...states: readonly string[]): string[] =>
@@ -347,7 +347,7 @@ function relocationItems({ sync: { relocation } }: FleetStatus): Item[] {
   return items
 }
 
-/** What may undo deletes: by the node that brought it, as far as that is known. */
+/** Withheld versions, by the node that brought them. */
 function withheldItems({ sync }: FleetStatus): Item[] {
   const byPeer = sync.peers.filter(({ withheld = 0 }) => withheld > 0)
   const rest = byPeer.reduce((sum, { withheld }) => sum - withheld!, sync.withheld)
@@ -398,12 +398,12 @@ function headlineOf(items: readonly Item[], away: readonly FleetNode[]): string 
   }
   if (later > 0) return `${counted(later, 'thing')} to look into, none urgent`
   if (away.length === 0) return 'All is well'
-  // It may be back before anybody has stood up.
+  // A node that has just left may return in a moment.
   const names = listed(away.map(({ id }) => id))
   return `${names} ${away.length === 1 ? 'has' : 'have'} just gone out of reach`
 }
 
-/** All, or how many of them, and how the others are. */
+/** Counts the nodes in each state. */
 function tallyOf(nodes: readonly FleetNode[]): string {
   if (nodes.length === 1) return 'This node is linked with no other.'
   const groups = groupsOf(nodes)

@@ -21,7 +21,7 @@ export function spanOf(ms: number, parts = 2): string {
   return found.slice(0, parts).join(' ') || '0 s'
 }
 
-/** How far a clock is off: `on time`, `1 h ahead`, `12 s behind`; `not known`. */
+/** Formats a clock offset: `on time`, `1 h ahead`, `12 s behind`; `not known`. */
 export function clockWords(offsetMs: number | undefined): string {
   if (offsetMs === undefined) return 'not known'
   if (Math.abs(offsetMs) < 1000) return 'on time'
@@ -55,7 +55,7 @@ const FOLLOWERS: Readonly<Record<string, string>> = {
   outdated: 'is too old to be told: set its --leader',
 }
 
-/** How a node stands to the new address of its leader. */
+/** Says whether a node knows the new address of its leader. */
 export function followerWords(state: string): string {
   return FOLLOWERS[state] ?? state
 }
