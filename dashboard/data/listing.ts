@@ -28,11 +28,13 @@ export function useListing<T>(api: string, { session, place, change }: ListProps
   const latest = useRef(change)
   latest.current = change
   const [asked, setAsked] = useState({ change })
-  const { value, ...loaded } = useLoaded(async () => {
+  const inTurn = useLatestOnly()
+  const read = async () => {
     const startMs = performance.now()
     const answer = await session.json<T>(`?${search}&page=${page}&limit=${PAGE_ROWS}`)
     return { answer, search, asked, tookMs: performance.now() - startMs }
-  }, [session, search, page, asked])
+  }
+  const { value, ...loaded } = useLoaded(() => inTurn(read), [session, search, page, asked])
   const reload = (): void => setAsked({ change: latest.current })
   // A slow search has to end before it is repeated, or a busy node would never show one.
   const isAnswered =
@@ -44,4 +46,16 @@ export function useListing<T>(api: string, { session, place, change }: ListProps
     return () => clearTimeout(timer)
   }, [isDue, asked])
   return { ...loaded, value: value?.answer, isCurrent: value?.search === search, reload }
+}
+
+/** Runs one read at a time, and skips those that a later one has replaced: each search reads the whole store. */
+function useLatestOnly() {
+  const last = useRef<Promise<unknown>>(Promise.resolve())
+  return <T>(read: () => Promise<T>): Promise<T | undefined> => {
+    const mine: Promise<T | undefined> = Promise.allSettled([last.current]).then(() =>
+      last.current === mine ? read() : undefined,
+    )
+    last.current = mine
+    return mine
+  }
 }
