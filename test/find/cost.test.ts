@@ -45,6 +45,18 @@ test('an index is built in the background, and then only the entries of an answe
   expect(visit).not.toHaveBeenCalled()
 })
 
+test('a page is whole although most candidates fail a condition outside of the index', async () => {
+  const { state } = await filled(1000, { index: { 'x/*': ['open'] } })
+  const found = await state.list('x/*', {
+    where: { open: true, n: { in: [0, 1, 500, 929, 930] } },
+    limit: 4,
+  })
+  expect([found.map(({ path }) => path).join(), found.source]).toEqual([
+    'x/930,x/929,x/500,x/1',
+    'index',
+  ])
+})
+
 test('lists scan while an index is too large, and one that failed is built again', async () => {
   const where = { n: 7 }
   const small = await filled(100, { maxIndexBytes: 5000 })

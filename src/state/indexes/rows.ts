@@ -28,7 +28,7 @@ const KEY_BYTES = 50
 
 /** An entry in an index: its place, and a key for each indexed member. */
 export interface Row extends Place {
-  /** Most indexes have one member. Without a list for it, a row is a quarter smaller and faster to compare. */
+  /** Most indexes have one member. Without a list for it, a row is smaller and faster to compare. */
   readonly first: Key
   readonly others: readonly Key[]
 }
@@ -38,6 +38,7 @@ type Span = readonly [low: Key, high: Key]
 
 /** Rows of one moment. All entries of the query are among them, and maybe others. */
 export interface Candidates {
+  /** Can be gone through several times. */
   readonly rows: Iterable<Row>
   /** True if they come in the order of the query. */
   readonly isOrdered: boolean
@@ -112,9 +113,14 @@ export class Rows {
     const isOrdered = member === orderBy
     const tree = this.#treeOf(member)
     const course = isOrdered ? { isDescending, after } : {}
-    const few = take(this.#walk(tree, member, spansOf(member, clauses), course), FEW)
+    const spans = spansOf(member, clauses)
+    const few = take(this.#walk(tree, member, spans, course), FEW)
     if (few.length < FEW) return { rows: few, isOrdered }
-    return { rows: this.#walk(tree.clone(), member, spansOf(member, clauses), course), isOrdered }
+    const snapshot = tree.clone()
+    return {
+      rows: { [Symbol.iterator]: () => this.#walk(snapshot, member, spans, course) },
+      isOrdered,
+    }
   }
 
   #estimate(member: string, clauses: readonly Clause[]): number {
@@ -132,7 +138,7 @@ export class Rows {
     { isDescending = false, after }: { isDescending?: boolean; after?: Place | undefined } = {},
   ): Generator<Row> {
     const sign = isDescending ? -1 : 1
-    for (const [low, high] of isDescending ? spans.reverse() : spans) {
+    for (const [low, high] of isDescending ? [...spans].reverse() : spans) {
       const [first, last]: Span = isDescending ? [high, low] : [low, high]
       const start =
         after !== undefined && sign * compareKeys(after.key, first) >= 0

@@ -19,6 +19,9 @@ import { newestFirst } from './timeline.ts'
 /** Up to so many entries are read one by one, in their order; more are found sooner by going through all. */
 const MAX_ONE_BY_ONE = 10_000
 
+/** Places beyond a page that are sorted in the first pass, for entries that fail a condition outside of the index. */
+const SPARE_PLACES = 64
+
 /** So many entries are asked for at once from a store outside of the process. */
 const READS_AT_ONCE = 32
 
@@ -45,7 +48,7 @@ export class Search {
     const { orderBy } = query.options
     const index = this.indexFor(glob, query)
     if (index !== undefined && (await this.indexes.isCurrent(index))) {
-      const { places, isOrdered } = await this.#places(glob, query, index.rows)
+      const { places, isOrdered } = placesOf(glob, query, index.rows)
       // An entry may have moved since its row was read, so the row's place decides when to stop.
       const isDone = (next: Place): boolean =>
         isOrdered && selection.hasMore && query.compare(next, selection.last!) > 0
@@ -121,26 +124,6 @@ export class Search {
     return this.#rules.reader(glob) === undefined ? this.indexes.best(glob, members) : undefined
   }
 
-  /** The places of the candidates. For a page they are put in order, so that only the first ones have to be read. */
-  async #places(glob: string, query: Query, rows: Rows) {
-    const { orderBy, after } = query.options
-    const candidates = rows.candidates(query)
-    const found = sifted(glob, query, rows, candidates.rows)
-    if (query.limit === Infinity || (orderBy !== undefined && !rows.has(orderBy))) {
-      return { places: found, isOrdered: false }
-    }
-    const places = (function* () {
-      for (const row of found) {
-        const place = row && query.placeOf(row, rows.fieldsOf(row))
-        yield place && after && query.compare(place, after) <= 0 ? undefined : place
-      }
-    })()
-    if (candidates.isOrdered) return { places, isOrdered: true }
-    const sorted = new Selection(query.compare)
-    await this.#inTurns(places, (place) => sorted.add(place))
-    return { places: sorted.places(), isOrdered: true }
-  }
-
   async #read(
     places: Iterable<Place | undefined>,
     visitor: (entry: Entry) => void,
@@ -182,6 +165,35 @@ export class Search {
 
   #inTurns<T>(items: Iterable<T | undefined>, visitor: (item: T) => void): Promise<void> {
     return new Turns(this.#env).each(items, (item) => item !== undefined && visitor(item))
+  }
+}
+
+/** The places of the candidates. For a page they are put in order, so that only the first ones have to be read. */
+function placesOf(glob: string, query: Query, rows: Rows) {
+  const { orderBy } = query.options
+  const candidates = rows.candidates(query)
+  const found = () => sifted(glob, query, rows, candidates.rows)
+  if (query.limit === Infinity || (orderBy !== undefined && !rows.has(orderBy))) {
+    return { places: found(), isOrdered: false }
+  }
+  function* places() {
+    for (const row of found()) yield row && query.placeOf(row, rows.fieldsOf(row))
+  }
+  return { places: candidates.isOrdered ? places() : sorted(query, places), isOrdered: true }
+}
+
+/** Sorts only the first places, and more in each further pass if the reader goes on. Yields undefined meanwhile. */
+function* sorted({ compare, limit, options }: Query, places: () => Iterable<Place | undefined>) {
+  let { after } = options
+  for (let size = 2 * limit + SPARE_PLACES; ; size *= 8) {
+    const first = new Selection(compare, size)
+    for (const place of places()) {
+      if (place && (after === undefined || compare(place, after) > 0)) first.add(place)
+      yield undefined
+    }
+    yield* first.places()
+    if (!first.hasMore) return
+    after = first.last
   }
 }
 

@@ -17,15 +17,16 @@ export class Selection {
   hasMore = false
   readonly #order: PlaceOrder
   readonly #limit: number
-  readonly #tree: BTree<Place, Entry | undefined>
+  readonly #tree: BTree<Place, undefined>
+  /** Kept apart from the places, which a slow reader may hold for long. */
+  readonly #entries = new Map<Place, Entry>()
   #room: number
-  #unheld = 0
 
   constructor(order: PlaceOrder, limit = Infinity, maxCharacters = Infinity) {
     this.#order = order
     this.#limit = limit
     this.#room = maxCharacters
-    this.#tree = new BTree<Place, Entry | undefined>(undefined, order)
+    this.#tree = new BTree<Place, undefined>(undefined, order)
   }
 
   add(place: Place, entry?: Entry): void {
@@ -34,11 +35,13 @@ export class Selection {
       this.hasMore = true
       const last = tree.maxKey()!
       if (this.#order(place, last) > 0) return
-      this.#count(tree.get(last), -1)
+      this.#room += weightOf(this.#entries.get(last))
+      this.#entries.delete(last)
       tree.delete(last)
     }
-    const held = this.#room > 0 ? entry : undefined
-    if (tree.set(place, held, false)) this.#count(held, 1)
+    if (!tree.set(place, undefined, false) || entry === undefined || this.#room <= 0) return
+    this.#entries.set(place, entry)
+    this.#room -= weightOf(entry)
   }
 
   /** The last place, if the list goes on behind it. */
@@ -48,16 +51,16 @@ export class Selection {
 
   /** All entries in order; undefined if they were too much to be held. */
   entries(): Entry[] | undefined {
-    return this.#unheld === 0 ? (this.#tree.valuesArray() as Entry[]) : undefined
+    if (this.#entries.size < this.#tree.size) return undefined
+    return this.#tree.keysArray().map((place) => this.#entries.get(place)!)
   }
 
-  /** The places in order. */
-  places(): Place[] {
-    return this.#tree.keysArray()
+  /** The places in order; once. */
+  places(): Iterable<Place> {
+    return this.#tree.keys()
   }
+}
 
-  #count(entry: Entry | undefined, sign: 1 | -1): void {
-    if (entry === undefined) this.#unheld += sign
-    else this.#room -= sign * (sizeOf(entry) + ENTRY_OVERHEAD)
-  }
+function weightOf(entry: Entry | undefined): number {
+  return entry === undefined ? 0 : sizeOf(entry) + ENTRY_OVERHEAD
 }
