@@ -35,8 +35,9 @@ async function create(starter: string, dir: string): Promise<void> {
 
 /** Gives the project this very version of Skerry, which no registry has. */
 async function copyPackage(from: string, to: string): Promise<void> {
+  const filter = (path: string) => !path.endsWith('.map')
   for (const name of ['dist', 'docs', 'starters', 'LICENSE']) {
-    await cp(join(from, name), join(to, name), { recursive: true })
+    await cp(join(from, name), join(to, name), { recursive: true, filter })
   }
   const manifest = JSON.parse(await readFile(join(from, 'package.json'), 'utf8')) as object
   // With these, npm would try to build the copy.

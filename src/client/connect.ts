@@ -5,18 +5,25 @@ import type { TypedClient } from './typed.ts'
 /**
  * Connects to a node. The connection is made in the background, and again whenever it is lost; requests wait for it.
  *
- * @typeParam Paths the types of data by path or glob; without it, any path takes any data
  * @param url `http(s)://host:port`, `ws(s)://host:port` or `host:port`
  * @throws SKERRY_CLIENT_OPTION_INVALID
  * @example
- * const client = connect<{ 'users/*': User }>('https://state.example', { token, offline: true })
+ * const client = connect('https://state.example', { token, offline: true })
  * await client.set('users/ada', { name: 'Ada' })
- * for await (const users of client.watch('users/*')) render(users)
+ * for await (const users of client.watch<User>('users/*')) render(users)
  */
-export function connect<Paths extends object = object>(
+export function connect(url: string, options?: ClientOptions): Client
+/**
+ * Connects with the types of data by path or glob, so that the compiler checks each read and write.
+ * @example
+ * const client = connect<{ 'users/*': User }>('https://state.example')
+ */
+export function connect<Paths extends object>(
   url: string,
   options?: ClientOptions,
-): keyof Paths extends never ? Client : TypedClient<Paths>
+): TypedClient<Paths>
+// Calls take the first signature that fits, and `ReturnType<typeof connect>` takes the last.
+export function connect(url: string, options?: ClientOptions): Client
 export function connect(url: string, options: ClientOptions = {}): object {
   return new Client(url, options)
 }

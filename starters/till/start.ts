@@ -48,7 +48,7 @@ const shop = await createServer({
 await shop.listen()
 
 const [{ token }] = JSON.parse(readFileSync(tokenFile, 'utf8')).tokens
-console.log(`Till:   ${shop.url}/#${token}\nOffice: ${office.url}`)
+console.log(`Till:   ${shop.url}/#token=${token}\nOffice: ${office.url}`)
 
 for (const signal of ['SIGINT', 'SIGTERM']) {
   process.on(signal, () => Promise.all([shop.close(), office.close()]).then(() => process.exit()))

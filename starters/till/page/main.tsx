@@ -5,8 +5,8 @@ import type { Paths, Shop } from './sales.ts'
 import { Till } from './till.tsx'
 
 // The link of `npm start` brings the token along.
-if (location.hash) {
-  localStorage.setItem('token', location.hash.slice(1))
+if (location.hash.startsWith('#token=')) {
+  localStorage.setItem('token', location.hash.slice('#token='.length))
   history.replaceState(null, '', location.pathname)
 }
 
