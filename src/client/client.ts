@@ -222,9 +222,9 @@ export class Client {
     this.#subjects.clear()
     this.#byId.clear()
     if (this.#isDelivering()) await this.#delivered()
-    const { pending, refused } = this.sync.state
+    // The storage has been read by the end of this, however early the connection failed.
     await this.#end(false)
-    return pending + refused.length
+    return this.sync.state.pending + this.sync.state.refused.length
   }
 
   /**
@@ -235,9 +235,8 @@ export class Client {
   async erase({ unsent = false }: { readonly unsent?: boolean } = {}): Promise<void> {
     this.#assertOpen()
     if (!unsent && this.#isDelivering()) await this.#delivered()
-    const { pending, refused } = this.sync.state
-    const left = pending + refused.length
-    if (left > 0 && !unsent) throw clientError('WRITES_UNSENT', left)
+    const left = unsent ? 0 : await this.#offline?.unsent()
+    if (left) throw clientError('WRITES_UNSENT', left)
     this.#closed = true
     for (const subject of this.#subjects.values()) subject.end()
     await this.#end(true)

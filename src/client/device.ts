@@ -17,6 +17,10 @@ export { CopyKeeper, knownLocally, Outbox, type OutboxUser, type Places, placed,
 export { copiesOf, countedLocally } from './local.ts'
 export { overlaid, overlayOf } from './overlay.ts'
 
+/** A browser may refuse to open a database while it is still emptying it. */
+const REOPEN_TRIES = 5
+const REOPEN_PAUSE_MS = 200
+
 /** Chooses the refused writes at a path or glob; a batch counts with each of its paths. */
 export function refusedAt(pattern: string): (refused: RefusedWrite) => boolean {
   return ({ write }) => partsOf(write).some(({ path }) => matches(pattern, path))
@@ -52,17 +56,24 @@ export async function takeOver(
  * A storage of this device: in IndexedDB, or in memory where the browser refuses that; in Node in a directory.
  */
 export function storageOf(name: string, directory: string): Storage {
+  let wasOpen = false
   return new Storage(async (begin) => {
-    try {
-      const factory = globals.indexedDB as DatabaseFactory | undefined
-      if (factory) {
+    for (let tries = 1; ; tries++) {
+      try {
+        const factory = globals.indexedDB as DatabaseFactory | undefined
+        if (!factory) break
         const engine = await begin(await IndexedEngine.connect(factory, name))
+        wasOpen = true
         // A browser that refuses this may clear the storage when the disk is full, as without asking.
         globals.navigator?.storage?.persist?.().catch(() => false)
         return engine
+      } catch (error) {
+        // Private windows and policies refuse it: what is written lives as long as the page.
+        if (!wasOpen) break
+        // The page was told that its writes last, so memory is no way out.
+        if (tries === REOPEN_TRIES) throw error
+        await new Promise<void>((resolve) => platform.after(tries * REOPEN_PAUSE_MS, resolve))
       }
-    } catch {
-      // Private windows and policies refuse it: what is written lives as long as the page.
     }
     if (!isNode || globals.indexedDB !== undefined) return begin(new MemoryEngine())
     const { diskEngine } = await import('./disk.ts')

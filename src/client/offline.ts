@@ -211,6 +211,16 @@ export class Offline {
     return outbox.write(drafts)
   }
 
+  /** Counts the writes that no node has. It asks the storage: the state lags at the start, and behind other pages. */
+  async unsent(): Promise<number> {
+    try {
+      const { writes, refused } = await this.#look(({ storage }) => storage.outgoing())
+      return writes.length + refused.length
+    } catch (error) {
+      throw storageError(error)
+    }
+  }
+
   /** Retries or dismisses the refused writes at a path or glob. */
   async decide(what: 'retry' | 'dismiss', pattern: string): Promise<void> {
     const { refusedAt } = await this.#device

@@ -200,6 +200,10 @@ test('in Chromium: a storage that the browser closed and emptied is opened again
   await page.until({ online: false })
   await page.call('set', 'box/a', 1)
   await page.page.evaluate(`navigator.storage.persist = async () => (globalThis.asked = true)`)
+  // The first try to open it again fails.
+  await page.page.evaluate(
+    `void (indexedDB.open = () => { delete indexedDB.open; throw new Error('busy') })`,
+  )
   const origin = new URL(page.page.url()).origin
   const session = await page.page.context().newCDPSession(page.page)
   await session.send('Storage.clearDataForOrigin', { origin, storageTypes: 'indexeddb' })

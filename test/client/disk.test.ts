@@ -149,3 +149,16 @@ test('another process can not use the directory meanwhile, and says so', async (
   const [said] = (await once(second.stdout, 'data')) as [Buffer]
   expect(said.toString()).toMatch(/^SKERRY_STORAGE_FAILED .*another process uses/)
 })
+
+test('erase refuses also when the connection fails before the storage is read', async () => {
+  const token = () => Promise.reject(new Error('no network'))
+  const options = { offline: true, directory: scratchDir(), token }
+  const { url } = await runningNode()
+  const before = connected(url, options)
+  await before.push('sales/*', 12)
+  await before.close()
+  expect(await connected(url, options).close()).toBe(1)
+  await expect(connected(url, options).erase()).rejects.toMatchObject({
+    code: 'SKERRY_WRITES_UNSENT',
+  })
+})
