@@ -165,6 +165,9 @@ export class Audience {
       return watcher.reason !== undefined || node.state !== state
     })
     for (const { node, pattern, watcher } of left) {
+      if (watcher.reason === 'stuck' && watcher.bufferedBytes === 0) {
+        world.fail('readers', `${node.name} gave up a subscriber of ${pattern} that had read all`)
+      }
       if (watcher.reason !== 'failed') continue
       world.fail('views', `${node.name} showed something of ${pattern} that does not follow`)
     }

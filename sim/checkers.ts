@@ -181,6 +181,16 @@ export async function checkConfined(cluster: Cluster): Promise<void> {
   await cluster.world.run(0)
 }
 
+/** The changelog of a node is as long as its data: overwritten and collected versions leave nothing in it. */
+export async function checkChangelogs({ world, nodes }: Cluster): Promise<void> {
+  for (const { node, contents, records } of await statesOf(nodes)) {
+    let changes = 0
+    for await (const chunk of contents.walk({ by: 'change', after: 0 })) changes += chunk.length
+    if (changes === records.size) continue
+    world.fail('changelog', `${node.name} lists ${changes} changes of ${records.size} paths`)
+  }
+}
+
 /** True if some version is deferred somewhere. */
 export async function anyAside(cluster: Cluster): Promise<boolean> {
   const states = await statesOf(cluster.nodes)

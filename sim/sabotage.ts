@@ -185,6 +185,17 @@ const behind = viewed({
   },
 })
 
+/** Views that never take back the deadline of a slow subscriber. */
+const unforgiving: Partial<ClusterPlan> = {
+  state: ({ env, ...options }) => {
+    const setTimer: typeof env.setTimer = (delayMs, callback) => {
+      const cancel = env.setTimer(delayMs, callback)
+      return delayMs === 30_000 ? () => undefined : cancel
+    }
+    return { ...options, env: { ...env, setTimer } }
+  },
+}
+
 const star = topologyScene('star')
 
 /** What is broken, by what is wrong with it; after the invariant whose rule finds it. */
@@ -238,6 +249,11 @@ export const sabotages: Readonly<Record<string, Sabotage>> = {
   },
   'I6: what a peer lacks is deleted': { scene: star, plan: covetous, rule: 'absence' },
   'I7: subscribers hear of no change of a peer': { scene: watching, plan: deaf, rule: 'views' },
+  'I7: a subscriber that has caught up is given up': {
+    scene: watching,
+    plan: unforgiving,
+    rule: 'readers',
+  },
   'I7: what is written while somebody joins is missed': {
     scene: watching,
     plan: behind,

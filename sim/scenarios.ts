@@ -1,3 +1,4 @@
+import { flapping, unforgotten } from './comebacks.ts'
 import { commitScenario } from './commits.ts'
 import { deletionScenarios } from './deletion.ts'
 import { laterScenario } from './later.ts'
@@ -60,6 +61,8 @@ export const scenarios: ReadonlyMap<string, Scenario> = new Map(
     ...scenes.map((scene) => played(scene)),
     ...pivotDefects,
     ...deletionScenarios(),
+    flapping,
+    unforgotten,
     commitScenario(),
     laterScenario(),
     oneWayScenario(),

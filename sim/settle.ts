@@ -1,5 +1,6 @@
 import {
   anyAside,
+  checkChangelogs,
   checkDigests,
   checkProgress,
   difference,
@@ -53,6 +54,7 @@ export async function settle(cluster: Cluster): Promise<void> {
   await decide(cluster)
   await checkVisible(cluster)
   await checkCollected(cluster)
+  await checkChangelogs(cluster)
   await checkQuiet(cluster)
   await world.run(0)
 }

@@ -59,7 +59,24 @@ export class AgeingScenario {
       await this.#check()
     }
     await this.#heal()
-    return this.#settled()
+    const report = this.#settled()
+    await this.#checkHalf()
+    return report
+  }
+
+  /** Half of the nodes are no majority: alone they drop nothing. */
+  async #checkHalf(): Promise<void> {
+    for (const node of this.#all.slice(this.#nodes.size >> 1)) this.#crash(node)
+    // Drops that were agreed on before may still be under way.
+    await this.#env.advance(5 * MINUTE_MS)
+    const latest = () =>
+      this.#all
+        .map(({ logStart }) => logStart)
+        .sort()
+        .at(-1)
+    const before = latest()
+    await this.#env.advance(30 * MINUTE_MS)
+    if (latest() !== before) this.#fail('half of the nodes dropped events without the others')
   }
 
   get #all(): readonly SimNode[] {

@@ -1,7 +1,11 @@
+import { setImmediate as turn } from 'node:timers/promises'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { expect, test } from 'vitest'
+import { ImportRequests } from '../../src/cli/import/requests.ts'
+import { skerryError } from '../../src/core/errors.ts'
+import { PLACE_HEADER } from '../../src/core/transfer.ts'
 import { type Batch, batchesOf } from '../../src/cli/import/batches.ts'
 import { scratchDir } from './command.ts'
 
@@ -82,4 +86,34 @@ test('an array that was cut off is refused with the file and the line', async ()
 test('blank lines count from the first one on, though they may fill what is read at once', async () => {
   const [batch] = await cut(`${'\n'.repeat(1024 * 1024)}{"n":1}`)
   expect(batch).toMatchObject({ from: 1024 * 1024 + 1, upTo: 1024 * 1024 + 1 })
+})
+
+test('once told to send one by one, an import has one request under way', async () => {
+  let underWay = 0
+  let most = 0
+  const remote = {
+    ask: async (
+      _method: string,
+      _target: string,
+      { headers, signal }: { headers?: object; signal: AbortSignal },
+    ) => {
+      const place = (headers as Record<string, string> | undefined)?.[PLACE_HEADER]
+      if (place?.endsWith(' 2')) throw skerryError('IMPORT_UNORDERED')
+      if (place === undefined) most = Math.max(most, ++underWay)
+      await turn()
+      if (place === undefined) underWay--
+      signal.throwIfAborted()
+      const text = async () => '{"entries":1,"changed":1}'
+      return { headers: place === undefined ? {} : { [PLACE_HEADER]: place }, text }
+    },
+  }
+  async function* batches() {
+    for (let line = 1; line <= 12; line++)
+      yield { body: Buffer.from('{}\n'), from: line, upTo: line }
+  }
+  const done: number[] = []
+  const requests = new ImportRequests(remote as never, '/_skerry/import')
+  for await (const { upTo } of requests.merge(batches(), 'file')) done.push(upTo)
+  expect(done).toHaveLength(12)
+  expect(most).toBe(1)
 })

@@ -213,3 +213,14 @@ test('a retention is a duration of weeks, days or hours', () => {
     expect(() => msOf(wrong), wrong).toThrow(/retention/)
   }
 })
+
+test('with half of the nodes away, nothing is dropped', async () => {
+  const { env, nodes, put, holders, setAvailable } = await cluster(4, { replicationFactor: 4 })
+  const key = await put()
+  for (const gone of nodes.slice(2)) {
+    gone.crash()
+    setAvailable(gone.id, false)
+  }
+  await env.advance(2 * HOUR)
+  expect(holders(key)).toHaveLength(4)
+})

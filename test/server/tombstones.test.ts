@@ -1,8 +1,9 @@
 import { expect, test } from 'vitest'
+import { Caller, tokenFileOf } from '../rules/caller.ts'
 import { writeFile } from 'node:fs/promises'
 import { directory } from './directory.ts'
 import { failure, runningNode } from './running.ts'
-import { withhold } from './withheld.ts'
+import { numbered, withhold } from './withheld.ts'
 
 function post(url: string, body?: string): Promise<Response> {
   return fetch(url, { method: 'POST', ...(body !== undefined && { body }) })
@@ -78,4 +79,17 @@ test('forget and withheld need the right admin', async () => {
     const answer = await fetch(`${url}/_skerry/${name}`, { method, headers })
     expect(await failure(answer)).toEqual({ status: 403, code: 'SKERRY_FORBIDDEN' })
   }
+})
+
+test('a caller that may read a part of the withheld versions gets all pages of it', async () => {
+  const rights = [{ verbs: ['admin'] }, { verbs: ['read'], paths: ['b/*'] }]
+  const node = await runningNode({ tokenFile: await tokenFileOf({ shop: rights }) })
+  await withhold(node, [...numbered('a', 1100), ...numbered('b', 1100)])
+  const countFrom = async (query: string): Promise<number> => {
+    const page = await new Caller(node, 'shop').ask('GET', `/_skerry/withheld${query}`)
+    expect(page).not.toContain('"a/')
+    const { withheld, next } = JSON.parse(page) as { withheld: unknown[]; next?: string }
+    return withheld.length + (next ? await countFrom(`?after=${encodeURIComponent(next)}`) : 0)
+  }
+  expect(await countFrom('')).toBe(1100)
 })

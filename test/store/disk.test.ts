@@ -3,6 +3,7 @@ import type { LossListener, Trouble, TroubleListener } from '../../src/store/eng
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
+import { GatedEngine } from './gate.ts'
 
 test('a disk that stays full is told once, however often that is found', async () => {
   let tell: TroubleListener = () => undefined
@@ -29,5 +30,23 @@ test('listeners learn that their copies are void when a running store loses data
   report({ why: 'a page is unreadable', isOfAnyAge: true, settle: () => Promise.resolve() })
   env.advance(1000)
   expect(await commit).toMatchObject({ rewound: true })
+  await store.close()
+})
+
+test('a write that is under way is not given up once the disk works again', async () => {
+  let tell: TroubleListener = () => undefined
+  const watchTrouble = (listener: TroubleListener) => void (tell = listener)
+  const engine = Object.assign(new GatedEngine(new MemoryEngine()), { watchTrouble })
+  const env = new VirtualEnv()
+  const store = await LocalStore.open(engine, env)
+  tell({ kind: 'failed', why: 'it is gone for a moment' })
+  env.advance(500)
+  tell(undefined)
+  const arrived = engine.hold()
+  const written = store.write([{ path: 'a', decide: () => '1' }])
+  await arrived
+  env.advance(5000)
+  engine.letGo()
+  await expect(written).resolves.toMatchObject([{ changed: true }])
   await store.close()
 })

@@ -68,3 +68,27 @@ test('the list of changes stays in proportion to the data, and in order, however
   expect(seq).toBeGreaterThan(3 * Math.max(...listed))
   expect(Math.max(...listed)).toBeLessThan(2 * 500 + 4096)
 })
+
+test('collected deletes leave nothing but a bounded rest in the list of changes', async () => {
+  const dir = await directory()
+  const engine = await openEngine(dir)
+  for (let first = 1; first < 6000; first += 300) {
+    const tombstones = Array.from({ length: 300 }, (_, at): Held => {
+      const entry = {
+        path: `gone/${first + at}`,
+        created: 1n,
+        updated: 2n,
+        origin: 'a',
+        data: null,
+      }
+      return { entry, seq: first + at, from: '' }
+    })
+    await engine.write(tombstones.map((held) => ({ path: held.entry.path, held })))
+    await engine.write(tombstones.map((old) => ({ path: old.entry.path, old })))
+  }
+  await engine.close()
+  const database = openDatabase(join(dir, 'data.sqlite'), true)
+  const { length } = database.prepare('SELECT seq FROM changes').all()
+  database.close()
+  expect(length).toBeLessThan(1000)
+})

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { refusalOf } from '../../src/sync/leader/refusal.ts'
 import type { SyncEvent } from '../../src/sync/event.ts'
 import type { SyncOptions } from '../../src/sync/options.ts'
 import { readSecrets } from '../../src/sync/trust/secrets.ts'
@@ -194,4 +195,11 @@ test.each(['', 'ftp://office', 'https://office?x'])('%j is no address to move to
   const { office, shops } = await openFleet(sealed, 'shop1')
   await expect(office.sync.leadership.announce(url)).rejects.toThrow(/movesTo/)
   await expect(shops[0]!.sync.leadership.readdress([url])).rejects.toThrow(/addresses/)
+})
+
+test('a token goes to hosts below a domain, not to those whose names end alike', () => {
+  const trust = { sealed: false, tokenHosts: ['*.example.com'] }
+  const why = (to: string) => refusalOf(to, 'https://office.example.com', [], trust)
+  expect(why('https://shop.example.com')).toBeUndefined()
+  expect(why('https://evilexample.com')).toContain("it may not get this node's token")
 })

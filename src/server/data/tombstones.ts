@@ -4,7 +4,7 @@ import type { Entry } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { assertPattern, matches, pathJson } from '../../core/path.ts'
 import type { Store, Withheld } from '../../store/store.ts'
-import { assertMay } from '../access/access.ts'
+import { assertMay, type Principal } from '../access/access.ts'
 import { OPERATORS } from '../access/policy.ts'
 import { bodyMembers, JSON_TYPE } from '../rest/body.ts'
 import type { Links } from '../links/links.ts'
@@ -37,9 +37,8 @@ export function tombstoneRoutes(store: Store, links: Links) {
       async ({ principal, query: { after } }, reply) => {
         void reply.header('content-type', JSON_TYPE)
         if (after !== undefined) assertPattern(after)
-        const page = await store.withheld(MAX_WITHHELD_PATHS, after)
-        const listed = page.filter(({ entry }) => principal.may('read', entry.path))
-        const next = page.length < MAX_WITHHELD_PATHS ? undefined : page.at(-1)!.entry.path
+        const listed = await readablePage(store, principal, after)
+        const next = listed.length < MAX_WITHHELD_PATHS ? undefined : listed.at(-1)!.entry.path
         return (
           `{"count":${store.withheldCount},"withheld":[${listed.map(withheldJson).join(',')}]` +
           `${horizonsJson(store, listed)}${next === undefined ? '' : `,"next":${JSON.stringify(next)}`}}`
@@ -93,4 +92,16 @@ function pathsOf(name: string, value: unknown = []): string[] {
   if (holds) return [...new Set(value)]
   const why = `'${name}' must be a list of at most ${MAX_WITHHELD_PATHS} paths`
   throw skerryError('REQUEST_INVALID', why)
+}
+
+/** Fills a page with versions that the principal may read, so that `next` names no other path. */
+async function readablePage(store: Store, principal: Principal, after: string | undefined) {
+  const listed = []
+  while (listed.length < MAX_WITHHELD_PATHS) {
+    const page = await store.withheld(MAX_WITHHELD_PATHS, after)
+    listed.push(...page.filter(({ entry }) => principal.may('read', entry.path)))
+    if (page.length < MAX_WITHHELD_PATHS) break
+    after = page.at(-1)!.entry.path
+  }
+  return listed.slice(0, MAX_WITHHELD_PATHS)
 }

@@ -181,3 +181,16 @@ test('a data directory that others can read is told of', async (context) => {
   }
   expect(told).toEqual([expect.objectContaining({ directory: data, mode: '755' })])
 })
+
+test('a right that is taken from anonymous ends for holders of tokens too', async () => {
+  const tokens = [{ name: 'shop', token: tokenOf('shop'), rights: [] }]
+  const file = await tokenFile({ tokens, anonymous: [{ verbs: ['read'], paths: ['open/*'] }] })
+  const { url } = await runningNode({ tokenFile: file.path })
+  const status = async (headers = {}) => (await fetch(`${url}/open/*`, { headers })).status
+  expect([await status(), await status(headersOf('shop'))]).toEqual([200, 200])
+  const watching = await Client.open(url, 'open/*', headersOf('shop'))
+  await file.write({ tokens })
+  await expect.poll(() => status()).toBe(401)
+  expect(await status(headersOf('shop'))).toBe(403)
+  expect(await watching.closed).toBe(1008)
+})

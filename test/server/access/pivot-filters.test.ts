@@ -106,3 +106,11 @@ describe('the pivot protocol goes around no filter, schema or static', () => {
     await expect.poll(() => text(node, 'users/ada')).toContain('x1')
   })
 })
+
+test('strangers get no news of keys with a filter', async () => {
+  const filters = { 'users/*': { read: () => undefined } }
+  const server = await runningNode({ keys: ['users/*'], filters })
+  await server.store.write([{ path: 'users/ada', decide: () => '1' }])
+  const answer = await fetch(`${server.url}/_pivot/activity/users`)
+  expect(await failure(answer)).toEqual({ status: 403, code: 'SKERRY_NODE_UNPROVEN' })
+})

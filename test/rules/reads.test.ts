@@ -1,0 +1,89 @@
+import { expect, test } from 'vitest'
+import type { Server, ServerOptions } from '../../src/index.ts'
+import { OPERATIONS } from '../../src/server/sockets/operations.ts'
+import { runningNode } from '../server/running.ts'
+import { withhold } from '../server/withheld.ts'
+import { Caller, tokenFileOf } from './caller.ts'
+
+// Each way to read asks for the right and the filters. The ways come from the routes, pages and messages of the node.
+
+/** Stands in data and paths that no request names. Counts and times of changes tell of entries too; the count of withheld versions is status. */
+const LEAK = /CLASSIFIED|^(1\n\{"result":)?\{"(count|lastEntry)":[1-9](?!.*withheld)/
+
+const TARGETS = ['wages', 'wages/ada', 'wages/*', '*/*']
+const QUERIES = ['', '?limit=5', '?where=level:1', '?where=level:1&limit=5&orderBy=level', '?count']
+const FOUND = 'wages/*\n{"where":{"level":1},"limit":5}'
+const COUNTED = 'wages/*\n{"count":true}'
+const PAGE_QUERIES = ['', '&filter=wages', '&filter=wages/*', '&group=wages']
+
+const NEWS = { verbs: ['read'], paths: ['news/*'] }
+const CALLERS = {
+  operator: [{ verbs: ['read', 'admin'] }],
+  reader: [{ verbs: ['read'] }],
+  guest: [NEWS],
+  scraper: [{ verbs: ['monitor'] }],
+  caretaker: [NEWS, { verbs: ['admin'] }],
+}
+
+/** A node with wages that are current, earlier, deleted, withheld and watched. */
+async function office(options: ServerOptions = {}): Promise<Server> {
+  const tokenFile = await tokenFileOf(CALLERS)
+  const node = await runningNode({ tokenFile, keys: ['wages/*'], history: { '**': 5 }, index: { 'wages/*': ['level'] }, ...options })
+  const write = (path: string, data: string | null) => node.store.write([{ path, decide: () => data }])
+  for (const path of ['wages/ada', 'wages/CLASSIFIED', 'wages/CLASSIFIED-deleted']) {
+    for (const level of [0, 1]) await write(path, JSON.stringify({ level, note: 'CLASSIFIED' }))
+  }
+  await write('wages/CLASSIFIED-deleted', null)
+  await withhold(node, ['wages/CLASSIFIED-withheld'])
+  await new Caller(node, 'operator').open('/wages/CLASSIFIED')
+  return node
+}
+
+/** The ways on which the caller learns of the wages. */
+async function leaks(node: Server, name: string): Promise<string[]> {
+  const caller = new Caller(node, name)
+  const answers = new Map<string, string>()
+  const pages = /is one of ([\w, -]+)/.exec(await caller.ask('GET', '/?api'))?.[1]!.split(', ') ?? []
+  const targets = [
+    ...[...node.routes.keys].filter((route) => route.startsWith('GET ')).flatMap(targetsOf),
+    ...pages.flatMap((page) => PAGE_QUERIES.map((query) => `/?api=${page}${query}`)),
+  ]
+  for (const target of targets) answers.set(target, await caller.ask('GET', target))
+  for (const target of targetsOf('GET /*')) answers.set(`socket ${target}`, (await caller.open(target)).first)
+  for (const path of [...TARGETS, FOUND, COUNTED]) {
+    // Nothing answers an unwatch.
+    for (const op of OPERATIONS) if (op !== 'unwatch') answers.set(`${op} ${path}`, await caller.tell(op, path))
+  }
+  return [...answers].filter(([, answer]) => LEAK.test(answer)).map(([way]) => way)
+}
+
+function targetsOf(route: string): string[] {
+  const url = route.slice('GET '.length).replace(/:\w+/, 'a')
+  if (!url.endsWith('*')) return [url, `${url}?key=wages/*`]
+  const queries = url === '/*' ? QUERIES : ['']
+  return TARGETS.flatMap((path) => queries.map((query) => url.slice(0, -1) + path + query))
+}
+
+test('the right to read opens each way to read', async () => {
+  expect(await leaks(await office(), 'operator')).toEqual(
+    expect.arrayContaining([
+      ...['/', '/wages/ada', ...QUERIES.map((query) => `/wages/*${query}`)],
+      ...['keys', 'browse&group=wages', 'deletes', 'state'].map((page) => `/?api=${page}`),
+      ...['history/wages/ada', 'changes', 'withheld', 'export'].map((name) => `/_skerry/${name}`),
+      ...['/_pivot/activity/wages', '/_pivot/pivot/wages/*'],
+      ...['get wages/ada', 'list wages/*', `list ${COUNTED}`, `list ${FOUND}`, `watch ${FOUND}`, 'watch wages/*', 'socket /wages/*'],
+    ]),
+  )
+})
+
+test.each(['guest', 'scraper', 'caretaker'])('no way to read tells a %s of other paths', async (name) => {
+  expect(await leaks(await office(), name)).toEqual([])
+})
+
+test.each<[string, ServerOptions]>([
+  ['a read filter', { filters: { 'wages/*': { read: () => undefined } } }],
+  ['a filter of lists', { filters: { 'wages/*': { readList: () => [] } } }],
+  ['a static node', { static: true, filters: { 'news/*': { open: true } } }],
+])('no way to read shows what %s hides', async (_, options) => {
+  expect(await leaks(await office(options), 'reader')).toEqual([])
+})

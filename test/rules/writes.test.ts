@@ -1,0 +1,171 @@
+import { describe, expect, test } from 'vitest'
+import type { WebSocket } from 'ws'
+import type { Server, ServerOptions } from '../../src/index.ts'
+import { OPERATIONS } from '../../src/server/sockets/operations.ts'
+import { LocalStore } from '../../src/store/local.ts'
+import { MemoryEngine } from '../../src/store/memory.ts'
+import { runningNode } from '../server/running.ts'
+import { GatedEngine } from '../store/gate.ts'
+import { Caller, tokenFileOf } from './caller.ts'
+
+// Each way to write keeps each rule of writes.
+
+interface Writing {
+  readonly node: Server
+  readonly caller: Caller
+  readonly socket: WebSocket
+  readonly data: string
+}
+
+type Way = (writing: Writing) => Promise<string>
+
+const PATH = 'stock/tea'
+const DATA = '{"count":7}'
+
+const request = (method: string, target: string, bodyOf = (data: string) => data, type?: string): Way =>
+  ({ caller, data }) => caller.ask(method, target, bodyOf(data), type)
+
+const message = (op: string, path = PATH, dataOf = (data: string) => data): Way =>
+  ({ caller, socket, data }) => caller.tell(op, path, dataOf(data), socket)
+
+const dataFor = (op: string, data: string) => (op === 'delete' ? '' : `,"data":${data}`)
+const batchOf = (op: string) => (data: string) => `[{"op":"${op}","path":"${PATH}"${dataFor(op, data)}}]`
+
+const delivery = (kind: string, isBatch = false): Way => ({ node, caller, socket, data }) => {
+  const stamp = `"stamp":${node.store.time() + 1_000_000n}`
+  const write = `[{"kind":"${kind}","path":"${PATH}",${stamp}${dataFor(kind, data)}}]`
+  const batch = `[{"kind":"batch","outbox":"${'c'.repeat(32)}","after":0,${stamp},"data":${write}}]`
+  return caller.tell('deliver', '', isBatch ? batch : write, socket)
+}
+
+/** Each name begins with its route or message, up to the colon. */
+const WAYS: Readonly<Record<string, Way>> = {
+  'POST /*: set': request('POST', `/${PATH}`),
+  'POST /*: push': request('POST', '/stock/*'),
+  'PATCH /*: merge': request('PATCH', `/${PATH}`),
+  'PATCH /*: JSON Patch': request('PATCH', `/${PATH}`, (data) => `[{"op":"replace","path":"","value":${data}}]`, 'application/json-patch+json'),
+  'DELETE /*: delete': request('DELETE', `/${PATH}`),
+  'DELETE /*: glob delete': request('DELETE', '/stock/*'),
+  push: message('push', 'stock/*'),
+  ...Object.fromEntries(
+    ['set', 'patch', 'delete'].flatMap((op): [string, Way][] => [
+      [op, message(op)],
+      [`POST /_skerry/batch: ${op}`, request('POST', '/_skerry/batch', batchOf(op))],
+      [`batch: ${op}`, message('batch', '', batchOf(op))],
+      [`deliver: ${op}`, delivery(op)],
+      [`deliver: batch with ${op}`, delivery(op, true)],
+    ]),
+  ),
+  'POST /_skerry/history/*: restore': async ({ node, caller }) => {
+    const { version } = (await node.state.text.history(PATH)).versions.at(-1)!
+    return caller.ask('POST', `/_skerry/history/${PATH}`, `{"restore":"${version}"}`)
+  },
+}
+
+/** Reads, and routes of operators and peers. */
+const OTHERS = [
+  /^GET |^(ping|watch|unwatch|get|list)$/,
+  /^POST \/_skerry\/(import|forget|leader|withheld|pivot\/\w+)$|^DELETE \/_skerry\/history| \/_pivot\//,
+]
+
+const RIGHTS = {
+  ada: [{ verbs: ['read', 'write', 'delete'], paths: ['stock/*'] }],
+  writer: [{ verbs: ['read', 'write'] }, { verbs: ['delete'], paths: ['other/*'] }],
+  deleter: [{ verbs: ['read', 'delete'] }, { verbs: ['write'], paths: ['other/*'] }],
+}
+
+/** Starts a node; the result puts the stock back, and prepares a write of the caller. */
+async function shop(options: ServerOptions = {}) {
+  const node = await runningNode({ tokenFile: await tokenFileOf(RIGHTS), history: { '**': 1 }, ...options })
+  return async (name = 'ada'): Promise<Writing> => {
+    for (const data of [DATA, '{"count":1}']) await node.store.write([{ path: PATH, decide: () => data }])
+    const caller = new Caller(node, name)
+    return { node, caller, socket: (await caller.open('/_skerry/live')).socket, data: DATA }
+  }
+}
+
+const ways = (but = /^$/) => Object.entries(WAYS).filter(([name]) => !but.test(name))
+
+async function expectRefusal(name: string, writing: Writing, code: string): Promise<void> {
+  const { seq } = writing.node.store
+  expect.soft(await WAYS[name]!(writing), name).toContain(`"code":"SKERRY_${code}`)
+  expect.soft(writing.node.store.seq, name).toBe(seq)
+}
+
+function refuse(): never {
+  throw new Error('not this one')
+}
+
+describe('each way to write', () => {
+  test('is in the table', async () => {
+    const { routes } = await runningNode()
+    const offered = [...routes.keys, ...OPERATIONS].filter((way) => !OTHERS.some((other) => other.test(way)))
+    expect(new Set(Object.keys(WAYS).map((name) => name.split(':')[0]))).toEqual(new Set(offered))
+  })
+
+  test('makes one version, with the name of its author', async () => {
+    const prepare = await shop()
+    for (const [name, write] of ways()) {
+      const writing = await prepare()
+      const { store } = writing.node
+      const { seq } = store
+      expect.soft(await write(writing), name).not.toContain('SKERRY_')
+      const { changes } = await store.changesAfter(seq, 10)
+      expect.soft(changes.at(-1)?.entry, name).toMatchObject({ by: 'ada', data: name.endsWith('delete') ? null : DATA })
+    }
+  })
+
+  test('needs its own right on its own path', async () => {
+    const prepare = await shop()
+    for (const [name] of ways()) await expectRefusal(name, await prepare(name.endsWith('delete') ? 'writer' : 'deleter'), 'FORBIDDEN')
+  })
+
+  test('passes the filters', async () => {
+    const prepare = await shop({ filters: { 'stock/*': { write: refuse, delete: refuse } } })
+    for (const [name] of ways()) await expectRefusal(name, await prepare(), 'FILTER_REFUSED')
+  })
+
+  test('passes the schema', async () => {
+    const prepare = await shop({ filters: { 'stock/*': { schema: { properties: { count: { maximum: 1 } } } } } })
+    for (const [name] of ways(/delete$/)) await expectRefusal(name, await prepare(), 'SCHEMA_VIOLATED')
+  })
+
+  test('is closed on a static node', async () => {
+    const prepare = await shop({ static: true, filters: { 'stock/*': { read: (_path, entry) => entry } } })
+    for (const [name] of ways()) await expectRefusal(name, await prepare(), 'ROUTE_CLOSED')
+  })
+
+  test('keeps the limits of data', async () => {
+    const prepare = await shop()
+    const data = `{${'"count":1,'.repeat(100_000)}"count":2}`
+    for (const [name] of ways(/(delete|restore)$/)) await expectRefusal(name, { ...(await prepare()), data }, 'DATA_TOO_COMPLEX')
+  })
+
+  test('counts towards the rate of its address', async () => {
+    const writing = await (await shop({ maxRequestsPerMinute: 1 }))()
+    await writing.caller.ask('GET', `/${PATH}`)
+    writing.socket.setMaxListeners(0)
+    for (const [name] of ways()) await expectRefusal(name, writing, 'RATE_LIMITED')
+  })
+
+  test('is neither answered nor shown before it is durable', async () => {
+    const engine = new GatedEngine(new MemoryEngine())
+    const prepare = await shop({ memory: undefined, store: { open: (env, node) => LocalStore.open(engine, env, node) } })
+    for (const [name, write] of ways()) {
+      const writing = await prepare()
+      const shown = () => Promise.all([PATH, 'stock/*'].map((path) => writing.caller.ask('GET', `/${path}`)))
+      const before = await shown()
+      const heard: unknown[] = []
+      const { socket } = await writing.caller.open('/stock/*')
+      socket.on('message', (frame) => heard.push(frame))
+      const arrived = engine.hold()
+      const written = write(writing).then((answer) => heard.push(answer))
+      await arrived
+      expect.soft([await shown(), heard], name).toEqual([before, []])
+      engine.letGo()
+      await written
+      expect.soft(await shown(), name).not.toEqual(before)
+      socket.terminate()
+    }
+  })
+})

@@ -1,0 +1,27 @@
+import { expect, test } from 'vitest'
+import { Subscription } from '../../src/state/live/subscription.ts'
+import { VirtualEnv } from '../../src/testing/env.ts'
+
+test('a subscriber that was slow once and has caught up stays', () => {
+  const env = new VirtualEnv(1)
+  let bufferedBytes = 0
+  const ended: string[] = []
+  const subscriber = {
+    frame: () => undefined,
+    get bufferedBytes() {
+      return bufferedBytes
+    },
+    ended: (reason: string) => void ended.push(reason),
+  }
+  const view = {
+    renew: (one: Subscription) => one.renewed([{ text: 'all' }]),
+    ...{ collapsed: () => undefined, leave: () => undefined },
+  }
+  const subscription = new Subscription(view, subscriber, { env, left: () => undefined })
+  bufferedBytes = 2 * 1024 * 1024
+  subscription.deliver({ text: 'patch' })
+  bufferedBytes = 0
+  subscription.drained()
+  env.advance(120_000)
+  expect(ended).toEqual([])
+})
