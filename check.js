@@ -1,8 +1,9 @@
 // Runs the checks side by side, so that all cores work: `npm run check` takes half as long as one after the other.
 // With `--changed [REF]`, lint and format look only at the files that differ from REF (default HEAD).
-import { execFileSync, spawn } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
+import { changedFiles } from './test/changed.js'
 
 /** Scripts of package.json; those that take longest without a cache begin first. */
 const CHECKS = ['format:check', 'lint:text', 'types', 'lint:types']
@@ -16,15 +17,6 @@ const { values, positionals } = parseArgs({
 const changed = values.changed ? changedFiles(positionals[0] ?? 'HEAD') : undefined
 const outcomes = await Promise.all(CHECKS.map(outcomeOf))
 if (outcomes.includes(false)) process.exitCode = 1
-
-/** Lists the files that are new or changed since this branch left `ref`. */
-function changedFiles(ref) {
-  const git = (...args) => execFileSync('git', args, { encoding: 'utf8' }).split('\0')
-  return [
-    ...git('diff', '-z', '--name-only', '--diff-filter=d', '--merge-base', ref),
-    ...git('ls-files', '-z', '--others', '--exclude-standard'),
-  ].filter(Boolean)
-}
 
 /** Puts the changed files in the place of the `.` that a script ends with; without any, there is nothing to run. */
 function commandOf(name) {

@@ -10,6 +10,17 @@ export const CHAOS = [
   'test/repo/without.test.ts',
 ]
 
+/** Tests of the checkers themselves, and tests at full size. `npm test` leaves them to `npm run test:long`. */
+export const COSTLY = [
+  'sim/events/canary.test.ts',
+  'test/sim/broken.test.ts',
+  'test/cluster/worlds.test.ts',
+  'test/reporter.test.ts',
+  'test/budget/fuzz.test.ts',
+  'test/cluster/ring/balance.test.ts',
+  'test/sync/bytes.test.ts',
+]
+
 export default defineConfig({
   test: {
     include: ['test/**/*.test.ts', 'sim/**/*.test.ts'],

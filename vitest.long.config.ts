@@ -1,8 +1,8 @@
 import { env } from 'node:process'
 import { defineConfig } from 'vitest/config'
-import everyChange, { CHAOS } from './vitest.config.ts'
+import everyChange, { CHAOS, COSTLY } from './vitest.config.ts'
 
-/** The files of seeds with long shares, and chaos: what `npm run test:long` runs. */
+/** The files of seeds with long shares, chaos, and costly tests: what `npm run test:long` runs. */
 export default defineConfig({
   test: {
     ...everyChange.test,
@@ -11,6 +11,7 @@ export default defineConfig({
       'test/cluster/{simulation,keepers}.test.ts',
       'sim/events/{scenario,ageing}.test.ts',
       ...CHAOS,
+      ...COSTLY,
     ],
     exclude: [],
     env: {

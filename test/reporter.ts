@@ -36,6 +36,8 @@ function closingLines(modules: readonly TestModule[], unhandled: number): string
       if (result.state === 'pending') count.failed++
       else count[result.state]++
       if (result.state !== 'skipped') continue
+      // `-t NAME` skips all others.
+      if (result.note === undefined && module.project.globalConfig.testNamePattern) continue
       const name = `${module.relativeModuleId} > ${test.fullName}`
       skips.push(`SKIPPED ${name}: ${result.note ?? 'NO REASON GIVEN'}`)
     }

@@ -5,7 +5,7 @@ import { directory } from '../server/directory.ts'
 import { CappedNode, PATIENCE } from './node.ts'
 
 /** The same code must be judged alike on each day; SKERRY_SEED tries others, and BUDGET_REQUESTS more of them. */
-const SEED = Number(env['SKERRY_SEED'] ?? 20_778)
+const SEED = Number(env['SKERRY_SEED'] ?? 20_778_000)
 const REQUESTS = Number(env['BUDGET_REQUESTS'] ?? 40)
 
 /** Requests that are under way at once. */

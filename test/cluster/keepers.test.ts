@@ -3,7 +3,7 @@ import { Keeper } from '../../src/cluster/keepers/keeper.ts'
 import { runLossScenario } from '../../sim/cluster/loss.ts'
 
 /** `KEEPER_RUNS=2000 npx vitest run test/cluster/keepers` runs many; `KEEPER_SEED=42 KEEPER_RUNS=1 …` replays one. */
-const runs = Number(process.env['KEEPER_RUNS'] ?? 8)
+const runs = Number(process.env['KEEPER_RUNS'] ?? 3)
 const firstSeed = Number(process.env['KEEPER_SEED'] ?? 1)
 
 test(

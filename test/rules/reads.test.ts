@@ -14,7 +14,7 @@ const TARGETS = ['wages', 'wages/ada', 'wages/*', '*/*']
 const QUERIES = ['', '?limit=5', '?where=level:1', '?where=level:1&limit=5&orderBy=level', '?count']
 const FOUND = 'wages/*\n{"where":{"level":1},"limit":5}'
 const COUNTED = 'wages/*\n{"count":true}'
-const PAGE_QUERIES = ['', '&filter=wages', '&filter=wages/*', '&group=wages']
+const PAGE_QUERIES = ['', '&filter=wages', '&filter=wages/*', '&group=wages', '&path=wages/ada']
 
 const NEWS = { verbs: ['read'], paths: ['news/*'] }
 const CALLERS = {
@@ -68,7 +68,7 @@ test('the right to read opens each way to read', async () => {
   expect(await leaks(await office(), 'operator')).toEqual(
     expect.arrayContaining([
       ...['/', '/wages/ada', ...QUERIES.map((query) => `/wages/*${query}`)],
-      ...['keys', 'browse&group=wages', 'deletes', 'state'].map((page) => `/?api=${page}`),
+      ...['keys', 'browse&group=wages', 'deletes', 'deleted', 'state'].map((page) => `/?api=${page}`),
       ...['history/wages/ada', 'changes', 'withheld', 'export'].map((name) => `/_skerry/${name}`),
       ...['/_pivot/activity/wages', '/_pivot/pivot/wages/*'],
       ...['get wages/ada', 'list wages/*', `list ${COUNTED}`, `list ${FOUND}`, `watch ${FOUND}`, 'watch wages/*', 'socket /wages/*'],

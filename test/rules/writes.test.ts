@@ -44,11 +44,12 @@ const WAYS: Readonly<Record<string, Way>> = {
   'POST /*: push': request('POST', '/stock/*'),
   'PATCH /*: merge': request('PATCH', `/${PATH}`),
   'PATCH /*: JSON Patch': request('PATCH', `/${PATH}`, (data) => `[{"op":"replace","path":"","value":${data}}]`, 'application/json-patch+json'),
+  'PATCH /*: add': request('PATCH', `/${PATH}`, undefined, 'application/add+json'),
   'DELETE /*: delete': request('DELETE', `/${PATH}`),
   'DELETE /*: glob delete': request('DELETE', '/stock/*'),
   push: message('push', 'stock/*'),
   ...Object.fromEntries(
-    ['set', 'patch', 'delete'].flatMap((op): [string, Way][] => [
+    ['set', 'patch', 'add', 'delete'].flatMap((op): [string, Way][] => [
       [op, message(op)],
       [`POST /_skerry/batch: ${op}`, request('POST', '/_skerry/batch', batchOf(op))],
       [`batch: ${op}`, message('batch', '', batchOf(op))],
@@ -78,7 +79,7 @@ const RIGHTS = {
 async function shop(options: ServerOptions = {}) {
   const node = await runningNode({ tokenFile: await tokenFileOf(RIGHTS), history: { '**': 1 }, ...options })
   return async (name = 'ada'): Promise<Writing> => {
-    for (const data of [DATA, '{"count":1}']) await node.store.write([{ path: PATH, decide: () => data }])
+    for (const data of [DATA, '{"count":0}']) await node.store.write([{ path: PATH, decide: () => data }])
     const caller = new Caller(node, name)
     return { node, caller, socket: (await caller.open('/_skerry/live')).socket, data: DATA }
   }
@@ -103,7 +104,7 @@ describe('each way to write', () => {
     expect(new Set(Object.keys(WAYS).map((name) => name.split(':')[0]))).toEqual(new Set(offered))
   })
 
-  test('makes one version, with the name of its author', async () => {
+  test('makes a version with the name of its author', async () => {
     const prepare = await shop()
     for (const [name, write] of ways()) {
       const writing = await prepare()

@@ -42,7 +42,9 @@ export async function failures(scenario: Scenario, runs: number): Promise<string
 export async function expectFoundOut(scenario: Scenario, rule = '', firstSeed = 1): Promise<void> {
   for (let seed = firstSeed; seed < firstSeed + BROKEN_RUNS; seed++) {
     const { violation } = await simulate(scenario, seed)
-    if (violation?.startsWith(rule && `${rule}:`)) return
+    if (!violation?.startsWith(rule && `${rule}:`)) continue
+    if (seed > firstSeed + 2) console.log(`Found by seed ${seed}: begin there to save time.`)
+    return
   }
   expect.fail(`${BROKEN_RUNS} seeds, and no violation of ${rule || 'any rule'}`)
 }

@@ -100,3 +100,15 @@ test('a peer that starts later and links by itself counts once: QUORUM is two of
   await pass(loop, 5000, nodes)
   expect(await waiting).toEqual({ reached: true, committed: ['a', 'bb'], missing: ['ccc'] })
 })
+
+test('after a lost link the first address of the leader is tried first, not the next one', async () => {
+  const loop = new Loop()
+  const [second, third] = [await loopNode(loop, 'second'), await loopNode(loop, 'third')]
+  const shop = await loopNode(loop, 'shop', { leader: 'first', otherLeaders: ['second', 'third'] })
+  await pass(loop, 60_000, [shop, second, third])
+  expect(shop.sync.status().links).toMatchObject([{ url: 'second' }])
+  const first = await loopNode(loop, 'first')
+  await second.sync.stop()
+  await pass(loop, 60_000, [shop, first, third])
+  expect(shop.sync.status().links).toMatchObject([{ url: 'first' }])
+})
