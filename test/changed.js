@@ -8,4 +8,3 @@ export function changedFiles(ref) {
     ...git('ls-files', '-z', '--others', '--exclude-standard'),
   ].filter(Boolean)
 }
-

@@ -8,9 +8,16 @@ import { changedFiles } from './changed.js'
 
 const DOCUMENTS = ['test/repo/documents.test.ts', 'test/repo/manual.test.ts']
 
-const { values, positionals } = parseArgs({ options: { list: { type: 'boolean' } }, allowPositionals: true })
+const { values, positionals } = parseArgs({
+  options: { list: { type: 'boolean' } },
+  allowPositionals: true,
+})
 const tests = ['test', 'sim']
-  .flatMap((folder) => readdirSync(folder, { recursive: true }).map((name) => `${folder}/${name.replaceAll(sep, '/')}`))
+  .flatMap((folder) =>
+    readdirSync(folder, { recursive: true }).map(
+      (name) => `${folder}/${name.replaceAll(sep, '/')}`,
+    ),
+  )
   .filter((path) => path.endsWith('.test.ts'))
 const imports = new Map(tests.map((test) => [test, importsOf(test)]))
 const chosen = [...new Set(changedFiles(positionals[0] ?? 'HEAD').flatMap(testsOf))].sort()

@@ -136,11 +136,12 @@ test('in Chromium: pages that share a storage deliver each write once and lose n
   // What one page wrote shows on the others, too.
   for (const page of pages) await page.until({ pending: 60 })
   scene.cutter.mend()
+  for (const { page } of pages) await page.evaluate("window.dispatchEvent(new Event('online'))")
   for (const page of pages) await page.until({ online: true, pending: 0 })
   const data = (await scene.server.state.text.list('log/*')).map((entry) => Number(entry.data))
   expect(data.sort((a, b) => a - b)).toEqual(Array.from({ length: 60 }, (_, n) => n))
   expect([...commits.values()].every((count) => count === 1)).toBe(true)
-  for (const page of pages) expect((await page.call('value', 'log/*'))!).toHaveLength(60)
+  for (const page of pages) await expect.poll(() => page.call('value', 'log/*')).toHaveLength(60)
   expect(scene.browser.failures).toEqual([])
 })
 

@@ -1,4 +1,3 @@
-import { setImmediate as turn } from 'node:timers/promises'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
@@ -7,6 +6,7 @@ import { ImportRequests } from '../../src/cli/import/requests.ts'
 import { skerryError } from '../../src/core/errors.ts'
 import { PLACE_HEADER } from '../../src/core/transfer.ts'
 import { type Batch, batchesOf } from '../../src/cli/import/batches.ts'
+import { turnEnd } from '../../src/server/http/turn.ts'
 import { scratchDir } from './command.ts'
 
 async function cut(content: string | Buffer, done = 0): Promise<Batch[]> {
@@ -100,7 +100,7 @@ test('once told to send one by one, an import has one request under way', async 
       const place = (headers as Record<string, string> | undefined)?.[PLACE_HEADER]
       if (place?.endsWith(' 2')) throw skerryError('IMPORT_UNORDERED')
       if (place === undefined) most = Math.max(most, ++underWay)
-      await turn()
+      await turnEnd()
       if (place === undefined) underWay--
       signal.throwIfAborted()
       const text = async () => '{"entries":1,"changed":1}'

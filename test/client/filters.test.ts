@@ -44,6 +44,8 @@ test('what a client delivers goes through write filters and schemas, under its o
 test('a delete filter refuses a delivered delete, of a glob whole', async () => {
   const { server, client } = await delivering({ 'box/kept': { delete: no } })
   for (const name of ['a', 'kept', 'z']) await server.state.text.set(`box/${name}`, '1')
+  // A delete is sure to be newer than a write of the same moment only if the client has read that write.
+  await client.list('box/*')
   await expect(client.delete('box/kept')).rejects.toMatchObject(REFUSED)
   await expect(client.delete('box/*')).rejects.toMatchObject(REFUSED)
   expect(await server.state.text.list('box/*')).toHaveLength(3)

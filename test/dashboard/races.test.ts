@@ -36,10 +36,14 @@ test('in Chromium: a search that is answered late does not take the place of a n
   const dashboard = await visitor.visit(url, 'data?filter=slow')
   await expect.poll(() => isAsked).toBe(true)
   await dashboard.page.evaluate("location.hash = 'data?filter=fast'")
-  await expect.poll(() => dashboard.keys.allInnerTexts()).toEqual([expect.stringContaining('fast/1')])
+  await expect
+    .poll(() => dashboard.keys.allInnerTexts())
+    .toEqual([expect.stringContaining('fast/1')])
   const late = dashboard.page.waitForResponse(/filter=slow/)
   release()
   await (await late).finished()
-  await dashboard.page.evaluate('new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))')
+  await dashboard.page.evaluate(
+    'new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))',
+  )
   expect(await dashboard.keys.allInnerTexts()).toEqual([expect.stringContaining('fast/1')])
 })

@@ -5,5 +5,14 @@ test.each([
   ['QUORUM', 3],
   ['ALL', 5],
 ] as const)('%s of five replicas needs %i, however few nodes there are', (level, needed) => {
-  expect(requirements(level, [{ id: 'a' }, { id: 'b' }], 5)).toMatchObject([{ needed }])
+  expect(
+    requirements(
+      level,
+      [
+        { id: 'a', region: 'r' },
+        { id: 'b', region: 'r' },
+      ],
+      5,
+    ),
+  ).toMatchObject([{ needed }])
 })

@@ -33,7 +33,8 @@ test(
 )
 
 test('the example fails while events lack a copy in a region', MINUTES, async () => {
-  const { code, said } = await example('30', '-')
+  // The first region may die before it has any copy, and then hints bring it all. The second one has copies to lose.
+  const { code, said } = await example('30', '-', '-')
   expect(said).toMatch(/^[1-9]\d* events lack a copy in a region$/m)
   expect(code).toBe(1)
 })

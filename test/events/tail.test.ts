@@ -1,8 +1,8 @@
-import { setImmediate as turn } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { keyAt, wallMs } from '../../src/events/log/key.ts'
 import { Tail } from '../../src/events/reading/tail.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
+import { turnEnd } from '../../src/server/http/turn.ts'
 
 test('a tail tells events that came while a look took long', async () => {
   const env = new VirtualEnv(1)
@@ -24,7 +24,7 @@ test('a tail tells events that came while a look took long', async () => {
     for await (const batch of tail.batches()) told.push(...batch.map(({ key }) => key))
   })()
   for (let at = 0; at < 5; at++) {
-    await turn()
+    await turnEnd()
     env.advance(1000)
   }
   tail.close()

@@ -9,7 +9,11 @@ const tokenOf = (name: string) => `${name}-0123456789abcdef`
 
 /** Writes a token file with the rights of each name. */
 export async function tokenFileOf(callers: Record<string, readonly object[]>): Promise<string> {
-  const tokens = Object.entries(callers).map(([name, rights]) => ({ name, token: tokenOf(name), rights }))
+  const tokens = Object.entries(callers).map(([name, rights]) => ({
+    name,
+    token: tokenOf(name),
+    rights,
+  }))
   const path = `${await directory()}/tokens.json`
   await writeFile(path, JSON.stringify({ tokens }))
   return path
@@ -25,14 +29,21 @@ export class Caller {
     this.#headers = { authorization: `Bearer ${tokenOf(name)}` }
   }
 
-  async ask(method: string, target: string, body?: string, type = 'application/json'): Promise<string> {
+  async ask(
+    method: string,
+    target: string,
+    body?: string,
+    type = 'application/json',
+  ): Promise<string> {
     const headers = { ...this.#headers, accept: 'application/json', 'content-type': type }
     return (await fetch(`${this.#url}${target}`, { method, headers, body })).text()
   }
 
   /** Opens a socket; `first` is its first message, or the reason why there is none. */
   async open(target: string): Promise<{ socket: WebSocket; first: string }> {
-    const socket = new WebSocket(`${this.#url.replace('http', 'ws')}${target}`, { headers: this.#headers })
+    const socket = new WebSocket(`${this.#url.replace('http', 'ws')}${target}`, {
+      headers: this.#headers,
+    })
     socket.on('error', () => undefined)
     onTestFinished(() => socket.terminate())
     return { socket, first: await once(socket, 'message').then(String, String) }
@@ -42,11 +53,14 @@ export class Caller {
   async tell(op: string, path: string, data?: string, open?: WebSocket): Promise<string> {
     const socket = open ?? (await this.open('/_skerry/live')).socket
     const more = data === undefined ? '' : `,"data":${data}`
-    socket.send(`{"id":1,"op":"${op}","path":${JSON.stringify(path)},"client":"${'c'.repeat(32)}"${more}}`)
+    socket.send(
+      `{"id":1,"op":"${op}","path":${JSON.stringify(path)},"client":"${'c'.repeat(32)}"${more}}`,
+    )
     return new Promise((resolve) => {
       socket.on('message', (message: Buffer) => {
         const text = message.toString()
-        if (text.startsWith('1\n') && !(op === 'watch' && text.endsWith('{"result":null}'))) resolve(text)
+        if (text.startsWith('1\n') && !(op === 'watch' && text.endsWith('{"result":null}')))
+          resolve(text)
       })
     })
   }

@@ -1,4 +1,3 @@
-import { setImmediate as turn } from 'node:timers/promises'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { VirtualEnv } from '../../sim/events/env.ts'
 import { newMember } from '../../src/cluster/member.ts'
@@ -8,6 +7,7 @@ import { openEventLog } from '../../src/events/log/log.ts'
 import { machineEnv } from '../../src/server/machine/env.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
+import { turnEnd } from '../../src/server/http/turn.ts'
 import { GatedEngine } from '../store/gate.ts'
 
 // Nothing is shown before it is durable. writes.test.ts holds the writes of callers to the same rule.
@@ -43,7 +43,9 @@ const CHANGES: Readonly<Record<string, (engine: GatedEngine) => Promise<Change>>
     }
   },
   'a member of a cluster': async (engine) => {
-    const registry = new EmbeddedRegistry(machineEnv, { openStore: () => LocalStore.open(engine, machineEnv) })
+    const registry = new EmbeddedRegistry(machineEnv, {
+      openStore: () => LocalStore.open(engine, machineEnv),
+    })
     await registry.open(1)
     onTestFinished(() => registry.close())
     const members = [newMember({ id: 'a', address: 'localhost', port: 1 }, 1)]
@@ -72,7 +74,7 @@ describe.each(Object.entries(CHANGES))('%s', (_, prepare) => {
     const arrived = engine.hold()
     const made = make()
     await arrived
-    await turn()
+    await turnEnd()
     expect.soft(await isShown()).toBe(false)
     engine.letGo()
     await made

@@ -1,7 +1,6 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { PassThrough } from 'node:stream'
-import { setImmediate as turn } from 'node:timers/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Env } from '../../src/core/env.ts'
 import type { Server } from '../../src/index.ts'
@@ -12,6 +11,7 @@ import { backupBytes } from '../../src/store/disk/backup.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { Partials } from '../../src/sync/parts/partials.ts'
+import { turnEnd } from '../../src/server/http/turn.ts'
 import { connected } from '../client/connected.ts'
 import { runningNode } from '../server/running.ts'
 import { Caller } from './caller.ts'
@@ -40,13 +40,14 @@ const WATCHES: Readonly<Record<string, (node: Server) => Promise<() => unknown>>
   'a loop in the process': async ({ state }) => {
     const values = state.watch('a/*')[Symbol.asyncIterator]()
     await values.next()
-    return () => values.return!()
+    return () => values.return()
   },
 }
 
 test.each(Object.entries(WATCHES))('%s leaves no subscription at the node', async (_, watch) => {
   const node = await runningNode()
-  const subscribers = async () => /^skerry_subscribers (\d+)$/m.exec(await new Caller(node, '').ask('GET', '/metrics'))?.[1]
+  const subscribers = async () =>
+    /^skerry_subscribers (\d+)$/m.exec(await new Caller(node, '').ask('GET', '/metrics'))?.[1]
   const end = await watch(node)
   await expect.poll(subscribers).toBe('1')
   await end()
@@ -63,7 +64,10 @@ test('nodes that are closed leave no timer, whichever part has set it', async ()
   }
   const env = { ...machineEnv, setTimer }
   const filters = { 'a/*': { ttlMs: 3_600_000 } }
-  const office = await runningNode({ filters, keys: ['a/*'], cluster: {}, events: { replicationFactor: 1 } }, env)
+  const office = await runningNode(
+    { filters, keys: ['a/*'], cluster: {}, events: { replicationFactor: 1 } },
+    env,
+  )
   const shop = await runningNode({ leader: office.url, keys: ['a/*'] }, env)
   for (const node of [office, shop]) await WATCHES['a plain socket that breaks']!(node)
   await shop.state.set('a/1', 1)
@@ -89,7 +93,10 @@ async function countingEngine() {
   const [scan, walk] = [engine.scan.bind(engine), engine.walk.bind(engine)]
   engine.scan = (range) => counted(scan(range))
   engine.walk = (asked) => counted(walk(asked))
-  const node = await runningNode({ memory: undefined, store: { open: (env, given) => LocalStore.open(engine, env, given) } })
+  const node = await runningNode({
+    memory: undefined,
+    store: { open: (env, given) => LocalStore.open(engine, env, given) },
+  })
   for (const path of ['a/1', 'a/2']) await node.state.set(path, 'x'.repeat(3_000_000))
   return { engine, node }
 }
@@ -107,7 +114,9 @@ test('a caller that goes away leaves no scan open and holds no share, on any rou
   const { engine, node } = await countingEngine()
   const { requests, answers, lists } = node.app.capacity
   const held = () => [engine.open, requests.held, answers.held, lists.held]
-  const asked = [...node.routes.keys].flatMap((route) => ['a/1', 'a/*'].map((path) => route.replace('*', path)))
+  const asked = [...node.routes.keys].flatMap((route) =>
+    ['a/1', 'a/*'].map((path) => route.replace('*', path)),
+  )
   for (const line of new Set(asked)) {
     const socket = connect(Number(new URL(node.url).port), '127.0.0.1')
     const body = line.startsWith('GET') ? '' : 'content-length: 100000\r\nexpect: 100-continue\r\n'
@@ -116,7 +125,10 @@ test('a caller that goes away leaves no scan open and holds no share, on any rou
     socket.destroy()
     await expect.poll(held, { message: line, interval: 5 }).toEqual([0, 0, 0, 0])
   }
-  for (const [op, path] of [['get', 'a/1'], ['list', 'a/*']] as const) {
+  for (const [op, path] of [
+    ['get', 'a/1'],
+    ['list', 'a/*'],
+  ] as const) {
     await node.state.set('a/1', op.repeat(100_000))
     await new Caller(node, '').tell(op, path)
     await expect.poll(held, { message: op }).toEqual([0, 0, 0, 0])
@@ -135,13 +147,17 @@ test('a link that has ended takes no more parts of large entries', async () => {
 
 test('a caller that is gone before it is let in keeps no place for sockets', async () => {
   const targets = { assertOpen: () => undefined }
-  const access = { admit: () => turn(EVERYONE) }
-  const upgrades = new Upgrades(targets as never, access as never, { maxSockets: 10, maxSocketsPerClient: 1 })
+  const access = { admit: () => turnEnd().then(() => EVERYONE) }
+  const upgrades = new Upgrades(targets as never, access as never, {
+    maxSockets: 10,
+    maxSocketsPerClient: 1,
+    compress: false,
+  })
   const request = { url: '/a', method: 'GET', headers: {}, socket: { remoteAddress: '::1' } }
   const [gone, next] = [new PassThrough(), new PassThrough()]
   upgrades.handle(request as never, gone, Buffer.alloc(0))
   gone.destroy()
-  await turn()
+  await turnEnd().then(turnEnd)
   upgrades.handle(request as never, next, Buffer.alloc(0))
   // It gets as far as the handshake, for which it lacks the headers.
   expect(String(await once(next, 'data'))).toMatch(/^HTTP\/1.1 400 /)

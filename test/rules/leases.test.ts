@@ -44,7 +44,12 @@ const HOLDERS: Readonly<Record<string, Holder>> = {
       beat: () => travel().then(() => ({ lease: { holder: 'here', term: '1', beat: '1' } })),
     }
     const lease = new Lease(keyspace as never, LEASE_MS, {
-      ...{ server: 'here', newRun: () => 'run', beaten: async () => undefined, won: async () => undefined },
+      ...{
+        server: 'here',
+        newRun: () => 'run',
+        beaten: async () => undefined,
+        won: async () => undefined,
+      },
       ...{ ready: nothing, lost: nothing, failed: nothing },
     })
     void lease.open({ lease: { holder: '', term: '0', beat: '0' } } as never)
@@ -66,9 +71,12 @@ test.each(Object.keys(HOLDERS).flatMap((holder) => [1, 2].map((last) => [holder,
     vi.useFakeTimers({ toFake: ['performance', 'setTimeout', 'clearTimeout'] })
     onTestFinished(() => void vi.useRealTimers())
     const sentMs: number[] = []
-    const holds = await HOLDERS[holder]!(() => new Promise((resolve) => {
-      if (sentMs.push(performance.now()) <= last) setTimeout(resolve, 1000)
-    }))
+    const holds = await HOLDERS[holder]!(
+      () =>
+        new Promise((resolve) => {
+          if (sentMs.push(performance.now()) <= last) setTimeout(resolve, 1000)
+        }),
+    )
     await vi.advanceTimersByTimeAsync(LEASE_MS / 2)
     await vi.advanceTimersByTimeAsync(sentMs[last - 1]! + LEASE_MS - 10 - performance.now())
     expect(holds()).toBe(true)

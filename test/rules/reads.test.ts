@@ -28,8 +28,15 @@ const CALLERS = {
 /** A node with wages that are current, earlier, deleted, withheld and watched. */
 async function office(options: ServerOptions = {}): Promise<Server> {
   const tokenFile = await tokenFileOf(CALLERS)
-  const node = await runningNode({ tokenFile, keys: ['wages/*'], history: { '**': 5 }, index: { 'wages/*': ['level'] }, ...options })
-  const write = (path: string, data: string | null) => node.store.write([{ path, decide: () => data }])
+  const node = await runningNode({
+    tokenFile,
+    keys: ['wages/*'],
+    history: { '**': 5 },
+    index: { 'wages/*': ['level'] },
+    ...options,
+  })
+  const write = (path: string, data: string | null) =>
+    node.store.write([{ path, decide: () => data }])
   for (const path of ['wages/ada', 'wages/CLASSIFIED', 'wages/CLASSIFIED-deleted']) {
     for (const level of [0, 1]) await write(path, JSON.stringify({ level, note: 'CLASSIFIED' }))
   }
@@ -43,16 +50,19 @@ async function office(options: ServerOptions = {}): Promise<Server> {
 async function leaks(node: Server, name: string): Promise<string[]> {
   const caller = new Caller(node, name)
   const answers = new Map<string, string>()
-  const pages = /is one of ([\w, -]+)/.exec(await caller.ask('GET', '/?api'))?.[1]!.split(', ') ?? []
+  const pages =
+    /is one of ([\w, -]+)/.exec(await caller.ask('GET', '/?api'))?.[1]!.split(', ') ?? []
   const targets = [
     ...[...node.routes.keys].filter((route) => route.startsWith('GET ')).flatMap(targetsOf),
     ...pages.flatMap((page) => PAGE_QUERIES.map((query) => `/?api=${page}${query}`)),
   ]
   for (const target of targets) answers.set(target, await caller.ask('GET', target))
-  for (const target of targetsOf('GET /*')) answers.set(`socket ${target}`, (await caller.open(target)).first)
+  for (const target of targetsOf('GET /*'))
+    answers.set(`socket ${target}`, (await caller.open(target)).first)
   for (const path of [...TARGETS, FOUND, COUNTED]) {
     // Nothing answers an unwatch.
-    for (const op of OPERATIONS) if (op !== 'unwatch') answers.set(`${op} ${path}`, await caller.tell(op, path))
+    for (const op of OPERATIONS)
+      if (op !== 'unwatch') answers.set(`${op} ${path}`, await caller.tell(op, path))
   }
   return [...answers].filter(([, answer]) => LEAK.test(answer)).map(([way]) => way)
 }
@@ -68,17 +78,30 @@ test('the right to read opens each way to read', async () => {
   expect(await leaks(await office(), 'operator')).toEqual(
     expect.arrayContaining([
       ...['/', '/wages/ada', ...QUERIES.map((query) => `/wages/*${query}`)],
-      ...['keys', 'browse&group=wages', 'deletes', 'deleted', 'state'].map((page) => `/?api=${page}`),
+      ...['keys', 'browse&group=wages', 'deletes', 'deleted', 'state'].map(
+        (page) => `/?api=${page}`,
+      ),
       ...['history/wages/ada', 'changes', 'withheld', 'export'].map((name) => `/_skerry/${name}`),
       ...['/_pivot/activity/wages', '/_pivot/pivot/wages/*'],
-      ...['get wages/ada', 'list wages/*', `list ${COUNTED}`, `list ${FOUND}`, `watch ${FOUND}`, 'watch wages/*', 'socket /wages/*'],
+      ...[
+        'get wages/ada',
+        'list wages/*',
+        `list ${COUNTED}`,
+        `list ${FOUND}`,
+        `watch ${FOUND}`,
+        'watch wages/*',
+        'socket /wages/*',
+      ],
     ]),
   )
 })
 
-test.each(['guest', 'scraper', 'caretaker'])('no way to read tells a %s of other paths', async (name) => {
-  expect(await leaks(await office(), name)).toEqual([])
-})
+test.each(['guest', 'scraper', 'caretaker'])(
+  'no way to read tells a %s of other paths',
+  async (name) => {
+    expect(await leaks(await office(), name)).toEqual([])
+  },
+)
 
 test.each<[string, ServerOptions]>([
   ['a read filter', { filters: { 'wages/*': { read: () => undefined } } }],

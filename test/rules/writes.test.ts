@@ -22,28 +22,40 @@ type Way = (writing: Writing) => Promise<string>
 const PATH = 'stock/tea'
 const DATA = '{"count":7}'
 
-const request = (method: string, target: string, bodyOf = (data: string) => data, type?: string): Way =>
-  ({ caller, data }) => caller.ask(method, target, bodyOf(data), type)
+const request =
+  (method: string, target: string, bodyOf = (data: string) => data, type?: string): Way =>
+  ({ caller, data }) =>
+    caller.ask(method, target, bodyOf(data), type)
 
-const message = (op: string, path = PATH, dataOf = (data: string) => data): Way =>
-  ({ caller, socket, data }) => caller.tell(op, path, dataOf(data), socket)
+const message =
+  (op: string, path = PATH, dataOf = (data: string) => data): Way =>
+  ({ caller, socket, data }) =>
+    caller.tell(op, path, dataOf(data), socket)
 
 const dataFor = (op: string, data: string) => (op === 'delete' ? '' : `,"data":${data}`)
-const batchOf = (op: string) => (data: string) => `[{"op":"${op}","path":"${PATH}"${dataFor(op, data)}}]`
+const batchOf = (op: string) => (data: string) =>
+  `[{"op":"${op}","path":"${PATH}"${dataFor(op, data)}}]`
 
-const delivery = (kind: string, isBatch = false): Way => ({ node, caller, socket, data }) => {
-  const stamp = `"stamp":${node.store.time() + 1_000_000n}`
-  const write = `[{"kind":"${kind}","path":"${PATH}",${stamp}${dataFor(kind, data)}}]`
-  const batch = `[{"kind":"batch","outbox":"${'c'.repeat(32)}","after":0,${stamp},"data":${write}}]`
-  return caller.tell('deliver', '', isBatch ? batch : write, socket)
-}
+const delivery =
+  (kind: string, isBatch = false): Way =>
+  ({ node, caller, socket, data }) => {
+    const stamp = `"stamp":${node.store.time() + 1_000_000n}`
+    const write = `[{"kind":"${kind}","path":"${PATH}",${stamp}${dataFor(kind, data)}}]`
+    const batch = `[{"kind":"batch","outbox":"${'c'.repeat(32)}","after":0,${stamp},"data":${write}}]`
+    return caller.tell('deliver', '', isBatch ? batch : write, socket)
+  }
 
 /** Each name begins with its route or message, up to the colon. */
 const WAYS: Readonly<Record<string, Way>> = {
   'POST /*: set': request('POST', `/${PATH}`),
   'POST /*: push': request('POST', '/stock/*'),
   'PATCH /*: merge': request('PATCH', `/${PATH}`),
-  'PATCH /*: JSON Patch': request('PATCH', `/${PATH}`, (data) => `[{"op":"replace","path":"","value":${data}}]`, 'application/json-patch+json'),
+  'PATCH /*: JSON Patch': request(
+    'PATCH',
+    `/${PATH}`,
+    (data) => `[{"op":"replace","path":"","value":${data}}]`,
+    'application/json-patch+json',
+  ),
   'PATCH /*: add': request('PATCH', `/${PATH}`, undefined, 'application/add+json'),
   'DELETE /*: delete': request('DELETE', `/${PATH}`),
   'DELETE /*: glob delete': request('DELETE', '/stock/*'),
@@ -77,9 +89,14 @@ const RIGHTS = {
 
 /** Starts a node; the result puts the stock back, and prepares a write of the caller. */
 async function shop(options: ServerOptions = {}) {
-  const node = await runningNode({ tokenFile: await tokenFileOf(RIGHTS), history: { '**': 1 }, ...options })
+  const node = await runningNode({
+    tokenFile: await tokenFileOf(RIGHTS),
+    history: { '**': 1 },
+    ...options,
+  })
   return async (name = 'ada'): Promise<Writing> => {
-    for (const data of [DATA, '{"count":0}']) await node.store.write([{ path: PATH, decide: () => data }])
+    for (const data of [DATA, '{"count":0}'])
+      await node.store.write([{ path: PATH, decide: () => data }])
     const caller = new Caller(node, name)
     return { node, caller, socket: (await caller.open('/_skerry/live')).socket, data: DATA }
   }
@@ -100,7 +117,9 @@ function refuse(): never {
 describe('each way to write', () => {
   test('is in the table', async () => {
     const { routes } = await runningNode()
-    const offered = [...routes.keys, ...OPERATIONS].filter((way) => !OTHERS.some((other) => other.test(way)))
+    const offered = [...routes.keys, ...OPERATIONS].filter(
+      (way) => !OTHERS.some((other) => other.test(way)),
+    )
     expect(new Set(Object.keys(WAYS).map((name) => name.split(':')[0]))).toEqual(new Set(offered))
   })
 
@@ -112,13 +131,20 @@ describe('each way to write', () => {
       const { seq } = store
       expect.soft(await write(writing), name).not.toContain('SKERRY_')
       const { changes } = await store.changesAfter(seq, 10)
-      expect.soft(changes.at(-1)?.entry, name).toMatchObject({ by: 'ada', data: name.endsWith('delete') ? null : DATA })
+      expect
+        .soft(changes.at(-1)?.entry, name)
+        .toMatchObject({ by: 'ada', data: name.endsWith('delete') ? null : DATA })
     }
   })
 
   test('needs its own right on its own path', async () => {
     const prepare = await shop()
-    for (const [name] of ways()) await expectRefusal(name, await prepare(name.endsWith('delete') ? 'writer' : 'deleter'), 'FORBIDDEN')
+    for (const [name] of ways())
+      await expectRefusal(
+        name,
+        await prepare(name.endsWith('delete') ? 'writer' : 'deleter'),
+        'FORBIDDEN',
+      )
   })
 
   test('passes the filters', async () => {
@@ -127,19 +153,26 @@ describe('each way to write', () => {
   })
 
   test('passes the schema', async () => {
-    const prepare = await shop({ filters: { 'stock/*': { schema: { properties: { count: { maximum: 1 } } } } } })
-    for (const [name] of ways(/delete$/)) await expectRefusal(name, await prepare(), 'SCHEMA_VIOLATED')
+    const prepare = await shop({
+      filters: { 'stock/*': { schema: { properties: { count: { maximum: 1 } } } } },
+    })
+    for (const [name] of ways(/delete$/))
+      await expectRefusal(name, await prepare(), 'SCHEMA_VIOLATED')
   })
 
   test('is closed on a static node', async () => {
-    const prepare = await shop({ static: true, filters: { 'stock/*': { read: (_path, entry) => entry } } })
+    const prepare = await shop({
+      static: true,
+      filters: { 'stock/*': { read: (_path, entry) => entry } },
+    })
     for (const [name] of ways()) await expectRefusal(name, await prepare(), 'ROUTE_CLOSED')
   })
 
   test('keeps the limits of data', async () => {
     const prepare = await shop()
     const data = `{${'"count":1,'.repeat(100_000)}"count":2}`
-    for (const [name] of ways(/(delete|restore)$/)) await expectRefusal(name, { ...(await prepare()), data }, 'DATA_TOO_COMPLEX')
+    for (const [name] of ways(/(delete|restore)$/))
+      await expectRefusal(name, { ...(await prepare()), data }, 'DATA_TOO_COMPLEX')
   })
 
   test('counts towards the rate of its address', async () => {
@@ -151,10 +184,14 @@ describe('each way to write', () => {
 
   test('is neither answered nor shown before it is durable', async () => {
     const engine = new GatedEngine(new MemoryEngine())
-    const prepare = await shop({ memory: undefined, store: { open: (env, node) => LocalStore.open(engine, env, node) } })
+    const prepare = await shop({
+      memory: undefined,
+      store: { open: (env, node) => LocalStore.open(engine, env, node) },
+    })
     for (const [name, write] of ways()) {
       const writing = await prepare()
-      const shown = () => Promise.all([PATH, 'stock/*'].map((path) => writing.caller.ask('GET', `/${path}`)))
+      const shown = () =>
+        Promise.all([PATH, 'stock/*'].map((path) => writing.caller.ask('GET', `/${path}`)))
       const before = await shown()
       const heard: unknown[] = []
       const { socket } = await writing.caller.open('/stock/*')

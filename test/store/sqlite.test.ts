@@ -83,12 +83,12 @@ test('collected deletes leave nothing but a bounded rest in the list of changes'
       }
       return { entry, seq: first + at, from: '' }
     })
-    await engine.write(tombstones.map((held) => ({ path: held.entry.path, held })))
+    await engine.write(tombstones.map((held) => ({ path: held.entry.path, held, old: undefined })))
     await engine.write(tombstones.map((old) => ({ path: old.entry.path, old })))
   }
   await engine.close()
   const database = openDatabase(join(dir, 'data.sqlite'), true)
-  const { length } = database.prepare('SELECT seq FROM changes').all()
+  const left: unknown = database.prepare('SELECT count(*) < 1000 AS few FROM changes').get()
   database.close()
-  expect(length).toBeLessThan(1000)
+  expect(left).toEqual({ few: 1 })
 })

@@ -3,7 +3,11 @@ import { NS_PER_MS } from '../../../src/core/env.ts'
 import { OriginPolicy } from '../../../src/server/access/origin.ts'
 import { Holder } from '../../../src/server/access/rights.ts'
 import { Sessions } from '../../../src/server/access/sessions.ts'
-import { signature, SIGNATURE_WINDOW_MS, SignatureCheck } from '../../../src/server/trust/signature.ts'
+import {
+  signature,
+  SIGNATURE_WINDOW_MS,
+  SignatureCheck,
+} from '../../../src/server/trust/signature.ts'
 import { readSecrets } from '../../../src/sync/trust/secrets.ts'
 import { VirtualEnv } from '../../../src/testing/env.ts'
 import { Caller, tokenFileOf } from '../../rules/caller.ts'
@@ -30,7 +34,10 @@ const NOW_MS = 1_000_000
 const signedAt = (timeMs: number) => signature(secrets[0]!, REQUEST, timeMs)
 
 test.each([-1, 1])('a signature counts for one window, in direction %i of time', (sign) => {
-  const check = new SignatureCheck(() => secrets, () => NOW_MS)
+  const check = new SignatureCheck(
+    () => secrets,
+    () => NOW_MS,
+  )
   const edgeMs = NOW_MS + sign * SIGNATURE_WINDOW_MS
   check.verify(signedAt(edgeMs), REQUEST)
   expect(() => check.verify(signedAt(edgeMs + sign), REQUEST)).toThrow('out of its time')
@@ -38,18 +45,23 @@ test.each([-1, 1])('a signature counts for one window, in direction %i of time',
 
 test('a signed request counts once, whenever it comes again', () => {
   let nowMs = NOW_MS
-  const check = new SignatureCheck(() => secrets, () => nowMs)
+  const check = new SignatureCheck(
+    () => secrets,
+    () => nowMs,
+  )
   const sent: string[] = []
   for (; sent.length < 20; nowMs += SIGNATURE_WINDOW_MS / 3) {
     sent.push(signedAt(nowMs + SIGNATURE_WINDOW_MS))
     check.verify(sent.at(-1)!, REQUEST)
-    for (const again of sent) expect(() => check.verify(again, REQUEST)).toThrow(/sent before|out of its time/)
+    for (const again of sent)
+      expect(() => check.verify(again, REQUEST)).toThrow(/sent before|out of its time/)
   }
 })
 
 test.each([500, 2000])('a renewed session ends with its new token, after %i ms', (lifeMs) => {
   const env = new VirtualEnv()
-  const holderFor = (ms: number) => new Holder('ada', [], { expiresMs: Number(env.now() / NS_PER_MS) + ms })
+  const holderFor = (ms: number) =>
+    new Holder('ada', [], { expiresMs: Number(env.now() / NS_PER_MS) + ms })
   const endedMs: number[] = []
   const session = new Sessions(env, 0).begin(holderFor(1000), () => endedMs.push(env.monotonicMs()))
   session.renew(holderFor(lifeMs))
@@ -62,9 +74,12 @@ test.each([
   ['drop', 'delete', 'write'],
 ])('to %s a withheld version takes the right to %s', async (decision, needed, other) => {
   const rightsOf = (verb: string) => [{ verbs: ['admin', 'read', verb] }]
-  const node = await runningNode({ tokenFile: await tokenFileOf({ ada: rightsOf(needed), eve: rightsOf(other) }) })
+  const node = await runningNode({
+    tokenFile: await tokenFileOf({ ada: rightsOf(needed), eve: rightsOf(other) }),
+  })
   await withhold(node, ['a'])
-  const decide = (name: string) => new Caller(node, name).ask('POST', '/_skerry/withheld', `{"${decision}":["a"]}`)
+  const decide = (name: string) =>
+    new Caller(node, name).ask('POST', '/_skerry/withheld', `{"${decision}":["a"]}`)
   expect(await decide('eve')).toContain('SKERRY_FORBIDDEN')
   expect(node.store.withheldCount).toBe(1)
   await decide('ada')
