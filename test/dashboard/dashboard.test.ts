@@ -232,6 +232,7 @@ test('in Chromium: a token is asked for when it is needed, kept by the tab, and 
   await token.press('Enter')
   await dashboard.open('closed/a')
   await expect.poll(() => dashboard.value.innerText()).toBe('"secret"')
+  await dashboard.shows('Created by admin on')
   await dashboard.page.reload()
   await expect.poll(() => dashboard.value.innerText()).toBe('"secret"')
   expect(asked.filter((address) => /wrong|guest-|admin-/.test(address))).toEqual([])
