@@ -139,7 +139,7 @@ function diskItem({ id, disk }: FleetNode, { moment }: Context): Item | undefine
     ...{ kind: 'disk-failed', urgency: 'now', node: id, action: 'What to check' },
     says: `has a disk that fails: ${refuses}`,
     advice:
-      'Look at the log of the system and at the limits of the process there. It tries again by itself.',
+      'Look at the free space, the log of the system and the limits of the process there. It tries again by itself.',
   }
 }
 
