@@ -106,10 +106,11 @@ const DEADLINE_MS = 30_000
 export async function until(
   condition: () => boolean | Promise<boolean>,
   what = 'the condition',
+  limitMs = DEADLINE_MS,
 ): Promise<void> {
-  const deadline = Date.now() + DEADLINE_MS
+  const deadline = Date.now() + limitMs
   while (!(await condition())) {
-    if (Date.now() > deadline) throw new Error(`${what} did not come true in ${DEADLINE_MS} ms`)
+    if (Date.now() > deadline) throw new Error(`${what} did not come true in ${limitMs} ms`)
     await new Promise((resolve) => setTimeout(resolve, 10))
   }
 }

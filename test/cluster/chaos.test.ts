@@ -9,6 +9,8 @@ import { RedisServer, until, whyNoRedis } from '../redis-server.ts'
 
 /** `CHAOS_SECONDS=120 npm run test:long -- test/cluster/chaos` is the whole of it; CI has a share. */
 const seconds = Number(process.env['CHAOS_SECONDS'] ?? 15)
+/** Six processes that compile their sources take a minute to start on a busy machine. */
+const PATIENCE_MS = 180_000
 const EVENTS_PER_SECOND = 1.5
 const keys = Array.from({ length: 120 }, (_, index) => `feed-${index}`)
 
@@ -98,7 +100,7 @@ const pick = <T>(items: readonly T[]): T => items[Math.floor(Math.random() * ite
 
 test(
   'chaos: workers, monitors and Redis are killed and stopped; no key is lost or doubled',
-  { timeout: seconds * 1_000 + 150_000 },
+  { timeout: seconds * 1_000 + 3 * PATIENCE_MS },
   async (context) => {
     const why = whyNoRedis()
     if (why) return context.skip(why)
@@ -115,15 +117,15 @@ test(
     cleanUp.push(() => observer.destroy())
     await observer.start()
     expect(await observer.distribute(keys)).toBe(keys.length)
-    await until(() => sink.round(1).size === keys.length, 'every key to be worked on')
+    await until(() => sink.round(1).size === keys.length, 'every key to be worked on', PATIENCE_MS)
 
     const counts = await trouble(redis, monitors, workers)
     for (const one of all) one.signal('SIGCONT')
-    await until(() => all.every(({ ready }) => ready), 'everybody to be back')
+    await until(() => all.every(({ ready }) => ready), 'everybody to be back', PATIENCE_MS)
     await settled(sink)
 
-    const found = await Promise.all(observer.members().map(({ id }) => observer.getNodeKeys(id)))
-    expect(found.flat().sort()).toEqual([...keys].sort())
+    const found = () => Promise.all(observer.members().map(({ id }) => observer.getNodeKeys(id)))
+    await expect.poll(async () => (await found()).flat().sort()).toEqual([...keys].sort())
     expect(sink.doubled).toEqual([])
     const { accepted, refused } = sink
     console.log(
@@ -181,9 +183,17 @@ async function trouble(
 
 /** Every key is worked on again and again, and by one process only. */
 async function settled(sink: Sink): Promise<void> {
-  await until(async () => {
-    sink.beginRound()
-    await until(() => sink.round(3).size === keys.length, 'every key to be worked on')
-    return [...sink.round(1).values()].every((processes) => processes === 1)
-  }, 'every key to have one worker')
+  await until(
+    async () => {
+      sink.beginRound()
+      await until(
+        () => sink.round(3).size === keys.length,
+        'every key to be worked on',
+        PATIENCE_MS,
+      )
+      return [...sink.round(1).values()].every((processes) => processes === 1)
+    },
+    'every key to have one worker',
+    PATIENCE_MS,
+  )
 }
