@@ -113,6 +113,12 @@ test('a page of a list costs its own length, also with the data of 0.1.0', async
   expect(await listed(node, '?limit=20')).toEqual(all.slice(0, 20))
   expect(await listed(node, '?limit=1200')).toEqual(all.slice(0, 1200))
   expect(await listed(node, '?limit=1200&order=asc')).toEqual(all.toReversed().slice(0, 1200))
+  for (const reverse of [true, false]) {
+    const walked: number[] = []
+    for await (const { data } of node.store.creations!.entries('röws/*', { reverse }))
+      walked.push(Number(data))
+    expect(walked).toEqual(reverse ? all : all.toReversed())
+  }
   expect(await cost('?limit=20')).toBeLessThan((await cost('')) / 10)
 })
 

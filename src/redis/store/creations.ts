@@ -5,8 +5,11 @@ import { creationKey, creationRange, escapePath } from '../../store/layout.ts'
 import { creationKeys } from './indexes.ts'
 import { afterKey, type Keyspace, parseHeld } from './keyspace.ts'
 
+/** Entries of one script if the reader expects no certain number. */
+const PAGE_ITEMS = 1000
+
 /** Bounds of one script, and so of the entries that are read in one moment. */
-const PAGE_ITEMS = 1024
+const MAX_ITEMS = 16_384
 const PAGE_BYTES = 16 * 1024 * 1024
 
 /** Reads globs `a/*` in the order of creation, so that a page costs its own length. */
@@ -30,8 +33,7 @@ export class RedisCreations implements CreationIndex {
     let { from, to } = creationRange(glob, range)
     const parent = escapePath(glob.slice(0, -1))
     const segmentAt = from.length + 1
-    // The reader looks one entry ahead, for others of the same moment.
-    for (let most = Math.min((range.expected ?? Infinity) + 2, PAGE_ITEMS); ; most = PAGE_ITEMS) {
+    for (let most = Math.min((range.expected ?? PAGE_ITEMS) + 1, MAX_ITEMS); ; most = PAGE_ITEMS) {
       const given = [from, to, range.reverse ? 1 : 0, most, PAGE_BYTES, parent, segmentAt]
       const [isLast, ...pairs] = await this.#keyspace.binaryScript('skerryCreations', given)
       for (let at = 0; at < pairs.length; at += 2) {
