@@ -98,6 +98,7 @@ function isEntry(path: string): boolean {
     /^test\/.*\/processes\//.test(path) || // started by a test as a process of its own
     /^test\/.*\/pages\//.test(path) || // bundled for a browser by a test
     path === 'test/dashboard/picture.ts' || // npm run picture
+    /^test\/operation\/day\./.test(path) || // npm run day
     path === 'test/reporter.ts' || // named in vitest.config.ts
     path.endsWith('.test.ts')
   )
