@@ -61,7 +61,7 @@ export class Index {
     this.#rebuild()
   }
 
-  /** Waits for the build, which takes little longer than the scan that a reader would need instead. */
+  /** Waits for the build: a scan by each reader meanwhile would only delay it. */
   async built(): Promise<void> {
     if (this.state === 'failed' || this.#epoch !== this.#store.epoch) this.#rebuild()
     while (this.state === 'building') await this.#building
