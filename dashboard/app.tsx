@@ -15,6 +15,7 @@ import { Rights, RightsContext, rightsOf } from './rights.ts'
 import { Rules } from './rules.tsx'
 import { keptToken, NODE_URL, Session } from './session.ts'
 import type { Status } from './status.ts'
+import { Rollouts } from './rollouts.tsx'
 import { Sync } from './sync.tsx'
 import { ThisNode } from './node.tsx'
 import { clockTime, shortMoment } from './time.ts'
@@ -235,6 +236,7 @@ function Tab({ tab, session, place, look, verdict }: TabProps) {
       return (
         <>
           <ThisNode status={status} />
+          <Rollouts session={session} tick={turn} />
           <Sync status={status} />
           <Pivot pivot={status.pivot} />
         </>

@@ -9,6 +9,7 @@ import { SkerryError, messageOf } from '../src/core/errors.ts'
 import { changesOf } from '../src/state/writes/commitment.ts'
 import type { StateOptions } from '../src/state/options.ts'
 import { State } from '../src/state/state.ts'
+import type { Rollouts } from '../src/sync/rollout/rollouts.ts'
 import type { SyncStatus } from '../src/sync/status.ts'
 import type { Channel, Transport } from '../src/sync/protocol/transport.ts'
 import { LONGEST_SILENCE_MS } from '../src/sync/link/wire.ts'
@@ -25,6 +26,7 @@ import type { World } from './world.ts'
 
 /** What links a node to others; `Sync`, or nothing for a node on its own. */
 export interface Links {
+  readonly rollouts?: Rollouts
   start(): void
   accept(channel: Channel): void
   stop(): Promise<void>
@@ -108,6 +110,10 @@ export class Node {
   /** How it stands with its links, while it serves. */
   get status(): SyncStatus | undefined {
     return this.#links?.status()
+  }
+
+  get rollouts(): Rollouts | undefined {
+    return this.#links?.rollouts
   }
 
   get disk(): Disk {

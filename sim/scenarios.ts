@@ -5,6 +5,7 @@ import { laterScenario } from './later.ts'
 import { pivotDefects } from './pivot-defects.ts'
 import { oneWayScenario } from './one-way.ts'
 import { replacementScenario } from './replacement/scenario.ts'
+import { rolloutScenario } from './rollout.ts'
 import type { Scenario } from './scenario.ts'
 import { played, type Scene } from './scene.ts'
 import { clone } from './scenes/clones.ts'
@@ -68,6 +69,7 @@ export const scenarios: ReadonlyMap<string, Scenario> = new Map(
     oneWayScenario(),
     tillsScenario(),
     replacementScenario(),
+    rolloutScenario(),
     seasonScenario('season', { shops: 40 }),
     seasonScenario('small-season', { shops: 4 }),
   ].map((scenario) => [scenario.name, scenario]),

@@ -29,6 +29,7 @@ export const commandFiles: readonly CommandFile[] = [
     load: async () => (await import('./tombstones.ts')).addTombstones,
   },
   { names: ['leader'], load: async () => (await import('./leader.ts')).addLeader },
+  { names: ['applied', 'rollout'], load: async () => (await import('./rollout.ts')).addRollout },
   { names: ['export'], load: async () => (await import('./export.ts')).addExport },
   { names: ['import'], load: async () => (await import('./import.ts')).addImport },
   { names: ['backup', 'restore'], load: async () => (await import('./backup.ts')).addBackup },

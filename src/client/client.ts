@@ -1,5 +1,6 @@
 import { membersIn } from '../core/json.ts'
 import { isGlob } from '../core/path.ts'
+import type { Applied } from '../core/rollout.ts'
 import type { Value } from '../core/value.ts'
 import { Watch } from '../core/watch.ts'
 import {
@@ -12,6 +13,7 @@ import {
 } from '../core/query/options.ts'
 import { patternOf } from '../core/query/target.ts'
 import { Connection, type Hello } from './connection.ts'
+import { delivered } from './delivered.ts'
 import type { Draft } from './draft.ts'
 import { type Entry, stampOf } from './entry.ts'
 import { ClientError, clientError, type Refusal } from './error.ts'
@@ -28,9 +30,6 @@ import { assertText, keepWrites, sendWrites, type WriteOptions, type Written } f
 
 /** How long a watch waits that the node could not put together. */
 const RESUBSCRIBE_MS = 1000
-
-/** How long a client that is closed goes on to deliver. */
-const DELIVERY_MS = 5000
 
 /** A connection to a node, made by {@link connect}: one socket for everything, which comes again by itself. */
 export class Client {
@@ -211,6 +210,20 @@ export class Client {
     return watch
   }
 
+  /** The id of the node, while there is a connection. */
+  get node(): string | undefined {
+    return this.#hello?.node
+  }
+
+  /** Reports a setting as applied, or as refused; by default the version that this client watches. @throws ClientError */
+  async applied(path: string, report: Applied = {}): Promise<void> {
+    this.#assertOpen()
+    if (this.#hello && !this.#hello.receipts) throw clientError('APPLIED_UNSUPPORTED')
+    const seen = this.#subjects.get(path)?.value as Entry | undefined
+    const data = { ...report, version: (report.version ?? (seen && stampOf(seen)))?.toString() }
+    await this.#requests.ask(JSON.stringify({ op: 'applied', path, data }).slice(1, -1), false)
+  }
+
   /**
    * Ends all watches and the connection. With `offline`, what waits is delivered first, for at most 5 s and as long as
    * the node can be reached; the rest stays on this device.
@@ -221,7 +234,7 @@ export class Client {
     for (const subject of this.#subjects.values()) subject.end()
     this.#subjects.clear()
     this.#byId.clear()
-    if (this.#isDelivering()) await this.#delivered()
+    if (this.#isDelivering()) await delivered(this.sync, () => this.#isDelivering())
     // The storage has been read by the end of this, however early the connection failed.
     await this.#end(false)
     return this.sync.state.pending + this.sync.state.refused.length
@@ -234,7 +247,7 @@ export class Client {
    */
   async erase({ unsent = false }: { readonly unsent?: boolean } = {}): Promise<void> {
     this.#assertOpen()
-    if (!unsent && this.#isDelivering()) await this.#delivered()
+    if (!unsent && this.#isDelivering()) await delivered(this.sync, () => this.#isDelivering())
     const left = unsent ? 0 : await this.#offline?.unsent()
     if (left) throw clientError('WRITES_UNSENT', left)
     this.#closed = true
@@ -253,21 +266,6 @@ export class Client {
   #isDelivering(): boolean {
     const { ready, pending } = this.sync.state
     return this.#tried ? pending > 0 && this.#hello !== undefined : pending > 0 || !ready
-  }
-
-  /** Resolves once nothing waits, the node can't be reached, or that takes long. */
-  #delivered(): Promise<void> {
-    return new Promise((resolve) => {
-      const end = (): void => {
-        cancel()
-        stop()
-        resolve()
-      }
-      const cancel = after(DELIVERY_MS, end)
-      const stop = this.sync.subscribe(() => {
-        if (!this.#isDelivering()) end()
-      })
-    })
   }
 
   async #read(op: 'get' | 'list', target: string): Promise<[Value, (Source | undefined)?]> {

@@ -40,6 +40,8 @@ export interface Hello {
   readonly leader?: LeaderStanding
   /** True if the node takes options of lists. */
   readonly finds?: boolean
+  /** True if the node takes reports on settings. */
+  readonly receipts?: boolean
   /** The node's clock, in nanoseconds since the Unix epoch. */
   readonly time: bigint
 }

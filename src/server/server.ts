@@ -39,6 +39,7 @@ import { patienceOf } from './http/timeouts.ts'
 import type { AccessControl } from './access-control.ts'
 import { pulledKeys } from './options/keys.ts'
 import { METHODS, restRoutes } from './rest/rest.ts'
+import { rolloutFeature } from './rollout/feature.ts'
 import { stateOn } from './state.ts'
 import { syncOptions } from './sync-options.ts'
 import { leaderRoute } from './data/leader.ts'
@@ -166,7 +167,7 @@ export class Server {
       this.#upgrades.handle(request, stream, head),
     )
     this.use(this.#journal)
-    for (const feature of features) {
+    for (const feature of [...features, rolloutFeature(context, this.#links, this.#site)]) {
       Object.defineProperties(this, hiddenProperties(feature.members ?? {}))
       this.use(feature)
     }
@@ -356,6 +357,7 @@ export class Server {
       options: this.#options,
       refused: this.#findings.refused,
       countRefusal: (code) => this.#metrics.refusals.inc({ code }),
+      applied: (path, report) => this.applied(path, report),
       leader: () => standingOf(this.#links.status()),
       counted: (remote) => this.#accessControl.counted(remote),
       capacity: this.#accessControl.capacity,

@@ -32,6 +32,7 @@ import { Partials } from './parts/partials.ts'
 import { DEFAULT_PARTS_FROM } from './parts/text.ts'
 import { NO_UNLINKED_PEERS, type UnlinkedPeers } from './peers/unlinked.ts'
 import { Precedence } from './tombstones/precedence.ts'
+import { Rollouts } from './rollout/rollouts.ts'
 import { Reporter } from './link/reporter.ts'
 import { ReplicationPositions } from './fleet/positions.ts'
 import { offerToOthers } from './protocol/sharing.ts'
@@ -61,6 +62,7 @@ export class Sync {
   readonly positions: ReplicationPositions
   readonly firstSync: FirstSync
   readonly leadership: Leadership
+  readonly rollouts: Rollouts
   readonly #options: SyncOptions
   readonly #keys: readonly string[]
   /** Every link, from its first frame on. */
@@ -106,6 +108,7 @@ export class Sync {
     const lag = (peer: KnownPeer) => this.#lagOf(peer)
     this.fleet = new Fleet({ ...nodes, env, about: options.about, lag })
     const { fleet } = this
+    this.rollouts = new Rollouts({ ...nodes, env, fleet, positions: this.positions })
     this.#forgetting = new Forgetting({ ...nodes, fleet, unlinked: this.#unlinkedPeers })
     this.leadership = new Leadership({
       ...nodes,
@@ -127,8 +130,15 @@ export class Sync {
       intervalMs: options.collectIntervalMs ?? DEFAULT_COLLECT_INTERVAL_MS,
       rule: () => this.#collectionRule(),
     })
-    this.#host = {
-      ...{ store, env, traffic: fleet.traffic },
+    this.#host = this.#linkHost()
+    for (const node of dialedNodes(options, this.#keys)) this.#addDialer(node)
+  }
+
+  #linkHost(): LinkHost {
+    const options = this.#options
+    const { store, env } = options
+    return {
+      ...{ store, env, traffic: this.fleet.traffic },
       ...thinLinks(options),
       partials: new Partials(env.hash),
       partsFrom: options.partsFrom ?? DEFAULT_PARTS_FROM,
@@ -142,6 +152,7 @@ export class Sync {
       forget: (link, nodes) => this.#forgetting.heard(link, nodes),
       reports: options.about !== undefined,
       reported: (link, reports) => this.fleet.heard(link, reports),
+      applied: (link, receipts) => this.rollouts.heard(link, receipts),
       relocated: (link, message) => this.leadership.heard(link, message),
       precedence: new Precedence(
         options.leaderWins ?? [],
@@ -155,7 +166,6 @@ export class Sync {
       renewed: () => this.#renewed(),
       ended: (link, error) => this.#ended(link, error),
     }
-    for (const node of dialedNodes(options, this.#keys)) this.#addDialer(node)
   }
 
   /** Begins to dial. Links that others open are taken from now on. */
@@ -390,6 +400,7 @@ export class Sync {
     this.fleet.changed()
     link.session!.forget(this.#known.forgotten)
     this.leadership.opened(link)
+    this.rollouts.opened(link).catch((error: unknown) => link.close(asSkerryError(error)))
     const { keys } = link.session!
     const clockOffsetMs = offsetMs(link.clockOffsetNs ?? 0n)
     this.#reporter.tell({ type: 'linked', peer, url: dialer?.url, keys, clockOffsetMs })

@@ -53,6 +53,10 @@ export const clientErrors = {
     message: (limit: number) =>
       `${limit} writes are kept on this device already, as there was no connection or a node refused them; look at sync.state before you write more`,
   },
+  APPLIED_UNSUPPORTED: {
+    status: 501,
+    message: () => 'the node is too old to take reports; update it',
+  },
   BATCH_UNSUPPORTED: {
     status: 400,
     message: () => 'the node takes no batch or add from a client; upgrade it',

@@ -5,6 +5,7 @@ import type { Store } from '../../store/store.ts'
 import type { Leadership } from '../../sync/leader/leadership.ts'
 import type { ReplicationPosition } from '../../sync/peers/lag.ts'
 import type { PeerStatus, RepairStatus, SyncStatus } from '../../sync/status.ts'
+import type { Rollouts } from '../../sync/rollout/rollouts.ts'
 import type { Sync } from '../../sync/sync.ts'
 
 /** The most deferred versions that are counted. */
@@ -118,6 +119,12 @@ export class Links {
   get leadership(): Leadership {
     if (!this.#running) throw skerryError('LEASE_LOST')
     return this.#sync.leadership
+  }
+
+  /** @throws SKERRY_LEASE_LOST if another server runs the links */
+  get rollouts(): Rollouts {
+    if (!this.#running && this.#store.lead !== undefined) throw skerryError('LEASE_LOST')
+    return this.#sync.rollouts
   }
 
   /**

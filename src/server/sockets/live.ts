@@ -23,6 +23,9 @@ import { failureOf, logFailure } from '../http/failure.ts'
 import { Heartbeat } from './heartbeat.ts'
 import type { Logger } from '../log.ts'
 import { parseRequest, perform, type LiveRequest } from './operations.ts'
+import type { Applied } from '../../core/rollout.ts'
+import { readApplied } from '../../sync/rollout/receipt.ts'
+import { assertMayReport } from '../access/reporting.ts'
 import { Line } from './line.ts'
 import { TurnOrder } from './order.ts'
 import { Outbox } from './outbox.ts'
@@ -46,6 +49,7 @@ const WRITES: ReadonlySet<LiveRequest['op']> = new Set([
   'delete',
   'deliver',
   'batch',
+  'applied',
 ])
 
 const CLOSED_FOR_NONSENSE = 1008
@@ -60,6 +64,7 @@ export interface LiveContext {
   readonly countRefusal: (code: string) => void
   readonly options: { readonly maxClockDriftMs: number; readonly bodyLimitBytes: number }
   readonly refused: RefusedWrites
+  readonly applied: (path: string, report: Applied) => Promise<void>
   readonly leader: () => LeaderStanding | undefined
   /** Counts a request of an address, which is refused beyond its limit; undefined where there is none. */
   readonly counted: (remote: string | undefined) => Promise<void> | undefined
@@ -163,6 +168,7 @@ class LiveSocket {
       joins: true,
       batches: true,
       finds: true,
+      receipts: true,
       rights: grantedTo(this.#peer.principal),
       leader: this.#context.leader(),
     }
@@ -269,9 +275,16 @@ class LiveSocket {
     const { state, counted, capacity } = this.#context
     const counting = WRITES.has(op) ? counted(this.#remote) : undefined
     if (counting !== undefined) await counting
+    if (op === 'applied') return this.#applied(request)
     const { principal } = this.#peer
     const given = { state, principal, order: this.#order, capacity, room }
     return perform(request, { ...given, connection: this.#connection })
+  }
+
+  async #applied({ path, data }: LiveRequest): Promise<string> {
+    assertMayReport(this.#peer.principal, path)
+    await this.#context.applied(path, readApplied(data || '{}'))
+    return 'null'
   }
 
   /** Tells the time if that is asked, and takes what the client says of itself. */

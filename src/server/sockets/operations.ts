@@ -32,6 +32,7 @@ export const OPERATIONS = [
   'add',
   'deliver',
   'batch',
+  'applied',
 ] as const
 
 /** What a client asks for on its socket. */

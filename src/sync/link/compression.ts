@@ -11,7 +11,14 @@ const MIN_DEFLATED_BYTES = 48
 const DICTIONARY_BYTES = 4096
 
 /** Messages with text. The others are short, or consist of hashes. */
-const COMPRESSIBLE = new Set<Message['kind']>(['changes', 'entries', 'push', 'part', 'reports'])
+const COMPRESSIBLE = new Set<Message['kind']>([
+  'changes',
+  'entries',
+  'push',
+  'part',
+  'reports',
+  'receipts',
+])
 
 /** The port to raw DEFLATE (RFC 1951) with a preset dictionary. */
 export interface Zlib {

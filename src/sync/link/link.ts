@@ -4,7 +4,14 @@ import type { StoredConflict, Store } from '../../store/store.ts'
 import { FRAME_RIGHTS } from '../protocol/frame-rights.ts'
 import { checkGreeting, greeting } from '../protocol/greeting.ts'
 import type { KnownPeer } from '../peers/known.ts'
-import type { Forget, Hello, Message, Relocation, RelocationAnswer } from '../protocol/messages.ts'
+import type {
+  Forget,
+  Hello,
+  Message,
+  ReceiptsTold,
+  Relocation,
+  RelocationAnswer,
+} from '../protocol/messages.ts'
 import type { WithheldEvent } from './reporter.ts'
 import { Session } from './session.ts'
 import { PeerClock } from '../clock/peer-clock.ts'
@@ -68,6 +75,8 @@ export interface LinkHost extends WireHost {
   readonly reports: boolean
   /** A peer, let in before, tells how nodes are. */
   reported(link: Link, reports: readonly string[]): void
+  /** A peer tells which settings it has applied. Its later messages wait until that is kept. */
+  applied(link: Link, receipts: ReceiptsTold['receipts']): Promise<void>
   /** A leader says where it moves, or one of this leader's nodes that it knows. */
   relocated(link: Link, message: Relocation | RelocationAnswer): void
   /** The store has begun a new epoch: links that were greeted with the old one are to end. */
@@ -234,6 +243,10 @@ export class Link {
     this.#wire.send(message)
   }
 
+  tellReceipts(receipts: ReceiptsTold['receipts']): void {
+    this.#wire.send({ kind: 'receipts', receipts })
+  }
+
   /** Ends the link once what it learnt is kept. */
   async stop(): Promise<void> {
     // A failing disk must not keep the node from stopping: what it didn't take is learnt again.
@@ -271,6 +284,7 @@ export class Link {
     if (this.#rights !== undefined && FRAME_RIGHTS[message.kind] === 'all') return
     if (this.#session !== undefined) {
       if (message.kind === 'reports') return this.#host.reported(this, message.reports)
+      if (message.kind === 'receipts') return this.#host.applied(this, message.receipts)
       if (message.kind === 'relocation' || message.kind === 'relocation-answer') {
         return this.#host.relocated(this, message)
       }

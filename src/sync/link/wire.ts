@@ -86,7 +86,7 @@ export class Wire {
   terms = PLAIN_TERMS
   readonly #compression: Compression | undefined
   readonly #mayPingRarely: boolean
-  /** True from the sending of changes until the peer is heard. */
+  /** True from the sending of changes or receipts until the peer is heard. */
   #awaitsAck = false
   /** The counts at the end of the last interval. */
   #before = { framesSent: 0, heardBytes: 0 }
@@ -181,7 +181,7 @@ export class Wire {
       this.compresses && isWorthDeflating(message, frame) && this.#compression?.deflate(frame)
     const sent = bytes ? encodeFrame(number, { kind: 'deflated', bytes }) : frame
     this.#bytesSent += sent.length
-    this.#awaitsAck ||= message.kind === 'changes'
+    this.#awaitsAck ||= message.kind === 'changes' || message.kind === 'receipts'
     this.#listener.carried('sent', sent.length, message)
     this.#channel.send(sent)
     return frame.length + this.#sender.takeReferred()

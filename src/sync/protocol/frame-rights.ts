@@ -29,6 +29,7 @@ export const FRAME_RIGHTS: Readonly<Record<Message['kind'], 'none' | 'shared' | 
   'part-received': 'shared',
   withheld: 'shared',
   progress: 'shared',
+  receipts: 'shared',
   forget: 'all',
   // Who has restricted rights reports itself only, see `Fleet`.
   reports: 'none',

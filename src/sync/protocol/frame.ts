@@ -20,6 +20,7 @@ import {
 } from './codec.ts'
 import { hello, resume, stream } from './greeting-codecs.ts'
 import type { Message } from './messages.ts'
+import { readReceipts, receiptTuples } from './receipt-codec.ts'
 import { compare, compared, items, copy, entries, push, pushed, repaired } from './repair-codecs.ts'
 
 const changes: Codec<'changes'> = {
@@ -148,6 +149,11 @@ const deflated: Codec<'deflated'> = {
   read: ([bytes]) => ({ bytes: readBytes(bytes, 'bytes') }),
 }
 
+const receipts: Codec<'receipts'> = {
+  fields: (m) => [receiptTuples(m.receipts)],
+  read: ([list]) => ({ receipts: readReceipts(list) }),
+}
+
 const bye: Codec<'bye'> = {
   fields: (m) => [m.code, m.message],
   read: ([code, message]) => ({
@@ -185,6 +191,7 @@ const codecs: readonly (readonly [Kind, AnyCodec])[] = [
   ['relocation-answer', relocationAnswer],
   ['copy', copy],
   ['deflated', deflated],
+  ['receipts', receipts],
 ]
 
 const numbers = new Map(codecs.map(([kind], number) => [kind, number]))

@@ -1,5 +1,6 @@
 import type { Entry } from '../../core/entry.ts'
 import type { Position } from '../../store/store.ts'
+import type { Receipt } from './receipt-codec.ts'
 import type { Offer } from './sharing.ts'
 
 /** The link protocol that this version speaks. Peers agree on the highest that both know. */
@@ -12,7 +13,7 @@ export const OLDEST_PROTOCOL = 1
  * `withheld`, to be told what is not accepted of it; `progress`, how far a repair is that the peer drives; `had`, which
  * entries it had before; `paths`, paths with any character; `copy`, to be asked for all that it has.
  */
-export const FEATURES = ['withheld', 'progress', 'had', 'paths', 'copy'] as const
+export const FEATURES = ['withheld', 'progress', 'had', 'paths', 'copy', 'receipts'] as const
 export type Feature = (typeof FEATURES)[number]
 
 /** The feature that a node names to its leader only: it wants to be told where that moves. */
@@ -277,6 +278,12 @@ export interface RelocationAnswer {
   readonly refusal: string | undefined
 }
 
+/** All that the sender's own programs have said of shared settings; for peers with the feature `receipts`. */
+export interface ReceiptsTold {
+  readonly kind: 'receipts'
+  readonly receipts: readonly Receipt[]
+}
+
 /** Another frame, compressed. */
 export interface Deflated {
   readonly kind: 'deflated'
@@ -318,3 +325,4 @@ export type Message =
   | RelocationAnswer
   | Copy
   | Deflated
+  | ReceiptsTold

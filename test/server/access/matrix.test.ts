@@ -57,6 +57,11 @@ const ROUTES: Record<string, [callers: string, sent?: { target?: string; body?: 
   'POST /_skerry/import': ['operator', { body: line }],
   'POST /_skerry/forget': [OPERATORS],
   'POST /_skerry/leader': [OPERATORS],
+  'POST /_skerry/applied/*': [READERS],
+  'GET /_skerry/rollout': [MONITORS],
+  'GET /_skerry/rollout/*': [MONITORS],
+  'POST /_skerry/rollout/*': ['operator'],
+  'DELETE /_skerry/rollout/*': ['operator'],
   'GET /_skerry/changes': [OPERATORS],
   'GET /_skerry/withheld': [OPERATORS],
   'POST /_skerry/withheld': ['operator', { body: '{"release":["users/a"]}' }],
@@ -123,6 +128,7 @@ const MESSAGES: Record<(typeof OPERATIONS)[number], string> = {
   delete: DELETERS,
   deliver: WRITERS,
   batch: WRITERS,
+  applied: READERS,
 }
 
 async function start(): Promise<Server> {

@@ -1,0 +1,20 @@
+import { after } from './platform.ts'
+import type { SyncStatus } from './status.ts'
+
+/** How long a client that is closed goes on to deliver. */
+const DELIVERY_MS = 5000
+
+/** Resolves once a client is not delivering any more, or that takes long. */
+export function delivered(sync: SyncStatus, isDelivering: () => boolean): Promise<void> {
+  return new Promise((resolve) => {
+    const end = (): void => {
+      cancel()
+      stop()
+      resolve()
+    }
+    const cancel = after(DELIVERY_MS, end)
+    const stop = sync.subscribe(() => {
+      if (!isDelivering()) end()
+    })
+  })
+}

@@ -1,0 +1,75 @@
+import { trialPath } from '../core/rollout.ts'
+import type { Client } from './client.ts'
+import { stampOf } from './entry.ts'
+
+/**
+ * Calls `apply` with each version of a setting, one at a time, and reports the outcome: an error that it throws refuses
+ * the version. During a trial on the client's node, it gets the data on trial.
+ * @param failed called if reading or reporting fails; that is tried again with the next change or connection
+ * @returns a function that ends it
+ * @example
+ * applySetting<Till>(client, 'settings/till', (till) => printer.open(till.printer), console.error)
+ */
+export function applySetting<T = unknown>(
+  anyClient: Pick<Client, 'applied' | 'node' | 'sync'>,
+  path: string,
+  apply: (data: T) => unknown,
+  failed: (error: unknown) => void,
+): () => void {
+  // A typed client has the same methods, but knows no paths of trials.
+  const client = anyClient as Client
+  let turn = Promise.resolve()
+  let isEnded = false
+  let trial: { readonly path: string; readonly watch: { close(): void } } | undefined
+  let last: { readonly version: bigint; readonly error: string | undefined } | undefined
+
+  async function step(): Promise<void> {
+    if (isEnded) return
+    // Read anew in this order: the two watches may tell of the end of a trial in either.
+    const entry = (trial && (await client.get<T>(trial.path))) ?? (await client.get<T>(path))
+    if (entry === null) return
+    const version = stampOf(entry)
+    if (last?.version !== version)
+      last = { version, error: await refusalOf(() => apply(entry.data)) }
+    if (client.sync.state.online) await client.applied(entry.path, last)
+  }
+
+  const look = (): void => void (turn = turn.then(step).catch(failed))
+  let wasOnline = false
+
+  function followNode(): void {
+    const { online } = client.sync.state
+    if (online === wasOnline) return
+    wasOnline = online
+    if (!online) return
+    trial?.watch.close()
+    const own = trialPath(path, client.node!)
+    // A token that may read only the setting itself takes no part in trials.
+    trial = { path: own, watch: client.watch(own, look, leaveTrials) }
+  }
+
+  function leaveTrials(): void {
+    trial?.watch.close()
+    trial = undefined
+    look()
+  }
+
+  followNode()
+  const unfollow = client.sync.subscribe(followNode)
+  const watch = client.watch(path, look, failed)
+  return () => {
+    isEnded = true
+    unfollow()
+    watch.close()
+    trial?.watch.close()
+  }
+}
+
+async function refusalOf(apply: () => unknown): Promise<string | undefined> {
+  try {
+    await apply()
+    return undefined
+  } catch (error) {
+    return error instanceof Error ? error.message : String(error)
+  }
+}

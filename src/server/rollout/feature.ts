@@ -1,0 +1,148 @@
+import type { FastifyInstance, FastifyRequest } from 'fastify'
+import { Gauge } from 'prom-client'
+import { skerryError } from '../../core/errors.ts'
+import { scanData } from '../../core/json-scan.ts'
+import { pathFault } from '../../core/path.ts'
+import { PeriodicTask } from '../../core/periodic-task.ts'
+import { APP_PATH, type Applied, type Rollout, ROLLOUT_STATES } from '../../core/rollout.ts'
+import { type Demand, MONITORS, OPERATORS, writerIn } from '../access/policy.ts'
+import type { BuiltInFeature, FeatureNode, NodeContext } from '../feature.ts'
+import { targetPath, targetQuery } from '../http/address.ts'
+import type { Links } from '../links/links.ts'
+import { JSON_BODY } from '../openapi/operations.ts'
+import { ref } from '../openapi/schemas.ts'
+import { bodyText } from '../rest/body.ts'
+import { assertMayReport } from '../access/reporting.ts'
+import { readApplied } from '../../sync/rollout/receipt.ts'
+
+declare module '../feature.ts' {
+  interface FeatureNode {
+    /**
+     * Reports that this node has applied the entry at a path, or refuses it.
+     * @throws SKERRY_NOT_FOUND, SKERRY_PATH_INVALID, SKERRY_REQUEST_INVALID
+     * @example
+     * await node.applied('settings/till', { version: 12, error: 'no such printer' })
+     */
+    applied(path: string, report?: Applied): Promise<void>
+    /** Tells which peers have applied the entry at a path. @throws SKERRY_NOT_FOUND, SKERRY_PATH_INVALID */
+    rollout(path: string): Promise<Rollout>
+  }
+}
+
+/** How often the version of the app is looked at. */
+const APP_INTERVAL_MS = 5000
+
+const ANSWERED = { answers: { 200: ref('Any') }, errors: [404, 409] }
+const POSTED = { errors: [404, 408, 409, 413, 415, 422], body: JSON_BODY }
+
+const operations: NonNullable<BuiltInFeature['operations']> = {
+  'POST /_skerry/applied/*': {
+    summary: 'Reports that this node has applied a setting, or refuses it.',
+    answers: { 204: null },
+    ...POSTED,
+  },
+  'GET /_skerry/rollout': {
+    summary: 'The rollouts of all settings that nodes report on.',
+    ...ANSWERED,
+  },
+  'GET /_skerry/rollout/*': { summary: 'Which nodes have applied a setting.', ...ANSWERED },
+  'POST /_skerry/rollout/*': {
+    summary: 'Tries new data on some nodes first.',
+    ...ANSWERED,
+    ...POSTED,
+    query: ['on'],
+  },
+  'DELETE /_skerry/rollout/*': { summary: 'Takes a running trial back.', ...ANSWERED },
+}
+
+/** Routes, methods and the metric of rollouts. */
+export function rolloutFeature(
+  { env, options }: NodeContext,
+  links: Links,
+  site: BuiltInFeature['site'],
+): BuiltInFeature {
+  const failed = (error: unknown) =>
+    options.logger?.warn({ err: error }, 'rollouts are not up to date')
+  const reportApp = async (): Promise<void> => {
+    if (links.running) await links.rollouts.reportApp(site?.version()).catch(failed)
+  }
+  const looking = new PeriodicTask(env, APP_INTERVAL_MS, reportApp)
+  return {
+    name: 'rollouts',
+    operations,
+    members: {
+      applied: async (path, report = {}) => links.rollouts.report(onePath(path), report),
+      async rollout(path) {
+        const rollout = await links.rollouts.of(onePath(path))
+        if (rollout.version === undefined && path !== APP_PATH) throw skerryError('NOT_FOUND', path)
+        return rollout
+      },
+    },
+    setup({ metrics }) {
+      const gauge = new Gauge({
+        name: 'skerry_rollout_nodes',
+        help: 'Nodes by how far the present version of a setting is there.',
+        labelNames: ['path', 'state'] as const,
+        registers: [metrics],
+        async collect() {
+          const all = links.running ? await links.rollouts.all().catch(failed) : []
+          gauge.reset()
+          for (const { path, nodes } of all ?? []) {
+            for (const state of ROLLOUT_STATES) gauge.set({ path, state }, 0)
+            for (const { state } of nodes) gauge.inc({ path, state })
+          }
+        },
+      })
+    },
+    routes: (app, node) => rolloutRoutes(app, node, links),
+    start: () => void (site === undefined ? reportApp() : looking.wake()),
+    stop: () => looking.stop(),
+  }
+}
+
+function rolloutRoutes(app: FastifyInstance, node: FeatureNode, links: Links): void {
+  app.removeAllContentTypeParsers()
+  app.addContentTypeParser('*', { parseAs: 'buffer' }, (_request, body, done) => done(null, body))
+  const reading = (request: FastifyRequest): Demand[] => [['read', pathOf(request)]]
+  const changing = (request: FastifyRequest): Demand[] => [...OPERATORS, ['write', pathOf(request)]]
+  const monitors = { config: { access: MONITORS } }
+  app.post('/_skerry/applied/*', { config: { access: reading } }, async (request, reply) => {
+    const path = pathOf(request)
+    assertMayReport(request.principal, path)
+    const isEmpty = !(request.body as Buffer | undefined)?.length
+    await node.applied(path, isEmpty ? {} : readApplied(jsonOf(request)))
+    return reply.code(204).send()
+  })
+  app.get('/_skerry/rollout', monitors, async () => (links.running ? links.rollouts.all() : []))
+  app.get('/_skerry/rollout/*', monitors, (request) => node.rollout(pathOf(request)))
+  app.post('/_skerry/rollout/*', { config: { access: changing } }, async (request) => {
+    const path = onePath(pathOf(request))
+    const data = node.state.text.admitted(path, jsonOf(request), writerIn(request))
+    const nodes = targetQuery(request.raw.url!)
+      .getAll('on')
+      .flatMap((on) => on.split(','))
+    await links.rollouts.beginTrial(path, data, nodes)
+    return node.rollout(path)
+  })
+  app.delete('/_skerry/rollout/*', { config: { access: changing } }, async (request) => {
+    await links.rollouts.cancelTrial(pathOf(request))
+    return node.rollout(pathOf(request))
+  })
+}
+
+/** `/_skerry/rollout/settings/till` → `settings/till` */
+function pathOf({ raw }: FastifyRequest): string {
+  return targetPath(raw.url!).split('/').slice(2).join('/')
+}
+
+function jsonOf({ body }: FastifyRequest): string {
+  const text = bodyText(body as Buffer | undefined)
+  scanData(text)
+  return text.trim()
+}
+
+function onePath(path: string): string {
+  const fault = pathFault(path)
+  if (fault !== undefined) throw skerryError('PATH_INVALID', path, fault)
+  return path
+}

@@ -1,0 +1,80 @@
+import { type Entry, type Hash, stampOf } from '../../core/entry.ts'
+import { skerryError } from '../../core/errors.ts'
+import { jsonMembers } from '../../core/json.ts'
+import {
+  MAX_ERROR_CHARACTERS,
+  MAX_VERSION_CHARACTERS,
+  oneLine,
+  type Receipt,
+  type SettingVersion,
+} from '../protocol/receipt-codec.ts'
+import type { Applied, RolloutState } from '../../core/rollout.ts'
+
+export function versionOf(entry: Entry, hash: Hash): SettingVersion {
+  const stamp = String(stampOf(entry))
+  // A merge of members may change the data and keep the time.
+  return { id: hash(`${stamp} ${entry.data}`).slice(0, 16), name: labelOf(entry) ?? stamp }
+}
+
+function labelOf({ data }: Entry): string | undefined {
+  const member = data?.trimStart().startsWith('{') ? jsonMembers(data).get('version') : undefined
+  if (member === undefined || !/^["\d]/.test(member)) return undefined
+  return oneLine(String(JSON.parse(member)), MAX_VERSION_CHARACTERS)
+}
+
+/** The version that a program means. Any but the present one gets no id, and so never counts as applied. */
+export function namedVersion(entry: Entry, { version }: Applied, hash: Hash): SettingVersion {
+  const present = versionOf(entry, hash)
+  const name = String(version ?? present.name)
+  if (name === present.name || name === String(stampOf(entry))) return present
+  return { id: '', name: oneLine(name, MAX_VERSION_CHARACTERS) }
+}
+
+/** @throws SKERRY_REQUEST_INVALID, since a misspelt `error` must not pass for a success */
+export function assertApplied(given: unknown): asserts given is Applied {
+  const isObject = typeof given === 'object' && given !== null && !Array.isArray(given)
+  const { version = '', error = '', inUse = false, ...others } = (given ?? {}) as Applied
+  const isTyped =
+    ['string', 'number', 'bigint'].includes(typeof version) &&
+    typeof error === 'string' &&
+    typeof inUse === 'boolean'
+  if (isObject && isTyped && Object.keys(others).length === 0) return
+  throw skerryError(
+    'REQUEST_INVALID',
+    "a report takes 'version' (text or number), 'error' (text) and 'inUse' (true or false)",
+  )
+}
+
+/** The receipt after a report. A repeated report keeps its time, and a refusal keeps the version before it. */
+export function amended(
+  { path, applied }: Receipt,
+  version: SettingVersion,
+  report: Applied,
+  nowMs: number,
+): Receipt {
+  const isSame = applied?.id === version.id && applied.name === version.name
+  if (report.error !== undefined) {
+    const refused = { id: version.id, error: oneLine(report.error, MAX_ERROR_CHARACTERS) }
+    return { path, applied: isSame ? undefined : applied, refused }
+  }
+  const inUse = report.inUse ?? (isSame && applied.inUse)
+  return { path, applied: { ...version, sinceMs: isSame ? applied.sinceMs : nowMs, inUse } }
+}
+
+/** The word of a receipt on a version; undefined if it speaks of others only. */
+export function stateOf(
+  receipt: Receipt | undefined,
+  { id }: SettingVersion,
+): RolloutState | undefined {
+  if (receipt?.refused?.id === id) return 'refused'
+  if (receipt?.applied?.id !== id) return undefined
+  return receipt.applied.inUse ? 'in use' : 'applied'
+}
+
+/** Reads a report from valid JSON. A time as its version keeps all its digits. @throws SKERRY_REQUEST_INVALID */
+export function readApplied(json: string): Applied {
+  const report: unknown = JSON.parse(json)
+  assertApplied(report)
+  const isInexact = typeof report.version === 'number' && report.version > Number.MAX_SAFE_INTEGER
+  return isInexact ? { ...report, version: jsonMembers(json).get('version') } : report
+}

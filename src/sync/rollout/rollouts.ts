@@ -1,0 +1,229 @@
+import type { Entry } from '../../core/entry.ts'
+import { type Env, NS_PER_MS } from '../../core/env.ts'
+import { skerryError } from '../../core/errors.ts'
+import { untilDone } from '../../core/once.ts'
+import { matches, pathFault } from '../../core/path.ts'
+import {
+  APP_PATH,
+  type Applied,
+  type Rollout,
+  type RolloutNode,
+  trialPath,
+} from '../../core/rollout.ts'
+import type { SequencedEntry, Store } from '../../store/store.ts'
+import type { Fleet } from '../fleet/fleet.ts'
+import type { ReplicationPositions } from '../fleet/positions.ts'
+import type { Link } from '../link/link.ts'
+import type { KnownPeers } from '../peers/known.ts'
+import { FOLLOWS } from '../protocol/messages.ts'
+import { MAX_RECEIPTS, type Receipt, type SettingVersion } from '../protocol/receipt-codec.ts'
+import { amended, assertApplied, namedVersion, stateOf, versionOf } from './receipt.ts'
+import { Receipts } from './receipts.ts'
+import { Trials } from './trials.ts'
+
+interface RolloutsOptions {
+  readonly store: Store
+  readonly env: Env
+  readonly known: KnownPeers
+  readonly admitted: ReadonlyMap<string, Link>
+  readonly fleet: Fleet
+  readonly positions: ReplicationPositions
+}
+
+/** The versions of settings that programs have applied. A node tells only its own, to its leaders and peers. */
+export class Rollouts {
+  readonly #options: RolloutsOptions
+  readonly #receipts: Receipts
+  readonly #trials: Trials
+  #turn: Promise<unknown> = Promise.resolve()
+
+  constructor(options: RolloutsOptions) {
+    this.#options = options
+    this.#receipts = new Receipts(options.store)
+    this.#trials = new Trials(options.store, options.env.hash, this.#receipts)
+  }
+
+  readonly #load = untilDone(async () => {
+    const { fleet, known, store } = this.#options
+    await fleet.load()
+    await this.#receipts.load((id) => id === store.nodeId || known.get(id)?.forgotten === false)
+    await this.#trials.load()
+  })
+
+  /**
+   * Keeps the word of a program on this node durably, and passes it on.
+   * @throws SKERRY_NOT_FOUND, SKERRY_REQUEST_INVALID
+   */
+  async report(path: string, report: Applied): Promise<void> {
+    assertApplied(report)
+    await this.#inTurn(async () => {
+      await this.#amend(
+        path,
+        namedVersion(await this.#setting(path), report, this.#options.env.hash),
+        report,
+      )
+    })
+  }
+
+  /** Reports the version of the page that this node serves; undefined if it serves none. */
+  reportApp(name: string | undefined): Promise<void> {
+    return this.#inTurn(() =>
+      name === undefined
+        ? this.#publish(this.#ownBesides(APP_PATH))
+        : this.#amend(APP_PATH, { id: name, name }, {}),
+    )
+  }
+
+  /** Tells a new link all receipts, even if there are none: the peer may remember those of a lost disk. */
+  async opened(link: Link): Promise<void> {
+    await this.#load()
+    this.#tell(link)
+  }
+
+  heard(link: Link, receipts: readonly Receipt[]): Promise<void> {
+    return this.#inTurn(() => this.#receipts.replace(link.peer!.nodeId, sharedBy(link, receipts)))
+  }
+
+  /**
+   * Gives JSON text to some nodes first, and to all once these have applied it.
+   * @throws SKERRY_NOT_FOUND, SKERRY_REQUEST_INVALID
+   */
+  beginTrial(path: string, data: string, nodes: readonly string[]): Promise<void> {
+    return this.#inTurn(async () => {
+      const setting = await this.#setting(path)
+      if (nodes.length === 0) throw skerryError('REQUEST_INVALID', 'a trial needs a node')
+      for (const node of nodes) {
+        const own = trialPath(path, node)
+        if (pathFault(own) === undefined && this.#peersOf(own).includes(node)) continue
+        throw skerryError(
+          'REQUEST_INVALID',
+          `no known node '${node}' shares the path of its trial, '${own}'`,
+        )
+      }
+      await this.#trials.begin(setting, data, [...new Set(nodes)])
+    })
+  }
+
+  cancelTrial(path: string): Promise<void> {
+    return this.#inTurn(() => this.#trials.takeBack(path, 'it was cancelled'))
+  }
+
+  /** The rollouts of the settings that nodes report on, up to 100, without the entries of trials. */
+  async all(): Promise<Rollout[]> {
+    await this.#load()
+    const isOfTrial = (path: string) =>
+      path.includes('@') && this.#trials.of(path.slice(0, path.lastIndexOf('@')))
+    const paths = [...this.#receipts.paths].filter((path) => !isOfTrial(path)).sort()
+    const all = await Promise.all(paths.slice(0, MAX_RECEIPTS).map((path) => this.of(path)))
+    return all.filter(({ path, version }) => version !== undefined || path === APP_PATH)
+  }
+
+  async of(path: string): Promise<Rollout> {
+    await this.#load()
+    const { store, env } = this.#options
+    const own = this.#receipts.find(store.nodeId, path)
+    const placed = await store.placed(path)
+    const stored = placed?.entry.data ? versionOf(placed.entry, env.hash) : undefined
+    const version = path === APP_PATH ? own?.applied : stored
+    const ids = [...(own ? [store.nodeId] : []), ...this.#peersOf(path).sort()]
+    const nodes = ids.map((id) => this.#node(id, this.#receipts.find(id, path), version, placed))
+    return { path, version: version?.name, nodes, trial: this.#trials.of(path) }
+  }
+
+  #node(
+    node: string,
+    receipt?: Receipt,
+    version?: SettingVersion,
+    placed?: SequencedEntry,
+  ): RolloutNode {
+    const { store, admitted, fleet } = this.#options
+    const linked = node === store.nodeId || admitted.has(node)
+    const told = version && stateOf(receipt, version)
+    return {
+      node,
+      state: told ?? (placed && this.#hasReceived(node, placed) ? 'received' : 'waiting'),
+      version: receipt?.applied?.name,
+      sinceMs: receipt?.applied?.sinceMs,
+      error: told === 'refused' ? receipt?.refused?.error : undefined,
+      linked,
+      awaySinceMs: linked ? undefined : fleet.endedMs(node),
+    }
+  }
+
+  #hasReceived(node: string, { entry, seq, from }: SequencedEntry): boolean {
+    const { store, known, positions } = this.#options
+    if (node === store.nodeId || node === from) return true
+    return positions
+      .of(known.get(node)!)
+      .some(({ key, position }) => position >= seq && matches(key, entry.path))
+  }
+
+  /** Peers that get the path from this node, except its leaders. For the app: those that serve one. */
+  #peersOf(path: string): string[] {
+    const { known, admitted } = this.#options
+    return known.all
+      .filter(({ nodeId, forgotten, keys }) => {
+        if (forgotten || admitted.get(nodeId)?.leads) return false
+        if (path === APP_PATH) return this.#receipts.find(nodeId, path) !== undefined
+        return keys.some((key) => matches(key, path))
+      })
+      .map(({ nodeId }) => nodeId)
+  }
+
+  async #setting(path: string): Promise<Entry> {
+    const entry = await this.#options.store.read(path)
+    if (entry === undefined) throw skerryError('NOT_FOUND', path)
+    return entry
+  }
+
+  async #amend(path: string, version: SettingVersion, report: Applied): Promise<void> {
+    const { store, env } = this.#options
+    const before = this.#receipts.find(store.nodeId, path)
+    const after = amended(before ?? { path }, version, report, Number(env.now() / NS_PER_MS))
+    if (JSON.stringify(after) === JSON.stringify(before)) return
+    const others: Receipt[] = []
+    for (const other of this.#ownBesides(path)) {
+      if (other.path === APP_PATH || (await store.read(other.path))) others.push(other)
+    }
+    if (others.length >= MAX_RECEIPTS) {
+      throw skerryError(
+        'REQUEST_INVALID',
+        `a node reports on at most ${MAX_RECEIPTS} entries; let one stand for many`,
+      )
+    }
+    await this.#publish([...others, after])
+  }
+
+  #ownBesides(path: string): Receipt[] {
+    return this.#receipts.of(this.#options.store.nodeId).filter((one) => one.path !== path)
+  }
+
+  async #publish(receipts: readonly Receipt[]): Promise<void> {
+    const { store, admitted } = this.#options
+    if (!(await this.#receipts.replace(store.nodeId, receipts))) return
+    for (const link of admitted.values()) this.#tell(link)
+  }
+
+  #tell(link: Link): void {
+    const features = link.peer?.features ?? []
+    if (!link.session?.open || !features.includes('receipts') || features.includes(FOLLOWS)) return
+    link.tellReceipts(sharedBy(link, this.#receipts.of(this.#options.store.nodeId)))
+  }
+
+  /** Makes one change at a time, and then looks whether it decides a trial. */
+  #inTurn(change: () => Promise<unknown>): Promise<void> {
+    const done = this.#turn
+      .then(this.#load)
+      .then(change)
+      .then(() => this.#trials.judge())
+    // The caller gets the error.
+    this.#turn = done.catch(() => undefined)
+    return done
+  }
+}
+
+function sharedBy({ session }: Link, receipts: readonly Receipt[]): Receipt[] {
+  return receipts.filter(
+    ({ path }) => path === APP_PATH || session?.keys.some((key) => matches(key, path)),
+  )
+}

@@ -1,0 +1,107 @@
+import { pack, readText, unpack } from '../../core/codec.ts'
+import type { Entry, Hash } from '../../core/entry.ts'
+import { type Trial, trialPath } from '../../core/rollout.ts'
+import type { Store } from '../../store/store.ts'
+import { stateOf, versionOf } from './receipt.ts'
+import type { Receipts } from './receipts.ts'
+
+const NOTES = 'trial/'
+
+interface Plan {
+  readonly trial: Trial
+  /** The hash of the data on trial. */
+  readonly hash: string
+  /** The id of the setting's version when the trial began. */
+  readonly base: string
+}
+
+/**
+ * Changes that go to some nodes first, each as an entry of its own. The plan is saved before these entries are written
+ * and after they are deleted, so that a crash leaves none behind.
+ */
+export class Trials {
+  readonly #store: Store
+  readonly #hash: Hash
+  readonly #receipts: Receipts
+  readonly #plans = new Map<string, Plan>()
+
+  constructor(store: Store, hash: Hash, receipts: Receipts) {
+    this.#store = store
+    this.#hash = hash
+    this.#receipts = receipts
+  }
+
+  async load(): Promise<void> {
+    for (const { name, value } of await this.#store.notes(NOTES)) {
+      this.#plans.set(
+        name.slice(NOTES.length),
+        JSON.parse(readText(unpack(value), 'trial')) as Plan,
+      )
+    }
+  }
+
+  of(path: string): Trial | undefined {
+    return this.#plans.get(path)?.trial
+  }
+
+  /** Begins a trial in the place of a running one. */
+  async begin(setting: Entry, data: string, nodes: readonly string[]): Promise<void> {
+    const { path } = setting
+    await this.takeBack(path, 'another one began')
+    const base = versionOf(setting, this.#hash).id
+    await this.#save(path, { trial: { nodes, state: 'running' }, hash: this.#hash(data), base })
+    await this.#store.write(
+      nodes.map((node) => ({ path: trialPath(path, node), decide: () => data })),
+    )
+  }
+
+  async takeBack(path: string, reason: string): Promise<void> {
+    if (this.of(path)?.state === 'running') await this.#end(path, { state: 'taken back', reason })
+  }
+
+  /** Ends the trials that the receipts decide. */
+  async judge(): Promise<void> {
+    for (const [path, plan] of this.#plans) {
+      if (plan.trial.state === 'running') await this.#judge(path, plan)
+    }
+  }
+
+  async #judge(path: string, { trial, hash, base }: Plan): Promise<void> {
+    const isBase = (entry?: Entry) =>
+      entry !== undefined && versionOf(entry, this.#hash).id === base
+    const isTried = (entry?: Entry): entry is Entry => this.#hash(entry?.data ?? '') === hash
+    const setting = await this.#store.read(path)
+    if (!isBase(setting)) {
+      if (isTried(setting)) return this.#end(path, { state: 'passed' })
+      return this.takeBack(path, 'the setting was changed meanwhile')
+    }
+    const applied: Entry[] = []
+    for (const node of trial.nodes) {
+      const entry = await this.#store.read(trialPath(path, node))
+      if (!isTried(entry)) return this.takeBack(path, `its entry for ${node} is gone or changed`)
+      const receipt = this.#receipts.find(node, entry.path)
+      const state = stateOf(receipt, versionOf(entry, this.#hash))
+      if (state === 'refused')
+        return this.takeBack(path, `${node} refused it: ${receipt!.refused!.error}`)
+      if (state !== undefined) applied.push(entry)
+    }
+    if (applied.length < trial.nodes.length) return
+    const decide = (held?: Entry) => (isBase(held) ? applied[0]!.data : undefined)
+    const [written] = await this.#store.write([{ path, decide }])
+    if (written?.changed) await this.#end(path, { state: 'passed' })
+  }
+
+  async #end(path: string, outcome: Omit<Trial, 'nodes'>): Promise<void> {
+    const plan = this.#plans.get(path)!
+    const { nodes } = plan.trial
+    await this.#store.write(
+      nodes.map((node) => ({ path: trialPath(path, node), decide: () => null })),
+    )
+    await this.#save(path, { ...plan, trial: { nodes, ...outcome } })
+  }
+
+  async #save(path: string, plan: Plan): Promise<void> {
+    await this.#store.saveNotes([{ name: NOTES + path, value: pack(JSON.stringify(plan)) }])
+    this.#plans.set(path, plan)
+  }
+}
