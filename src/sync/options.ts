@@ -5,8 +5,7 @@ import type { OwnFacts } from './fleet/gossip.ts'
 import type { UnlinkedPeers } from './peers/unlinked.ts'
 import type { Directions } from './protocol/sharing.ts'
 import type { Zlib } from './link/compression.ts'
-import { LONGEST_METERED_SILENCE_MS } from './link/wire.ts'
-import type { CompressMode, LinkWishes } from './protocol/terms.ts'
+import type { CompressMode } from './protocol/terms.ts'
 import type { Transport } from './protocol/transport.ts'
 import type { Secrets } from './trust/secrets.ts'
 
@@ -88,19 +87,4 @@ export interface SyncOptions {
   readonly onClockMeasured?: () => bigint
   /** Called of what whoever runs the node wants to know. */
   readonly onEvent?: (event: SyncEvent) => void
-}
-
-/** The settings of links that follow from the options for thin lines. */
-export function thinLinks(options: SyncOptions) {
-  const { zlib, compress = 'auto', metered = false, first = [], leader } = options
-  const { tombstoneTtlMs = DEFAULT_TOMBSTONE_TTL_MS } = options
-  return {
-    zlib,
-    mayPingRarely: tombstoneTtlMs >= 2 * LONGEST_METERED_SILENCE_MS,
-    wishes: (leads: boolean): LinkWishes => ({
-      compress: zlib === undefined ? 'never' : compress,
-      metered: metered && (leads || leader === undefined),
-      first,
-    }),
-  }
 }

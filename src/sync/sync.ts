@@ -26,7 +26,6 @@ import {
   DEFAULT_REPAIR_INTERVAL_MS,
   DEFAULT_TOMBSTONE_TTL_MS,
   type SyncOptions,
-  thinLinks,
 } from './options.ts'
 import { Partials } from './parts/partials.ts'
 import { DEFAULT_PARTS_FROM } from './parts/text.ts'
@@ -45,6 +44,7 @@ import {
   type SyncStatus,
   waitingStatus,
 } from './status.ts'
+import { thinLinks } from './thin-links.ts'
 import type { Channel } from './protocol/transport.ts'
 import { SealedChannel } from './trust/channel.ts'
 import { asSkerryError } from './link/wire.ts'
