@@ -22,7 +22,10 @@ test.each(
   const [tokenFile, peerTokenFile] = [join(dir, 'tokens.json'), join(dir, 'token')]
   writeFileSync(tokenFile, JSON.stringify({ tokens: [{ name: 'shop1', token, rights }] }))
   writeFileSync(peerTokenFile, token)
-  const start = async (node: typeof released, options: ServerOptions): Promise<Server> => {
+  const start = async (
+    node: Pick<typeof released, 'createServer'>,
+    options: ServerOptions,
+  ): Promise<Server> => {
     const server = await node.createServer({ port: 0, memory: true, keys, ...options })
     onTestFinished(() => server.close())
     await server.listen()
