@@ -3,13 +3,13 @@ import { SkerryError } from '../core/errors.ts'
 import { END_HEADER } from '../core/transfer.ts'
 import { bodyOf } from './request.ts'
 
-/** Between two questions whether the other side is still there: a node that lost its power ends no connection. */
+/** Interval of TCP keep-alive probes: a node that loses power closes no connection. */
 const KEEP_ALIVE_MS = 10_000
 
-/** The most bytes that are read of an answer which is only to be quoted. */
+/** Limit on the bytes read from a response that is only quoted in an error. */
 const MAX_BEGINNING = 64 * 1024
 
-/** The answer of a node. While nobody reads it, it does not keep the command from ending. */
+/** A node's HTTP response. An unread response does not keep the process alive. */
 export class Answer {
   readonly status: number
   readonly headers: IncomingHttpHeaders
@@ -25,7 +25,7 @@ export class Answer {
     message.socket.setKeepAlive(true, KEEP_ALIVE_MS)
   }
 
-  /** True if the node says where the answer ends: nodes before 0.2.0 don't. */
+  /** True if the response has an end marker; nodes before 0.2.0 send none. */
   get saysItsEnd(): boolean {
     return this.headers[END_HEADER] !== undefined
   }
@@ -49,7 +49,7 @@ export class Answer {
     return text
   }
 
-  /** What it begins with, as far as it came: enough of an error, or of the page of another server. */
+  /** Reads the start of the body: enough to quote an error or another server's page. */
   async beginning(): Promise<string> {
     const pieces: Uint8Array[] = []
     let length = 0
@@ -61,18 +61,17 @@ export class Answer {
     return Buffer.concat(pieces).toString()
   }
 
-  /** Ends it without reading on. */
   drop(): void {
     this.#message.destroy()
   }
 
-  /** The bytes before the last line, which is held back. */
+  /** Yields the body without its last line, the end marker. */
   async *#before(end: string): AsyncGenerator<Uint8Array> {
     let held: Uint8Array = new Uint8Array()
     for await (const piece of this.#received()) {
       const bytes = held.length === 0 ? piece : Buffer.concat([held, piece])
       const cut = Math.max(0, bytes.length - end.length)
-      // A copy, since the next piece may lie where this one does.
+      // Copy, since the next chunk may reuse the buffer.
       held = Uint8Array.from(bytes.subarray(cut))
       if (cut > 0) yield bytes.subarray(0, cut)
     }
@@ -89,7 +88,7 @@ export class Answer {
     }
   }
 
-  /** True of JSON whose length was not told: a proxy may have ended it where the node broke off. */
+  /** True for JSON without a content length: a proxy may hide that the node broke off. */
   get #mayLackItsEnd(): boolean {
     const { 'content-length': length, 'content-type': type = '' } = this.headers
     return length === undefined && this.status !== 204 && type.startsWith('application/json')
@@ -104,7 +103,6 @@ export class Answer {
   }
 }
 
-/** The error of an answer that came in part. */
 export function cutOff(url: string, why: string): SkerryError {
   const message = `the answer of ${url} was cut off: ${why}; see whether the node runs, and try again`
   return new SkerryError('SKERRY_NODE_UNREACHABLE', 503, message)

@@ -45,7 +45,7 @@ async function backup(dir: string, flags: BackupFlags): Promise<void> {
   }
 }
 
-/** From the disk if nobody holds it, else from the node that does. */
+/** Reads the data directory if it is not in use, else asks the running node. */
 async function take(dir: string, flags: BackupFlags, reached: (records: number) => void) {
   const { data, for: version } = flags
   const { restingBackup, writeBackup } = await import('../index.ts')
@@ -54,11 +54,11 @@ async function take(dir: string, flags: BackupFlags, reached: (records: number) 
     if (version !== '0.1.0' || data === undefined) {
       throw skerryError('OPTION_INVALID', 'for', version, why)
     }
-    return writeBackup(dir, restingBackup(data, tellLoss, version), reached)
+    return writeBackup(dir, restingBackup(data, reportLoss, version), reached)
   }
   if (data !== undefined) {
     try {
-      return await writeBackup(dir, restingBackup(data, tellLoss), reached)
+      return await writeBackup(dir, restingBackup(data, reportLoss), reached)
     } catch (error) {
       if (!(error instanceof SkerryError) || error.code !== 'SKERRY_DATA_DIR_IN_USE') throw error
     }
@@ -69,8 +69,8 @@ async function take(dir: string, flags: BackupFlags, reached: (records: number) 
   return writeBackup(dir, answer.pieces(), reached)
 }
 
-/** Tells of lost records. Their keys are unknown, since the damaged files were replaced. */
-function tellLoss(why: string): void {
+/** Reports lost records. Their keys are unknown, since the damaged files were replaced. */
+function reportLoss(why: string): void {
   process.stderr.write(`records are missing that the disk has lost: ${why}\n`)
 }
 

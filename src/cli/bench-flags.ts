@@ -1,4 +1,4 @@
-/** The hidden command that serves the bare loop. */
+/** The hidden command that runs the baseline server of `skerry bench`. */
 export const BARE_COMMAND = 'bench-bare'
 
 export interface BenchFlags {

@@ -5,7 +5,7 @@ import { BARE_COMMAND, type BenchFlags } from './bench-flags.ts'
 const DEFAULT_SECONDS = 2
 const MAX_SECONDS = 3600
 
-/** @param main the file that holds the command line */
+/** @param main the entry file of the CLI */
 export function addBench(program: Command, main: string): void {
   program
     .command('bench')

@@ -4,16 +4,16 @@ import { shownAddresses } from '../core/address.ts'
 import { messageOf } from '../core/errors.ts'
 import { fileFailure } from './file.ts'
 
-/** The node, and the part of a file that it takes. */
+/** The target node of an import, and the keys to import. */
 export interface Destination {
   readonly url: string
   /** The epoch of the node's data. It differs on another node, and after this one has lost data. Undefined: unknown. */
   readonly epoch: string | undefined
-  /** The only keys that are taken; undefined: all. */
+  /** The keys to import; undefined means all. */
   readonly key?: readonly string[] | undefined
 }
 
-/** Content of the file beside the imported one. */
+/** Content of the bookmark file. */
 interface Place extends Destination {
   readonly size: number
   readonly modifiedMs: number
@@ -23,16 +23,16 @@ interface Place extends Destination {
 const SAVE_EVERY_MS = 1000
 
 /**
- * How far a file was imported into a node, kept in a file beside it, so that an import that was cut short
- * goes on where it was. It counts only for the same data of a node, the same keys and the unchanged file.
+ * Progress of an import, saved beside the input file so that an interrupted import can resume. Valid only for the
+ * same node epoch, the same keys and an unchanged file.
  */
 export class Bookmark {
   readonly #file: string
   #place: Place
-  /** Lines that the file says, and since when. */
+  /** The line count last saved to the file. */
   #saved: number
   #savedMs = performance.now()
-  #isTold = false
+  #hasWarned = false
 
   constructor(file: string, place: Place) {
     this.#file = file
@@ -47,22 +47,22 @@ export class Bookmark {
     })
     const fresh = { ...to, url: shownAddresses(to.url), size, modifiedMs, lines: 0 }
     const kept = await readPlace(nameOf(file))
-    const holds = to.epoch !== undefined && isDeepStrictEqual({ ...kept, lines: 0 }, fresh)
-    return new Bookmark(nameOf(file), holds ? kept! : fresh)
+    const isValid = to.epoch !== undefined && isDeepStrictEqual({ ...kept, lines: 0 }, fresh)
+    return new Bookmark(nameOf(file), isValid ? kept! : fresh)
   }
 
-  /** How many lines are done. */
+  /** Number of lines already imported. */
   get lines(): number {
     return this.#place.lines
   }
 
-  /** Moves it on; the file follows once a second, since merging a few lines again does no harm. */
+  /** Advances the bookmark. Saves at most once a second, since merging a few lines twice is harmless. */
   async move(lines: number): Promise<void> {
     this.#place = { ...this.#place, lines }
     if (performance.now() - this.#savedMs >= SAVE_EVERY_MS) await this.save()
   }
 
-  /** An import does without where nothing can be written, as on a medium that is only read. */
+  /** Only warns if the file can't be written, as on a read-only medium. */
   async save(): Promise<void> {
     if (this.#place.lines === this.#saved) return
     this.#saved = this.#place.lines
@@ -72,8 +72,8 @@ export class Bookmark {
       await writeFile(next, `${JSON.stringify(this.#place)}\n`)
       await rename(next, this.#file)
     } catch (error) {
-      if (!this.#isTold) process.stderr.write(`if cut off, it begins anew: ${messageOf(error)}\n`)
-      this.#isTold = true
+      if (!this.#hasWarned) process.stderr.write(`if cut off, it begins anew: ${messageOf(error)}\n`)
+      this.#hasWarned = true
     }
   }
 
@@ -86,7 +86,7 @@ function nameOf(file: string): string {
   return `${file}.imported`
 }
 
-/** One that is missing or unreadable only means to begin at the start: a merge may come twice. */
+/** A missing or unreadable bookmark only restarts the import, since merges are idempotent. */
 async function readPlace(name: string): Promise<Place | undefined> {
   const text = await readFile(name, 'utf8').catch(() => undefined)
   if (text === undefined) return undefined

@@ -14,7 +14,10 @@ const UNIT_MS: Readonly<Record<string, number>> = {
   ...{ m: 60_000, h: 3_600_000, d: 86_400_000, w: 604_800_000 },
 }
 
-/** Prints what was written, a page of the node after the other. @param row a version as a row of cells */
+/**
+ * Prints the matching changes, page by page.
+ * @param row formats a version as table cells
+ */
 export async function printChanges(
   remote: Remote,
   key: string | undefined,
@@ -44,7 +47,7 @@ export async function printChanges(
   process.stderr.write(`Nothing was written${writer && ` by ${writer}`}${when}.\n`)
 }
 
-/** `24h`, `7d`, or a date as `2026-01-31`, which begins here → milliseconds since the epoch. */
+/** Parses `24h`, `7d` or a local date such as `2026-01-31` into Unix milliseconds. */
 function timeOf(text: string): number {
   const [, count, unit] = /^(\d{1,6})([mhdw])$/.exec(text) ?? []
   if (unit !== undefined) return Date.now() - Number(count) * UNIT_MS[unit]!

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import type { PartFaults } from '../index.ts'
 
-/** The most paths that are named of a part; `--json` names all. */
+/** Limit on the damaged paths printed for each part of the directory; `--json` prints all. */
 const MAX_PATHS = 20
 
 const ADVICE = [
@@ -18,7 +18,7 @@ export function addCheck(program: Command): void {
     .action(check)
 }
 
-/** Ends with 1 if anything is damaged. */
+/** Exits with 1 if anything is damaged. */
 async function check(dir: string, { json }: { readonly json?: true }): Promise<void> {
   const { checkData } = await import('../index.ts')
   const faults = await checkData(dir)

@@ -1,10 +1,9 @@
 import type { Command } from 'commander'
 import { BARE_COMMAND } from './bench-flags.ts'
 
-/** Adds the commands of one file. @param main the file that holds the command line */
+/** Adds the commands of one file. `main` is the entry file of the CLI. */
 type Adder = (program: Command, main: string) => void
 
-/** A file with commands, and the names of those. */
 interface CommandFile {
   readonly names: readonly string[]
   readonly load: () => Promise<Adder>
@@ -41,13 +40,13 @@ export const commandFiles: readonly CommandFile[] = [
   { names: ['sim'], load: async () => (await import('./sim.ts')).addSim },
 ]
 
-/** Asked for these alone, the program needs none of its commands. */
+/** Flags that need no command loaded. */
 const VERSION_FLAGS = ['-v', '--version']
 
 /**
- * Adds the commands of the one file that has the command `name`: loading the others would cost more than most
- * commands do. Where the name tells nothing, as for help or a slip of typing, all are added.
- * @param main the file that holds the command line
+ * Loads only the file of the command `name`: loading all takes longer than most commands run. Loads all for an
+ * unknown name, as for help or a typo.
+ * @param main the entry file of the CLI
  */
 export async function addCommands(
   program: Command,

@@ -22,10 +22,9 @@ interface WriteFlags extends DataFlags {
   readonly commitTimeoutMs?: string
 }
 
-/** What the node answers to a write. */
 interface WriteAnswer {
   readonly index?: string
-  /** Only if it did not come as far as it was to. */
+  /** Present only if the write did not reach its commit level. */
   readonly committed?: readonly string[]
   readonly missing?: readonly string[]
 }
@@ -35,7 +34,6 @@ const MERGE_TYPE = 'application/merge-patch+json'
 const ADD_TYPE = 'application/add+json'
 const OPERATIONS_TYPE = 'application/json-patch+json'
 
-/** Adds the commands that read and write state. */
 export function addData(program: Command): void {
   addReads(program)
   addWrites(program)
@@ -111,7 +109,7 @@ async function send(path: string, json: string, flags: WriteFlags): Promise<void
 }
 
 async function push(glob: string, json: string, flags: WriteFlags): Promise<void> {
-  // Over REST it would be a write of the very path.
+  // Without a glob, the POST would overwrite the path itself.
   if (glob.includes('*')) return send(glob, json, flags)
   throw skerryError(
     'PATH_INVALID',
@@ -136,8 +134,8 @@ async function remove(path: string, flags: WriteFlags): Promise<void> {
 }
 
 /**
- * Sends a write, and prints the path that it went to.
- * @throws SKERRY_COMMIT_UNREACHED if it is written, but not on as many nodes as it was to be
+ * Sends a write, and prints its path.
+ * @throws SKERRY_COMMIT_UNREACHED if the write is stored, but on too few nodes
  */
 async function write(method: string, path: string, flags: WriteFlags, asked: Asked): Promise<void> {
   const { json, commit, commitTimeoutMs: timeoutMs } = flags
@@ -152,7 +150,7 @@ async function write(method: string, path: string, flags: WriteFlags, asked: Ask
 }
 
 /**
- * The value of an argument: itself, or for `-` what stdin has.
+ * Returns the argument's JSON, or stdin for `-`.
  * @throws SKERRY_JSON_INVALID
  */
 async function given(argument: string): Promise<string> {
@@ -172,12 +170,12 @@ function print(line: string): void {
   process.stdout.write(`${line}\n`)
 }
 
-/** The very text of the data: parsed and printed again, a large number would change. */
+/** Returns the data as raw text, since parsing would round large numbers. */
 function dataOf(entry: string): string {
   return jsonMembers(entry).get('data') ?? 'null'
 }
 
-/** Between the tokens of JSON a line may end; here an entry has one line. */
+/** Removes line breaks between JSON tokens, so that an entry takes one line. */
 function lineOf(data: string): string {
   return data.replace(/[\r\n]+/g, ' ')
 }

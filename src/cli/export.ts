@@ -38,7 +38,7 @@ async function exportTo(file: string, flags: ExportFlags): Promise<void> {
   }
 }
 
-/** Written under another name until it is whole: a file of that name is a whole export. */
+/** Writes to a temporary name and renames it, so that the file is never a partial export. */
 async function writeWhole(file: string, source: Export): Promise<void> {
   const write = (target: Writable): Promise<void> =>
     file.endsWith('.gz')
@@ -47,7 +47,7 @@ async function writeWhole(file: string, source: Export): Promise<void> {
   const part = `${file}.part`
   try {
     if (await isStream(file)) return await write(createWriteStream(file))
-    // One that was left behind would keep its mode.
+    // A leftover file would keep its old permissions.
     await rm(part, { force: true })
     await write(createWriteStream(part, { flush: true, mode: PRIVATE_FILE }))
     await rename(part, file)
@@ -63,7 +63,7 @@ async function isStream(file: string): Promise<boolean> {
   return found !== undefined && !found.isFile() && !found.isDirectory()
 }
 
-/** What the node sends, key after key, counted as it passes. */
+/** Streams the export of each key from the node, and counts the entries. */
 class Export {
   entries = 0
   /** Entries that the node could not send. */
@@ -82,7 +82,7 @@ class Export {
       const headers = { [END_HEADER]: randomUUID() }
       const answer = await this.#remote.ask('GET', target, { unhurried: true, headers })
       const total = Number(answer.headers[TOTAL_HEADER])
-      // A node of before does not tell.
+      // Older nodes don't send this header.
       this.damaged += Number(answer.headers[DAMAGED_HEADER] ?? 0)
       const before = this.entries
       const progress = new Progress('entries', before + total)
@@ -95,7 +95,7 @@ class Export {
       } finally {
         progress.end()
       }
-      // Deletes meanwhile make it less too, but then another try has all.
+      // Concurrent deletes also lower the count, but then a retry succeeds.
       const isLess = this.entries - before < total
       if (!answer.saysItsEnd && isLess) {
         const why = `${this.entries - before} of ${total} entries came`

@@ -2,7 +2,6 @@ import { CommanderError } from 'commander'
 import { debuglog } from 'node:util'
 import { SkerryError } from '../core/errors.ts'
 
-/** How a command that did not succeed ends. */
 export interface Failure {
   /** 1: it failed. 2: it was used wrongly. 0: it was asked for help or its version. */
   readonly exitCode: number
@@ -21,7 +20,7 @@ const debug = debuglog('skerry')
  */
 export function failureOf(thrown: unknown, command: string): Failure {
   if (thrown instanceof CommanderError) return misuseOf(thrown, command)
-  // The reader has seen enough, as `head` has.
+  // The reader closed the pipe, as `head` does.
   if ((thrown as NodeJS.ErrnoException | undefined)?.code === 'EPIPE') return { exitCode: 0 }
   debug('%o', thrown)
   if (thrown instanceof SkerryError) {

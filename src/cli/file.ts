@@ -1,6 +1,6 @@
 import { SkerryError, skerryErrorFrom } from '../core/errors.ts'
 
-/** What a command says when a file or the disk failed it; what the node said is told as it is. */
+/** Wraps a file system error in SKERRY_FILE_FAILED; a SkerryError passes unchanged. */
 export function fileFailure(file: string, error: unknown): SkerryError {
   if (error instanceof SkerryError) return error
   const why = error instanceof Error ? error.message : String(error)

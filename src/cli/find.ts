@@ -29,7 +29,7 @@ export function addMatchFlags(command: Command): Command {
     .option('--to <time>', 'created at or before this time, or on this day')
 }
 
-/** Adds those too that sort and cut a list. */
+/** Adds the match flags, and the flags that sort and limit a list. */
 export function addListFlags(command: Command): Command {
   return addMatchFlags(command)
     .option('--order-by <member>', 'sort by this member, not by time of creation')

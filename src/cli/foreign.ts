@@ -6,7 +6,7 @@ export interface ReadAnswer {
   readonly status: number
   readonly headers: IncomingHttpHeaders
   readonly text: string
-  /** Where it came from, if the request was redirected. */
+  /** The final URL, if the request was redirected. */
   readonly from?: string | undefined
 }
 
@@ -29,7 +29,7 @@ export function codeIn(text: string): { code: string; message: string } | undefi
   return undefined
 }
 
-/** The error of an answer that no node wrote: of a proxy, of a page to sign in at, or of any other server. */
+/** Makes the error for a response from something other than a node, such as a proxy or a sign-in page. */
 export function foreignError(url: string, answer: ReadAnswer): SkerryError {
   const { status, headers, from } = answer
   if (BEHIND_A_PROXY.has(status)) {
@@ -54,7 +54,7 @@ function isPage({ headers, text }: ReadAnswer): boolean {
   return /html/i.test(headers['content-type'] ?? '') || /^\s*<(!doctype|html)/i.test(text)
 }
 
-/** `, the page 'Sign in'`; nothing if it is no web page. */
+/** Returns a phrase such as ` with the page 'Sign in'`; empty if the response is not HTML. */
 function pageIn(answer: ReadAnswer): string {
   if (!isPage(answer)) return ''
   const [, title = ''] = /<title[^>]*>([^<]*)/i.exec(answer.text) ?? []

@@ -22,7 +22,6 @@ interface HistoryFlags extends RemoteFlags, ChangesFlags {
 /** The most characters of data that a row shows. */
 const SHOWN_CHARACTERS = 60
 
-/** Adds the command that shows what paths held, and brings it back. */
 export function addHistory(program: Command): void {
   addRemoteFlags(program.command('history'))
     .description('show what a path held before, newest first, or write one version again')
@@ -94,7 +93,7 @@ function clearedLine(answer: string): string {
   return cleared === 1 ? '1 history cleared.' : `${cleared} histories cleared.`
 }
 
-/** A version as people read it; the data is the very text, cut where it is long. */
+/** Formats a version as table cells, with long data truncated. */
 function versionRow(text: string): string[] {
   const members = jsonMembers(text)
   const [version, kind] = textsIn(members, ['version', 'kind'])
@@ -102,7 +101,7 @@ function versionRow(text: string): string[] {
   return [version!, kind!, ...timeAndWriter(members), data]
 }
 
-/** A row for each member of a version that was changed since the one below it. */
+/** Formats a row for each member that changed since the previous version, `below`. */
 function memberRows(version: string, below = '{}'): string[][] {
   const changesIn = (text: string) => jsonElements(jsonMembers(text).get('members') ?? '[]')
   const earlier = new Set(changesIn(below))

@@ -8,7 +8,7 @@ import { Progress } from './progress.ts'
 import { addRemoteFlags, Remote, type RemoteFlags, withQuery } from './remote.ts'
 import { isEncoding } from './text.ts'
 
-/** Flags of records of the user's own. */
+/** Flags that apply only with `--into`. */
 interface RecordFlags {
   readonly id?: string
   readonly encoding?: string
@@ -30,8 +30,7 @@ const RECORD_FLAGS = {
   ...{ number: '--number', decimal: '--decimal', allRows: '--all-rows', dryRun: '--dry-run' },
 } as const satisfies Record<keyof RecordFlags, string>
 
-/** What may stand before decimals. */
-const SIGNS = ['.', ',']
+const DECIMAL_SEPARATORS = ['.', ',']
 
 export function addImport(program: Command): void {
   addRemoteFlags(program.command('import'))
@@ -51,7 +50,7 @@ export function addImport(program: Command): void {
     )
     .option('--number <names>', 'of a table: make numbers of these fields', list)
     .addOption(
-      new Option('--decimal <sign>', 'what stands before the decimals of numbers').choices(SIGNS),
+      new Option('--decimal <sign>', 'what stands before the decimals of numbers').choices(DECIMAL_SEPARATORS),
     )
     .option('--all-rows', 'of a table: also take titles, units and totals for records')
     .option('--sheet <name>', 'of a workbook: the sheet to take, if several hold something')
@@ -77,7 +76,7 @@ async function importFrom(file: string, flags: ImportFlags): Promise<void> {
   await importRecords(file, { ...flags, into }, dryRun ? undefined : new Remote(flags))
 }
 
-/** `price,stock` → both. */
+/** Parses a comma-separated flag, which may be repeated. */
 function list(text: string, before: readonly string[] = []): readonly string[] {
   return [...before, ...text.split(',').map((name) => name.trim())]
 }

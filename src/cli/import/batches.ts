@@ -15,8 +15,8 @@ export interface Batch {
 }
 
 /**
- * The load of one request: so many lines, and so many bytes unless a single line has more. Fewer cost a tenth more
- * time, and more bring nothing but longer waits for others whom the node serves.
+ * Limits of one request; a single line may exceed the bytes. Smaller batches take a tenth longer, and larger ones
+ * only delay the node's other clients.
  */
 const BATCH_LINES = 2000
 const BATCH_BYTES = 1024 * 1024
@@ -24,17 +24,15 @@ const BATCH_BYTES = 1024 * 1024
 /** The first byte of an entry: `{`. */
 const OBJECT = 0x7b
 
-/** The entries of a file behind the lines that are done, in batches. */
+/** Reads a file in batches, skipping the first `done` lines. */
 export async function* batchesOf(file: string, done: number): AsyncGenerator<Batch> {
   const cutter = new Cutter(done)
   for await (const lines of entryLines(file)) yield* cutter.cut(lines)
   yield* cutter.end()
 }
 
-/** Cuts lines, which come in pieces, into batches. */
 class Cutter {
   readonly #done: number
-  /** Number of the line that was looked at last. */
   #line = 0
   #parts: Uint8Array[] = []
   #bytes = 0
@@ -66,7 +64,7 @@ class Cutter {
     this.#take(lines.subarray(taken))
   }
 
-  /** The batch that is begun, if there is one. */
+  /** Yields the unfinished batch, if any. */
   *end(upTo = this.#line): Generator<Batch> {
     if (this.#lines > 0) yield { body: Buffer.concat(this.#parts), from: this.#from, upTo }
     this.#parts = []
@@ -104,7 +102,7 @@ async function* entryLines(file: string): AsyncGenerator<Uint8Array> {
     if (array === undefined) yield lines
     else array.push(textIn(lines))
   }
-  // Between the tokens of JSON a line may end; in a request an entry has one line.
+  // JSON allows line breaks between tokens, but a request has one entry a line.
   if (array !== undefined) {
     const entries = elementsOf(array.join(''), file).map((entry) => entry.replace(/[\r\n]/g, ' '))
     yield Buffer.from(entries.join('\n'))
@@ -121,7 +119,7 @@ function elementsOf(text: string, file: string): string[] {
   }
 }
 
-/** The lines of a file, as many at once as a piece of it has. */
+/** Reads a file in chunks that end at line breaks. */
 async function* wholeLines(file: string): AsyncGenerator<Uint8Array> {
   let rest: Uint8Array[] = []
   let length = 0
@@ -133,7 +131,7 @@ async function* wholeLines(file: string): AsyncGenerator<Uint8Array> {
       rest = []
       length = 0
     }
-    // A copy, since the next piece may lie where this one does.
+    // Copy, since the next chunk may reuse the buffer.
     if (end < piece.length) rest.push(Uint8Array.from(piece.subarray(end)))
     length += piece.length - end
     if (length > MAX_LINE) throw skerryError('FILE_FAILED', file, 'a line of it has no end')

@@ -1,19 +1,18 @@
 import { skerryError } from '../../core/errors.ts'
 
-/** The fields of a table that the user chose. */
 export interface Fields {
-  /** Only these, in this order; `price:number` is one of numbers. Undefined: all, as text. */
+  /** The columns to take, in order; `price:number` is numeric. Undefined: all, as text. */
   readonly columns?: readonly string[] | undefined
   /** Fields that hold numbers. */
   readonly number?: readonly string[] | undefined
-  /** What stands before the decimals of numbers. Undefined: it is told from the numbers. */
+  /** The decimal separator. Undefined: detected from the numbers. */
   readonly decimal?: string | undefined
 }
 
 /** A column that becomes a member of each record. */
 export interface Column {
   readonly name: string
-  /** Its place in the line. */
+  /** Index of the column in a line. */
   readonly at: number
   readonly isNumber: boolean
 }
@@ -34,7 +33,7 @@ export function columnsOf(names: readonly string[], { columns, number = [] }: Fi
   }
   const numbers = new Set(number.map((name) => placeOf('--number', name)))
   const chosen = columns?.map((text) => {
-    // A name may end like that itself.
+    // The column's real name may end in `:number`.
     const name = names.includes(text) ? text : text.replace(NUMBER, '')
     const at = placeOf('--columns', name)
     return { name: names[at]!, at, isNumber: name !== text }

@@ -4,16 +4,15 @@ import { csvLines } from './csv.ts'
 import { lineFault, type Row } from './row.ts'
 import { type TableOptions, tableRows } from './table.ts'
 
-/** How a file of the user's own is to be read, and who is told of what is not as it seems. */
+/** Options for reading a user's file. */
 export interface Reading extends Omit<TableOptions, 'leftOut'> {
   readonly encoding?: string | undefined
   /** The sheet of a workbook. Undefined: the only one that holds anything. */
   readonly sheet?: string | undefined
-  /** Told what was guessed or left out. */
+  /** Called with a notice of each guess and skipped line. */
   readonly note: (text: string) => void
 }
 
-/** Flags that say how a table is to be read. */
 const TABLE_FLAGS = { columns: '--columns', number: '--number', allRows: '--all-rows' } as const
 
 /**
@@ -42,7 +41,7 @@ export async function contentsOf(
   if (text.trim() === '') throw lineFault(file, 1, 'the file is empty')
   if (!isJson(text, file)) {
     const { lines, delimiter } = csvLines(text, file)
-    // Where a comma divides fields, it is not what stands before decimals.
+    // A comma between fields can't also be the decimal separator.
     const decimal = reading.decimal ?? (delimiter === ',' ? '.' : undefined)
     return tableRows(lines, file, { ...options, decimal })
   }

@@ -1,13 +1,13 @@
 import { CsvError, type Options, parse } from 'csv-parse/sync'
 import { type Cells, lineFault } from './row.ts'
 
-/** Between fields, in the order in which they win where several divide a file equally well. */
+/** Candidate delimiters; the earlier one wins a tie. */
 const DELIMITERS = [',', ';', '\t']
 
-/** Excel may say in a line of its own what stands between fields. */
+/** Excel may declare the delimiter in a first line. */
 const SEPARATOR_LINE = /^sep=(.)\r?\n/i
 
-/** What is looked at to find the delimiter: so many lines, within so many characters. */
+/** Size of the sample for detecting the delimiter. */
 const SAMPLE_LINES = 50
 const SAMPLE_CHARACTERS = 1024 * 1024
 
@@ -19,7 +19,6 @@ const LENIENT: Options = {
   skip_records_with_empty_values: true,
 }
 
-/** A table as CSV or TSV, and how it is written. */
 export interface Csv {
   readonly lines: Cells[]
   readonly delimiter: string
@@ -64,7 +63,7 @@ export function csvLines(text: string, file: string): Csv {
   return { lines, delimiter }
 }
 
-/** `="007"` → `007`: so programs keep Excel from reading text as a number. */
+/** Unwraps `="007"` to `007`. Programs write this to keep Excel from reading text as a number. */
 function plainCell(cell: string): string {
   const [, text] = /^="(.*)"$/s.exec(cell) ?? []
   return text === undefined ? cell : text.replaceAll('""', '"')
@@ -84,7 +83,7 @@ function delimiterOf(text: string): string {
   return best
 }
 
-/** How many of the first lines have as many fields as most have, if that is more than one. */
+/** Counts the sample lines with the most common number of fields, ignoring lines of one field. */
 function agreeingLines(text: string, delimiter: string): number {
   const lines = new Map<number, number>()
   try {
@@ -98,13 +97,13 @@ function agreeingLines(text: string, delimiter: string): number {
       },
     })
   } catch (error) {
-    // The sample may end within quotes. A fault of the file is told once it is read as a whole.
+    // The sample may end within quotes. Real errors are reported by the full parse.
     if (!(error instanceof CsvError)) throw error
   }
   return Math.max(0, ...lines.values())
 }
 
-/** True if the first line with delimiters has a space behind each, as people type it: then it belongs to no field. */
+/** True if each delimiter of the first delimited line is followed by a space, which is then only padding. */
 function isSpaced(text: string, delimiter: string): boolean {
   const lines = text
     .slice(0, SAMPLE_CHARACTERS)

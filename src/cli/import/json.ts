@@ -58,7 +58,7 @@ function lineRows(text: string, file: string): Row[] {
   return rows
 }
 
-/** An entry of a node stands for its data. */
+/** Makes a row of a JSON value. An exported entry is unwrapped to its data. */
 function rowOf(text: string, line: number): Row {
   const members = jsonKind(text) === 'object' ? membersIn(text) : undefined
   if (members === undefined || !isEntry(members)) return { line, data: text }
@@ -108,7 +108,7 @@ export function assertWhole(text: string, file: string): void {
   throw lineFault(file, broken, fault)
 }
 
-/** True if more text could make it JSON. `JSON.parse` tells where it failed, but not for every fault. */
+/** True if the text is a prefix of valid JSON. `JSON.parse` gives a position for some errors only. */
 function isBeginning(text: string): boolean {
   const fault = faultOf(text)
   if (fault === undefined || fault.startsWith('Unexpected end')) return true
@@ -116,7 +116,7 @@ function isBeginning(text: string): boolean {
   return position !== null && Number(position[1]) >= text.length
 }
 
-/** Tells the lines of parts of a text, which are asked for in their order. */
+/** Returns a function that finds the line number of a substring. Call it in the order of the text. */
 function lineCounter(text: string, first: number): (part: string) => number {
   let [line, at] = [first, 0]
   return (part) => {

@@ -7,18 +7,18 @@ const SPACERS = /[\s'’]/g
 /** A number that reads differently with a comma and with a point before its decimals: `1.234`. */
 const AMBIGUOUS = /^[+-]?[1-9]\d{0,2}([.,])\d{3}$/
 
-/** Numbers as people write them, with the sign before their decimals: a comma in half of the world. */
+/** Parses numbers with a point or a comma as the decimal separator. */
 export class NumberFormat {
   readonly #file: string
   #decimal: string | undefined
 
-  /** @param decimal `.` or `,`; undefined: it is told from the numbers */
+  /** @param decimal `.` or `,`; undefined: detected from the numbers */
   constructor(file: string, decimal: string | undefined) {
     this.#file = file
     this.#decimal = decimal
   }
 
-  /** Looks for a number that can be read in one way only: all others are taken to be written alike. */
+  /** Detects the decimal separator from the first unambiguous number. */
   learn(records: readonly Cells[], columns: readonly Column[]): void {
     const places = columns.filter(({ isNumber }) => isNumber).map(({ at }) => at)
     for (const { cells } of records) {
@@ -28,8 +28,8 @@ export class NumberFormat {
   }
 
   /**
-   * The number as JSON, with its digits; `null` for an empty field.
-   * @throws SKERRY_FILE_INVALID if it is none, or may be two
+   * Converts a cell to a JSON number without rounding; `null` for an empty cell.
+   * @throws SKERRY_FILE_INVALID if the cell is not a number, or is ambiguous
    */
   read(cell: string, name: string, line: number): string {
     const text = cell.replace(SPACERS, '')
@@ -41,7 +41,7 @@ export class NumberFormat {
     const decimal = this.#decimal ?? '.'
     const group = decimal === ',' ? '.' : ','
     const isGrouped = new RegExp(`^[+-]?\\d{1,3}(\\${group}\\d{3})+(\\${decimal}|$)`).test(text)
-    // A sign that stands between no thousands makes it no number.
+    // A misplaced thousands separator makes the number invalid.
     const plain = text.replaceAll(group, isGrouped ? '' : '?').replace(decimal, '.')
     const [, sign, whole, rest = ''] = /^([+-]?)(\d+)(\.\d+)?$/.exec(plain) ?? exponent(plain)
     if (whole === undefined)
@@ -54,14 +54,14 @@ function exponent(text: string): readonly (string | undefined)[] {
   return /^([+-]?)(\d+)((?:\.\d+)?[eE][+-]?\d+)$/.exec(text) ?? []
 }
 
-/** The sign before the decimals of a number, if it can be read in one way only. */
+/** The decimal separator of a number; undefined if ambiguous. */
 function decimalIn(cell: string): string | undefined {
   const text = cell.replace(SPACERS, '')
   const signs = text.match(/[.,]/g) ?? []
   const last = signs.at(-1)
   if (last === undefined || !/^[+-]?[\d.,]+$/.test(text) || AMBIGUOUS.test(text)) return undefined
   if (signs.some((sign) => sign !== last)) return last
-  // Several of one sign stand between thousands.
+  // A repeated sign is the thousands separator.
   if (signs.length > 1) return last === ',' ? '.' : ','
   return last
 }

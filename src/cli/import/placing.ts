@@ -4,15 +4,15 @@ import { contentsOf, type Reading } from './contents.ts'
 import { collectionsIn, elementRows, jsonRows } from './json.ts'
 import { lineFault, type Row } from './row.ts'
 
-/** A record and the place it goes to. */
+/** A record with its target path. */
 export interface Placed {
   readonly line: number
-  /** Its path; or a glob, which takes it under a fresh index. */
+  /** A path, or a glob to push the record under a fresh index. */
   readonly path: string
   readonly data: string
 }
 
-/** Where records are to go, and how their file is to be read. */
+/** Options for the target paths of records and for reading their file. */
 export interface Placing extends Reading {
   /** A glob with one `*`, its last segment. */
   readonly into: string
@@ -20,7 +20,7 @@ export interface Placing extends Reading {
   readonly id?: string | undefined
 }
 
-/** Blanks, and marks that nobody sees, such as those that come along when a number is copied from a page. */
+/** Leading and trailing blanks and invisible characters, as left by copying from a web page. */
 const ENDS = /^[\s\p{Cf}]+|[\s\p{Cf}]+$/gu
 
 /**
@@ -44,7 +44,7 @@ export async function placedRecords(
   })
 }
 
-/** A list of anything but records is a value, as it is to json-server. */
+/** Only an array of objects is a collection, as in json-server. */
 function isCollection(data: string): boolean {
   return jsonKind(data) === 'array' && elementRows(data, 1).every((row) => isRecord(row.data))
 }
@@ -56,7 +56,7 @@ function isRecord(data: string): boolean {
 class Placer {
   readonly #file: string
   readonly #placing: Placing
-  /** The lines of the paths that are taken. */
+  /** Line numbers by the paths already used. */
   readonly #lines = new Map<string, number>()
 
   constructor(file: string, placing: Placing) {
@@ -67,7 +67,7 @@ class Placer {
   all(rows: readonly Row[], into = this.#placing.into): Placed[] {
     return rows.map((row) => {
       const id = this.#idOf(row)
-      const path = id === undefined ? into : this.#free(row.line, this.pathOf(row.line, into, id))
+      const path = id === undefined ? into : this.#claim(row.line, this.pathOf(row.line, into, id))
       return { line: row.line, path, data: row.data }
     })
   }
@@ -80,8 +80,8 @@ class Placer {
     throw lineFault(this.#file, line, `${why}, so the id '${id}' can't stand in a path`)
   }
 
-  /** One of two records with the same id would be lost. */
-  #free(line: number, path: string): string {
+  /** Refuses a duplicate path, since one of the two records would be lost. */
+  #claim(line: number, path: string): string {
     const other = this.#lines.get(path)
     if (other !== undefined) {
       throw lineFault(this.#file, line, `'${path}' is the place of line ${other} already`)

@@ -1,6 +1,5 @@
-/** The part of the package that is used here. Its own types take the class of a date for the date. */
+/** Types for the part of the package in use. Its own types confuse the `Date` class with an instance. */
 declare module 'read-excel-file/node' {
-  /** A sheet of a workbook, by its name. */
   export interface Sheet {
     readonly sheet: string
     readonly data: readonly (readonly (string | boolean | Date | null)[])[]

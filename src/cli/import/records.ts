@@ -9,14 +9,14 @@ import { allBytes } from './source.ts'
 /** The longest file, unpacked: it is checked as a whole before anything is written. */
 const MAX_BYTES = 256 * 1024 * 1024
 
-/** Bounds of one request, which is written all or nothing: records, and characters unless one record has more. */
+/** Limits of one atomic request; a single record may exceed the characters. */
 const BATCH_RECORDS = 1000
 const BATCH_CHARACTERS = 1024 * 1024
 
 /**
- * Writes the records of somebody's own file into a node, or only prints them.
- * @param remote undefined: print what would be written
- * @throws SKERRY_FILE_INVALID before anything is written; what the node refuses, with what was written before
+ * Imports the records of a user's file.
+ * @param remote undefined for a dry run, which only prints them
+ * @throws SKERRY_FILE_INVALID before any write; or the node's refusal, with the count already written
  */
 export async function importRecords(
   file: string,
@@ -89,7 +89,7 @@ function* batchesOf(records: readonly Placed[]): Generator<readonly Placed[]> {
   if (batch.length > 0) yield batch
 }
 
-/** Says which records are written, which are not, and of which nobody knows. */
+/** Extends an error with which records are written, unwritten or uncertain. */
 function stoppedAt(
   error: unknown,
   { file, batch, done }: { file: string; batch: readonly Placed[]; done: number },

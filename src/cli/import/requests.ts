@@ -23,7 +23,7 @@ const REQUESTS_AHEAD = 3
 /** Errors after which requests are sent one by one, and the import goes on. */
 const RETRIED_ONE_BY_ONE = new Set(['SKERRY_IMPORT_UNORDERED', 'SKERRY_BODY_TOO_LARGE'])
 
-/** The requests of one import. Several are under way where the node says that it merges them in their order. */
+/** The requests of one import. They are pipelined if the node confirms that it merges them in order. */
 export class ImportRequests {
   readonly #remote: Remote
   readonly #target: string
@@ -33,7 +33,7 @@ export class ImportRequests {
   #ahead = 1
   #sent: Sent[] = []
   /** The longest request that the node may take. */
-  #mostBytes = Infinity
+  #maxBytes = Infinity
   #end = new AbortController()
 
   constructor(remote: Remote, target: string) {
@@ -41,7 +41,7 @@ export class ImportRequests {
     this.#target = target
   }
 
-  /** Has the node merge batches of a file, and yields each once it is merged. Behind one that is refused, none is. */
+  /** Sends batches in order, and yields each once merged. After a refused batch, no later one is merged. */
   async *merge(batches: AsyncIterable<Batch>, file: string): AsyncGenerator<Batch & Merged> {
     try {
       // The next lines are read while the node merges.
@@ -97,13 +97,13 @@ export class ImportRequests {
   /** Sends lines in one request. If that is too long for the node, sends each half the same way. */
   async #askInParts(body: Uint8Array): Promise<Merged> {
     const middle = middleOf(body)
-    if (body.length <= this.#mostBytes || middle === undefined) {
+    if (body.length <= this.#maxBytes || middle === undefined) {
       try {
         return await this.#ask(body)
       } catch (error) {
         const isTooLong = error instanceof SkerryError && error.code === 'SKERRY_BODY_TOO_LARGE'
         if (!isTooLong || middle === undefined) throw error
-        this.#mostBytes = body.length - 1
+        this.#maxBytes = body.length - 1
       }
     }
     const first = await this.#askInParts(body.subarray(0, middle))

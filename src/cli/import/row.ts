@@ -1,16 +1,14 @@
 import { skerryError } from '../../core/errors.ts'
 
-/** One record of somebody's file. */
 export interface Row {
-  /** The line it begins at, from 1. */
+  /** The record's first line, counted from 1. */
   readonly line: number
-  /** The record as JSON, with the very text of its numbers. */
+  /** The record as JSON, with its numbers exactly as written. */
   readonly data: string
-  /** The name it has in the file beside its fields: that of a member, or the index of an entry. */
+  /** The record's key in the file: a member name, or the index of an exported entry. */
   readonly key?: string
 }
 
-/** Fields of one line of a table, and where it begins. */
 export interface Cells {
   readonly line: number
   readonly cells: readonly string[]

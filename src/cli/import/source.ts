@@ -5,7 +5,7 @@ import { skerryError } from '../../core/errors.ts'
 import { fileFailure } from '../file.ts'
 import { utf8Of } from '../text.ts'
 
-/** Read at once: each read wakes another thread, which costs more than the work on 64 KiB. */
+/** Reads are large, since each wakes another thread, which costs more than processing 64 KiB. */
 const READ_BYTES = 1024 * 1024
 
 /**
@@ -48,7 +48,7 @@ async function* piecesOf(file: string): AsyncGenerator<Uint8Array> {
     const first = await pieces.next()
     if (first.done === true) return
     const all = from(first.value, pieces)
-    // A fault of either stream ends the text, and so is told there.
+    // An error in either stream surfaces through the iteration.
     if (isCompressed(first.value)) yield* pipeline(copied(all), createGunzip(), () => undefined)
     else yield* all
   } finally {
@@ -56,7 +56,7 @@ async function* piecesOf(file: string): AsyncGenerator<Uint8Array> {
   }
 }
 
-/** True of what gzip has packed: no text begins like that. */
+/** Tests for the magic number of gzip. */
 function isCompressed([first, second]: Uint8Array): boolean {
   return first === 0x1f && second === 0x8b
 }
@@ -75,7 +75,7 @@ async function* copied(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8A
   for await (const piece of pieces) yield Uint8Array.from(piece)
 }
 
-/** All pieces lie in the same place, one after the other: a stream would take fresh memory for each. */
+/** Reads every chunk into the same buffer; a stream would allocate one for each. */
 async function* plainPieces(file: string): AsyncGenerator<Uint8Array> {
   const handle = await open(file)
   try {

@@ -3,23 +3,19 @@ import { columnsOf, type Fields } from './columns.ts'
 import { NumberFormat } from './numbers.ts'
 import { type Cells, lineFault, type Row } from './row.ts'
 
-/** How a table is to be read. */
 export interface TableOptions extends Fields {
   /** The field with the id. */
   readonly id?: string | undefined
   /** Takes every line under the first one, also those that look like units or totals. */
   readonly allRows?: boolean | undefined
-  /** Told of each line that is left out. */
+  /** Called for each skipped line. */
   readonly leftOut: (line: number, text: string) => void
 }
 
-/** Rows that are looked at to tell how many fields a record has. */
+/** Rows sampled to find the usual number of fields. */
 const SAMPLE_ROWS = 50
 
-/**
- * The first field of a row that adds up those above it, in languages that spreadsheets are most often in; or the end of
- * a table that was copied from a chat.
- */
+/** Matches the label of a totals row in common languages, or the closing fence of a table copied from a chat. */
 const TOTAL =
   /^(grand |sub)?-?totale?s?\b|^(gesamt|zwischen)?summe\b|^gesamt\b|^insgesamt\b|^sum\b|^somme\b|^suma\b|^totaal\b|^итого|^合計|^总计|^```$/i
 
@@ -28,8 +24,8 @@ const UNIT =
   /^(\(.+\)|\[.+\]|-|%|[€$£¥]|°[CF]|EUR|USD|GBP|CHF|JPY|kg|g|mg|t|lbs?|oz|km|m|cm|mm|m[²³23]|l|ml|h|min|s|ms|pcs|stk|kWh|W|V|A)\.?$/i
 
 /**
- * The records of a table, each line under the header one. Each field is text, `01067` keeps its zero, unless the user says
- * that it is a number.
+ * Converts each line under the header to a record. Fields are text unless declared numeric, so `01067` keeps its
+ * zero.
  * @throws SKERRY_FILE_INVALID naming the line
  */
 export function tableRows(lines: readonly Cells[], file: string, options: TableOptions): Row[] {
@@ -67,7 +63,7 @@ function assertNamed({ line, cells }: Cells, header: Cells, file: string): void 
 
 /** Finds the header, and leaves out titles above it, units under it and totals at the end. */
 function withoutFrame(lines: readonly Cells[], file: string, { leftOut, id }: TableOptions) {
-  // A header that lacks the names of other columns is none that was forgotten under a title.
+  // A line with only the name of the id column is a header, not a title.
   const isTitle = ([cell = '', ...others]: readonly string[]): boolean =>
     others.length === 0 && cell !== id && !/^id$/i.test(cell.trim())
   const leave = ({ line, cells }: Cells): void => leftOut(line, filled(cells).join(' '))
@@ -96,7 +92,7 @@ function withoutFrame(lines: readonly Cells[], file: string, { leftOut, id }: Ta
   return { header, records }
 }
 
-/** As many fields as most lines have filled. */
+/** The median number of filled fields. */
 function typicalWidth(lines: readonly Cells[]): number {
   const widths = lines.slice(0, SAMPLE_ROWS).map(({ cells }) => filled(cells).length)
   return widths.sort((a, b) => a - b)[widths.length >> 1] ?? 0
