@@ -16,7 +16,6 @@ interface LeaderFlags extends RemoteFlags {
 type Places = Pick<NodeStatus['sync'], 'leader' | 'relocation'> &
   Partial<Pick<NodeStatus['sync'], 'links'>>
 
-/** Adds the command that tells, and changes, where leaders are. */
 export function addLeader(program: Command): void {
   addRemoteFlags(program.command('leader'))
     .description('show where a node looks for its leader and which nodes know where it moves')
@@ -43,7 +42,7 @@ async function leader(addresses: readonly string[], flags: LeaderFlags): Promise
   process.stdout.write(`${lines.join('\n')}\n`)
 }
 
-/** What the node is to change; undefined if nothing. */
+/** Builds the body of the change request; undefined if the flags only ask for the status. */
 function askedOf(
   addresses: readonly string[],
   { movesTo, node, stays }: LeaderFlags,

@@ -4,8 +4,8 @@ import { skerryError } from '../core/errors.ts'
 export const MAX_LINE = 256 * 1024 * 1024
 
 /**
- * The lines of a text that comes in pieces, without their ends; empty ones are left out. Those that end in one piece come
- * together, because a generator costs more for each step than a line does.
+ * Splits streamed text into non-empty lines. Yields one array for each chunk, since a generator step costs more than
+ * a line.
  */
 export async function* linesOf(
   texts: AsyncIterable<string>,

@@ -2,8 +2,8 @@ import { skerryError } from '../core/errors.ts'
 import { momentIn } from '../core/moment.ts'
 
 /**
- * The time that a person typed, in milliseconds since the epoch; where it names no zone, that of this machine counts.
- * @param others further forms that the flag takes
+ * Parses a date or time into Unix milliseconds, in the local time zone unless it names one.
+ * @param others further forms that the flag takes, for the error message
  * @throws SKERRY_OPTION_INVALID if there is no such time
  */
 export function millisecondsAt(flag: string, text: string, others: string): number {
@@ -13,13 +13,13 @@ export function millisecondsAt(flag: string, text: string, others: string): numb
   throw skerryError('OPTION_INVALID', flag, text, why)
 }
 
-/** The beginning of a span, in nanoseconds as the node takes it, typed as such or as a date. */
+/** Parses the start of a time range, given as a date or in nanoseconds, into nanoseconds. */
 export function beginningAt(flag: string, text: string | undefined): string | undefined {
   if (text === undefined || NANOSECONDS.test(text)) return text
   return nanoseconds(millisecondsAt(flag, text, OTHERS))
 }
 
-/** The end of a span, in the same way: a day belongs to it as a whole. */
+/** Parses the end of a time range into nanoseconds. A date without a time includes that whole day. */
 export function endAt(flag: string, text: string | undefined): string | undefined {
   if (text === undefined || NANOSECONDS.test(text)) return text
   const end = new Date(millisecondsAt(flag, text, OTHERS))

@@ -49,7 +49,7 @@ export const serveOptions = { ...nodeOptions, ...commandOptions }
 /** The options that flags, environment and config file have set. */
 export type Settings = Checked<typeof serveOptions>
 
-/** The options that have a flag and a variable, by the name of these. */
+/** The options that have a flag and an environment variable, by flag name. */
 export const flags: ReadonlyMap<string, Option> = new Map(
   Object.entries<Option>(serveOptions).flatMap(([name, option]) => {
     const { flag = name, kind } = option

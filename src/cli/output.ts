@@ -1,14 +1,14 @@
 import { once } from 'node:events'
 import { stopRequest } from './stop.ts'
 
-/** Prints a line on stdout, and waits while nobody reads. */
+/** Prints a line on stdout, with backpressure. */
 export async function print(line: string): Promise<void> {
   if (!process.stdout.write(`${line}\n`)) await once(process.stdout, 'drain')
 }
 
 /**
- * Prints lines as they come until they end, the command is told to stop, or nobody reads any more.
- * @param open begins; its signal is aborted at the end
+ * Prints lines until they end, a stop signal comes, or stdout closes.
+ * @param open starts the stream of lines; its signal is aborted to stop it
  */
 export async function follow(open: (signal: AbortSignal) => AsyncIterable<string>): Promise<void> {
   const abort = new AbortController()
@@ -21,7 +21,7 @@ export async function follow(open: (signal: AbortSignal) => AsyncIterable<string
       await print(line)
     }
   } catch (error) {
-    // Whoever was told to stop is not interested in how the answer broke off.
+    // Errors caused by the abort itself are expected.
     if (!abort.signal.aborted) throw error
   }
 }

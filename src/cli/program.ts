@@ -4,8 +4,8 @@ import { failureOf } from './failure.ts'
 import { addCommands } from './commands.ts'
 
 /**
- * Runs the command that the arguments name. A failure becomes a line on stderr and the exit code.
- * @param main the file that holds the command line
+ * Runs the command named by the arguments. A failure becomes a line on stderr and the exit code.
+ * @param main the entry file of the CLI
  */
 export async function runCommand(typed: readonly string[], main: string): Promise<void> {
   // The short flag of earlier releases.
@@ -20,7 +20,7 @@ export async function runCommand(typed: readonly string[], main: string): Promis
   }
 }
 
-/** The command line, with as many of its commands as the arguments ask for. */
+/** Builds the parser, loading only the commands needed for the arguments. */
 async function commandLine(args: readonly string[], main: string): Promise<Command> {
   const { version } = createRequire(import.meta.url)('skerry/package.json') as { version: string }
   const program = new Command('skerry')

@@ -1,18 +1,18 @@
 import type { SingleBar } from 'cli-progress'
 
-/** What a bar shows besides how far it is, by the names in its format. */
+/** Extra values for the placeholders in a progress bar's format. */
 export type ProgressNotes = Readonly<Record<string, string | number>>
 
-/** Loaded for people only: a script has no use for it. */
+/** Loaded only on a terminal. */
 const bars = process.stderr.isTTY ? (await import('cli-progress')).default : undefined
 
-/** Shows people on a terminal how far the work is, on stderr; in a pipe it says nothing. */
+/** A progress bar on stderr; silent unless that is a terminal. */
 export class Progress {
   readonly #bar: SingleBar | undefined
 
   /**
-   * @param what is counted, or with `notes` the whole format of cli-progress
-   * @param total how many there will be; undefined if nobody knows
+   * @param what the name of the counted items; with `notes`, a whole cli-progress format
+   * @param total undefined if unknown
    */
   constructor(what: string, total: number | undefined, notes?: ProgressNotes) {
     if (bars === undefined) return

@@ -4,9 +4,9 @@ import { count } from './output.ts'
 type Relocation = Pick<NodeStatus['sync'], 'leader' | 'relocation'> &
   Partial<Pick<NodeStatus['sync'], 'links'>>
 
-/** Where the leader of a node moves, and the node itself; nothing if both stay. */
+/** Status rows for an announced move of the node's leader, or of the node itself. */
 export function relocationRows({ leader, relocation, links = [] }: Relocation): string[][] {
-  // A node of before tells neither.
+  // Older nodes report neither field.
   const rows: string[][] = []
   const told = leader?.told
   if (told !== undefined) {

@@ -17,22 +17,19 @@ export interface RemoteFlags extends TlsFlags {
   readonly timeoutMs?: number
 }
 
-/** How a node is asked. */
+/** Options of one request to a node. */
 export interface Asked {
   readonly body?: string | Uint8Array
   readonly headers?: Readonly<Record<string, string>>
-  /** Waits for the answer however long it takes: for answers that are streams. Default false. */
+  /** Turns the timeout off, for streamed responses. Default false. */
   readonly unhurried?: boolean
-  /** Requests that the node is to answer first; each has its time. Default 0. */
+  /** Number of requests queued ahead of this one; each extends the timeout. Default 0. */
   readonly behind?: number
-  /** Aborted when nobody wants the answer any more. */
   readonly signal?: AbortSignal
 }
 
-/** A node that takes longer to answer is as good as gone, unless --timeout-ms says otherwise. */
-const PATIENCE_MS = 30_000
-/** Where the routes of events are. */
-const EVENTS = '/_skerry/events'
+const DEFAULT_TIMEOUT_MS = 30_000
+const EVENTS_ROUTE = '/_skerry/events'
 
 /** An address as people copy it from elsewhere: `localhost:8800`. */
 const HOST_AND_PORT = /^(\[[0-9a-f:.]+\]|[^\s/:?#@[\]]+):\d{1,5}(\/.*)?$/i
@@ -45,7 +42,6 @@ export function addRemoteFlags(command: Command): Command {
   return addTlsFlags(command.addOption(timeoutFlag()))
 }
 
-/** The flag that says when a node is given up. */
 export function timeoutFlag(): Option {
   const about = 'how long to wait for an answer; by default 30000'
   return new Option('--timeout-ms <ms>', about).argParser(millisecondsOf)
@@ -56,19 +52,18 @@ function millisecondsOf(text: string): number {
   throw new InvalidArgumentError('give a whole number from 1.')
 }
 
-/** A node, as the commands ask it over HTTP. */
+/** The HTTP client by which commands call a node. */
 export class Remote {
   readonly url: string
-  /** Certificates for TLS; undefined: none is shown, and those that Node trusts are accepted. */
+  /** TLS certificates; undefined: no client certificate, and Node's default authorities. */
   readonly tls: ClientTls | undefined
-  /** The token as it can be sent; undefined: none. */
   readonly token: string | undefined
   readonly #authorization: Readonly<Record<string, string>>
-  readonly #patienceMs: number
-  /** True of what doesn't name itself in its answers: a node before 0.2.0, or a program with routes of events. */
-  #isEarlier = false
+  readonly #timeoutMs: number
+  /** True if the server sends no node header: a node before 0.2.0, or a program with only the event routes. */
+  #lacksNodeHeader = false
 
-  /** @throws SKERRY_OPTION_INVALID if the address is none, or token or certificate can't be shown */
+  /** @throws SKERRY_OPTION_INVALID for an invalid address, token or certificate */
   constructor(flags: RemoteFlags) {
     const url = HOST_AND_PORT.test(flags.url) ? `http://${flags.url}` : flags.url
     if (!URL.canParse('/', url) || !/^https?:/.test(url)) {
@@ -78,7 +73,7 @@ export class Remote {
     this.tls = url.startsWith('https:') ? tlsOf(flags) : undefined
     this.token = sendable(flags.token)
     this.#authorization = this.token === undefined ? {} : { authorization: `Bearer ${this.token}` }
-    this.#patienceMs = flags.timeoutMs ?? PATIENCE_MS
+    this.#timeoutMs = flags.timeoutMs ?? DEFAULT_TIMEOUT_MS
   }
 
   /**
@@ -86,26 +81,26 @@ export class Remote {
    * @throws SKERRY_NODE_UNREACHABLE, SKERRY_NODE_FOREIGN, or the error that the node answers
    */
   async ask(method: string, target: string, asked: Asked = {}): Promise<Answer> {
-    // Who waits however long it takes is to know that it is a node that takes so long.
-    if (asked.unhurried === true) await this.#meet(target)
+    // Check that the server is a node before waiting without a timeout.
+    if (asked.unhurried === true) await this.#assertNode(target)
     const { answer, from } = await this.#send(method, target, asked)
     if (answer.status < 200 || answer.status >= 300) {
       throw refusalOf(this.url, target, await read(answer, from))
     }
-    if (answer.headers[NODE_HEADER] === undefined && !this.#isEarlier) {
-      await this.#meet(target)
-      this.#isEarlier = true
+    if (answer.headers[NODE_HEADER] === undefined && !this.#lacksNodeHeader) {
+      await this.#assertNode(target)
+      this.#lacksNodeHeader = true
     }
     return answer
   }
 
   /**
-   * Makes sure that a node answers: all of them, those before 0.2.0 too, refuse these paths with a code. A program of
-   * one's own may have the routes of events alone.
+   * Checks that the server is a node: every version refuses the probed path with a Skerry error code. Event commands
+   * probe an event route, since an embedding program may serve no others.
    * @throws SKERRY_NODE_FOREIGN
    */
-  async #meet(target: string): Promise<void> {
-    const path = target.startsWith(EVENTS) ? `${EVENTS}/-` : '/_skerry/node'
+  async #assertNode(target: string): Promise<void> {
+    const path = target.startsWith(EVENTS_ROUTE) ? `${EVENTS_ROUTE}/-` : '/_skerry/node'
     const { answer, from } = await this.#send('GET', path, {})
     if (answer.headers[NODE_HEADER] !== undefined) return answer.drop()
     const said = await read(answer, from)
@@ -115,7 +110,7 @@ export class Remote {
   async #send(method: string, target: string, asked: Asked) {
     const { body, headers, unhurried = false, behind = 0, signal } = asked
     const ends = signal === undefined ? [] : [signal]
-    if (!unhurried) ends.push(AbortSignal.timeout(this.#patienceMs * (1 + behind)))
+    if (!unhurried) ends.push(AbortSignal.timeout(this.#timeoutMs * (1 + behind)))
     const { message, from } = await request(addressAt(this.url, target), {
       method,
       headers: { ...this.#authorization, ...headers },
@@ -177,8 +172,8 @@ async function* linesIn(answer: Answer, remote: Remote): AsyncGenerator<string> 
 }
 
 /**
- * A token without the line end that a file gave it; undefined if it is empty.
- * @throws SKERRY_OPTION_INVALID that does not repeat the token
+ * Trims a token, which may end in a newline if read from a file; undefined if empty.
+ * @throws SKERRY_OPTION_INVALID, without quoting the token
  */
 function sendable(token: string | undefined): string | undefined {
   const trimmed = token?.trim() ?? ''
@@ -200,7 +195,7 @@ export function targetOf(path: string): string {
   return `/${urlPath(path)}`
 }
 
-/** A target with a query, as far as it has values. */
+/** Appends the defined values to a request target as its query string. */
 export function withQuery(
   target: string,
   values: Readonly<Record<string, string | readonly string[] | undefined>>,
@@ -212,12 +207,12 @@ export function withQuery(
   return query.size === 0 ? target : `${target}?${query.toString()}`
 }
 
-/** What a node must be started with to have the routes of a part. */
-const PARTS = { cluster: '--cluster', events: '--replication-factor' } as const
+/** The `serve` flag that turns on the routes of each feature. */
+const FEATURE_FLAGS = { cluster: '--cluster', events: '--replication-factor' } as const
 
 /** The refusal of a node, as an error of the command. */
 export function refused(code: string, status: number, message: string): SkerryError {
-  // The advice at the end is for programs and people at a page.
+  // Replace the node's advice, which is meant for programs and browsers.
   const said =
     code === 'SKERRY_UNAUTHENTICATED'
       ? message.replace(/[^;]*$/, ' name one by SKERRY_TOKEN or --token')
@@ -225,18 +220,18 @@ export function refused(code: string, status: number, message: string): SkerryEr
   return new SkerryError(code as SkerryError['code'], status, said)
 }
 
-/** The error that the answer is, whoever gave it. */
+/** Converts an error response, from a node or any other server, to an error. */
 function refusalOf(url: string, target: string, answer: ReadAnswer): SkerryError {
   const said = codeIn(answer.text)
   if (said === undefined) return foreignError(url, answer)
-  const part = /^\/_skerry\/(cluster|events)\b/.exec(target)?.[1] as keyof typeof PARTS | undefined
-  // A node without the part takes its routes for paths, and no path begins like them.
+  const part = /^\/_skerry\/(cluster|events)\b/.exec(target)?.[1] as keyof typeof FEATURE_FLAGS | undefined
+  // A node without the feature takes its routes for invalid data paths.
   const lacks = part !== undefined && said.code.startsWith('SKERRY_PATH_')
-  if (lacks) return skerryError('NODE_LACKS', url, part, PARTS[part])
+  if (lacks) return skerryError('NODE_LACKS', url, part, FEATURE_FLAGS[part])
   return refused(said.code, answer.status, said.message)
 }
 
-/** Why there was no answer. An address that no node listens at may be several, each with its error. */
+/** Describes a connection failure. A host with several addresses has an error for each. */
 function whyOf(error: Error): string {
   const { cause = error } = error
   if ((cause as Error).name === 'TimeoutError') {

@@ -2,28 +2,26 @@ import { type IncomingMessage, request as httpRequest, type RequestOptions } fro
 import { pipeline } from 'node:stream'
 import type { ClientTls } from './tls.ts'
 
-/** The request to send. */
 export interface Request {
   readonly method: string
   readonly headers: Readonly<Record<string, string>>
   readonly body?: string | Uint8Array
   readonly signal?: AbortSignal
-  /** Certificates for TLS; undefined: none is shown, and those that Node trusts are accepted. */
+  /** TLS certificates; undefined: no client certificate, and Node's default authorities. */
   readonly tls: ClientTls | undefined
 }
 
-/** What came back. */
 export interface Answered {
   readonly message: IncomingMessage
-  /** Where it came from, if the request was redirected. */
+  /** The final URL, if the request was redirected. */
   readonly from?: string
 }
 
 const REDIRECTIONS = 5
 
 /**
- * Sends a request over HTTP or HTTPS, and follows where a proxy redirects it to. `fetch` takes longer to load than a
- * command to do all its work.
+ * Sends an HTTP or HTTPS request, and follows redirects. Avoids `fetch`, which takes longer to load than most
+ * commands run.
  */
 export async function request(address: string, asked: Request): Promise<Answered> {
   let headers = asked.headers
@@ -36,7 +34,7 @@ export async function request(address: string, asked: Request): Promise<Answered
     message.resume()
     const { origin } = url
     url = new URL(next, url)
-    // A token is for the node that was named.
+    // Never send the token to another origin.
     if (url.origin !== origin) headers = without('authorization', headers)
   }
 }
@@ -73,7 +71,7 @@ function without(name: string, headers: Request['headers']): Request['headers'] 
   return Object.fromEntries(Object.entries(headers).filter(([each]) => each !== name))
 }
 
-/** The bytes of an answer, as they were before they were compressed for the way. */
+/** Returns the decompressed body of a response. */
 export async function bodyOf(answer: IncomingMessage): Promise<AsyncIterable<Uint8Array>> {
   if (answer.headers['content-encoding'] !== 'gzip') return answer
   const { createGunzip } = await import('node:zlib')

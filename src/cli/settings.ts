@@ -12,14 +12,14 @@ export type Flags = Readonly<Record<string, unknown>>
 /** One place that options come from. */
 interface Source {
   readonly values: Flags
-  /** Names an option as it is written there. */
+  /** Spells an option's name as this source does, for error messages. */
   readonly label: (name: string) => string
 }
 
-/** Variables of other commands, and of the file itself. */
+/** Environment variables that are not options of `serve`. */
 const OTHER_VARIABLES = ['SKERRY_CONFIG', 'SKERRY_URL', 'SKERRY_TOKEN', 'SKERRY_TLS_CA']
 
-/** A node keeps its data in one of these. */
+/** The mutually exclusive storage options. */
 const STORAGE = ['redis', 'memory', 'data']
 
 /** The options that JSON and text can give: no functions, no stores. */

@@ -3,7 +3,7 @@ import { exactJson } from '../core/query/target.ts'
 import { print } from './output.ts'
 import { table } from './table.ts'
 
-/** A table is aligned for so many rows at a time, so that a long one is never held whole. */
+/** Rows aligned at a time, so that a long result is never held in memory whole. */
 const TABLE_ROWS = 10_000
 
 type Cell = string | number | bigint | Uint8Array | null

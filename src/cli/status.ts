@@ -44,10 +44,9 @@ function appRows({ app, fleet = [] }: NodeStatus): string[][] {
   return app?.problem === undefined ? rows : [...rows, ['app', `not updated: ${app.problem}`]]
 }
 
-/** The status as people read it. */
 function statusLines(status: NodeStatus): string[] {
   const { id, version, url, ready, durable, seq, uptimeMs, sync, pivot } = status
-  // An older node does not say it.
+  // Older nodes lack these fields.
   const { accessErrors = [], damagedCount = 0, deferred = 0, diskError, lostWrites } = status
   const state = ready ? 'ready' : 'not ready'
   const disk = durable ? 'on disk' : 'in memory only'
@@ -58,7 +57,7 @@ function statusLines(status: NodeStatus): string[] {
       ['shares', sync.keys.join(' ')],
       ...appRows(status),
       ...decisionRows(sync),
-      // A node of before names none.
+      // Older nodes lack this field.
       ...(status.overruled ?? []).slice(0, MAX_OVERRULED).map(({ path, writtenMs, members }) => {
         const part = members === undefined ? '' : ` ${JSON.stringify(members)}`
         return ['overruled', `${path}${part}, written ${new Date(writtenMs).toISOString()}`]
@@ -83,10 +82,10 @@ function statusLines(status: NodeStatus): string[] {
   ]
 }
 
-/** What somebody may have to look into; a row each, and none if there is nothing. */
+/** Status rows for clones, rejected and withheld versions, and conflicts. */
 function decisionRows({ withheld, conflicts, links, clones }: SyncStatus): string[][] {
   const rows: string[][] = []
-  // A node of before tells neither.
+  // Older nodes report neither `clones` nor `unaccepted`.
   for (const { peer, holders } of clones ?? []) rows.push(['runs twice', cloneFact(peer, holders)])
   for (const { peer = 'unknown', unaccepted } of links) {
     if (unaccepted?.count)
@@ -120,14 +119,14 @@ function linkRow(link: SyncStatus['links'][number], { peers }: SyncStatus): stri
   const { peer = 'unknown', url, leads, open, repairing, refused, clockOffsetMs } = link
   const known = peers.find((one) => one.peer === link.peer)
   const lag = lagFact(known?.lag ?? [])
-  // Who has yet to get all has nothing that the other side lacks, which would read as if both had all.
+  // Omit "has all" during a repair: it would suggest that this node is complete too.
   const facts = [open ? 'open' : 'greeting', ...(repairing && lag === 'has all' ? [] : [lag])]
   if (repairing !== undefined) {
     facts.push(`repairing ${repairing.key}: ${repairing.done} of ${repairing.total}`)
   }
   if (known?.withheld) facts.push(withheldFact(known.withheld))
   if (refused.count > 0) facts.push(`${count(refused.count, 'entry', 'entries')} refused`)
-  // A node of before doesn't tell.
+  // Older nodes lack this field.
   if (link.oversized?.count) {
     facts.push(`${count(link.oversized.count, 'entry', 'entries')} too large for its version`)
   }
@@ -168,10 +167,10 @@ function uptime(ms: number): string {
 
 type Lag = SyncStatus['peers'][number]['lag'][number]
 
-/** The most rows that tell of single keys; `--json` tells all. */
+/** Limit on the rows of lag by key; `--json` prints all. */
 const MAX_LAG_ROWS = 100
 
-/** What a peer lacks, all its keys together. */
+/** Describes a peer's lag, summed over its keys. */
 function lagFact(lag: readonly Lag[]): string {
   const entries = lag.reduce((sum, one) => sum + one.entries, 0)
   const more = lag.some((one) => one.more)
@@ -185,7 +184,7 @@ function lagFigures({ entries, seconds, more }: Omit<Lag, 'key'>): string {
   return `${changes}, the oldest written ${uptime(seconds * 1000)} ago`
 }
 
-/** The keys that somebody lacks something of, where that is one of several. */
+/** Formats the lag by key, for peers that share more than one key. */
 function lagLines({ sync, pivot }: NodeStatus): string[] {
   const peers = sync.peers.map(({ peer, lag }) => ({ peer, lag }))
   const nodes = pivot.nodes.map(({ address, lag }) => ({ peer: address, lag }))

@@ -4,10 +4,9 @@ import { TextDecoder } from 'node:util'
 import { SkerryError, skerryError } from '../core/errors.ts'
 import { encodingOf, fromLatin1, WINDOWS_1252 } from '../core/text.ts'
 
-/** Advice for bytes that are neither: most often a spreadsheet or an old editor wrote them. */
+/** Advice for an unsupported encoding, most often from a spreadsheet or an old editor. */
 const OTHER = 'is text neither in UTF-8 nor in UTF-16; save it as UTF-8, and nothing is misread'
 
-/** The line feed, as UTF-8 has it. */
 export const NEWLINE = 10
 
 /** The byte order mark of UTF-8. */
@@ -16,23 +15,23 @@ const MARK = [0xef, 0xbb, 0xbf]
 const LATER_PIECES = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
 /**
- * Text as files and pipes have it: UTF-8, or UTF-16 with its byte order mark, which is left out.
- * @throws TypeError for any other encoding, which would be stored with other letters than it has
+ * Decodes UTF-8, or UTF-16 with a byte order mark, and drops the mark.
+ * @throws TypeError for any other encoding, which would be stored garbled
  */
 export function decoded(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
   return converted(pieces, decodedPiece)
 }
 
-/** The same text as UTF-8 bytes. Passing them on takes a third of the time that strings take. */
+/** Like {@link decoded}, but yields UTF-8 bytes, which take a third of the time to pass on. */
 export function utf8Of(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   return converted(pieces, checkedPiece)
 }
 
-/** Pieces of text that have the whole of each letter. */
+/** A chunk of encoded text; in UTF-8 it ends at a character boundary. */
 interface Letters {
   readonly decoder: TextDecoder
   readonly bytes: Uint8Array
-  /** Lines before them, for errors. */
+  /** Number of earlier lines, for error messages. */
   readonly lines: number
   readonly isLast?: boolean
 }
@@ -42,17 +41,17 @@ async function* converted<T>(
   convert: (letters: Letters) => T,
 ): AsyncGenerator<T> {
   let decoder: TextDecoder | undefined
-  /** The beginning of a letter whose end is in the next piece. */
+  /** The first bytes of a character split across chunks. */
   let rest: Uint8Array = new Uint8Array()
   let lines = 0
   for await (const piece of pieces) {
     decoder ??= new TextDecoder(encodingOf(piece), { fatal: true })
     const bytes = rest.length === 0 ? piece : Buffer.concat([rest, piece])
     const end = decoder.encoding === 'utf-8' ? endOfLetters(bytes) : bytes.length
-    // A copy, since the next piece may lie where this one does.
+    // Copy, since the next chunk may reuse the buffer.
     rest = Uint8Array.from(bytes.subarray(end))
     yield convert({ decoder, bytes: bytes.subarray(0, end), lines })
-    // Each piece of UTF-8 is decoded by itself, which is faster; only the first one has a mark that is no text.
+    // UTF-8 chunks are decoded separately, which is faster. Only the first may have a byte order mark.
     if (end > 0 && decoder.encoding === 'utf-8') decoder = LATER_PIECES
     lines += newlinesIn(bytes.subarray(0, end))
   }
@@ -85,16 +84,16 @@ export function decodedText(bytes: Uint8Array): string {
   }
 }
 
-/** Text, and the page that was guessed where it is in no Unicode. */
+/** Decoded text, with the guessed code page if it was not Unicode. */
 export interface Decoded {
   readonly text: string
   readonly page?: string
 }
 
 /**
- * Text of people's own files: Excel saves CSV in Windows-1252 in half of Europe.
- * @param encoding what the user says it is
- * @throws TypeError if it is not
+ * Decodes a user's file. Falls back to Windows-1252, in which Excel saves CSV in half of Europe.
+ * @param encoding the encoding named by the user
+ * @throws TypeError if the bytes are not in that encoding
  */
 export function decodedFile(bytes: Buffer, encoding?: string): Decoded {
   const name = encoding ?? encodingOf(bytes)
@@ -132,7 +131,7 @@ export async function stdinText(): Promise<string> {
   }
 }
 
-/** The error of bytes that are not in the encoding, with the line, of which `lines` are before them. */
+/** Makes the error for undecodable bytes, with their line number; `lines` counts the earlier lines. */
 function otherEncoding({ encoding }: TextDecoder, bytes: Uint8Array, lines: number): TypeError {
   if (encoding !== 'utf-8') return new TypeError(`it ${OTHER}`)
   let from = 0
@@ -143,12 +142,12 @@ function otherEncoding({ encoding }: TextDecoder, bytes: Uint8Array, lines: numb
   }
 }
 
-/** The end of the last whole letter of UTF-8. */
+/** The offset after the last complete UTF-8 character. */
 function endOfLetters(bytes: Uint8Array): number {
   for (let back = 1; back <= 3 && back <= bytes.length; back++) {
     const byte = bytes[bytes.length - back]!
     if (byte < 0x80) break
-    // The first byte of a letter tells how many it has.
+    // The lead byte gives the character's length.
     if (byte >= 0xc0) {
       const length = byte >= 0xf0 ? 4 : byte >= 0xe0 ? 3 : 2
       return length > back ? bytes.length - back : bytes.length

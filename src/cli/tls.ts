@@ -4,14 +4,13 @@ import { createSecureContext, rootCertificates } from 'node:tls'
 import { skerryError } from '../core/errors.ts'
 import { encodingOf } from '../core/text.ts'
 
-/** The flags by which a command shows a certificate to the node, and trusts that of the node. */
 export interface TlsFlags {
   readonly tlsCert?: string
   readonly tlsKey?: string
   readonly tlsCa?: string
 }
 
-/** What is shown and trusted over TLS, in PEM. */
+/** Client certificate, key and trusted authorities, in PEM. */
 export interface ClientTls {
   readonly cert?: string
   readonly key?: string
@@ -19,7 +18,7 @@ export interface ClientTls {
   readonly ca?: readonly string[]
 }
 
-/** Adds the flags. Their variables are those of `serve`: a node's own certificate is good for asking others, too. */
+/** Adds the TLS flags. They share the variables of `serve`, so a node's certificate also serves as client certificate. */
 export function addTlsFlags(command: Command): Command {
   const cert = new Option('--tls-cert <file>', 'certificate to show to the node, in PEM')
   const key = new Option('--tls-key <file>', 'its private key')
@@ -31,8 +30,8 @@ export function addTlsFlags(command: Command): Command {
 }
 
 /**
- * What the flags name, read from the files; undefined if they name nothing.
- * @throws SKERRY_OPTION_INVALID if a file can't be read, or certificate and key are not two that belong together
+ * Reads the files named by the TLS flags; undefined without such flags.
+ * @throws SKERRY_OPTION_INVALID if a file can't be read, or certificate and key don't match
  */
 export function tlsOf({ tlsCert, tlsKey, tlsCa }: TlsFlags): ClientTls | undefined {
   if (tlsCert === undefined && tlsKey === undefined && tlsCa === undefined) return undefined
@@ -51,7 +50,7 @@ export function tlsOf({ tlsCert, tlsKey, tlsCa }: TlsFlags): ClientTls | undefin
   }
 }
 
-/** The authorities that Node trusts by itself: to name others replaces them, those of NODE_EXTRA_CA_CERTS too. */
+/** Node's default authorities and those of NODE_EXTRA_CA_CERTS, all of which the `ca` option would replace. */
 function trustedByNode(): string[] {
   const extra = process.env['NODE_EXTRA_CA_CERTS']
   // Node has warned of a file that it can't read.
@@ -59,7 +58,7 @@ function trustedByNode(): string[] {
   return [...rootCertificates, ...(isThere ? [readFileSync(extra, 'utf8')] : [])]
 }
 
-/** Reads a file, and has TLS try what it holds. */
+/** Reads a PEM file, and validates it by making a TLS context. */
 function pem(flag: string, file: string, used: (text: string) => object): string {
   try {
     const bytes = readFileSync(file)

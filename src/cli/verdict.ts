@@ -1,7 +1,7 @@
 import type { FleetStatus } from '../core/fleet/survey.ts'
 import { type Item, type Verdict, verdictOf } from '../core/fleet/verdict.ts'
 
-/** The most things that are said one by one; the first line counts all. */
+/** Limit on the findings printed; the headline counts all. */
 const MAX_ITEMS = 20
 
 /** Judges the fleet as the dashboard does. */
@@ -10,7 +10,7 @@ export function judge(status: FleetStatus): Verdict {
   return verdictOf(status, nowMs, (ms) => momentOf(new Date(ms), new Date(nowMs)))
 }
 
-/** What is wrong and what to do, most urgent first. */
+/** Formats the findings with their advice, most urgent first. */
 export function verdictLines({ headline, tally, items }: Verdict): string[] {
   const lines = [`${headline}. ${tally}`, ...items.slice(0, MAX_ITEMS).flatMap(itemLines)]
   if (items.length > MAX_ITEMS) lines.push(`and ${items.length - MAX_ITEMS} more`)

@@ -14,8 +14,8 @@ interface WatchFlags extends ListFlags {
   readonly json?: true
 }
 
-/** Errors after which nothing will come, however long one waits. */
-const ENDS: ReadonlySet<string> = new Set(['SKERRY_UNAUTHENTICATED', 'SKERRY_NODE_FOREIGN'])
+/** Errors that waiting won't cure. */
+const FATAL_CODES: ReadonlySet<string> = new Set(['SKERRY_UNAUTHENTICATED', 'SKERRY_NODE_FOREIGN'])
 
 type Seen = readonly Entry[] | Entry | null
 
@@ -47,9 +47,9 @@ async function watch(path: string, flags: WatchFlags): Promise<void> {
         reject(refused(code, status, message))
       blocked = (why) => reject(skerryError('UPGRADE_INVALID', why))
       client.watch(path, options).subscribe((value) => printer.print(value), failed)
-      // The client waits for a node however long it takes: people should know that, and not wait in vain.
+      // The client retries silently for ever, so a plain request finds out why it can't connect.
       void asked.catch((error: SkerryError) => {
-        if (ENDS.has(error.code)) reject(error)
+        if (FATAL_CODES.has(error.code)) reject(error)
         if (error.code !== 'SKERRY_NODE_UNREACHABLE') return
         process.stderr.write(`${error.message}; waiting for it\n`)
       })
@@ -77,8 +77,8 @@ function optionsOf(path: string, flags: ListFlags): ListOptions {
 }
 
 /**
- * WebSockets that show and trust this.
- * @param blocked told why, if a proxy keeps them from coming about
+ * Makes a WebSocket class with the given TLS settings.
+ * @param blocked called with the reason if a proxy blocks the upgrade
  */
 async function socketsOver(
   tls: ClientTls = {},
@@ -99,11 +99,11 @@ async function socketsOver(
   }
 }
 
-/** Tells of what is new: entries that did not change between two values are the same objects. */
+/** Prints the changes between successive values. Unchanged entries are recognised by object identity. */
 class Printer {
   readonly #path: string
   readonly #line: (path: string, entry: Entry | undefined) => string
-  #held = new Map<string, Entry>()
+  #previous = new Map<string, Entry>()
 
   constructor(path: string, line: (path: string, entry: Entry | undefined) => string) {
     this.#path = path
@@ -113,11 +113,11 @@ class Printer {
   print(value: Seen): void {
     const entries = value === null ? [] : [value].flat()
     const now = new Map(entries.map((entry) => [entry.path, entry]))
-    const gone = [...this.#held.keys()].filter((path) => !now.has(path))
+    const gone = [...this.#previous.keys()].filter((path) => !now.has(path))
     // Nothing is there yet: that is worth a line for one path, and none for a list.
     if (value === null && gone.length === 0) gone.push(this.#path)
-    const changed = entries.filter((entry) => this.#held.get(entry.path) !== entry)
-    this.#held = now
+    const changed = entries.filter((entry) => this.#previous.get(entry.path) !== entry)
+    this.#previous = now
     const lines = [
       ...gone.map((path) => this.#line(path, undefined)),
       // Lists are newest first; what came last is printed last.

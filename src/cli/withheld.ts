@@ -20,7 +20,7 @@ interface WithheldFlags extends RemoteFlags {
   readonly json?: true
 }
 
-/** A version as the node lists it: the data is the very text. */
+/** A withheld version, with its data as raw JSON text. */
 interface Version {
   readonly path: string
   readonly peer: string
@@ -30,7 +30,7 @@ interface Version {
 
 interface Page {
   readonly versions: readonly Version[]
-  /** Up to when deletes were forgotten, by key path. */
+  /** The GC horizon of each key: tombstones up to this stamp were collected. */
   readonly horizons: readonly { readonly key: string; readonly stamp: bigint }[]
   /** The path after which the next page begins; undefined on the last page. */
   readonly next: string | undefined
@@ -70,7 +70,7 @@ async function withheld(flags: WithheldFlags): Promise<void> {
   )
 }
 
-/** All that is withheld, a page at a time; with --json each is printed as it came. */
+/** Fetches the withheld versions page by page; with --json prints the pages instead. */
 async function* pages(remote: Remote, { json }: Pick<WithheldFlags, 'json'>): AsyncGenerator<Page> {
   let after: string | undefined
   do {
@@ -106,7 +106,7 @@ function readVersion(text: string): Version {
   return { path: path!, peer: peer!, data: members.get('data')!, written }
 }
 
-/** Path, peer, data, when it was written, and by when it was deleted, if the node tells that. */
+/** Formats path, peer, data, time of the write, and the GC horizon if there is one. */
 function lineOf({ path, peer, data, written }: Version, { horizons }: Page): string {
   const stamps = horizons.filter(({ key }) => matches(key, path)).map(({ stamp }) => stamp)
   const deleted = stamps.reduce((latest, stamp) => (stamp > latest ? stamp : latest), 0n)

@@ -5,10 +5,10 @@ import type { Change, SequencedEntry } from '../store/store.ts'
 import type { PivotKey } from './protocol/keys.ts'
 import { isForGo } from './protocol/wire.ts'
 
-/** Changes read at once when what was missed is made up for. */
+/** Changes read at a time when catching up with the feed. */
 const PAGE = 1000
 
-/** A stamp further ahead than this is not followed: nodes would wait for it. */
+/** A stamp further in the future is not adopted as `lastEntry`, since nodes would wait for it. */
 const MAX_AHEAD_NS = 300_000_000_000n
 
 /** A `lastEntry`: for Skerry nodes, and for Go nodes. */
@@ -18,20 +18,22 @@ export interface Last {
 }
 
 /**
- * The `lastEntry` of a key: nodes look for news only when it has grown. Each change that readers see makes
- * it grow, by the stamp of the change or, if that is older, by one: a slow clock so hides nothing. What was told
- * to anybody is durable before, and never falls, whatever is deleted, collected or restarted. Go nodes have one of their
- * own, which leaves out what they can't take: they would fetch the whole list for it, with each read.
+ * The `lastEntry` of a key: nodes pull only when it has grown. Each visible change raises it to the change's stamp,
+ * or by one if that is older, so a slow clock hides nothing. A value is saved before it is reported and never falls,
+ * even after deletes, collection or a restart.
+ *
+ * Go nodes get a separate value that ignores entries they can't accept; otherwise they would fetch the whole list on
+ * every read.
  */
 export class Activity {
   readonly #key: PivotKey
   readonly #noteName: string
   #last: Last = { all: 0n, go: 0n }
-  /** Up to where the feed is counted in. */
+  /** Sequence number of the last change counted. */
   #seq = 0
   #saved: Last = { all: 0n, go: 0n }
   #saving = Promise.resolve()
-  /** Changes that came while older ones were made up for. */
+  /** Changes that arrived while `open` was catching up. */
   #early: SequencedEntry[] | undefined = []
 
   constructor(key: PivotKey) {
@@ -39,7 +41,7 @@ export class Activity {
     this.#noteName = `pivot/activity/${key.path}`
   }
 
-  /** Reads what was kept and counts in what the feed has beyond it. The feed must be watched already. */
+  /** Loads the saved state and catches up with the feed. The feed must be watched already. */
   async open(): Promise<void> {
     const { store } = this.#key
     const [note] = (await store.notes(this.#noteName)).filter(({ name }) => name === this.#noteName)
@@ -61,7 +63,6 @@ export class Activity {
     for (const change of early) if (change.seq > this.#seq) this.note(change)
   }
 
-  /** Counts in a change of the feed. */
   note(change: SequencedEntry & Partial<Pick<Change, 'before' | 'after'>>): void {
     if (this.#early !== undefined) {
       this.#early.push(change)
@@ -72,8 +73,8 @@ export class Activity {
   }
 
   /**
-   * Makes it grow though nothing has changed, for nodes that hold something else to look again.
-   * @param above a time that it is to exceed
+   * Raises `lastEntry` without a change, so that diverged nodes pull again.
+   * @param above a time to exceed
    */
   bump(above = 0n): void {
     const isAhead = above > this.#key.store.time() + MAX_AHEAD_NS
@@ -82,7 +83,7 @@ export class Activity {
     this.#last = { all: later(all + 1n, least), go: later(go + 1n, least) }
   }
 
-  /** What Skerry nodes are told, and what Go nodes are; durable by now. */
+  /** Saves and returns the values for Skerry nodes and Go nodes. */
   async lastEntry(): Promise<Last> {
     if (this.#last !== this.#saved) {
       this.#saving = this.#saving.catch(() => undefined).then(() => this.#save())

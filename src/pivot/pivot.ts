@@ -23,50 +23,48 @@ import {
   pivotJson,
 } from './protocol/wire.ts'
 
-/** How a node takes part in the pivot protocol. */
 export interface PivotOptions {
   readonly env: Env
-  /** Whom this node has shared keys with by this protocol. */
+  /** The durable record of pivot peers. */
   readonly peers: PivotPeers
-  /** How nodes are called: addresses that anybody may have registered. */
+  /** Client for calling nodes, whose registered addresses are untrusted. */
   readonly nodeHttp: HttpClient
-  /** How leaders are called: addresses from the configuration. */
+  /** Client for calling leaders, whose addresses come from the configuration. */
   readonly leaderHttp: HttpClient
   readonly keys: readonly PivotKey[]
   readonly nodesKey: { readonly path: string; readonly store: Store } | undefined
-  /** The keys that are shared with a node by a link: what it registers stands on its rights. Default: none are. */
+  /** Returns the keys shared with a linked peer, which limit the nodes it registers. Default: none. */
   readonly sharedWith?: (peer: string) => readonly string[]
   /** Further nodes, as `host:port`. */
   readonly extraNodes: readonly string[]
   /** This node's own `host:port`, once it is known. */
   readonly own: () => string | undefined
-  /** How often nodes are checked. */
+  /** Interval of health checks of nodes. */
   readonly checkIntervalMs: number
-  /** How often leaders are asked for news. */
+  /** Interval of polling leaders. */
   readonly pollIntervalMs: number
   readonly syncAtStart: boolean
-  /** For how long what was removed by absence can be brought back. */
+  /** Retention of restorable copies of entries deleted for their absence at a leader. */
   readonly keepRemovedMs: number
   /** Called when something in {@link Pivot.status} has changed. */
   readonly changed?: () => void
 }
 
-/** What goes on by the pivot protocol. */
+/** Status of replication by the pivot protocol. */
 export interface PivotStatus {
   readonly nodes: readonly NodeHealth[]
-  /** Registered nodes beyond the bound, which are not told of changes. */
+  /** Number of registered nodes beyond the limit, which are not notified. */
   readonly ignoredNodes: number
   /** Keys with entries that Go nodes do not get because of characters in their paths, and how many. */
   readonly unsupportedPaths: readonly { readonly key: string; readonly count: number }[]
   readonly leaders: readonly FollowerStatus[]
-  /** Those that tombstones of the keys wait for, until they expire: these peers acknowledge nothing. */
+  /** Peers for which tombstones are kept until they expire, since pivot has no acknowledgements. */
   readonly peers: readonly PivotPeer[]
 }
 
-/** Options of a list. */
 export interface ListAsked {
   readonly caller?: Caller
-  /** A place in the feed: only what is new since then, if that can be told. */
+  /** A feed position; asks for the changes since then, if available. */
   readonly since?: string | undefined
   /** True for nodes that take any path; others get only those that Go nodes take. */
   readonly anyPath?: boolean
@@ -77,19 +75,18 @@ export interface Posting {
   readonly caller?: Caller
   /** The header that names the sender. */
   readonly originator: unknown
-  /** Whose write it is; left out for nodes that may write everything. */
+  /** The writer; omitted for nodes with full rights. */
   readonly by?: Writer | undefined
   /** Maps the posted JSON text to the one to store. Default: the same. */
   readonly admit?: ((path: string, data: string) => string) | undefined
 }
 
-/** How a store beside the server's own is attached. */
+/** Options of {@link Pivot.attach}. */
 export interface AttachOptions {
   /** Called with the path of each entry that was written, wherever the write came from. */
   readonly afterWrite?: (path: string) => void
 }
 
-/** How often what is too old to be brought back is looked for. */
 const PRUNE_INTERVAL_MS = 3_600_000
 
 /**
@@ -160,7 +157,7 @@ export class Pivot {
     )
   }
 
-  /** Reads what was kept, and watches the stores; done before any request is served. */
+  /** Loads the saved state and watches the stores. Call it before serving requests. */
   async open(): Promise<void> {
     await this.#options.peers.load()
     for (const store of this.#removed.keys()) if (!this.#attached.has(store)) this.attach(store)
@@ -169,27 +166,27 @@ export class Pivot {
     for (const follower of this.#followers) await follower.open()
   }
 
-  /** Begins. Leaders are followed once {@link follow} says that this is the protocol to do it by. */
+  /** Starts the leader's side. Following a leader starts with {@link follow}. */
   async start(): Promise<void> {
     await this.#leader.start()
     this.#prune()
   }
 
-  /** Whether the leader at this address is followed by this protocol, or by a native link. */
+  /** Chooses between the pivot protocol and a native link for the leader at `url`. */
   async follow(url: string, byPivot: boolean): Promise<void> {
     const follower = this.#followers.find((one) => one.url === url)
     if (byPivot) follower?.activate()
     else await follower?.suspend()
   }
 
-  /** The leaders that keys name. */
+  /** Addresses of the keys' leaders. */
   get leaders(): string[] {
     return this.#followers.map(({ url }) => url)
   }
 
   /**
-   * Watches a store that some key names. Each store is watched by itself once the node starts; call this
-   * before, to hear of writes. Returns how to let go of it.
+   * Watches the store of a key, and returns a function that stops watching. Stores are attached at startup anyway;
+   * call this to set `afterWrite`.
    * @throws SKERRY_STORE_UNUSED if no key names the store
    */
   attach(store: Store, { afterWrite }: AttachOptions = {}): () => void {
@@ -216,7 +213,7 @@ export class Pivot {
     for (const follower of this.#followers) follower.follow(store, changes)
   }
 
-  /** Somebody is about to read the path: leaders are asked for news, in the background. */
+  /** Starts a background pull for a path about to be read. */
   beforeRead(store: Store, path: string): void {
     for (const follower of this.#followers) follower.beforeRead(store, path)
   }
@@ -284,8 +281,8 @@ export class Pivot {
     const held = await target.key.store.newest(path)
     const isKnown = caller.isSkerry || (held !== undefined && isSameWrite(held, entry))
     if (data === entry.data && isKnown) return this.#receiver.post(target, entry)
-    // Above what was posted, so that the sender takes it over what it has. A Go node fetches only above its own newest
-    // time: otherwise it would miss what others wrote a moment before.
+    // Stamp above the posted version, so that the sender pulls it. A Go node pulls only above its own newest stamp,
+    // and would otherwise miss recent writes of others.
     return this.#receiver.post(target, { ...entry, data, updated: stampOf(entry) + 1n })
   }
 
@@ -303,7 +300,7 @@ export class Pivot {
   }
 
   /**
-   * A leader has news: fetches one key, or all. Resolves once it is here.
+   * Pulls one key, or all, from the leaders.
    * @returns false if this node follows no leader
    */
   async pull(path: string | undefined): Promise<boolean> {
@@ -324,7 +321,7 @@ export class Pivot {
     for (const follower of this.#followers) follower.retry()
   }
 
-  /** What can be brought back of what was removed by absence at a leader. */
+  /** Lists the restorable entries that were deleted for their absence at a leader. */
   async removed(pattern: string, limit: number): Promise<RemovedEntry[]> {
     const found: RemovedEntry[] = []
     for (const removed of this.#removed.values()) {
@@ -339,8 +336,8 @@ export class Pivot {
   }
 
   /**
-   * Counts what leaders have yet to get, unless that was done a moment ago; {@link status} tells it.
-   * @throws what reading a store throws
+   * Measures the leaders' lag for {@link status}, unless a recent measurement exists.
+   * @throws errors from reading a store
    */
   async measureLag(): Promise<void> {
     await Promise.all(this.#followers.map((follower) => follower.measureLag()))

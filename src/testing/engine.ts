@@ -1,19 +1,19 @@
 import assert from 'node:assert/strict'
 import { type Engine, type EngineOp, type EngineRange, SCAN_CHUNK } from '../store/engine.ts'
 
-/** A place that holds one engine. */
+/** A storage location for one engine, such as a directory. */
 export interface EnginePlace {
-  /** Opens the engine that lies there, or makes one. The suite closes it before it opens it again. */
+  /** Opens or creates the engine. The suite closes it before reopening it. */
   open(): Promise<Engine>
-  /** Clears it away; the engine is closed. */
+  /** Deletes the location, after the engine is closed. */
   remove(): Promise<void>
 }
 
-/** What the suite needs of a test framework, and of the engine under test. */
+/** Options of {@link engineSuite}. */
 export interface EngineSuiteOptions {
   /** Registers a test: `test` of Vitest, node:test or any other framework. */
   readonly test: (name: string, body: () => Promise<void>) => void
-  /** Makes an empty place. */
+  /** Creates an empty storage location. */
   readonly place: () => Promise<EnginePlace>
 }
 

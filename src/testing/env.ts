@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { type CancelTimer, type Env, NS_PER_MS } from '../core/env.ts'
 
-/** Where virtual wall clocks begin: 2026-01-01T00:00:00Z, in nanoseconds. */
+/** Start of the virtual wall clock: 2026-01-01T00:00:00Z, in nanoseconds. */
 const START_NS = 1_767_225_600_000_000_000n
 
 interface Timer {
@@ -54,12 +54,12 @@ export class VirtualEnv implements Env {
     return ((mixed ^ (mixed >>> 14)) >>> 0) / 0x1_0000_0000
   }
 
-  /** How many timers wait. */
+  /** Number of pending timers. */
   get timers(): number {
     return this.#timers.size
   }
 
-  /** Steps the wall clock by `ms` milliseconds, forwards or backwards; no timer minds. */
+  /** Steps the wall clock by `ms` milliseconds, forwards or backwards, without affecting timers. */
   stepClock(ms: number): void {
     this.#offsetNs += BigInt(ms) * NS_PER_MS
   }

@@ -76,7 +76,7 @@ export class LinkProxy {
     socket.pipe(onward).pipe(socket)
   }
 
-  /** When one end of a connection goes, so does the other. */
+  /** Tracks a socket, and destroys the other one when it closes. */
   #follow(socket: Socket, other: Socket): void {
     this.#sockets.add(socket)
     socket.on('error', () => other.destroy())

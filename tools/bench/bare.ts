@@ -8,8 +8,8 @@ const ENTRY = JSON.stringify({ created: 1, updated: 0, index: '1', path: 'a/1', 
 const SNAPSHOT = '{"snapshot":true,"version":"0","data":[]}'
 
 /**
- * What Skerry is compared with: a loop of `node:http` and `ws` that keeps nothing, answers everything alike, and sends
- * each body to all its sockets, one after the other. Resolves to its port.
+ * Starts the baseline server and returns its port: plain `node:http` and `ws`, storing nothing, with fixed responses
+ * and a broadcast of each body.
  */
 export async function serveBare(): Promise<number> {
   const server = createServer((request, response) => void answer(request, response, sockets))

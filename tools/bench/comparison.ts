@@ -7,10 +7,9 @@ import type { BenchFlags } from '../../src/cli/bench-flags.ts'
 import { CONNECTIONS, type Figures, Load, SUBSCRIBERS, WRITERS } from './load.ts'
 import { type Side, startBare, startNode } from './side.ts'
 
-/** What anybody may ask who is let in. */
+/** A route open to every authenticated caller. */
 const RIGHTS = '/?api=rights'
 
-/** A measurement and its name. */
 const MEASUREMENTS = ['writes', 'reads', 'deliveries'] as const
 
 /** A measurement of both sides. */
@@ -18,7 +17,7 @@ interface Comparison {
   readonly name: (typeof MEASUREMENTS)[number]
   readonly ours: Figures
   readonly bare: Figures
-  /** Ours by the bare loop's. */
+  /** The node's rate divided by the baseline's. */
   readonly ratio: number
 }
 

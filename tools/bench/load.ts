@@ -9,22 +9,20 @@ export const CONNECTIONS = 64
 /** Sockets that watch. */
 export const SUBSCRIBERS = 100
 
-/** Those who write while sockets watch, each its own entry. */
+/** Concurrent writers in the delivery measurement, each with its own entry. */
 export const WRITERS = 16
 
 /** Paths that are written to and read. */
 const PATHS = 1024
 
-/** What runs first is not compiled yet: this share of the time comes on top, and does not count. */
+/** Unmeasured time for JIT warm-up, as a share of the measured time. */
 const WARMUP = 0.25
 
-/** A node that is silent for longer is as good as gone. */
-const PATIENCE_MS = 30_000
+const TIMEOUT_MS = 30_000
 
-/** One change in a frame, as ours and the bare loop's tell of it. */
+/** Matches one change in a frame of either server. */
 const CHANGE = /"path":"\/\d+\/data"/g
 
-/** What is measured. */
 export interface Target {
   readonly url: string
   readonly token?: string
@@ -32,10 +30,9 @@ export interface Target {
   readonly path: string
 }
 
-/** What came of a measurement. */
 export interface Figures {
   readonly perSecond: number
-  /** From a request to its answer, in milliseconds; where requests are not what is counted, of the writes. */
+  /** 99th percentile of request latency; for deliveries, that of the writes. */
   readonly p99Ms: number
 }
 
@@ -53,7 +50,7 @@ export class Load {
     this.#stopped = stopped
     const { url, token } = target
     this.#headers = token === undefined ? {} : { authorization: `Bearer ${token}` }
-    const limits = { headersTimeout: PATIENCE_MS, bodyTimeout: PATIENCE_MS }
+    const limits = { headersTimeout: TIMEOUT_MS, bodyTimeout: TIMEOUT_MS }
     this.#pool = new Pool(new URL(url).origin, { ...limits, connections: CONNECTIONS })
   }
 
@@ -72,7 +69,7 @@ export class Load {
     return this.#run(CONNECTIONS, (n) => this.ask('GET', `writes/${n % PATHS}`))
   }
 
-  /** Changes a second that reach a subscriber, all of them together. */
+  /** Measures changes delivered a second, summed over all subscribers. */
   async deliveries(): Promise<Figures> {
     for (let n = 0; n < WRITERS; n++) await this.ask('POST', `live/${n}`, '0')
     let seen = 0
@@ -120,8 +117,8 @@ export class Load {
   }
 
   /**
-   * Keeps so many requests going, for a while that counts and some time before.
-   * @param counted what is counted; by default the requests
+   * Runs concurrent workers through the warm-up and the measured time.
+   * @param counted returns the running total to measure; by default requests are counted
    */
   async #run(
     workers: number,
@@ -180,7 +177,7 @@ export class Load {
     const address = new URL(`/${path}/live/*`, url.replace(/^http/, 'ws'))
     const socket = new WebSocket(address, { headers: this.#headers, perMessageDeflate: false })
     try {
-      await once(socket, 'message', { signal: AbortSignal.timeout(PATIENCE_MS) })
+      await once(socket, 'message', { signal: AbortSignal.timeout(TIMEOUT_MS) })
     } catch (error) {
       socket.on('error', () => undefined).terminate()
       throw skerryError('NODE_UNREACHABLE', url, (error as Error).message)
@@ -189,7 +186,7 @@ export class Load {
   }
 }
 
-/** The value below which that share of them lies; 0 of none. */
+/** Returns 0 for no values. */
 function percentile(values: readonly number[], share: number): number {
   const sorted = [...values].sort((a, b) => a - b)
   return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * share))] ?? 0

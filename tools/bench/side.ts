@@ -10,7 +10,7 @@ import { NodeProcess } from '../demo/node.ts'
 /** A server that is measured, in a process of its own. */
 export interface Side {
   readonly url: string
-  /** Ends it, and removes what it kept. */
+  /** Stops the server and deletes its data. */
   stop(): Promise<void>
 }
 
@@ -31,7 +31,6 @@ export async function startNode(main: string): Promise<Side & { readonly dir: st
   }
 }
 
-/** Starts the bare loop. */
 export async function startBare(main: string): Promise<Side> {
   const child = fork(main, [BARE_COMMAND], { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
   const ended = once(child, 'exit')

@@ -1,6 +1,5 @@
 import { type TCountryCode, continents, countries, getCountryData, languages } from 'countries-list'
 
-/** Where the demo keeps its data. */
 export const LIST = 'countries/*'
 
 /** One real country, as it is stored. */
@@ -11,7 +10,7 @@ export interface Country {
   readonly data: Readonly<Record<string, unknown>>
 }
 
-/** One in so many is held back, to be added while the link is cut. */
+/** Every nth country is held back, to be added while the link is cut. */
 const HELD_BACK_EACH = 21
 
 const all: readonly Country[] = (Object.keys(countries) as TCountryCode[]).sort().map(country)
@@ -27,7 +26,6 @@ export function loadedIn(continent: string): Country[] {
   return loaded.filter(({ code }) => countries[code].continent === continent)
 }
 
-/** The country with that code. */
 export function countryOf(code: TCountryCode): Country {
   return all.find((country) => country.code === code)!
 }

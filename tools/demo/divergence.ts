@@ -9,14 +9,14 @@ export interface Trio<T> {
   readonly south: T
 }
 
-/** What one node does by itself. */
+/** The uncontested writes of one node. */
 interface Plan {
   readonly create: readonly Country[]
   readonly edit: readonly Country[]
   readonly delete: readonly Country[]
 }
 
-/** More than one node writes these while they can't hear each other. */
+/** Countries written by several nodes during the partition. */
 const disputed = {
   editedByAll: countryOf('FR'),
   editedByTwo: countryOf('JP'),

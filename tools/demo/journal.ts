@@ -6,16 +6,13 @@ export interface Write {
   /** The node that took it. */
   readonly by: string
   readonly kind: 'created' | 'edited' | 'deleted'
-  /**
-   * When it was stamped, in nanoseconds: not before the first and not after the second. A value
-   * shows its stamp, so both are the same; a deletion leaves nothing to show it.
-   */
+  /** Bounds of the stamp, in nanoseconds. They are equal except for a deletion, whose stamp can't be read back. */
   readonly stamp: readonly [bigint, bigint]
   /** The value as JSON; undefined in a deletion. */
   readonly data?: string
 }
 
-/** What became of the writes to one path. */
+/** The outcome of the writes to one path. */
 export interface Outcome {
   readonly path: string
   /**
@@ -26,12 +23,11 @@ export interface Outcome {
   readonly overruled: readonly Write[]
 }
 
-/** Every acknowledged write of the demo, and what must come of them: per path, the newest stands. */
+/** Records every acknowledged write, to check that the newest one wins on each path. */
 export class Journal {
   readonly #writes = new Map<string, Write[]>()
   #size = 0
 
-  /** How many writes were acknowledged. */
   get size(): number {
     return this.#size
   }
@@ -42,7 +38,7 @@ export class Journal {
     this.#size++
   }
 
-  /** What became of each path, according to what the nodes show. */
+  /** Compares each path's writes with the nodes' listings. */
   outcomes(listings: readonly Listing[]): Outcome[] {
     return Array.from(this.#writes, ([path, writes]) => {
       const standing = newest(writes).filter((write) =>

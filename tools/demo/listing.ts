@@ -8,7 +8,7 @@ export interface ListedEntry {
   readonly data: unknown
 }
 
-/** What one node answered when it was asked for everything. */
+/** One node's full list. */
 export interface Listing {
   readonly entries: ReadonlyMap<string, ListedEntry>
   /** SHA-256 of the answer, byte by byte. */

@@ -3,13 +3,12 @@ import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { skerryError } from '../../src/core/errors.ts'
 
-/** How to start one node of the demo. */
 export interface NodeStart {
   readonly name: string
-  /** The file that holds the command line. */
+  /** The entry file of the CLI. */
   readonly main: string
   readonly port: number
-  /** Where it keeps its data. */
+  /** The data directory. */
   readonly dir: string
   /** Address of the node it follows. */
   readonly leader?: string
@@ -66,13 +65,13 @@ export class NodeProcess {
     return this
   }
 
-  /** Rejects when the process ends, with its last words. */
+  /** Rejects when the process ends, with its last log line. */
   async failed(): Promise<never> {
     await this.ended
     throw skerryError('DEMO_FAILED', `${this.name} ended: ${this.#log.at(-1) ?? 'it said nothing'}`)
   }
 
-  /** Stops it in order; after 10 s, at once. */
+  /** Stops the node gracefully, or kills it after 10 s. */
   async stop(): Promise<void> {
     if (this.#hasEnded()) return
     this.#child.kill('SIGTERM')
@@ -81,7 +80,6 @@ export class NodeProcess {
     clearTimeout(late)
   }
 
-  /** Ends it at once. */
   kill(): void {
     if (!this.#hasEnded()) this.#child.kill('SIGKILL')
   }

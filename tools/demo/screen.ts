@@ -7,7 +7,7 @@ const INDENT = '   '
 
 type Style = Parameters<typeof styleText>[0]
 
-/** What the demo prints: plain text in a pipe, colours and a progress bar on a terminal. */
+/** The demo's output: plain text in a pipe, colours and a progress bar on a terminal. */
 export class Screen {
   readonly #out: NodeJS.WriteStream
   readonly #coloured: boolean

@@ -15,7 +15,7 @@ export interface DemoFlags {
   readonly port: number
 }
 
-/** Sets the stage, has the story told, and clears up whatever happens. */
+/** Starts the nodes, runs the story, and always cleans up. */
 export class Demo {
   readonly #main: string
   readonly #flags: DemoFlags

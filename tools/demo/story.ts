@@ -14,7 +14,7 @@ import { Writer } from './writer.ts'
 /** Writes of the first load that are under way at a time. */
 const LOAD_WIDTH = 32
 
-/** What happens to the three nodes once they run: load, cut, diverge, heal, compare. */
+/** The steps of the demo: load, cut, diverge, heal, compare. */
 export class Story {
   readonly #screen: Screen
   readonly #nodes: Trio<NodeProcess>
@@ -34,8 +34,8 @@ export class Story {
   }
 
   /**
-   * Tells it from the start.
-   * @throws SKERRY_DEMO_FAILED if the nodes don't come to agree, or anything is lost
+   * Runs all steps.
+   * @throws SKERRY_DEMO_FAILED if the nodes don't converge, or anything is lost
    */
   async tell(): Promise<void> {
     await this.#load()

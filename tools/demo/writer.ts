@@ -5,7 +5,7 @@ import { type Country, LIST } from './countries.ts'
 import type { Journal, Write } from './journal.ts'
 import { type Listing, readEntry, readListing } from './listing.ts'
 
-/** What a writer has done so far. */
+/** Counts of a writer's acknowledged writes. */
 export interface Tally {
   created: number
   edited: number
@@ -16,7 +16,7 @@ export interface Tally {
 
 const NS_PER_MS = 1_000_000n
 
-/** The nodes are on this machine. */
+/** Compression is useless on loopback. */
 const UNCOMPRESSED = { 'accept-encoding': 'identity' }
 
 /** Reads and writes one node over REST, and notes in the journal what was acknowledged. */
@@ -48,7 +48,6 @@ export class Writer {
     this.#note({ path, by: this.name, kind: 'deleted', stamp: [from, to] })
   }
 
-  /** Everything that the node shows. */
   async list(): Promise<Listing> {
     return readListing(await this.#request('GET', LIST))
   }

@@ -4,7 +4,7 @@ import { commandOptions, serveOptions, type Settings } from '../options.ts'
 import { stopRequest } from '../stop.ts'
 import { inWords } from './words.ts'
 
-/** A stop may take this long; what is acknowledged is on disk already. */
+/** Deadline for shutdown. Acknowledged writes are on disk already. */
 const STOP_LIMIT_MS = 10_000
 
 /** In Kubernetes, requests arrive for a moment after a pod is told to stop. */
@@ -26,7 +26,7 @@ export async function serve(settings: Settings): Promise<void> {
   })
   const server = await createServer({ ...(await nodeOptions(settings)), logger })
   const { data = serveOptions.data.default } = settings
-  // Nothing is there yet, either, where the disk was not mounted.
+  // An empty store may also mean that the disk is not mounted.
   if (server.store.seq === 0 && server.store.durable) logger.info({ data }, NEW_NODE)
   try {
     await server.listen()
@@ -77,10 +77,10 @@ function announce(
   process.stdout.write(`${line}\n`)
 }
 
-/** stdout belongs to what the command has to say, stderr to the log: words on a terminal, else JSON. */
+/** Logs to stderr, leaving stdout for the command's output: text on a terminal, else JSON. */
 function stderrLogger({ logLevel: level = serveOptions.logLevel.default, json }: Settings): Logger {
   const stderr = destination({ dest: process.stderr.fd, sync: true })
-  // That nobody reads the log any more is no reason to stop serving.
+  // A closed log pipe is no reason to stop serving.
   stderr.on('error', () => undefined)
   if (!process.stderr.isTTY || json === true) return pino({ level }, stderr)
   return pino({ level }, { write: (line) => stderr.write(inWords(line)) })

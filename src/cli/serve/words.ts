@@ -18,7 +18,7 @@ export function inWords(line: string): string {
 
 function valueInWords(value: unknown): string {
   if (typeof value === 'string') return /^[^\s"=]+$/.test(value) ? value : JSON.stringify(value)
-  // An error: where it was thrown is in the log in JSON.
+  // Only the JSON log has the stack trace.
   if (isError(value)) return valueInWords(value.message)
   return JSON.stringify(value)
 }

@@ -1,48 +1,49 @@
-/** What is known of a leader's list at the last pull that was in order. */
+/** The state recorded at the last consistent pull from a leader. */
 export interface PullRecord {
-  /** The leader's `lastEntry` then. */
+  /** The leader's `lastEntry` at that pull. */
   readonly lastEntry: bigint
-  /** This store's sequence number then. */
+  /** This store's sequence number at that pull. */
   readonly seq: number
-  /** Up to where the leader had acknowledged this store's feed before that pull. */
+  /** The last local sequence number acknowledged by the leader before that pull. */
   readonly cursor: number
   /** The leader lost something since, and not all of it has been pushed again. */
   readonly rewound: boolean
-  /** The memory that the list came from, if the leader tells; see {@link Sighting}. */
+  /** The leader's incarnation, if known; see {@link Sighting.memory}. */
   readonly memory: string | undefined
 }
 
-/** What a pull has found. */
+/** The findings of one pull. */
 export interface Sighting {
   readonly lastEntry: bigint
   /**
-   * The leader's memory after it had listed: the process of a Go leader, or the epoch of a Skerry one and behind a dot
-   * its run. Undefined if it does not tell.
+   * The leader's incarnation after it listed: the process of a Go leader, or `epoch.run` of a Skerry leader.
+   * Undefined if unknown.
    */
   readonly memory: string | undefined
-  /** How many entries the leader lists. */
+  /** Number of entries in the leader's list. */
   readonly listed: number
-  /** True if one of them was in the list of the last pull in order, and is unchanged. */
+  /** True if some listed entry is unchanged since the last consistent pull. */
   readonly hasWitness: boolean
-  /** The highest stamp of what is missing in the list although the leader acknowledged it; none: nothing is. */
+  /** The highest stamp among acknowledged entries missing from the list; undefined if none is missing. */
   readonly missing: bigint | undefined
 }
 
 /**
+ * The explanation for entries missing from a leader's list.
  * - `fine`: nothing is missing
- * - `deleted`: what is missing was deleted at the leader
- * - `unproven`: the leader was started again on its data. It is asked by a push: a Skerry leader answers if the path
- *   was deleted
- * - `rewound`: the leader lost it; it is to be pushed again
+ * - `deleted`: they were deleted at the leader
+ * - `unproven`: a Skerry leader restarted on its data; its answer to a push says whether a path was deleted
+ * - `rewound`: the leader lost them; they are pushed again
  */
 export type Verdict = 'fine' | 'deleted' | 'unproven' | 'rewound'
 
 /**
- * Tells a leader that deleted from one that forgot. Go leaders keep their state in memory by default, so a restart
- * empties them; and a new leader may have taken the address. So absence proves a delete only if the list came from the
- * memory of the last pull. A Go leader that lets nobody tell its processes apart has to show other proof: its
- * `lastEntry` never went back, and the list still holds a witness of the last pull, or is empty under a `lastEntry`
- * above everything seen.
+ * Decides whether a leader deleted the missing entries or lost them. Go leaders keep their state in memory by
+ * default, so a restart empties them; and a new leader may have taken the address. So absence proves a delete only if
+ * the list came from the same incarnation as the last pull.
+ *
+ * If a Go leader's process can't be identified, other proof is needed: its `lastEntry` never fell, and its list
+ * either has an unchanged entry of the last pull or is empty with a `lastEntry` above everything seen.
  */
 export function judgeAbsence(record: PullRecord | undefined, sighting: Sighting): Verdict {
   const { lastEntry, listed, hasWitness, missing, memory } = sighting

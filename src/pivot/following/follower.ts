@@ -14,59 +14,58 @@ import { Puller } from './pull.ts'
 import { Remote } from './remote.ts'
 import type { RemovedEntries } from './removed.ts'
 
-/** Reads bring a node to look for news no more often than this. */
+/** Minimum interval between pulls triggered by local reads. */
 const READ_PAUSE_MS = 1000
 
 /**
- * How often a leader is asked for news of keys with a store of their own, while a link carries all others. It has no
- * address to call, and the answer is short.
+ * Poll interval for keys with their own store while a native link carries the other keys. The leader then has no
+ * address to notify, and a poll is cheap.
  */
 const BESIDE_LINK_POLL_MS = 500
 
 /** The most undeliverable versions that a status names. */
 const MAX_NAMED = 20
 
-/** What a follower needs. */
 export interface FollowerOptions {
   readonly env: Env
   readonly http: HttpClient
   /** The leader's base address. */
   readonly url: string
-  /** The keys that it leads. */
+  /** The keys that this leader leads. */
   readonly keys: readonly PivotKey[]
   readonly peers: PivotPeers
   readonly removedOf: (store: Store) => RemovedEntries
   readonly own: () => string | undefined
-  /** How often the leader is asked for news, though it did not say that it has any. */
+  /** Interval of polling the leader without a notification. */
   readonly pollIntervalMs: number
-  /** Whether to come into step at the start, rather than at the first sign of news. */
+  /** Pulls at startup, rather than at the first notification or poll. */
   readonly syncAtStart: boolean
   readonly changed: () => void
 }
 
-/** How one key of a follower is. */
+/** Status of one followed key. */
 export interface FollowedKey {
   readonly key: string
   readonly lastEntry: bigint | undefined
-  /** The leader has lost what it had, and gets it again. */
+  /** True while entries that the leader lost are pushed again. */
   readonly rewound: boolean
-  /** How often that was found, since the start. */
+  /** Number of times the leader was found to have lost entries, since startup. */
   readonly rewinds: number
-  /** What of this node's writes the leader has yet to get, as it was counted last. */
+  /** Local writes not yet delivered to the leader, as last measured. */
   readonly lag: KeyLag
-  /** Entries of the leader's list that could not be taken. */
+  /** Number of invalid entries in the leader's list. */
   readonly refused: number
   readonly undeliverable: { readonly count: number; readonly named: readonly Undeliverable[] }
 }
 
-/** How a node is towards one leader. */
+/** Status of the replication with one leader. */
 export interface FollowerStatus {
   readonly leader: string
-  /** False while a native link does all this. */
+  /** False while a native link carries all keys. */
   readonly active: boolean
-  /** True if the last look at the leader came to its end, and nothing went wrong. */
+  /** True if the last sync with the leader succeeded. */
   readonly healthy: boolean
-  /** When that was: nanoseconds of wall time; 0 before the first look. */
+  /** Time of the last sync attempt, in Unix nanoseconds; 0 before the first. */
   readonly lastCheck: bigint
   readonly failures: number
   readonly lastError: string | undefined
@@ -77,11 +76,11 @@ interface Followed {
   readonly key: PivotKey
   readonly outbox: Outbox
   readonly puller: Puller
-  /** The leader has to be looked at before anything is pushed. */
+  /** True if a pull must come before the next push. */
   behind: boolean
-  /** The leader's list is to be compared, whatever its `lastEntry`. */
+  /** True if the next pull must fetch a Go leader's list even with an unchanged `lastEntry`. */
   told: boolean
-  /** That list, until all that waited has been pushed. */
+  /** The leader's list from the catch-up pull, kept until the outbox is empty. */
   listed: ReadonlyMap<string, Entry> | undefined
 }
 
@@ -90,21 +89,21 @@ interface Waiter {
   readonly reject: (error: unknown) => void
 }
 
-/** The node's side: keeps the keys of one leader in step with it. Nothing local ever waits for it. */
+/** Replicates the keys of one leader by the pivot protocol. Local reads and writes never wait for it. */
 export class Follower {
   readonly url: string
   readonly #options: FollowerOptions
   readonly #all: readonly Followed[]
-  /** Without those that a native link carries. */
+  /** The keys not carried by a native link. */
   #followed: readonly Followed[]
   readonly #survey: LagSurvey
-  /** The keys to look at for news, and who waits for that. */
+  /** The keys due for a pull, with the callers waiting for each. */
   #wanted = new Map<Followed, Waiter[]>()
   #cancel: CancelTimer = () => undefined
   #running: Promise<void> | undefined
   #isActive = false
   #isOpen = false
-  /** Whether the own clock was ahead is to be looked at before anything goes out. */
+  /** True if local stamps must be checked for a fast clock before the next push. */
   #isClockDue = true
   #failures = 0
   #lastError: string | undefined
@@ -132,7 +131,6 @@ export class Follower {
     )
   }
 
-  /** Reads what was kept. */
   async open(): Promise<void> {
     for (const { outbox, puller } of this.#all) {
       await outbox.open()
@@ -141,27 +139,27 @@ export class Follower {
     this.#isOpen = true
   }
 
-  /** Begins, or goes on, to keep all keys in step by this protocol. */
+  /** Starts or resumes replicating all keys by the pivot protocol. */
   activate(): void {
-    this.#take(this.#all)
+    this.#setFollowed(this.#all)
   }
 
-  /** Lets a native link do it from now on, but for keys with a store of their own: links carry those of the node's. */
+  /** Hands replication over to a native link, except for keys with their own store, which links don't carry. */
   async suspend(): Promise<void> {
     const { peers } = this.#options
-    this.#take(this.#all.filter(({ key }) => !peers.isLinked(key)))
-    // By the link it acknowledges what it has, and counts by that.
+    this.#setFollowed(this.#all.filter(({ key }) => !peers.isLinked(key)))
+    // Tombstones now wait for the leader's acknowledgements on the link instead.
     await peers.drop(peerName(this.url))
   }
 
-  #take(followed: readonly Followed[]): void {
+  #setFollowed(followed: readonly Followed[]): void {
     const isActive = followed.length > 0
     const isSame = isActive === this.#isActive && followed.length === this.#followed.length
     if (this.#stopped || (isSame && isActive) || (!isActive && !this.#isActive)) return
     this.#isActive = isActive
     this.#followed = followed
     this.#cancel()
-    this.#release(undefined)
+    this.#settleWaiters(undefined)
     if (isActive) {
       this.#startOver()
       if (this.#options.syncAtStart) this.#wake()
@@ -170,7 +168,7 @@ export class Follower {
     this.#options.changed()
   }
 
-  /** Takes what a commit changed in a store. */
+  /** Passes the changes of a commit to the outboxes. */
   follow(store: Store, changes: readonly Change[]): void {
     const leader = peerName(this.url)
     let news = false
@@ -184,7 +182,7 @@ export class Follower {
     if (news && this.#isActive && this.#failures === 0) this.#wake()
   }
 
-  /** Looks for news of a key, or of all; resolves once what the leader had at this moment is here. */
+  /** Pulls one key, or all; resolves once the leader's current state is merged. */
   async pull(path?: string): Promise<void> {
     if (!this.#isActive || this.#stopped) return
     const asked = this.#followed.filter(({ key }) => path === undefined || key.path === path)
@@ -206,7 +204,7 @@ export class Follower {
     await this.pull()
   }
 
-  /** Somebody reads the path: look for news, once in a while; the read itself does not wait. */
+  /** Starts a rate-limited background pull for a path being read; the read does not wait. */
   beforeRead(store: Store, path: string): void {
     const nowMs = this.#options.env.monotonicMs()
     if (!this.#isActive || this.#failures > 0 || this.#running !== undefined) return
@@ -247,7 +245,7 @@ export class Follower {
     }
   }
 
-  /** Counts what the leader has yet to get, unless that was done a moment ago. */
+  /** Measures the leader's lag, unless a recent measurement exists. */
   measureLag(): Promise<void> {
     return this.#survey.measure()
   }
@@ -256,10 +254,10 @@ export class Follower {
     this.#stopped = true
     this.#cancel()
     await this.#running
-    this.#release(undefined)
+    this.#settleWaiters(undefined)
   }
 
-  /** True also while nobody knows yet, after a start, by which protocol the leader is to be followed now. */
+  /** True while active, and after a restart until the leader's protocol is known. */
   get #isFollowed(): boolean {
     return this.#isActive || this.#options.peers.has(peerName(this.url))
   }
@@ -303,18 +301,18 @@ export class Follower {
   async #run(): Promise<void> {
     const { env } = this.#options
     try {
-      await this.#meet()
-      await this.#mindClock()
+      await this.#recordPeer()
+      await this.#restampIfDue()
       await this.#round()
-      await this.#mindClock()
-      this.#note(undefined)
+      await this.#restampIfDue()
+      this.#recordResult(undefined)
       const resendMs = this.#followed.map(({ puller }) => puller.resendMs)
       this.#schedule(Math.min(this.#pollIntervalMs, ...resendMs))
     } catch (error) {
       this.#fallBehind()
       this.#failures++
-      this.#release(error)
-      this.#note(messageOf(error))
+      this.#settleWaiters(error)
+      this.#recordResult(messageOf(error))
       this.#schedule(backoffMs(this.#failures, env.random()))
     }
   }
@@ -325,8 +323,8 @@ export class Follower {
     return isBesideLink ? Math.min(pollIntervalMs, BESIDE_LINK_POLL_MS) : pollIntervalMs
   }
 
-  /** The leader answers nothing before it is known that it holds what is shared. */
-  async #meet(): Promise<void> {
+  /** Records the leader as a peer before any exchange, so that tombstones wait for it. */
+  async #recordPeer(): Promise<void> {
     const keys = this.#followed.map(({ key }) => key)
     await this.#options.peers.heard(peerName(this.url), keys)
   }
@@ -336,21 +334,21 @@ export class Follower {
     this.#fallBehind()
   }
 
-  /** Something went wrong: what the leader did meanwhile is to be known before anything goes out. */
+  /** Forces a pull before the next push, since the leader may have changed in the meantime. */
   #fallBehind(): void {
     for (const followed of this.#followed) followed.behind = true
     this.#isClockDue = true
   }
 
-  /** What this node stamped with a clock gone wild is put right before anybody sees it. */
-  async #mindClock(): Promise<void> {
+  /** Restamps writes made with a clock far ahead, before they are pushed. */
+  async #restampIfDue(): Promise<void> {
     if (!this.#isClockDue) return
     this.#isClockDue = false
     const stores = new Set(this.#followed.map(({ key }) => key.store))
     for (const store of stores) await store.restamp()
   }
 
-  /** Until there is nothing more to fetch or push; what goes wrong with one key holds up no other. */
+  /** Pulls and pushes until nothing is left. A refusal for one key does not block the others. */
   async #round(): Promise<void> {
     let refusal: SkerryError | undefined
     const failed = new Set<Followed>()
@@ -380,7 +378,7 @@ export class Follower {
     if (waiters === undefined && !followed.behind) return
     this.#wanted.delete(followed)
     const { behind, told } = followed
-    // Whoever wants another look meanwhile gets one; if this one fails, all are behind.
+    // Clear the flags first, so that a request during the pull causes another. A failure sets `behind` again.
     followed.behind = false
     followed.told = false
     try {
@@ -402,15 +400,15 @@ export class Follower {
     this.#want(followed)
   }
 
-  #note(error: string | undefined): void {
+  #recordResult(error: string | undefined): void {
     const changed = error !== this.#lastError || this.#lastCheck === 0n
     this.#lastCheck = this.#options.env.now()
     this.#lastError = error
     if (changed) this.#options.changed()
   }
 
-  /** Lets go of those who wait. */
-  #release(error: unknown): void {
+  /** Settles the promises of all callers waiting for a pull. */
+  #settleWaiters(error: unknown): void {
     const wanted = this.#wanted
     this.#wanted = new Map()
     for (const { resolve, reject } of [...wanted.values()].flat()) {

@@ -8,23 +8,20 @@ import type { PivotKey } from '../protocol/keys.ts'
 import { isDeferred } from '../protocol/receiver.ts'
 import { isSameWrite } from '../protocol/wire.ts'
 
-/** A version that a leader refused, or may not get yet: not acknowledged, and not tried again by itself. */
+/** A version that the leader refused, or that can't be sent yet. It does not count as acknowledged. */
 export interface Undeliverable {
   readonly path: string
   readonly seq: number
-  /**
-   * The status that it was refused with; 0 if it is kept here because its stamp is too far ahead, 200 if the leader
-   * has it and shows it to nobody.
-   */
+  /** HTTP status of the refusal; 0 if held back for a future stamp, 200 if the leader stored it but hides it. */
   readonly status: number
   readonly reason: string
   /** Nanoseconds of wall time. */
   readonly since: bigint
 }
 
-/** What came of a push: delivered, taken but not shown, or refused for good. What failed is thrown. */
+/** Result of a push: delivered, stored but hidden, or refused permanently. Transient failures are thrown. */
 export type Pushed =
-  /** `deleted`: when the leader saw the path deleted, if that stands */
+  /** `deleted`: the stamp of the leader's tombstone, if that won. */
   | { readonly status: 'delivered'; readonly deleted: bigint | undefined }
   | { readonly status: 'hidden' }
   | { readonly status: 'refused'; readonly http: number; readonly reason: string }
@@ -32,13 +29,12 @@ export type Pushed =
 /** The most versions that are listed as undeliverable; with more the outbox waits. */
 export const MAX_UNDELIVERABLE = 10_000
 
-/** How many of them are tried again at a time. */
+/** Undeliverable versions retried at a time. */
 const RETRIES = 256
 
 const PAGE = 256
 const PARALLEL = 8
 
-/** What an outbox needs of its follower. */
 export interface OutboxHost {
   readonly env: Env
   /** The leader's name in the feed. */
@@ -50,42 +46,40 @@ export interface OutboxHost {
 }
 
 /**
- * What a leader has yet to get of one key. It is nothing but the store's feed beyond a durable cursor: it
- * survives crashes, holds the newest version of each path only, and is never longer than the data.
+ * The changes of one key not yet delivered to a leader. The outbox is only a durable cursor into the store's feed, so
+ * it survives crashes, has the newest version of each path, and never outgrows the data.
  */
 export class Outbox {
   readonly #host: OutboxHost
   readonly #key: PivotKey
-  readonly #notes: string
+  readonly #notePrefix: string
   readonly #undeliverable = new Map<string, Undeliverable>()
-  /** Paths to push although the cursor is beyond them, each with how many were noted before it. */
-  readonly #again = new Map<string, number>()
-  #noted = 0
+  /** Paths behind the cursor to push again, each with a serial number to detect requeuing. */
+  readonly #retries = new Map<string, number>()
+  #retrySerial = 0
   readonly #cursorNote: string
-  /** Up to where the leader has everything, but for what is undeliverable. */
+  /** Sequence number up to which all changes are delivered or listed as undeliverable. */
   #cursor = 0
   #savedCursor = 0
-  /** Up to where changes were read, be they on their way or with the leader. */
-  #read = 0
-  /** Since when there are paths to push again. */
-  #againSinceMs = 0
+  /** Sequence number up to which changes were read, including those in flight. */
+  #readUpTo = 0
+  #retriesSinceMs = 0
 
   constructor(host: OutboxHost, key: PivotKey) {
     this.#host = host
     this.#key = key
-    this.#notes = `pivot/undeliverable/${host.leader} ${key.path} `
+    this.#notePrefix = `pivot/undeliverable/${host.leader} ${key.path} `
     this.#cursorNote = `pivot/cursor/${host.leader} ${key.path}`
   }
 
-  /** Reads what was kept. */
   async open(): Promise<void> {
     const cursors = await this.#key.store.notes(this.#cursorNote)
     const cursor = cursors.find(({ name }) => name === this.#cursorNote)
     if (cursor !== undefined) this.#cursor = readCount(unpack(cursor.value), 'cursor')
     this.#savedCursor = this.#cursor
-    for (const { name, value } of await this.#key.store.notes(this.#notes)) {
+    for (const { name, value } of await this.#key.store.notes(this.#notePrefix)) {
       const [seq, status, reason, since] = readTuple(unpack(value), 'undeliverable')
-      const path = name.slice(this.#notes.length)
+      const path = name.slice(this.#notePrefix.length)
       this.#undeliverable.set(path, {
         path,
         seq: readCount(seq, 'sequence'),
@@ -104,27 +98,26 @@ export class Outbox {
     return this.#undeliverable.values()
   }
 
-  /** True if nothing waits to go out. */
   get isEmpty(): boolean {
-    return this.#cursor >= this.#key.store.seq && this.#again.size === 0
+    return this.#cursor >= this.#key.store.seq && this.#retries.size === 0
   }
 
-  /** How many paths wait although the cursor is beyond them, and for how long. */
+  /** Number and age of the paths queued for a retry. */
   get again(): { entries: number; seconds: number } {
-    const entries = this.#again.size
-    const waitedMs = this.#host.env.monotonicMs() - this.#againSinceMs
+    const entries = this.#retries.size
+    const waitedMs = this.#host.env.monotonicMs() - this.#retriesSinceMs
     return { entries, seconds: entries === 0 ? 0 : waitedMs / 1000 }
   }
 
-  /** Takes a change of the key: a deferred version that is released is behind the cursor. */
+  /** Queues a change that appears behind the cursor, as a released deferred version does. */
   note(change: SequencedEntry): void {
-    if (change.seq <= Math.max(this.#cursor, this.#read)) this.pushAgain(change.entry.path)
+    if (change.seq <= Math.max(this.#cursor, this.#readUpTo)) this.pushAgain(change.entry.path)
   }
 
-  /** Has the path pushed, whatever was acknowledged. */
+  /** Queues a path for a push, even if it was acknowledged. */
   pushAgain(path: string): void {
-    if (this.#again.size === 0) this.#againSinceMs = this.#host.env.monotonicMs()
-    this.#again.set(path, ++this.#noted)
+    if (this.#retries.size === 0) this.#retriesSinceMs = this.#host.env.monotonicMs()
+    this.#retries.set(path, ++this.#retrySerial)
   }
 
   /** Tries everything undeliverable once more. */
@@ -138,7 +131,7 @@ export class Outbox {
     return from === this.#host.leader || seq <= cursor
   }
 
-  /** Tries once more what may have been refused for a while only, in turns. */
+  /** Retries a batch of the versions whose refusal may be temporary, round robin. */
   retryTransient(): void {
     let left = RETRIES
     for (const { path, status } of this.#undeliverable.values()) {
@@ -149,36 +142,36 @@ export class Outbox {
   }
 
   /**
-   * Pushes a stretch of what waits, of each path its newest version.
-   * @param listed what the leader is known to hold, to leave out what it has
-   * @throws what a push threw: the cursor stays before that change
+   * Pushes one page of the feed and one of the retries.
+   * @param listed the leader's entries, if known; equal versions are skipped
+   * @throws the error of a failed push; the cursor stays before that change
    */
   async drain(listed: ReadonlyMap<string, Entry> | undefined): Promise<void> {
     const { store } = this.#key
     if (this.#cursor < store.seq) {
       const page = await store.changesAfter(this.#cursor, PAGE)
-      this.#read = page.upTo
+      this.#readUpTo = page.upTo
       const due = page.changes.filter(
         ({ entry, from }) => matches(this.#key.path, entry.path) && from !== this.#host.leader,
       )
       const failure = await this.#pushAll(due, listed)
       this.#cursor = failure === undefined ? page.upTo : failure.seq - 1
-      this.#read = this.#cursor
+      this.#readUpTo = this.#cursor
       if (due.length > 0) await this.#saveCursor()
       if (failure !== undefined) throw failure.error
     }
-    const again = [...this.#again].slice(0, PAGE)
+    const again = [...this.#retries].slice(0, PAGE)
     const placed = await Promise.all(again.map(([path]) => store.placed(path)))
     const due = placed.filter((one) => one !== undefined)
     const failure = await this.#pushAll(due, listed)
     if (failure !== undefined) throw failure.error
     // A path that was noted again meanwhile may have changed since it was read.
     for (const [path, noted] of again) {
-      if (this.#again.get(path) === noted) this.#again.delete(path)
+      if (this.#retries.get(path) === noted) this.#retries.delete(path)
     }
   }
 
-  /** Keeps how far it has come, if no push has done so. */
+  /** Saves the cursor if it has moved. */
   async save(): Promise<void> {
     if (this.#cursor > this.#savedCursor) await this.#saveCursor()
   }
@@ -189,7 +182,7 @@ export class Outbox {
     this.#savedCursor = seq
   }
 
-  /** Pushes several at a time; resolves to the oldest change that failed, if the leader seems unwell. */
+  /** Pushes in parallel. Returns the oldest failure, unless the leader refused only single paths. */
   async #pushAll(
     due: readonly SequencedEntry[],
     listed: ReadonlyMap<string, Entry> | undefined,
@@ -203,7 +196,7 @@ export class Outbox {
         } catch (error) {
           failures.push({ placed, seq: placed.seq, error })
         }
-        // No use in knocking for all that waits.
+        // Stop early if the leader seems to be down.
         if (failures.length >= PARALLEL) return
       }
     }
@@ -216,7 +209,7 @@ export class Outbox {
     return failures.sort((a, b) => a.seq - b.seq)[0]
   }
 
-  /** The leader fails with this path only: it is listed, and tried again from time to time. */
+  /** Lists a version as undeliverable, to be retried periodically. */
   async #setAside({ placed, error }: Failure): Promise<void> {
     const { entry, seq } = placed
     await this.#refused({ path: entry.path, seq, status: 500, reason: messageOf(error) })
@@ -256,7 +249,7 @@ export class Outbox {
 
   async #delivered(path: string): Promise<void> {
     if (!this.#undeliverable.delete(path)) return
-    await this.#key.store.saveNotes([{ name: this.#notes + path }])
+    await this.#key.store.saveNotes([{ name: this.#notePrefix + path }])
   }
 
   async #refused(refused: Omit<Undeliverable, 'since'>): Promise<void> {
@@ -267,7 +260,7 @@ export class Outbox {
     const known = this.#undeliverable.get(path)
     const since = known?.seq === seq ? known.since : this.#host.env.now()
     const value = pack([seq, status, reason, since])
-    await this.#key.store.saveNotes([{ name: this.#notes + path, value }])
+    await this.#key.store.saveNotes([{ name: this.#notePrefix + path, value }])
     // To the end, so that others are tried again before it.
     this.#undeliverable.delete(path)
     this.#undeliverable.set(path, { ...refused, since })
@@ -280,12 +273,12 @@ interface Failure {
   readonly error: unknown
 }
 
-/** True if the leader answered, though not as it should. */
+/** True for an error response, as opposed to a network failure. */
 function isRefusal(error: unknown): boolean {
   return error instanceof SkerryError && error.code === 'SKERRY_PEER_REFUSED'
 }
 
-/** The status of what a leader took and does not show. */
+/** Status recorded for a version that the leader stored but hides. */
 const HIDDEN = 200
 
 const UNSHOWN =

@@ -12,7 +12,6 @@ import { Resends } from './resends.ts'
 import type { Remote } from './remote.ts'
 import { isSameWrite } from '../protocol/wire.ts'
 
-/** What a puller works with. */
 export interface PullerParts {
   readonly env: Env
   readonly key: PivotKey
@@ -23,20 +22,17 @@ export interface PullerParts {
   readonly removed: RemovedEntries
 }
 
-/**
- * Why a leader is looked at: somebody `reads` the key; the leader `told` that it has news, or a poll is due; or the node
- * fell `behind`, so what the leader holds decides what is sent.
- */
+/** The reason for a pull: a local `read`; `told`, a notification or poll; or `behind`, catching up before a push. */
 export type Occasion = 'read' | 'told' | 'behind'
 
-/** A whole list of a Go leader, as it was last taken over. */
+/** Fingerprint of the last full list merged. */
 interface TakenList {
   readonly hash: string
-  /** This store's sequence number after it. */
+  /** This store's sequence number after the merge. */
   readonly seq: number
 }
 
-/** What was known of the leader before it listed. */
+/** State captured before the leader's list is requested. */
 interface Look {
   readonly lastEntry: bigint
   readonly cursor: number
@@ -48,14 +44,14 @@ export class Puller {
   readonly #parts: PullerParts
   readonly #noteName: string
   #record: PullRecord | undefined
-  /** Where the leader's feed was at the last pull, if it is a Skerry. */
+  /** A Skerry leader's feed position at the last pull. */
   #place: string | undefined
-  /** How often somebody wanted everything compared, and which of these a pull has done. */
-  #wholes = 0
-  #wholesDone = 0
+  /** Counters of full pulls requested and done; one is due while they differ. */
+  #fullPullsAsked = 0
+  #fullPullsDone = 0
   #refused = 0
   #rewinds = 0
-  #taken: TakenList | undefined
+  #lastList: TakenList | undefined
   readonly #resends: Resends
 
   constructor(parts: PullerParts) {
@@ -78,80 +74,79 @@ export class Puller {
     }
   }
 
-  /** The leader's `lastEntry` at the last pull that was in order. */
+  /** The leader's `lastEntry` at the last consistent pull. */
   get lastEntry(): bigint | undefined {
     return this.#record?.lastEntry
   }
 
-  /** True while what a rewound leader lost is pushed again. */
+  /** True while entries that the leader lost are pushed again. */
   get isRewound(): boolean {
     return this.#record?.rewound === true
   }
 
-  /** How often this leader was found to have gone back, since the start. */
+  /** Number of times the leader was found to have lost entries, since startup. */
   get rewinds(): number {
     return this.#rewinds
   }
 
-  /** Entries of the last list that could not be taken. */
+  /** Number of invalid entries in the last list. */
   get refused(): number {
     return this.#refused
   }
 
-  /** How long until something is due to be pushed again; Infinity if nothing is. */
+  /** Time until the next resend is due; Infinity if there is none. */
   get resendMs(): number {
     return this.#resends.waitMs
   }
 
   /** Has the next pull compare everything, whatever was pulled before. */
   startOver(): void {
-    this.#wholes++
+    this.#fullPullsAsked++
   }
 
   /**
-   * Takes over what is newer at the leader, if it has any news. A Skerry leader that can tell what came after the last
-   * pull is the same process on the same history, so nothing else can be different there, whatever went wrong on the
-   * way. The `lastEntry` of a Go leader is the highest time in its list, which an older write doesn't raise: so only
-   * reads go by it.
-   * @returns what the leader lists, if all of it was fetched
+   * Merges the leader's changes, if it has any. A Skerry leader sends a delta only from the same process and history,
+   * so a delta is complete even after failures. A Go leader's `lastEntry` is its highest stamp and misses late
+   * writes, so only pulls for a read rely on it.
+   * @returns the leader's entries, if the full list was fetched
    */
   async pull(occasion: Occasion): Promise<ReadonlyMap<string, Entry> | undefined> {
     const { key, remote, outbox, env } = this.#parts
-    // What is acknowledged later may be missing in a list made earlier.
+    // Read the cursor first: writes acknowledged later may be missing from the list.
     const { cursor } = outbox
-    const wholes = this.#wholes
+    const fullPullsAsked = this.#fullPullsAsked
     const { lastEntry, place } = await remote.activity(key)
     const isTold = place !== undefined || occasion === 'read'
     const isKnown = isTold && this.#record?.lastEntry === lastEntry
     if (isKnown && occasion !== 'behind' && !this.isRewound) return undefined
     const look = { lastEntry, cursor, memory: await this.#memoryAt(place) }
     const hasGoneBack = this.isRewound || lastEntry < (this.#record?.lastEntry ?? 0n)
-    const isWhole = hasGoneBack || wholes !== this.#wholesDone
+    const isWhole = hasGoneBack || fullPullsAsked !== this.#fullPullsDone
     const told = await remote.list(key, isWhole ? undefined : this.#place)
-    // Until all of it is taken over.
+    // A failure from here on forces a full pull.
     this.#place = undefined
     if (isNews(told)) {
-      await this.#take(told, look)
+      await this.#mergeDelta(told, look)
     } else {
       this.#refused = told.refused
       const hash = env.hash(told.text)
-      const isSame = this.#taken?.hash === hash && this.#taken.seq === key.store.seq
-      this.#taken = undefined
+      const isSame = this.#lastList?.hash === hash && this.#lastList.seq === key.store.seq
+      this.#lastList = undefined
       if (!isSame || isWhole) await this.#compare(told.entries, look)
-      if (this.#resends.isEmpty) this.#taken = { hash, seq: key.store.seq }
-      this.#wholesDone = wholes
+      if (this.#resends.isEmpty) this.#lastList = { hash, seq: key.store.seq }
+      this.#fullPullsDone = fullPullsAsked
     }
     this.#place = place
     return isNews(told) ? undefined : told.entries
   }
 
-  /** Which memory answers: of the Skerry leader at this place, or of a Go leader. */
+  /** Identifies the leader's incarnation: by feed position for Skerry, by process for Go. */
   async #memoryAt(place: string | undefined): Promise<string | undefined> {
     return place === undefined ? this.#parts.remote.process() : runOf(place)
   }
 
-  /** Takes over what a leader says is new; nothing is inferred from what it does not say. */
-  async #take(news: News, { lastEntry, cursor, memory }: Look): Promise<void> {
+  /** Merges a delta. Absence from a delta implies no delete. */
+  async #mergeDelta(news: News, { lastEntry, cursor, memory }: Look): Promise<void> {
     const { key, leader } = this.#parts
     const { entries, deleted } = news
     const lost = await mergeNews(key, [...entries.values()], leader)
@@ -161,16 +156,16 @@ export class Puller {
     await this.#save({ lastEntry, cursor, memory, seq: key.store.seq, rewound: false })
   }
 
-  /** Takes over what is newer in the whole list, and works out why something is missing there. */
+  /** Merges a full list, and decides whether missing entries were deleted or lost. */
   async #compare(listed: ReadonlyMap<string, Entry>, look: Look): Promise<void> {
     const { key, remote, leader, removed } = this.#parts
     const { lastEntry, cursor } = look
-    // Before anything is merged: what is merged now can't be a witness of the past.
+    // Check before merging: a newly merged entry proves nothing about the last pull.
     const hasWitness = await this.#hasWitness(listed)
     const lost = await mergeNews(key, [...listed.values()], leader)
     const overruled = await this.#overruled(lost, cursor)
     const missing = await this.#missing(listed, cursor)
-    // Whoever was asked before may have gone, and another one have listed.
+    // Identify the leader again: another process may have served the list.
     const memory =
       missing.length > 0 ? await this.#memoryAt((await remote.activity(key)).place) : look.memory
     const verdict = judgeAbsence(this.#record, {
@@ -179,18 +174,18 @@ export class Puller {
       missing: highest(missing),
     })
     if (verdict === 'deleted') await removed.remove(missing, leader)
-    await this.#heed(verdict, look)
-    // The oldest first, so that its lastEntry shows to other nodes that it lacks something, to the end.
+    await this.#recordVerdict(verdict, look)
+    // Oldest first, so that the leader's lastEntry shows other nodes the loss until it is repaired.
     const oldestFirst = missing.sort((a, b) => (stampOf(a) < stampOf(b) ? -1 : 1))
     const lacked = verdict === 'deleted' ? [] : oldestFirst.map(({ path }) => path)
     this.#resend([...overruled, ...lacked])
   }
 
-  async #heed(verdict: Verdict, { lastEntry, cursor, memory }: Look): Promise<void> {
+  async #recordVerdict(verdict: Verdict, { lastEntry, cursor, memory }: Look): Promise<void> {
     const before = this.#record
     const rewound = verdict === 'rewound'
     const seen = { lastEntry, seq: this.#parts.key.store.seq, cursor, rewound, memory }
-    // What was seen before the leader went back is the measure until it has everything again.
+    // Keep the record from before the loss until the leader has everything again.
     await this.#save(rewound && before !== undefined ? { ...before, rewound } : seen)
     if (rewound && before?.rewound !== true) this.#rewinds++
   }
@@ -199,7 +194,7 @@ export class Puller {
     for (const path of this.#resends.due(paths)) this.#parts.outbox.pushAgain(path)
   }
 
-  /** Finds what is newer here although the leader acknowledged it. */
+  /** Finds paths where the leader lists an older version than the one it acknowledged. */
   async #overruled(lost: readonly Entry[], cursor: number): Promise<string[]> {
     const { key, outbox, removed } = this.#parts
     const overruled: string[] = []
@@ -208,7 +203,7 @@ export class Puller {
       if (held === undefined || !outbox.isAcknowledged(held, cursor)) continue
       const stamp = stampOf(held.entry)
       if (stamp === stampOf(listed) && (await removed.inferred(listed.path, stamp))) {
-        // Its absence meant nothing: somebody has brought it back as it was. It beats the tombstone and no later write.
+        // The inferred delete was wrong: the entry is back unchanged. One more nanosecond beats only the tombstone.
         await key.store.merge([{ ...listed, updated: stamp + 1n }], { peer: '' })
       } else {
         overruled.push(listed.path)
@@ -217,7 +212,7 @@ export class Puller {
     return overruled
   }
 
-  /** True if something listed is what the last pull listed, unchanged. */
+  /** True if some listed entry is unchanged since the last pull. */
   async #hasWitness(entries: ReadonlyMap<string, Entry>): Promise<boolean> {
     const record = this.#record
     if (record === undefined) return false
@@ -230,7 +225,7 @@ export class Puller {
     return false
   }
 
-  /** What readers see here and the leader acknowledged, but does not list. */
+  /** Finds visible entries that the leader acknowledged but does not list. */
   async #missing(listed: ReadonlyMap<string, Entry>, cursor: number): Promise<Entry[]> {
     const { key, outbox } = this.#parts
     const { entries } = await key.store.list(key.path)

@@ -28,10 +28,10 @@ import {
   pivotJson,
 } from '../protocol/wire.ts'
 
-/** How peers say that a single entry, or one to delete, is not there: in words, under a 500. */
+/** Peers report a missing entry by this text in a 500 response. */
 const MISSING = /\bnot found\b/i
 
-/** Answers that may be better next time, though they blame the request. */
+/** Client error statuses that are worth a retry. */
 const TRANSIENT = new Set([408, 425, 429])
 
 const TOO_OLD =
@@ -42,13 +42,13 @@ export interface ListAnswer extends Listed {
   readonly text: string
 }
 
-/** A leader as its node calls it. */
+/** HTTP client for the pivot routes of a leader. */
 export class Remote {
   readonly url: string
   readonly #http: HttpClient
   readonly #own: () => string | undefined
 
-  /** @param own this node's `host:port`, if it is known: the leader need not tell it of its own writes */
+  /** @param own this node's `host:port`, if known, so that the leader need not notify it of its own writes */
   constructor(http: HttpClient, url: string, own: () => string | undefined) {
     this.#http = http
     this.url = url
@@ -56,7 +56,7 @@ export class Remote {
   }
 
   /**
-   * What the peer is.
+   * Fetches the peer's protocol version.
    * @throws SKERRY_PEER_UNREACHABLE, SKERRY_PEER_REFUSED
    */
   async version(): Promise<PeerVersion> {
@@ -71,14 +71,14 @@ export class Remote {
     return this.#read(answer, parseActivity)
   }
 
-  /** The name of the leader's running process, if it is an ooo server that tells. */
+  /** Identifies the running process of an ooo leader; undefined if that is not possible. */
   async process(): Promise<string | undefined> {
     return this.#http.processAt?.(this.url)
   }
 
   /**
-   * What the leader holds of a key, or what is new there since a place in its feed, if it can tell. Only an answer
-   * that says so counts as nothing there.
+   * Fetches the entries of a key, or a delta since a feed position if the leader has one. Only an explicit "not
+   * found" counts as empty.
    * @throws SKERRY_PEER_UNREACHABLE, SKERRY_PEER_REFUSED
    */
   async list(key: PivotKey, since: string | undefined): Promise<ListAnswer | News> {
@@ -157,7 +157,7 @@ function isMissing({ status, body }: HttpAnswer): boolean {
   return status === 500 && MISSING.test(body.slice(0, 200))
 }
 
-/** When the path was deleted, if a Skerry leader says that this stands. */
+/** Parses the stamp of a winning tombstone from a Skerry leader's response. */
 function deletedAt(body: string): bigint | undefined {
   const [, digits] = /^\{"deleted":(\d{1,19})\}$/.exec(body) ?? []
   return digits === undefined ? undefined : parseInt64(digits)

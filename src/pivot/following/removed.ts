@@ -5,7 +5,7 @@ import { skerryError } from '../../core/errors.ts'
 import { matches } from '../../core/path.ts'
 import type { Change, Note, Store } from '../../store/store.ts'
 
-/** What a leader's silence has removed here, and when. */
+/** An entry deleted because the leader no longer listed it. */
 export interface RemovedEntry {
   readonly entry: Entry
   /** Nanoseconds of this node's wall time. */
@@ -18,24 +18,24 @@ const PREFIX = 'pivot/removed/'
 const BATCH = 500
 
 /**
- * Keeps what was deleted because a leader no longer listed it, so that it can be brought back: until the path is written
- * again, or too much time has passed. Its tombstone may be removed long before.
+ * Keeps restorable copies of entries deleted because a leader no longer listed them. A copy stays until its path is
+ * written again or it expires, even if its tombstone is collected.
  */
 export class RemovedEntries {
   readonly #store: Store
   readonly #env: Env
   readonly #keepMs: number
-  /** The paths with a note, each with the stamp of what was removed. */
+  /** Stamps of the kept copies, by path. */
   readonly #stamps = new Map<string, bigint>()
 
-  /** @param keepMs for how long it can be brought back */
+  /** @param keepMs retention time of a copy */
   constructor(store: Store, env: Env, keepMs: number) {
     this.#store = store
     this.#env = env
     this.#keepMs = keepMs
   }
 
-  /** Reads what was kept; the store must be watched already. */
+  /** Loads the kept copies; the store must be watched already. */
   async open(): Promise<void> {
     for (const { name, value } of await this.#store.notes(PREFIX)) {
       const { entry } = read(value)
@@ -44,7 +44,7 @@ export class RemovedEntries {
     }
   }
 
-  /** Takes what a commit changed: what was written or deleted since is not to be brought back. */
+  /** Drops the copies of paths that a commit wrote or deleted. */
   follow(changes: readonly Change[]): void {
     const dropped: Note[] = []
     for (const { entry } of changes) {
@@ -58,8 +58,8 @@ export class RemovedEntries {
   }
 
   /**
-   * Deletes versions that the leader no longer has, after keeping them. The tombstones take stamp and origin
-   * of what they remove, so every node that sees the absence makes the same, and any newer write beats them.
+   * Saves copies of the entries, then deletes them. Each tombstone takes its entry's stamp and origin, so all nodes
+   * make the same one and any newer write beats it.
    */
   async remove(entries: readonly Entry[], leader: string): Promise<void> {
     const at = this.#env.now()
@@ -74,7 +74,7 @@ export class RemovedEntries {
     await this.#store.merge(tombstones, { peer: leader })
   }
 
-  /** What can be brought back, by path. */
+  /** Lists the restorable entries that match a pattern. */
   async list(pattern = '**', limit = Infinity): Promise<RemovedEntry[]> {
     const found: RemovedEntry[] = []
     for (const { name, value } of await this.#store.notes(PREFIX)) {
@@ -86,7 +86,7 @@ export class RemovedEntries {
     return found
   }
 
-  /** True if the path's newest version is a tombstone that absence at the leader made of this very stamp. */
+  /** True if the version with this stamp was deleted only for its absence at the leader. */
   async inferred(path: string, stamp: bigint): Promise<boolean> {
     const [note] = (await this.#store.notes(PREFIX + path)).filter(
       ({ name }) => name === PREFIX + path,
@@ -97,8 +97,8 @@ export class RemovedEntries {
   }
 
   /**
-   * Writes one back, as a new write: peers take it from here. Resolves to what was written.
-   * @throws SKERRY_NOT_FOUND if there is nothing to bring back at the path
+   * Restores an entry as a new write, and returns it.
+   * @throws SKERRY_NOT_FOUND if the path has no copy
    */
   async restore(path: string): Promise<Entry> {
     const [removed] = await this.list(path)
@@ -112,7 +112,7 @@ export class RemovedEntries {
     return written!.entry!
   }
 
-  /** Lets go of what is too old to be brought back. */
+  /** Drops expired copies. */
   async prune(): Promise<void> {
     const oldest = this.#env.now() - BigInt(this.#keepMs) * NS_PER_MS
     const dropped: Note[] = []
@@ -127,7 +127,7 @@ export class RemovedEntries {
     }
   }
 
-  /** True while nothing newer came to the path. Nothing is there once the tombstone is removed. */
+  /** True if the path has no newer version: only the inferred tombstone, or nothing. */
   async #isInEffect(entry: Entry): Promise<boolean> {
     const held = await this.#store.newest(entry.path)
     return held === undefined || (held.data === null && stampOf(held) === stampOf(entry))

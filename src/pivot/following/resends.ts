@@ -42,7 +42,7 @@ export class Resends {
     return this.#sent.size === 0
   }
 
-  /** How long until the next pause is over; Infinity if nothing waits. */
+  /** Time until the next resend is due; Infinity if there is none. */
   get waitMs(): number {
     let dueMs = Infinity
     for (const sent of this.#sent.values()) dueMs = Math.min(dueMs, sent.dueMs)

@@ -1,10 +1,10 @@
 import type { Env } from '../../core/env.ts'
 import type { PivotKey } from '../protocol/keys.ts'
 
-/** How long a hold lasts at most, however long the node takes: it asks before it lists anything. */
+/** Time limit of a hold. It can be short, since a Go node polls its leader before it starts to list. */
 export const HOLD_LIMIT_MS = 5000
 
-/** How long after a refusal without a hold nodes are told again. */
+/** Delay before nodes are notified again after a refusal outside a hold. */
 const REFUSED_MS = 500
 
 interface Hold {
@@ -13,24 +13,23 @@ interface Hold {
 }
 
 /**
- * Keys whose news nobody is told for a moment, because a node that came back is being read. A Go node that is asked
- * for its list first looks for news itself, and then deletes what its leader lacks: the very entries that it
- * is asked for. While it can't learn that there is news, it lists everything. A Go peer that is refused
- * skips the look and changes nothing; who was refused is told again once the hold is over.
+ * Briefly refuses `/activity` requests for a key while a returning Go node is read. A Go node pulls before it serves
+ * its own list, and the pull would delete the unsent entries to be rescued. After a refusal it skips the pull and
+ * lists everything. Nodes are notified again when the hold ends.
  */
 export class Holds {
   readonly #env: Env
-  readonly #tellAgain: (key: PivotKey) => void
+  readonly #notifyAll: (key: PivotKey) => void
   readonly #held = new Map<PivotKey, Hold>()
   readonly #refused = new Set<PivotKey>()
 
-  /** @param tellAgain brings every node to look at the key */
-  constructor(env: Env, tellAgain: (key: PivotKey) => void) {
+  /** @param notifyAll notifies every node to pull the key */
+  constructor(env: Env, notifyAll: (key: PivotKey) => void) {
     this.#env = env
-    this.#tellAgain = tellAgain
+    this.#notifyAll = notifyAll
   }
 
-  /** Holds a key; returns what ends that, which {@link HOLD_LIMIT_MS} does too. */
+  /** Holds a key until the returned function is called, at most for {@link HOLD_LIMIT_MS}. */
   begin(key: PivotKey): () => void {
     const hold = this.#held.get(key) ?? { holders: 0, hasRefused: false }
     hold.holders++
@@ -46,7 +45,7 @@ export class Holds {
     return end
   }
 
-  /** True if whoever asks for the key's news has to be refused; it is remembered that somebody was. */
+  /** True if the key is held. Records the refusal, to notify nodes later. */
   refuses(key: PivotKey): boolean {
     const hold = this.#held.get(key)
     if (hold === undefined) return false
@@ -54,13 +53,13 @@ export class Holds {
     return true
   }
 
-  /** Somebody was refused without a hold: all nodes are brought to look in a moment. */
+  /** Schedules a notification of all nodes after a refusal outside a hold. */
   refused(key: PivotKey): void {
     if (this.#refused.has(key)) return
     this.#refused.add(key)
     this.#env.setTimer(REFUSED_MS, () => {
       this.#refused.delete(key)
-      this.#tellAgain(key)
+      this.#notifyAll(key)
     })
   }
 
@@ -68,6 +67,6 @@ export class Holds {
     hold.holders--
     if (hold.holders > 0) return
     this.#held.delete(key)
-    if (hold.hasRefused) this.#tellAgain(key)
+    if (hold.hasRefused) this.#notifyAll(key)
   }
 }

@@ -14,10 +14,10 @@ import { type NodeHealth, type NodeHost, NodePeer, UNKNOWN } from './nodes.ts'
 import type { PivotPeers } from '../protocol/peers.ts'
 import type { Registrars } from './registrars.ts'
 
-/** The most nodes that a leader tells of changes; further ones are counted, and left to themselves. */
+/** Limit on the nodes that a leader notifies; further ones are only counted. */
 export const MAX_NODES = 1024
 
-/** The most nodes of one host that are read before one of them fetches: any of them may be the one. */
+/** Limit on the nodes of one host that are read before a list is served; any of them may be the caller. */
 const MAX_READ = 8
 
 /** Changes of a commit that came from one peer. */
@@ -27,29 +27,28 @@ interface Tally {
   readonly stamp: bigint
 }
 
-/** What a leader needs. */
 export interface LeaderOptions {
   readonly env: Env
   readonly http: HttpClient
   readonly keys: readonly PivotKey[]
   readonly peers: PivotPeers
-  /** Where nodes register, and the store in which they do. */
+  /** The key under which nodes register, and its store. */
   readonly nodesKey: { readonly path: string; readonly store: Store } | undefined
-  /** On whose rights registered addresses stand. Default: what they offer is taken over, whoever registered them. */
+  /** Limits each registered node to the rights of its registrar. Default: no limit. */
   readonly registrars?: Registrars | undefined
-  /** Further nodes, as `host:port`. They are told of all keys, registered ones of those that this node leads. */
+  /** Further nodes, as `host:port`. They are notified of all keys; registered nodes only of keys led here. */
   readonly extraNodes: readonly string[]
-  /** This node's own address, if it is known: it needs no telling. */
+  /** This node's own address, if known, so that it does not notify itself. */
   readonly own: () => string | undefined
   readonly checkIntervalMs: number
   /** Makes a key's `lastEntry` grow, above a time if one is given. */
   readonly lift: (key: PivotKey, above?: bigint) => void
-  /** The `lastEntry` that Go nodes are told. */
+  /** The `lastEntry` reported to Go nodes. */
   readonly lastEntry: (key: PivotKey) => Promise<bigint>
   readonly changed: () => void
 }
 
-/** The leader's side: which nodes there are, how they are, and that they hear of each change. */
+/** The leader's side of the pivot protocol: tracks nodes, checks their health and notifies them of changes. */
 export class Leader {
   readonly #options: LeaderOptions
   readonly #led: readonly PivotKey[]
@@ -80,11 +79,11 @@ export class Leader {
       if (address !== undefined) this.#registered.set(path, address)
     }
     await this.#options.registrars?.load([...this.#registered.keys()])
-    this.#arrange()
+    this.#reconcileNodes()
     this.#schedule()
   }
 
-  /** Takes what a commit changed in a store. */
+  /** Updates registrations and notifies nodes after a commit. */
   follow(store: Store, changes: readonly Change[]): void {
     const { nodesKey, keys } = this.#options
     const counts = new Map<PivotKey, Map<string, Tally>>()
@@ -102,18 +101,18 @@ export class Leader {
       const newest = stampOf(entry) > stamp ? stampOf(entry) : stamp
       counts.set(key, froms.set(from, { entries: entries + 1, stamp: newest }))
     }
-    if (moved) this.#arrange()
-    for (const [key, froms] of counts) this.#tell(key, froms)
+    if (moved) this.#reconcileNodes()
+    for (const [key, froms] of counts) this.#notify(key, froms)
   }
 
-  /** Brings all nodes to look at the key, though nothing in it has changed. */
+  /** Notifies all nodes to pull the key, even without a change. */
   tell(key: PivotKey): void {
-    this.#tell(key, new Map([['', { entries: 1, stamp: 0n }]]))
+    this.#notify(key, new Map([['', { entries: 1, stamp: 0n }]]))
   }
 
   /**
-   * True if whoever asks for the news of the key is not to be told just now: a node that came back is being read, or the
-   * caller may be one that has to be read first.
+   * True if an `/activity` request must be refused: a returning node is being read, or the caller may need reading
+   * first.
    */
   async refuses(key: PivotKey, { address, isSkerry }: Caller): Promise<boolean> {
     if (isSkerry) return this.#holds.refuses(key)
@@ -134,9 +133,8 @@ export class Leader {
   }
 
   /**
-   * A Go node is about to fetch the list of the key, and then deletes what is not in it. What it wrote and could not
-   * send yet is taken over before.
-   * @throws SKERRY_KEY_HELD while it is writing
+   * Collects a Go node's unsent writes before it fetches a list, since it deletes every entry not listed.
+   * @throws SKERRY_KEY_HELD while the node is in a burst of writes
    */
   async readBefore(key: PivotKey, { address, isSkerry }: Caller): Promise<void> {
     if (isSkerry) return
@@ -145,7 +143,7 @@ export class Leader {
       this.#holds.refused(key)
       throw skerryError('KEY_HELD', key.path)
     }
-    // What can't be read now is not waited for: it gets the list as it would without this.
+    // A node that can't be read still gets its list.
     await Promise.allSettled(asking.map((node) => node.readBefore(key)))
   }
 
@@ -172,20 +170,20 @@ export class Leader {
     return [...this.#nodes.values()].filter((node) => node.isAt(address) && node.keys.includes(key))
   }
 
-  /** Reads a node while nobody is told the news of the key: it would look for news itself first, and delete. */
+  /** Reads a node's entries while the key is held; see {@link Holds}. */
   async #collect(address: string, key: PivotKey, isFetching: boolean): Promise<void> {
     const { http, lift } = this.#options
     const release = this.#holds.begin(key)
     try {
       const isLacking = await collectFrom(http, address, key)
-      // If it wrote or deleted last, it would take what is older for nothing new.
+      // Raise lastEntry above the node's own, or it would not pull the older changes.
       if (isLacking && !isFetching) lift(key, await activityOf(http, address, key))
     } finally {
       release()
     }
   }
 
-  #tell(key: PivotKey, froms: ReadonlyMap<string, Tally>): void {
+  #notify(key: PivotKey, froms: ReadonlyMap<string, Tally>): void {
     for (const node of this.#nodes.values()) {
       const name = peerName(node.address)
       let others = 0
@@ -196,7 +194,7 @@ export class Leader {
     }
   }
 
-  /** True if the registered address of the path has changed, or the rights that it stands on. */
+  /** Updates a registration; true if its address or its registrar's rights may have changed. */
   #register(change: Change): boolean {
     const { registrars } = this.#options
     const { path } = change.entry
@@ -214,8 +212,8 @@ export class Leader {
     return true
   }
 
-  /** Makes the nodes be those that are registered or configured. */
-  #arrange(): void {
+  /** Starts and stops node peers to match the registrations and the configuration. */
+  #reconcileNodes(): void {
     if (this.#stopped) return
     const wanted = this.#wanted()
     for (const [address, node] of this.#nodes) {
@@ -235,11 +233,11 @@ export class Leader {
     this.#options.changed()
   }
 
-  /** The nodes to tell of changes, each with the keys that it may change. */
+  /** The nodes to notify, each with the keys that it may change. */
   #wanted(): Map<string, readonly PivotKey[]> {
     const { extraNodes, keys, registrars, own } = this.#options
     const wanted = new Map(extraNodes.map((address) => [address, keys]))
-    // All nodes see who is registered; to tell them is up to the leader.
+    // Every node sees the registrations, but only a leader notifies.
     for (const [path, address] of this.#led.length > 0 ? this.#registered : []) {
       if (extraNodes.includes(address)) continue
       const allowed = this.#led.filter((key) => registrars?.allows(path, key.path) ?? true)

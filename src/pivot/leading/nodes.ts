@@ -16,54 +16,52 @@ export interface NodeHealth {
   readonly healthy: boolean
   /** Nanoseconds of wall time; 0 before the first check. */
   readonly lastCheck: bigint
-  /** The protocol that it names, or `unknown`. */
+  /** The node's protocol version, or `unknown`. */
   readonly protocol: string
   readonly compatible: boolean
-  /** Why it is not healthy, or not compatible. */
+  /** The reason if the node is unhealthy or incompatible. */
   readonly reason: string
   /**
-   * How far it is behind with each key: changes that it has not been told of, or has not fetched; a path counts with
-   * each of its changes, and `seconds` is for how long the first has waited. With `more`, nothing is known of what it
-   * has, because it has not been told of the key since it was last away, or since this node started.
+   * Unfetched changes by key. Each change of a path counts, and `seconds` is the age of the oldest. `more` means that
+   * the lag is unknown: the node was not notified since it returned or this leader started.
    */
   readonly lag: readonly KeyLag[]
-  /** Keys that it is not told of, and that nothing is taken over of: who registered it may not write them. */
+  /** Keys not exchanged with the node, because its registrar may not write them. */
   readonly barredKeys: readonly string[]
 }
 
-/** What a node needs of the leader it belongs to. */
 export interface NodeHost {
   readonly env: Env
   readonly http: HttpClient
-  /** The keys that the node is to be told of. */
+  /** The keys that the node is notified of. */
   readonly keys: readonly PivotKey[]
   /** See {@link NodeHealth.barredKeys}. */
   readonly barredKeys: readonly string[]
   readonly peers: PivotPeers
   readonly checkIntervalMs: number
-  /** Called when something in its health has changed. */
+  /** Called when the node's health changes. */
   changed(): void
-  /** The `lastEntry` that Go nodes are told. */
+  /** The `lastEntry` reported to Go nodes. */
   lastEntry(key: PivotKey): Promise<bigint>
   /**
-   * Takes over what only this Go node has of the key.
-   * @param isFetching it is about to fetch the key; otherwise it is seen to that it finds what it lacks
+   * Merges a Go node's unsent writes of a key.
+   * @param isFetching true if the node is about to fetch the key; otherwise `lastEntry` is raised as needed
    */
   collect(address: string, key: PivotKey, isFetching: boolean): Promise<void>
 }
 
-/** A Go node is told of a key no more often than this: each call may have it fetch the whole list. */
+/** Minimum interval between notifications of a Go node: each may make it fetch the whole list. */
 const CALL_PAUSE_MS = 200
 
-/** A node that links natively, or that never fetches, is checked with one interval of so many, and after this at most. */
+/** A node that links natively or never pulls is checked less often: by this factor, up to a maximum interval. */
 const REST_INTERVALS = 10
 const MAX_REST_MS = 30_000
 
-const DEAF =
+const NEVER_POLLS =
   'it answers the call and never asks for news: it may lack the rights to read here, follow another leader, or have ' +
   'no way to this address'
 
-/** How far the clocks of a node and its leader may be apart for {@link NodePeer.own} to see an overlap. */
+/** Clock skew that {@link NodePeer.own} allows for when it detects a write during a notification. */
 const OVERLAP_NS = 1_000_000_000n
 
 interface Pending {
@@ -75,42 +73,42 @@ interface Pending {
 const NOTHING: Pending = { entries: 0, sinceMs: 0, more: false }
 
 /**
- * One node of this leader: told of each key that changed, one request at a time, however many changes come
- * meanwhile. While it is unhealthy it is only checked; when it is back it is told of every key.
+ * One node of this leader. It is notified of changed keys, one request at a time. An unhealthy node only gets health
+ * checks; once back it is notified of every key.
  */
 export class NodePeer {
   readonly address: string
   readonly #host: NodeHost
-  /** What it has yet to fetch, by key. */
+  /** Unfetched changes by key. */
   readonly #pending = new Map<PivotKey, Pending>()
-  /** The keys to tell it of, in order. */
+  /** Keys queued for a notification. */
   readonly #due = new Set<PivotKey>()
   #healthy = false
   #protocol = UNKNOWN
   #isSkerry = false
   #isLinking = false
-  /** Whether it answers at all, as the check that is under way finds out. */
+  /** The health check in progress; resolves to whether the node responds. */
   #contact: Promise<boolean> | undefined
   #restsUntilMs = 0
-  /** What only it has is here, as far as it was written before it came back. */
+  /** True once the writes that the node made while away are collected. */
   #isRead = false
-  /** Somebody from its host has asked for news since it was read last. */
+  /** True if the node's host has polled since the node was last read. */
   #isSuspected = false
-  /** Keys that it was told of without asking for them since it asked last. */
+  /** Keys whose notifications the node has ignored since it last polled. */
   readonly #unasked = new Set<PivotKey>()
-  /** True if it may have asked for news during the call that is under way. */
+  /** True if the node may have polled during the current notification. */
   #hasAsked = false
-  /** Its own `lastEntry` of each key at the last check. */
+  /** The node's `lastEntry` of each key at the last check. */
   readonly #lastEntries = new Map<PivotKey, bigint>()
   #isPausing = false
   #introduced = false
   #lastCheck = 0n
   #reason = 'it has not been checked yet'
-  /** The key that it is being told of, and what it owed of it as that began. */
-  #telling: PivotKey | undefined
-  #told: Pending = NOTHING
-  /** When it was last told of a key: wall time. */
-  readonly #toldAt = new Map<PivotKey, bigint>()
+  /** The key being synchronised, and its backlog at the start. */
+  #notifying: PivotKey | undefined
+  #inFlight: Pending = NOTHING
+  /** Wall time of the last notification, by key. */
+  readonly #notifiedAt = new Map<PivotKey, bigint>()
   #stopped = false
 
   constructor(host: NodeHost, address: string) {
@@ -119,7 +117,6 @@ export class NodePeer {
     this.#oweAll()
   }
 
-  /** The keys that it is told of. */
   get keys(): readonly PivotKey[] {
     return this.#host.keys
   }
@@ -129,21 +126,21 @@ export class NodePeer {
     const nowMs = this.#host.env.monotonicMs()
     return {
       address: this.address,
-      healthy: this.#healthy && !this.#isDeaf,
+      healthy: this.#healthy && !this.#neverPolls,
       lastCheck: this.#lastCheck,
       protocol: this.#protocol,
       compatible,
-      reason: this.#healthy && this.#isDeaf ? DEAF : this.#reason,
+      reason: this.#healthy && this.#neverPolls ? NEVER_POLLS : this.#reason,
       barredKeys: this.#host.barredKeys,
       lag: this.#host.keys.map((key) => {
-        const { entries, sinceMs, more } = this.#owed(key)
+        const { entries, sinceMs, more } = this.#backlog(key)
         const seconds = entries > 0 || more ? Math.max(0, (nowMs - sinceMs) / 1000) : 0
         return { key: key.path, entries, seconds, more }
       }),
     }
   }
 
-  /** Others have changed the key: it is told at once. */
+  /** Counts changes made by others, and notifies the node at once. */
   owe(key: PivotKey, entries: number): void {
     this.#count(key, entries)
     if (!this.#host.keys.includes(key)) return
@@ -151,26 +148,26 @@ export class NodePeer {
     this.#pump()
   }
 
-  /** Notes a request for the news of a key that may be its own. */
+  /** Records an `/activity` request that may come from this node. */
   asked(key: PivotKey): void {
-    if (this.#telling === key) this.#hasAsked = true
+    if (this.#notifying === key) this.#hasAsked = true
   }
 
-  /** True if it is registered by a name rather than by an IP address. */
+  /** True if the node is registered by host name rather than IP address. */
   get hasHostName(): boolean {
     return !/^(\[|[\d.]+:)/.test(this.address)
   }
 
-  /** True if requests from the IP address may be its own. */
+  /** True if the node is registered at this IP address. */
   isAt(address: string): boolean {
     const host = this.address.slice(0, this.address.lastIndexOf(':')).replace(/^\[|\]$/g, '')
     return host === address
   }
 
   /**
-   * Somebody from its host asks for news. A Go node that gets some deletes what this leader lacks, so it has to be read
-   * before.
-   * @returns true if it may be the one that asks, and has not been read yet
+   * Handles a poll from the node's host. A Go node must be read before it pulls, since it deletes entries that the
+   * leader lacks.
+   * @returns true if the node may be the caller and has not been read yet
    */
   async hasToBeRead(): Promise<boolean> {
     if (this.#isRead || this.#stopped) return false
@@ -180,27 +177,27 @@ export class NodePeer {
     return true
   }
 
-  /** Takes over what it has of a key that it is about to fetch, if it may be the one that asks for the list. */
+  /** Collects a healthy Go node's unsent writes before it fetches the key. */
   async readBefore(key: PivotKey): Promise<void> {
     if (!this.#isRead || this.#isSkerry || !this.#healthy || this.#stopped) return
     await this.#host.collect(this.address, key, true)
   }
 
   /**
-   * A write of its own, so it says. It is told with the next check, in case that is not true. A Go node looks
-   * for news only above its own newest time: if it wrote while it was being told of others' changes, it
-   * may have passed them over, and is told again.
+   * Counts writes that claim to come from this node. It is notified at the next check, in case the claim is false. A
+   * write during a notification causes another one at once, since a Go node ignores changes older than its own newest
+   * write.
    */
   own(key: PivotKey, entries: number, stamp: bigint): void {
-    const toldAt = this.#toldAt.get(key) ?? 0n
-    if (this.#due.has(key) || this.#telling === key || stamp <= toldAt + OVERLAP_NS) {
+    const toldAt = this.#notifiedAt.get(key) ?? 0n
+    if (this.#due.has(key) || this.#notifying === key || stamp <= toldAt + OVERLAP_NS) {
       this.owe(key, entries)
     } else {
       this.#count(key, 0)
     }
   }
 
-  /** Looks how it is, unless that was done a moment ago, and tells it what it has missed. */
+  /** Checks the node's health unless it is resting, and notifies it of missed changes. */
   check(): void {
     if (this.#host.env.monotonicMs() >= this.#restsUntilMs) void this.#check()
   }
@@ -209,30 +206,30 @@ export class NodePeer {
     this.#stopped = true
   }
 
-  /** Resolves as soon as it is known whether it answers. */
+  /** Starts or joins a health check; resolves early to whether the node responds. */
   #check(): Promise<boolean> {
     if (this.#stopped) return Promise.resolve(false)
-    this.#contact ??= new Promise((answers) => void this.#look(answers))
+    this.#contact ??= new Promise((answers) => void this.#runCheck(answers))
     return this.#contact
   }
 
-  async #look(answers: (isThere: boolean) => void): Promise<void> {
+  async #runCheck(answers: (isThere: boolean) => void): Promise<void> {
     try {
       await this.#ping(() => answers(true))
     } catch (error) {
-      this.#set(false, messageOf(error))
+      this.#setHealth(false, messageOf(error))
     }
     this.#contact = undefined
     answers(false)
-    const isResting = this.#healthy && (this.#isLinking || this.#isDeaf)
+    const isResting = this.#healthy && (this.#isLinking || this.#neverPolls)
     const { env, checkIntervalMs } = this.#host
     const restMs = isResting ? Math.min(REST_INTERVALS * checkIntervalMs, MAX_REST_MS) : 0
     this.#restsUntilMs = env.monotonicMs() + restMs
     this.#pump()
   }
 
-  /** True if it answers each call without ever asking for news. */
-  get #isDeaf(): boolean {
+  /** True if the node accepts notifications but never polls. */
+  get #neverPolls(): boolean {
     return this.#unasked.size > 0 && this.#unasked.size === this.#host.keys.length
   }
 
@@ -251,16 +248,16 @@ export class NodePeer {
   }
 
   #pump(): void {
-    if (this.#telling !== undefined || this.#isPausing || this.#stopped || !this.#healthy) return
+    if (this.#notifying !== undefined || this.#isPausing || this.#stopped || !this.#healthy) return
     if (this.#protocol !== PIVOT_PROTOCOL) return
     const [key] = this.#due
     if (key === undefined) return
-    this.#telling = key
-    this.#tell(key)
-      .catch((error: unknown) => this.#set(false, messageOf(error)))
+    this.#notifying = key
+    this.#notify(key)
+      .catch((error: unknown) => this.#setHealth(false, messageOf(error)))
       .finally(() => {
-        this.#toldAt.set(key, this.#host.env.now())
-        this.#telling = undefined
+        this.#notifiedAt.set(key, this.#host.env.now())
+        this.#notifying = undefined
         this.#pause()
         this.#pump()
       })
@@ -275,41 +272,41 @@ export class NodePeer {
     })
   }
 
-  async #tell(key: PivotKey): Promise<void> {
+  async #notify(key: PivotKey): Promise<void> {
     const before = this.#pending.get(key) ?? { ...NOTHING, sinceMs: this.#host.env.monotonicMs() }
-    this.#told = before
+    this.#inFlight = before
     this.#due.delete(key)
-    // What comes from here on may be missing in what it fetches.
+    // Later changes may miss this fetch, so they count anew.
     this.#pending.delete(key)
     this.#hasAsked = false
     try {
       await this.#get(`${PIVOT_ROUTE}/synchronize/pivot?key=${urlPath(key.path)}`)
-      this.#heardOf(key, this.#isSkerry || this.#hasAsked)
-      this.#set(true, '')
+      this.#recordPoll(key, this.#isSkerry || this.#hasAsked)
+      this.#setHealth(true, '')
     } catch (error) {
-      this.#pending.set(key, this.#owed(key))
+      this.#pending.set(key, this.#backlog(key))
       throw error
     } finally {
-      this.#told = NOTHING
+      this.#inFlight = NOTHING
     }
   }
 
-  /** Notes whether it asked for news when it was told that there are some. */
-  #heardOf(key: PivotKey, hasAsked: boolean): void {
-    const wasDeaf = this.#isDeaf
+  /** Records whether the node polled in response to a notification. */
+  #recordPoll(key: PivotKey, hasAsked: boolean): void {
+    const wasDeaf = this.#neverPolls
     if (hasAsked) this.#unasked.clear()
     else this.#unasked.add(key)
-    if (this.#isDeaf) this.#oweAll()
+    if (this.#neverPolls) this.#oweAll()
     // It may just not share this key: the next check tries the others.
     else if (!hasAsked) for (const other of this.keys) if (other !== key) this.#count(other, 0)
-    if (this.#isDeaf !== wasDeaf) this.#host.changed()
+    if (this.#neverPolls !== wasDeaf) this.#host.changed()
   }
 
-  /** What it owes of a key; what it is just being told of is owed until it has answered. */
-  #owed(key: PivotKey): Pending {
+  /** The backlog of a key, including the changes of an unanswered notification. */
+  #backlog(key: PivotKey): Pending {
     const later = this.#pending.get(key)
-    if (this.#telling !== key || this.#told === NOTHING) return later ?? NOTHING
-    const { entries, sinceMs, more } = this.#told
+    if (this.#notifying !== key || this.#inFlight === NOTHING) return later ?? NOTHING
+    const { entries, sinceMs, more } = this.#inFlight
     return { entries: entries + (later?.entries ?? 0), sinceMs, more: more || later?.more === true }
   }
 
@@ -320,11 +317,11 @@ export class NodePeer {
     const { protocol, isSkerry, offersLink } = parseVersion(await this.#version())
     this.#isSkerry = isSkerry
     this.#isLinking = offersLink
-    await this.#met(offersLink)
+    await this.#recordContact(offersLink)
     const wasInStep = this.#healthy && this.#isRead
     this.#protocol = protocol === '' ? UNKNOWN : protocol
     if (protocol !== PIVOT_PROTOCOL) {
-      this.#set(
+      this.#setHealth(
         true,
         `it speaks protocol '${this.#protocol.slice(0, 20)}', not '${PIVOT_PROTOCOL}'`,
       )
@@ -332,7 +329,7 @@ export class NodePeer {
       return
     }
     if (!wasInStep) {
-      // First what only it has: as soon as it is told, it deletes that.
+      // Collect unsent writes first: the node deletes them once notified.
       for (const key of isSkerry ? [] : this.#host.keys) {
         await this.#host.collect(this.address, key, false)
       }
@@ -341,7 +338,7 @@ export class NodePeer {
       this.#oweAll()
     } else if (!isSkerry) await this.#collectUnsent()
     for (const key of this.#pending.keys()) this.#due.add(key)
-    this.#set(true, '')
+    this.#setHealth(true, '')
   }
 
   /** Finds writes whose push failed between two checks. A Go node never repeats it, and ignores older news. */
@@ -356,21 +353,21 @@ export class NodePeer {
     }
   }
 
-  /** It may hold what is shared, though nobody has reached it yet. */
+  /** Records the node as a peer before first contact, since it may already have shared data. */
   async #introduce(): Promise<void> {
     if (this.#introduced) return
     await this.#host.peers.expect(peerName(this.address), this.#host.keys)
     this.#introduced = true
   }
 
-  /** One that links natively acknowledges what it has, and counts by that. */
-  async #met(linksNatively: boolean): Promise<void> {
+  /** Records the contact. A natively linked node is tracked by its acknowledgements instead. */
+  async #recordContact(linksNatively: boolean): Promise<void> {
     const { peers, keys } = this.#host
     if (linksNatively) await peers.drop(peerName(this.address))
     else await peers.heard(peerName(this.address), keys)
   }
 
-  /** What `/version` says; nothing if it answers anything but 200, as peers of old do. */
+  /** Fetches `/version`; an empty object for any status but 200, as old peers answer. */
   async #version(): Promise<string> {
     try {
       return await this.#get(`${PIVOT_ROUTE}/version`)
@@ -380,7 +377,7 @@ export class NodePeer {
     }
   }
 
-  #set(healthy: boolean, reason: string): void {
+  #setHealth(healthy: boolean, reason: string): void {
     this.#lastCheck = this.#host.env.now()
     const changed = healthy !== this.#healthy || reason !== this.#reason
     if (!healthy) this.#isRead = false

@@ -3,30 +3,29 @@ import { covers } from '../../core/path.ts'
 import type { Change, Store } from '../../store/store.ts'
 import { peerName } from '../protocol/address.ts'
 
-/** Where the rights behind registrations lie among the store's notes. */
+/** Prefix of the store's notes with the registrars' rights. */
 const NOTES = 'pivot/registrar/'
 
-/** Says that registrations are noted: those from before that count as they did. */
+/** Marker note: rights are being recorded. Earlier registrations keep full rights. */
 const BEGUN = 'pivot/registrars'
 
-/** Names of the peers of the pivot protocol; those that had to authenticate have a writer. */
+/** Name prefix of pivot peers. Changes from authenticated peers also have a writer. */
 const PIVOT_PEER = peerName('')
 
-/** Keys that may be taken over from an address, or everything. */
+/** The keys that a node may change; undefined means all. */
 type Keys = readonly string[] | undefined
 
-/** The rights that registrations are held against. */
 export interface RegistrarsOptions {
   readonly store: Store
   /** The keys that registered nodes share. */
   readonly keys: readonly string[]
-  /** The keys shared with the peer that a registration came from by a link. */
+  /** Returns the keys shared with a natively linked peer. */
   readonly sharedWith: (peer: string) => readonly string[]
 }
 
 /**
- * Knows on whose rights the address stands that an entry registers: what comes from there may change no key that its
- * registrar may not write. The rights are kept with the registration, as they were when it was written.
+ * Records the write rights of each node's registrar, as of the registration. A node may change only the keys that its
+ * registrar could write.
  */
 export class Registrars {
   readonly #options: RegistrarsOptions
@@ -37,7 +36,7 @@ export class Registrars {
     this.#options = options
   }
 
-  /** Reads what was noted; the first time, whatever is registered keeps what it had: everything. */
+  /** Loads the recorded rights. On the first run, existing registrations get full rights. */
   async load(registered: readonly string[]): Promise<void> {
     const { store } = this.#options
     for (const { name, value } of await store.notes(NOTES)) {
@@ -57,7 +56,7 @@ export class Registrars {
     await store.saveNotes([...notes, { name: BEGUN, value: pack([1]) }])
   }
 
-  /** An address is registered by this change. */
+  /** Records the rights of the writer of a registration. */
   registered(change: Change): void {
     const { path } = change.entry
     const keys = this.#keysOf(change)
@@ -65,12 +64,12 @@ export class Registrars {
     this.#save({ name: NOTES + path, value: pack([keys ?? null]) })
   }
 
-  /** The path registers nobody any more. */
+  /** Drops the rights of a removed registration. */
   gone(path: string): void {
     if (this.#rights.delete(path)) this.#save({ name: NOTES + path })
   }
 
-  /** True if what an address offers of a key may be taken over. One that nothing was noted of is not trusted. */
+  /** True if the node registered at `path` may change the key; false without recorded rights. */
   allows(path: string, key: string): boolean {
     if (!this.#rights.has(path)) return false
     return this.#rights.get(path)?.includes(key) ?? true
@@ -85,7 +84,7 @@ export class Registrars {
     return some(keys, (key) => shared.some((one) => covers(one, key)))
   }
 
-  /** A position that can't be noted is not trusted after the next start, and listed then. */
+  /** Ignores a failed save: without the note, the node is listed as barred after a restart. */
   #save(note: { name: string; value?: Uint8Array }): void {
     const { store } = this.#options
     this.#saving = this.#saving.then(() => store.saveNotes([note])).catch(() => undefined)

@@ -1,4 +1,4 @@
-// Where nodes are: `host:port`, as entries under the nodes key tell, or an address from the configuration.
+// Node addresses (`host:port`) come from entries under the nodes key, or from the configuration.
 
 const HOST = /^[A-Za-z0-9_.:-]{1,253}$/
 const PORT = /^[1-9]\d{0,4}$/
@@ -25,17 +25,17 @@ function portOf(value: unknown): number | undefined {
   return port <= MAX_PORT ? port : undefined
 }
 
-/** What the peer at an address is called in feeds and notes; no node can have such an id. */
+/** The name of a pivot peer in feeds and notes. It can't collide with a node id. */
 export function peerName(address: string): string {
   return `pivot:${address.replace(/^https?:\/\//, '')}`
 }
 
-/** The name of peers that say none. */
+/** The shared name of anonymous peers. */
 export const NAMELESS = peerName('')
 
 const ORIGINATOR = /^[A-Za-z0-9_.:[\]-]{1,270}$/
 
-/** The peer that a write names as where it came from; a nameless one if it names none. */
+/** The peer name from an originator header; {@link NAMELESS} if missing or invalid. */
 export function originatorName(header: unknown): string {
   return peerName(typeof header === 'string' && ORIGINATOR.test(header) ? header : '')
 }

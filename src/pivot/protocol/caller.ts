@@ -1,6 +1,6 @@
-/** Whoever sends a request of the protocol. */
+/** The sender of a pivot request. */
 export interface Caller {
-  /** Its IP address. */
+  /** IP address. */
   readonly address: string
   /** True of Skerry nodes: they take every path, and ask for changes rather than for lists. */
   readonly isSkerry: boolean
@@ -9,10 +9,10 @@ export interface Caller {
 /** The caller where none is named: this process. */
 export const LOCAL_CALLER: Caller = { address: '', isSkerry: true }
 
-/** What Skerry nodes call themselves. */
+/** The User-Agent of Skerry nodes. */
 export const SKERRY_AGENT = 'skerry'
 
-/** Tells by the header who calls: Go names itself, and Skerry nodes of earlier releases name nobody. */
+/** Recognises Skerry by its User-Agent. Earlier releases send none, while Go always sends one. */
 export function isSkerryAgent(userAgent: string | undefined): boolean {
   return userAgent === undefined || userAgent === SKERRY_AGENT
 }

@@ -14,9 +14,9 @@ import { isForGo, isSameWrite, parseActivity, parseList, PIVOT_ROUTE } from './w
 const BATCH = 500
 
 /**
- * Takes over what a Go node has of a key and this leader lacks. A Go node doesn't send again what failed to go out, and
- * deletes it when it next fetches; so its leader fetches first. What the node lacks deletes nothing here.
- * What it offers competes with tombstones as any other version does.
+ * Merges a Go node's entries of a key into this leader. A Go node never retries a failed push and deletes the entry
+ * at its next pull, so the leader must fetch first. Absence at the node deletes nothing here, and its versions
+ * compete with tombstones as usual.
  * @returns true if the node lacks a write or a delete
  */
 export async function collectFrom(
@@ -49,7 +49,7 @@ export async function collectFrom(
   })
 }
 
-/** The `lastEntry` of a Go node: it fetches a key only from a leader that tells a later one. */
+/** Fetches a Go node's `lastEntry`. The node pulls only if its leader reports a later one. */
 export async function activityOf(
   http: HttpClient,
   address: string,
@@ -62,8 +62,8 @@ export async function activityOf(
 }
 
 /**
- * Merges what is not yet held; resolves to the entries that lost against what is held. What may be from before a
- * delete that is forgotten here is withheld: a peer of this protocol never says which deletes it has seen.
+ * Merges a peer's entries, and returns those that lost to local versions. Versions below the GC horizon are withheld,
+ * since pivot peers never report which deletes they have seen.
  */
 export async function mergeNews(
   { store }: PivotKey,
@@ -94,7 +94,6 @@ export async function mergeNews(
   return lost
 }
 
-/** The paths of the entries: each of them may undo a delete. */
 function pathsOf(entries: readonly Entry[]): Set<string> {
   return new Set(entries.map(({ path }) => path))
 }

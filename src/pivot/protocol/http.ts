@@ -5,35 +5,35 @@ export interface HttpRequest {
   readonly url: string
   readonly headers?: Readonly<Record<string, string>>
   readonly body?: string
-  /** The whole exchange may take so long. */
+  /** Timeout of the whole exchange. */
   readonly timeoutMs: number
-  /** Where a longer answer is cut off, as a failure. */
+  /** Size limit of the response; a longer one fails the request. */
   readonly maxBytes: number
 }
 
-/** What a peer answered, whatever its status. */
+/** A peer's response, of any status. */
 export interface HttpAnswer {
   readonly status: number
   readonly body: string
 }
 
-/** The port to HTTP. No redirect is ever followed. */
+/** The HTTP client for calling pivot peers. It never follows redirects. */
 export interface HttpClient {
   /** Rejects if no whole answer comes. */
   request(request: HttpRequest): Promise<HttpAnswer>
   /**
-   * Names the running process of the ooo server at a base address. The same name later proves that it still has its
-   * memory. Undefined if that can't be told. Default: it never can.
+   * Identifies the running process of the ooo server at a base address. An unchanged name proves that the server has
+   * not restarted. Undefined if unknown, as when this method is omitted.
    */
   processAt?(url: string): Promise<string | undefined>
-  /** Ends what is under way; nothing is requested after it. */
+  /** Aborts the requests in flight; no further ones follow. */
   close(): Promise<void>
 }
 
-/** How long most exchanges may take: what pivot's own client allows. */
+/** Timeout of most requests, as in pivot's own client. */
 export const EXCHANGE_LIMIT_MS = 30_000
 
-/** How long a node may take to answer a trigger or a ping. */
+/** Timeout of a notification or health check. */
 export const TRIGGER_LIMIT_MS = 5000
 
 /** The longest answer that holds a list of entries. */

@@ -38,7 +38,7 @@ export class PivotKeys {
     return shared(base, this.based(base))
   }
 
-  /** The same, if there is one. */
+  /** Like {@link ofBase}, but returns undefined for an unknown key. */
   based(base: string): PivotKey | undefined {
     return this.all.find((key) => key.base === base)
   }
@@ -48,7 +48,7 @@ export class PivotKeys {
     return shared(target, this.read(target))
   }
 
-  /** The same, if there is one. */
+  /** Like {@link ofRead}, but returns undefined for an unknown key. */
   read(target: string): PivotKey | undefined {
     const depth = depthOf(target)
     return this.all.find(({ path, base, isGlob: glob }) =>

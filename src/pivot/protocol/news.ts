@@ -5,30 +5,29 @@ import type { Change } from '../../store/store.ts'
 import type { PivotKey } from './keys.ts'
 import { type Listed, parseList, pivotJson } from './wire.ts'
 
-/** With more changes than so many, or more characters of them, the whole list is told. */
+/** Limits of a delta; beyond either, the full list is sent. */
 export const MAX_NEWS = 10_000
 const MAX_NEWS_CHARACTERS = 16 * 1024 * 1024
 
-/** How many changes are read at a time. */
 const PAGE = 1000
 
-/** What has changed under a key since a place in its leader's feed. */
+/** A delta: the changes of a key since a position in the leader's feed. */
 export interface News extends Listed {
-  /** Paths that were deleted, each with when: nanoseconds. */
+  /** Deleted paths with their stamps, in nanoseconds. */
   readonly deleted: ReadonlyMap<string, bigint>
 }
 
 /**
- * Tells nodes that are Skerry what has changed under a key, rather than the list of it: so a change costs the same
- * however many entries there are. A place in the feed is text that only this process understands; whatever
- * the feed can't tell, from another process, too long ago, or collected since, is told by the list.
+ * Serves deltas of a key to Skerry nodes, so that a change costs the same however long the list is. A feed position
+ * (`place`) is opaque text, valid only in this process. The full list is sent if the position is foreign or too old,
+ * or if tombstones were collected since.
  */
 export class DeltaFeed {
   readonly #key: PivotKey
   /** The newest change seen. */
   #seq: number
-  /** Grows when readers see something that has its place in the feed behind them. */
-  #turns = 0
+  /** Counts changes that became visible behind the head of the feed; each invalidates earlier positions. */
+  #generation = 0
 
   constructor(key: PivotKey) {
     this.#key = key
@@ -37,17 +36,17 @@ export class DeltaFeed {
 
   /** Follows the feed of the store. */
   note({ seq }: Change): void {
-    if (seq <= this.#seq) this.#turns++
+    if (seq <= this.#seq) this.#generation++
     else this.#seq = seq
   }
 
-  /** Where the feed is now. */
+  /** The current feed position. */
   get place(): string {
     const { epoch, run, seq } = this.#key.store
-    return `${epoch}.${run}.${this.#turns}.${seq}`
+    return `${epoch}.${run}.${this.#generation}.${seq}`
   }
 
-  /** What came after the place, as JSON; undefined if only the list can tell. */
+  /** Returns the delta since a position as JSON; undefined if the full list is needed. */
   async since(place: string): Promise<string | undefined> {
     const key = this.#key
     const { store } = key
@@ -55,21 +54,21 @@ export class DeltaFeed {
     if (from !== splitPlace(this.place)[0]) return undefined
     if (!Number.isSafeInteger(after) || after < 0 || after > store.seq) return undefined
     const changes = await this.#changes(after)
-    // What was collected, also while this was read, is in no feed.
+    // Collected tombstones are gone from the feed. Check after reading, since a collection may run meanwhile.
     if (changes === undefined || store.horizons().some(({ seq }) => seq > after)) return undefined
     const entries: string[] = []
     const deleted: string[] = []
     for (const entry of changes) {
       const shown = await store.read(entry.path)
       if (shown !== undefined) entries.push(pivotJson(shown))
-      // A deferred version may hide that something else went.
+      // A deferred version may mask a delete.
       else if (entry.data !== null) return undefined
       else deleted.push(`{"index":${pathJson(lastSegment(entry.path))},"time":${stampOf(entry)}}`)
     }
     return `{"entries":[${entries.join(',')}],"deleted":[${deleted.join(',')}]}`
   }
 
-  /** What the feed has of the key from there to its end; undefined if that is too much. */
+  /** Reads the key's changes after a sequence number; undefined if they exceed the limits. */
   async #changes(after: number): Promise<Entry[] | undefined> {
     const { store, path } = this.#key
     const { seq } = store
@@ -90,18 +89,21 @@ export class DeltaFeed {
   }
 }
 
-/** Which stretch of the feed a place is in, and how far. */
+/** Splits a feed position into its prefix and its sequence number. */
 function splitPlace(place: string): [stretch: string, seq: number] {
   const split = place.lastIndexOf('.')
   return [place.slice(0, split), Number(place.slice(split + 1))]
 }
 
-/** The epoch and run of the store that a place is in. */
+/** Extracts `epoch.run` from a feed position. */
 export function runOf(place: string): string {
   return place.split('.', 2).join('.')
 }
 
-/** Reads what a leader tells of a key: news, or the list of it. @throws SKERRY_JSON_INVALID */
+/**
+ * Parses a leader's response: a delta or a full list.
+ * @throws SKERRY_JSON_INVALID
+ */
 export function parseNews(text: string, key: PivotKey): Listed | News {
   if (!text.trimStart().startsWith('{')) return parseList(text, key)
   const members = jsonMembers(text)
@@ -116,7 +118,6 @@ export function parseNews(text: string, key: PivotKey): Listed | News {
   return { ...parseList(members.get('entries') ?? '[]', key), deleted }
 }
 
-/** True of what is told as news. */
 export function isNews<T extends Listed>(told: T | News): told is News {
   return 'deleted' in told
 }

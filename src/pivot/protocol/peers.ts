@@ -8,30 +8,28 @@ import { httpUrl } from '../../core/address.ts'
 import { NAMELESS, peerName } from './address.ts'
 import type { PivotKey } from './keys.ts'
 
-/** The most peers of the pivot protocol that a node knows by name; further ones are known as one without a name. */
+/** Limit on the pivot peers recorded by name; further ones count as the anonymous peer. */
 export const MAX_PIVOT_PEERS = 1000
 
-/** Where they lie among the store's notes. */
 const NOTES = 'pivot/peer/'
 
-/** A peer that is heard of all the time is written down again only after so long. */
+/** Minimum interval between saves of a peer's last contact. */
 const CONTACT_NS = 3_600_000n * NS_PER_MS
 
 /** A peer that shares keys by the pivot protocol. */
 export interface PivotPeer {
-  /** Its name in feeds: `pivot:` and its `host:port`. */
+  /** The peer's name in feeds: `pivot:host:port`. */
   readonly name: string
-  /** The keys that it has been told of, has read, or has written to; none, once nothing waits for it any more. */
+  /** The keys exchanged with the peer; empty once tombstones no longer wait for it. */
   readonly keys: readonly string[]
-  /** When it was heard of last, give or take an hour: nanoseconds. */
+  /** Time of the last contact in nanoseconds, accurate to an hour. */
   readonly since: bigint
 }
 
 /**
- * The peers that this node has shared keys with by the pivot protocol, durably. They acknowledge nothing, so a
- * tombstone under a key of theirs goes only once it has expired. One that was silent for as long as that is fenced:
- * nothing waits for it any more, and what it offers from before is withheld, as from each of them. Keys with a
- * store of their own are left out: nothing is collected there.
+ * The durable record of pivot peers. They send no acknowledgements, so tombstones under their keys are kept until
+ * they expire. A peer silent for that long is no longer waited for; versions below the GC horizon are withheld from
+ * any pivot peer. Keys with their own store are left out, since nothing is collected there.
  */
 export class PivotPeers implements UnlinkedPeers {
   readonly #store: Store
@@ -42,10 +40,10 @@ export class PivotPeers implements UnlinkedPeers {
     this.#store = store
   }
 
-  /** Reads them from the store; once that has worked, does nothing. */
+  /** Loads the peers from the store; does nothing after the first success. */
   readonly load = untilDone(() => this.#load())
 
-  /** Those that share keys by now. */
+  /** The peers that currently share keys. */
   get sharing(): readonly PivotPeer[] {
     return [...this.#peers.values()].filter(({ keys }) => keys.length > 0)
   }
@@ -55,12 +53,12 @@ export class PivotPeers implements UnlinkedPeers {
     return store === this.#store
   }
 
-  /** True if some peer may hold what was deleted here, whether anything waits for it or not. */
+  /** True if any peer is recorded; even a dropped one may still have deleted entries. */
   get any(): boolean {
     return this.#peers.size > 0
   }
 
-  /** True if the peer shares keys by now. */
+  /** True if the peer currently shares keys. */
   has(name: string): boolean {
     return (this.#peers.get(name)?.keys.length ?? 0) > 0
   }
@@ -69,18 +67,18 @@ export class PivotPeers implements UnlinkedPeers {
     return this.has(peerName(httpUrl(address) ?? address))
   }
 
-  /** Notes, before it is told anything, that a peer may share the keys though nobody has heard of it yet. */
+  /** Records a peer before the first contact with it. */
   async expect(name: string, keys: readonly PivotKey[]): Promise<void> {
     await this.#note(name, keys, () => false)
   }
 
-  /** Notes, before anything is taken from it or shown to it, that a peer is there and shares the keys. */
+  /** Records a contact with a peer. Call it before exchanging data. */
   async heard(name: string, keys: readonly PivotKey[]): Promise<void> {
     const now = this.#store.time()
     await this.#note(name, keys, ({ since }) => now - since > CONTACT_NS)
   }
 
-  /** Somebody who says no name reads a key: a peer, unless those that are known account for it. */
+  /** Records an anonymous reader as a peer, unless a named peer shares the key. */
   async read(key: PivotKey): Promise<void> {
     await this.load()
     const named = this.sharing.some(
@@ -90,8 +88,8 @@ export class PivotPeers implements UnlinkedPeers {
   }
 
   /**
-   * Nothing waits for the peer any more; false if nothing did. It is remembered that there was one: what is
-   * deleted may be with it still.
+   * Stops keeping tombstones for a peer; false if none were kept. Its record stays, since it may still have deleted
+   * entries.
    */
   async drop(name: string): Promise<boolean> {
     await this.load()
@@ -104,8 +102,8 @@ export class PivotPeers implements UnlinkedPeers {
   }
 
   /**
-   * What a collection waits for because of them.
-   * @param expired tombstones stamped at or below have expired; so has a peer that was not heard of since
+   * Lists the peers that tombstone collection must wait for.
+   * @param expired tombstones up to this stamp have expired, as have peers silent since then
    */
   waitFor(expired: bigint): CollectionRule['waitFor'] {
     return this.sharing
@@ -143,13 +141,13 @@ export class PivotPeers implements UnlinkedPeers {
     this.#peers.set(name, peer)
   }
 
-  /** Which record of a peer that shares nothing has to go, to make room for the name. */
+  /** Picks a dropped peer to evict if there is no room for `name`. */
   #leaving(name: string): string | undefined {
     if (this.#peers.has(name) || this.#peers.size < MAX_PIVOT_PEERS) return undefined
     return [...this.#peers.values()].find(({ keys }) => keys.length === 0)?.name
   }
 
-  /** One change of the records at a time. */
+  /** Serialises changes of the records. */
   #inTurn<T>(change: () => Promise<T>): Promise<T> {
     const turn = this.#saving.then(change)
     this.#saving = turn.catch(() => undefined)

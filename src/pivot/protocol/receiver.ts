@@ -4,38 +4,38 @@ import type { PivotKey } from './keys.ts'
 import type { PivotPeers } from './peers.ts'
 import { isSameWrite } from './wire.ts'
 
-/** Where a write from a peer goes. */
+/** Destination and sender of a peer's write. */
 export interface Target {
   readonly key: PivotKey
   readonly path: string
-  /** The peer that it came from, by its name in the feed. */
+  /** The sender's name in the feed. */
   readonly from: string
   /** True if the peer is a Skerry node, which may deliver a write long after it was made. */
   readonly isSkerry?: boolean
-  /** Whose write it is, if they have rights of their own. */
+  /** The writer, if its rights are limited. */
   readonly by?: Writer | undefined
 }
 
-/** What came of a POST beyond being taken. */
+/** The result of a POST. */
 export interface Taken {
-  /** When the path was deleted, if that is what stands. */
+  /** The stamp of the path's tombstone, if that won. */
   readonly deleted?: bigint
-  /** Readers don't see it: it is deferred for its stamp, or withheld. Who sent it must not let go of it. */
+  /** Set if the version is deferred or withheld. The sender must keep its copy. */
   readonly hidden?: true
 }
 
 /**
- * Takes what peers post and delete. The newest version wins whatever order they come in; a peer that is
- * overruled is brought to look again, by a new stamp on what overruled it.
+ * Applies peers' writes and deletes. The newest version wins, in any order of arrival. If a peer's version loses, the
+ * winner gets a new stamp so that the peer pulls it.
  */
 export class Receiver {
   readonly #peers: PivotPeers
-  readonly #tellAgain: (key: PivotKey) => void
+  readonly #notifyAll: (key: PivotKey) => void
 
-  /** @param tellAgain brings every node to look at the key again */
-  constructor(peers: PivotPeers, tellAgain: (key: PivotKey) => void) {
+  /** @param notifyAll notifies every node to pull the key */
+  constructor(peers: PivotPeers, notifyAll: (key: PivotKey) => void) {
     this.#peers = peers
-    this.#tellAgain = tellAgain
+    this.#notifyAll = notifyAll
   }
 
   /** Stores an entry with its own times, unless something newer is there. */
@@ -60,8 +60,8 @@ export class Receiver {
     const shown = await store.read(target.path)
     if (isDeferred(held, shown)) {
       if (stamp > stampOf(held)) return this.#merge(target, entry)
-      if (shown !== undefined && stampOf(shown) >= stamp) return this.#tellAgain(target.key)
-      // What readers see is older: this write lands on the deferred version, as a local one would.
+      if (shown !== undefined && stampOf(shown) >= stamp) return this.#notifyAll(target.key)
+      // The visible version is older, so write over the deferred one, as a local write would.
       return write(target, entry.data)
     }
     if (held.data !== null || stamp <= stampOf(held)) return this.#merge(target, entry)
@@ -78,7 +78,7 @@ export class Receiver {
     const held = await store.newest(path)
     const shown = await store.read(path)
     if (held !== undefined && isDeferred(held, shown) && time <= stampOf(held)) {
-      if (shown === undefined || time <= stampOf(shown)) return this.#tellAgain(target.key)
+      if (shown === undefined || time <= stampOf(shown)) return this.#notifyAll(target.key)
       return write(target, null)
     }
     if (held !== undefined && held.data !== null && time <= stampOf(held)) {
@@ -89,23 +89,22 @@ export class Receiver {
 
   async #merge(target: Target, entry: Entry): Promise<void> {
     const { store } = target.key
-    // It may be from before a delete that is forgotten here: then it is withheld.
+    // A version below the GC horizon may undo a delete, and is withheld.
     const { from: peer, by, path } = target
     await store.merge([entry], { peer, by, doubted: new Set([path]) })
     if (entry.data === null) return
     const held = await store.newest(target.path)
     const isOverruled = held !== undefined && !isSameWrite(held, entry)
-    // Unless somebody has written on top of it meanwhile; then peers hear of that anyway.
     if (isOverruled) await this.#overrule(target)
   }
 
-  /** What readers see stands: it gets a new stamp, so that the peer takes it over what it has. */
+  /** Gives the visible version a new stamp, so that it replaces the peer's. */
   async #overrule(target: Target): Promise<void> {
     const { store } = target.key
     const [written] = await store.write([
       { path: target.path, restated: true, decide: (shown) => shown?.data ?? undefined },
     ])
-    if (written?.changed !== true) this.#tellAgain(target.key)
+    if (written?.changed !== true) this.#notifyAll(target.key)
   }
 }
 

@@ -14,13 +14,10 @@ export const ANY_PATH = 'paths=any'
 /** The prefix of every route. */
 export const PIVOT_ROUTE = '/_pivot'
 
-/**
- * The entry as Go nodes are to read it. They take only what has a larger `updated`, so it is never less than
- * `created`.
- */
+/** Serialises an entry for Go nodes. They compare only `updated`, so it is never less than `created`. */
 export function pivotJson(entry: Entry): string {
   const json = entryJson({ ...entry, updated: stampOf(entry) })
-  // Go nodes pass over it. Skerry nodes would defer the entry for its stamp.
+  // Go nodes ignore this flag. Without it, Skerry nodes would defer the entry for its stamp.
   return entry.overrules ? `${json.slice(0, -1)},"overrules":true}` : json
 }
 
@@ -38,15 +35,15 @@ function hasInfinity(value: unknown): boolean {
   return typeof value === 'object' && value !== null && Object.values(value).some(hasInfinity)
 }
 
-/** What a peer lists. */
+/** A peer's parsed list. */
 export interface Listed {
   readonly entries: Map<string, Entry>
-  /** How many could not be taken, for their path or their data. */
+  /** Number of entries skipped for an invalid path or data. */
   readonly refused: number
 }
 
 /**
- * Reads a list of entries; what single ones have wrong leaves these out.
+ * Parses a list of entries, skipping invalid ones.
  * @throws SKERRY_JSON_INVALID if it is not a JSON array
  */
 export function parseList(text: string, key: PivotKey): Listed {
@@ -84,10 +81,10 @@ function listedEntry(text: string, { base, path, isGlob }: PivotKey): Entry | un
   }
 }
 
-/** What a leader says of a key. */
+/** The response of `/activity`. */
 export interface LeaderActivity {
   readonly lastEntry: bigint
-  /** Where its feed is, if it is a Skerry. */
+  /** The feed position of a Skerry leader. */
   readonly place: string | undefined
 }
 
@@ -101,10 +98,9 @@ export function parseActivity(text: string): LeaderActivity {
   }
 }
 
-/** What a peer is. */
+/** The response of `/version`. */
 export interface PeerVersion {
   readonly protocol: string
-  /** True if it is a Skerry node. */
   readonly isSkerry: boolean
   /** True if it takes native links. */
   readonly offersLink: boolean
@@ -123,7 +119,7 @@ export function parseVersion(text: string): PeerVersion {
 }
 
 /**
- * True if both are the same write: Go nodes write the JSON anew and drop the origin, and are told another
+ * Compares two versions by stamp and JSON value only: Go nodes reformat the JSON, drop the origin and get a different
  * `updated`.
  */
 export function isSameWrite(a: Entry, b: Entry): boolean {

@@ -6,26 +6,24 @@ import type { PeerHeaders } from '../../server/trust/credentials.ts'
 import type { PeerTls } from '../../server/access/tls.ts'
 import { ProcessNames } from './processes.ts'
 
-/** How long a connection may take to come about: what pivot's own client allows. */
+/** Connect timeout, as in pivot's own client. */
 const CONNECT_LIMIT_MS = 500
 
-/** Idle connections are kept for so long. */
 const KEEP_ALIVE_MS = 90_000
 
 /** The most connections with one peer, pooled. */
 const MAX_CONNECTIONS = 10
 
-/** How requests to peers are sent. */
 export interface PeerClientOptions {
   /** Addresses that may be called, as CIDR blocks; empty: all. */
   readonly networks?: readonly string[]
-  /** Says who asks. Default: nothing is said. */
+  /** Supplies authentication headers. Default: none. */
   readonly headersFor?: PeerHeaders | undefined
-  /** What is shown and trusted where an address begins with https. Default: nothing, and what Node trusts. */
+  /** TLS settings for https. Default: no client certificate, and Node's authorities. */
   readonly tls?: PeerTls | undefined
 }
 
-/** Sends requests to peers; no redirect is followed, no cookie kept, and every answer has its bound. */
+/** Makes the HTTP client for peers: no redirects, no cookies, and responses of limited size. */
 export function peerClient({ networks = [], headersFor, tls }: PeerClientOptions = {}): HttpClient {
   const reach = reachOf(networks)
   // Nodes without such peers never load the client.
@@ -39,7 +37,7 @@ export function peerClient({ networks = [], headersFor, tls }: PeerClientOptions
       reach?.assertAllowed(hostname)
       agent ??= newAgent(reach, tls)
       const dispatcher = await agent
-      // Bundled, a CommonJS package that is loaded on demand has its names here only.
+      // In a bundle, a dynamically imported CommonJS package has only its default export.
       const { default: undici } = await import('undici')
       const answer = await undici.request(url, {
         method,
@@ -54,7 +52,7 @@ export function peerClient({ networks = [], headersFor, tls }: PeerClientOptions
       })
       const isPacked = answer.headers['content-encoding'] === 'gzip'
       const stream = isPacked ? answer.body.pipe(createGunzip()) : answer.body
-      // What breaks off fails at its reader, too.
+      // `pipe` does not forward errors.
       if (isPacked) answer.body.once('error', (error) => stream.destroy(error))
       return { status: answer.statusCode, body: await textWithin(stream, maxBytes) }
     },

@@ -10,7 +10,6 @@ import {
 import type { AddressList } from '../../server/access/addresses.ts'
 import { isNode } from '../../server/access/policy.ts'
 
-/** Tells the callers of the pivot protocol apart. */
 export interface PivotGateOptions {
   readonly authenticator: Authenticator
   /** True if there is a cluster secret: requests must be signed with it, or bring a token. */
@@ -23,8 +22,8 @@ export interface PivotGateOptions {
 export type Filtering = Pick<State, 'assertUnfiltered' | 'admitted' | 'assertDeletable'>
 
 /**
- * The one place where requests of the pivot protocol are let in. Nodes get and send data as it is stored; all others
- * are held to the filters, as they are on every other way to the data.
+ * Authenticates pivot requests. Nodes exchange data unfiltered; all other callers pass the filters, as on every other
+ * route.
  */
 export class PivotGate {
   readonly #options: PivotGateOptions
@@ -35,13 +34,13 @@ export class PivotGate {
     this.#filters = filters
   }
 
-  /** True if it asks for signatures also where nothing is told and nothing is changed. */
+  /** True if even routes that reveal and change nothing need credentials. */
   get signed(): boolean {
     return this.#options.signed
   }
 
   /**
-   * Finds out who asks, before the body has come.
+   * Authenticates the caller, before the body is read.
    * @throws SKERRY_UNAUTHENTICATED
    */
   async enter(request: FastifyRequest): Promise<void> {
@@ -70,7 +69,7 @@ export class PivotGate {
     if (!isNode(principal)) this.#filters.assertUnfiltered(key)
   }
 
-  /** Applies filters to posted data; undefined if they don't hold for the caller. */
+  /** Returns the filter for posted data; undefined if the caller is exempt. */
   admission({ principal }: FastifyRequest): Filtering['admitted'] | undefined {
     if (isNode(principal)) return undefined
     return (path, data) => this.#filters.admitted(path, data, principal)

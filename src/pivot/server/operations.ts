@@ -2,7 +2,7 @@ import { JSON_BODY, type Operation } from '../../server/openapi/operations.ts'
 import { listOf, ref } from '../../server/openapi/schemas.ts'
 import { ORIGINATOR_HEADER } from '../protocol/http.ts'
 
-/** Go nodes heed the status only; what they are told beside it is text. */
+/** Go nodes read only the status; error bodies are plain text. */
 const PIVOT_PULL: Operation = {
   summary: 'Has a node fetch from its leader.',
   answers: { 200: null, 400: 'text/plain' },

@@ -11,11 +11,11 @@ import { timeText } from './status.ts'
 const MAX_LISTED = 10_000
 
 /**
- * What operators can do about leaders of the pivot protocol:
+ * Adds the operators' routes for pivot leaders:
  *
- * - `GET /_skerry/pivot/removed?path=` what was removed because a leader no longer listed it
- * - `POST /_skerry/pivot/restore?path=` brings one of these back
- * - `POST /_skerry/pivot/retry` tries once more what leaders refused
+ * - `GET /_skerry/pivot/removed?path=` lists entries deleted because a leader no longer listed them
+ * - `POST /_skerry/pivot/restore?path=` restores one of these
+ * - `POST /_skerry/pivot/retry` retries versions that leaders refused
  */
 export async function pivotOperatorRoutes(app: FastifyInstance, pivot: Pivot): Promise<void> {
   const admin = { config: { access: OPERATORS } }

@@ -50,7 +50,7 @@ export function withNodesKey(options: AllOptions): AllOptions {
     : { ...options, keys: [...keys, { path: nodesKey }] }
 }
 
-/** Without native links a key that the pivot protocol can't name would be kept in step with nobody, unsaid. */
+/** Refuses a key that pivot can't express: without native links it would silently not replicate. */
 function assertNamed(key: KeyOptions): void {
   if (isPivotKey(key)) return
   const why =

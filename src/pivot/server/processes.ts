@@ -3,7 +3,6 @@ import type { SecureContextOptions } from 'node:tls'
 import { WebSocket } from 'ws'
 import type { PeerHeaders } from '../../server/trust/credentials.ts'
 
-/** How long an ooo server may take to answer over its socket. */
 const ANSWER_LIMIT_MS = 2000
 
 /** Nobody writes here, so an ooo server keeps the version of this path for as long as its process runs. */
@@ -17,7 +16,6 @@ const VERSION = /^\{"snapshot":true,"version":"([0-9a-f]{1,16})"/
 /** The longest message that is read: the answer at {@link QUIET_PATH} is shorter. */
 const MAX_MESSAGE_BYTES = 64 * 1024
 
-/** What is sent along with the handshake. */
 export interface SocketCredentials {
   readonly headersFor?: PeerHeaders | undefined
   readonly tls?: (() => SecureContextOptions) | undefined
@@ -29,9 +27,9 @@ interface Contact {
 }
 
 /**
- * Tells running processes of ooo servers apart. Such a server names the version of each path that is subscribed to; that
- * of a path without writes is the time of the first subscription in this process. Where only the clock is open to
- * others, a process has a name for as long as the connection lasts.
+ * Identifies the running process of an ooo server, to detect restarts. The version of an unwritten path is the time
+ * of its first subscription in that process. If only the clock path is open, a random name lasts as long as the
+ * connection.
  */
 export class ProcessNames {
   readonly #credentials: SocketCredentials
@@ -41,7 +39,7 @@ export class ProcessNames {
     this.#credentials = credentials
   }
 
-  /** The name of the process that answers at the address now; undefined if that can't be told. */
+  /** The name of the process now at the address; undefined if unknown. */
   async nameOf(url: string): Promise<string | undefined> {
     const known = this.#contacts.get(url)
     if (known !== undefined && (await answers(known.socket))) return known.name
@@ -62,7 +60,7 @@ export class ProcessNames {
     this.#contacts.delete(url)
   }
 
-  /** Resolves with the first message; to undefined if there is none in time, or none is let in. */
+  /** Connects and waits for the first message; undefined on a timeout or refusal. */
   #open(base: string, path: string): Promise<Contact | undefined> {
     const { headersFor, tls } = this.#credentials
     const url = base + path

@@ -15,7 +15,6 @@ import type { PivotGate } from './gate.ts'
 import { nodesJson } from './status.ts'
 import { ClusterPrincipal } from '../../server/trust/signed.ts'
 
-/** What the routes of the pivot protocol serve. */
 export interface PivotRoutesOptions {
   readonly pivot: Pivot
   readonly gate: PivotGate
@@ -27,7 +26,7 @@ export interface PivotRoutesOptions {
 const JSON_TYPE = 'application/json; charset=utf-8'
 const TEXT_TYPE = 'text/plain; charset=utf-8'
 
-/** A node that fetches for longer than this answers its leader, and fetches on: leaders wait for 5 s. */
+/** A slow pull is answered after this time and continues, since leaders wait only 5 s. */
 const PULL_ANSWER_MS = 4000
 
 /**
@@ -40,9 +39,9 @@ export function pivotRoutes(options: PivotRoutesOptions) {
     app.removeAllContentTypeParsers()
     app.addContentTypeParser('*', { parseAs: 'buffer' }, (_request, body, done) => done(null, body))
     app.addHook('onRequest', (request) => options.gate.enter(request))
-    // The gate tells who asks, not the door of the server: it knows nodes that bring no credentials.
+    // The pivot gate authenticates in place of the server, since it admits listed nodes without credentials.
     const asks = (access: Access) => ({ config: { open: true, access } })
-    // Nothing is told and nothing is changed by these, so leaders and nodes need no credentials for them.
+    // These routes reveal and change nothing, so they need credentials only with a cluster secret.
     const anybody = asks(options.gate.signed ? 'identity' : 'nothing')
     app.get(`${PIVOT_ROUTE}/version`, anybody, (request) => routes.version(request))
     for (const route of ['/pivot', '/synchronize/pivot']) {
@@ -90,13 +89,13 @@ class PivotRoutes {
     return this.#pulled(reply, this.#options.pivot.synchronize())
   }
 
-  /** The key that a GET reads; what is under none stands for itself. */
+  /** The key that a GET reads, or the target itself if no key covers it. */
   keyRead(request: FastifyRequest): string {
     const target = rest(request, '/pivot/')
     return this.#options.pivot.keyOf(target) ?? target
   }
 
-  /** The key whose news are asked for. */
+  /** The key of an `/activity` request. */
   keyLookedAt(request: FastifyRequest): string {
     const base = rest(request, '/activity/')
     return this.#options.pivot.keyOfBase(base) ?? base
@@ -169,7 +168,7 @@ function callerOf({ ip, headers }: FastifyRequest): Caller {
   return { address: ip.replace(/^::ffff:/, ''), isSkerry: isSkerryAgent(headers['user-agent']) }
 }
 
-/** What of the target follows the prefix. */
+/** The part of the request path after the prefix. */
 function rest(request: FastifyRequest, prefix: string): string {
   return targetPath(request.raw.url!).slice(PIVOT_ROUTE.length - 1 + prefix.length)
 }

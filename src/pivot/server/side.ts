@@ -123,8 +123,8 @@ function protocolOf(side: Side, store: Store, nativeLink: boolean): PeerProtocol
 }
 
 /**
- * Dials as `links` does, but asks a leader first whether it takes native links. If it only knows the pivot
- * protocol, that is used; each further dial asks again, so that a leader may be replaced by a Skerry node.
+ * Wraps a transport to fall back to pivot if a leader offers no native links. Each dial asks again, so that a Go
+ * leader can be replaced by a Skerry node.
  */
 function choosing({ pivot, leaderHttp }: Side, links: Transport): Transport {
   return {

@@ -7,7 +7,7 @@ import { MemoryEngine } from '../../store/memory.ts'
 import type { PivotStatus as Status } from '../../pivot/pivot.ts'
 import type { SyncStatus } from '../../sync/status.ts'
 
-/** A moment as RFC 3339 has it; null for one that never was. */
+/** Formats nanoseconds as RFC 3339; null for 0. */
 export function timeText(nanoseconds: bigint): string | null {
   if (nanoseconds === 0n) return null
   return new Date(Number(nanoseconds / NS_PER_MS)).toISOString()
@@ -22,7 +22,7 @@ function nodeHealth({ lastCheck, ...health }: Status['nodes'][number]) {
   return { ...health, lastCheck: timeText(lastCheck) }
 }
 
-/** What goes on by the pivot protocol, as JSON can hold it. */
+/** Converts the pivot status to plain JSON values. */
 export function pivotStatus({ nodes, ignoredNodes, unsupportedPaths, leaders, peers }: Status) {
   return {
     nodes: nodes.map(nodeHealth),
@@ -51,19 +51,19 @@ export function pivotStatus({ nodes, ignoredNodes, unsupportedPaths, leaders, pe
 /** The most keys that the board names of one peer that links natively. */
 const MAX_SHOWN_LAGS = 100
 
-/** A peer that links natively, as the board shows it: with what it lacks. */
+/** Summarises a natively linked peer and its lag. */
 function linkedPeer({ peer, linked, forgotten, lag }: SyncStatus['peers'][number]) {
   if (forgotten) return []
   const behind = lag.filter(({ entries, more }) => entries > 0 || more)
   return [{ peer, linked, lag: behind.slice(0, MAX_SHOWN_LAGS) }]
 }
 
-/** How often, at most, the status is shown anew. */
+/** Minimum interval between updates of the published status. */
 const SHOW_MS = 100
 
 /**
- * Shows the status at {@link STATUS_PATH}, to read and to watch as any other path. It lies in a store of its own, in
- * memory: it is nobody's data, and shared with no other node.
+ * Publishes the status at {@link STATUS_PATH}, to be read and watched like any path. It has its own in-memory store,
+ * which is not replicated.
  */
 export class StatusBoard {
   readonly state: State
@@ -89,7 +89,7 @@ export class StatusBoard {
     this.state = new State({ store, env })
   }
 
-  /** Shows besides how peers are that link natively. */
+  /** Adds natively linked peers to the status. */
   followLinks(peers: () => SyncStatus['peers']): void {
     this.#peers = peers
     this.changed()
@@ -100,7 +100,7 @@ export class StatusBoard {
     return this.#peers().find(({ peer }) => peer === nodeId)?.keys ?? []
   }
 
-  /** Something has changed: it is shown before long. */
+  /** Schedules an update of the published status. */
   changed(): void {
     if (this.#closed) return
     this.#due ??= this.#env.setTimer(SHOW_MS, () => {

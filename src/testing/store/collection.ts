@@ -12,7 +12,7 @@ import {
   version,
 } from './scene.ts'
 
-/** When tombstones go, what is left of them, and what is withheld because of that. */
+/** Tests tombstone collection, GC horizons and withheld versions. */
 export function collectionSuite(options: StoreSuiteOptions): void {
   const test = scenes(options)
   collecting(test)
@@ -25,7 +25,7 @@ export function collectionSuite(options: StoreSuiteOptions): void {
 
 type Test = ReturnType<typeof scenes>
 
-/** Waits for `peer`, with which everything is shared. */
+/** A collection rule that waits for these peers on all paths. */
 function waitingFor(...peers: string[]): CollectionRule {
   const waitFor = peers.map((peer) => ({ peer, epoch: 'e', keys: ['**'] }))
   return { waitFor, expired: 0n, keys: ['**'], linked: true }
@@ -103,7 +103,7 @@ function collecting(test: Test): void {
     assert.equal(await store.collect({ ...rule, expired }), 1)
     assert.equal((await store.newest('b'))?.data, null)
     let asked = 0
-    // Whoever comes while they are being found is not passed over.
+    // A peer that turns up during the scan still counts.
     assert.equal(await store.collect({ ...rule, isOwed: () => asked++ > 0 }), 0)
   })
 

@@ -18,7 +18,7 @@ import {
 
 const HOUR_MS = 3_600_000
 
-/** Clocks of others that are wrong: versions deferred for their stamps. */
+/** Tests versions deferred for stamps from a fast clock. */
 export function driftSuite(options: StoreSuiteOptions): void {
   const test = scenes(options)
   keptAside(test)
@@ -129,7 +129,7 @@ function release(test: Test): void {
     assert.deepEqual(seen(await store.list('*')), { a: '1' })
     const released = nextCommit(store)
     scene.env.advance(8 * HOUR_MS)
-    // What waits for more than an hour is looked at once an hour: time passes in between.
+    // Versions deferred for over an hour are rechecked hourly.
     await released
     assert.deepEqual(seen(await store.list('*')), { a: '1', b: '2' })
   })

@@ -142,7 +142,7 @@ export function feedSuite(options: StoreSuiteOptions): void {
     const reading = feedAfter(store, 0, 400)
     await store.write(Array.from({ length: 700 }, (_, i) => put(`x/${i * 2}`, '1')))
     const read = await reading
-    // The reader may have been quicker than the writes: what it has not seen comes after what it has.
+    // The reader may have finished before the writes; read the rest.
     const rest = await feedAfter(store, read.at(-1)!.seq)
     const newest = newestOf([...read, ...rest])
     assert.equal(newest.length, 1500)

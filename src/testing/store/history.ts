@@ -13,7 +13,7 @@ import {
   version,
 } from './scene.ts'
 
-/** What a store knows of itself and of its peers, over restarts, copies and rewinds. */
+/** Tests identity, positions, checkpoints and notes across restarts, copies and rollbacks. */
 export function historySuite(options: StoreSuiteOptions): void {
   const test = scenes(options)
   identity(test)
@@ -103,7 +103,7 @@ function positions(test: Test): void {
     const original = await scene.store({ place })
     await store3(original)
     const ahead = now(original)
-    // Its own chance: a copied node does not draw the same random numbers.
+    // Another seed: a copied node draws different random numbers.
     const rewound = await scene.store({ place: copy, env: new VirtualEnv(2) })
     await store3(rewound)
     await store3(rewound)

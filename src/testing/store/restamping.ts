@@ -17,7 +17,7 @@ import {
 
 const HOUR_MS = 3_600_000
 
-/** A node whose own clock was wrong stamps anew what it wrote by that. */
+/** Tests restamping of writes made while the local clock was ahead. */
 export function restampingSuite(options: StoreSuiteOptions): void {
   const test = scenes(options)
   restamping(test)
@@ -106,10 +106,10 @@ function restamping(test: Test): void {
   })
 }
 
-/** Everything, of which these peers know. */
+/** A collection rule for all paths that waits for no peer. */
 const everywhere = { waitFor: [], expired: 0n, keys: ['**'], linked: true }
 
-/** What a node stamps anew stays above what it took the place of and others may have. */
+/** A restamped version must still beat the versions that it replaced. */
 function restampingAbove(test: Test): void {
   test('a delete that is stamped anew stays above what it deleted, though that is far ahead', async (scene) => {
     const [store, other] = [await scene.store(), await scene.store({ nodeId: 'other' })]
@@ -218,9 +218,9 @@ function restampingAbove(test: Test): void {
   })
 }
 
-/** A peer may have merged what it had no time to acknowledge. */
+/** A peer may have merged a version without acknowledging it. */
 function outliving(test: Test): void {
-  /** A store that stamped anew what it made of `a`, where a peer has the first write of it. */
+  /** Writes `a` twice with a fast clock and restamps; returns the store and the first version. */
   async function restamped(scene: Scene, data: string | null): Promise<[store: Store, old: Entry]> {
     const store = await scene.store()
     scene.env.stepClock(HOUR_MS)

@@ -4,7 +4,7 @@ import { NS_PER_MS } from '../../core/env.ts'
 import type { Acknowledgement, Commit, Listing, Store, Write, Written } from '../../store/store.ts'
 import { VirtualEnv } from '../env.ts'
 
-/** How a suite opens a store. */
+/** Options with which the suite opens a store. */
 export interface OpenOptions {
   readonly nodeId?: string
   readonly maxClockDriftMs?: number
@@ -12,19 +12,19 @@ export interface OpenOptions {
 
 /** A place that holds one store: a directory, a server, or memory that outlives the store. */
 export interface StorePlace {
-  /** Opens the store that lies there, or makes one. The suite closes it before it opens it again. */
+  /** Opens or creates the store. The suite closes it before reopening it. */
   open(env: VirtualEnv, options: OpenOptions): Promise<Store>
-  /** A second place with a copy of what lies there, as a copied data directory would be. Closed stores only. */
+  /** Copies the location, like copying a data directory. The store must be closed. */
   copy(): Promise<StorePlace>
-  /** Clears it away; every store of it is closed. */
+  /** Deletes the location, after its stores are closed. */
   remove(): Promise<void>
 }
 
-/** What a suite needs of a test framework, and of the store under test. */
+/** Options of `storeSuite`. */
 export interface StoreSuiteOptions {
   /** Registers a test: `test` of Vitest, node:test or any other framework. */
   readonly test: (name: string, body: () => Promise<void>) => void
-  /** Makes an empty place. */
+  /** Creates an empty storage location. */
   readonly place: () => Promise<StorePlace>
 }
 
@@ -107,12 +107,12 @@ export async function merge(store: Store, ...entries: Entry[]): Promise<number> 
   return (await store.merge(entries, { peer: 'peer' })).changed
 }
 
-/** What a peer says of this store's feed, in one epoch of its own. */
+/** Makes a peer's acknowledgement of this store's feed. */
 export function said(peer: string, key: string, seq: number, epoch = 'e'): Acknowledgement {
   return { peer, key, epoch, seq, ever: seq, ownEpoch: 'own' }
 }
 
-/** What readers see, by path. */
+/** The data of a listing, by path. */
 export function seen({ entries }: Listing): Record<string, string | null> {
   const sorted = [...entries].sort((a, b) => (a.path < b.path ? -1 : 1))
   return Object.fromEntries(sorted.map(({ path, data }) => [path, data]))

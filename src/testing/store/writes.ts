@@ -279,7 +279,7 @@ export function writesSuite(options: StoreSuiteOptions): void {
     const listing = store.list('n/*')
     const later = store.write(Array.from({ length: 2500 }, (_, i) => put(`n/${i}`, '1')))
     const { entries, seq } = await listing
-    // A store that others write to as well may be asked a moment later; then it shows all of the later.
+    // A shared store may list a moment later, and then shows the whole later write.
     assert.ok(seq === 2500 || seq === 5000, String(seq))
     assert.equal(entries.length, 2500)
     const expected = seq === 2500 ? '0' : '1'
