@@ -16,7 +16,7 @@ export const COSTLY = [
   'test/sim/broken.test.ts',
   'test/cluster/worlds.test.ts',
   'test/reporter.test.ts',
-  'test/budget/fuzz.test.ts',
+  'test/budget/{fuzz,ways}.test.ts',
   'test/cluster/ring/balance.test.ts',
   'test/sync/bytes.test.ts',
 ]

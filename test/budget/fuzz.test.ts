@@ -13,6 +13,16 @@ const AT_ONCE = 4
 
 const PATHS = ['box/a', 'box/b', 'box/c', 'listed/a', 'listed/b']
 
+const LISTS = [
+  'box/*',
+  '*/*',
+  'box/*?limit=2',
+  'box/*?where=name99999:exists:true&orderBy=name7',
+  'box/*?count',
+  '?api=browse',
+  '?api=browse&filter=name99999',
+]
+
 /** Entries below `listed` are checked by a schema that compares elements. */
 const FILTERS = { 'listed/*': { schema: { type: ['object', 'array'], uniqueItems: true } } }
 
@@ -32,16 +42,16 @@ class Requests {
     if (draw < 6) return ['PATCH', path, this.#patch(), this.#form()]
     if (draw < 7) return ['PATCH', path, this.#operations(), 'application/json-patch+json']
     if (draw < 9) return ['POST', '_skerry/batch', this.#batch()]
-    if (draw < 10) return ['GET', random.pick(['box/*', '*/*', 'box/*?limit=2', '?api=browse'])]
+    if (draw < 10) return ['GET', random.pick(LISTS)]
     if (draw < 11) return ['GET', random.pick([path, `_skerry/history/${path}`])]
     return ['DELETE', random.pick([path, 'box/*'])]
   }
 
   /** A request on the socket of a client. */
   message(): string {
-    const op = this.#random.pick(['get', 'list', 'set', 'patch'])
+    const op = this.#random.pick(['get', 'list', 'set', 'patch', 'add'])
     const path = op === 'list' ? 'box/*' : this.#random.pick(PATHS)
-    const data = op === 'set' || op === 'patch' ? `,"data":${this.#data()}` : ''
+    const data = op !== 'get' && op !== 'list' ? `,"data":${this.#data()}` : ''
     return `{"id":1,"op":"${op}","path":"${path}"${data}}`
   }
 
@@ -51,7 +61,11 @@ class Requests {
   }
 
   #form(): string {
-    return this.#random.pick(['application/json', 'application/merge-patch+json'])
+    return this.#random.pick([
+      'application/json',
+      'application/merge-patch+json',
+      'application/add+json',
+    ])
   }
 
   #data(): string {
@@ -115,7 +129,12 @@ test(
   async () => {
     const node = await CappedNode.start({
       ...{ memory: false, data: await directory() },
-      ...{ filters: FILTERS, history: { 'box/*': 2 } },
+      ...{
+        filters: FILTERS,
+        history: { 'box/*': 2 },
+        merge: ['box/c'],
+        index: { 'box/*': ['name7'] },
+      },
     })
     const watching = await node.socket()
     watching.send('{"id":1,"op":"watch","path":"box/*"}')

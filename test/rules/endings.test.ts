@@ -151,7 +151,7 @@ test('a caller that is gone before it is let in keeps no place for sockets', asy
   const upgrades = new Upgrades(targets as never, access as never, {
     maxSockets: 10,
     maxSocketsPerClient: 1,
-    compress: false,
+    compress: 'never',
   })
   const request = { url: '/a', method: 'GET', headers: {}, socket: { remoteAddress: '::1' } }
   const [gone, next] = [new PassThrough(), new PassThrough()]

@@ -6,7 +6,7 @@ import { expectFoundOut, failures, RUNS } from './seeds.ts'
 
 afterEach(() => void vi.restoreAllMocks())
 
-test.each([flapping, unforgotten])('$summary', async (scenario) => {
+test.each([flapping, unforgotten])('the scenario $name keeps its rule', async (scenario) => {
   expect(await failures(scenario, RUNS)).toEqual([])
 })
 

@@ -109,7 +109,7 @@ export class Capacity {
     const release = await this.lists.take(clientOf(principal, ip), 1)
     try {
       await this.#ownTurn()
-      const text = await make()
+      const text = reply.raw.destroyed ? '' : await make()
       await this.hold(reply, text.length)
       return text
     } finally {

@@ -81,6 +81,11 @@ async function list(
   const counted = countOf(query)
   const { capacity } = reply.server
   const release = await capacity.lists.take(clientOf(request.principal, request.ip), 1)
+  // The caller may have gone while it waited.
+  if (reply.raw.destroyed) {
+    release()
+    return reply.send()
+  }
   try {
     if (counted !== undefined) {
       const count = await state.count(glob, { ...range, ...counted })
@@ -113,7 +118,7 @@ function read(
   const { capacity } = reply.server
   const found = capacity.entry(
     clientOf(request.principal, request.ip),
-    () => answers.state.read(path),
+    () => (reply.raw.destroyed ? undefined : answers.state.read(path)),
     (characters) => capacity.hold(reply, characters),
   )
   if (found instanceof Promise) return found.then((entry) => show(answers, entry, request, reply))
