@@ -28,12 +28,12 @@ import { type SyncState, SyncStatus } from './status.ts'
 import { Subject } from './subject.ts'
 import { assertText, keepWrites, sendWrites, type WriteOptions, type Written } from './writes.ts'
 
-/** How long a watch waits that the node could not put together. */
+/** Delay before resubscribing after the node ended a watch. */
 const RESUBSCRIBE_MS = 1000
 
-/** A connection to a node, made by {@link connect}: one socket for everything, which comes again by itself. */
+/** A connection to a node, made by {@link connect}. It uses one socket and reconnects automatically. */
 export class Client {
-  /** How this client stands to its node. */
+  /** The state of the connection and of pending writes. */
   readonly sync: SyncStatus
   readonly #connection: Connection
   readonly #requests: Requests
@@ -42,7 +42,7 @@ export class Client {
   readonly #offline: Offline | undefined
   #lastId = 0
   #hello: Hello | undefined
-  #tried = false
+  #hasTriedConnecting = false
   #closed = false
 
   /** Use {@link connect}. */
@@ -72,7 +72,7 @@ export class Client {
       ask: (members) => this.#requests.ask(members, false),
       reconnect: () => this.#connection.renew(),
       changed: (overlay) => this.#overlay(overlay),
-      moved: () => this.#moved(),
+      moved: () => this.#principalChanged(),
     })
   }
 
@@ -137,7 +137,7 @@ export class Client {
   }
 
   /**
-   * Adds to numbers in the data at a path; a missing member counts as 0. What several clients add, adds up.
+   * Adds to numbers in the data at a path; a missing member counts as 0. Concurrent additions all count.
    * @throws ClientError
    * @example await client.add('stock/lamp', { left: -1 })
    */
@@ -150,7 +150,7 @@ export class Client {
   }
 
   /**
-   * Deletes the entry at a path, or all that a glob matches. What is not there is no error.
+   * Deletes the entry at a path, or all that a glob matches. A missing entry is no error.
    * @throws ClientError
    */
   async delete(pattern: string, options?: WriteOptions): Promise<WriteOutcome> {
@@ -225,9 +225,9 @@ export class Client {
   }
 
   /**
-   * Ends all watches and the connection. With `offline`, what waits is delivered first, for at most 5 s and as long as
-   * the node can be reached; the rest stays on this device.
-   * @returns the number of writes that no node has
+   * Ends all watches and the connection. With `offline`, pending writes are delivered first, for at most 5 s and
+   * while the node is reachable; the rest stay on this device.
+   * @returns the number of undelivered writes
    */
   async close(): Promise<number> {
     this.#closed = true
@@ -241,9 +241,10 @@ export class Client {
   }
 
   /**
-   * Closes the client, and removes what this device keeps for who is signed in.
-   * @param options.unsent true to remove also what no node has
-   * @throws SKERRY_WRITES_UNSENT if there is such, and the client goes on; SKERRY_STORAGE_FAILED, SKERRY_CLIENT_CLOSED
+   * Closes the client, and erases the signed-in user's data from this device.
+   * @param options.unsent true to erase undelivered writes too
+   * @throws SKERRY_WRITES_UNSENT if there are such writes, leaving the client open; SKERRY_STORAGE_FAILED,
+   * SKERRY_CLIENT_CLOSED
    */
   async erase({ unsent = false }: { readonly unsent?: boolean } = {}): Promise<void> {
     this.#assertOpen()
@@ -262,10 +263,10 @@ export class Client {
     return this.#offline?.close(erase)
   }
 
-  /** True while writes wait, or may do so, and the node is not known to be out of reach. */
+  /** True while writes may be pending and the node may be reachable. */
   #isDelivering(): boolean {
     const { ready, pending } = this.sync.state
-    return this.#tried ? pending > 0 && this.#hello !== undefined : pending > 0 || !ready
+    return this.#hasTriedConnecting ? pending > 0 && this.#hello !== undefined : pending > 0 || !ready
   }
 
   async #read(op: 'get' | 'list', target: string): Promise<[Value, (Source | undefined)?]> {
@@ -295,7 +296,7 @@ export class Client {
     if (this.#hello !== undefined || this.#offline === undefined) return undefined
     const whole = this.#wholeOf(target)
     return find(this.#offline, whole?.held && whole.value).then((known) => {
-      if (known !== undefined || !this.#tried || this.#hello !== undefined) return known
+      if (known !== undefined || !this.#hasTriedConnecting || this.#hello !== undefined) return known
       throw clientError('OFFLINE', `nothing is kept of '${patternOf(target)}'`)
     })
   }
@@ -347,21 +348,21 @@ export class Client {
 
   async #opened(hello: Hello): Promise<void> {
     this.#hello = hello
-    this.#tried = true
+    this.#hasTriedConnecting = true
     const { principal, rights, leader } = hello
     this.sync.change({ principal, rights, leader })
     this.#requests.opened()
-    // Whoever sees that it is online and nothing waits may take all for delivered.
+    // Report `online` only once the outbox is read: online with no pending writes must mean delivered.
     this.sync.change({ online: this.#offline === undefined, lastError: undefined })
     await this.#offline?.opened(hello)
-    // It may be lost again by now, and another one open.
+    // The connection may have been lost or replaced meanwhile.
     if (this.#hello !== hello) return
     if (!this.sync.state.online) this.sync.change({ online: true })
     for (const subject of this.#byId.values()) this.#subscribe(subject)
   }
 
-  /** Somebody else is signed in. */
-  #moved(): void {
+  /** Reloads all watches after another user signs in. */
+  #principalChanged(): void {
     for (const subject of this.#byId.values()) {
       subject.clear()
       void this.#recall(subject)
@@ -375,19 +376,19 @@ export class Client {
 
   #lost(reason: ClientError): void {
     this.#hello = undefined
-    this.#tried = true
+    this.#hasTriedConnecting = true
     this.#requests.lost(this.#offline !== undefined)
     this.#offline?.lost()
     for (const subject of this.#byId.values()) subject.setLive(false)
     this.sync.change({ online: false, lastError: reason })
   }
 
-  /** Requests that wait for a connection would wait in vain; writes in the outbox stay there. */
+  /** Fails waiting requests and watches when the token is refused. Writes stay in the outbox. */
   #refused(reason: ClientError): void {
     this.sync.change({ lastError: reason })
     this.#requests.close(reason)
     for (const subject of this.#byId.values()) {
-      // Offline, what is known is shown all the same, own writes included.
+      // In offline mode, keep showing cached data and local writes.
       const shows = this.#offline !== undefined && subject.value !== undefined
       if (!shows && subject.failure !== reason) subject.fail(reason)
     }
@@ -407,7 +408,7 @@ export class Client {
     else if (subject.held !== undefined) subject.setLive(true)
   }
 
-  /** A frame that does not follow, or can't be applied, is made up for by a snapshot; its version is never kept. */
+  /** Applies a frame of a watch. If it is out of sequence or invalid, asks for a new snapshot. */
   #frame(subject: Subject, members: ReadonlyMap<string, string>): void {
     try {
       subject.take(members)
@@ -424,7 +425,7 @@ export class Client {
     this.#offline?.shown(subject)
   }
 
-  /** What is written after reading this is newer than it. */
+  /** Advances the clock past the stamps read, so that later writes are newer. */
   #observe(value: Value): void {
     if (this.#offline === undefined || value === null) return
     const entries: readonly Entry[] = Array.isArray(value) ? value : [value as Entry]

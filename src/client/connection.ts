@@ -5,26 +5,25 @@ import { followPage } from './page.ts'
 import type { LeaderStanding, Rights } from './status.ts'
 import { after, globals, randomHex, type SocketClass, type SocketLike } from './platform.ts'
 
-/** How long a connection may take to come about. */
 const CONNECT_TIMEOUT_MS = 10_000
 
-/** After so long without a token, it is taken that there is none to be had for now. */
+/** Wait for the token callback, after which offline mode goes on without it. */
 const TOKEN_WAIT_MS = 2000
 
-/** After a connection is lost, the next try comes within the first; the span doubles up to the last. */
+/** Bounds of the exponential backoff for reconnecting. */
 const FIRST_RETRY_MS = 250
 const LAST_RETRY_MS = 30_000
 
-/** A connection on which nothing came for so long is asked whether it lives, and has so long to answer. */
+/** Idle time before a ping, and the ping's timeout. */
 const SILENCE_MS = 25_000
 const PROBE_MS = 8000
 
-/** The longest message that is taken, in bytes: the longest text of V8. The package `ws` takes 100 MiB by itself. */
+/** Size limit of a message: V8's longest string. The default of the package `ws` is only 100 MiB. */
 const MAX_MESSAGE_BYTES = 2 ** 29 - 24
 
 const OPEN = 1
 
-/** What the node says of itself when a connection comes about. */
+/** The node's first message on a connection. */
 export interface Hello {
   readonly node: string
   readonly epoch: string
@@ -35,7 +34,7 @@ export interface Hello {
   readonly joins?: boolean
   /** True if the node takes batches and additions; left out by earlier nodes. */
   readonly batches?: boolean
-  /** What the token allows, and how the node stands to its leader; left out by earlier nodes. */
+  /** The token's rights and the node's replication state; omitted by earlier nodes. */
   readonly rights?: Rights
   readonly leader?: LeaderStanding
   /** True if the node takes options of lists. */
@@ -46,20 +45,19 @@ export interface Hello {
   readonly time: bigint
 }
 
-/** Who uses the connection. */
+/** Callbacks of a {@link Connection}. */
 export interface ConnectionUser {
-  /** This token is about to be used, empty if none is needed; undefined if none is to be had for now. */
+  /** Called with the token before it is used: empty if there is none, undefined if it is unavailable for now. */
   identified(token: string | undefined): void
   opened(hello: Hello): void
-  /** @param id what it answers; @param body valid JSON */
+  /** Called with the JSON of a message for the request or watch `id`. */
   message(id: number, body: string): void
-  /** It is lost, and will be tried again. */
+  /** Called when the connection is lost; a retry follows. */
   lost(reason: ClientError): void
-  /** The node does not take the token; it is tried again, with a new one if there is one. */
+  /** Called when the node refuses the token; the retry fetches the token again. */
   refused(reason: ClientError): void
 }
 
-/** How to connect. */
 export interface Target {
   /** `ws://…/_skerry/live` */
   readonly url: string
@@ -68,8 +66,8 @@ export interface Target {
 }
 
 /**
- * The one socket to a node. It comes again by itself, after waits that grow and that chance spreads, and at once when
- * the network comes back or the page wakes up.
+ * The socket to a node. It reconnects with jittered backoff, and at once when the network returns or the page wakes
+ * up.
  */
 export class Connection {
   readonly #target: Target
@@ -77,7 +75,7 @@ export class Connection {
   readonly #unfollow: () => void
   #socket: SocketLike | undefined
   #online = false
-  /** Requests of this turn; undefined while the node takes each in a message of its own. */
+  /** Batches the requests of one tick; undefined if the node does not support that. */
   #joining: Joining | undefined
   #tries = 0
   #frozen = false
@@ -92,12 +90,12 @@ export class Connection {
     this.#user = user
     this.#unfollow = followPage({
       frozen: () => this.#freeze(),
-      stirred: () => this.#stir(),
+      stirred: () => this.#wake(),
     })
     void this.#dial()
   }
 
-  /** False if it could not be sent, since there is no connection. */
+  /** Returns false if there is no connection. */
   send(text: string): boolean {
     if (!this.#online || this.#socket?.readyState !== OPEN) return false
     if (this.#joining === undefined) this.#socket.send(text)
@@ -106,17 +104,16 @@ export class Connection {
   }
 
   #join(joining: Joining, text: string): void {
-    // Other requests of the same turn are there by then.
+    // Flush in a microtask, after the other requests of this tick.
     if (joining.isEmpty) void Promise.resolve().then(() => joining.flush())
     joining.add(text)
   }
 
-  /** Gives up the connection, if there is one, for another. */
+  /** Drops an open connection and reconnects. */
   renew(): void {
     if (this.#online) this.#lose()
   }
 
-  /** Ends it for good. */
   close(): void {
     this.#joining?.flush()
     this.#closed = true
@@ -128,7 +125,7 @@ export class Connection {
     if (this.#dialing) return
     this.#dialing = true
     this.#cancelTimer()
-    // Whoever reads what is kept here must not wait for it.
+    // Reads from local storage must not wait for a slow token.
     const cancel = after(TOKEN_WAIT_MS, () => this.#user.identified(undefined))
     try {
       const token = await this.#target.token?.()
@@ -159,14 +156,14 @@ export class Connection {
       if (this.#socket === socket) run()
     }
     const lost = current(() => {
-      if (!this.#online) void this.#examine(token)
+      if (!this.#online) void this.#checkToken(token)
       this.#lose()
     })
     socket.addEventListener('error', lost)
     socket.addEventListener('close', lost)
     socket.addEventListener('message', (event) => {
       if (this.#socket !== socket) return
-      this.#listen()
+      this.#resetIdleTimer()
       for (const text of separated(String((event as { data: unknown }).data))) {
         if (this.#socket === socket) this.#receive(text)
       }
@@ -174,14 +171,14 @@ export class Connection {
     this.#cancelTimer = after(CONNECT_TIMEOUT_MS, lost)
   }
 
-  /** Sockets don't tell why they were refused: asks by HTTP whether it is the token, or that there is none. */
-  async #examine(token: string | undefined): Promise<void> {
+  /** Checks over HTTP whether authentication failed, since WebSockets hide the reason of a refusal. */
+  async #checkToken(token: string | undefined): Promise<void> {
     const headers: Record<string, string> =
       token === undefined ? {} : { authorization: `Bearer ${token}` }
     const signal = AbortSignal.timeout(CONNECT_TIMEOUT_MS)
     const answer = await globals
       .fetch?.(this.#target.url.replace('ws', 'http'), { headers, signal })
-      // There is no network, then, which is known already.
+      // A network failure is reported already.
       .catch(() => undefined)
     if (this.#online || this.#closed || answer === undefined) return
     this.#refusal = answer.status === 401 ? (this.#refusal ?? unauthenticated()) : undefined
@@ -206,8 +203,8 @@ export class Connection {
     this.#user.opened({ ...hello, time: BigInt(members.get('time')!) })
   }
 
-  /** Something came, so it lives: look again after a while. */
-  #listen(): void {
+  /** Restarts the idle timer. */
+  #resetIdleTimer(): void {
     this.#cancelTimer()
     this.#cancelTimer = after(SILENCE_MS, () => this.#probe())
   }
@@ -218,8 +215,8 @@ export class Connection {
     if (!this.send('{"id":0,"op":"ping"}')) this.#lose()
   }
 
-  /** The page woke up, or the network changed: see at once how things are. */
-  #stir(): void {
+  /** Probes or reconnects at once, after the page woke up or the network changed. */
+  #wake(): void {
     this.#frozen = false
     if (this.#closed) return
     if (this.#online) {

@@ -2,13 +2,13 @@ import { bytesIn } from './message.ts'
 import { partsOf, type PendingWrite } from './overlay.ts'
 import type { Outgoing } from './storage.ts'
 
-/** With so many writes a delivery is full; a longer batch goes alone. */
+/** Limit on the writes of one message; a longer batch goes alone. */
 const MAX_DELIVERED = 100
 
 /** With so many bytes a delivery is full: on a thin link, what arrived stays arrived. */
 const MAX_DELIVERY_BYTES = 1024 * 1024
 
-/** The writes of one message, all under one name. */
+/** The writes of one message, all under one client id. */
 export interface Delivery {
   readonly client: string
   readonly writes: PendingWrite[]

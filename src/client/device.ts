@@ -12,7 +12,7 @@ import { globals, platform } from './platform.ts'
 import type { SyncState } from './status.ts'
 import { type RefusedWrite, Storage } from './storage.ts'
 
-// What only offline mode needs: it is loaded where somebody uses that.
+// Code for offline mode only, loaded on demand.
 export { CopyKeeper, knownLocally, Outbox, type OutboxUser, type Places, placed, settled, timed }
 export { copiesOf, countedLocally } from './local.ts'
 export { overlaid, overlayOf } from './overlay.ts'
@@ -26,7 +26,7 @@ export function refusedAt(pattern: string): (refused: RefusedWrite) => boolean {
   return ({ write }) => partsOf(write).some(({ path }) => matches(pattern, path))
 }
 
-/** How long a storage keeps things. Safari spares pages that were put on the home screen or into the dock. */
+/** Estimates the lifetime of stored data. Safari evicts it after a week unless the page is installed. */
 export function durationOf(lasts: boolean): SyncState['storage'] {
   if (!lasts) return 'memory'
   const { navigator, matchMedia } = globals
@@ -36,8 +36,8 @@ export function durationOf(lasts: boolean): SyncState['storage'] {
 }
 
 /**
- * Moves what no node has from one storage to another. It keeps the name of its client, so a write that is in both for a
- * moment takes effect once.
+ * Moves undelivered writes to another storage. They keep their client id, so a write that is briefly in both takes
+ * effect once.
  */
 export async function takeOver(
   from: Storage,
@@ -64,13 +64,13 @@ export function storageOf(name: string, directory: string): Storage {
         if (!factory) break
         const engine = await begin(await IndexedEngine.connect(factory, name))
         wasOpen = true
-        // A browser that refuses this may clear the storage when the disk is full, as without asking.
+        // Without persistence, the browser may clear the storage when the disk is full.
         globals.navigator?.storage?.persist?.().catch(() => false)
         return engine
       } catch (error) {
-        // Private windows and policies refuse it: what is written lives as long as the page.
+        // Private windows and policies refuse IndexedDB: fall back to memory.
         if (!wasOpen) break
-        // The page was told that its writes last, so memory is no way out.
+        // The page was promised durable writes, so don't fall back to memory.
         if (tries === REOPEN_TRIES) throw error
         await new Promise<void>((resolve) => platform.after(tries * REOPEN_PAUSE_MS, resolve))
       }

@@ -9,12 +9,12 @@ import {
 import { lock } from './lock.ts'
 import { type FileHandle, type Files, node } from './node.ts'
 
-/** A log is written anew once it has so many bytes, and twice as many as after the last time. */
+/** The log is compacted once it has this size and has doubled since the last compaction. */
 const MIN_REWRITE_BYTES = 1024 * 1024
 
 /**
- * Keeps tables in one file of a directory: a log, to which each step adds a line that is synced before the step
- * counts as kept. A line is a checksum and the changed rows as JSON.
+ * Stores tables in an append-only log file. Each transaction adds one line, a checksum and the changed rows as JSON,
+ * and commits when that is synced.
  */
 export class DiskEngine extends MemoryEngine {
   override readonly lasts = true
@@ -24,11 +24,11 @@ export class DiskEngine extends MemoryEngine {
   /** Bytes of the log that are known to be on the disk. */
   #size = 0
   #rewriteAt = MIN_REWRITE_BYTES
-  /** Lines of steps that wait for the next sync. */
+  /** Lines waiting for the next sync. */
   #lines = ''
   #next: Promise<void> | undefined
   #last: Promise<unknown> = Promise.resolve()
-  /** True once it failed or was closed: what is in memory counts no more. */
+  /** True after a failure or close; the rows in memory are then invalid. */
   isClosed = false
 
   constructor(path: string) {
@@ -37,14 +37,14 @@ export class DiskEngine extends MemoryEngine {
     this.#files = node('node:fs').promises
   }
 
-  /** Reads the log; lines that are damaged are left out, and the file as it was is kept beside it. */
+  /** Replays the log. Damaged lines are skipped, and a copy of the damaged file is kept. */
   async open(): Promise<void> {
     const text = await this.#files.readFile(this.#path, 'utf8').catch((error: Error) => {
       if ((error as { code?: string }).code !== 'ENOENT') throw error
       return ''
     })
     const lines = text.split('\n')
-    // Of a step that was never answered, there may be the beginning of a line.
+    // A crash may leave a partial line of an unacknowledged transaction.
     const torn = lines.pop()
     const changes = lines.map(changesIn)
     for (const change of changes) if (change !== undefined) this.apply(change)
@@ -65,7 +65,7 @@ export class DiskEngine extends MemoryEngine {
     return super.change(names, run, isRepeatable)
   }
 
-  /** Closes it once all is written. */
+  /** Closes the file after the pending writes. */
   async end(): Promise<void> {
     this.isClosed = true
     await this.#last
@@ -91,7 +91,7 @@ export class DiskEngine extends MemoryEngine {
       await this.#file.appendFile(lines)
       await this.#file.datasync()
     } catch (error) {
-      await this.#giveUp()
+      await this.#rollBack()
       throw error
     }
     this.#size += new TextEncoder().encode(lines).length
@@ -99,13 +99,13 @@ export class DiskEngine extends MemoryEngine {
     try {
       await this.#rewrite()
     } catch {
-      // The log is whole without that, and is only longer than it need be.
+      // A failed compaction only leaves the log longer.
       this.#rewriteAt = 2 * this.#size
     }
   }
 
-  /** Takes back what may be on the disk of a step that failed. What is in memory is read anew. */
-  async #giveUp(): Promise<void> {
+  /** Truncates a failed write and closes the engine, so that the next use reloads the log. */
+  async #rollBack(): Promise<void> {
     const file = this.#file!
     this.#file = undefined
     this.isClosed = true
@@ -132,7 +132,7 @@ export class DiskEngine extends MemoryEngine {
     await this.#syncDirectory()
   }
 
-  /** The file has its name for good only after that; Windows has no such step. */
+  /** Makes the rename durable. Windows can't sync a directory. */
   async #syncDirectory(): Promise<void> {
     const { dirname } = node('node:path')
     const directory = await this.#files.open(dirname(this.#path), 'r').catch(() => undefined)
@@ -141,12 +141,11 @@ export class DiskEngine extends MemoryEngine {
   }
 }
 
-/** As a browser says it of a database that was closed: it is opened again then. */
+/** Mimics IndexedDB's error for a closed database, which makes the storage reopen it. */
 function closed(): Error {
   return Object.assign(new Error('the file is closed'), { name: 'InvalidStateError' })
 }
 
-/** A step as a line of the log. */
 function lineOf(changes: readonly Change[]): string {
   const json = JSON.stringify(changes, (_, value: unknown) => {
     if (typeof value === 'bigint') return `${BIGINT}${value}`
@@ -165,7 +164,7 @@ function changesIn(line: string): readonly Change[] | undefined {
   }) as Change[]
 }
 
-/** Texts that begin with it are times and stamps, which JSON has no numbers for, or have one more of it. */
+/** Prefix that marks a bigint in JSON. A string that begins with it gets a second one. */
 const ESCAPE = '\0'
 const BIGINT = `${ESCAPE}n`
 
@@ -178,7 +177,6 @@ interface Shared {
   readonly engine: DiskEngine
   readonly opened: Promise<() => Promise<void>>
   users: number
-  /** Resolves once it is closed. */
   ended?: Promise<void>
 }
 
@@ -223,7 +221,7 @@ function shareOf(path: string, before: Shared | undefined): Shared {
       recursive: true,
       mode: 0o700,
     })
-    // One that failed lets go of its lock here, as its users come over to this one.
+    // A failed engine releases its lock here, before its successor takes it.
     await (before?.ended ?? before?.engine.end().then(async () => (await before.opened)()))
     const unlock = await lock(path)
     try {

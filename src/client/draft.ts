@@ -29,7 +29,7 @@ export function assertDrafts(drafts: readonly Draft[]): void {
 export function stamped(drafts: readonly Draft[], first: bigint, client: string): PendingWrite {
   const parts = drafts.map(({ op, path, data }, at) => {
     if (op !== 'push') return { kind: op, path, data }
-    // Sortable by time, and no other client's: as the indexes that nodes make.
+    // Like a node's indexes: sortable by time, and unique to this client.
     const index = (first + BigInt(at)).toString(16).padStart(16, '0') + client.slice(0, 8)
     return { kind: 'set' as const, path: path.replace('*', index), data }
   })

@@ -6,31 +6,32 @@ export type TableName = keyof typeof TABLES
 /** A row as it is kept: a structured clone. */
 export type Row = object
 
-/** One table within a step. Reads may not see what the same step has changed. */
+/** A table within a transaction. Reads may not see the transaction's own writes. */
 export interface Table {
   get(key: string | number): Promise<unknown>
   /** All rows, in the order of their keys. */
   all(): Promise<unknown[]>
-  /** The keys of copies, those that are longest unchanged first. */
+  /** The keys of `copies`, least recently written first. */
   keys(): Promise<unknown[]>
   put(row: Row): void
   delete(key: string | number): void
   clear(): void
 }
 
-/** What is done with tables at once. */
+/** The body of a transaction. */
 export type Step<T> = (tables: Readonly<Record<TableName, Table>>) => Promise<T>
 
 /** Keeps the tables of a storage. Pages that open the same one share them. */
 export interface Engine {
-  /** True if what it keeps is there after the end of the page or process. */
+  /** True if the data outlives the page or process. */
   readonly lasts: boolean
   /**
-   * Runs one atomic step; resolves once what it has changed is kept.
-   * @param isRepeatable true if a crash may undo it, as it is done again then; what follows it is never kept without it
+   * Runs a transaction; resolves once it is durable.
+   * @param isRepeatable true if a crash may undo it, since it would be redone; later transactions never survive
+   * without it
    */
   change<T>(names: readonly TableName[], run: Step<T>, isRepeatable?: boolean): Promise<T>
-  /** Runs a step that changes nothing. */
+  /** Runs a read-only transaction. */
   read<T>(names: readonly TableName[], run: Step<T>): Promise<T>
   close(): void
 }
@@ -73,7 +74,7 @@ export class MemoryEngine implements Engine {
     // Nothing to let go of.
   }
 
-  /** Makes changes last, in the order of the calls. */
+  /** Persists changes, in the order of the calls. */
   protected keep(_changes: readonly Change[]): Promise<void> | undefined {
     return undefined
   }
@@ -81,7 +82,7 @@ export class MemoryEngine implements Engine {
   protected apply(changes: readonly Change[]): void {
     for (const [name, key, row] of changes) {
       const rows = this.rows[name]
-      // Copies stand in the order of their age.
+      // Reinsert copies, so that the map stays ordered by age.
       if (row === undefined || name === 'copies') rows.delete(key)
       if (row !== undefined) rows.set(key, row)
     }

@@ -3,13 +3,13 @@ import type { Refusal } from './error.ts'
 
 /** An entry as clients have it. */
 export interface Entry<T = unknown> extends StateEntry<T> {
-  /** Set while a write of this device is in it that no node has confirmed yet. */
+  /** Set while the entry includes a local write that no node has confirmed. */
   readonly pending?: true
-  /** Why a node refused it; it is kept on this device only, until it is tried again or dismissed. */
+  /** The node's refusal of the write. The entry exists only on this device until it is retried or dismissed. */
   readonly refused?: Refusal
 }
 
-/** The newest of an entry's times: what decides between two versions of a path. */
+/** The later of an entry's two times, which decides between versions of a path. */
 export function stampOf({ created, updated }: Entry): bigint {
   return created > updated ? created : updated
 }

@@ -2,16 +2,16 @@ import { clientErrors } from '../core/errors/client.ts'
 
 type Table = typeof clientErrors
 
-/** What a node answers when it refuses something. */
+/** A node's error response. */
 export interface Refusal {
   readonly code: string
   readonly status: number
   readonly message: string
-  /** With SKERRY_COMMIT_UNREACHED: where it was written; left out for a delete. */
+  /** With SKERRY_COMMIT_UNREACHED: the path written; omitted for a delete. */
   readonly path?: string
   /** With SKERRY_COMMIT_UNREACHED: ids of nodes that have the write. */
   readonly committed?: readonly string[]
-  /** With SKERRY_COMMIT_UNREACHED: nodes that count, and are not known to have it. */
+  /** With SKERRY_COMMIT_UNREACHED: nodes that have not acknowledged the write. */
   readonly missing?: readonly string[]
 }
 
@@ -29,9 +29,9 @@ export interface Refusal {
 export class ClientError extends Error {
   /** Stable code, `SKERRY_…`. */
   readonly code: string
-  /** The HTTP status that goes with it. */
+  /** The corresponding HTTP status. */
   readonly status: number
-  /** All that is known of it: with SKERRY_COMMIT_UNREACHED, which nodes have the write. */
+  /** The full error response; with SKERRY_COMMIT_UNREACHED it names the nodes that have the write. */
   readonly refusal: Refusal
 
   constructor(refusal: Refusal, cause?: unknown) {
@@ -58,7 +58,7 @@ export function refusalOf({ code, status, message }: ClientError): Refusal {
   return { code, status, message }
 }
 
-/** What a storage failed with, as one of the errors of the client. */
+/** Wraps a storage failure in a {@link ClientError}. */
 export function storageError(error: unknown): ClientError {
   if (error instanceof ClientError) return error
   const why = error instanceof Error ? `${error.name}: ${error.message}` : String(error)

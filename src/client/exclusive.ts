@@ -3,7 +3,7 @@ import type { Platform } from './platform.ts'
 /** The longest wait for another page; after that this one runs too, which does no harm to deliveries. */
 const LOCK_TIMEOUT_MS = 10_000
 
-/** Runs in one page at a time, where pages can agree on that. */
+/** Runs a task in one page at a time, where the Web Locks API exists. */
 export async function exclusively(
   { globals, after }: Platform,
   name: string,

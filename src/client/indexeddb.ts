@@ -1,6 +1,6 @@
 import { type Engine, type Step, type Table, type TableName, TABLES } from './engine.ts'
 
-// IndexedDB by shape, as far as it is used here.
+// Structural types for the parts of IndexedDB in use.
 
 interface Request<T> {
   readonly result: T
@@ -48,14 +48,14 @@ export interface DatabaseFactory {
 
 const FORMAT = 1
 
-/** Keeps tables in IndexedDB; what a step has changed when it resolves survives the browser's end. */
+/** Stores tables in IndexedDB. */
 export class IndexedEngine implements Engine {
   readonly lasts = true
   readonly #database: Database
 
   constructor(database: Database) {
     this.#database = database
-    // Another page has a newer version of this code: it must not wait for this one.
+    // Don't block the upgrade by a page with a newer version of this code.
     database.onversionchange = () => database.close()
   }
 

@@ -2,10 +2,10 @@ import { after } from './platform.ts'
 import type { KeptCopy, Storage } from './storage.ts'
 import type { Subject } from './subject.ts'
 
-/** How long changes gather before they are kept: a copy is written whole each time. */
+/** Delay for batching changes, since a copy is written whole each time. */
 const KEEP_DELAY_MS = 500
 
-/** Keeps what is watched in the storage, each copy together with its version. */
+/** Saves the values of watches to local storage, each with its version. */
 export class CopyKeeper {
   readonly #storage: Storage
   readonly #failed: (error: unknown) => void
@@ -17,16 +17,13 @@ export class CopyKeeper {
     this.#failed = failed
   }
 
-  /**
-   * The node showed something new, or has taken writes in that copies may lack.
-   * @param subject what it showed
-   */
+  /** Schedules a save, after a watch changed or writes were delivered. */
   note(subject?: Subject): void {
     if (subject !== undefined) this.#changed.add(subject)
     this.#cancel ??= after(KEEP_DELAY_MS, () => this.flush())
   }
 
-  /** Keeps what has changed now. */
+  /** Saves pending changes now. */
   flush(): void {
     if (this.#cancel === undefined) return
     this.#cancel()

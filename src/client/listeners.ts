@@ -1,6 +1,6 @@
 /**
- * Calls every listener. What one throws shows as uncaught; it hinders neither the others nor the client, which would
- * take it for a failure of its own.
+ * Calls every listener. An exception is rethrown asynchronously, so that it disturbs neither the other listeners nor
+ * the client.
  */
 export function tell<Args extends readonly unknown[]>(
   listeners: Iterable<(...args: Args) => void>,

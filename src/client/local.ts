@@ -8,7 +8,7 @@ import type { KeptCopy, Storage } from './storage.ts'
 import { counted, selected } from './local-query.ts'
 
 /**
- * The value of a target on this device, the writes that wait included; undefined if nothing is known.
+ * Reads a target from local storage, with pending writes applied; undefined if nothing is cached.
  * @param watched the value of a watch of the whole glob, which is newer than any copy
  */
 export async function knownLocally(
@@ -31,8 +31,8 @@ export async function knownLocally(
 }
 
 /**
- * The copy of a target. One with options is made of the whole list if that is newer.
- * @param needsWhole false to leave the whole list unread where the target has a copy of its own
+ * Reads the cached copy of a target. A query is computed from the cached whole list if that is newer.
+ * @param needsWhole false to skip the whole list if the target has its own copy
  */
 export async function copiesOf(
   storage: Storage,
@@ -65,7 +65,7 @@ export async function countedLocally(
     : counted(target, overlaid(glob, all.value, writes) as Entry[])
 }
 
-/** An entry is also known if the list that it would be in is. */
+/** Looks an entry up in the cached list of its parent glob. */
 async function fromList(storage: Storage, path: string): Promise<Entry | null | undefined> {
   if (isGlob(path)) return undefined
   const list = await storage.copy(path.slice(0, path.lastIndexOf('/') + 1) + '*')

@@ -1,7 +1,7 @@
 import { isWindows, node } from './node.ts'
 import { after } from './platform.ts'
 
-/** How often, and after which pauses, is tried to get a lock: a program that is restarted may still be ending. */
+/** Retries for the lock: a restarted program's predecessor may still be exiting. */
 const TRIES = 50
 const PAUSE_MS = 100
 
@@ -9,9 +9,9 @@ const PAUSE_MS = 100
 const MAX_SOCKET_PATH = 100
 
 /**
- * Keeps other processes from a file, by a socket beside it: that ends with its process, however that ends.
- * @returns how to let go of it
- * @throws if another process has it
+ * Locks a file by listening on a socket beside it, so that the lock ends with its process.
+ * @returns a function that unlocks
+ * @throws if another process has the lock
  */
 export async function lock(path: string): Promise<() => Promise<void>> {
   const name = `${node('node:zlib').crc32(path).toString(16)}.lock`
@@ -29,7 +29,7 @@ export async function lock(path: string): Promise<() => Promise<void>> {
       server.once('error', (error) => resolve(error.code))
       server.listen(socket, () => resolve(undefined))
     })
-    // Where a file system has no sockets, nobody watches over it.
+    // Go without a lock on file systems that have no sockets.
     if (code !== undefined && code !== 'EADDRINUSE') return () => Promise.resolve()
     if (code === undefined) {
       server.unref()
@@ -44,7 +44,7 @@ export async function lock(path: string): Promise<() => Promise<void>> {
   throw new Error(`another process uses '${path}'; give each a directory of its own`)
 }
 
-/** False if the process has ended that made the socket. */
+/** False if the socket's process has ended. */
 function isHeld(socket: string): Promise<boolean> {
   return new Promise((resolve) => {
     const caller = node('node:net').connect(socket)

@@ -1,6 +1,6 @@
 import { clientError } from './error.ts'
 
-/** The most bytes of a write: a node takes messages of 16 MiB, and something stands around the write. */
+/** Size limit of a write: a node's limit for messages, less room for the envelope. */
 export const MAX_WRITE_BYTES = 16 * 1024 * 1024 - 1024
 
 /** @throws SKERRY_WRITE_TOO_LARGE if no node would take a message with this text: it would end the connection */

@@ -1,4 +1,4 @@
-// What the client needs of Node, by shape, as in platform.ts. Bundles for browsers must not name Node's modules.
+// Structural types for the Node APIs in use, since browser bundles must not import Node's modules.
 
 export interface FileHandle {
   appendFile(text: string): Promise<void>
@@ -49,7 +49,7 @@ interface Process {
 
 const { process } = globalThis as { readonly process?: Process }
 
-/** True in Node, and in what has its modules. */
+/** True in Node and compatible runtimes. */
 export const isNode = process?.getBuiltinModule !== undefined
 
 /** A module of Node; only where {@link isNode} is true. */

@@ -20,48 +20,44 @@ interface Opened {
 
 /** The parts of its client that offline mode uses. */
 export interface OfflineUser extends Omit<OutboxUser, 'changed'> {
-  /** The writes that reads show have changed. */
+  /** Called when the pending or refused writes change. */
   changed(overlay: Overlay | undefined): void
   readonly directory: string
-  /** True if it delivers for all others on this device. */
+  /** True to also deliver the writes of earlier users of this device. */
   readonly device: boolean
-  /** The storage is another principal's now: what was shown so far is not theirs. */
+  /** Called after switching to another principal's storage; values shown so far must be dropped. */
   moved(): void
 }
 
-/** What a node takes for granted. */
+/** The report that a node assumes on a new connection. */
 const NONE_REFUSED = '{"count":0,"path":"","code":""}'
 
-/** Chooses a storage, under `last`, for who had the one of this name; `busy` if writes wait in it. */
+/** Picks the next storage, as `last`. `before` is the current one, `busy` if it has pending writes. */
 type Choice = (
   places: Places,
   resident: Resident,
   before: { name: string; busy: boolean },
 ) => Places
 
-/**
- * Offline mode: what was read is kept, and what is written goes by an outbox, both on this device. Each principal has
- * a storage of their own there.
- */
+/** Offline mode: caches reads and queues writes in an outbox on this device. Each principal has a separate storage. */
 export class Offline {
   readonly #user: OfflineUser
   readonly #device = import('./device.ts')
   readonly #storages = new Map<string, Storage>()
   #opening: Promise<Opened>
-  /** Undefined while it is not known whose storage it is. */
+  /** Undefined while the storage is being chosen. */
   #opened: Opened | undefined
   #hello: Hello | undefined
-  /** How many connections were lost. */
   #losses = 0
-  /** What the node was told last of refused writes. */
+  /** The last report of refused writes sent to the node. */
   #reported = NONE_REFUSED
   #observed = 0n
   #closed = false
   /** The key of the token that was used last. */
   #key: string | undefined
   #identified!: () => void
-  /** True while the holder has another storage of their own. */
-  #visiting = false
+  /** True while a temporary storage is in use instead of the principal's own. */
+  #isTemporary = false
 
   constructor(user: OfflineUser) {
     this.#user = user
@@ -72,8 +68,8 @@ export class Offline {
   }
 
   /**
-   * Tells whose storage it is, as far as this device knows.
-   * @param token empty without one; undefined if none is to be had, for which the holder of the last one is taken
+   * Selects the storage for a token.
+   * @param token empty without one; undefined if unavailable, which keeps the last user's storage
    */
   identify(token: string | undefined): void {
     const before = this.#key
@@ -81,7 +77,7 @@ export class Offline {
     if (key === before) return
     this.#key = key
     if (before === undefined) this.#identified()
-    else void this.#move()
+    else void this.#switchStorage()
   }
 
   observe(stamp: bigint): void {
@@ -90,8 +86,8 @@ export class Offline {
   }
 
   /**
-   * Goes over to the storage of who the node says it is. Nothing is to be watched before, or it would be kept in the
-   * wrong one.
+   * Switches to the storage of the principal named by the node. Watches must wait for this, or their values would be
+   * cached in the wrong storage.
    */
   async opened(greeting: Hello): Promise<void> {
     const losses = this.#losses
@@ -100,23 +96,23 @@ export class Offline {
     if (losses !== this.#losses) return
     this.#hello = hello
     const { principal: holder } = hello
-    // Nodes of release 0.1.0 don't say who it is.
-    if (holder === undefined) await this.#move()
+    // Nodes of release 0.1.0 name no principal.
+    if (holder === undefined) await this.#switchStorage()
     else {
-      await this.#move((places, resident, before) => {
+      await this.#switchStorage((places, resident, before) => {
         const next = settled(places, resident, { holder, ...before })
-        this.#visiting = next['last'] !== next[`h${holder}`]
+        this.#isTemporary = next['last'] !== next[`h${holder}`]
         return next
       })
     }
     if (this.#user.device) await this.#takeOver().catch((error: unknown) => this.#failed(error))
   }
 
-  /** Delivers for all who were signed in on this device before. */
+  /** Adopts the undelivered writes of this device's earlier users. */
   async #takeOver(): Promise<void> {
     const { takeOver } = await this.#device
     const { name, storage, outbox } = await this.#opening
-    const places = await this.#arrange((before) => before)
+    const places = await this.#updatePlaces((before) => before)
     let taken = 0
     for (const other of new Set(Object.values(places))) {
       if (other !== name) taken += await takeOver(await this.#storage(other), storage)
@@ -124,15 +120,15 @@ export class Offline {
     if (taken > 0) await outbox.adopted()
   }
 
-  /** Once what was written under an unknown token is delivered, it goes on with the holder's own storage. */
+  /** Handles a change of the outbox. Once a temporary storage is drained, switches to the principal's own. */
   #changed(overlay: Overlay | undefined): void {
     this.#user.changed(overlay)
     if (this.#opened === undefined) return
     const { outbox, keeper } = this.#opened
     keeper.note()
     this.#report(outbox)
-    if (outbox.writes.length > 0 || !this.#visiting || this.#hello === undefined) return
-    this.#visiting = false
+    if (outbox.writes.length > 0 || !this.#isTemporary || this.#hello === undefined) return
+    this.#isTemporary = false
     void this.opened(this.#hello)
   }
 
@@ -143,7 +139,7 @@ export class Offline {
     const report = JSON.stringify({ count: refused.length, path, code })
     if (report === this.#reported) return
     this.#reported = report
-    // If it does not arrive, the next connection says it anew.
+    // A lost report is repeated on the next connection.
     this.#user.ask(`"op":"ping","data":${report}`).catch(() => undefined)
   }
 
@@ -155,22 +151,22 @@ export class Offline {
     this.#opened?.outbox.lost()
   }
 
-  /** What the device knows of a path or glob; undefined if nothing. */
+  /** Reads a path or glob locally; undefined if nothing is cached. */
   async known(pattern: string, watched?: Value): Promise<Value | undefined> {
     const { knownLocally } = await this.#device
-    return this.#look(({ storage, outbox }) =>
+    return this.#read(({ storage, outbox }) =>
       knownLocally(storage, pattern, outbox.shown, watched),
     )
   }
 
   async count(target: string, watched?: Value): Promise<Count | undefined> {
     const { countedLocally } = await this.#device
-    return this.#look(({ storage, outbox }) =>
+    return this.#read(({ storage, outbox }) =>
       countedLocally(storage, target, outbox.shown, watched),
     )
   }
 
-  /** Keeps what the node answered, and shows it with the writes that wait on top. */
+  /** Caches the node's answer, and returns it with pending writes applied. */
   async seen(pattern: string, value: Value): Promise<Value> {
     const { storage, outbox } = await this.#opening
     const kept = await storage.copy(pattern)
@@ -183,16 +179,16 @@ export class Offline {
     return (await this.#device).overlaid(pattern, value, outbox.shown)
   }
 
-  /** The node showed something new of what is watched. */
+  /** Schedules caching of a watch's new value. */
   shown(subject: Subject): void {
     this.#opened?.keeper.note(subject)
   }
 
-  /** Gives what is watched the copy that was kept, so that there is something to show. */
+  /** Fills a watch from its cached copy. */
   async recall(subject: Subject): Promise<void> {
     try {
       const { copiesOf, overlayOf } = await this.#device
-      const [{ copy: kept, whole }, { shown }] = await this.#look(
+      const [{ copy: kept, whole }, { shown }] = await this.#read(
         async ({ storage, outbox }) =>
           [await copiesOf(storage, subject.pattern, outbox.shown.length > 0), outbox] as const,
       )
@@ -205,16 +201,16 @@ export class Offline {
   }
 
   async write(drafts: readonly Draft[]): ReturnType<Outbox['write']> {
-    const outbox = await this.#look(async (opened) => opened.outbox).catch((error: unknown) => {
+    const outbox = await this.#read(async (opened) => opened.outbox).catch((error: unknown) => {
       throw storageError(error)
     })
     return outbox.write(drafts)
   }
 
-  /** Counts the writes that no node has. It asks the storage: the state lags at the start, and behind other pages. */
+  /** Counts undelivered writes in the storage, since the sync state lags at startup and behind other pages. */
   async unsent(): Promise<number> {
     try {
-      const { writes, refused } = await this.#look(({ storage }) => storage.outgoing())
+      const { writes, refused } = await this.#read(({ storage }) => storage.outgoing())
       return writes.length + refused.length
     } catch (error) {
       throw storageError(error)
@@ -241,27 +237,27 @@ export class Offline {
     }
   }
 
-  /** Looks something up in the storage, once more if it was another principal's by the time that it was found. */
-  async #look<T>(find: (opened: Opened) => Promise<T>): Promise<T> {
+  /** Reads from the storage, and again if the principal changed meanwhile. */
+  async #read<T>(find: (opened: Opened) => Promise<T>): Promise<T> {
     const opening = this.#opening
     const found = await find(await opening)
-    return opening === this.#opening ? found : this.#look(find)
+    return opening === this.#opening ? found : this.#read(find)
   }
 
   async #open(): Promise<Opened> {
     const { placed } = await this.#device
-    const places = await this.#arrange(placed)
+    const places = await this.#updatePlaces(placed)
     return this.#use(await this.#enter(places['last']!))
   }
 
-  /** @param choose default: the storage of the token, or one that is nobody's */
-  async #move(choose?: Choice): Promise<void> {
+  /** Switches storage: by default to the token's, or to an unused one. */
+  async #switchStorage(choose?: Choice): Promise<void> {
     const before = this.#opening
     this.#opened = undefined
     const now = (this.#opening = before.then((opened) => this.#leave(opened, choose)))
     try {
       const opened = await now
-      // Unless it goes on to a third one.
+      // Skip this if another switch has begun.
       if (this.#opening === now) this.#use(opened)
       if ((await before) !== opened) this.#user.moved()
     } catch (error) {
@@ -269,24 +265,24 @@ export class Offline {
     }
   }
 
-  /** Resolves to the same if the choice is the storage that is open. */
+  /** Opens the chosen storage, or returns the current one if it is chosen. */
   async #leave(opened: Opened, choice?: Choice): Promise<Opened> {
     const { name, storage, outbox, keeper } = opened
     const choose = choice ?? (await this.#device).placed
     const busy = (await storage.outgoing()).writes.length > 0
-    const places = await this.#arrange((before, resident) =>
+    const places = await this.#updatePlaces((before, resident) =>
       choose(before, resident, { name, busy }),
     )
     const next = places['last']!
     if (next === name) return opened
     keeper.flush()
     outbox.close()
-    // Nobody's: the next one whom this device does not know gets it.
+    // Clear an unassigned storage, since the next unknown user gets it.
     if (!Object.values(places).includes(name)) await storage.forget()
     return this.#enter(next)
   }
 
-  /** The storage of this name; the first one is also where it is kept whose the others are. */
+  /** Returns a storage by name. The first storage also records the owners of all. */
   async #storage(name: string): Promise<Storage> {
     const { storageOf } = await this.#device
     const storage = this.#storages.get(name) ?? storageOf(name, this.#user.directory)
@@ -294,7 +290,7 @@ export class Offline {
     return storage
   }
 
-  async #arrange(change: (places: Places, resident: Resident) => Places): Promise<Places> {
+  async #updatePlaces(change: (places: Places, resident: Resident) => Places): Promise<Places> {
     const resident = { base: this.#user.name, key: this.#key! }
     const storage = await this.#storage(resident.base)
     return storage.arrange((places) => change(places, resident))

@@ -1,20 +1,20 @@
 import { clientError } from './error.ts'
 import { globals, type SocketClass } from './platform.ts'
 
-/** How to connect. */
+/** Options of `connect`. */
 export interface ClientOptions {
-  /** A token, or what gives one each time that a connection is made. Default none. */
+  /** A token, or a function that supplies one for each connection. Default none. */
   readonly token?: string | (() => string | Promise<string>)
-  /** Makes WebSockets: that of the package `ws` in Node below 22, which has none. Default the global one. */
+  /** The WebSocket class; in Node below 22, pass that of the package `ws`. Default the global one. */
   readonly WebSocket?: SocketClass
   /**
-   * Keeps what is read, and what is written while there is no connection: in IndexedDB under this name, and in Node in
-   * a file of {@link ClientOptions.directory}. `true` takes the node's address as the name. Default false.
+   * Caches reads, and queues writes while there is no connection: in IndexedDB under this name, and in Node in a file
+   * of {@link ClientOptions.directory}. `true` takes the node's address as the name. Default false.
    */
   readonly offline?: boolean | string
   /**
-   * With `offline`: the token is that of the device, and not of a person. Then it also delivers what others have left
-   * here that were signed in before, with the rights of the device. Default false.
+   * With `offline`: the token belongs to the device, not a person. The client then also delivers the writes left by
+   * earlier users, with the device's rights. Default false.
    */
   readonly device?: boolean
   /** The directory for `offline` in Node, which is made if it is not there. Default `skerry-client`. */

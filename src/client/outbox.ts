@@ -15,39 +15,37 @@ import { type ReceiptRow, receiptsIn, receiptsMember } from './receipts.ts'
 /** The most writes that wait to be delivered, or were refused. */
 const MAX_PENDING = 10_000
 
-/** Waits of the outbox after failed deliveries: from the first, doubled each time, up to the last. */
+/** Bounds of the exponential backoff after failed deliveries. */
 const FIRST_RETRY_MS = 2000
 const LAST_RETRY_MS = 120_000
 
-/** Waits between tries of writes that were refused, and that people can have mended meanwhile. */
+/** Bounds of the backoff for retrying refused writes, in case rights or rules were fixed. */
 const FIRST_REVIEW_MS = 2000
 const LAST_REVIEW_MS = 3_600_000
 
 /** Time that a write waits for its answer. It is safe in the outbox, and the connection may be dead unnoticed. */
 const ANSWER_TIMEOUT_MS = 5000
 
-/** Changes by other pages gather for so long before the outbox is read anew. */
-const LOOK_DELAY_MS = 100
+/** Delay for batching other pages' changes before the outbox is reread. */
+const REFRESH_DELAY_MS = 100
 
-/** What became of a write. */
+/** The outcome of a write; see `Written.outcome`. */
 export type WriteOutcome = 'written' | 'overruled' | 'known' | 'pending'
 
-/** What an outbox needs of its client. */
 export interface OutboxUser {
   readonly name: string
   readonly status: SyncStatus
-  /** Default: that of this machine. */
   readonly platform?: Platform
   ask(members: string): Promise<string>
-  /** Connects anew, if there is a connection: each begins with the node's time. */
+  /** Reconnects, to get the node's time again. */
   reconnect(): void
-  /** The writes have changed that a node does not have; those that were refused are among them. */
+  /** Called when the pending or refused writes change. */
   changed(writes: readonly ShownWrite[]): void
 }
 
 /**
- * The writes of a client, kept until a node has them. Each is stamped when it is made, by the client's own hybrid
- * clock, and delivered under that stamp, in order: however late it comes, it takes the place in time that it had.
+ * A client's writes, kept until a node has them. Each is stamped by the client's hybrid clock when made, and
+ * delivered in order under that stamp, so a late delivery does not overwrite newer writes.
  */
 export class Outbox {
   readonly #storage: Storage
@@ -61,17 +59,17 @@ export class Outbox {
   #online = false
   #takesBatches = false
   #delivering = false
-  #again = false
+  #isDeliveryDue = false
   /** Deliveries that failed since the last one that arrived; a new connection alone proves nothing. */
   #failures = 0
   /** Set while the outbox waits after a failure. */
   #cancelRetry: (() => void) | undefined
-  #cancelLook: (() => void) | undefined
+  #cancelRefresh: (() => void) | undefined
   #cancelReview: (() => void) | undefined
   #reviews = 0
-  /** Number of writes on their way into the storage, and what became of those that a delivery took from there at once. */
+  /** Number of appends in progress, and outcomes that arrived before their append returned. */
   #appending = 0
-  readonly #early = new Map<bigint, WriteOutcome | ClientError>()
+  readonly #earlyOutcomes = new Map<bigint, WriteOutcome | ClientError>()
   /** Number of writes so far, to notice one that was made while the storage was read. */
   #appended = 0
   #closed = false
@@ -83,7 +81,7 @@ export class Outbox {
     this.#stamps = new Stamps(this.#platform)
     const { globals } = this.#platform
     this.#broadcast = globals.BroadcastChannel && new globals.BroadcastChannel(user.name)
-    this.#broadcast?.addEventListener('message', () => this.#look())
+    this.#broadcast?.addEventListener('message', () => this.#scheduleRefresh())
   }
 
   static async open(storage: Storage, user: OutboxUser): Promise<Outbox> {
@@ -93,7 +91,7 @@ export class Outbox {
     return outbox
   }
 
-  /** What waits, oldest first. */
+  /** Pending writes, oldest first. */
   get writes(): readonly PendingWrite[] {
     return this.#writes
   }
@@ -102,21 +100,21 @@ export class Outbox {
     return this.#refused
   }
 
-  /** What reads show of this device, in the order in which it was written: what waits, and what was refused. */
+  /** Pending and refused writes in stamp order, for overlaying on reads. */
   get shown(): readonly ShownWrite[] {
     if (this.#refused.length === 0) return this.#writes.flatMap(partsOf)
     const refused = this.#refused.map(({ write, error }) => ({ ...write, refused: error }))
     return [...refused, ...this.#writes].sort(byStamp).flatMap(partsOf)
   }
 
-  /** Follows a stamp that was read: what is written next is newer. */
+  /** Advances the clock past a stamp that was read. */
   observe(stamp: bigint): void {
     this.#stamps.observe(stamp)
   }
 
   /**
-   * Keeps a write, or several as one batch; resolves to what became of it, `pending` if it has to wait for a connection.
-   * @throws SKERRY_CLIENT_OUTBOX_FULL, SKERRY_STORAGE_FAILED, or what the node refuses it with
+   * Stores a write, or several as one batch. The outcome is `pending` if it has to wait for a connection.
+   * @throws SKERRY_CLIENT_OUTBOX_FULL, SKERRY_STORAGE_FAILED, or the node's refusal
    */
   async write(drafts: readonly Draft[]): Promise<{ paths: string[]; outcome: WriteOutcome }> {
     assertDrafts(drafts)
@@ -125,8 +123,8 @@ export class Outbox {
     this.#appending++
     const write = await this.#append(drafts).finally(() => this.#appending--)
     const paths = partsOf(write).map(({ path }) => path)
-    const early = this.#early.get(write.stamp)
-    this.#early.delete(write.stamp)
+    const early = this.#earlyOutcomes.get(write.stamp)
+    this.#earlyOutcomes.delete(write.stamp)
     if (early instanceof ClientError) throw early
     if (early !== undefined) return { paths, outcome: early }
     const decided =
@@ -151,11 +149,11 @@ export class Outbox {
     })
   }
 
-  /** There is a connection: puts the clock right, and delivers. */
+  /** Corrects the clock and starts delivering on a new connection. */
   async opened(hello: Hello): Promise<void> {
     this.#online = true
     this.#takesBatches = hello.batches === true
-    if (this.#appending === 0) this.#early.clear()
+    if (this.#appending === 0) this.#earlyOutcomes.clear()
     const offset = this.#stamps.meet(hello)
     try {
       // Rights and rules may have changed since.
@@ -174,17 +172,17 @@ export class Outbox {
     this.#proceed()
   }
 
-  /** The connection is gone: what waits for an answer waits for the next one. */
+  /** Resolves unanswered writes as `pending` when the connection is lost. */
   lost(): void {
     this.#online = false
     for (const resolve of this.#waiting.values()) resolve('pending')
     this.#waiting.clear()
   }
 
-  /** Reads anew what waits; other pages write into the same outbox. */
+  /** Rereads the outbox, which other pages share. */
   async refresh(): Promise<void> {
     if (this.#closed) return
-    // These are in the storage, so if they are not any more, another page has delivered them.
+    // An awaited write that has left the storage was delivered by another page.
     let waiting: readonly bigint[]
     let found: Outgoing
     let appended: number
@@ -213,13 +211,13 @@ export class Outbox {
     this.#user.changed(this.shown)
   }
 
-  /** Delivers what was put into the storage besides. */
+  /** Delivers writes adopted from another storage. */
   async adopted(): Promise<void> {
     await this.refresh()
     this.#proceed()
   }
 
-  /** Tries refused writes again: they wait for their delivery as any other. */
+  /** Queues refused writes for delivery again. */
   async retry(chosen: (refused: RefusedWrite) => boolean): Promise<void> {
     if ((await this.#storage.requeue(chosen, this.#platform.randomHex(32))) === 0) return
     await this.refresh()
@@ -234,14 +232,13 @@ export class Outbox {
     this.#broadcast?.postMessage('outbox')
   }
 
-  /** Has what people can mend tried again after a while, less and less often. */
+  /** Schedules a retry of fixable refusals, with backoff. */
   #planReview(): void {
     if (this.#closed || !this.#online || !this.#refused.some(isMendable)) return
     const waitMs = Math.min(LAST_REVIEW_MS, FIRST_REVIEW_MS * 2 ** this.#reviews)
     this.#cancelReview ??= this.#platform.after(waitMs, () => {
       this.#cancelReview = undefined
       this.#reviews++
-      // A storage that fails now has told so before, and the next connection tries again.
       if (this.#online) this.retry(isMendable).catch((error: unknown) => this.#postpone(error))
     })
   }
@@ -252,10 +249,10 @@ export class Outbox {
     this.#reviews = 0
   }
 
-  /** Another page has changed the outbox, and may go on doing so. */
-  #look(): void {
-    this.#cancelLook ??= this.#platform.after(LOOK_DELAY_MS, () => {
-      this.#cancelLook = undefined
+  /** Schedules a refresh after another page changed the outbox. */
+  #scheduleRefresh(): void {
+    this.#cancelRefresh ??= this.#platform.after(REFRESH_DELAY_MS, () => {
+      this.#cancelRefresh = undefined
       this.refresh().catch((error: unknown) => {
         this.#user.status.change({ lastError: storageError(error) })
       })
@@ -265,7 +262,7 @@ export class Outbox {
   close(): void {
     this.#closed = true
     this.#cancelRetry?.()
-    this.#cancelLook?.()
+    this.#cancelRefresh?.()
     this.#stopReviews()
     this.lost()
     this.#broadcast?.close()
@@ -290,14 +287,14 @@ export class Outbox {
     if (this.#cancelRetry === undefined) void this.#deliver()
   }
 
-  /** Delivers all there is, one round after the other; only one page at a time, where pages can agree on that. */
+  /** Delivers until the outbox is empty, in one page at a time. */
   async #deliver(): Promise<void> {
-    this.#again = true
+    this.#isDeliveryDue = true
     if (this.#delivering) return
     this.#delivering = true
     try {
-      while (this.#again && this.#online && !this.#closed) {
-        this.#again = false
+      while (this.#isDeliveryDue && this.#online && !this.#closed) {
+        this.#isDeliveryDue = false
         await exclusively(this.#platform, this.#user.name, () => this.#rounds())
       }
     } catch (error) {
@@ -330,10 +327,10 @@ export class Outbox {
     }
   }
 
-  /** Resolves to what became of each write, as JSON. */
+  /** Sends one delivery, and returns each write's result as JSON. */
   async #send(client: string, texts: readonly string[], receipts: string): Promise<string[]> {
     try {
-      // Storages of earlier releases may hold one that is too large. It is refused here, as a node can't.
+      // Earlier releases may have stored an oversized write. Refuse it here, since a node would only disconnect.
       assertSendable(texts[0]!)
     } catch (error) {
       return [JSON.stringify({ error: refusalOf(error as ClientError) })]
@@ -342,7 +339,7 @@ export class Outbox {
     return elementsIn(await this.#user.ask(`"op":"deliver","client":"${client}","data":${data}`))
   }
 
-  /** Takes out what the node has decided on; the first write that it could not take in stays, and all behind it. */
+  /** Removes accepted and refused writes from the outbox. Stops at the first transient failure. */
   async #settle(
     batch: readonly PendingWrite[],
     results: readonly string[],
@@ -361,7 +358,7 @@ export class Outbox {
       if (failure === undefined && outcome === undefined) {
         throw clientError('ANSWER_INVALID', 'a delivery was not answered in full')
       }
-      if (failure !== undefined && isPassing(failure)) {
+      if (failure !== undefined && isTransient(failure)) {
         stopped = failure
         break
       }
@@ -381,7 +378,7 @@ export class Outbox {
       this.#show(this.#writes.filter(({ stamp }) => !gone.has(stamp)))
     } else {
       this.#user.status.change({ lastError: new ClientError(lastError) })
-      // Whoever waits for these finds them in the state.
+      // Refresh first, so that callers find the refusal in the sync state.
       await this.refresh()
       for (const { write, error } of refused) this.#decide(write.stamp, new ClientError(error))
     }
@@ -393,10 +390,10 @@ export class Outbox {
     const tell = this.#waiting.get(stamp)
     this.#waiting.delete(stamp)
     if (tell !== undefined) tell(outcome)
-    else if (this.#appending > 0) this.#early.set(stamp, outcome)
+    else if (this.#appending > 0) this.#earlyOutcomes.set(stamp, outcome)
   }
 
-  /** Whoever waits learns that it takes longer; then it is tried again. */
+  /** Resolves unanswered writes as `pending`, and schedules a retry. */
   #postpone(thrown: unknown): void {
     const error = thrown instanceof ClientError ? thrown : storageError(thrown)
     for (const resolve of this.#waiting.values()) resolve('pending')
@@ -404,10 +401,10 @@ export class Outbox {
     this.#failures++
     if (this.#closed) return
     if (this.#online) this.#user.status.change({ lastError: error })
-    // One lost connection may be chance; after more of them, the delivery may be what ends them.
+    // Back off only after repeated disconnects, which the delivery itself may cause.
     else if (this.#failures === 1) return
     const waitMs = Math.min(LAST_RETRY_MS, FIRST_RETRY_MS * 2 ** (this.#failures - 1))
-    // It goes on while there is no connection: one that is short but good is used at once.
+    // The timer runs while offline too, so that a brief connection can be used at once.
     this.#cancelRetry = this.#platform.after(waitMs, () => {
       this.#cancelRetry = undefined
       // The device's clock was set since the node told its time; with a new connection the writes are stamped anew.
@@ -417,12 +414,12 @@ export class Outbox {
   }
 }
 
-/** True for what may go well another time: the write stays in the outbox. */
-function isPassing({ status, code }: ClientError): boolean {
+/** True for a transient error: the write stays in the outbox. */
+function isTransient({ status, code }: ClientError): boolean {
   return status >= 500 || status === 429 || status === 408 || code === 'SKERRY_STAMP_AHEAD'
 }
 
-/** True for refusals that end once rights, filters, schemas or the node are mended, or under a new name. */
+/** True if a retry may succeed after a fix of rights, filters, schemas or the node, or under a new client id. */
 function isMendable({ error: { status, code } }: RefusedWrite): boolean {
   return (
     status === 403 ||

@@ -14,9 +14,9 @@ export interface PendingWrite {
   readonly data?: unknown
   /** By the client's hybrid clock, in nanoseconds; no other write of this client has it. */
   readonly stamp: bigint
-  /** The name under which it goes to nodes, if that is not its client's: it was refused once, or taken over. */
+  /** The client id to deliver under, if the write was requeued or adopted. */
   readonly client?: string
-  /** The name of the client that made it, if it was taken over. */
+  /** The id of the original client, if the write was adopted. */
   readonly outbox?: string
 }
 
@@ -28,11 +28,11 @@ export function partsOf<W extends PendingWrite>(write: W): W[] {
   })
 }
 
-/** A write as reads show it. */
+/** A local write as overlaid on reads. */
 export interface ShownWrite extends PendingWrite {
-  /** Why a node refused it. Then it shows only where the node has nothing: what is there was not changed. */
+  /** The node's refusal. A refused write is shown only where the node has no entry. */
   readonly refused?: Refusal
-  /** Set once a node has it. */
+  /** Set once the write is delivered. */
   readonly landed?: true
 }
 
@@ -46,8 +46,8 @@ export function overlayOf(writes: readonly ShownWrite[]): Overlay | undefined {
 }
 
 /**
- * The value of a target once the writes are in, as far as they win.
- * @param whole the list without options, if it is known: a patch may bring one of its entries in
+ * Applies local writes to a target's value, except over newer versions.
+ * @param whole the unfiltered list, if known: a patch may make one of its entries match
  */
 export function overlaid(
   target: string,
@@ -112,7 +112,7 @@ function overlaidList(
   return changed ? [...byPath.values()].sort(newestFirst) : list
 }
 
-/** What a write makes of an entry; the entry itself if a newer version is there. */
+/** Applies a write to an entry, unless the entry is newer. */
 function written(before: Entry | null, path: string, write: ShownWrite): Entry | null {
   const { kind, stamp, refused, landed } = write
   if (before !== null && stampOf(before) >= stamp) return before

@@ -1,10 +1,10 @@
 import { type EventSource, globals } from './platform.ts'
 
-/** What the machine says that matters to a connection. */
+/** Page lifecycle events that affect a connection. */
 export interface PageListener {
   /** The page is put to sleep: nothing runs from here on. */
   frozen(): void
-  /** It may be that the connection is gone, or can be had again: the page woke up, the network came or went. */
+  /** Called when the page wakes up or the network changes. */
   stirred(): void
 }
 
@@ -21,7 +21,7 @@ export function followPage(listener: PageListener): () => void {
     [document, 'freeze', frozen],
     [document, 'resume', resumed],
     [document, 'visibilitychange', stirred],
-    // A page with an open socket can't be kept for going back.
+    // An open socket keeps a page out of the back/forward cache.
     [window, 'pagehide', frozen],
     [window, 'pageshow', resumed],
     [window, 'online', resumed],

@@ -1,10 +1,10 @@
 /**
- * Which storage on this device is whose. Keys are `t…` for a token, `j…` for the subject of a JWT, `h…` for the holder
- * whom a node named, and `last` for the one used last; values are names of storages.
+ * Maps users of this device to storage names. Keys are `t…` for a token, `j…` for a JWT subject, `h…` for a principal
+ * named by a node, and `last` for the storage used last.
  */
 export type Places = Readonly<Record<string, string>>
 
-/** The client that asks for its place. */
+/** The client that needs a storage. */
 export interface Resident {
   /** The name of the first storage, which release 0.1.0 used for everybody. */
   readonly base: string
@@ -12,20 +12,20 @@ export interface Resident {
   readonly key: string
 }
 
-/** The most tokens that are known of holders whom a node named; the oldest go first. */
+/** Limit on the remembered tokens of known principals; the oldest go first. */
 const MAX_TOKENS = 100
 
-/** Gives a token its storage, under `last`: of an unknown one a storage that is nobody's. */
+/** Sets `last` to the token's storage, or to an unused one for an unknown token. */
 export function placed(places: Places, { base, key }: Resident): Places {
   const name = places[key] ?? unused(places, base)
   return { ...places, [key]: name, last: name }
 }
 
 /**
- * Gives the holder whom a node has named their storage, under `last`.
- * @param holder empty for whom the node does not know
- * @param name the storage that their token had so far
- * @param busy true if writes wait in it
+ * Sets `last` to the storage of the principal named by a node.
+ * @param holder the principal; empty if anonymous
+ * @param name the token's storage so far
+ * @param busy true if that storage has pending writes
  */
 export function settled(
   places: Places,
@@ -35,7 +35,7 @@ export function settled(
   const own = places[`h${holder}`]
   const owned = isOwned(places, name)
   const next = owned || (own !== undefined && !busy) ? (own ?? unused(places, base)) : name
-  // A node may take who comes with an expired token for nobody: the token remains its holder's.
+  // A node may treat an expired token as anonymous; keep it mapped to its principal.
   const remembered = holder === '' && owned ? {} : { [key]: next }
   return pruned({ ...places, ...remembered, [`h${holder}`]: own ?? next, last: next })
 }
@@ -47,7 +47,7 @@ function pruned(places: Places): Places {
   return Object.fromEntries(Object.entries(places).filter(([key]) => !old.has(key)))
 }
 
-/** True if a node has named whose storage that is. */
+/** True if the storage belongs to a principal. */
 function isOwned(places: Places, name: string | undefined): boolean {
   return Object.entries(places).some(([key, value]) => key[0] === 'h' && value === name)
 }

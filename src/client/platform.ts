@@ -1,5 +1,4 @@
-// What the client needs of the machine it runs on, by shape: so its types need neither those of browsers nor those
-// of Node, and tests hand in their own.
+// Structural types for the platform, so that the client needs neither DOM nor Node types and tests can pass fakes.
 
 /** A WebSocket, as browsers, Node 22 and the package `ws` have it. */
 export interface SocketLike {
@@ -16,7 +15,7 @@ export type SocketClass = new (
   options?: { maxPayload: number; generateMask(mask: Uint8Array): unknown },
 ) => SocketLike
 
-/** Something that tells of events: a window, a document, a worker. */
+/** An event target: a window, document or worker. */
 export interface EventSource {
   addEventListener(type: string, listener: () => void): void
   removeEventListener(type: string, listener: () => void): void
@@ -27,7 +26,7 @@ export interface Locks {
   request<T>(name: string, options: { signal: AbortSignal }, run: () => Promise<T>): Promise<T>
 }
 
-/** A way to tell other pages of the origin. */
+/** A BroadcastChannel to other pages of the origin. */
 export interface Broadcast {
   postMessage(message: unknown): void
   addEventListener(type: 'message', listener: () => void): void
@@ -63,18 +62,17 @@ export function wallClock(): bigint {
   return BigInt(Date.now()) * 1_000_000n
 }
 
-/** Nanoseconds since the page began, which nobody can set; in some browsers they stand still while the device sleeps. */
+/** Monotonic nanoseconds since the page loaded. Some browsers pause them while the device sleeps. */
 export function ticks(): bigint {
   return BigInt(Math.round(performance.now() * 1e6))
 }
 
-/** Calls back once after a while; returns how to cancel that. */
+/** Sets a timer, and returns a function that cancels it. */
 export function after(delayMs: number, callback: () => void): () => void {
   const timer = setTimeout(callback, delayMs)
   return () => clearTimeout(timer)
 }
 
-/** So many random hex digits. */
 export function randomHex(digits: number): string {
   let text = ''
   const values = crypto.getRandomValues(new Uint8Array(Math.ceil(digits / 2)))
@@ -82,7 +80,7 @@ export function randomHex(digits: number): string {
   return text.slice(0, digits)
 }
 
-/** Time, chance and other pages, as an outbox sees them. The simulator brings its own. */
+/** Clocks, randomness and globals of an outbox. The simulator replaces them. */
 export const platform = { globals, wallClock, ticks, after, randomHex }
 
 export type Platform = typeof platform

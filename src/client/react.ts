@@ -7,23 +7,23 @@ import { type SyncState, UNCONNECTED } from './status.ts'
 import { targetFor } from './find.ts'
 import type { DataAt, Known, ListAt, TypedClient, ValueAt } from './typed.ts'
 
-/** What a component sees of a path or glob. */
+/** The result of {@link useWatch}. */
 export interface Seen<V> {
   /** The newest value; undefined before anything is known. */
   readonly value: V | undefined
-  /** True while the node keeps it in step. */
+  /** True while the node sends updates. */
   readonly live: boolean
-  /** Why the node refuses to show it. */
+  /** The error, if the node refused the watch. */
   readonly failure: ClientError | undefined
 }
 
 const NOTHING: Seen<unknown> = Object.freeze({ value: undefined, live: false, failure: undefined })
 
-/** What servers render, and so what browsers have to begin with, whatever is known there by then. */
+/** Snapshots for server rendering, from which hydration must also start. */
 const nothing = (): Seen<unknown> => NOTHING
 const unconnected = (): SyncState => UNCONNECTED
 
-/** A watch as React reads it: open as long as somebody subscribes, with snapshots that stay the same until it changes. */
+/** Adapts a watch to `useSyncExternalStore`: open while subscribed, with stable snapshots. */
 class WatchStore {
   readonly #client: Client
   readonly #pattern: string
@@ -85,10 +85,9 @@ export function useWatch(client: object, path: string, options?: object): Seen<u
 }
 
 /**
- * How the client stands to its node; the component renders again when that changes.
+ * Returns the client's sync state; the component renders again when it changes.
  *
- * @example
- * const { online, pending } = useSync(client)
+ * @example const { online, pending } = useSync(client)
  */
 export function useSync(client: Pick<Client, 'sync'>): SyncState {
   const source = useMemo(() => {

@@ -4,7 +4,7 @@ import type { PendingWrite } from './overlay.ts'
 // A node answers additions with receipts, and gets them back with the next ones. So additions count once, whichever
 // node takes them. The client only keeps these texts, beside its record.
 
-/** By path and member. */
+/** Receipts by path and member. */
 type Receipts = Readonly<Record<string, object>>
 
 /** The receipts of one client for one path. */
@@ -41,7 +41,7 @@ export async function dropReceipts(record: Table): Promise<boolean> {
   return rows.length > 0
 }
 
-/** The member of a delivery that has the receipts, behind a comma. */
+/** Serialises receipts as a JSON member of a delivery, with a leading comma. */
 export function receiptsMember(rows: readonly ReceiptRow[]): string {
   const receipts = Object.fromEntries(rows.map(({ path, members }) => [path, members]))
   return rows.length === 0 ? '' : `,"receipts":${JSON.stringify(receipts)}`

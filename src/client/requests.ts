@@ -9,12 +9,12 @@ const UNSENT_TIMEOUT_MS = 30_000
 
 interface Waiting {
   readonly text: string
-  /** True if doing it twice does no harm. */
+  /** True if the request is idempotent. */
   readonly repeatable: boolean
   sent: boolean
   resolve(result: string): void
   reject(error: ClientError): void
-  /** Set once it had to wait for a connection. */
+  /** Cancels the timeout of an unsent request. */
   cancel?: () => void
 }
 
@@ -62,14 +62,14 @@ export class Requests {
     return true
   }
 
-  /** There is a connection: sends what waits. */
+  /** Sends the queued requests on a new connection. */
   opened(): void {
     for (const waiting of this.#waiting.values()) waiting.sent ||= this.#send(waiting.text)
   }
 
   /**
-   * The connection is gone, or did not come about: what may have been done must not be done again.
-   * @param offline true if what was not sent is to be given up, since nobody waits for the network
+   * Requeues idempotent requests after a lost connection, and fails the other sent ones.
+   * @param offline true to fail unsent requests too
    */
   lost(offline: boolean): void {
     for (const [id, waiting] of this.#waiting) {
@@ -80,12 +80,12 @@ export class Requests {
     }
   }
 
-  /** Ends all that wait. */
+  /** Rejects all waiting requests. */
   close(reason: ClientError): void {
     for (const id of this.#waiting.keys()) this.#fail(id, reason)
   }
 
-  /** Most requests are sent at once, and need no timer. */
+  /** Starts the timeout of an unsent request. Requests sent at once need no timer. */
   #await(id: number, waiting: Waiting): void {
     waiting.sent = false
     waiting.cancel?.()

@@ -4,10 +4,10 @@ import { partsOf, type PendingWrite } from './overlay.ts'
 import type { Platform } from './platform.ts'
 import type { ClientRecord } from './storage.ts'
 
-/** How far ahead of the node's clock stamps may be, before a node has said so. */
+/** The allowed clock drift, until a node reports its own limit. */
 const DEFAULT_MAX_DRIFT_MS = 60_000
 
-/** Stamps the writes of a client by the device's clock, corrected by the node's when they last met. */
+/** Stamps a client's writes by the device's clock, corrected by the last known offset to the node. */
 export class Stamps {
   #maxDriftMs = DEFAULT_MAX_DRIFT_MS
   #observed = 0n
@@ -19,7 +19,7 @@ export class Stamps {
     this.#platform = platform
   }
 
-  /** Follows a stamp that was read: what is written next is newer. */
+  /** Advances the clock past a stamp that was read. */
   observe(stamp: bigint): void {
     if (stamp > this.#observed) this.#observed = stamp
   }
@@ -36,8 +36,8 @@ export class Stamps {
   }
 
   /**
-   * If the device's clock was so far ahead that no node would take the stamps, they are minted anew, in order. No
-   * node can have had any of those, as it would have refused them.
+   * Restamps, in order, writes that are too far ahead of the node's clock. This is safe, since no node can have
+   * accepted them.
    */
   corrected(
     record: ClientRecord,
@@ -63,7 +63,7 @@ export class Stamps {
     return clock
   }
 
-  /** The node's time, also if the device's clock was set back since the node told it. */
+  /** Estimates the node's time, even if the device's clock was set back since connecting. */
   #time(offset: bigint): bigint {
     const { wallClock, ticks } = this.#platform
     const [byClock, byTicks] = [wallClock() + offset, this.#origin + ticks()]

@@ -8,15 +8,15 @@ import type { Places } from './places.ts'
 import { randomHex } from './platform.ts'
 import { dropReceipts, keepReceipts, readReceipts, type ReceiptRow } from './receipts.ts'
 
-/** What a client keeps of itself. */
+/** A client's stored identity and clock. */
 export interface ClientRecord {
-  /** Its id, 32 random hex digits: the origin of what it writes. */
+  /** The client id, 32 random hex digits: the origin of its writes. */
   readonly client: string
-  /** The highest stamp that it has minted. */
+  /** The highest stamp issued. */
   readonly mark: bigint
   /** The highest stamp that a node has confirmed: whatever the clock does, none at or below is minted again. */
   readonly delivered: bigint
-  /** The node's clock minus this device's, in nanoseconds, when they last met. */
+  /** The node's clock minus this device's at the last connection, in nanoseconds. */
   readonly offset: bigint
 }
 
@@ -26,26 +26,26 @@ export interface RefusedWrite {
   readonly error: Refusal
 }
 
-/** What was known of a path or glob. */
+/** The cached value of a path or glob. */
 export type KeptCopy = Pick<Snapshot, 'value'> & {
   readonly version: string | undefined
-  /** Left out if it has only this device's own writes. */
+  /** Omitted if the value consists only of this device's writes. */
   readonly keptAtMs?: number
 }
 
-/** All that waits. */
+/** The content of the outbox. */
 export interface Outgoing {
-  /** The id of the client, under which they are delivered. */
+  /** The client id for delivery. */
   readonly client: string
   readonly writes: readonly PendingWrite[]
   /** The writes that a node refused, in the order in which they were made. */
   readonly refused: readonly RefusedWrite[]
 }
 
-/** What a node has decided on writes. */
+/** The results of a delivery. */
 export interface Settlement {
   readonly settled: readonly PendingWrite[]
-  /** Those of them that the copies of this device lack yet. */
+  /** The accepted writes, still to be applied to cached copies. */
   readonly written: ReadonlySet<PendingWrite>
   readonly receipts?: readonly ReceiptRow[] | undefined
   readonly refused: readonly RefusedWrite[]
@@ -54,25 +54,25 @@ export interface Settlement {
 /** A write in the outbox; its key sorts as its stamp does. */
 type OutboxRow = PendingWrite & {
   readonly key: string
-  /** Set once a node has it: it stays until the copies of this device have it, too. */
+  /** Set once delivered; the row stays until the cached copies include the write. */
   readonly landed?: true
 }
 
-/** Opens an engine, and has its storage begin on it, which fails if it takes no writes. */
+/** Opens an engine and passes it to `begin`, which fails if it is not writable. */
 export type Connect = (begin: (engine: Engine) => Promise<Engine>) => Promise<Engine>
 
 /** The most copies that are kept; the one longest unchanged goes first. */
 const MAX_COPIES = 500
 
 /**
- * Where a client keeps copies and its outbox. Each call is one atomic step, and pages that share a storage see each
- * other's. An engine that was closed by its browser is opened again; if it was emptied, what waits goes into the new one.
+ * A client's cached copies and outbox, shared between pages. Each call is one transaction. An engine closed by the
+ * browser is reopened; if it was wiped, the pending writes are stored again.
  */
 export class Storage {
   readonly #connect: Connect
   #make = newRecord
   #opening: Promise<Engine> | undefined
-  /** The writes that wait, as far as they were seen. */
+  /** The pending writes last seen, for refilling a wiped database. */
   #writes: readonly PendingWrite[] = []
   #closed = false
 
@@ -80,13 +80,13 @@ export class Storage {
     this.#connect = connect
   }
 
-  /** Opens it; a new one gets a record. Resolves to whether what it keeps is there after the end of the page. */
+  /** Opens or creates the storage; resolves to whether it is durable. */
   async open(make: () => ClientRecord = newRecord): Promise<boolean> {
     this.#make = make
     return (await this.#engine()).lasts
   }
 
-  /** Adds the write that `mint` makes of the newest record, and keeps the record that comes with it. */
+  /** Appends the write made by `mint`, and saves the updated client record with it. */
   async append(
     mint: (record: ClientRecord) => [ClientRecord, PendingWrite],
   ): Promise<PendingWrite> {
@@ -118,7 +118,7 @@ export class Storage {
     })
   }
 
-  /** Takes writes out, which a node has decided on, and notes those that were refused. */
+  /** Records the results of a delivery. */
   settle({ settled, written, refused: failed, receipts = [] }: Settlement): Promise<void> {
     const names = ['record', 'outbox', 'refused'] as const
     const settle: Step<void> = async ({ record, outbox, refused }) => {
@@ -134,13 +134,13 @@ export class Storage {
         refused.put({ key: keyOf(write), write: plain(write), error })
       }
     }
-    // A node that gets them again knows them.
+    // Safe to lose in a crash, since nodes recognise redelivered writes.
     return this.#change(names, settle, true)
   }
 
   /**
-   * Puts refused writes back into the outbox. A node has taken in later ones of this client by then, and takes the
-   * writes of one name only in order, so they go under a new one.
+   * Moves refused writes back into the outbox, under a new client id: a node takes each id's writes only in order,
+   * and has seen later ones.
    */
   requeue(chosen: (refused: RefusedWrite) => boolean, client: string): Promise<number> {
     return this.#change(['outbox', 'refused'], async ({ outbox, refused }) => {
@@ -193,7 +193,6 @@ export class Storage {
     return this.#read(['record'], ({ record }) => readReceipts(record, additions, client))
   }
 
-  /** Forgets what was refused. */
   dismiss(chosen: (refused: RefusedWrite) => boolean = () => true): Promise<void> {
     return this.#change(['refused'], async ({ refused }) => {
       for (const row of (await refused.all()) as RefusedRow[]) {
@@ -202,7 +201,7 @@ export class Storage {
     })
   }
 
-  /** The writes in the order of their stamps, and what was refused. */
+  /** Reads the pending writes in stamp order, and the refused ones. */
   async outgoing(): Promise<Outgoing> {
     const names = ['record', 'outbox', 'refused'] as const
     const found = await this.#read(names, async ({ record, outbox, refused }) => {
@@ -218,19 +217,19 @@ export class Storage {
     return found
   }
 
-  /** What was known of a path or glob, what nodes have of this device since included. */
+  /** Reads the cached value of a path or glob, with writes delivered since applied. */
   copy(pattern: string): Promise<KeptCopy | undefined> {
     return this.#read(['copies', 'outbox'], async ({ copies, outbox }) => {
       const [copy, rows] = await Promise.all([copies.get(pattern), outbox.all()])
       if (copy !== undefined) return completed(pattern, copy as KeptCopy, landedIn(rows))
-      // Of what was never kept, this device knows what it wrote itself.
+      // Without a copy, this device's own writes are still known.
       const blank = { value: isGlob(pattern) ? [] : null, version: undefined }
       const known = completed(pattern, blank, landedIn(rows))
       return known === blank ? undefined : known
     })
   }
 
-  /** Keeps copies, and has each that there is take over what nodes have of this device since. */
+  /** Saves copies, and applies delivered writes to all stored copies. */
   keepCopies(kept: ReadonlyMap<string, KeptCopy>): Promise<void> {
     const keep: Step<void> = async ({ copies, outbox }) => {
       const [rows, patterns] = await Promise.all([outbox.all(), copies.keys() as Promise<string[]>])
@@ -255,7 +254,7 @@ export class Storage {
     return this.#change(['copies', 'outbox'], keep, true)
   }
 
-  /** Changes what is known of whose storage is which; the first storage of a device keeps that. */
+  /** Updates the map of users to storages, which the device's first storage keeps. */
   async arrange(change: (places: Places) => Places): Promise<Places> {
     let places: Places | undefined
     try {
@@ -267,18 +266,18 @@ export class Storage {
         }
       })
     } catch (error) {
-      // Without room to note it, it holds as long as the page.
+      // If the save fails, the choice still applies for this page.
       if (places === undefined) throw error
     }
     return places!
   }
 
-  /** Removes copies and what was refused. */
+  /** Removes cached copies and refused writes. */
   forget(): Promise<void> {
     return this.#clear(['refused', 'copies'])
   }
 
-  /** Removes the writes that wait and the receipts, too. */
+  /** Removes copies, receipts, and all pending and refused writes. */
   async erase(): Promise<void> {
     this.#writes = []
     await this.#clear(['outbox', 'refused', 'copies'])
@@ -308,7 +307,7 @@ export class Storage {
     return this.#run((engine) => engine.read(names, step))
   }
 
-  /** Takes a step, on an engine that is opened again if it turns out to be closed: nothing has begun then. */
+  /** Runs a transaction. If the engine was closed, nothing has run, so it reopens and retries. */
   async #run<T>(step: (engine: Engine) => Promise<T>): Promise<T> {
     const opening = this.#engine()
     try {
@@ -337,7 +336,7 @@ export class Storage {
     await engine.change(['record', 'outbox'], async ({ record, outbox }) => {
       if ((await record.get(0)) !== undefined) return
       const made = this.#make()
-      // What is written next is newer.
+      // Keep the clock above the restored writes.
       record.put({ ...made, mark: writes.at(-1)?.stamp ?? made.mark, key: 0 })
       for (const write of writes) outbox.put(rowOf(write))
     })
@@ -354,7 +353,6 @@ export class MemoryStorage extends Storage {
   }
 }
 
-/** A record for a new storage. */
 export function newRecord(): ClientRecord {
   return { client: randomHex(32), mark: 0n, delivered: 0n, offset: 0n }
 }
@@ -363,7 +361,7 @@ async function recordIn(table: Table): Promise<ClientRecord> {
   return (await table.get(0)) as ClientRecord
 }
 
-/** The record once a node has decided on writes. */
+/** Raises `delivered` to the last settled stamp. */
 function confirmed(record: ClientRecord, settled: readonly PendingWrite[]): ClientRecord {
   const last = settled.at(-1)?.stamp ?? 0n
   return last > record.delivered ? { ...record, delivered: last } : record
@@ -373,7 +371,7 @@ function landedIn(rows: readonly unknown[]): readonly OutboxRow[] {
   return (rows as OutboxRow[]).filter(({ landed }) => landed)
 }
 
-/** The copy with what nodes have taken in of this device; it follows from no version of the node's then. */
+/** Applies delivered writes to a copy. A changed copy loses its version, so a watch can't resume from it. */
 function completed(pattern: string, copy: KeptCopy, landed: readonly OutboxRow[]): KeptCopy {
   const value = overlaid(pattern, copy.value, landed.flatMap(partsOf))
   return value === copy.value ? copy : { ...copy, value, version: undefined }

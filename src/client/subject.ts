@@ -6,19 +6,19 @@ import { tell } from './listeners.ts'
 import type { Overlay } from './overlay.ts'
 import type { Watched } from '../core/watch.ts'
 
-/** One path or glob that somebody watches: what the node showed of it, and this client's own writes on top. */
+/** The shared state of a watched path or glob: the node's value with local writes applied. */
 export class Subject implements Watched<ClientError> {
   readonly id: number
   /** The path or glob, with its options if it has any; see `targetOf`. */
   readonly pattern: string
   /** The list without options, as far as this device knows it. */
   whole: Value | undefined
-  /** How many watches look at it. */
+  /** Number of open watches. */
   watches = 0
-  /** Why the node does not show it. */
+  /** The error, if the node refused the watch. */
   failure: ClientError | undefined
   #copy: Copy
-  #kept: Value | undefined
+  #cached: Value | undefined
   #live = false
   #ended = false
   #value: Value | undefined
@@ -43,7 +43,7 @@ export class Subject implements Watched<ClientError> {
     return this.#ended
   }
 
-  /** What the node showed last, in this life of the client. */
+  /** The node's latest value and version. */
   get held(): Snapshot | undefined {
     return this.#copy.held
   }
@@ -54,57 +54,57 @@ export class Subject implements Watched<ClientError> {
     return () => this.#listeners.delete(own)
   }
 
-  /** What the storage has of it, unless the node was faster. */
+  /** Sets the cached value, unless the node has answered already. */
   remember(value: Value, version: string | undefined): void {
     if (this.held !== undefined) return
-    this.#kept = value
+    this.#cached = value
     if (version !== undefined) this.#copy = new Copy(this.pattern, { version, value })
     this.#show()
   }
 
-  /** @throws if the frame does not follow */
+  /**
+   * Applies a frame from the node.
+   * @throws if the frame is out of sequence
+   */
   take(members: ReadonlyMap<string, string>): void {
-    this.#copy.take(members, this.held?.value ?? this.#kept)
-    this.#kept = undefined
+    this.#copy.take(members, this.held?.value ?? this.#cached)
+    this.#cached = undefined
     this.failure = undefined
     this.#live = true
     this.#show()
   }
 
-  /** A copy that went wrong is not to be resumed: a fresh one is asked for. */
+  /** Drops the version, so that the next subscription gets a full snapshot. */
   forget(): void {
-    if (this.held !== undefined) this.#kept = this.held.value
+    if (this.held !== undefined) this.#cached = this.held.value
     this.#copy = new Copy(this.pattern)
   }
 
   /** Forgets its data, which belongs to another principal. */
   clear(): void {
     this.#copy = new Copy(this.pattern)
-    this.#kept = this.#value = undefined
+    this.#cached = this.#value = undefined
     this.#overlay = this.whole = undefined
-    this.#tell()
+    this.#notify()
   }
 
-  /** True as soon as the node keeps it in step, even if nothing had changed. */
   setLive(live: boolean): void {
     if (this.#live === live) return
     this.#live = live
     if (live) this.failure = undefined
-    this.#tell()
+    this.#notify()
   }
 
-  /** The client is closed. */
   end(): void {
     this.#ended = true
     this.#live = false
-    this.#tell()
+    this.#notify()
   }
 
-  /** The node refuses to show it. */
   fail(error: ClientError): void {
     this.failure = error
     this.#live = false
-    this.#tell()
+    this.#notify()
   }
 
   setOverlay(overlay: Overlay | undefined): void {
@@ -124,7 +124,7 @@ export class Subject implements Watched<ClientError> {
     const value = this.#overlaid(base)
     // Own writes are put on top anew each time.
     this.#value = value === base ? base : sharedValue(this.#value, value)
-    this.#tell()
+    this.#notify()
   }
 
   #overlaid(value: Value): Value {
@@ -133,16 +133,16 @@ export class Subject implements Watched<ClientError> {
 
   #base(): Value | undefined {
     if (this.held !== undefined) return this.held.value
-    return this.#kept === undefined ? this.#blank() : this.#kept
+    return this.#cached === undefined ? this.#blank() : this.#cached
   }
 
-  /** Where nothing is known yet, this client's own writes show all the same. */
+  /** An empty base value, so that local writes show before anything is loaded. */
   #blank(): Value | undefined {
     const blank = this.pattern.includes('*') ? [] : null
     return this.#overlaid(blank) === blank ? undefined : blank
   }
 
-  #tell(): void {
+  #notify(): void {
     tell(this.#listeners)
   }
 }

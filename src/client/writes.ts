@@ -9,7 +9,7 @@ import type { Requests } from './requests.ts'
 
 const OPS: readonly Draft['op'][] = ['set', 'push', 'patch', 'add', 'delete']
 
-/** What a write came to. */
+/** The result of a write. */
 export interface Written {
   readonly path: string
   /** The last segment of the path. */
@@ -21,14 +21,14 @@ export interface Written {
   readonly outcome: WriteOutcome
 }
 
-/** What to wait for before a write is answered. */
+/** Durability options of a write. */
 export interface WriteOptions {
   /**
-   * On how many nodes it must be durable: one; `QUORUM`, more than half; or all that are known and share the path.
-   * Not with `offline`. Default: the one that this client is connected to.
+   * The nodes that must have the write durably: `ONE`; `QUORUM`, more than half; or `ALL` known nodes that share the
+   * path. Not with `offline`. Default: the connected node.
    */
   readonly commit?: CommitLevel
-  /** How long to wait for that, in ms, from 1 to 60,000. Default 5,000. */
+  /** Timeout for `commit`, from 1 to 60,000 ms. Default 5,000. */
   readonly commitTimeoutMs?: number
 }
 
@@ -74,7 +74,7 @@ function batchJson(drafts: readonly Draft[]): string {
 }
 
 function membersOf({ op, path, data, ...rest }: Draft): string {
-  // A condition as REST takes it must not be dropped silently.
+  // Refuse unknown fields, so that a condition meant for REST is not silently ignored.
   const [unknown] = OPS.includes(op) ? Object.keys(rest) : ['op']
   if (unknown) throw clientError('CLIENT_OPTION_INVALID', unknown, 'it is unknown')
   assertText(path)
@@ -87,7 +87,7 @@ function written(paths: readonly string[], outcome: WriteOutcome): Written[] {
 }
 
 /**
- * Refuses what only callers without types can pass: a node would end the connection over it, again and again.
+ * Refuses a path that is not a string, over which a node would disconnect repeatedly.
  * @throws SKERRY_CLIENT_OPTION_INVALID
  */
 export function assertText(path: unknown): void {

@@ -1,6 +1,6 @@
 import type { SkerryError } from '../core/errors.ts'
 
-/** What happened between this node and others, for those who run it. What repeats is told once. */
+/** A replication event for operators. Repeats are reported once. */
 export type SyncEvent =
   | {
       /** Changes flow in both directions. */
@@ -13,7 +13,7 @@ export type SyncEvent =
       readonly clockOffsetMs: number
     }
   | {
-      /** The peer's clock and this node's are further apart than clocks may be, while they are linked. */
+      /** A linked peer's clock offset exceeds the allowed drift. */
       readonly type: 'drifted'
       readonly peer: string
       /** The peer's clock minus this node's, in milliseconds. */
@@ -33,47 +33,47 @@ export type SyncEvent =
       readonly reason: SkerryError
     }
   | {
-      /** No link came about with the node at this address, for a reason that was not told before; it is tried on. */
+      /** Dialing an address failed for a new reason; retries continue. */
       readonly type: 'unreached'
       readonly url: string
       readonly reason: string
     }
   | {
-      /** Somebody else says to be this peer, which is linked: one of the two has a copied data directory. */
+      /** A second process claims the id of a linked peer: one of them has a copied data directory. */
       readonly type: 'cloned'
       readonly peer: string
-      /** Where both are, as far as the network tells. */
+      /** The addresses of both processes, where known. */
       readonly addresses: readonly string[]
     }
   | {
-      /** More of what the peer offers is withheld here, as it may undo a forgotten delete: people decide. */
+      /** More of the peer's versions are withheld here, since they may undo a delete. An operator must decide. */
       readonly type: 'withheld'
       readonly peer: string
       readonly count: number
     }
   | {
-      /** The peer withholds more of what this node offers, until somebody decides there. */
+      /** The peer withholds more of this node's versions, until an operator decides there. */
       readonly type: 'unaccepted'
       readonly peer: string
       readonly count: number
     }
   | {
-      /** The leader of this node says where it moves; with a reason, this node does not follow there. */
+      /** This node's leader announced a move; `refusal` is set if this node won't follow. */
       readonly type: 'relocation'
       readonly peer: string
-      /** Undefined: it stays. */
+      /** Undefined if the move was withdrawn. */
       readonly url: string | undefined
       readonly refusal: string | undefined
     }
   | {
-      /** A node knows by now where this one, its leader, moves; with a reason, it does not follow there. */
+      /** A follower answered this leader's announced move; `refusal` is set if it won't follow. */
       readonly type: 'relocation-known'
       readonly peer: string
       readonly url: string | undefined
       readonly refusal: string | undefined
     }
   | {
-      /** This node has begun a new history: its data was rewound, or its clock put right. */
+      /** This node began a new epoch, after a rollback of its data or a correction of its clock. */
       readonly type: 'renewed'
       readonly epoch: string
     }

@@ -5,12 +5,12 @@ import type { LeaderAddresses } from '../leader/addresses.ts'
 import type { UnlinkedPeers } from '../peers/unlinked.ts'
 import { ReachedAddresses } from './reached.ts'
 
-/** The addresses that a node dials, and what was found there. */
+/** The addresses that a node dials, and the nodes found at them. */
 export class Addresses {
   readonly #unlinked: UnlinkedPeers
   readonly #reached: ReachedAddresses
   readonly #dialers: Dialer[] = []
-  /** Those of peers that turned out to be this node's own. */
+  /** Dialers whose address turned out to be this node's own. */
   readonly #own = new Set<Dialer>()
   /** Each node is sought once, so that two nodes can't keep each other dialing. */
   readonly #sought = new Set<string>()
@@ -25,7 +25,7 @@ export class Addresses {
     this.#dialers.push(dialer)
   }
 
-  /** Adds the leader, whose addresses may be others by now than those in the options. */
+  /** Adds the leader's dialer. Its stored addresses may override those in the options. */
   addLeader(dialer: Dialer, addresses: LeaderAddresses): void {
     this.#leader = { dialer, addresses }
     this.add(dialer)
@@ -34,7 +34,7 @@ export class Addresses {
   start(): void {
     const { dialer: leader, addresses } = this.#leader ?? {}
     for (const dialer of this.#dialers) if (dialer !== leader) dialer.start()
-    // What can't be read is no reason to stay alone: then the options count.
+    // Fall back to the configured addresses if the stored ones can't be read.
     const loaded = addresses?.load().catch(() => undefined)
     void loaded?.then(() => leader!.readdress(addresses!.urls))
   }
@@ -43,7 +43,7 @@ export class Addresses {
     for (const dialer of this.#dialers) dialer.stop()
   }
 
-  /** Reads what was found there; once that has worked, does nothing. */
+  /** Loads the stored addresses; does nothing after the first success. */
   async load(): Promise<void> {
     const { addresses } = this.#leader ?? {}
     await addresses?.load()
@@ -51,15 +51,15 @@ export class Addresses {
     await this.#reached.load([...urls, ...(addresses?.urls ?? [])])
   }
 
-  /** Addresses to link with, without those that are followed by another protocol. */
+  /** Dialers of other nodes, except those followed by another protocol. */
   get linked(): readonly Dialer[] {
     const others = this.#dialers.filter((dialer) => !this.#own.has(dialer))
-    // Collections ask this again and again, and most nodes have only links.
+    // Fast path: tombstone collection asks often, and most nodes have only native links.
     if (!this.#unlinked.any) return others
     return others.filter(({ url }) => !this.#unlinked.sharesAt(url))
   }
 
-  /** Addresses that no link has ever reached; of a node that has several, the first one. */
+  /** The first address of each dialer that has never connected. */
   get unreached(): string[] {
     return this.#unreached.map(({ urls }) => urls[0]!)
   }
@@ -78,7 +78,7 @@ export class Addresses {
     }
   }
 
-  /** The node that was found there last, if any was. */
+  /** The id of the node last found at the dialer's address. */
   nodeAt({ url }: Dialer): string | undefined {
     return this.#reached.at(url)
   }
@@ -91,7 +91,7 @@ export class Addresses {
     return this.#reached.count(found)
   }
 
-  /** A node has introduced itself there. Resolves to the other one that was there before it, if any. */
+  /** Records the node at a dialer's address. Returns the id of the node that it replaces, if any. */
   async note({ url }: Dialer, nodeId: string): Promise<string | undefined> {
     await this.load()
     return this.#reached.note(url, nodeId)
@@ -102,8 +102,8 @@ export class Addresses {
   }
 
   /**
-   * One list of peers for all nodes is what people write: this node's own address is among them. It is dialed on, for a
-   * balancer may lead to others the next time.
+   * Marks an address as this node's own, as when all nodes get the same peer list. It is still dialed, since a load
+   * balancer may route it elsewhere next time.
    */
   setOwn(dialer: Dialer, isOwn: boolean): void {
     if (isOwn) this.#own.add(dialer)

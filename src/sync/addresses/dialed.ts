@@ -6,7 +6,7 @@ export interface DialedNode {
   readonly urls: readonly string[]
   /** True of the leader, whose clock is the reference. */
   readonly leads: boolean
-  /** What this node shares with it. */
+  /** The keys offered to that node. */
   readonly offer: Offer
 }
 

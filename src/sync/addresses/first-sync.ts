@@ -3,17 +3,16 @@ import type { Store } from '../../store/store.ts'
 import type { Addresses } from './addresses.ts'
 import type { Link } from '../link/link.ts'
 
-/** The note of a store that once had all that its leader had. */
+/** Marker note: the initial sync has completed. */
 const NOTE = 'synced'
 
-/** Tells whether this node has once had all that its leader shares; without a leader, all that some peer does. */
+/** Tracks whether the initial sync has completed: with the leader, or else with any peer. */
 export class FirstSync {
   readonly #store: Store
   readonly #addresses: Addresses
   readonly #links: ReadonlyMap<string, Link>
   #isOver = false
 
-  /** @param links those that are let in */
   constructor(store: Store, addresses: Addresses, links: ReadonlyMap<string, Link>) {
     this.#store = store
     this.#addresses = addresses
@@ -21,8 +20,8 @@ export class FirstSync {
   }
 
   /**
-   * True from then on, over restarts too, linked or not; and for a node that has nobody to get anything from.
-   * @throws what the store throws
+   * True once the initial sync has completed, also after restarts, or if the node dials nobody.
+   * @throws errors of the store
    */
   async isOver(): Promise<boolean> {
     if (this.#isOver || this.#addresses.linked.length === 0) return true

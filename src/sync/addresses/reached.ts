@@ -2,19 +2,18 @@ import { pack, unpack } from '../../core/codec.ts'
 import type { Hash } from '../../core/entry.ts'
 import type { Store } from '../../store/store.ts'
 
-/** Where addresses that were reached lie among a store's notes. */
 const NOTES = 'reached/'
 
 /**
- * The addresses to link with at which some node was found once, durably. As long as there was none, nobody knows
- * which node is there, or what it shares.
+ * The durable record of which node was found at each dialed address. An address never reached may be any node, with
+ * any keys.
  */
 export class ReachedAddresses {
   readonly #store: Store
   readonly #hash: Hash
   /**
-   * By the names of their notes the nodes that were found there; empty if a version that noted no nodes found one.
-   * Notes are named by the hash of an address, which may have any characters.
+   * Node ids by note name; empty if an older release recorded no id. Notes are named by the hash of the address,
+   * which may have any characters.
    */
   readonly #nodes = new Map<string, string>()
   #loaded: Promise<void> | undefined
@@ -25,8 +24,8 @@ export class ReachedAddresses {
   }
 
   /**
-   * Reads them from the store; once that has worked, does nothing.
-   * @param configured the addresses that there are to link with; others are forgotten
+   * Loads the record; does nothing after the first success.
+   * @param configured the addresses to keep; others are deleted
    */
   load(configured: readonly string[]): Promise<void> {
     this.#loaded ??= this.#load(new Set(configured.map((url) => this.#nameOf(url)))).catch(
@@ -42,18 +41,18 @@ export class ReachedAddresses {
     return this.#nodes.has(this.#nameOf(url))
   }
 
-  /** The node that was found there last, if it is known. */
+  /** The id of the node last found at the address, if known. */
   at(url: string): string | undefined {
     return this.#nodes.get(this.#nameOf(url)) || undefined
   }
 
-  /** Number of other nodes at the addresses, as far as is known: one may have several, or be this one. */
+  /** Counts the distinct other nodes at the addresses; an unreached address counts as one. */
   count(urls: readonly string[]): number {
     const nodes = urls.map((url) => this.#nodes.get(this.#nameOf(url)) || url)
     return new Set(nodes.filter((node) => node !== this.#store.nodeId)).size
   }
 
-  /** A node has introduced itself there. Resolves to the other one that was there before it, if any. */
+  /** Records the node at an address. Returns the id of the node that it replaces, if any. */
   async note(url: string, nodeId: string): Promise<string | undefined> {
     const name = this.#nameOf(url)
     const before = this.#nodes.get(name)

@@ -1,33 +1,31 @@
 import { NS_PER_MS } from '../../core/env.ts'
 
-/** One question and its answer: what they say of a peer's clock. */
+/** One measurement of a peer's clock, by ping and pong. */
 export interface ClockSample {
-  /** The peer's clock minus this node's, in nanoseconds, as if both ways had taken equally long. */
+  /** The peer's clock minus this node's, in nanoseconds, assuming symmetric latency. */
   readonly offsetNs: bigint
-  /** How long question and answer took together. */
   readonly roundTripMs: number
-  /** When the answer came, by the monotonic clock. */
+  /** Monotonic time of the pong. */
   readonly atMs: number
 }
 
-/** How many answers count: at one every 10 s those of the last 80 s. */
+/** Samples kept: 80 s at one ping every 10 s. */
 const MAX_SAMPLES = 8
 
-/** A slower answer has waited in a queue, mostly on one way only. It bounds the offset, but its middle says nothing. */
+/** A slower sample was queued, usually in one direction. It only bounds the offset. */
 const SLOW_ROUND_TRIP_MS = 2000
 
 /** Two wall clocks that are read in whole milliseconds are together off by less than this. */
 export const RESOLUTION_MS = 2
 
-/** How fast two clocks may part: each may be off by 500 millionths, the most that NTP makes up for. */
+/** Maximum relative drift of two clocks: 500 ppm each, the most that NTP corrects. */
 export const DRIFT_RATE = 0.001
 
 /**
- * The offset of a peer's clock by the best of the latest answers: the one that took least. Half the time that it took is
- * how wrong it can be, and each second since makes it a little worse.
+ * Estimates a peer's clock offset from the recent sample with the least error: half its round trip, plus the drift
+ * since.
  *
- * Where an answer contradicts one before, by more than both can be wrong, one of the two clocks was set meanwhile, and
- * the older answer counts no more: so a clock that jumps is noticed with the next answer.
+ * Samples that contradict a newer one beyond both errors are dropped, so a clock jump is noticed with the next pong.
  *
  * After: the clock filter of Mills, "Network Time Protocol Version 4" (RFC 5905), section 10.
  */
@@ -40,7 +38,6 @@ export class ClockFilter {
     return this.#offsetNs
   }
 
-  /** Takes the latest answer. */
   note(sample: ClockSample): void {
     this.#samples = this.#samples.filter((before) => agree(before, sample))
     if (sample.roundTripMs > SLOW_ROUND_TRIP_MS) {
@@ -49,7 +46,7 @@ export class ClockFilter {
     }
     this.#samples = [...this.#samples.slice(1 - MAX_SAMPLES), sample]
     this.#offsetNs = this.#samples.reduce((best, other) =>
-      doubtMs(other, sample.atMs) <= doubtMs(best, sample.atMs) ? other : best,
+      maxErrorMs(other, sample.atMs) <= maxErrorMs(best, sample.atMs) ? other : best,
     ).offsetNs
   }
 }
@@ -62,12 +59,12 @@ function boundedBy({ offsetNs, roundTripMs }: ClockSample, knownNs: bigint): big
   return allowed ?? (knownNs < least ? least : most)
 }
 
-/** How wrong the sample may be at that time. */
-function doubtMs({ roundTripMs, atMs }: ClockSample, nowMs: number): number {
+/** The error bound of a sample at `nowMs`. */
+function maxErrorMs({ roundTripMs, atMs }: ClockSample, nowMs: number): number {
   return roundTripMs / 2 + (nowMs - atMs) * DRIFT_RATE
 }
 
 function agree(before: ClockSample, sample: ClockSample): boolean {
   const apartMs = Math.abs(Number((sample.offsetNs - before.offsetNs) / NS_PER_MS))
-  return apartMs <= doubtMs(before, sample.atMs) + doubtMs(sample, sample.atMs) + RESOLUTION_MS
+  return apartMs <= maxErrorMs(before, sample.atMs) + maxErrorMs(sample, sample.atMs) + RESOLUTION_MS
 }

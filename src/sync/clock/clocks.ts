@@ -4,7 +4,7 @@ import type { Store } from '../../store/store.ts'
 import type { SyncEvent } from '../event.ts'
 import { ClockOffsets } from './offsets.ts'
 
-/** A clock found wrong is right again once it is off by less than this share of what it may be. */
+/** Hysteresis: a drifted clock counts as right again below this share of the limit. */
 const STEADY_SHARE = 0.5
 
 interface ClockOptions {
@@ -13,8 +13,8 @@ interface ClockOptions {
   /** The most that a clock may be off. Default 60,000 ms. */
   readonly maxClockDriftMs?: number | undefined
   /**
-   * Called when a clock is measured, before the store's is corrected by it; returns by how much this node's clock has jumped
-   * since the last time, in nanoseconds. Default: it never does.
+   * Called on each measurement, before the store's clock is corrected. Returns the local clock's jump since the last
+   * call, in nanoseconds. Default: 0.
    */
   readonly onClockMeasured?: (() => bigint) | undefined
 }
@@ -22,61 +22,60 @@ interface ClockOptions {
 /** A peer's clock, as a link to it measured. */
 interface MeasuredClock {
   readonly peer: { readonly nodeId: string } | undefined
-  /** True if its time is the reference. */
+  /** True if the peer is the leader, whose time is the reference. */
   readonly leads: boolean
   /** Undefined before the first measurement. */
   readonly clockOffsetNs: bigint | undefined
 }
 
-/** The clocks of the peers: they correct that of this node, and whoever runs it is told which are off. */
+/** Corrects the store's clock by the peers' clocks, and reports those that drift. */
 export class PeerClocks {
   readonly #store: Store
   readonly #maxDriftMs: number
-  readonly #tell: (event: SyncEvent) => void
+  readonly #emit: (event: SyncEvent) => void
   readonly #measured: () => bigint
   readonly #offsets = new ClockOffsets()
-  /** Peers whose clocks were found off by more than clocks may be. */
+  /** Peers whose offset exceeds the allowed drift. */
   readonly #drifted = new Set<string>()
   #restamping: Promise<unknown> | undefined
 
   constructor(options: ClockOptions, tell: (event: SyncEvent) => void) {
     this.#store = options.store
     this.#maxDriftMs = options.maxClockDriftMs ?? DEFAULT_MAX_CLOCK_DRIFT_MS
-    this.#tell = tell
+    this.#emit = tell
     this.#measured = options.onClockMeasured ?? (() => 0n)
   }
 
-  /** Takes what a link measured, and corrects the clock of the store by all that is known. */
+  /** Records a link's measurement, and corrects the store's clock. */
   note({ peer, leads, clockOffsetNs }: MeasuredClock): void {
     if (peer === undefined || clockOffsetNs === undefined) return
-    // Those of the other peers were measured before the jump.
+    // The other peers' offsets were measured before any local clock jump.
     this.#offsets.shift(-this.#measured())
     this.#offsets.note(peer.nodeId, clockOffsetNs, leads)
     this.#store.correctClock(this.#offsets.correction())
-    this.#judge(peer.nodeId, offsetMs(clockOffsetNs))
+    this.#checkDrift(peer.nodeId, offsetMs(clockOffsetNs))
   }
 
-  /** Stamps anew what this node stamped while its clock was wrong, if it was. */
+  /** Restamps local writes made while the clock was ahead. */
   async restamp(): Promise<void> {
-    // Each round reads the whole store: one for all links that measured at once.
+    // Restamping scans the whole store, so concurrent callers share one run.
     this.#restamping ??= this.#store.restamp().finally(() => (this.#restamping = undefined))
     await this.#restamping
   }
 
-  #judge(peer: string, clockOffsetMs: number): void {
+  #checkDrift(peer: string, clockOffsetMs: number): void {
     const offMs = Math.abs(clockOffsetMs)
     const drifted = this.#drifted.has(peer)
     if (!drifted && offMs > this.#maxDriftMs) {
       this.#drifted.add(peer)
-      this.#tell({ type: 'drifted', peer, clockOffsetMs })
+      this.#emit({ type: 'drifted', peer, clockOffsetMs })
     } else if (drifted && offMs < this.#maxDriftMs * STEADY_SHARE) {
       this.#drifted.delete(peer)
-      this.#tell({ type: 'steadied', peer, clockOffsetMs })
+      this.#emit({ type: 'steadied', peer, clockOffsetMs })
     }
   }
 }
 
-/** In milliseconds, for people. */
 export function offsetMs(offsetNs: bigint): number {
   return Number(offsetNs / NS_PER_MS)
 }

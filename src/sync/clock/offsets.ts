@@ -1,11 +1,10 @@
 /** Clock offsets of the peers, theirs minus ours, in nanoseconds. */
 export class ClockOffsets {
   readonly #offsets = new Map<string, bigint>()
-  /** The same in order, with that of this node, which is 0: each ping of each peer asks for the median. */
+  /** The offsets in order, with this node's 0. Kept sorted, since every ping needs the median. */
   readonly #sorted = [0n]
   #leader: string | undefined
 
-  /** Notes the offset of a peer's clock. */
   note(nodeId: string, offset: bigint, leads: boolean): void {
     const before = this.#offsets.get(nodeId)
     if (before !== undefined) this.#sorted.splice(this.#placeOf(before), 1)
@@ -14,7 +13,7 @@ export class ClockOffsets {
     if (leads) this.#leader = nodeId
   }
 
-  /** Adds to all offsets, now that this node's clock was set. */
+  /** Shifts all offsets after a jump of the local clock. */
   shift(by: bigint): void {
     if (by === 0n) return
     for (const [nodeId, offset] of this.#offsets) this.#offsets.set(nodeId, offset + by)
@@ -23,8 +22,8 @@ export class ClockOffsets {
   }
 
   /**
-   * By how much to correct this node's clock: the offset of its leader; else the median of its
-   * peers' and its own (which is 0), so that a single bad clock among few decides nothing.
+   * The correction for the local clock: the leader's offset, or else the median of all offsets including its own 0,
+   * which ignores a single bad clock.
    */
   correction(): bigint {
     const leader = this.#leader === undefined ? undefined : this.#offsets.get(this.#leader)
@@ -32,11 +31,11 @@ export class ClockOffsets {
     const sorted = this.#sorted
     const upper = sorted[Math.floor(sorted.length / 2)]!
     const lower = sorted[Math.floor((sorted.length - 1) / 2)]!
-    // Between two that disagree, the one nearer to this node's own clock.
+    // With two middle values, take the one nearer to the local clock.
     return magnitude(lower) <= magnitude(upper) ? lower : upper
   }
 
-  /** The first place of the offset in the order, whether it is there or not. */
+  /** Binary search for the lower bound. */
   #placeOf(offset: bigint): number {
     let [from, to] = [0, this.#sorted.length]
     while (from < to) {

@@ -2,33 +2,32 @@ import { type Env, NS_PER_MS } from '../../core/env.ts'
 import { ClockFilter, DRIFT_RATE, RESOLUTION_MS } from './clock-filter.ts'
 import type { Ping, Pong } from '../protocol/messages.ts'
 
-/** The most pings that wait for their answers; as they come in order, none is taken for that of another. */
+/** Limit on unanswered pings. Pongs are matched to them by order. */
 const MAX_UNANSWERED = 16
 
-/** When a ping was sent. */
+/** The send time of a ping. */
 interface Asked {
   readonly wallNs: bigint
   readonly atMs: number
 }
 
-/** What measuring a clock needs of the node that does it. */
 export interface ClockReader {
   readonly env: Pick<Env, 'now' | 'monotonicMs'>
-  /** True if the peer leads: then its time as it corrects it counts, else its clock as it is. */
+  /** True to measure the peer's corrected time, as for a leader, rather than its raw clock. */
   readonly leads: boolean
   /** This node's time, corrected by its leader or peers. */
   time(): bigint
 }
 
 /**
- * The clock of one peer, measured by pings. The time on the way is told by the monotonic clock, so that whoever sets a
- * wall clock meanwhile changes nothing in that.
+ * Measures one peer's clock by pings. Round trips use the monotonic clock, so setting a wall clock does not affect
+ * them.
  *
- * Of peers the clock as it is counts: if each told what it corrected by the others, all could agree on a wrong time.
- * That of a leader is followed, and so it tells the time that it goes by itself.
+ * Ordinary peers are measured by their raw clocks; with corrected ones, all could agree on a wrong time. A leader is
+ * measured by its corrected time.
  */
 export class PeerClock {
-  /** The time that the latest answer took. */
+  /** The latest round trip. */
   roundTripMs = 0
   readonly #reader: ClockReader
   readonly #filter = new ClockFilter()
@@ -43,7 +42,7 @@ export class PeerClock {
     return this.#filter.offsetNs
   }
 
-  /** What to ask now; undefined while too much is unanswered. */
+  /** Makes a ping; undefined while too many are unanswered. */
   ask(): Ping | undefined {
     if (this.#asked.length >= MAX_UNANSWERED) return undefined
     const { env } = this.#reader
@@ -52,12 +51,11 @@ export class PeerClock {
     return { kind: 'ping', clock: wallNs }
   }
 
-  /** What to answer now. */
   answer(): Pong {
     return { kind: 'pong', clock: this.#reader.env.now(), time: this.#reader.time() }
   }
 
-  /** Takes an answer; false if it says nothing: nobody asked, or this node's clock was set meanwhile. */
+  /** Records a pong; false if it is unsolicited or the local clock was set meanwhile. */
   note({ clock, time = clock }: Pong): boolean {
     const { env, leads } = this.#reader
     const asked = this.#asked.shift()

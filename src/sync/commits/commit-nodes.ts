@@ -3,7 +3,10 @@ import type { Store } from '../../store/store.ts'
 import type { CommitGroup } from './commits.ts'
 import type { KnownPeers } from '../peers/known.ts'
 
-/** Which nodes count for a write: this one, the known peers that share its path, and addresses never reached. */
+/**
+ * The nodes that count towards a write's commit level: this one, known peers sharing the path, and addresses never
+ * reached.
+ */
 export class CommitNodes {
   readonly #always: readonly string[]
   readonly #sharing: KnownPeers['sharing']
@@ -18,7 +21,7 @@ export class CommitNodes {
     this.#sharing = known.sharing
   }
 
-  /** The changes of a write, those together whose paths the same nodes share. */
+  /** Groups a write's changes by the set of nodes sharing their paths. */
   groups(changes: ReadonlyMap<string, number>): CommitGroup[] {
     const groups = new Map<string, { nodes: readonly string[]; changes: Map<string, number> }>()
     for (const [path, seq] of changes) {

@@ -5,20 +5,20 @@ import { skerryError } from '../../core/errors.ts'
 /** The most writes that wait for other nodes at the same time. */
 export const MAX_WAITING_COMMITS = 10_000
 
-/** The most of them that one caller has, so that others find a place. */
+/** Limit for one caller, so that it can't starve others. */
 export const MAX_WAITING_OF_CALLER = 2_500
 
 /** Changes of one write whose paths the same nodes share. */
 export interface CommitGroup {
-  /** The nodes that count. */
+  /** The nodes that count towards the commit level. */
   readonly nodes: readonly string[]
-  /** The number of the change at each path. */
+  /** Sequence numbers by path. */
   readonly changes: ReadonlyMap<string, number>
 }
 
-/** A group as it is counted. */
+/** A group with the nodes that have acknowledged it. */
 interface Counted extends CommitGroup {
-  /** The highest number of its changes. */
+  /** The highest sequence number in the group. */
   readonly seq: number
   readonly had: Set<string>
 }
@@ -29,20 +29,20 @@ interface Waiting extends CommitAsked {
   readonly cancel: CancelTimer
 }
 
-/** True if the node has all these changes, `seq` being the highest number of them, or newer ones of their paths. */
+/** True if the node has these changes or newer ones; `seq` is their highest sequence number. */
 export type Has = (nodeId: string, changes: ReadonlyMap<string, number>, seq: number) => boolean
 
 /**
- * Counts for each write that waits who has it by now. It knows nothing of links: it is told that a node may
- * have come further, and asks of it.
+ * Tracks writes that wait for their commit level. It knows nothing of links: `progressed` makes it check a node
+ * again.
  */
 export class Commits {
   readonly #env: Env
   readonly #has: Has
   readonly #waiting = new Set<Waiting>()
   #reserved = 0
-  /** Places by caller. */
-  readonly #held = new Map<string, number>()
+  /** Reserved slots by caller. */
+  readonly #slotsByCaller = new Map<string, number>()
   #stopped = false
 
   constructor(env: Env, has: Has) {
@@ -50,19 +50,18 @@ export class Commits {
     this.#has = has
   }
 
-  /** How many writes wait. */
   get waiting(): number {
     return this.#waiting.size
   }
 
   /**
-   * Takes a place for a write that is to wait.
-   * @param caller who asks, if not this process
-   * @returns what gives it up
-   * @throws SKERRY_COMMITS_TOO_MANY, SKERRY_CLIENT_COMMITS_TOO_MANY if no further write can wait
+   * Reserves a slot for a waiting write.
+   * @param caller the remote caller, if any
+   * @returns a function that frees the slot
+   * @throws SKERRY_COMMITS_TOO_MANY, SKERRY_CLIENT_COMMITS_TOO_MANY if no slot is free
    */
   reserve(caller?: string): () => void {
-    const held = caller === undefined ? 0 : (this.#held.get(caller) ?? 0)
+    const held = caller === undefined ? 0 : (this.#slotsByCaller.get(caller) ?? 0)
     if (held >= MAX_WAITING_OF_CALLER) {
       throw skerryError('CLIENT_COMMITS_TOO_MANY', MAX_WAITING_OF_CALLER)
     }
@@ -70,7 +69,7 @@ export class Commits {
       throw skerryError('COMMITS_TOO_MANY', MAX_WAITING_COMMITS)
     }
     this.#reserved++
-    if (caller !== undefined) this.#held.set(caller, held + 1)
+    if (caller !== undefined) this.#slotsByCaller.set(caller, held + 1)
     let isHeld = true
     return () => {
       if (isHeld) this.#release(caller)
@@ -81,12 +80,12 @@ export class Commits {
   #release(caller: string | undefined): void {
     this.#reserved--
     if (caller === undefined) return
-    const left = this.#held.get(caller)! - 1
-    if (left === 0) this.#held.delete(caller)
-    else this.#held.set(caller, left)
+    const left = this.#slotsByCaller.get(caller)! - 1
+    if (left === 0) this.#slotsByCaller.delete(caller)
+    else this.#slotsByCaller.set(caller, left)
   }
 
-  /** Resolves once enough nodes have it, time has run out, the caller is gone, or it can't be reached at all. */
+  /** Resolves when the commit level is reached or unreachable, on a timeout, or when the caller leaves. */
   wait(asked: CommitAsked, groups: readonly CommitGroup[]): Promise<Commitment> {
     return new Promise((resolve) => {
       const answer = (): void => this.#answer(waiting)
@@ -99,29 +98,29 @@ export class Commits {
       }
       const waiting: Waiting = { ...asked, groups: groups.map(counted), resolve, cancel }
       this.#waiting.add(waiting)
-      for (const group of waiting.groups) for (const node of group.nodes) this.#look(group, node)
+      for (const group of waiting.groups) for (const node of group.nodes) this.#checkNode(group, node)
       if (this.#stopped || !isReachable(waiting)) this.#answer(waiting)
       else this.#answerIfReached(waiting)
     })
   }
 
-  /** The node has acknowledged more. */
+  /** Rechecks the waiting writes after an acknowledgement from a node. */
   progressed(nodeId: string): void {
     for (const waiting of this.#waiting) {
       for (const group of waiting.groups) {
-        if (group.nodes.includes(nodeId)) this.#look(group, nodeId)
+        if (group.nodes.includes(nodeId)) this.#checkNode(group, nodeId)
       }
       this.#answerIfReached(waiting)
     }
   }
 
-  /** Answers all that still wait, as things stand; none waits from now on. */
+  /** Resolves all waiting and future writes with their current result. */
   stop(): void {
     this.#stopped = true
     for (const waiting of this.#waiting) this.#answer(waiting)
   }
 
-  #look({ changes, seq, had }: Counted, nodeId: string): void {
+  #checkNode({ changes, seq, had }: Counted, nodeId: string): void {
     if (!had.has(nodeId) && this.#has(nodeId, changes, seq)) had.add(nodeId)
   }
 

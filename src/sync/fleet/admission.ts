@@ -10,9 +10,8 @@ import type { Claim, Clones } from './clones.ts'
 const PROBE_MS = 2_000
 
 interface AdmissionParts {
-  /** This node. */
   readonly nodeId: string
-  /** The link with each peer that was let in, by node id. */
+  /** Admitted links by peer id. */
   readonly admitted: Map<string, Link>
   readonly unsettled: Unsettled
   readonly clones: Clones
@@ -21,7 +20,7 @@ interface AdmissionParts {
   readonly isUp: (link: Link) => boolean
   /** The address that this node dialed; undefined if the peer opened the link. */
   readonly url: (link: Link) => string | undefined
-  /** The peer has its link now. */
+  /** Called when a peer's link is admitted. */
   readonly begin: (nodeId: string) => void
 }
 
@@ -34,7 +33,7 @@ export class Admission {
   }
 
   /**
-   * A peer may have two addresses: the link over one of them stays, as long as the peer is heard.
+   * Refuses a second dialed link to a peer with two addresses, while the first is alive.
    * @throws SKERRY_LINK_REPLACED if the peer has another link already
    */
   assertFirst(link: Link): void {
@@ -44,11 +43,11 @@ export class Admission {
     if (old.silentMs < PING_INTERVAL_MS + PROBE_MS) throw skerryError('LINK_REPLACED', nodeId)
   }
 
-  /** Makes the link the one with its peer: ends the one that it replaces, or refuses it. */
+  /** Admits a link and closes the peer's previous one, or throws if that one stays. */
   async takePlace(link: Link, hello: Hello): Promise<void> {
     for (;;) {
-      // What an old link is still merging must be there before the new one compares or resumes: as it
-      // came from this peer, no stream would tell the peer of it.
+      // Wait for the old link's merges before the new one compares or resumes: changes from a peer are never streamed
+      // back to it.
       await this.#parts.unsettled.of(hello.nodeId)
       const old = this.#parts.admitted.get(hello.nodeId)
       if (old === undefined) {
@@ -75,7 +74,7 @@ export class Admission {
     return old.dialed === mineIsLower
   }
 
-  /** The clone dials on and on. */
+  /** Records a refused clone. It keeps dialing, so it is reported only once. */
   #refuseClone(old: Link, link: Link): void {
     const claims = [old, link].map((each) => this.claimOf(each))
     if (!this.#parts.clones.refuse(claims[1]!)) return

@@ -1,16 +1,16 @@
 import type { Env } from '../../core/env.ts'
 
-/** Who was refused dials on, every 30 s at the latest: one that is silent for so long is gone. */
+/** A refused clone redials at least every 30 s, so after this silence it is gone. */
 const REFUSED_FOR_MS = 120_000
 
 /** The most processes that are named under one id. */
 const MAX_HOLDERS = 10
 
-/** A process that says to be a node. */
+/** A process that claims a node id. */
 export interface CloneHolder {
-  /** Where it dialed from, or the address at which it answers; undefined if the network does not tell. */
+  /** The process's remote or dialed address; undefined if unknown. */
   readonly address: string | undefined
-  /** True of the one that is let in; the others are refused. */
+  /** True for the admitted process; the others are refused. */
   readonly linked: boolean
 }
 
@@ -25,7 +25,7 @@ interface Refused {
   readonly atMs: number
 }
 
-/** What a process that is linked, or wants to be, says of itself. */
+/** The identity that a process presents on a link. */
 export interface Claim {
   readonly peer: string
   /** Random; new at each start. */
@@ -36,14 +36,14 @@ export interface Claim {
 /** Ids that several processes have at once: one is linked, and the others are refused. */
 export class Clones {
   readonly #env: Env
-  /** By node id those that were refused, by their runs. */
+  /** Refused processes by node id and run. */
   readonly #refused = new Map<string, Map<string, Refused>>()
 
   constructor(env: Env) {
     this.#env = env
   }
 
-  /** Notes that a process was refused; true if no other one of that id was of late. */
+  /** Records a refused process; true if it is the first recent one with that id. */
   refuse({ peer, run, address }: Claim): boolean {
     const known = this.#of(peer)
     const isNews = known.size === 0
@@ -54,12 +54,12 @@ export class Clones {
     return isNews
   }
 
-  /** A process was let in: it may be one that was refused before. */
+  /** Clears an earlier refusal of a process that is now admitted. */
   admit({ peer, run }: Claim): void {
     this.#refused.get(peer)?.delete(run)
   }
 
-  /** @param linked the processes that are let in now */
+  /** @param linked the admitted processes */
   status(linked: readonly Claim[]): CloneStatus[] {
     return [...this.#refused.keys()].flatMap((peer) => {
       const others = [...this.#of(peer).values()]
@@ -76,7 +76,7 @@ export class Clones {
     })
   }
 
-  /** Those that were refused of late. */
+  /** The recently refused processes with a node id. */
   #of(peer: string): Map<string, Refused> {
     const refused = this.#refused.get(peer) ?? new Map<string, Refused>()
     for (const [run, { atMs }] of refused) {

@@ -12,10 +12,10 @@ import type { KeyLag } from '../peers/lag.ts'
 import { Traffic } from '../peers/traffic.ts'
 import type { Link } from '../link/link.ts'
 
-/** The interval for noting that links last: after a power cut, their end is known to within that. */
+/** Interval of saving that links are up, which dates their end after a power cut. */
 const NOTE_LINKED_MS = 600_000
 
-/** A peer that leaves a question unanswered for so long counts as away for people. */
+/** A peer is shown as away when a ping is unanswered for this long. */
 export const UNANSWERED_MS = 4000
 
 /** The state of a peer's disk, by the code with which it ends a link. */
@@ -25,18 +25,17 @@ const DISK_STATES: ReadonlyMap<string, 'full' | 'failed'> = new Map([
   ['SKERRY_STORE_FAILED', 'failed'],
 ])
 
-/** What the fleet needs of its node. */
 export interface FleetHost {
   readonly store: Store
   readonly env: Env
   readonly about: (() => OwnFacts) | undefined
   readonly known: KnownPeers
-  /** The links that are let in, by the id of the peer. */
+  /** Admitted links by peer id. */
   readonly admitted: ReadonlyMap<string, Link>
   lag(peer: KnownPeer): readonly KeyLag[]
 }
 
-/** All nodes, as far as this one knows: how they are, who is linked with whom, and what was known last of those away. */
+/** This node's view of all nodes: their health, their links, and the last known state of those away. */
 export class Fleet {
   readonly quality: LinkQuality
   readonly traffic: Traffic
@@ -62,7 +61,7 @@ export class Fleet {
     })
   }
 
-  /** Reads what was kept; once that has worked, does nothing. */
+  /** Loads the saved state; does nothing after the first success. */
   readonly load = untilDone(() => this.#load())
 
   start(): void {
@@ -76,19 +75,19 @@ export class Fleet {
     await this.#noteLinked()
   }
 
-  /** What nodes report of themselves, this one first; none if it is not told what to report. */
+  /** The nodes' reports, this node's first; empty if reporting is off. */
   get reports(): readonly NodeReport[] {
     const [own, ...others] = this.#gossip.reports
     if (own === undefined) return []
     return [{ ...own, peers: own.peers.map((peer) => this.#answering(peer)) }, ...others]
   }
 
-  /** Somebody wants to know how the nodes are: the peers are asked for a sign of life. */
+  /** Pings quiet peers, to freshen the status. */
   look(): void {
     for (const link of this.#host.admitted.values()) link.look()
   }
 
-  /** People are told that a node does not answer long before its link is given up. */
+  /** Shows an unresponsive peer as unlinked, long before its link times out. */
   #answering(peer: PeerReport): PeerReport {
     const link = this.#host.admitted.get(peer.id)
     if (link === undefined || link.unansweredMs < UNANSWERED_MS) return peer
@@ -96,7 +95,7 @@ export class Fleet {
     return { ...peer, linked: false, sinceMs: Math.round(nowMs - link.silentMs) }
   }
 
-  /** True of a node that reported itself to anybody. */
+  /** True if a report of the node is known. */
   has(nodeId: string): boolean {
     return this.#gossip.textOf(nodeId) !== undefined
   }
@@ -109,12 +108,12 @@ export class Fleet {
     }
   }
 
-  /** There is news of this node. */
+  /** Schedules gossip after a change of this node's state. */
   changed(): void {
     this.#gossip.changed()
   }
 
-  /** A peer tells how nodes are. */
+  /** Receives node reports from a peer. */
   heard(link: Link, reports: readonly string[]): void {
     this.#gossip.heard(link, reports)
   }
@@ -123,12 +122,15 @@ export class Fleet {
     return this.#host.known.all.filter(({ forgotten }) => !forgotten).map((peer) => this.#of(peer))
   }
 
-  /** When the last link with the node ended, in milliseconds since the epoch; undefined if that is not known. */
+  /** The end of the last link with a node, in Unix milliseconds; undefined if unknown. */
   endedMs(nodeId: string): number | undefined {
     return msOf(this.#departures.get(nodeId).ended)
   }
 
-  /** The link that was the one with its peer is over. @param error why, as the peer said it if it did */
+  /**
+   * Records the end of an admitted link.
+   * @param error the reason, with the peer's own as its cause
+   */
   ended({ peer, clockOffsetNs }: Link, error: SkerryError): void {
     this.quality.noteEnd(peer!.nodeId, error)
     if (this.#host.about === undefined) return
@@ -142,11 +144,11 @@ export class Fleet {
       ...(clockOffsetNs !== undefined && { clockOffset: clockOffsetNs }),
       ...(report !== undefined && { report }),
     })
-    // A disk that fails says so by itself; as long as the node runs, it is known all the same.
+    // A disk failure is reported elsewhere, and the record stays in memory.
     noted.catch(() => undefined)
   }
 
-  /** Another node was found at the address of one. */
+  /** Records that another node took over a node's address. */
   async replaced(nodeId: string, replacedBy: string): Promise<void> {
     const { store, about } = this.#host
     if (about !== undefined && nodeId !== store.nodeId)
@@ -165,7 +167,7 @@ export class Fleet {
     const { about, admitted, env } = this.#host
     if (about === undefined) return
     const noted = admitted.size > 0 ? [this.#departures.noteLinked(env.now())] : []
-    // A disk that fails says so by itself.
+    // A disk failure is reported elsewhere.
     await Promise.allSettled([...noted, this.traffic.save()])
   }
 

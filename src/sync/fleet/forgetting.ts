@@ -8,17 +8,16 @@ import type { Forget } from '../protocol/messages.ts'
 import type { UnlinkedPeers } from '../peers/unlinked.ts'
 import { asSkerryError } from '../link/wire.ts'
 
-/** What forgetting needs of its node. */
 export interface ForgettingHost {
   readonly store: Store
   readonly known: KnownPeers
   readonly unlinked: UnlinkedPeers
-  /** The links that are let in, by the id of the peer. */
+  /** Admitted links by peer id. */
   readonly admitted: ReadonlyMap<string, Link>
   readonly fleet: Fleet
 }
 
-/** Goes on without nodes of which an operator says that they won't come back, here and on all others. */
+/** Forgets nodes that an operator has declared gone, and spreads that to all peers. */
 export class Forgetting {
   readonly #host: ForgettingHost
 
@@ -38,23 +37,23 @@ export class Forgetting {
     }
     const now = store.time()
     const since = peer === undefined || now > peer.since ? now : peer.since + 1n
-    if (await known.forget(nodeId, since)) this.#tell([[nodeId, since]])
+    if (await known.forget(nodeId, since)) this.#broadcast([[nodeId, since]])
   }
 
-  /** Takes over what a peer knows of nodes that won't come back, and passes on what is news. */
+  /** Applies a peer's list of forgotten nodes, and forwards the new ones. */
   heard(link: Link, nodes: Forget['nodes']): void {
     const { store, known, admitted } = this.#host
     const news = async (): Promise<void> => {
       for (const [nodeId, since] of nodes) {
         const here = nodeId === store.nodeId || admitted.has(nodeId)
         if (here || !NODE_ID.test(nodeId)) continue
-        if (await known.forget(nodeId, since)) this.#tell([[nodeId, since]])
+        if (await known.forget(nodeId, since)) this.#broadcast([[nodeId, since]])
       }
     }
     news().catch((error: unknown) => link.close(asSkerryError(error)))
   }
 
-  #tell(nodes: Forget['nodes']): void {
+  #broadcast(nodes: Forget['nodes']): void {
     for (const link of this.#host.admitted.values()) link.session?.forget(nodes)
     this.#host.fleet.changed()
   }

@@ -7,67 +7,66 @@ import type { Link } from '../link/link.ts'
 const MAX_REPORTS = 1000
 
 /**
- * Nodes that link to this one are told of all others up to this number of nodes. In a larger fleet they learn of this
- * node only, so that what a leader sends grows with the number of its nodes, not with its square.
+ * Fleet size up to which inbound peers get all reports. Beyond it they get only this node's, so that a leader's
+ * traffic grows linearly with its nodes.
  */
 export const MAX_TOLD_REPORTS = 100
 
-/** How long news wait for further ones. */
+/** Delay for batching changes before they are sent. */
 export const NEWS_DELAY_MS = 1000
 
-/** How often figures are looked at, such as lag and space. */
+/** Interval of refreshing figures such as lag and disk space. */
 export const FIGURES_INTERVAL_MS = 30_000
 
-/** What all links together may carry of this: a round that took more is followed by a longer pause. */
+/** Rate limit of gossip over all links: a larger round is followed by a longer pause. */
 const CHARACTERS_PER_SECOND = 50_000
 
 /** The least time between two reports over a metered link: from the node that dialed, and to it. */
 const METERED_PAUSE_MS = { up: 600_000, down: 3_600_000 }
 
-/** Lag that is made up for sooner is nobody's news. */
+/** Shorter lag is not reported. */
 const TOLD_LAG_MS = 10_000
 
-/** What a node tells of itself besides its links. */
+/** A node's report of itself, without its links. */
 export type OwnFacts = Omit<NodeReport, 'id' | 'madeMs' | 'peers'>
 
-/** What gossip needs of its node. */
 export interface GossipHost {
   readonly env: Env
   readonly nodeId: string
-  /** What this node tells of itself; undefined: it tells nothing, and asks for nothing. */
+  /** Supplies this node's report; undefined turns gossip off. */
   readonly about: (() => OwnFacts) | undefined
-  /** Those that it was linked with, and not told to forget. */
+  /** The known peers, except forgotten ones. */
   peers(): readonly PeerReport[]
-  /** The links that are let in. */
+  /** The admitted links. */
   links(): Iterable<Link>
-  /** When an operator said that the node won't come back, in nanoseconds; undefined of any other. */
+  /** The time at which a node was forgotten, in nanoseconds; undefined if it was not. */
   forgotten(nodeId: string): bigint | undefined
 }
 
-/** A report as it travels. */
-interface Told {
+/** A report with its wire text. */
+interface EncodedReport {
   readonly report: NodeReport
   readonly text: string
 }
 
 /**
- * What nodes report of themselves, passed on from link to link: so each knows of those beyond its peers. Only what
- * changed is sent, and only to peers that say they take it.
+ * Spreads node reports from link to link, so that each node learns of those beyond its peers. Only changed reports
+ * are sent, and only to peers that accept them.
  */
 export class Gossip {
   readonly #host: GossipHost
-  readonly #reports = new Map<string, Told>()
-  /** By link, when the reports were made that its peer has. */
+  readonly #reports = new Map<string, EncodedReport>()
+  /** The times of the reports that each link's peer has, by node id. */
   readonly #had = new WeakMap<Link, Map<string, number>>()
-  #own: { readonly body: string; readonly told: Told } | undefined
+  #own: { readonly body: string; readonly told: EncodedReport } | undefined
   /** By metered link, the end of the pause after its last report. */
   readonly #pausedUntilMs = new WeakMap<Link, number>()
   #madeMs = 0
   #cancel: CancelTimer = () => undefined
   #cancelLook: CancelTimer = () => undefined
   #isDue = false
-  /** Before this moment nothing is sent again. */
-  #restMs = 0
+  /** Earliest monotonic time of the next round. */
+  #nextRoundMs = 0
 
   constructor(host: GossipHost) {
     this.#host = host
@@ -86,31 +85,31 @@ export class Gossip {
     this.#cancelLook()
   }
 
-  /** What is known of all nodes, this one first. */
+  /** The reports of all nodes, this node's first. */
   get reports(): readonly NodeReport[] {
     const { about } = this.#host
     if (about === undefined) return []
     return [this.#report(about()), ...this.#others().map(({ report }) => report)]
   }
 
-  /** What the node told last, as it came; undefined if it told nothing. */
+  /** A node's latest report as received, if any. */
   textOf(nodeId: string): string | undefined {
     return this.#reports.get(nodeId)?.text
   }
 
-  /** A node has come or gone, or there is other news of this one: peers are told before long. */
+  /** Schedules a round of gossip. */
   changed(): void {
     const { env, about } = this.#host
     if (about === undefined || this.#isDue) return
     this.#isDue = true
-    const delayMs = Math.max(NEWS_DELAY_MS, this.#restMs - env.monotonicMs())
+    const delayMs = Math.max(NEWS_DELAY_MS, this.#nextRoundMs - env.monotonicMs())
     this.#cancel = env.setTimer(delayMs, () => {
       this.#isDue = false
-      this.#tellAll(about())
+      this.#broadcast(about())
     })
   }
 
-  /** Takes what a peer tells: of itself, and of others if it has all rights. */
+  /** Receives reports. A peer with restricted rights may report only itself. */
   heard(link: Link, texts: readonly string[]): void {
     const peer = link.peer!.nodeId
     for (const text of texts) {
@@ -121,11 +120,11 @@ export class Gossip {
     }
   }
 
-  /** Keeps a report, if it is news. */
-  keep({ report, text }: Told): void {
+  /** Stores a report if it is newer than the known one. */
+  keep({ report, text }: EncodedReport): void {
     const { id, madeMs } = report
     if (id === this.#host.nodeId) {
-      // From before a start with a clock that was ahead: what is told from now on must be newer.
+      // This node's own report from a run with a fast clock: the next one must be newer.
       if (madeMs <= this.#madeMs) return
       this.#own = undefined
       this.#madeMs = madeMs
@@ -139,16 +138,19 @@ export class Gossip {
     this.changed()
   }
 
-  /** A node that can't keep what it gets ends its links, so that this is all it can tell: older is what it reported. */
+  /**
+   * Updates a peer's report with its disk state. A peer with a full or failed disk closes its links, so it can't
+   * report that itself.
+   */
   diskRefuses(nodeId: string, state: 'full' | 'failed'): void {
     const report = this.#reports.get(nodeId)?.report
     if (report === undefined || report.disk?.state === state) return
     const refusingSinceMs = Number(this.#host.env.now() / NS_PER_MS)
     const disk = { ...report.disk, state, refusingSinceMs }
-    this.keep(toldOf({ ...report, madeMs: report.madeMs + 1, disk }))
+    this.keep(encoded({ ...report, madeMs: report.madeMs + 1, disk }))
   }
 
-  #others(): Told[] {
+  #others(): EncodedReport[] {
     for (const [id, { report }] of this.#reports) {
       const forgotten = this.#host.forgotten(id)
       if (forgotten !== undefined && BigInt(Math.floor(report.madeMs)) * NS_PER_MS <= forgotten) {
@@ -164,21 +166,21 @@ export class Gossip {
     return { id: nodeId, madeMs, ...facts, peers: this.#host.peers() }
   }
 
-  #tellAll(facts: OwnFacts): void {
-    const own = this.#ownTold(facts)
+  #broadcast(facts: OwnFacts): void {
+    const own = this.#ownReport(facts)
     const others = this.#others()
     let characters = 0
     for (const link of this.#host.links()) {
       if (link.peer?.reports !== true || link.session?.open !== true) continue
       const isCheap = !link.terms.metered && others.length < MAX_TOLD_REPORTS
       const isWhole = !link.restricted && (link.dialed || isCheap)
-      characters += this.#tell(link, isWhole ? [own, ...others] : [withoutPeers(own)])
+      characters += this.#send(link, isWhole ? [own, ...others] : [withoutPeers(own)])
     }
-    this.#restMs = this.#host.env.monotonicMs() + (characters / CHARACTERS_PER_SECOND) * 1000
+    this.#nextRoundMs = this.#host.env.monotonicMs() + (characters / CHARACTERS_PER_SECOND) * 1000
   }
 
-  /** Sends what the peer does not have; returns how much that was. */
-  #tell(link: Link, all: readonly Told[]): number {
+  /** Sends the reports that the peer lacks; returns their length in characters. */
+  #send(link: Link, all: readonly EncodedReport[]): number {
     const nowMs = this.#host.env.monotonicMs()
     if (nowMs < (this.#pausedUntilMs.get(link) ?? nowMs)) return 0
     const had = this.#hadBy(link)
@@ -190,14 +192,14 @@ export class Gossip {
     return link.tellReports(news.map(({ text }) => text))
   }
 
-  /** This node's report: the one that was told last, as long as it still holds. */
-  #ownTold(facts: OwnFacts): Told {
+  /** This node's report; the previous one is reused if nothing changed. */
+  #ownReport(facts: OwnFacts): EncodedReport {
     const report = this.#report(facts)
     const peers = report.peers.map((peer) => coarse(peer, report.madeMs))
     const body = JSON.stringify({ ...report, madeMs: 0, peers })
     if (this.#own?.body === body) return this.#own.told
     this.#madeMs = Math.max(report.madeMs, this.#madeMs + 1)
-    const told = toldOf({ ...report, madeMs: this.#madeMs, peers })
+    const told = encoded({ ...report, madeMs: this.#madeMs, peers })
     this.#own = { body, told }
     return told
   }
@@ -209,16 +211,15 @@ export class Gossip {
   }
 }
 
-function toldOf(report: NodeReport): Told {
+function encoded(report: NodeReport): EncodedReport {
   return { report, text: JSON.stringify(report) }
 }
 
-/** For those who are told of this node only. */
-function withoutPeers({ report }: Told): Told {
-  return toldOf({ ...report, peers: [] })
+function withoutPeers({ report }: EncodedReport): EncodedReport {
+  return encoded({ ...report, peers: [] })
 }
 
-/** Without what changes all the time, and what need not be said. */
+/** Rounds volatile figures and omits defaults, so that a report rarely changes. */
 function coarse(peer: PeerReport, nowMs: number): PeerReport {
   const { id, linked, sinceMs, durable, leads, replacedBy } = peer
   const { clockOffsetMs = 0, missing = 0, behindSinceMs = nowMs, more } = peer

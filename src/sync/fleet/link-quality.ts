@@ -3,19 +3,19 @@ import type { SkerryError } from '../../core/errors.ts'
 import { LOSS_WINDOW_MS } from '../../core/fleet/troubles.ts'
 import type { KeyLag } from '../peers/lag.ts'
 
-/** Losses of one peer that are remembered. */
+/** Limit on the link losses remembered for each peer. */
 const MAX_LOSSES = 100
 
 /** A peer is late while it lacks a change of this age. */
 const LATE_SECONDS = 30
 
-/** Ends of a link that say nothing about its line. */
+/** Close codes that do not indicate a network problem. */
 const NOT_THE_LINE = /^SKERRY_(LINK_REPLACED|NODE_REWOUND|STORE_|REDIS_)/
 
-/** Remembers how often the link with each peer was lost, and since when it does not keep up. */
+/** Tracks each peer's recent link losses, and for how long it has lagged. */
 export class LinkQuality {
   readonly #env: Env
-  /** In the order of the latest loss. */
+  /** Times of losses by peer, ordered by each peer's latest loss. */
   readonly #lossesMs = new Map<string, readonly number[]>()
   readonly #lateSinceMs = new Map<string, number>()
 

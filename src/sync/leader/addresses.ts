@@ -3,33 +3,32 @@ import { pack, readStamp, readText, readTuple, unpack } from '../../core/codec.t
 import type { Store } from '../../store/store.ts'
 import type { Relocation } from '../protocol/messages.ts'
 
-/** The note of a store that says where its leader is looked for. */
 const NOTE = 'leader'
 
-/** The most addresses that are kept of those that leaders told. */
+/** Limit on the announced addresses kept. */
 const MAX_TOLD = 8
 
-/** An address that a leader told. */
+/** An address announced by the leader. */
 interface ToldAddress {
   readonly url: string
-  /** The id of the leader there; whoever else answers is not followed. */
+  /** The leader's id at that address; no other node is followed there. */
   readonly node: string
 }
 
 interface Kept {
-  /** The addresses that an operator named last: with the options, or since. */
+  /** The addresses last set by an operator, in the options or at runtime. */
   readonly named: readonly string[]
-  /** Those that the leader told, newest first. */
+  /** The addresses announced by the leader, newest first. */
   readonly told: readonly ToldAddress[]
-  /** The stamp of the leader's last word; 0 if there was none. */
+  /** The stamp of the latest announcement; 0 if none. */
   readonly stamp: bigint
-  /** True if the first of `told` is the leader's last word, and it has not taken that back. */
+  /** True if the first of `told` is a current announcement, not withdrawn. */
   readonly moves: boolean
 }
 
 /**
- * Where a node looks for its leader, durably. The last word counts, be it of the leader or of an operator; options
- * count again once they are others than those of the start before.
+ * The durable list of a node's leader addresses. The latest update wins, whether by the leader or an operator.
+ * Changed options at a restart reset the list.
  */
 export class LeaderAddresses {
   readonly #store: Store
@@ -43,47 +42,47 @@ export class LeaderAddresses {
     this.#kept = { named: configured, told: [], stamp: 0n, moves: false }
   }
 
-  /** Reads what was kept; once that has worked, does nothing. */
+  /** Loads the saved state; does nothing after the first success. */
   readonly load = untilDone(() => this.#load())
 
-  /** All of them, in the order in which they are tried. */
+  /** All addresses, in dialing order. */
   get urls(): readonly string[] {
     const { told, named } = this.#kept
     return [...new Set([...told.map(({ url }) => url), ...named])]
   }
 
-  /** Those that an operator named. */
+  /** The addresses set by an operator. */
   get named(): readonly string[] {
     return this.#kept.named
   }
 
-  /** Where the leader moves, as far as it told. */
+  /** The address of the leader's announced move, if any. */
   get told(): string | undefined {
     const { told, moves } = this.#kept
     return moves ? told[0]?.url : undefined
   }
 
-  /** The id of the leader at an address that only a leader told; undefined: any may be there. */
+  /** The leader id expected at an announced address; undefined if any node is accepted. */
   nodeAt(url: string): string | undefined {
     const { told, named } = this.#kept
     return named.includes(url) ? undefined : told.find((each) => each.url === url)?.node
   }
 
-  /** An operator names them anew. */
+  /** Replaces all addresses with an operator's. */
   async name(urls: readonly string[]): Promise<void> {
     await this.load()
     await this.#keep({ ...this.#kept, named: urls, told: [], moves: false })
   }
 
-  /** True if the leader's word is news. */
+  /** True if the announcement is not the one already applied. */
   async isNews({ stamp }: Relocation): Promise<boolean> {
     await this.load()
     return stamp !== this.#kept.stamp
   }
 
   /**
-   * Takes the leader's word: its new address is tried first from now on, and the others after that.
-   * @param linked where the leader is now, which stays among them whatever it says
+   * Applies an announcement: its address is tried first from now on.
+   * @param linked the leader's current address, which is kept
    */
   async take({ stamp, url, node }: Relocation, linked: string): Promise<void> {
     const before = this.#kept.told.filter((each) => {
@@ -109,7 +108,7 @@ export class LeaderAddresses {
     const isSame =
       before.length === this.#configured.length &&
       before.every((url, i) => url === this.#configured[i])
-    // Kept on, it would count again once the options are the old ones.
+    // Delete the note, or it would apply again if the old options returned.
     if (!isSame) return this.#store.saveNotes([{ name: NOTE }])
     this.#kept = {
       named: readUrls(named),

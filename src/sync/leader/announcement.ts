@@ -5,52 +5,51 @@ import type { Store } from '../../store/store.ts'
 import type { KnownPeer } from '../peers/known.ts'
 import type { Relocation, RelocationAnswer } from '../protocol/messages.ts'
 
-/** The note of a store that says where its node moves. */
 const NOTE = 'relocation'
 
-/** Where the answers of nodes lie among the notes, by their ids. */
+/** Prefix of the notes with followers' answers, by node id. */
 const ANSWERS = `${NOTE}/`
 
-/** How a node stands to the address at which its leader will be found. */
+/** A follower's response to its leader's announced move. */
 export interface FollowerStatus {
   readonly node: string
-  /** `unaware`: it was not linked since; `outdated`: it is of a version that can't be told. */
+  /** `unaware`: not linked since the announcement; `outdated`: its version does not support announcements. */
   readonly state: 'knows' | 'refuses' | 'unaware' | 'outdated'
-  /** Why it does not follow there. */
+  /** The reason if the follower refuses. */
   readonly refusal: string | undefined
 }
 
-/** Where a leader moves, and which of its nodes know. */
+/** A leader's announced move, and its followers' responses. */
 export interface RelocationStatus {
   readonly url: string
   /** The id that the leader has there. */
   readonly node: string
-  /** When that was said, in milliseconds since the epoch. */
+  /** Time of the announcement, in Unix milliseconds. */
   readonly sinceMs: number
   readonly nodes: readonly FollowerStatus[]
 }
 
 type Answer = Pick<RelocationAnswer, 'stamp' | 'refusal'>
 
-/** What a leader says of where it moves, durably, and what its nodes answered. */
+/** The durable record of this leader's announced move and its followers' answers. */
 export class Announcement {
   readonly #store: Store
-  #said: Relocation | undefined
+  #current: Relocation | undefined
   readonly #answers = new Map<string, Answer>()
 
   constructor(store: Store) {
     this.#store = store
   }
 
-  /** Reads what was kept; once that has worked, does nothing. */
+  /** Loads the saved state; does nothing after the first success. */
   readonly load = untilDone(() => this.#load())
 
-  /** The last word; undefined if nothing was ever said. */
+  /** The latest announcement, if any. */
   get said(): Relocation | undefined {
-    return this.#said
+    return this.#current
   }
 
-  /** @param url undefined: the leader stays where it is */
+  /** Saves an announcement; an undefined `url` withdraws the move. */
   async say(url: string | undefined, node: string): Promise<Relocation> {
     await this.load()
     const stamp = this.#store.time()
@@ -58,15 +57,15 @@ export class Announcement {
     const gone = [...this.#answers.keys()].map((id) => ({ name: `${ANSWERS}${id}` }))
     await this.#store.saveNotes([...gone, { name: NOTE, value }])
     this.#answers.clear()
-    this.#said = { kind: 'relocation', stamp, url, node }
-    return this.#said
+    this.#current = { kind: 'relocation', stamp, url, node }
+    return this.#current
   }
 
-  /** Notes what a node answered; false if that is no news. */
+  /** Records a follower's answer; false if it is outdated or unchanged. */
   async note(nodeId: string, { stamp, refusal }: RelocationAnswer): Promise<boolean> {
     await this.load()
     const before = this.#answers.get(nodeId)
-    if (stamp !== this.#said?.stamp) return false
+    if (stamp !== this.#current?.stamp) return false
     if (before?.stamp === stamp && before.refusal === refusal) return false
     const value = pack([stamp, refusal ?? null])
     await this.#store.saveNotes([{ name: `${ANSWERS}${nodeId}`, value }])
@@ -74,9 +73,8 @@ export class Announcement {
     return true
   }
 
-  /** @param peers those that this node knows */
   status(peers: readonly KnownPeer[]): RelocationStatus | undefined {
-    const { url, node, stamp } = this.#said ?? {}
+    const { url, node, stamp } = this.#current ?? {}
     if (url === undefined) return undefined
     const followers = peers.filter(({ follows, forgotten }) => follows !== false && !forgotten)
     return {
@@ -101,7 +99,7 @@ export class Announcement {
       const text = tuple[1] === null ? undefined : readText(tuple[1], 'text')
       if (name === NOTE) {
         const node = readText(tuple[2], 'node id')
-        this.#said = { kind: 'relocation', stamp, url: text, node }
+        this.#current = { kind: 'relocation', stamp, url: text, node }
       } else this.#answers.set(name.slice(ANSWERS.length), { stamp, refusal: text })
     }
   }

@@ -15,30 +15,29 @@ import { type LeaderTrust, refusalOf } from './refusal.ts'
 /** The most addresses that an operator may name for a leader. */
 export const MAX_LEADER_ADDRESSES = 16
 
-/** Where a node looks for its leader. */
+/** The addresses at which a node looks for its leader. */
 export interface LeaderStatus {
-  /** In the order in which they are tried. */
+  /** The addresses in dialing order. */
   readonly addresses: readonly string[]
-  /** Where the leader moves, as far as it told. */
+  /** The address of the leader's announced move, if any. */
   readonly told: string | undefined
 }
 
-/** What leadership needs of its node. */
 export interface LeadershipHost {
   readonly store: Store
   readonly known: KnownPeers
-  /** The links that are let in, by the id of the peer. */
+  /** Admitted links by peer id. */
   readonly admitted: ReadonlyMap<string, Link>
   readonly trust: LeaderTrust
   tell(event: SyncEvent): void
 }
 
-/** The leader of this node, and what it is told of where that moves; and the same of this node, which may lead others. */
+/** Follows a leader that moves, and announces moves of this node. */
 export class Leadership {
   readonly #host: LeadershipHost
   readonly #announcement: Announcement
   #leader: { readonly dialer: Dialer; readonly addresses: LeaderAddresses } | undefined
-  /** The leader says it again with each link. */
+  /** The stamp of a refused announcement, which the leader repeats on every link. */
   #refused: Relocation['stamp'] | undefined
 
   constructor(host: LeadershipHost) {
@@ -47,8 +46,8 @@ export class Leadership {
   }
 
   /**
-   * This node has a leader, and dials it.
-   * @param urls the addresses in its options
+   * Registers the leader's dialer.
+   * @param urls the addresses in the options
    */
   follow(dialer: Dialer, urls: readonly string[]): LeaderAddresses {
     const addresses = new LeaderAddresses(this.#host.store, urls)
@@ -66,29 +65,29 @@ export class Leadership {
   }
 
   /**
-   * Tells all nodes that follow this one where it moves, also those that link later: they try that address first.
-   * @param node the id that the leader has there; by default this node's
-   * @throws SKERRY_OPTION_INVALID if the address or the id is none
+   * Announces this node's new address to current and future followers, which then try it first.
+   * @param node the leader's id at that address; by default this node's
+   * @throws SKERRY_OPTION_INVALID for an invalid address or id
    */
   async announce(url: string, node = this.#host.store.nodeId): Promise<void> {
     assertAddress('movesTo', url)
     if (!NODE_ID.test(node)) {
       throw skerryError('OPTION_INVALID', 'node', node, 'use 1 to 64 of A-Z a-z 0-9 _ . -')
     }
-    await this.#say(url, node)
+    await this.#publish(url, node)
   }
 
-  /** Takes back what was announced: this node stays where it is. */
+  /** Withdraws the announced move. */
   async withdraw(): Promise<void> {
     await this.#announcement.load()
     if (this.#announcement.said?.url === undefined) return
-    await this.#say(undefined, this.#host.store.nodeId)
+    await this.#publish(undefined, this.#host.store.nodeId)
   }
 
   /**
-   * Has this node look for its leader at these addresses, in order, from now on and after restarts.
-   * @throws SKERRY_LEADER_MISSING if it follows none
-   * @throws SKERRY_OPTION_INVALID for what is no address
+   * Durably replaces the leader's addresses, which are tried in order.
+   * @throws SKERRY_LEADER_MISSING if this node has no leader
+   * @throws SKERRY_OPTION_INVALID for an invalid address
    */
   async readdress(urls: readonly string[]): Promise<void> {
     if (this.#leader === undefined) throw skerryError('LEADER_MISSING')
@@ -109,25 +108,25 @@ export class Leadership {
     throw skerryError('LEADER_UNEXPECTED', url, nodeId, expected)
   }
 
-  /** A link has opened: a node that follows this one learns what was announced. */
+  /** Sends the current announcement to a newly linked follower. */
   opened(link: Link): void {
-    const told = this.#announcement.load().then(() => this.#tell(link))
+    const told = this.#announcement.load().then(() => this.#sendAnnouncement(link))
     told.catch((error: unknown) => link.close(asSkerryError(error)))
   }
 
-  /** Takes what a peer says of its own place, or of what it knows of this node's. */
+  /** Handles a leader's announcement or a follower's answer. */
   heard(link: Link, message: Relocation | RelocationAnswer): void {
     const taken =
       message.kind === 'relocation' ? this.#follow(link, message) : this.#answered(link, message)
     taken.catch((error: unknown) => link.close(asSkerryError(error)))
   }
 
-  async #say(url: string | undefined, node: string): Promise<void> {
+  async #publish(url: string | undefined, node: string): Promise<void> {
     await this.#announcement.say(url, node)
-    for (const link of this.#host.admitted.values()) this.#tell(link)
+    for (const link of this.#host.admitted.values()) this.#sendAnnouncement(link)
   }
 
-  #tell(link: Link): void {
+  #sendAnnouncement(link: Link): void {
     const { said } = this.#announcement
     const { known } = this.#host
     if (said === undefined || link.session?.open !== true) return

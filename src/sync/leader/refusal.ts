@@ -1,22 +1,22 @@
 import { httpUrl } from '../../core/address.ts'
 
-/** How a node proves itself and others, as far as that bounds where it follows its leader. */
+/** The authentication settings that limit where a node follows its leader. */
 export interface LeaderTrust {
   /** True if links are sealed with a secret: then no token is shown, and nobody without the secret gets a link. */
   readonly sealed: boolean
   /**
-   * Hosts that may get the token of this node, besides those that its operator named as addresses; `*.example.com`
-   * stands for all below it. Undefined: it shows none.
+   * Hosts that may get this node's token, besides the operator's addresses; `*.example.com` matches subdomains.
+   * Undefined if no token is sent.
    */
   readonly tokenHosts: readonly string[] | undefined
 }
 
 /**
- * Tells why a node does not follow its leader to an address; undefined if it does. The new link is to be as safe as the
- * one over which the leader said so, and a token goes only where an operator lets it.
- * @param to undefined: the leader stays, whatever it said before
- * @param from the address of that link
- * @param named the addresses that an operator named
+ * Returns the reason for refusing a leader's move, or undefined. The new link must be as secure as the current one,
+ * and a token goes only to allowed hosts.
+ * @param to the new address; undefined for a withdrawal
+ * @param from the address of the current link
+ * @param named the addresses set by an operator
  */
 export function refusalOf(
   to: string | undefined,

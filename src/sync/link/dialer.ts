@@ -4,10 +4,9 @@ import { backoffMs } from '../../core/backoff.ts'
 import type { Link } from './link.ts'
 import type { Channel, Transport } from '../protocol/transport.ts'
 
-/** A link that held for so long counts as a success: the next attempt comes soon. */
+/** A link that lasts this long resets the backoff. */
 const STEADY_MS = 10_000
 
-/** What a dialer needs of its sync. */
 export interface DialerHost {
   readonly env: Env
   readonly transport: Transport
@@ -15,7 +14,7 @@ export interface DialerHost {
   link(channel: Channel, dialer: Dialer): Link
   /** Calls back once no link with that node is up; at once if there is none. */
   whenUnlinked(nodeId: string, callback: () => void): void
-  /** An attempt came to nothing, for a reason that was not told since the last link opened. */
+  /** Called when dialing fails for a reason not reported since the last link. */
   unreached(dialer: Dialer, reason: string): void
 }
 
@@ -25,16 +24,16 @@ export class Dialer {
   readonly leads: boolean
   readonly #host: DialerHost
   #urls: readonly string[]
-  /** The number of the last attempt: one that was overtaken comes to nothing. */
+  /** Serial number of the latest attempt; results of earlier ones are ignored. */
   #attempt = 0
   #link: Link | undefined
   #cancel: CancelTimer = () => undefined
   #failures = 0
   #lastError: string | undefined
-  /** The place among the addresses of the one that is linked, or tried. */
-  #at = 0
-  /** The reasons that were told last, by address. */
-  readonly #told = new Map<string, string>()
+  /** Index of the current address. */
+  #urlIndex = 0
+  /** The last reported failure, by address. */
+  readonly #reported = new Map<string, string>()
   #linkedAtMs = 0
   #stopped = false
 
@@ -44,21 +43,21 @@ export class Dialer {
     this.leads = leads
   }
 
-  /** The addresses of the node. After a lost link the first is tried first, and one that does not answer leads to the next. */
+  /** The node's addresses, tried in order; a lost link starts again at the first. */
   get urls(): readonly string[] {
     return this.#urls
   }
 
   /** The address that is linked, or tried. */
   get url(): string {
-    return this.#urls[this.#at]!
+    return this.#urls[this.#urlIndex]!
   }
 
   get link(): Link | undefined {
     return this.#link
   }
 
-  /** Attempts in a row that came to nothing. */
+  /** Number of consecutive failed attempts. */
   get failures(): number {
     return this.#failures
   }
@@ -84,9 +83,9 @@ export class Dialer {
     const linked = urls.indexOf(this.url)
     if (linked === -1) this.#link?.close(skerryError('LINK_CLOSED', 'the address was changed'))
     this.#urls = urls
-    this.#at = Math.max(linked, 0)
+    this.#urlIndex = Math.max(linked, 0)
     if (this.#stopped || this.#link !== undefined) return
-    this.#at = 0
+    this.#urlIndex = 0
     this.#cancel()
     this.start()
   }
@@ -96,20 +95,20 @@ export class Dialer {
     this.#cancel()
   }
 
-  /** Its link has opened: what ends it, and what fails from then on, is news again. */
+  /** Resets the reported failures once the link opens. */
   opened(): void {
-    this.#told.clear()
+    this.#reported.clear()
   }
 
-  /** Its link has ended. */
+  /** Schedules a redial after the link ends. */
   ended(error: SkerryError): void {
     const { peer, session } = this.#link ?? {}
     const nodeId = peer?.nodeId
     const heldMs = this.#host.env.monotonicMs() - this.#linkedAtMs
     this.#link = undefined
-    // The end of an open link is told as such, and that of one of two is no loss.
+    // Don't report these as unreached: an open link's end has its own event, and a duplicate is no loss.
     const isTold = session?.open === true || error.code === 'SKERRY_LINK_REPLACED'
-    if (isTold) this.#told.set(this.url, error.message)
+    if (isTold) this.#reported.set(this.url, error.message)
     if (heldMs >= STEADY_MS) this.#failures = 0
     const [attempt, isLost] = [this.#attempt, session?.open === true]
     // The peer may have dialed this node at the same time; one link of the two is enough.
@@ -124,18 +123,18 @@ export class Dialer {
     this.#link = this.#host.link(channel, this)
   }
 
-  /** After a link that was open, the node may be back at the first address. */
+  /** Schedules the next attempt: at the first address after a lost link, else at the next. */
   #retry(reason: string, { attempt, isLost = false }: { attempt: number; isLost?: boolean }): void {
     if (attempt !== this.#attempt) return
     this.#lastError = reason
     if (this.#stopped) return
     this.#failures++
-    if (reason !== this.#told.get(this.url)) this.#host.unreached(this, reason)
-    this.#told.set(this.url, reason)
-    this.#at = isLost ? 0 : (this.#at + 1) % this.#urls.length
+    if (reason !== this.#reported.get(this.url)) this.#host.unreached(this, reason)
+    this.#reported.set(this.url, reason)
+    this.#urlIndex = isLost ? 0 : (this.#urlIndex + 1) % this.#urls.length
     const { env } = this.#host
     // All addresses have their turn before there is a pause.
-    const delayMs = this.#at > 0 ? 0 : backoffMs(this.#failures, env.random())
+    const delayMs = this.#urlIndex > 0 ? 0 : backoffMs(this.#failures, env.random())
     this.#cancel = env.setTimer(delayMs, () => this.start())
   }
 }

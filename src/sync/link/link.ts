@@ -32,7 +32,6 @@ import type { Channel } from '../protocol/transport.ts'
 import { asSkerryError, Wire, type WireHost } from './wire.ts'
 import type { WithheldCounts } from '../tombstones/withheld-counts.ts'
 
-/** Both sides have this long to agree on what they share. */
 const HANDSHAKE_LIMIT_MS = 10_000
 
 /** A metered link compares its keys so many times less often: every 6 hours by default. */
@@ -41,45 +40,45 @@ const METERED_REPAIR_FACTOR = 36
 /** The most messages that wait while the handshake goes on. */
 const MAX_WAITING = 1000
 
-/** What a link needs of the node it belongs to. */
+/** The node's services and callbacks for a link. */
 export interface LinkHost extends WireHost {
   readonly store: Store
   readonly offer: Offer
   readonly precedence: Precedence
   readonly repairIntervalMs: number
   readonly traffic: Traffic
-  /** The wishes of this node for a link with a leader, or with another node. */
+  /** This node's preferred link settings, towards its leader or another node. */
   wishes(leads: boolean): LinkWishes
-  /** This node has dialed itself. */
+  /** Called when this node has dialed itself. */
   metSelf(link: Link): void
-  /** Throws if the peer has another link already, in the turn in which it introduces itself: so it keeps that one. */
+  /** Throws if the peer has another link. Runs synchronously on its hello, so that the peer keeps that link. */
   assertFirst(link: Link): void
-  /** The peer has introduced itself. */
+  /** Called after the peer's hello. */
   greeted(link: Link): Promise<void>
-  /** Lets the peer in, or throws why not; resolves to what was known of it before. */
+  /** Admits the peer or throws; resolves to its previous record. */
   admit(link: Link, hello: Hello): Promise<KnownPeer | undefined>
-  /** The clock of the peer, let in or not, was measured again. */
+  /** Called after each measurement of the peer's clock, even before admission. */
   measured(link: Link): void
-  /** The peer, let in before, has acknowledged more. */
+  /** Called when an admitted peer acknowledges more changes. */
   acknowledged(nodeId: string): void
-  /** Versions met whose writers can't have known of each other, as far as this node can tell. */
+  /** Called when a merge finds concurrent writes to a path. */
   conflict(contest: StoredConflict): void
   readonly withheldCounts: WithheldCounts
-  /** More or less is withheld of the peer, or by it. */
+  /** Called when the count of withheld versions changes on either side. */
   withheld(event: WithheldEvent): void
-  /** Both sides have agreed on what they share. */
+  /** Called when the handshake is complete. */
   opened(link: Link): void
-  /** A peer tells of nodes that won't come back. */
+  /** Called with the peer's list of forgotten nodes. */
   forget(link: Link, nodes: Forget['nodes']): void
   /** Whether this node takes reports of others. */
   readonly reports: boolean
-  /** A peer, let in before, tells how nodes are. */
+  /** Called with node reports from an admitted peer. */
   reported(link: Link, reports: readonly string[]): void
   /** A peer tells which settings it has applied. Its later messages wait until that is kept. */
   applied(link: Link, receipts: ReceiptsTold['receipts']): Promise<void>
-  /** A leader says where it moves, or one of this leader's nodes that it knows. */
+  /** Called with a leader's announced move, or a follower's answer. */
   relocated(link: Link, message: Relocation | RelocationAnswer): void
-  /** The store has begun a new epoch: links that were greeted with the old one are to end. */
+  /** Called when the store begins a new epoch; links of the old one must end. */
   renewed(): void
   /** The link is over; called once. */
   ended(link: Link, error: SkerryError): void
@@ -93,22 +92,22 @@ export interface TokenHolder {
   readonly nodes?: readonly string[] | undefined
 }
 
-/** How a link came about. */
+/** The direction of a link and the peer's role. */
 export interface LinkOrigin extends TokenHolder {
-  /** True if this node opened it. */
+  /** True if this node opened the link. */
   readonly dialed: boolean
   /** True if the peer is this node's leader. Default: it is not. */
   readonly leads?: boolean
 }
 
 /**
- * One connection with one peer: hello, resume and stream each way, then whatever a {@link Session}
- * has to say. Messages are taken one after the other; each may make the next one wait.
+ * A connection with one peer. It does the handshake, then passes messages to a {@link Session}, strictly one at a
+ * time.
  */
 export class Link {
-  /** True if this node opened it. */
+  /** True if this node opened the link. */
   readonly dialed: boolean
-  /** The other end's address and port; undefined if the network does not tell. */
+  /** The peer's address and port, if known. */
   readonly remoteAddress: string | undefined
   /** True if the peer is this node's leader. */
   readonly leads: boolean
@@ -156,26 +155,26 @@ export class Link {
     this.#cancelHandshake = env.setTimer(HANDSHAKE_LIMIT_MS, () =>
       this.close(skerryError('LINK_TIMEOUT', HANDSHAKE_LIMIT_MS)),
     )
-    // Whoever has restricted rights is told only of keys that it may share, once it has named its own.
+    // A restricted peer must send its hello first, and learns only of keys within its rights.
     if (rights === undefined) this.#introduce()
   }
 
-  /** How the peer introduced itself; undefined before it has. */
+  /** The peer's hello, once received. */
   get peer(): Hello | undefined {
     return this.#peer
   }
 
-  /** The epoch that this node introduced itself with. */
+  /** The epoch in this node's hello. */
   get epoch(): string {
     return this.#epoch
   }
 
-  /** What goes on; undefined before both sides know each other. */
+  /** Undefined until the peer is admitted. */
   get session(): Session | undefined {
     return this.#session
   }
 
-  /** True if the peer has not all rights: it may share some keys, and acts for nobody else. */
+  /** True if the peer has limited rights: it shares only some keys and can't speak for other nodes. */
   get restricted(): boolean {
     return this.#rights !== undefined
   }
@@ -202,22 +201,22 @@ export class Link {
     return this.#wire.bytesReceived
   }
 
-  /** Time since the peer was last heard. */
+  /** Time since anything was received from the peer. */
   get silentMs(): number {
     return this.#wire.silentMs
   }
 
-  /** For how long the peer has left a question unanswered; 0 if it has not. */
+  /** Age of an unanswered ping; 0 if there is none. */
   get unansweredMs(): number {
     return this.#wire.unansweredMs
   }
 
-  /** Asks a peer for a sign of life that has given none for a moment. */
+  /** Pings the peer if it has been quiet. */
   look(): void {
     this.#wire.look()
   }
 
-  /** True if the peer is heard within `timeoutMs`. */
+  /** True if the peer responds within `timeoutMs`. */
   probe(timeoutMs: number): Promise<boolean> {
     return this.#wire.probe(timeoutMs)
   }
@@ -227,18 +226,18 @@ export class Link {
     await this.#session?.settled()
   }
 
-  /** There is something new in the store. */
+  /** Signals new changes in the store. */
   wake(): void {
     this.#session?.wake()
   }
 
-  /** Tells the peer how nodes are; returns how long that is, in characters. */
+  /** Sends node reports; returns their length in characters. */
   tellReports(reports: readonly string[]): number {
     if (reports.length > 0) this.#wire.send({ kind: 'reports', reports })
     return reports.reduce((sum, { length }) => sum + length, 0)
   }
 
-  /** Tells one of its nodes where this leader moves, or the leader that this node knows. */
+  /** Sends the announcement of a move, or the answer to one. */
   tellRelocation(message: Relocation | RelocationAnswer): void {
     this.#wire.send(message)
   }
@@ -247,9 +246,9 @@ export class Link {
     this.#wire.send({ kind: 'receipts', receipts })
   }
 
-  /** Ends the link once what it learnt is kept. */
+  /** Saves the replication progress, then closes the link. */
   async stop(): Promise<void> {
-    // A failing disk must not keep the node from stopping: what it didn't take is learnt again.
+    // A failing disk must not block shutdown: the next handshake recovers the progress.
     await this.#session?.saveProgress().catch(() => undefined)
     this.close(skerryError('LINK_CLOSED', 'the node is stopping'))
   }
@@ -280,7 +279,7 @@ export class Link {
   }
 
   #handle(message: Message, bytes: number): Promise<void> | void {
-    // One shop must not act for the whole cluster.
+    // A restricted peer must not act for the whole fleet.
     if (this.#rights !== undefined && FRAME_RIGHTS[message.kind] === 'all') return
     if (this.#session !== undefined) {
       if (message.kind === 'reports') return this.#host.reported(this, message.reports)
@@ -314,7 +313,7 @@ export class Link {
     await this.#wire.measureClock()
     if (this.#closed) return
     const known = await this.#host.admit(this, hello)
-    // What this node stamped with a clock gone wild is put right before anybody sees it.
+    // Restamp writes made with a clock far ahead, before they are sent.
     await store.restamp()
     if (store.epoch !== this.#epoch) this.#host.renewed()
     if (this.#closed) return
@@ -340,7 +339,7 @@ export class Link {
     this.#wire.send(this.#greeting)
   }
 
-  /** What this node shares with a peer that introduces itself so. */
+  /** Computes the shared keys from the peer's hello. */
   sharing(hello: Hello): Sharing {
     const known = hello.offer === undefined ? bothWays(plainKeys(this.#offer)) : this.#offer
     return new Sharing(known, offerOf(hello), this.#offer.sends)
@@ -381,7 +380,7 @@ export class Link {
   #end(error: SkerryError): void {
     this.#closed = true
     this.#cancelHandshake()
-    // What is not kept now is learnt again at the next handshake.
+    // If the save fails, the next handshake recovers the progress.
     this.#saveProgress()
     this.#session?.close(error.message)
     this.#host.ended(this, error)

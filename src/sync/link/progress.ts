@@ -3,56 +3,56 @@ import type { RepairProgress } from '../repair/repairs.ts'
 import type { SessionLink } from './session-link.ts'
 import type { WithheldFromPeer } from '../tombstones/withheld-counts.ts'
 
-/** How much further a repair is when the peer is told again, as a part of the whole. */
+/** Share of a repair between two progress messages. */
 const PROGRESS_STEP = 0.01
 
-/** A repair of fewer entries is over before anybody could look at it. */
+/** Smaller repairs end too soon to report progress. */
 const MIN_TOLD_ENTRIES = 1000
 
-/** What both sides of a link tell each other for those who run them, if the other side knows what to make of it. */
+/** Exchanges repair progress and withheld counts with a peer that supports them, for the status. */
 export class ProgressReports {
   readonly #link: SessionLink
   readonly #peer: Hello
   readonly #keys: readonly string[]
-  #told: WithheldFromPeer = { count: 0, named: [] }
-  #toldDone = 0
+  #reported: WithheldFromPeer = { count: 0, named: [] }
+  #reportedDone = 0
   #unaccepted: WithheldFromPeer = { count: 0, named: [] }
   #progress: RepairProgress | undefined
 
-  /** @param keys those that both share */
+  /** @param keys the shared keys */
   constructor(link: SessionLink, peer: Hello, keys: readonly string[]) {
     this.#link = link
     this.#peer = peer
     this.#keys = keys
   }
 
-  /** What the peer withholds of this node's versions, until somebody decides there. */
+  /** This node's versions that the peer withholds. */
   get unaccepted(): WithheldFromPeer {
     return this.#unaccepted
   }
 
-  /** How far the repair is that the peer drives. */
+  /** Progress of the repair driven by the peer. */
   get progress(): RepairProgress | undefined {
     return this.#progress
   }
 
-  /** Tells the peer what is withheld of it, if that has changed. */
+  /** Reports the peer's versions withheld here, if they changed. */
   async tellWithheld(): Promise<void> {
     const { withheldCounts } = this.#link
     await withheldCounts.refresh()
     const { nodeId: peer } = this.#peer
     const now = withheldCounts.of(peer)
-    if (isSame(now, this.#told)) return
-    this.#told = now
+    if (isSame(now, this.#reported)) return
+    this.#reported = now
     this.#link.withheld({ type: 'withheld', peer, count: now.count })
-    if (this.#knows('withheld')) this.#link.send({ kind: 'withheld', ...now })
+    if (this.#peerSupports('withheld')) this.#link.send({ kind: 'withheld', ...now })
   }
 
-  /** Tells the peer how far a repair is that takes a while. */
+  /** Sends the progress of a long repair. */
   tellProgress({ key, done, total }: RepairProgress): void {
-    if (total < MIN_TOLD_ENTRIES || !this.#knows('progress')) return
-    if (Math.abs(done - this.#toldDone) < total * PROGRESS_STEP) return
-    this.#toldDone = done
+    if (total < MIN_TOLD_ENTRIES || !this.#peerSupports('progress')) return
+    if (Math.abs(done - this.#reportedDone) < total * PROGRESS_STEP) return
+    this.#reportedDone = done
     this.#link.send({ kind: 'progress', key: this.#keys.indexOf(key), done, total })
   }
 
@@ -65,13 +65,13 @@ export class ProgressReports {
     this.#progress = { key, done, total }
   }
 
-  /** A repair of the key is over. */
+  /** Resets the progress when a key's repair ends. */
   repaired(key: string): void {
-    this.#toldDone = 0
+    this.#reportedDone = 0
     if (this.#progress?.key === key) this.#progress = undefined
   }
 
-  #knows(feature: Feature): boolean {
+  #peerSupports(feature: Feature): boolean {
     return this.#peer.features?.includes(feature) === true
   }
 }

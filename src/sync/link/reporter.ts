@@ -1,12 +1,12 @@
 import type { SyncEvent } from '../event.ts'
 
-/** How much is withheld, here of a peer or there of this node. */
+/** A change in the count of withheld versions, on either side of a link. */
 export type WithheldEvent = Extract<SyncEvent, { type: 'withheld' | 'unaccepted' }>
 
-/** Tells whoever runs the node what happened; what repeats is told once. */
+/** Passes sync events to the node's listener, without repeats. */
 export class Reporter {
   readonly #listener: ((event: SyncEvent) => void) | undefined
-  /** How much was withheld as it was told last, by peer and side. */
+  /** The last withheld count, by event type and peer. */
   readonly #withheld = new Map<string, number>()
   #stopped = false
 
@@ -18,7 +18,7 @@ export class Reporter {
     if (!this.#stopped) this.#listener?.(event)
   }
 
-  /** A link that begins anew says again what is withheld; less of it is no news. */
+  /** Reports a withheld count only when it grows, since every new link repeats it. */
   tellWithheld(event: WithheldEvent): void {
     const of = `${event.type} ${event.peer}`
     if (event.count > (this.#withheld.get(of) ?? 0)) this.tell(event)

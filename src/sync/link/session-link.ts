@@ -6,7 +6,7 @@ import type { Precedence } from '../tombstones/precedence.ts'
 import type { WithheldEvent } from './reporter.ts'
 import type { WithheldCounts } from '../tombstones/withheld-counts.ts'
 
-/** What a session needs of its link. */
+/** The link's services and callbacks for a session. */
 export interface SessionLink extends CarrierLink {
   readonly store: Store
   readonly env: Env
@@ -18,7 +18,7 @@ export interface SessionLink extends CarrierLink {
   readonly repairIntervalMs: number
   /** Keys that go before all others. */
   readonly first: readonly string[]
-  /** True if an operator has said that the peer won't come back. */
+  /** True if an operator has declared the peer gone. */
   readonly forgotten: boolean
   /** Sends a message; returns its size in bytes. */
   send(message: Message): number
@@ -30,11 +30,11 @@ export interface SessionLink extends CarrierLink {
   opened(): void
   /** The peer has acknowledged more. */
   acknowledged(): void
-  /** Versions met of which neither writer can have known the other's, as far as this node can tell. */
+  /** Called when a merge finds concurrent writes to a path. */
   conflict(contest: StoredConflict): void
   readonly withheldCounts: WithheldCounts
-  /** More or less is withheld of the peer, or by it. */
+  /** Called when the count of withheld versions changes on either side. */
   withheld(event: WithheldEvent): void
-  /** The peer tells of nodes that won't come back. */
+  /** Called with the peer's list of forgotten nodes. */
   forget(nodes: Forget['nodes']): void
 }
