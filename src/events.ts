@@ -57,7 +57,6 @@ export type { PeerTransport, Replica } from './events/peers/transport.ts'
 export type { Outcome } from './events/peers/attempt.ts'
 export type { PutResult } from './events/put/write.ts'
 
-/** Options of {@link createCoordinator}. */
 export type { CoordinatorOptions }
 
 /**

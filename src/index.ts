@@ -1,4 +1,4 @@
-/** The main door: run a node in your own process. */
+/** The main entry point: runs a node in your own process. */
 export { type ErrorCode, SkerryError, skerryError, skerryErrorFrom } from './core/errors.ts'
 export type { Commitment, CommitLevel } from './core/commitment.ts'
 export type { Entry } from './core/entry.ts'

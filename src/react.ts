@@ -1,2 +1,2 @@
-/** The door of React applications; `react` is theirs to bring. */
+/** The entry point of `skerry/react`; the application provides `react`. */
 export { type Seen, useSync, useWatch } from './client/react.ts'

@@ -2,25 +2,25 @@ const MAX_PORT = 65_535
 const ADDRESS =
   /^(?:(https?|wss?):\/\/)?(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9_.-]+)(?::(\d{1,5}))?(\/[^\s?#]*)?$/
 
-/** Name and password of the addresses in a text, except in the usage `[user:password@]`. */
+/** Matches user and password in URLs, except in the usage text `[user:password@]`. */
 const CREDENTIALS = /(:\/\/)[^\s/?#'"]*@(?!\])/g
 
-/** The same in mistyped addresses: without a scheme, or with signs such as `/` and `#` in the password. */
+/** Matches credentials in mistyped URLs: without a scheme, or with `/` or `#` in the password. */
 const MISTYPED = /(^|[\s'"]|:\/\/)[\w.%-]{0,64}:(?!\/\/)\S{1,256}@(?!\])/g
 
-/** The text as it may be shown: addresses in it without names and passwords. */
+/** Redacts user and password from the URLs in a text. */
 export function shownAddresses(text: string): string {
   return text.includes('@') ? text.replace(CREDENTIALS, '$1…@') : text
 }
 
-/** The refused value of an option as it may be shown: it may be an address that was mistyped. */
+/** Redacts credentials from the invalid value of an option, which may be a mistyped URL. */
 export function shownOption(text: string): string {
   return shownAddresses(text.replace(MISTYPED, '$1…@'))
 }
 
 /**
- * The address of a target such as `/users/ada` at a node. A path of the node's own is kept, as a proxy gives it, and
- * no target leads to another host, which `new URL('//users/ada', base)` would.
+ * Joins a node's base URL and a target such as `/users/ada`. Unlike `new URL('//users/ada', base)`, it keeps the path
+ * prefix of a proxy and never leads to another host.
  */
 export function addressAt(base: string, target: string): string {
   return `${base.replace(/\/+$/, '')}/${target.replace(/^\//, '')}`

@@ -12,10 +12,9 @@ export interface Author {
   readonly via?: string
 }
 
-/** An author whose members may be undefined. */
 export type AuthorFields = { readonly [name in keyof Author]?: string | undefined }
 
-/** Adds the members that the author has. Most versions have none, and stay the same object. */
+/** Copies the author's defined fields. Without any, it returns `target` itself. */
 export function withAuthor<T extends object>(target: T, { by, via }: AuthorFields): T & Author {
   const named = by === undefined ? target : { ...target, by }
   return via === undefined ? named : { ...named, via }

@@ -5,22 +5,22 @@ import { skerryError } from './errors.ts'
 import { assertJson } from './json.ts'
 import { isReserved, pathFault } from './path.ts'
 
-// MessagePack tuples: half the size of JSON, exact 64-bit integers, and fast. What comes from a disk
-// or a peer is checked field by field, because a decoder accepts far more than we mean.
+// MessagePack tuples: half the size of JSON, exact 64-bit integers, and fast. Input from a disk or a peer is
+// validated field by field, because the decoder accepts far more than the format allows.
 
 const packr = new Packr({ useRecords: false, int64AsType: 'bigint', moreTypes: false })
 
-/** What travels: numbers are safe integers or floats, bigints are 64 bits. */
+/** A value that can be encoded: numbers are safe integers or floats, bigints have 64 bits. */
 export type Packable = null | boolean | number | bigint | string | Uint8Array | readonly Packable[]
 
-/** The packer writes into a buffer that it shares out; after a large value that is a large one. */
+/** The packer returns views of a shared buffer. From this size on, small results are copied so as not to retain it. */
 const SHARED_BYTES_MAX = 64 * 1024
 
 export function pack(value: Packable): Uint8Array {
   const packed = packr.pack(value)
   const { byteLength } = packed.buffer
   if (byteLength < SHARED_BYTES_MAX || packed.byteLength > byteLength / 8) return packed
-  // The copy is of the kind that the packer gives: the client of Redis takes bytes in Node's own buffers only.
+  // The copy must be a Buffer too: the Redis client accepts no other byte arrays.
   return Uint8Array.prototype.slice.call(packed)
 }
 
@@ -89,7 +89,7 @@ export function withMembers(entry: Entry, members: unknown): Entry {
   return { ...entry, members: new Uint8Array(readBytes(members, 'members')) }
 }
 
-/** Why a node must not take this entry from a peer, or undefined if it may. */
+/** Validates an entry from a peer. Returns the reason if it is invalid. */
 export function entryFault(entry: Entry): string | undefined {
   const fault = headFault(entry)
   if (fault !== undefined || entry.data === null) return fault
@@ -101,7 +101,7 @@ export function entryFault(entry: Entry): string | undefined {
   }
 }
 
-/** The same of an entry whose data is known to be JSON. */
+/** Like {@link entryFault}, without checking that the data is JSON. */
 export function headFault(entry: Entry): string | undefined {
   const fault = pathFault(entry.path)
   if (fault !== undefined) return fault
@@ -110,7 +110,7 @@ export function headFault(entry: Entry): string | undefined {
   return authorFault(entry)
 }
 
-/** The same of the names in a version. */
+/** Validates the origin and author of a version. Returns the reason if one is invalid. */
 export function authorFault({
   origin,
   by,

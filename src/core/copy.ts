@@ -3,49 +3,49 @@ import { isGlob } from './path.ts'
 import { sharedValue } from './sharing.ts'
 import { readEntry, readValue, type Value } from './value.ts'
 
-/** What the node showed of a path or glob at a version. */
+/** The value of a path or glob at a version. */
 export interface Snapshot {
   readonly version: string
   readonly value: Value
 }
 
 /**
- * What somebody holds of a path or glob, kept up to date by the frames of a subscription. The version changes only
- * after the frame was applied, so it always names what is held.
+ * A subscriber's copy of a path or glob, updated by frames. The version changes only after a frame was applied, so it
+ * always matches the value.
  */
 export class Copy {
   readonly #pattern: string
-  #held: Snapshot | undefined
+  #snapshot: Snapshot | undefined
 
   constructor(pattern: string, held?: Snapshot) {
     this.#pattern = pattern
-    this.#held = held
+    this.#snapshot = held
   }
 
-  /** Undefined as long as nothing came. */
+  /** The current snapshot; undefined before the first frame. */
   get held(): Snapshot | undefined {
-    return this.#held
+    return this.#snapshot
   }
 
   /**
-   * Takes a frame, given by its members.
-   * @param before what was shown so far, as far as that is known: what is the same in a snapshot stays the same object
-   * @throws if it does not follow from what is held, or can't be applied; nothing has changed then
+   * Applies a frame, given by its JSON members.
+   * @param before the previous value; parts unchanged in a snapshot keep their object identity
+   * @throws if the frame is out of sequence or can't be applied; the copy is then unchanged
    */
-  take(members: ReadonlyMap<string, string>, before = this.#held?.value): void {
+  take(members: ReadonlyMap<string, string>, before = this.#snapshot?.value): void {
     const version = text(members.get('version'))
     const data = members.get('data')!
     if (members.get('snapshot') === 'true') {
-      this.#held = { version, value: sharedValue(before, readValue(this.#pattern, data)) }
+      this.#snapshot = { version, value: sharedValue(before, readValue(this.#pattern, data)) }
       return
     }
-    const held = this.#held
+    const held = this.#snapshot
     if (held === undefined || text(members.get('previous')) !== held.version) {
       throw new Error('a frame is missing')
     }
     let value: unknown = held.value
     for (const json of elementsIn(data)) value = patched(value, readOperation(this.#pattern, json))
-    this.#held = { version, value: value as Value }
+    this.#snapshot = { version, value: value as Value }
   }
 }
 
@@ -53,14 +53,14 @@ function text(json: string | undefined): string {
   return json === undefined ? '' : (JSON.parse(json) as string)
 }
 
-/** A step of a patch: what is at the place that these names lead to is added, replaced or removed. */
+/** A JSON Patch operation; `names` are the segments of its pointer. */
 interface Operation {
   readonly op: string
   readonly names: readonly string[]
   readonly value: unknown
 }
 
-/** Reads an operation so that times stay exact: in a list they are in whole entries, too. */
+/** Parses an operation without rounding timestamps, including those of whole entries in a list. */
 function readOperation(pattern: string, json: string): Operation {
   const members = membersIn(json)
   const names = text(members.get('path'))
@@ -76,7 +76,7 @@ function readOperation(pattern: string, json: string): Operation {
   }
 }
 
-/** @param names the place in a list of entries */
+/** Parses the value at a pointer into a list of entries. */
 function readAt([, member, inner]: readonly string[], json: string): unknown {
   if (member === undefined) return readEntry(json)
   const isTime = inner === undefined && (member === 'created' || member === 'updated')
@@ -84,8 +84,8 @@ function readAt([, member, inner]: readonly string[], json: string): unknown {
 }
 
 /**
- * Applies an operation of a patch; what it does not touch is shared with the original. Nodes add, replace and remove.
- * @throws if it does not fit, so that something went wrong before
+ * Applies an add, replace or remove. Untouched parts are shared with the original.
+ * @throws if the pointer does not fit the value
  */
 function patched(value: unknown, { op, names, value: given }: Operation, depth = 0): unknown {
   const name = names[depth]

@@ -1,4 +1,4 @@
-/** Eight tables of 256 checksums: of a byte that 0 to 7 others follow. Eight bytes at once take a quarter of the time. */
+/** Eight lookup tables of 256 checksums. Processing eight bytes at once takes a quarter of the time. */
 const TABLE = new Int32Array(8 * 256)
 for (let byte = 0; byte < 256; byte++) {
   let crc = byte
@@ -35,7 +35,7 @@ export function crc32(bytes: Uint8Array, before = 0): number {
   return ~crc >>> 0
 }
 
-/** The same of ASCII text; undefined if the text has other characters. */
+/** CRC-32 of ASCII text; undefined if the text has other characters. */
 export function crc32OfAscii(text: string): number | undefined {
   let crc = -1
   for (let at = 0; at < text.length; at++) {

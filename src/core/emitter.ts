@@ -1,14 +1,14 @@
 import { type Env, throwLater } from './env.ts'
 
-/** A listener; its promise, if it returns one, is the emitter's concern only where it says so. */
+/** An event listener. A returned promise is awaited only where the event documents it. */
 export type Listener<Args extends readonly unknown[]> = (...args: Args) => unknown
 
 /** A listener that `once` wraps, with the original one. */
 type OnceListener<Args extends readonly unknown[]> = Listener<Args> & { listener?: Listener<Args> }
 
 /**
- * Named events with typed arguments. It has the verbs of Node's `EventEmitter` without the dependency on Node.
- * A listener delays and fails nobody: its promise is not waited for, and what it throws is reported apart.
+ * A typed `EventEmitter` without the dependency on Node. Listeners can't delay or fail the emitter: their promises
+ * are not awaited, and their errors are reported separately.
  */
 export class Emitter<Events extends Record<keyof Events, readonly unknown[]>> {
   readonly #env: Pick<Env, 'setTimer'>
@@ -31,7 +31,7 @@ export class Emitter<Events extends Record<keyof Events, readonly unknown[]>> {
       return listener(...args)
     }
     first.listener = listener
-    // By its length, whoever calls a listener tells whether it declares a callback.
+    // Callers use a listener's `length` to detect whether it takes a callback.
     Object.defineProperty(first, 'length', { value: listener.length })
     return this.on(name, first)
   }
@@ -66,12 +66,12 @@ export class Emitter<Events extends Record<keyof Events, readonly unknown[]>> {
     for (const listener of this.listeners(name)) call(() => listener(...args), failed)
   }
 
-  /** Calls code of the user's, whose failure is none of this object's. */
+  /** Calls user code, and rethrows its errors asynchronously. */
   protected call(listener: () => unknown): void {
     call(listener, (error) => throwLater(this.#env, error))
   }
 
-  /** Takes what a listener threw, or its promise was rejected with. */
+  /** Handles a listener's exception or rejection. */
   protected listenerFailed(_name: keyof Events, error: unknown): void {
     throwLater(this.#env, error)
   }

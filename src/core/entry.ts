@@ -4,7 +4,7 @@ import { scanEntry } from './json-scan.ts'
 import { skerryError } from './errors.ts'
 import { lastSegment, pathFault, pathJson } from './path.ts'
 
-/** What a node may be called: 1 to 64 of `A-Za-z0-9_.-`. */
+/** A valid node id. */
 export const NODE_ID = /^[A-Za-z0-9_.-]{1,64}$/
 
 /** One version of what is stored at a path: a value, or the tombstone of a deleted one. */
@@ -20,23 +20,23 @@ export interface Entry extends Author {
   /** The value as the JSON text it came as; null in a tombstone. */
   readonly data: string | null
   /**
-   * Set on a write that landed on a version deferred for a stamp too far in the future:
-   * it had to be stamped above that version, and readers see it at once all the same.
+   * Set on a write that replaced a deferred version (one stamped too far in the future). The write needs an even
+   * higher stamp, but is visible at once.
    */
   readonly overrules?: true
-  /** Set once members were changed apart: what merging them needs. Only `core/members` reads it. */
+  /** Per-member merge metadata, set once members were changed separately. Only `core/members` reads it. */
   readonly members?: Uint8Array
 }
 
 /** Hashes a text; see `Env.hash`. */
 export type Hash = (text: string) => string
 
-/** The newest of an entry's times: what decides between two versions of a path. */
+/** The later of an entry's two times. It orders the versions of a path. */
 export function stampOf(entry: Entry): bigint {
   return entry.created > entry.updated ? entry.created : entry.updated
 }
 
-/** Characters of path and data: what caches and pages count. */
+/** The approximate size in characters, for the limits of caches and pages. */
 export function sizeOf({ path, data, members }: Entry): number {
   return path.length + (data?.length ?? 0) + (members?.length ?? 0)
 }
@@ -84,7 +84,7 @@ export function entryJson(entry: Entry): string {
   return `{"created":${created},"updated":${updated},"index":${index},"path":${pathJson(path)},"data":${data}}`
 }
 
-/** What a subscription shows where nothing is stored. */
+/** The placeholder that subscribers get for a missing entry. */
 export const MISSING_ENTRY_JSON = '{"created":0,"updated":0,"index":"","data":{}}'
 
 /**
@@ -100,7 +100,7 @@ export function parseEntry(text: string, path: string | undefined, origin: strin
 }
 
 /**
- * The same of the members of what was read already.
+ * Like {@link parseEntry}, for JSON already split into members.
  * @throws SKERRY_JSON_INVALID, SKERRY_PATH_INVALID
  */
 export function entryOf(

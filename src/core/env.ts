@@ -3,25 +3,25 @@ export type CancelTimer = () => void
 
 /** The time since a machine started. */
 export interface Uptime {
-  /** Tells this start of the machine from all others. */
+  /** The unique id of this boot. */
   readonly boot: string
   readonly ms: number
 }
 
 /**
- * Time, chance and hashing, handed in from outside.
+ * Injected clocks, randomness and hashing.
  *
- * Everything but the adapters lives on an `Env`, so that the very same classes run on a real
- * machine and in the seeded simulator, where one seed decides every reading.
+ * Everything but the adapters uses an `Env`, so that the same classes run on a real machine and, deterministically,
+ * in the seeded simulator.
  */
 export interface Env {
   /** Wall clock: nanoseconds since the Unix epoch. May step forwards and backwards. */
   now(): bigint
   /** Monotonic clock: milliseconds since some fixed moment. Never steps backwards. */
   monotonicMs(): number
-  /** For how long the machine has slept so far, during which the monotonic clock stood still. Default: never. */
+  /** The total time that the machine was suspended, with the monotonic clock stopped. Default: 0. */
   sleptMs?(): number
-  /** Time since the machine started, sleep included, which passes while a process is started anew. Default: not known. */
+  /** Time since boot, including suspension; it spans restarts of the process. Default: unknown. */
   uptime?(): Uptime | undefined
   /** Calls `callback` once after `delayMs` milliseconds, unless cancelled before. */
   setTimer(delayMs: number, callback: () => void): CancelTimer
@@ -48,8 +48,8 @@ export function elapsedMs(env: Pick<Env, 'monotonicMs' | 'sleptMs'>): number {
 }
 
 /**
- * Throws an error that concerns nobody who could catch it, such as a listener's, out of a timer: a server logs what its
- * timers throw, and in any other program it shows as uncaught.
+ * Rethrows from a timer an error that no caller can catch, such as a listener's. A server logs errors of its timers;
+ * in any other program it is an uncaught exception.
  */
 export function throwLater(env: Pick<Env, 'setTimer'>, error: unknown): void {
   env.setTimer(0, () => {

@@ -407,7 +407,7 @@ export function skerryError<N extends ErrorName>(
   ...args: Parameters<Table[N]['message']>
 ): SkerryError {
   const { status, message } = table[name]
-  // Before anything is cut short, and an address may lose what ends its password.
+  // Redact before truncating: a truncated URL may lose the `@` that marks its password.
   const show = name === 'OPTION_INVALID' ? shownOption : shownAddresses
   const shown = args.map((arg) => (typeof arg === 'string' ? show(arg) : arg))
   const text = (message as (...args: unknown[]) => string)(...shown)
@@ -424,7 +424,7 @@ export function skerryErrorFrom<N extends ErrorName>(
   return new SkerryError(code, status, message, cause)
 }
 
-/** What a thrown value says, whether it is an Error or not. */
+/** The message of a thrown value, whether it is an Error or not. */
 export function messageOf(thrown: unknown): string {
   return thrown instanceof Error ? thrown.message : String(thrown)
 }

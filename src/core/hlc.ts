@@ -19,7 +19,7 @@ export class HybridClock {
   readonly #maxDrift: bigint
   #last: bigint
   #correction = 0n
-  /** Offset that is added to the wall clock: its correction, if that is more than clocks may be off. */
+  /** The offset added to the wall clock: the correction if it exceeds the drift limit, otherwise 0. */
   #applied = 0n
 
   /**
@@ -46,7 +46,7 @@ export class HybridClock {
     return this.#applied
   }
 
-  /** True of a difference between two clocks that is more than they may differ by. */
+  /** True if a clock offset exceeds the drift limit. */
   isBeyondDrift(difference: bigint): boolean {
     return difference > this.#maxDrift || -difference > this.#maxDrift
   }
@@ -79,12 +79,12 @@ export class HybridClock {
     this.#applied = this.isBeyondDrift(offset) ? offset : 0n
   }
 
-  /** Takes the mark back to `mark`, once the entries above it have been stamped anew. */
+  /** Lowers the mark after the entries above it were restamped. */
   lower(mark: bigint): void {
     if (mark < this.#last) this.#last = mark
   }
 
-  /** Takes the mark back up to `mark`, if what had lowered it came to nothing. */
+  /** Restores the mark after a failed restamp. */
   raise(mark: bigint): void {
     if (mark > this.#last) this.#last = mark
   }

@@ -1,16 +1,16 @@
-// Texts of one turn travel in one message, because each message costs both sides more than a short text does: their
-// lengths, a line feed, and the texts. A text alone is sent as it is; none begins with two numbers.
+// Texts of one event-loop turn share a message, because the overhead per message exceeds the cost of a short text.
+// Format: their lengths, a line feed, the texts. A single text is sent as it is; none begins with two numbers.
 
 /** The most texts that one message joins. */
 export const MAX_JOINED = 100
 
-/** A message is closed once its texts have so many characters. */
+/** The size at which a message is sent early. */
 const MAX_CHARACTERS = 64 * 1024
 
 /** Bounded, since a regular expression overflows the stack at millions of repetitions. */
 const LENGTHS = /^\d+(?: \d+){1,100}\n/
 
-/** Texts that are to leave together. */
+/** Buffers texts and sends them as one message. */
 export class Joining {
   readonly #send: (message: string) => void
   #texts: string[] = []
@@ -42,7 +42,7 @@ export class Joining {
   }
 }
 
-/** The texts of a message; more than {@link MAX_JOINED} are left as they came, which is no text that anybody sends. */
+/** Splits a message into its texts. One with more than {@link MAX_JOINED} is returned unsplit, and so is invalid. */
 export function separated(message: string): string[] {
   const head = LENGTHS.exec(message)?.[0]
   const lengths = head?.split(' ').map(Number) ?? []

@@ -6,28 +6,26 @@ export const MAX_MEMBERS = 100_000
 /** The most elements of all arrays in the data of one entry. */
 export const MAX_ELEMENTS = 500_000
 
-/** The most objects and arrays within each other in the data of one entry. */
+/** The deepest nesting of objects and arrays in the data of one entry. */
 export const MAX_DEPTH = 128
 
 /** The most members and elements of a request outside its data: 50 for each write of the largest batch. */
 const MAX_ENVELOPE_PARTS = 50_000
 
-/** Counts of what a JSON text is made of. */
 interface JsonCounts {
   readonly members: number
   readonly elements: number
   readonly depth: number
 }
 
-/** Counts that are refused above. */
 const NO_BOUNDS: JsonCounts = { members: Infinity, elements: Infinity, depth: Infinity }
 /** Data lies a few levels deep in requests. */
 const REQUEST_BOUNDS: JsonCounts = { ...NO_BOUNDS, depth: MAX_DEPTH + 4 }
 const DATA_BOUNDS: JsonCounts = { members: MAX_MEMBERS, elements: MAX_ELEMENTS, depth: MAX_DEPTH }
 
 /**
- * Checks that a text is one JSON value (RFC 8259). Nothing is made of it, so that it takes a tenth of the time of
- * `JSON.parse` where there are many names, and no more for deep nesting.
+ * Checks that a text is one JSON value (RFC 8259) without building it. With many members this takes a tenth of the
+ * time of `JSON.parse`, and deep nesting costs nothing extra.
  * @throws SKERRY_JSON_INVALID
  */
 export function scanJson(text: string): void {
@@ -44,7 +42,7 @@ export function scanRequest(text: string, tooLarge = tooManyParts): void {
   new JsonScan(text, REQUEST_BOUNDS, tooLarge).run()
 }
 
-/** Checks the entry of a peer in the same way. Its data may have any depth, or the two would never agree. */
+/** Like {@link scanRequest}, for a peer's entry. Any depth is accepted, or the nodes would never converge. */
 export function scanEntry(text: string): void {
   new JsonScan(text, NO_BOUNDS, tooManyParts).run()
 }
@@ -55,8 +53,8 @@ function tooManyParts(): SkerryError {
 }
 
 /**
- * Checks the data of an entry: one JSON value, within the bounds on members, elements and depth. What reads, patches
- * and filters entries relies on these.
+ * Checks the data of an entry: one JSON value, within the limits on members, elements and depth. Reads, patches and
+ * filters rely on these limits.
  * @throws SKERRY_JSON_INVALID, SKERRY_DATA_TOO_COMPLEX
  */
 export function scanData(text: string): void {
@@ -83,7 +81,7 @@ const CLOSE_OBJECT = 125
 const ESCAPES = new Set(Array.from('"\\/bfnrt', (char) => char.charCodeAt(0)))
 const UNICODE = 117
 
-/** The characters that begin each word. */
+/** JSON literals by their first character. */
 const WORDS: Readonly<Record<string, string>> = { t: 'true', f: 'false', n: 'null' }
 
 class JsonScan {
@@ -91,7 +89,6 @@ class JsonScan {
   readonly #bounds: JsonCounts
   /** For each open object or array, the character that closes it. */
   readonly #open: number[] = []
-  /** Given for requests only. */
   readonly #tooLarge: (() => SkerryError) | undefined
   #isInData = false
   #envelopeParts = 0
@@ -161,7 +158,7 @@ class JsonScan {
     this.#at++
   }
 
-  /** Passes a value; of an object or array only its beginning, and then returns true. */
+  /** Skips a scalar, or enters an object or array and returns true. */
   #value(): boolean {
     const char = this.#next()
     if (char === QUOTE) {
@@ -241,7 +238,7 @@ function isDigit(char: number): boolean {
 }
 
 function isHexDigit(char: number): boolean {
-  // The bit that makes letters small.
+  // Setting this bit converts an ASCII letter to lower case.
   const small = char | SPACE
   return isDigit(char) || (small >= 97 && small <= 102)
 }

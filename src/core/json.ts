@@ -5,7 +5,7 @@ import { scanJson } from './json-scan.ts'
 // stamps is checked as a whole and then cut into the texts of its parts; data is never parsed and
 // printed again on its way through.
 
-/** From so many characters on, checking a text is faster than parsing it. */
+/** The length from which scanning a text is faster than parsing it. */
 const LONG = 4096
 
 /**
@@ -86,7 +86,6 @@ export function joinMembers(members: ReadonlyMap<string, string>): string {
   return `{${parts.join(',')}}`
 }
 
-/** What kind of value the text of valid JSON holds. */
 export type JsonKind = 'object' | 'array' | 'string' | 'number' | 'boolean' | 'null'
 
 const KINDS: Readonly<Record<string, JsonKind>> = {
@@ -117,7 +116,7 @@ export function parseInt64(text: string): bigint {
   return value
 }
 
-/** The name that stands between two places, quotes included, in text already known to be valid JSON. */
+/** Decodes the quoted member name between two offsets of valid JSON. */
 export function nameIn(text: string, start: number, end: number): string {
   const name = text.slice(start + 1, end - 1)
   return name.includes('\\') ? (JSON.parse(text.slice(start, end)) as string) : name
@@ -129,7 +128,7 @@ export function nextPart(text: string, end: number): number {
   return text[at] === ',' ? skipSpace(text, at + 1) : at
 }
 
-/** Where what follows the blanks at `at` begins. */
+/** The offset of the first non-blank character from `at` on. */
 export function skipSpace(text: string, at: number): number {
   while (text.charCodeAt(at) <= SPACE) at++
   return at
@@ -145,10 +144,7 @@ const BRACE = 32
 const OPEN = 91 | BRACE
 const CLOSE = 93 | BRACE
 
-/**
- * True if there are objects within objects over more than `most` levels, in text already known to be valid JSON. It
- * stops where it finds that out. What lies in arrays does not count.
- */
+/** True if valid JSON nests objects deeper than `most` levels. The contents of arrays don't count. */
 export function nestsDeeper(text: string, most: number): boolean {
   let depth = 0
   for (let at = 0; at < text.length;) {
@@ -166,7 +162,7 @@ export function nestsDeeper(text: string, most: number): boolean {
   return false
 }
 
-/** Where the value that starts at `at` ends, in text already known to be valid JSON. */
+/** The end offset of the value that starts at `at` in valid JSON. */
 export function valueEnd(text: string, at: number): number {
   let depth = 0
   do {
@@ -188,7 +184,7 @@ export function valueEnd(text: string, at: number): number {
   return at
 }
 
-/** Where the string that starts at `at` ends, likewise. */
+/** The end offset of the string that starts at `at` in valid JSON. */
 export function stringEnd(text: string, at: number): number {
   for (;;) {
     at = text.indexOf('"', at + 1)
@@ -203,7 +199,7 @@ export function stringEnd(text: string, at: number): number {
 function scalarEnd(text: string, at: number): number {
   for (;;) {
     const char = text.charCodeAt(at)
-    // At the end of the text, it is no number.
+    // `char` is NaN at the end of the text.
     if (!(char > SPACE) || char === COMMA || (char | BRACE) === CLOSE) return at
     at++
   }
@@ -223,7 +219,7 @@ export function equalJson(a: string, b: string): boolean {
 
 const NUMBER = /-?\d[\d.eE+-]*/y
 
-/** The text with each number turned into a string, which keeps its digits, and told from other strings. */
+/** Turns numbers into strings to keep their digits. A prefix distinguishes them from real strings. */
 function tagged(text: string): string {
   const parts: string[] = []
   let at = 0

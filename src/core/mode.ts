@@ -1,5 +1,5 @@
-/** Mode of a file that holds data: its owner reads and writes it, and others do neither. */
+/** The mode of data files: owner only. */
 export const PRIVATE_FILE = 0o600
 
-/** The same for a directory. */
+/** The mode of data directories: owner only. */
 export const PRIVATE_DIRECTORY = 0o700

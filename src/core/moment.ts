@@ -4,9 +4,8 @@ const MOMENT =
 const DAYS = [31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31]
 
 /**
- * A date, or date and time, that a person typed, as `Date.parse` reads it rightly: that begins a day in UTC, and takes
- * 30 February for 2 March. Without a zone it is meant here. Undefined if there is no such day, or it may be another one
- * elsewhere, such as 03/04/2026.
+ * Normalises a typed ISO date or time for `Date.parse`, which would read a bare date as UTC and 30 February as 2
+ * March. Without a zone it is local time. Undefined for impossible or ambiguous dates, such as 03/04/2026.
  */
 export function momentIn(text: string): string | undefined {
   const [, year, month, day, hour] = MOMENT.exec(text) ?? []

@@ -7,7 +7,6 @@ import { skerryError } from './errors.ts'
 /** The longest path or glob, in characters. */
 export const MAX_PATH_LENGTH = 1024
 
-/** The most segments of a path or glob. */
 export const MAX_SEGMENTS = 64
 
 /** The pattern that matches every path at any depth. */
@@ -26,10 +25,10 @@ export const RESERVED_NAMES: ReadonlySet<string> = new Set([
   '_pivot',
 ])
 
-/** Where the server itself shows how its nodes are: to read and watch, never to write. */
+/** The read-only path at which the server publishes the status of its nodes. */
 export const STATUS_PATH = 'pivot/status'
 
-/** What most paths look like: one look tells that they keep the rules, if they are short enough. */
+/** A fast check for common paths: a match is valid if it is short enough. */
 const PLAIN = /^[A-Za-z0-9][\w-]*(?:\/[\w-]+)*(?<![_-])$/
 const MAX_PLAIN_LENGTH = 2 * MAX_SEGMENTS
 
@@ -48,7 +47,6 @@ export function lastSegment(path: string): string {
   return path.slice(path.lastIndexOf('/') + 1)
 }
 
-/** How many segments the path or glob has. */
 export function depthOf(pattern: string): number {
   let depth = 1
   for (let at = pattern.indexOf('/'); at !== -1; at = pattern.indexOf('/', at + 1)) depth++
@@ -61,7 +59,7 @@ export function literalPrefix(pattern: string): string {
   return star === -1 ? pattern : pattern.slice(0, star)
 }
 
-/** Why `pattern` breaks the rules that paths and globs share, or undefined if it keeps them. */
+/** Checks the rules common to paths and globs. Returns the reason if one is broken. */
 function faultOf(pattern: string): string | undefined {
   if (pattern.length < MAX_PLAIN_LENGTH && PLAIN.test(pattern)) return undefined
   if (pattern === '') return 'it is empty'
@@ -78,7 +76,7 @@ function faultOf(pattern: string): string | undefined {
   return undefined
 }
 
-/** True for a text that can be one segment of a path, and stands for nothing but itself. */
+/** True for a valid literal segment of a path. */
 export function isSegment(text: string): boolean {
   return !/[*/]/.test(text) && faultOf(text) === undefined
 }
@@ -91,7 +89,7 @@ export function isNarrow(path: string): boolean {
   return NARROW.test(path)
 }
 
-/** The path or glob as it stands in an address, without the slash before it. */
+/** URL-encodes a path or glob, without a leading slash. */
 export function urlPath(path: string): string {
   return path.split('/').map(encodeURIComponent).join('/')
 }
@@ -101,7 +99,7 @@ export function pathJson(path: string): string {
   return path.includes('"') || path.includes('\\') ? JSON.stringify(path) : `"${path}"`
 }
 
-/** Why `path` can't name one entry, or undefined if it can. */
+/** Validates the path of one entry. Returns the reason if it is invalid. */
 export function pathFault(path: string): string | undefined {
   return isGlob(path) ? 'it must not hold a *' : faultOf(path)
 }
@@ -191,7 +189,7 @@ export function intersect(a: string, b: string): string | undefined {
   return both.join('/')
 }
 
-/** What two segments of patterns have in common; `**` stands for any one here, or for any number at an end. */
+/** The intersection of two pattern segments; undefined if it is empty. */
 function narrowerOf(a: string, b: string): string | undefined {
   if (a === b || b === EVERYTHING) return a
   if (a === EVERYTHING || a === '*') return b

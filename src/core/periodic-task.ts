@@ -10,7 +10,7 @@ export class PeriodicTask {
   readonly #step: () => Promise<void>
   #cancelTimer: CancelTimer | undefined
   #running: Promise<void> | undefined
-  #again = false
+  #rerun = false
   #stopped = false
 
   /** @param step must not reject */
@@ -23,7 +23,7 @@ export class PeriodicTask {
   /** Steps now, or once more if a step is under way. Resolves when that step is done. */
   async wake(): Promise<void> {
     if (this.#running) {
-      this.#again = true
+      this.#rerun = true
       return this.#running
     }
     if (this.#stopped) return
@@ -41,9 +41,9 @@ export class PeriodicTask {
 
   async #run(): Promise<void> {
     do {
-      this.#again = false
+      this.#rerun = false
       await this.#step()
-    } while (this.#again && !this.#stopped)
+    } while (this.#rerun && !this.#stopped)
     this.#running = undefined
     if (this.#stopped) return
     this.#cancelTimer = this.#env.setTimer(this.#periodMs, () => void this.wake())

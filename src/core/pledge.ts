@@ -1,4 +1,4 @@
-/** A promise that is kept or broken from outside. If nobody waits for it, breaking it is no error. */
+/** A promise with its `resolve` and `reject`. A rejection never counts as unhandled. */
 export class Pledge<T> {
   readonly promise: Promise<T>
   resolve!: (value: T) => void

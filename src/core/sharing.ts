@@ -1,6 +1,6 @@
 import type { StateEntry, Value } from './value.ts'
 
-/** The new value, made of the entries and data of the old one as far as they are the same: only what changed is a new object. */
+/** Structural sharing: returns the new value, reusing the old objects of unchanged entries and data. */
 export function sharedValue(before: Value | undefined, after: Value): Value {
   if (before === undefined || !isList(before) || !isList(after)) return shared(before, after)
   const known = new Map(before.map((entry) => [entry.path, entry]))
@@ -14,7 +14,7 @@ function isList(value: Value): value is readonly StateEntry[] {
   return Array.isArray(value)
 }
 
-/** JSON values, and entries: where both are equal, the old one is taken. */
+/** Reuses the parts of `before` that equal those of `after`. */
 function shared<T>(before: unknown, after: T): T {
   if (before === after || !isObject(before) || !isObject(after)) return after
   if (Array.isArray(before) !== Array.isArray(after)) return after

@@ -1,19 +1,16 @@
-/**
- * The encoding of text that a file or pipe holds: UTF-16 if its byte order mark says so, or every second byte at its start
- * is 0, as in the UTF-16 of letters without accents; else UTF-8.
- */
+/** Detects UTF-16 by its byte order mark or by a zero in the first two bytes; otherwise assumes UTF-8. */
 export function encodingOf([first, second]: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' {
   if ((first === 0xff && second === 0xfe) || (first! > 0 && second === 0)) return 'utf-16le'
   return (first === 0xfe && second === 0xff) || (first === 0 && second! > 0) ? 'utf-16be' : 'utf-8'
 }
 
-/** The page that Excel and old editors write in western Europe and America. */
+/** The code page that Excel and old editors use in western Europe and America. */
 export const WINDOWS_1252 = 'windows-1252'
 
 /** The characters of Windows-1252 from 0x80 to 0x9f. Five of these bytes stand for nothing. */
 const HIGH = '€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090‘’“”•–—˜™š›œ\u009džŸ'
 
-/** Text in Windows-1252, from its bytes as Latin-1. Some releases of Node take one for the other. */
+/** Converts text decoded as Latin-1 to Windows-1252. Some releases of Node confuse the two. */
 export function fromLatin1(text: string): string {
   return text.replace(/[\x80-\x9f]/g, (sign) => HIGH[sign.charCodeAt(0) - 0x80]!)
 }

@@ -2,19 +2,19 @@
 export const NODE_HEADER = 'x-skerry-node'
 
 /**
- * A word of the reader's choice, which the node repeats in this header and as the last line of a long answer. Some proxies
- * pass an answer on as if it were whole though the node broke off.
+ * A marker chosen by the client; the node repeats it in this header and as the last line of a streamed response. It
+ * reveals truncation, which some proxies hide.
  */
 export const END_HEADER = 'x-skerry-end'
 
-/** Tells how many entries an export will have, at most: deleted ones are counted and not sent. */
+/** An upper bound on the entries of an export: tombstones are counted but not sent. */
 export const TOTAL_HEADER = 'x-skerry-total'
 
-/** Tells how many entries are missing from an export, because the disk of the node has damaged them. */
+/** The number of entries missing from an export because they are damaged on disk. */
 export const DAMAGED_HEADER = 'x-skerry-damaged'
 
 /**
- * Has the requests of an import merged in their order, though several are under way: its name and the number of the
- * request, from 0 on. A node that does so answers with the same header.
+ * Orders the concurrent requests of an import: the import's name and the request's number, from 0. A node that
+ * supports it echoes the header.
  */
 export const PLACE_HEADER = 'x-skerry-import'

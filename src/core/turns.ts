@@ -1,9 +1,9 @@
 import type { Env } from './env.ts'
 
-/** Work goes on for so long before others have their turn. */
+/** The time slice after which long work yields. */
 const TURN_MS = 8
 
-/** Lets others have their turn during long work. */
+/** Yields to the event loop during long work. */
 export class Turns {
   readonly #env: Pick<Env, 'monotonicMs' | 'setTimer'>
   #sinceMs: number
@@ -26,7 +26,7 @@ export class Turns {
     }
   }
 
-  /** Resolves once others had their turn. */
+  /** Yields, and starts a new time slice. */
   next(): Promise<void> {
     return new Promise((resolve) => {
       this.#env.setTimer(0, () => {

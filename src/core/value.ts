@@ -15,7 +15,7 @@ export interface StateEntry<T = unknown> {
   readonly data: T
 }
 
-/** What a path or glob holds: a list for a glob, else an entry, or null where nothing is stored. */
+/** The value of a path (an entry, or null if missing) or of a glob (a list). */
 export type Value = StateEntry | null | readonly StateEntry[]
 
 /** Reads an entry from valid JSON; null if it says that nothing is stored. */
@@ -32,7 +32,7 @@ export function readEntry(text: string): StateEntry | null {
   }
 }
 
-/** Reads what a path or glob holds from valid JSON. */
+/** Parses the value of a path or glob from valid JSON. */
 export function readValue(pattern: string, text: string): Value {
   if (!isGlob(pattern)) return text === 'null' ? null : readEntry(text)
   return elementsIn(text).map((element) => readEntry(element)!)
@@ -46,7 +46,7 @@ export function readValue(pattern: string, text: string): Value {
  */
 export function jsonOf(value: unknown): string {
   if (isPlain(value, PLAIN_DEPTH)) return JSON.stringify(value)
-  // Arrays are looked at as a whole, so what is undefined below is a member.
+  // Arrays are checked as a whole, so an undefined part here is an object's member.
   const text = JSON.stringify(asserted(value, 'it'), (name, part: unknown) =>
     part === undefined ? part : asserted(part, name === '' ? 'it' : `'${name}'`),
   ) as string | undefined
@@ -54,7 +54,7 @@ export function jsonOf(value: unknown): string {
   return text
 }
 
-/** The deepest nesting that is checked before a value is written. Doing both at once takes nearly twice the time. */
+/** The depth limit of the fast check. Checking within `JSON.stringify` takes nearly twice the time. */
 const PLAIN_DEPTH = 32
 
 /** True if JSON can express the whole value as it is. False if that is not certain. */
@@ -79,7 +79,7 @@ function isPlain(value: unknown, depth: number): boolean {
   return true
 }
 
-/** @throws TypeError if the value, for itself, is nothing that JSON can say */
+/** @throws TypeError if JSON can't express the value; nested values are not checked */
 function asserted(value: unknown, name: string): unknown {
   const fault = faultOf(value)
   if (fault !== undefined) throw new TypeError(`${name} ${fault}`)

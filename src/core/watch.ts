@@ -1,11 +1,11 @@
-/** What a {@link Watch} looks at. */
+/** The source of a {@link Watch}. */
 export interface Watched<E extends Error = Error> {
   readonly value: unknown
   readonly live: boolean
   readonly failure: E | undefined
-  /** True once nothing comes any more. */
+  /** True once no more updates will come. */
   readonly ended: boolean
-  /** Calls back after each change of one of the above. Returns how to stop that. */
+  /** Calls back after each change of these fields. Returns a function that unsubscribes. */
   subscribe(listener: () => void): () => void
 }
 
@@ -22,14 +22,14 @@ export interface Watched<E extends Error = Error> {
  */
 export class Watch<V, E extends Error = Error> implements AsyncIterable<V> {
   readonly #watched: Watched<E>
-  readonly #ended: () => void
+  readonly #onClose: () => void
   readonly #stops = new Set<() => void>()
   #closed = false
 
   /** @param ended called once, when it is closed */
   constructor(watched: Watched<E>, ended: () => void) {
     this.#watched = watched
-    this.#ended = ended
+    this.#onClose = ended
   }
 
   /** The newest value: a list for a glob, else an entry, or null where nothing is stored; undefined before it is known. */
@@ -37,23 +37,24 @@ export class Watch<V, E extends Error = Error> implements AsyncIterable<V> {
     return this.#watched.value as V | undefined
   }
 
-  /** True while the value is in step with the node; false while it is what was last known. */
+  /** True while the value is in step with the node; false while it may be stale. */
   get live(): boolean {
     return this.#watched.live
   }
 
-  /** Why the node does not show it, such as for want of rights; undefined if it does. */
+  /** The error of a failed watch, such as missing rights; otherwise undefined. */
   get failure(): E | undefined {
     return this.#watched.failure
   }
 
   /**
-   * Calls back with each new value, at once if there is one, and again once a failure is over. Returns how to stop that.
-   * @param failed called if the node does not show it
+   * Calls back with each new value, at once if there is one, and again after recovery from a failure. Returns a
+   * function that unsubscribes.
+   * @param failed called if the watch fails
    */
   subscribe(listener: (value: V) => void, failed?: (error: E) => void): () => void {
     let seen: unknown
-    const tell = (): void => {
+    const notify = (): void => {
       const { value, failure } = this.#watched
       if (failure !== undefined) {
         // After a failure the listener gets the value again, even if it is the same.
@@ -61,8 +62,8 @@ export class Watch<V, E extends Error = Error> implements AsyncIterable<V> {
         failed?.(failure)
       } else if (value !== undefined && value !== seen) listener((seen = value) as V)
     }
-    const stop = this.listen(tell)
-    tell()
+    const stop = this.listen(notify)
+    notify()
     return stop
   }
 
@@ -78,12 +79,12 @@ export class Watch<V, E extends Error = Error> implements AsyncIterable<V> {
     return stop
   }
 
-  /** Ends it. */
+  /** Ends the watch and removes its listeners. */
   close(): void {
     if (this.#closed) return
     this.#closed = true
     for (const stop of this.#stops) stop()
-    this.#ended()
+    this.#onClose()
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<V, void> {

@@ -1,7 +1,4 @@
-/**
- * The rows of the table of errors that clients make themselves. They stand apart because all that a client imports goes
- * to the browsers of its users.
- */
+/** Errors raised by the client. They are separate to keep the rest of the table out of the browser bundle. */
 export const clientErrors = {
   OFFLINE: {
     status: 503,

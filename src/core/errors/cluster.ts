@@ -1,6 +1,5 @@
 import { excerpt, quoted } from './excerpt.ts'
 
-/** Errors of membership and the distribution of work. See `../errors.ts`. */
 export const clusterErrors = {
   MEMBER_INVALID: {
     status: 400,

@@ -1,6 +1,5 @@
 import { excerpt } from './excerpt.ts'
 
-/** Errors of commands, and of what goes in and out of a node by file. See `../errors.ts`. */
 export const commandErrors = {
   NODE_UNREACHABLE: {
     status: 503,

@@ -1,6 +1,5 @@
 import { excerpt } from './excerpt.ts'
 
-/** Errors of the event coordinator. See `../errors.ts`. */
 export const eventErrors = {
   EVENTS_PEER_INVALID: {
     status: 400,

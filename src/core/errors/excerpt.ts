@@ -10,7 +10,7 @@ export function quoted(value: unknown): string {
   try {
     return excerpt(JSON.stringify(value) ?? String(value))
   } catch {
-    // A bigint or a circle.
+    // A bigint or a circular structure.
     return excerpt(String(value))
   }
 }
@@ -18,7 +18,7 @@ export function quoted(value: unknown): string {
 /** The most names that a message lists. */
 const MAX_NAMED = 10
 
-/** Names of nodes in a message; of many the first ones. */
+/** Lists node names for a message, truncated if there are many. */
 export function naming(names: readonly string[]): string {
   if (names.length === 0) return 'none'
   const more = names.length > MAX_NAMED ? ` and ${names.length - MAX_NAMED} more` : ''

@@ -1,4 +1,4 @@
-/** The rows of the table of errors of unique members, and of reports. */
+/** Errors of unique members and SQL reports. */
 export const findErrors = {
   VALUE_TAKEN: {
     status: 409,

@@ -1,4 +1,4 @@
-/** Errors of requests that ask for more than one caller, or all of them, may have. */
+/** Errors for exceeded limits, per caller or per node. */
 export const limitErrors = {
   DATA_TOO_COMPLEX: {
     status: 413,

@@ -1,4 +1,4 @@
-/** The rows of the table of errors of live views, and of the sockets of clients. */
+/** Errors of live views and client sockets. */
 export const liveErrors = {
   STAMP_PASSED: {
     status: 409,

@@ -1,6 +1,5 @@
 import { excerpt } from './excerpt.ts'
 
-/** Errors of the pivot protocol. */
 export const pivotErrors = {
   PEER_REFUSED: {
     status: 502,

@@ -1,6 +1,5 @@
 import { excerpt } from './excerpt.ts'
 
-/** Errors of a store on Redis. See `../errors.ts`. */
 export const redisErrors = {
   WRITE_UNCERTAIN: {
     status: 504,

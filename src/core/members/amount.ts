@@ -3,7 +3,7 @@
 /** The most digits of a counted number before its point, and after it. */
 export const AMOUNT_DIGITS = 30
 
-/** The amount that stands for 1. */
+/** The number 1 in fixed-point form. */
 export const ONE = 10n ** BigInt(AMOUNT_DIGITS)
 
 const NUMBER = /^(-?\d{1,60})(?:\.(\d{1,60}))?(?:e([+-]?\d{1,2}))?$/i
@@ -16,7 +16,7 @@ export function amountOf(text: string): bigint | undefined {
   return BigInt(whole + fraction) * 10n ** BigInt(zeros)
 }
 
-/** Reads a number of a writer. Its bound is lower than that of {@link amountOf}, which has to read sums of many. */
+/** Parses a number from a write. Its limit is lower than that of {@link amountOf}, to leave room for sums. */
 export function boundedAmountOf(text: string): bigint | undefined {
   const amount = amountOf(text)
   return amount !== undefined && amount / ONE / ONE === 0n ? amount : undefined

@@ -35,16 +35,16 @@ export interface Editor extends Stamped {
   readonly steps: (name: string) => number
 }
 
-/** An offline client's own tallies of an entry, by member, as a node last told them to it. */
+/** An offline client's own tallies of an entry, by member, as last reported by a node. */
 export type Receipts = ReadonlyMap<string, Pick<Tally, 'serial' | 'steps'>>
 
 /** A client has one tally, whichever node it delivers to. */
 export const CLIENT_SLOT = 0
 
-/** A member with more tallies has the old ones summed up. */
+/** The number of tallies per member above which old ones are compacted. */
 const MAX_UNSETTLED_TALLIES = 64
 
-/** The least age of additions that are summed up: 90 days. */
+/** The minimum age of additions that are compacted: 90 days. */
 const SETTLED_AFTER_NS = 90n * 86_400n * 1_000_000_000n
 
 /** The changes between the data before and after a write. Filters may have made more or others than the edit names. */
@@ -68,8 +68,8 @@ export function isSame(a: string | undefined, b: string | undefined): boolean {
 }
 
 /**
- * The stamp that a change of a member must be above to stand. An addition need not be above those of others, so that one
- * fast clock does not date all later additions ahead.
+ * The stamp that a change of a member must exceed to take effect. An addition need not exceed those of other writers,
+ * so one fast clock does not push all later additions ahead.
  */
 export function floorFor(
   { whole, members }: Version,
@@ -115,7 +115,7 @@ function talliesOf(
   return new Map([[tallyKey(tally), tally]])
 }
 
-/** Sets a number to what it was long ago, which ends the tallies of writers that have gone. Undefined if none is due. */
+/** Compacts old additions into an assignment, dropping the tallies of inactive writers. Undefined if not due. */
 function settlement({ whole, members }: Version, name: string): Assignment | undefined {
   const { assignment, tallies } = members.get(name) ?? UNCHANGED
   if (tallies.size <= MAX_UNSETTLED_TALLIES) return undefined
@@ -141,7 +141,7 @@ export function clientTally({ members }: Version, name: string, origin: string):
   return members.get(name)?.tallies.get(tallyKey({ author: { origin }, slot: CLIENT_SLOT }))
 }
 
-/** True if a member shows this very write of a client. */
+/** True if the version already includes this write of a client. */
 export function hasChange(version: Version, origin: string, stamp: bigint): boolean {
   return [...version.members].some(([name, { assignment }]) => {
     if (assignment?.stamp === stamp && assignment.author.origin === origin) return true

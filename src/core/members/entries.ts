@@ -55,7 +55,7 @@ export function isMergedOrigin(origin: string): boolean {
   return MERGED_ORIGIN.test(origin)
 }
 
-/** The entry that stands when two meet: one of them if it has all of the other (`held` if both have), else a new one. */
+/** Merges two versions. Returns the one that includes the other (`held` if they are equal), or else a new entry. */
 export function joinEntries(held: Entry, offered: Entry, hash: Hash): Entry {
   const isNewer = compareVersions(offered, held, hash) > 0
   const newer = isNewer ? offered : held
@@ -74,7 +74,7 @@ function isFlatCopy(copy: Entry, of: Entry): boolean {
   return copy.origin === of.origin && stampOf(copy) === stampOf(of)
 }
 
-/** False of an entry without members that may only repeat an earlier state of `merged`, and so must not replace any of it. */
+/** False if an entry without members may be a copy of an earlier state of `merged`, which it must not overwrite. */
 function isWholeWrite(entry: Entry, merged: Entry): boolean {
   // Peers of the pivot protocol drop the origin of a copy too.
   if (entry.origin === '' || isMergedOrigin(entry.origin)) return false
@@ -87,7 +87,7 @@ function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   return a.length === b.length && a.every((byte, at) => byte === b[at])
 }
 
-/** The stamp of the last whole write: a later change of members brings back nothing that was deleted. */
+/** The stamp of the last whole write. Deletes are compared with it, so a member change resurrects nothing. */
 export function wholeStamp(entry: Entry): bigint {
   return entry.members === undefined ? stampOf(entry) : versionIn(entry).whole.stamp
 }
@@ -97,14 +97,14 @@ export function wholeOrigin(entry: Entry): string {
   return entry.members === undefined ? entry.origin : versionIn(entry).whole.author.origin
 }
 
-/** The origin of the write that gave the entry its stamp; none of a node if a merge did. */
+/** The origin of the write that gave the entry its stamp; `merged.…` if the stamp comes from a merge. */
 export function stampOrigin(entry: Entry): string {
   if (entry.members === undefined) return entry.origin
   const { stamp, author } = lastWrite(versionIn(entry))
   return stamp === stampOf(entry) ? author.origin : entry.origin
 }
 
-/** The reason not to take the members of a peer's entry, whose data is valid; undefined if there is none. */
+/** Validates the member metadata of a peer's entry with valid data. Returns the reason if it is invalid. */
 export function membersFault(entry: Entry): string | undefined {
   if (entry.members === undefined) return undefined
   if (entry.members.length > MAX_MEMBERS_BYTES) return 'its members are too large'

@@ -3,7 +3,7 @@ import { isSame } from './edit.ts'
 import { isMergedOrigin, versionIn } from './entries.ts'
 import { compareWholes, lastWrite, valuesOf } from './version.ts'
 
-/** The part of a version that did not stand when it met another one. */
+/** The part of a version that was overwritten in a merge. */
 export interface Loss {
   /** The members whose values lost; left out if the version lost as a whole. */
   readonly members?: readonly string[]

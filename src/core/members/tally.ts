@@ -9,7 +9,7 @@ export interface Signature extends AuthorFields {
 /** The sum of one or more additions, under the stamp of the first. */
 export type Step = readonly [stamp: bigint, amount: bigint]
 
-/** The additions of one writer to one member. Nobody else extends it, so the later of two copies includes the other. */
+/** One writer's additions to one member. Only that writer extends it, so a later copy includes all earlier ones. */
 export interface Tally {
   /** The author of the last addition. */
   readonly author: Signature
@@ -21,13 +21,13 @@ export interface Tally {
   readonly steps: readonly Step[]
 }
 
-/** The steps of a tally whose node is in touch with a peer, and so would have heard of a new value. */
+/** The steps kept while the node is linked to a peer, and so learns of assignments quickly. */
 export const STEPS_IN_TOUCH = 8
 
-/** The steps of a tally whose node is cut off. */
+/** The steps kept while the node is cut off. */
 export const STEPS_CUT_OFF = 128
 
-/** The steps of a client's tally, some of which the client may deliver again: those are told by their stamps. */
+/** The steps kept for a client, so that redelivered additions are recognised by their stamps. */
 export const STEPS_UNCONFIRMED = 1024
 
 /** No step spans two periods of 2^52 ns (52 days), so a period's start divides all tallies exactly. */

@@ -21,7 +21,7 @@ export interface Whole extends Stamped {
 /** A value that was given to a member; no text removes the member. */
 export interface Assignment extends Stamped {
   readonly text: string | undefined
-  /** The stamp of the newest assignment from another origin that the author knew, or 0. It tells conflicts. */
+  /** The stamp of the newest assignment from another origin that the author had seen, or 0. Detects conflicts. */
   readonly knew: bigint
 }
 
@@ -40,8 +40,8 @@ export interface Version {
 export const UNCHANGED: Member = { tallies: new Map() }
 
 /**
- * All that stands of two versions of a path: the newest of each part, less what a wider write has replaced. That makes
- * joining commutative, associative and idempotent. Of writes with the same stamp and origin, that of `a` counts.
+ * Merges two versions of a path: takes the newest of each part, and drops parts replaced by a wider write. The merge
+ * is commutative, associative and idempotent. For equal stamp and origin, `a` wins.
  */
 export function join(a: Version, b: Version): Version {
   const whole = compareWholes(a.whole, b.whole) >= 0 ? a.whole : b.whole

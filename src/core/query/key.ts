@@ -4,7 +4,7 @@ export const COMPOSITE = Symbol('composite')
 /** The value of a member as queries compare it; undefined if the member is missing. */
 export type Key = undefined | null | boolean | number | bigint | string | typeof COMPOSITE
 
-/** Texts are compared by so many characters, which bounds indexes and cursors. */
+/** The prefix length by which strings are compared. It bounds the size of indexes and cursors. */
 export const MAX_KEY_CHARACTERS = 1024
 
 /** Stands for the path of an entry wherever a member is named. */

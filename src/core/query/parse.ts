@@ -41,7 +41,7 @@ export function optionsIn(target: string, refuse: Refuse): TargetOptions | undef
   return { ...options, from: asTime(from), to: asTime(to), after: place }
 }
 
-/** The key of a place that came as a plain value. */
+/** The sort key of a cursor given as a plain value. */
 export function keyAt({ path, key }: Place, orderBy: string | undefined): Key {
   return orderBy === PATH ? path : keyOf(key)
 }

@@ -183,7 +183,7 @@ function clauseOf(member: string, word: string, given: unknown, refuse: Refuse):
     if (!takes.includes(value === null ? 'null' : typeof value) || Number.isNaN(value)) {
       refuse(name, value, `'${operator}' takes a ${takes.join(' or ')}`)
     }
-    // Only shorter texts compare with a key that was cut as they would with the whole text.
+    // Keys are truncated, so only shorter operands compare as they would with the whole string.
     if (typeof value === 'string' && value.length >= MAX_KEY_CHARACTERS) {
       refuse(name, value, `use fewer than ${MAX_KEY_CHARACTERS} characters`)
     }
