@@ -28,19 +28,18 @@ import { ClusterSecrets } from './trust/secrets.ts'
 import { SignatureCheck } from './trust/signature.ts'
 import { checkSignedBodies } from './trust/signed.ts'
 
-/** What reads files. */
+/** The components that watch files and must be closed. */
 interface AccessControlParts {
   authentication?: Authentication | undefined
   certificates?: Certificates | undefined
   secrets?: ClusterSecrets | undefined
 }
 
-/** What stands between the network and a node: certificate, names, origins, tokens. */
+/** Guards a node's requests: TLS, host names, origins, tokens and limits. */
 export class AccessControl {
   readonly certificates: Certificates | undefined
   /** Undefined: nodes need no cluster secret. */
   readonly secrets: ClusterSecrets | undefined
-  /** Tells who sends a request. */
   readonly authenticator: Authenticator
   /** Addresses that a signed request may have been sent to. */
   readonly names: OwnNames
@@ -49,8 +48,8 @@ export class AccessControl {
   readonly #limits: Limits
   readonly #origins: OriginPolicy
   readonly #authentication: Authentication | undefined
-  /** Addresses of nodes that need not prove to be some. */
-  readonly #nodes: AddressList
+  /** Addresses from which nodes may link without a signature. */
+  readonly #unsignedAddresses: AddressList
 
   /** Use {@link open}. */
   constructor(options: ResolvedOptions, env: Env, parts: AccessControlParts) {
@@ -63,7 +62,7 @@ export class AccessControl {
     this.#hosts = new HostPolicy(options.host, options.allowedHosts, namesIn(advertised))
     this.#origins = new OriginPolicy(options.allowedOrigins)
     const others = authentication ?? (options.static ? staticAccess : openAccess)
-    this.#nodes = addressList(options.allowUnsigned)
+    this.#unsignedAddresses = addressList(options.allowUnsigned)
     this.names = new OwnNames({
       host: options.host,
       advertised,
@@ -86,7 +85,7 @@ export class AccessControl {
     const parts: AccessControlParts = {}
     try {
       if (tokenFile !== undefined || jwt !== undefined) {
-        // It brings a validator of schemas and the signatures of tokens along.
+        // Loaded on demand: it pulls in the schema validator and the JWT library.
         const { Authentication } = await import('./access/authentication.ts')
         parts.authentication = await Authentication.open(
           { tokenFile, jwt, tokenGraceMs: options.tokenGraceMs },
@@ -105,13 +104,13 @@ export class AccessControl {
     }
   }
 
-  /** What is shown to other nodes over TLS; undefined: nothing. */
+  /** TLS options for connections to other nodes; undefined without a certificate. */
   get peerTls(): PeerTls | undefined {
     const { certificates } = this
     return certificates && (() => certificates.clientOptions)
   }
 
-  /** Has every request to the application pass. */
+  /** Installs the checks for every HTTP request. */
   guard(app: FastifyInstance): void {
     app.addHook('onRequest', (request, reply, done) => {
       const { host } = request.headers
@@ -129,9 +128,8 @@ export class AccessControl {
   }
 
   /**
-   * Has a request to upgrade pass.
-   * @param from `pages` may have business there, `nodes` have: without a token they prove with every frame that they
-   *   know the cluster secret, if there is one
+   * Checks and authenticates a WebSocket upgrade.
+   * @param from the kind of caller; `nodes` without a token sign every frame with the cluster secret, if there is one
    * @throws SKERRY_RATE_LIMITED, SKERRY_HOST_REFUSED, SKERRY_ORIGIN_REFUSED, SKERRY_UNAUTHENTICATED
    */
   async admit(request: IncomingMessage, from: 'pages' | 'nodes'): Promise<Principal> {
@@ -142,7 +140,7 @@ export class AccessControl {
     // Only browsers name an origin.
     const permitted = from === 'pages' ? this.#origins.permits(origin, host) : !origin
     if (!permitted) throw skerryError('ORIGIN_REFUSED', origin!)
-    if (from === 'nodes' && this.#believes(request)) return EVERYONE
+    if (from === 'nodes' && this.#needsNoToken(request)) return EVERYONE
     return this.authenticator.principalOf(request)
   }
 
@@ -157,12 +155,12 @@ export class AccessControl {
     return parts.flatMap((part) => part?.fault ?? [])
   }
 
-  /** Ends what somebody has opened once their token holds no more; undefined where there are no tokens. */
+  /** Calls `end` once the principal's token expires or is revoked. Returns undefined on a node without tokens. */
   follow(principal: Principal, end: (reason: string) => void): Session | undefined {
     return this.#authentication?.sessions.begin(principal, end)
   }
 
-  /** Ends long answers as well; those that are short are over sooner. */
+  /** Also cuts off long-running responses when their token expires or is revoked. */
   followAnswers(answers: () => Iterable<[ServerResponse, IncomingMessage]>): void {
     this.#authentication?.sessions.include(function* () {
       for (const [response, request] of answers()) {
@@ -172,22 +170,22 @@ export class AccessControl {
     })
   }
 
-  /** Has what somebody has opened go on with a new token; see `Authentication.successorOf`. */
+  /** Continues a session with a new token; see `Authentication.successorOf`. */
   async renew(session: Session, token: string): Promise<void> {
     const next = await this.#authentication!.successorOf(session.principal, token)
     session.renew(next)
   }
 
-  /** True for a node that proves itself by its frames, or need not: where nobody has to, by its address. */
-  #believes({ headers, socket }: IncomingMessage): boolean {
+  /** True if a linking node needs no token: it signs its frames, or (without authentication) its address is listed. */
+  #needsNoToken({ headers, socket }: IncomingMessage): boolean {
     if (this.#authentication === undefined) {
-      return this.secrets !== undefined || this.#nodes.has(socket.remoteAddress)
+      return this.secrets !== undefined || this.#unsignedAddresses.has(socket.remoteAddress)
     }
     // A request with a token has the rights of that token, whatever else its frames would prove.
     return this.secrets !== undefined && !/^bearer /i.test(headers.authorization ?? '')
   }
 
-  /** Looks at files no more. */
+  /** Stops watching the files. */
   close(): void {
     closeAll({
       authentication: this.#authentication,

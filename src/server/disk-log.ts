@@ -6,7 +6,7 @@ import type { Logger } from './log.ts'
 /** The most damaged records that the log names at a time. */
 const MAX_NAMED = 5
 
-/** Tells an operator what the disk does, and what the node does about it. */
+/** Logs a change in whether the disk accepts writes. */
 export function logDisk(logger: Logger, trouble: Trouble | undefined, medium?: 'redis'): void {
   const disk = medium === 'redis' ? 'Redis' : 'the disk'
   if (trouble === undefined) {
@@ -19,29 +19,29 @@ export function logDisk(logger: Logger, trouble: Trouble | undefined, medium?: '
 }
 
 /**
- * Has the log tell what a disk has damaged or lost.
- * @param part of the node that keeps its data there
+ * Logs damaged records and lost writes as they are found.
+ * @param part the part of the node that owns the data
  */
 export function logDamage(logger: Logger, part: string, damage: DamageHealth): void {
-  let told = 0
+  let logged = 0
   let lost: string | undefined
   damage.watch(() => {
     if (damage.lost !== lost) {
       lost = damage.lost
       logger.error({ part, why: lost }, 'the disk has lost acknowledged writes: peers are asked')
     }
-    if (damage.count > told) {
+    if (damage.count > logged) {
       const records = damage.list(MAX_NAMED)
       logger.error({ part, count: damage.count, records }, 'records are damaged: peers are asked')
     }
-    told = damage.count
+    logged = damage.count
   })
 }
 
-/** Records between two notes of how far a conversion is. */
+/** The number of records between two progress messages. */
 const CONVERSION_NOTE = 100_000
 
-/** Says how far the data of an earlier release is converted. */
+/** Logs the progress of converting an earlier release's data. */
 export function logConversion(logger: Logger | undefined, part: string): ConversionListener {
   let next = 0
   return (records, isDone) => {

@@ -69,11 +69,11 @@ export interface BuiltInFeature extends Feature {
 
 /** A second protocol that keeps the store in step, for peers without native links. */
 export interface PeerProtocol {
-  /** Holds the entry at `STATUS_PATH`, which tells how the peers are. */
+  /** Serves the status of the peers at `STATUS_PATH`. */
   readonly board: State
   /** Adapts the options of native links. `linked` lists their peers. */
   adapt(options: SyncOptions, linked: () => readonly PeerStatus[]): SyncOptions
-  /** Hears of each read over REST. The read does not wait. */
+  /** Called before each REST read. The read does not wait. */
   beforeRead(pattern: string): void
   /** Counts the changes that its peers lack. */
   measureLag(): Promise<unknown>

@@ -14,27 +14,23 @@ export type Verb = 'read' | 'write' | 'delete' | 'monitor' | 'admin'
  */
 export const BEARER_PROTOCOL = 'bearer'
 
-/** All verbs. */
 export const VERBS: readonly Verb[] = ['read', 'write', 'delete', 'monitor', 'admin']
 
-/** Who asks. */
+/** The identity and rights of a caller. */
 export interface Principal {
-  /** What logs and limits call them. */
+  /** The name used in logs and limits. */
   readonly name: string
-  /** True if a token says so. */
+  /** True if identified by a token. */
   readonly authenticated: boolean
-  /** True for who brought no token where one could be brought: told to bring one where their rights end. */
+  /** True for a caller without a token on a node that accepts tokens. A missing right then gives 401, not 403. */
   readonly anonymous: boolean
-  /** When their token ends: ms since the Unix epoch. Left out: it has no end. */
+  /** The token's expiry in ms since the Unix epoch; undefined if it never expires. */
   readonly expiresMs?: number | undefined
   /** The ids of the nodes that may link with their token. Left out: any. */
   readonly nodes?: readonly string[] | undefined
-  /**
-   * True if they may do so with everything that the pattern covers: for a glob, the right must hold for all
-   * that it may match.
-   */
+  /** True if the verb is allowed on every path that the pattern can match. */
   may(verb: Verb, pattern: string): boolean
-  /** All that they may do so with, as paths and globs. Left out: what {@link may} says, and no token limits it. */
+  /** The paths and globs on which the verb is allowed. Absent if no token limits them: use {@link may}. */
   paths?(verb: Verb): readonly string[]
 }
 
@@ -46,7 +42,7 @@ export const EVERYONE: Principal = Object.freeze({
   may: () => true,
 })
 
-/** Any caller of a static node without tokens: may use what filters open, and nothing of the node. */
+/** Any caller of a static node without tokens. It may use the paths that filters open, but not admin or monitor. */
 export const VISITOR: Principal = Object.freeze({
   name: 'a visitor',
   authenticated: false,
@@ -54,12 +50,12 @@ export const VISITOR: Principal = Object.freeze({
   may: (verb: Verb) => verb !== 'admin' && verb !== 'monitor',
 })
 
-/** What is known of a request before its body has come. */
+/** The parts of a request that are available before its body. */
 export type Asked = Pick<IncomingMessage, 'headers' | 'method' | 'url'>
 
-/** Tells who sends a request. */
+/** Identifies the sender of a request. */
 export interface Authenticator {
-  /** @throws SKERRY_UNAUTHENTICATED if it brings no token or one that does not hold */
+  /** @throws SKERRY_UNAUTHENTICATED if the token is missing or invalid */
   principalOf(asked: Asked): Principal | Promise<Principal>
 }
 
@@ -70,8 +66,8 @@ export const openAccess: Authenticator = { principalOf: () => EVERYONE }
 export const staticAccess: Authenticator = { principalOf: () => VISITOR }
 
 /**
- * Refuses what the principal may not do.
- * @throws SKERRY_FORBIDDEN, or SKERRY_UNAUTHENTICATED for who brought no token
+ * Checks a right of the principal.
+ * @throws SKERRY_FORBIDDEN, or SKERRY_UNAUTHENTICATED for a caller without a token
  * @example
  * assertMay(request.principal, 'read', 'users/*')
  * assertMay(request.principal, 'admin', '**')
@@ -83,8 +79,8 @@ export function assertMay(principal: Principal, verb: Verb, pattern: string): vo
 }
 
 /**
- * Sets `request.principal` for every route of the application. A route with `config: { open: true }` is
- * served to anybody, as everyone.
+ * Sets `request.principal` for every route. A route with `config: { open: true }` needs no token, and its principal
+ * has no rights.
  */
 export function authenticate(app: FastifyInstance, authenticator: Authenticator): void {
   app.decorateRequest('principal')
@@ -115,16 +111,16 @@ export function authenticate(app: FastifyInstance, authenticator: Authenticator)
 /** The requests that are being answered. */
 const asking = new WeakMap<IncomingMessage, FastifyRequest>()
 
-/** Who has sent a request; undefined before that is known. */
+/** The principal of a raw request; undefined before authentication. */
 export function askerOf(request: IncomingMessage): Principal | undefined {
   return asking.get(request)?.principal
 }
 
-/** Tells the routes from now on that are open. Most requests end with a look at how their target begins. */
+/** Recognises routes that need no authentication. The first segment of the URL rules out most requests cheaply. */
 class OpenRoutes {
-  /** First segments of their patterns. */
+  /** The first segments of the open routes. */
   readonly #heads = new Set<string>()
-  /** True if one of them begins with a parameter. */
+  /** True if an open route begins with a parameter. */
   #anyHead = false
 
   constructor(app: FastifyInstance) {
@@ -136,7 +132,7 @@ class OpenRoutes {
     })
   }
 
-  /** A target written otherwise than the pattern, such as with percent signs, is not taken for open. */
+  /** A URL spelled differently from its route, such as percent-encoded, does not count as open. */
   has(request: FastifyRequest): boolean {
     if (!this.#anyHead && !this.#heads.has(headOf(request.raw.url!))) return false
     return isOpen(request.routeOptions.config)
@@ -154,7 +150,7 @@ function headOf(target: string): string {
   return target.slice(1, end)
 }
 
-/** Whoever asks an open route: it needs no rights there, and so has none. */
+/** The principal on open routes. It has no rights. */
 const ANYBODY: Principal = Object.freeze({
   name: 'anybody',
   authenticated: false,
@@ -164,11 +160,11 @@ const ANYBODY: Principal = Object.freeze({
 
 declare module 'fastify' {
   interface FastifyRequest {
-    /** Who asks; set before any other hook of a route runs. */
+    /** The caller; set before any other hook of a route runs. */
     principal: Principal
   }
   interface FastifyContextConfig {
-    /** True for a route that asks nobody who they are. Default false. */
+    /** True for a route without authentication. Default false. */
     open?: boolean
   }
 }

@@ -1,14 +1,14 @@
 import { BlockList, isIP } from 'node:net'
 
-/** Addresses, as CIDR blocks name them. */
+/** A set of IP addresses, given as CIDR blocks. */
 export interface AddressList {
-  /** False for none. */
+  /** False for undefined. */
   has(address: string | undefined): boolean
 }
 
 /**
- * Reads CIDR blocks such as `10.0.0.0/8`, or single addresses.
- * @throws RangeError naming the one that is none
+ * Parses CIDR blocks such as `10.0.0.0/8`, or single addresses.
+ * @throws RangeError with the invalid one as its message
  */
 export function addressList(networks: readonly string[]): AddressList {
   const list = new BlockList()

@@ -1,4 +1,4 @@
-/** Algorithms that may be accepted: those whose key can't be taken for a shared secret. */
+/** Only asymmetric algorithms are allowed, so that a public key can't be used as a shared secret. */
 export const JWT_ALGORITHMS: readonly string[] = [
   ...['RS256', 'RS384', 'RS512', 'PS256', 'PS384', 'PS512'],
   ...['ES256', 'ES384', 'ES512', 'EdDSA', 'Ed25519'],

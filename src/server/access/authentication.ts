@@ -10,7 +10,6 @@ import { Sessions } from './sessions.ts'
 import { Tokens } from './tokens.ts'
 import { FileWatch } from './watch.ts'
 
-/** Where tokens are looked up. */
 export interface AuthenticationOptions {
   readonly tokenFile: string | undefined
   readonly jwt: JwtOptions | undefined
@@ -18,7 +17,7 @@ export interface AuthenticationOptions {
   readonly tokenGraceMs: number
 }
 
-/** Tells who sends a request by the token that it brings. */
+/** Authenticates requests by their bearer token. */
 export class Authentication implements Authenticator {
   readonly #options: AuthenticationOptions
   readonly #logger: Logger
@@ -27,11 +26,11 @@ export class Authentication implements Authenticator {
   readonly #env: Env
   /** Sockets and links that a token has opened. */
   readonly sessions: Sessions
-  /** Why what changed last can't be read, if it can't. */
+  /** The error of the last reload, if it failed. */
   #fileFault: string | undefined
   #tokens: Tokens | undefined
-  /** Those who have the rights of everybody besides or instead of their own, and everybody as of then. */
-  readonly #everybody = new WeakMap<Principal, Principal>()
+  /** Maps principals that use the anonymous rights to the anonymous principal of that time, to detect revocation. */
+  readonly #anonymousOf = new WeakMap<Principal, Principal>()
 
   /** Use {@link open}. */
   constructor(options: AuthenticationOptions, env: Env, logger: Logger) {
@@ -65,12 +64,12 @@ export class Authentication implements Authenticator {
     return authentication
   }
 
-  /** Why tokens or keys are not up to date, if they are not. */
+  /** The reason why tokens or keys are out of date, if they are. */
   get fault(): string | undefined {
     return this.#fileFault ?? this.#jwt?.fault
   }
 
-  /** Reads the files no more. */
+  /** Stops watching files, sessions and keys. */
   close(): void {
     this.#watch.close()
     this.sessions.stop()
@@ -78,9 +77,9 @@ export class Authentication implements Authenticator {
   }
 
   /**
-   * The principal of a new token that replaces the token of an open socket.
-   * @throws SKERRY_UNAUTHENTICATED if it does not hold, is somebody else's, or has fewer rights
-   * @throws SKERRY_KEYS_UNAVAILABLE if that can't be told for now
+   * The principal of a new token for an open socket.
+   * @throws SKERRY_UNAUTHENTICATED if the token is invalid, has another holder, or has fewer rights
+   * @throws SKERRY_KEYS_UNAVAILABLE if it can't be verified now
    */
   async successorOf(principal: Principal, token: string): Promise<Principal> {
     const next = await this.principalOf({ headers: { authorization: `Bearer ${token}` } })
@@ -110,17 +109,17 @@ export class Authentication implements Authenticator {
       const found = this.#jwt.principalOf(token)
       return found instanceof Promise
         ? found.then(
-            (holder) => this.#besides(holder),
-            (error: unknown) => this.#stale(error),
+            (holder) => this.#withAnonymousRights(holder),
+            (error: unknown) => this.#asAnonymous(error),
           )
-        : this.#besides(found)
+        : this.#withAnonymousRights(found)
     }
     const why = principal === undefined ? 'is not known' : 'has expired'
-    return this.#stale(skerryError('UNAUTHENTICATED', `the one it brings ${why}`))
+    return this.#asAnonymous(skerryError('UNAUTHENTICATED', `the one it brings ${why}`))
   }
 
-  /** A token gives at least the rights of everybody. */
-  #besides(holder: Principal): Principal {
+  /** A token gives at least the anonymous rights. */
+  #withAnonymousRights(holder: Principal): Principal {
     const anonymous = this.#tokens?.anonymous
     if (anonymous === undefined) return holder
     const { name, authenticated, expiresMs, nodes } = holder
@@ -128,12 +127,12 @@ export class Authentication implements Authenticator {
     const paths: Principal['paths'] = (verb) =>
       [holder, anonymous].flatMap((one) => one.paths!(verb))
     const both = { name, authenticated, anonymous: false, expiresMs, nodes, may, paths }
-    this.#everybody.set(both, anonymous)
+    this.#anonymousOf.set(both, anonymous)
     return both
   }
 
-  /** So does whoever has one that holds no more; beyond that they are told why. */
-  #stale(error: unknown): Principal {
+  /** An invalid token still gives the anonymous rights; anything beyond them throws the token's error. */
+  #asAnonymous(error: unknown): Principal {
     const anonymous = this.#tokens?.anonymous
     const isRefused = error instanceof SkerryError && error.code === 'SKERRY_UNAUTHENTICATED'
     if (anonymous === undefined || !isRefused) throw error
@@ -142,7 +141,7 @@ export class Authentication implements Authenticator {
       throw error
     }
     const visitor = { name: anonymous.name, authenticated: false, anonymous: true, may }
-    this.#everybody.set(visitor, anonymous)
+    this.#anonymousOf.set(visitor, anonymous)
     return visitor
   }
 
@@ -167,7 +166,7 @@ export class Authentication implements Authenticator {
     if (jwt !== undefined) await this.#jwt!.load().catch(invalid('jwt.jwks', jwt.jwks))
   }
 
-  /** Half a file must not lock everybody out: what was read before holds until it can be read. */
+  /** Keeps the old tokens on failure: a half-written file must not lock everybody out. */
   async #reload(): Promise<void> {
     const before = this.#tokens
     try {
@@ -175,7 +174,7 @@ export class Authentication implements Authenticator {
       this.#fileFault = undefined
       this.#logger.info({}, 'tokens and keys were read again')
       this.sessions.withdraw((one) => {
-        const known = this.#everybody.get(one) ?? one
+        const known = this.#anonymousOf.get(one) ?? one
         return !before?.has(known) || this.#tokens!.has(known)
       })
     } catch (error) {

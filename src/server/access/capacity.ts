@@ -6,26 +6,26 @@ import { type Entry, sizeOf } from '../../core/entry.ts'
 import { clientOf } from './client.ts'
 import { Shares } from './shares.ts'
 
-/** Requests and answers below so many bytes are taken as they come: most are. */
+/** Requests and responses below this size need no memory reservation. */
 export const SMALL_BYTES = 64 * 1024
 
-/** Writes from so many bytes on go to the disk one by one: a small one waits for one of them at most. */
+/** Writes of this size or more run one at a time, so a small write waits for at most one of them. */
 const LARGE_BYTES = 1024 * 1024
 
-/** Parts of the heap for large requests of all callers and of one, and as much again for large answers. */
+/** Fractions of the heap for large requests, in total and per caller. Large responses get as much again. */
 const ALL_CALLERS = 1 / 4
 const ONE_CALLER = 1 / 8
 
-/** The same for a single message of a socket. */
+/** The fraction of the heap for a single socket message. */
 const ONE_MESSAGE = 1 / 12
 
-/** A body is held as bytes, as text, and as what the store makes of it. */
+/** A body is in memory three times: as bytes, as text, and encoded for the store. */
 const COPIES = 3
 
-/** Lists that are put together at once, of all callers and of one. */
+/** The limits on lists built concurrently, in total and per caller. */
 const LISTS = { total: 16, each: 4 }
 
-/** A client that takes nothing of a large answer for so long is cut off. */
+/** The idle timeout for a client that stops reading a large response. */
 const STUCK_MS = 60_000
 
 type Found = Entry | undefined | Promise<Entry | undefined>
@@ -37,7 +37,7 @@ type Room = (characters: number) => Promise<void>
 export class Capacity {
   /** Bytes of requests while they are received and performed. */
   readonly requests: Shares
-  /** Characters that patches and lists hold besides. Whoever has some never waits for {@link requests}. */
+  /** Characters of patches and responses. To avoid deadlock, a holder never waits for {@link requests}. */
   readonly answers: Shares
   readonly lists = new Shares(LISTS)
   readonly #writes = new Shares({ total: 1, each: 1 })
@@ -56,7 +56,7 @@ export class Capacity {
     this.answers = new Shares(memory)
   }
 
-  /** Has the body of a large request wait in its connection until there is room for it. */
+  /** Delays reading a large request body until memory is reserved for it. */
   guard(app: FastifyInstance): void {
     app.decorate('capacity', { getter: (): Capacity => this })
     const { bodyLimit = 0 } = app.initialConfig
@@ -64,7 +64,7 @@ export class Capacity {
       const { headers } = request
       const isChunked = headers['transfer-encoding'] !== undefined
       const bytes = isChunked ? bodyLimit : Number(headers['content-length'] ?? 0)
-      // What is above the limit is refused before it is read.
+      // A body above the limit is refused before it is read.
       if (!(bytes > SMALL_BYTES) || bytes > bodyLimit) return done(null, payload)
       const client = clientOf(request.principal, request.ip)
       void this.requests.take(client, COPIES * bytes).then((release) => {
@@ -74,7 +74,7 @@ export class Capacity {
     })
   }
 
-  /** Waits until there is room for a large answer, which is held until the client has taken it. */
+  /** Reserves memory for a large response until it is sent. */
   async hold({ request, raw }: FastifyReply, characters: number): Promise<void> {
     if (characters < SMALL_BYTES || this.#holding.has(raw)) return
     this.#holding.add(raw)
@@ -83,7 +83,7 @@ export class Capacity {
     raw.setTimeout(STUCK_MS, () => raw.destroy())
   }
 
-  /** Reads an entry for an answer. A small one comes at once; a large one ends the caller's turn and waits for room. */
+  /** Reads an entry for a response. A large one yields to other callers and waits for a memory reservation. */
   entry(client: string, read: () => Found, room: Room): Found {
     const pause = this.#pauses.size === 0 ? undefined : this.#pauses.get(client)
     if (pause !== undefined) return pause.then(() => this.entry(client, read, room))
@@ -103,7 +103,7 @@ export class Capacity {
     return found instanceof Promise ? found.then(admit) : admit(found)
   }
 
-  /** Makes an answer of unknown size in one of the caller's places for lists, and waits there for room. */
+  /** Builds a response of unknown size in one of the caller's list slots, and keeps the slot until memory is reserved. */
   async text(reply: FastifyReply, make: () => Promise<string>): Promise<string> {
     const { principal, ip } = reply.request
     const release = await this.lists.take(clientOf(principal, ip), 1)
@@ -117,7 +117,7 @@ export class Capacity {
     }
   }
 
-  /** Performs what takes long in a turn of its own, once there is room for so many characters. */
+  /** Runs expensive work in its own event-loop turn, after reserving memory for it. */
   async perform<T>(client: string, characters: number, run: () => Promise<T>): Promise<T> {
     const release = await this.answers.take(client, characters)
     const leave = characters < LARGE_BYTES ? undefined : await this.#writes.take(client, 1)
@@ -130,7 +130,7 @@ export class Capacity {
     }
   }
 
-  /** Has a long message of a socket read in a turn of its own, once there is room for it. */
+  /** Parses a long socket message in its own event-loop turn, after reserving memory for it. */
   async read(client: string, bytes: number, read: () => void): Promise<void> {
     const release = await this.requests.take(client, COPIES * bytes)
     try {
@@ -147,7 +147,7 @@ export class Capacity {
   }
 }
 
-/** Calls back once an answer has gone out, or nobody waits for it any more. */
+/** Calls back when a response is finished or aborted. */
 function whenOver(response: ServerResponse, over: () => void): void {
   if (response.destroyed) return over()
   response.once('finish', over)

@@ -1,13 +1,10 @@
 import { isIPv6 } from 'node:net'
 import type { Principal } from './access.ts'
 
-/** Groups of an IPv6 address that tell one subscriber line from the next: a /64. */
+/** The groups of an IPv6 address that make a /64. */
 const IPV6_GROUPS = 4
 
-/**
- * What tells clients apart where nobody has to say who they are: an IPv4 address, or the /64 of an IPv6
- * address, since whoever has one has all of it.
- */
+/** Identifies an unauthenticated client: by its IPv4 address, or by its IPv6 /64, since a subscriber owns all of it. */
 export function addressOf(remote: string | undefined): string {
   if (remote === undefined) return 'gone'
   const mapped = /^::ffff:(\d+\.\d+\.\d+\.\d+)$/i.exec(remote)
@@ -21,22 +18,21 @@ export function addressOf(remote: string | undefined): string {
   return `${groups.slice(0, IPV6_GROUPS).join(':')}::/64`
 }
 
-/** What limits of a client go by: whose token it is, or where it is if that says nothing. */
+/** The key for per-client limits: the token's holder, or else the address. */
 export function clientOf(principal: Principal, remote: string | undefined): string {
   return principal.authenticated ? `principal ${principal.name}` : addressOf(remote)
 }
 
-/** Counts what each client holds, up to a bound. */
+/** Counts a resource per client, up to a limit. */
 export class Holdings {
   readonly #max: number
   readonly #counts = new Map<string, number>()
 
-  /** @param max how many one client may hold */
   constructor(max: number) {
     this.#max = max
   }
 
-  /** Takes one more for the client; false if that would be beyond the bound. */
+  /** Increments the client's count; false if it is at the limit. */
   take(client: string): boolean {
     const count = this.#counts.get(client) ?? 0
     if (count >= this.#max) return false
@@ -44,7 +40,6 @@ export class Holdings {
     return true
   }
 
-  /** Gives one back. */
   release(client: string): void {
     const count = this.#counts.get(client)! - 1
     if (count === 0) this.#counts.delete(client)

@@ -3,10 +3,10 @@ import type { Socket } from 'node:net'
 import type { Connection } from '../../core/commitment.ts'
 import { clientOf } from './client.ts'
 
-/** What waits for the end of each connection. */
+/** The close callbacks of each connection. */
 const endings = new WeakMap<Socket, Connection['ended']>()
 
-/** The connection that a request came by. Others on it may be of other callers, behind a proxy. */
+/** The connection of a request. Behind a proxy, several callers may share its socket. */
 export function connectionOf({ principal, ip, raw }: FastifyRequest): Connection {
   let ended = endings.get(raw.socket)
   if (ended === undefined) {
@@ -17,7 +17,7 @@ export function connectionOf({ principal, ip, raw }: FastifyRequest): Connection
   return { caller: clientOf(principal, ip), ended }
 }
 
-/** Tells all that wait for the end of a connection. */
+/** Runs the close callbacks of a connection. */
 export function endConnection(ended: Connection['ended']): void {
   for (const end of [...ended]) end()
 }

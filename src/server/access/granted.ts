@@ -1,7 +1,7 @@
 import { EVERYTHING } from '../../core/path.ts'
 import { type Principal, type Verb, VERBS } from './access.ts'
 
-/** By verb the paths and globs that a principal may do it with. */
+/** The paths and globs granted to a principal, by verb. */
 export function grantedTo(principal: Principal): Readonly<Record<Verb, readonly string[]>> {
   const pathsFor = (verb: Verb): readonly string[] =>
     principal.paths?.(verb) ?? (principal.may(verb, EVERYTHING) ? [EVERYTHING] : [])

@@ -12,12 +12,12 @@ export function isLoopback(host: string): boolean {
   return loopback.check(host, version === 6 ? 'ipv6' : 'ipv4')
 }
 
-/** The most names that are remembered as good. */
+/** The size of the cache of accepted Host headers. */
 const MAX_REMEMBERED = 64
 
 /**
- * By which names a node may be called. Without it a page could have its own name resolve to the address of the node
- * (DNS rebinding) and would then be of the same origin.
+ * Checks the Host header. Otherwise a page could resolve its own name to the node's address (DNS rebinding) and count
+ * as the same origin.
  */
 export class HostPolicy {
   readonly #allowed: ReadonlySet<string>
@@ -26,9 +26,9 @@ export class HostPolicy {
   readonly #remembered = new Set<string>()
 
   /**
-   * @param host what the node listens on: elsewhere than on loopback names are checked only if some are allowed
+   * @param host the listening address; unless it is loopback, names are checked only if `allowed` has some
    * @param allowed names besides those of loopback, without a port; `*` allows all
-   * @param own further names of the node, such as the one that it tells others
+   * @param own further names of the node, such as the advertised one
    */
   constructor(host: string, allowed: readonly string[], own: readonly string[] = []) {
     this.#isLocal = isLoopback(host)
@@ -50,12 +50,12 @@ export class HostPolicy {
 
   #isPermitted(name: string): boolean {
     if (isLoopback(name) || name.endsWith('.localhost') || this.#allowed.has(name)) return true
-    // Health checks and nodes call by address, which no page can have for a name.
+    // Health checks and nodes call by IP address, which DNS rebinding can't exploit.
     return !this.#isLocal && isIP(name) !== 0
   }
 }
 
-/** `localhost:8800` → `localhost`, `[::1]:8800` → `::1`; the dot at the end of a full name says nothing more. */
+/** `localhost:8800` → `localhost`, `[::1]:8800` → `::1`; a trailing dot is dropped. */
 function nameOf(host: string): string {
   return host
     .replace(/:\d*$/, '')

@@ -4,13 +4,13 @@ import type { CancelTimer, Env } from '../../core/env.ts'
 import { messageOf } from '../../core/errors.ts'
 import type { Logger } from '../log.ts'
 
-/** The address of the keys has this long to answer. */
+/** The timeout for fetching the keys. */
 const TIMEOUT_MS = 5000
 
 /** The interval for fetching the keys: a withdrawn one stays valid for about as long. */
 const REFRESH_MS = 60_000
 
-/** Keys behind an address. While it can't be reached, those that were fetched last count. */
+/** A JWKS fetched from a URL. While the URL is unreachable, the last fetched keys stay valid. */
 export class RemoteKeys {
   readonly #keys: ReturnType<typeof createRemoteJWKSet>
   readonly #env: Env
@@ -18,7 +18,7 @@ export class RemoteKeys {
   readonly #changed: () => void
   #cancel: CancelTimer | undefined
   #closed = false
-  /** Why they can't be fetched, if they can't. */
+  /** The error of the last fetch, if it failed. */
   fault: string | undefined
 
   /** @param changed called when there are other keys than before */
@@ -31,12 +31,11 @@ export class RemoteKeys {
     this.#keys = createRemoteJWKSet(address, options)
   }
 
-  /** Finds the key of a token. */
   get find(): JWTVerifyGetKey {
     return this.#keys
   }
 
-  /** Fetches them, and again each minute. */
+  /** Fetches the keys now, and again each minute. */
   async refresh(): Promise<void> {
     const before = JSON.stringify(this.#keys.jwks())
     try {

@@ -18,19 +18,18 @@ import { RemoteKeys } from './jwks.ts'
 import { Holder, nodesSchema, type Right, rightsSchema } from './rights.ts'
 import { decodedText } from './secret-file.ts'
 
-/** How to check JSON Web Tokens. */
 export interface JwtOptions {
   /** The keys that tokens are signed with: the `https://` address of a JWKS, or a file that holds one. */
   readonly jwks: string
-  /** Who must have issued a token: its claim `iss`. */
+  /** The required `iss` claim. */
   readonly issuer: string
-  /** Whom it must be meant for: its claim `aud`. */
+  /** The required `aud` claim. */
   readonly audience: string
   /** Algorithms that are accepted, all of them asymmetric. Default `['RS256', 'ES256', 'EdDSA']`. */
   readonly algorithms?: readonly string[]
   /**
-   * The claim that holds the rights, in the form that token files have. Default `skerry`. The one with `_nodes` behind
-   * its name lists the ids of the nodes that may link with the token; without it any may.
+   * The claim with the rights, in the format of token files. Default `skerry`. The claim with the suffix `_nodes`
+   * lists the ids of the nodes that may link with the token; without it any may.
    */
   readonly rightsClaim?: string
 }
@@ -38,22 +37,21 @@ export interface JwtOptions {
 const DEFAULT_ALGORITHMS = ['RS256', 'ES256', 'EdDSA']
 const DEFAULT_RIGHTS_CLAIM = 'skerry'
 
-/** How far apart the clocks of issuer and node may be. */
+/** The allowed clock skew between issuer and node. */
 const CLOCK_TOLERANCE_SECONDS = 5
 
-/** A token that was checked is not checked again for this long, so a withdrawn key holds no longer either. */
-const REMEMBER_MS = 60_000
+/** The time for which a verified token is cached, and so may outlive a withdrawn key. */
+const CACHE_MS = 60_000
 
-/** The most tokens that are remembered. */
-const MAX_REMEMBERED = 10_000
+const MAX_CACHED_TOKENS = 10_000
 
 const validRights = new Ajv().compile<readonly Right[]>(rightsSchema)
 
-/** Checks JSON Web Tokens, and reads who holds them and what they may do. */
+/** Verifies JSON Web Tokens, and reads their holder and rights. */
 export class Jwt {
   readonly #options: JwtOptions
   readonly #env: Env
-  readonly #remembered = new Map<string, { principal: Principal; untilMs: number }>()
+  readonly #cache = new Map<string, { principal: Principal; untilMs: number }>()
   readonly #remote: RemoteKeys | undefined
   #keys: JWTVerifyGetKey | undefined
 
@@ -62,17 +60,17 @@ export class Jwt {
     this.#env = env
     const { jwks } = options
     if (isKeyFile(jwks)) return
-    this.#remote = new RemoteKeys(jwks, env, logger, () => this.#remembered.clear())
+    this.#remote = new RemoteKeys(jwks, env, logger, () => this.#cache.clear())
     this.#keys = this.#remote.find
     void this.#remote.refresh()
   }
 
-  /** Why the keys can't be fetched, if they can't: those from before count. */
+  /** The error of the last key fetch, if it failed. The earlier keys stay valid. */
   get fault(): string | undefined {
     return this.#remote?.fault
   }
 
-  /** Fetches the keys no more. */
+  /** Stops refreshing the keys. */
   close(): void {
     this.#remote?.close()
   }
@@ -86,31 +84,31 @@ export class Jwt {
     if (!isKeyFile(jwks)) return
     const keys = JSON.parse(decodedText(await readFile(jwks))) as JSONWebKeySet
     this.#keys = createLocalJWKSet(keys)
-    this.#remembered.clear()
+    this.#cache.clear()
   }
 
   /**
-   * Whose token it is, and what they may do.
-   * @throws SKERRY_UNAUTHENTICATED if it does not hold
-   * @throws SKERRY_KEYS_UNAVAILABLE if the keys can't be had
+   * Verifies a token and returns its principal.
+   * @throws SKERRY_UNAUTHENTICATED if it is invalid
+   * @throws SKERRY_KEYS_UNAVAILABLE if the keys can't be fetched
    */
   principalOf(token: string): Principal | Promise<Principal> {
     const nowMs = Number(this.#env.now() / NS_PER_MS)
     const digest = hash('sha256', token, 'base64url')
-    const known = this.#remembered.get(digest)
+    const known = this.#cache.get(digest)
     if (known !== undefined && known.untilMs > nowMs) return known.principal
     return this.#verify(token, nowMs).then(({ principal, expiresMs }) => {
-      this.#remember(digest, principal, Math.min(expiresMs, nowMs + REMEMBER_MS))
+      this.#remember(digest, principal, Math.min(expiresMs, nowMs + CACHE_MS))
       return principal
     })
   }
 
   #remember(digest: string, principal: Principal, untilMs: number): void {
-    this.#remembered.delete(digest)
-    this.#remembered.set(digest, { principal, untilMs })
-    if (this.#remembered.size <= MAX_REMEMBERED) return
-    const [oldest] = this.#remembered.keys()
-    this.#remembered.delete(oldest!)
+    this.#cache.delete(digest)
+    this.#cache.set(digest, { principal, untilMs })
+    if (this.#cache.size <= MAX_CACHED_TOKENS) return
+    const [oldest] = this.#cache.keys()
+    this.#cache.delete(oldest!)
   }
 
   async #verify(
@@ -156,7 +154,7 @@ function holderOf(payload: JWTPayload, claim: string): Principal {
   }
 }
 
-/** A token that does not hold is the caller's fault; keys that can't be had are not. */
+/** An invalid token is the caller's fault (401); unavailable keys are not (503). */
 function refusalOf(error: unknown): Error {
   const lacksKeys =
     !(error instanceof errors.JOSEError) ||

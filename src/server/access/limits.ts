@@ -4,20 +4,19 @@ import type { Server } from 'node:net'
 import { skerryError } from '../../core/errors.ts'
 import { addressOf, Holdings } from './client.ts'
 
-/** What requests are counted over. */
+/** The window of the rate limit. */
 const WINDOW_MS = 60_000
 
-/** How many addresses are counted at once; beyond it those that were quiet longest begin anew. */
+/** The most addresses tracked; the least recently seen are evicted. */
 const MAX_ADDRESSES = 10_000
 
-/** How much one client may ask for, and how much all may. */
 export interface LimitOptions {
   readonly maxRequestsPerMinute: number
   readonly maxConnections: number
   readonly maxConnectionsPerAddress: number
 }
 
-/** Holds clients to their limits. */
+/** Enforces the limits on request rate and connections. */
 export class Limits {
   readonly #options: LimitOptions
   #limiter: ReturnType<FastifyInstance['createRateLimit']> | undefined
@@ -40,7 +39,7 @@ export class Limits {
     })
     app.after(() => (this.#limiter = app.createRateLimit()))
     app.addHook('onRequest', async (request, reply) => {
-      // A balancer that is refused would take the node for one that can't serve.
+      // A rate-limited load balancer would consider the node down.
       if (request.raw.url === '/readyz') return
       const waitSeconds = await this.#waitSeconds(request)
       if (waitSeconds === 0) return
@@ -50,18 +49,18 @@ export class Limits {
   }
 
   /**
-   * Counts a request that did not come by way of the application.
+   * Counts a request that bypasses Fastify's hooks, such as an upgrade.
    * @throws SKERRY_RATE_LIMITED
    */
   async count(remote: string | undefined): Promise<void> {
     if (this.#limiter === undefined) return
-    // What the limiter looks at of a request.
+    // The limiter reads only these fields.
     const request = { ip: remote, routeOptions: { config: {} } } as FastifyRequest
     if ((await this.#waitSeconds(request)) === 0) return
     throw skerryError('RATE_LIMITED', this.#options.maxRequestsPerMinute)
   }
 
-  /** The same for a request on an open socket; undefined where nobody counts, so that none has to wait. */
+  /** Counts a request on an open socket. Returns undefined without a rate limit, to save the await. */
   counted(remote: string | undefined): Promise<void> | undefined {
     return this.#limiter === undefined ? undefined : this.count(remote)
   }
@@ -71,7 +70,7 @@ export class Limits {
     return found.isAllowed || !found.isExceeded ? 0 : Math.max(1, found.ttlInSeconds)
   }
 
-  /** Cuts off connections over the bounds at once: they have not said yet what they want. */
+  /** Drops connections above the limits at once: there is no request to answer yet. */
   #boundConnections(server: Server): void {
     const { maxConnections, maxConnectionsPerAddress } = this.#options
     server.maxConnections = maxConnections

@@ -1,15 +1,15 @@
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import { skerryError } from '../../core/errors.ts'
 
-/** How long browsers may remember the answer to a preflight, in seconds. */
+/** The time for which browsers may cache a preflight response. */
 const PREFLIGHT_MAX_AGE_SECONDS = 600
 
-/** What pages may read of an answer besides its body and the headers that are harmless. */
+/** Response headers that cross-origin pages may read, besides the CORS-safelisted ones. */
 const EXPOSED_HEADERS = 'etag, link, retry-after, skerry-source, www-authenticate'
 
 /**
- * Which web pages may use this node. Without it any page that a user has open could write to a node on
- * their own machine: loopback is no protection against a browser.
+ * Decides which web origins may use this node. Otherwise any open page could write to a node on the user's machine:
+ * loopback is no protection against a browser.
  */
 export class OriginPolicy {
   readonly #allowed: ReadonlySet<string>

@@ -4,24 +4,24 @@ import { EVERYTHING } from '../../core/path.ts'
 import { targetPath } from '../http/address.ts'
 import { assertMay, EVERYONE, type Principal, type Verb } from './access.ts'
 
-/** A right that somebody needs: the verb, and the path or glob that it must cover. */
+/** A required right: the verb, and the path or glob that it must cover. */
 export type Demand = readonly [verb: Verb, pattern: string]
 
 /**
- * The access that a route, socket or message requires before anything else:
+ * The access that a route, socket or message requires:
  *
- * - `nothing`, not even who asks
- * - `identity`: whoever is known may use it
- * - `within`: the rights on what the request names, which are asked for as soon as that has been read
- * - or rights, all of which must be there
+ * - `nothing`: no authentication
+ * - `identity`: any principal
+ * - `within`: the handler checks the rights on the paths in the request, once it has read them
+ * - a list of rights, all of which are required
  */
 export type Access =
   'nothing' | 'identity' | 'within' | readonly Demand[] | ((request: FastifyRequest) => Demand[])
 
-/** Routes that concern the node as a whole: its operation, and decisions of operators. */
+/** The right to administer the node. */
 export const OPERATORS: readonly Demand[] = [['admin', EVERYTHING]]
 
-/** State of the node. */
+/** The right to see status and metrics. */
 export const MONITORS: readonly Demand[] = [['monitor', EVERYTHING]]
 
 /** Path that the right `admin` must cover to open a link; which keys are shared over it is another matter. */
@@ -32,12 +32,12 @@ export function onTarget(...verbs: readonly Verb[]): Access {
   return ({ raw }) => verbs.map((verb) => [verb, targetPath(raw.url!)])
 }
 
-/** Declares what the routes of a scope ask for that declare nothing by themselves. */
+/** Sets the default access for the routes of a scope. */
 export function declareAccess(scope: FastifyInstance, access: Access): void {
   scope.decorate('routeAccess', { getter: () => access })
 }
 
-/** Has each route from now on ask for what it declares, before its body is read. */
+/** Makes every route added later check its declared access before the body is read. */
 export function enforceAccess(app: FastifyInstance): void {
   app.addHook('onRoute', function (route) {
     const access = route.config?.access ?? this.routeAccess
@@ -47,7 +47,7 @@ export function enforceAccess(app: FastifyInstance): void {
     const demandsOf = typeof access === 'function' ? access : () => access
     const ask = (request: FastifyRequest, _reply: unknown, done: () => void): void => {
       const { principal } = request
-      // Most nodes with nothing to ask for are busy ones.
+      // A fast path for nodes without authentication.
       if (principal !== EVERYONE) assertAll(principal, demandsOf(request))
       done()
     }
@@ -60,10 +60,10 @@ export function assertAll(principal: Principal, demands: readonly Demand[]): voi
   for (const [verb, pattern] of demands) assertMay(principal, verb, pattern)
 }
 
-/** Stands for the id or address of a node towards those who may not see how the node is. */
+/** Replaces a node's id or address for callers without the right `monitor`. */
 const UNNAMED = 'a node'
 
-/** Which nodes have a write, as `principal` may see it: how many, and their names with the right `monitor`. */
+/** Redacts the node names of a commitment unless the principal has the right `monitor`. */
 export function shownCommitment<T extends Pick<Commitment, 'committed' | 'missing'>>(
   principal: Principal,
   commitment: T,
@@ -75,14 +75,14 @@ export function shownCommitment<T extends Pick<Commitment, 'committed' | 'missin
   return { ...commitment, committed, missing }
 }
 
-/** Whose write it is, for those who go by the writer's rights; undefined where everybody has all of them. */
+/** The principal of a write; undefined on a node without authentication. */
 export function writerIn({ principal }: Pick<FastifyRequest, 'principal'>): Principal | undefined {
   return principal === EVERYONE ? undefined : principal
 }
 
 /**
- * True for nodes, which get and send data as it is stored. All others see what filters show, and write what they let
- * through. Of a node that asks nobody who they are, anybody could say to be one.
+ * True for authenticated peer nodes, which exchange data as stored and bypass the filters. Always false without
+ * authentication, since anybody could claim to be a node.
  */
 export function isNode(principal: Principal): boolean {
   return principal.authenticated && principal.may('admin', LINK_RIGHT)

@@ -3,17 +3,14 @@ import { BatchError, ofItem } from '../../state/writes/batch.ts'
 import type { WriteRequest } from '../../state/writes/writing.ts'
 import type { Principal } from './access.ts'
 
-/** Errors of a patch that depend on what is there. */
-const TELLING: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+/** Errors of a patch that reveal something about the stored value. */
+const REVEALING: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   ...(['SKERRY_PATCH_INVALID', 'SKERRY_PATCH_TEST_FAILED', 'SKERRY_NOT_FOUND'] as const),
   ...(['SKERRY_DATA_TOO_LARGE', 'SKERRY_DATA_TOO_COMPLEX'] as const),
   ...(['SKERRY_SCHEMA_VIOLATED', 'SKERRY_FILTER_REFUSED'] as const),
 ])
 
-/**
- * Why a write was refused, as the principal may know it: who may write to a path and not read it learns from errors
- * neither what is there nor whether something is.
- */
+/** Redacts a write's error if the principal may not read the path, so that it reveals neither value nor existence. */
 export function shownRefusal(
   principal: Principal,
   { op, path }: Pick<WriteRequest, 'op' | 'path'>,
@@ -23,11 +20,11 @@ export function shownRefusal(
   if (thrown.code === 'SKERRY_PRECONDITION_FAILED') {
     return skerryError('PRECONDITION_FAILED', path, '…')
   }
-  if (op !== 'patch' || !TELLING.has(thrown.code)) return thrown
+  if (op !== 'patch' || !REVEALING.has(thrown.code)) return thrown
   return skerryError('PATCH_INVALID', 'it does not fit what is there, which you may not read')
 }
 
-/** The same for a batch, whose error names the write. */
+/** Like {@link shownRefusal}, for the failed write of a batch. */
 export function shownBatchRefusal(
   principal: Principal,
   writes: readonly WriteRequest[],

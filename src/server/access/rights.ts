@@ -2,13 +2,12 @@ import { skerryError } from '../../core/errors.ts'
 import { assertKey, covers, EVERYTHING, isSegment } from '../../core/path.ts'
 import { type Principal, type Verb, VERBS } from './access.ts'
 
-/** Some verbs on some paths. */
+/** A grant of verbs on paths. */
 export interface Right {
-  /** What may be done. */
   readonly verbs: readonly Verb[]
   /**
-   * With what: paths, globs, `users/**` for all below `users`, or `**` for everything. The segment `{sub}` stands for
-   * who holds the token, `{node}` for each of its nodes. Default `['**']`.
+   * Paths, globs, `users/**` for all below `users`, or `**` for everything. The segment `{sub}` stands for the
+   * token's holder, `{node}` for each of its nodes. Default `['**']`.
    */
   readonly paths?: readonly string[]
 }
@@ -31,20 +30,18 @@ export const rightsSchema = {
   },
 }
 
-/** The most nodes that a token can name. */
 const MAX_NODES = 256
 
 /** JSON Schema of the ids of the nodes that may link with a token. */
 export const nodesSchema = { type: 'array', maxItems: MAX_NODES, items: { type: 'string' } }
 
-/** Further facts about a principal. */
 interface HolderOptions extends Pick<Principal, 'expiresMs' | 'nodes'> {
   readonly anonymous?: boolean
-  /** What `{sub}` stands for in the paths of their rights. Left out: such a right does not hold. */
+  /** The value of `{sub}` in paths. Without it, such paths grant nothing. */
   readonly subject?: string
 }
 
-/** Somebody with a name and a list of rights. */
+/** A principal with a name and a list of rights. */
 export class Holder implements Principal {
   readonly name: string
   readonly authenticated: boolean
@@ -93,14 +90,14 @@ export class Holder implements Principal {
 const BRACE = /[{}]/
 
 /**
- * The paths that a template stands for: one for each value of its places. A value that is not one plain segment would
- * reach further than the right was meant to, so it gives none.
+ * Expands the placeholders of a path template. A value that is not one plain segment is skipped, since it would widen
+ * the right.
  * @throws SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED if the template itself is no path or glob
  */
 function filledIn(template: string, places: Readonly<Record<string, readonly string[]>>): string[] {
   const segments = template.split('/')
   const sample = segments.map((segment) => (Object.hasOwn(places, segment) ? 'x' : segment))
-  // A misspelt place is no name that an entry has.
+  // Refuse a misspelt placeholder instead of taking it literally.
   if (sample.some((segment) => BRACE.test(segment))) {
     throw skerryError(
       'PATH_INVALID',

@@ -3,13 +3,13 @@ import { readFileSync, statSync } from 'node:fs'
 import { encodingOf, fromLatin1, WINDOWS_1252 } from '../../core/text.ts'
 import { type Logger, silent } from '../log.ts'
 
-/** Errors of a name under which there is no file, as no secret is one. */
+/** The error codes to expect if a secret was given in place of a file name. */
 const NO_FILE = new Set(['ENOENT', 'ENAMETOOLONG', 'ENOTDIR'])
 
 /**
  * Reads a file of secrets or tokens as {@link decodedText} does.
- * @param logger told if it is in no Unicode: names with accents in it may have been misread
- * @throws Error that does not repeat the name where there is no such file: somebody may have given the secret itself
+ * @param logger warned if the file is not Unicode: names with accents may be misread
+ * @throws Error without the name if the file is missing: the user may have passed the secret itself
  */
 export function readSecretFile(file: string, logger: Logger = silent): string {
   const bytes = bytesOf(file)
@@ -39,11 +39,11 @@ function bytesOf(file: string): Buffer {
 /** The bits of a mode by which others than the owner may write. */
 const WRITABLE_BY_OTHERS = 0o022
 
-/** Tells of a file that others can write: they can give themselves every right. */
+/** Warns if other users can write the file, and so grant themselves every right. */
 export function warnIfWritable(file: string, logger: Logger): void {
   // Windows has no such modes, and Node makes some up.
   if (process.platform === 'win32') return
-  // One that is being replaced is read again.
+  // The file may be missing while it is replaced; it is then read again.
   const { mode = 0 } = statSync(file, { throwIfNoEntry: false }) ?? {}
   if ((mode & WRITABLE_BY_OTHERS) === 0) return
   const shown = (mode & 0o777).toString(8)
@@ -53,7 +53,7 @@ export function warnIfWritable(file: string, logger: Logger): void {
 /** The bits of a mode by which others than the owner may read. */
 const READABLE_BY_OTHERS = 0o055
 
-/** Tells of a data directory that others can read: so they can read what is made in it. */
+/** Warns if other users can read the data directory. */
 export function warnIfReadable(directory: string, logger: Logger): void {
   if (process.platform === 'win32') return
   const { mode = 0 } = statSync(directory, { throwIfNoEntry: false }) ?? {}
@@ -62,7 +62,7 @@ export function warnIfReadable(directory: string, logger: Logger): void {
   logger.warn({ directory, mode: shown }, 'others can read the data in this directory: chmod 700')
 }
 
-/** The name of the file as it may be shown beside what went wrong with it. */
+/** The file name for an error message; redacted if it may be the secret itself. */
 export function shownName(file: string, error: unknown): string {
   return error instanceof NoSecretFile ? '…' : file
 }

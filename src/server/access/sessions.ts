@@ -2,29 +2,28 @@ import type { Env } from '../../core/env.ts'
 import { NS_PER_MS } from '../../core/env.ts'
 import type { Principal } from './access.ts'
 
-/** Timers of Node hold no more than this. */
+/** The longest delay of Node's timers. */
 const MAX_TIMER_MS = 2 ** 31 - 1
 
-/** Something that is open for a principal. */
+/** An open socket, link or response of a principal. */
 export interface Open {
   principal: Principal
   readonly end: (reason: string) => void
 }
 
-/** The interval for looking whether tokens of long answers have expired. */
+/** The interval for checking the tokens of running responses for expiry. */
 const LOOK_MS = 5_000
 
 /** A socket or link that a token has opened. */
 export interface Session {
   /** The principal of the present token. */
   readonly principal: Principal
-  /** It goes on with another token of the same holder. */
+  /** Switches to a new token of the same holder. */
   renew(principal: Principal): void
-  /** It is closed. */
   close(): void
 }
 
-/** Ends sockets, links and long answers when the token that they were opened with holds no more. */
+/** Ends sockets, links and long responses when their token expires or is revoked. */
 export class Sessions {
   readonly #env: Env
   readonly #graceMs: number
@@ -32,15 +31,15 @@ export class Sessions {
   #answers: () => Iterable<Open> = () => []
   #cancel = (): void => undefined
 
-  /** @param graceMs how long an expired token goes on to hold for what is open */
+  /** @param graceMs the time for which open sessions outlive their expired token */
   constructor(env: Env, graceMs: number) {
     this.#env = env
     this.#graceMs = graceMs
   }
 
   /**
-   * Follows what somebody has opened.
-   * @param end called when their token holds no more, with the reason
+   * Tracks a socket or link.
+   * @param end called with the reason when the token expires or is revoked
    */
   begin(principal: Principal, end: (reason: string) => void): Session {
     const open = { principal, end }
@@ -62,7 +61,7 @@ export class Sessions {
     }
   }
 
-  /** Has the answers end, too, that are under way at any time. */
+  /** Also tracks the responses in flight, by polling. */
   include(answers: () => Iterable<Open>): void {
     this.#answers = answers
     const look = (): void => {
@@ -75,12 +74,11 @@ export class Sessions {
     look()
   }
 
-  /** Looks at nothing any more. */
   stop(): void {
     this.#cancel()
   }
 
-  /** Ends those whose token was withdrawn, or has other rights by now. */
+  /** Ends the sessions whose token was revoked or has changed rights. */
   withdraw(holds: (principal: Principal) => boolean): void {
     for (const { principal, end } of [...this.#open, ...this.#answers()]) {
       if (!holds(principal)) end('the token was withdrawn, or its rights have changed')

@@ -1,4 +1,3 @@
-/** Somebody who holds something, or waits for it. */
 interface Caller {
   held: number
   readonly waiting: Waiting[]
@@ -9,7 +8,6 @@ interface Waiting {
   readonly given: () => void
 }
 
-/** How much there is. */
 export interface SharesOptions {
   readonly total: number
   /** The most that one caller may hold at once: half of the total or less, so that the others have the rest. */
@@ -17,12 +15,12 @@ export interface SharesOptions {
 }
 
 /**
- * Shares what all callers need among them, such as memory. Whoever asks for more than is left, or than their own share,
- * waits; callers take turns, so that nobody waits for all that another one has asked for.
+ * A fair, weighted semaphore for a resource such as memory. A request waits if it exceeds the remainder or the
+ * caller's quota. Callers are served round-robin, so nobody waits behind another's whole queue.
  */
 export class Shares {
   readonly #options: SharesOptions
-  /** Those who hold something or wait; the one who got something last is at the end. */
+  /** Callers that hold or await a share; the most recently served is last. */
   readonly #callers = new Map<string, Caller>()
   #held = 0
   #waiting = 0
@@ -31,19 +29,17 @@ export class Shares {
     this.#options = options
   }
 
-  /** How much is in use. */
   get held(): number {
     return this.#held
   }
 
-  /** How many requests wait. */
   get waiting(): number {
     return this.#waiting
   }
 
   /**
-   * Resolves once the caller has it, to what gives it back.
-   * @param asked more than a share counts as a whole one
+   * Waits for the amount, and resolves to a function that releases it.
+   * @param asked capped at the quota of one caller
    */
   take(name: string, asked: number): Promise<() => void> {
     const amount = Math.min(asked, this.#options.each)
@@ -51,13 +47,13 @@ export class Shares {
     if (caller === undefined) this.#callers.set(name, (caller = { held: 0, waiting: [] }))
     const { waiting } = caller
     return new Promise((resolve) => {
-      waiting.push({ amount, given: () => resolve(this.#returning(name, amount)) })
+      waiting.push({ amount, given: () => resolve(this.#releaser(name, amount)) })
       this.#waiting++
       this.#share()
     })
   }
 
-  #returning(name: string, amount: number): () => void {
+  #releaser(name: string, amount: number): () => void {
     let isHeld = true
     return () => {
       if (!isHeld) return
@@ -70,12 +66,12 @@ export class Shares {
     }
   }
 
-  /** Gives to those who wait, in turn, as far as it goes. */
+  /** Grants waiting requests round-robin while they fit. */
   #share(): void {
     const { total, each } = this.#options
     while (this.#waiting > 0) {
       const next = this.#next(each)
-      // Somebody whose turn it is must not wait for ever behind smaller requests.
+      // Stop here, or smaller requests could starve this one.
       if (next === undefined || this.#held + next[1].waiting[0]!.amount > total) return
       this.#give(...next)
     }

@@ -8,33 +8,29 @@ import { encodingOf } from '../../core/text.ts'
 import type { Logger } from '../log.ts'
 import { FileWatch } from './watch.ts'
 
-/** What a node shows of itself, and whom it trusts, when it calls others over TLS: read for each connection. */
+/** The certificate and trusted CAs for calls to other nodes; read anew for each connection. */
 export type PeerTls = () => SecureContextOptions
 
-/** The certificate that a node shows, as files in PEM. */
+/** The TLS certificate of a node, as PEM files. */
 export interface TlsOptions {
-  /** The certificate, and behind it those that lead to its root. */
+  /** The certificate, followed by its chain. */
   readonly cert: string
   /** Its private key. */
   readonly key: string
-  /**
-   * Certificates of the authorities that clients' certificates must come from; those of other nodes, which this one
-   * calls, may come from them too. Default: those of Node.
-   */
+  /** The CAs for client certificates. They are also trusted when this node calls others. Default: those of Node. */
   readonly ca?: string
   /** Refuses clients that show no certificate from one of these authorities (mTLS). Default false. */
   readonly requestClientCertificate?: boolean
 }
 
-/** The least version of TLS. */
 const MIN_VERSION = 'TLSv1.2'
 
-/** Keeps the certificate of a server as its files have it. */
+/** Loads the server's certificate, and reloads it when its files change. */
 export class Certificates {
   readonly #options: TlsOptions
   readonly #logger: Logger
   readonly #watch: FileWatch
-  /** Why what changed last can't be read, if it can't. */
+  /** The error of the last reload, if it failed. */
   fault: string | undefined
   #context: SecureContextOptions = {}
   #server: Server | undefined
@@ -64,28 +60,27 @@ export class Certificates {
     return certificates
   }
 
-  /** What a TLS server is made with. */
   get serverOptions() {
     const requestCert = this.#options.requestClientCertificate === true
     return { ...this.#context, requestCert, rejectUnauthorized: requestCert }
   }
 
-  /** What connections to other nodes are made with: the same certificate, which says who calls. */
+  /** TLS options for calls to other nodes. The server certificate doubles as the client certificate. */
   get clientOptions(): SecureContextOptions {
     const { ca } = this.#context
-    // Nodes may also have certificates that anybody trusts.
+    // Peers may also have publicly trusted certificates.
     return {
       ...this.#context,
       ...(ca !== undefined && { ca: [...trustedByNode(), ca as Buffer] }),
     }
   }
 
-  /** Has the server show new certificates to new connections; those that are open go on. */
+  /** Applies reloaded certificates to this server's new connections; open ones are unaffected. */
   follow(server: Server): void {
     this.#server = server
   }
 
-  /** Reads the files no more. */
+  /** Stops watching the files. */
   close(): void {
     this.#watch.close()
   }
@@ -103,12 +98,12 @@ export class Certificates {
       minVersion: MIN_VERSION,
       ...(caPem !== undefined && { ca: caPem }),
     }
-    // Throws if they don't belong together.
+    // Throws if certificate and key don't match.
     createSecureContext(context)
     return context
   }
 
-  /** Certificate and key are seldom replaced in one step: what was read before holds until both fit. */
+  /** Keeps the old certificate on failure: certificate and key are seldom replaced atomically. */
   async #reload(): Promise<void> {
     try {
       this.#context = await this.#read()
@@ -125,7 +120,7 @@ export class Certificates {
   }
 }
 
-/** The authorities that Node trusts by itself: to name others replaces them, those of NODE_EXTRA_CA_CERTS too. */
+/** Node's default CAs, including NODE_EXTRA_CA_CERTS. Setting `ca` would replace them. */
 function trustedByNode(): string[] {
   const extra = process.env['NODE_EXTRA_CA_CERTS']
   // Node has warned of a file that it can't read.

@@ -5,10 +5,9 @@ import { momentIn } from '../../core/moment.ts'
 import { EVERYTHING } from '../../core/path.ts'
 import { Holder, nodesSchema, type Right, rightsSchema } from './rights.ts'
 
-/** The most tokens that a file can hold. */
 const MAX_TOKENS = 10_000
 
-/** Tokens that can be guessed are no tokens: the fewest characters of one. */
+/** Shorter tokens could be guessed. */
 const MIN_TOKEN_LENGTH = 16
 
 /** JSON Schema of a token file; `docs/token-file.schema.json` is its published copy. */
@@ -82,22 +81,22 @@ const valid = new Ajv({ allowUnionTypes: true, strictRequired: false }).compile<
 interface Known {
   readonly digest: Buffer
   readonly principal: Principal
-  /** Its entry in the file. */
-  readonly said: string
+  /** The serialised name, rights, expiry and nodes, to detect changes on reload. */
+  readonly definition: string
 }
 
-/** Tokens with their principals, as one file has them. */
+/** The tokens of a token file, with their principals. */
 export class Tokens {
   readonly #principals = new Map<string, Known>()
   readonly #holders = new Set<Principal>()
-  /** Who brings no token, if they may do anything at all. */
+  /** The principal of callers without a token, if the file grants them rights. */
   readonly anonymous: Principal | undefined
-  readonly #anonymousSaid: string | undefined
+  readonly #anonymousDefinition: string | undefined
 
   /**
    * @param text of a token file
-   * @param before the file as it was: whoever has the same rights stays the same principal
-   * @throws Error saying what is wrong with it, without naming any token
+   * @param before the previous version; unchanged principals keep their object identity
+   * @throws Error that describes the fault without quoting a token
    */
   constructor(text: string, before?: Tokens) {
     const { tokens, anonymous } = parse(text)
@@ -107,30 +106,30 @@ export class Tokens {
       if (this.#principals.has(key)) throw new Error(`'${name}' has a token that is there already`)
       const expiresMs = expires === undefined ? undefined : endOf(name, expires)
       const all = [...rights, ...(anonymous ?? [])]
-      const said = JSON.stringify([name, all, expiresMs, nodes])
+      const definition = JSON.stringify([name, all, expiresMs, nodes])
       const known = before === undefined ? undefined : before.#principals.get(key)
       const principal =
-        known?.said === said
+        known?.definition === definition
           ? known.principal
           : new Holder(name, all, { expiresMs, nodes, subject: name })
-      this.#principals.set(key, { digest, principal, said })
+      this.#principals.set(key, { digest, principal, definition })
       this.#holders.add(principal)
     }
     if (anonymous === undefined) return
-    this.#anonymousSaid = JSON.stringify(anonymous)
+    this.#anonymousDefinition = JSON.stringify(anonymous)
     this.anonymous =
-      before?.anonymous !== undefined && before.#anonymousSaid === this.#anonymousSaid
+      before?.anonymous !== undefined && before.#anonymousDefinition === this.#anonymousDefinition
         ? before.anonymous
         : new Holder('anonymous', anonymous, { anonymous: true })
     this.#holders.add(this.anonymous)
   }
 
-  /** True for somebody whose token is in the file, and for who needs none. */
+  /** True if the principal comes from this file; that includes the anonymous one. */
   has(principal: Principal): boolean {
     return this.#holders.has(principal)
   }
 
-  /** Names of those who operate the node, and may not read or write all of its data. */
+  /** The names of administrators who may not read and write all data. */
   get caretakers(): string[] {
     const all = [...this.#principals.values()].map(({ principal }) => principal)
     const may = (principal: Principal, verb: Verb): boolean => principal.may(verb, EVERYTHING)
@@ -139,10 +138,7 @@ export class Tokens {
       .map(({ name }) => name)
   }
 
-  /**
-   * Whose token it is, if anybody's. Digests are looked up and compared, never tokens, so how long it takes
-   * tells nothing about any of them.
-   */
+  /** Looks up a token. Only digests are compared, so timing reveals nothing about the tokens. */
   principalOf(token: string): Principal | undefined {
     const digest = digestOf(token)
     const found = this.#principals.get(digest.toString('hex'))
@@ -167,7 +163,7 @@ function parse(text: string): TokenFile {
   try {
     file = JSON.parse(text)
   } catch {
-    // What JSON.parse says quotes the text.
+    // The error of JSON.parse would quote the text, and so leak tokens.
     throw new Error('it is not JSON')
   }
   if (valid(file)) return file

@@ -1,12 +1,11 @@
 import { stat } from 'node:fs/promises'
 import type { CancelTimer, Env } from '../../core/env.ts'
 
-/** How often files are looked at. */
-const LOOK_INTERVAL_MS = 1000
+const POLL_INTERVAL_MS = 1000
 
 /**
- * Notices when one of some files changes. It asks for their state by name, again and again: so it sees files
- * that are replaced, renamed into place, or reached through links that move, as secrets in Kubernetes are.
+ * Watches files by polling their names. Polling also detects files that are replaced, renamed into place, or reached
+ * through changing symlinks, like secrets in Kubernetes.
  */
 export class FileWatch {
   readonly #paths: readonly string[]
@@ -25,7 +24,7 @@ export class FileWatch {
 
   /** Begins; to be awaited before the files are first read, so that no change in between is missed. */
   async start(): Promise<void> {
-    this.#seen = await this.#look()
+    this.#seen = await this.#signature()
     this.#schedule()
   }
 
@@ -36,11 +35,11 @@ export class FileWatch {
 
   #schedule(): void {
     if (this.#closed) return
-    this.#cancel = this.#env.setTimer(LOOK_INTERVAL_MS, () => void this.#check())
+    this.#cancel = this.#env.setTimer(POLL_INTERVAL_MS, () => void this.#check())
   }
 
   async #check(): Promise<void> {
-    const seen = await this.#look()
+    const seen = await this.#signature()
     if (seen !== this.#seen && !this.#closed) {
       this.#seen = seen
       await this.#changed()
@@ -48,7 +47,7 @@ export class FileWatch {
     this.#schedule()
   }
 
-  async #look(): Promise<string> {
+  async #signature(): Promise<string> {
     const states = this.#paths.map(async (path) => {
       // A file that is gone for a moment is being replaced.
       const found = await stat(path, { bigint: true }).catch(() => undefined)

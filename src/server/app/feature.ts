@@ -11,7 +11,7 @@ import { AppFolder } from './folder.ts'
 import type { Release } from './release.ts'
 import { WORKER_PATH } from './scripts.ts'
 
-/** Requests for files are led to this route: `/*` belongs to the data, and asks for a token. */
+/** Requests for files are rewritten to this route, since `/*` serves the data and needs a token. */
 const FILES_ROUTE = '/_skerry/app/'
 
 const LOOK_INTERVAL_MS = 1000
@@ -74,7 +74,7 @@ export async function appFeature({ options, env }: NodeContext): Promise<BuiltIn
   }
 }
 
-/** Has browsers give up an app that this address served before. */
+/** Makes browsers drop an app that this address served before. */
 const withoutApp: BuiltInFeature = {
   name: 'app',
   operations,
@@ -99,7 +99,7 @@ function appRoutes(app: FastifyInstance, folder: AppFolder): void {
   )
 }
 
-/** Leads a request for a file to its route, and leaves all others as they are. */
+/** Rewrites the URL of a request for an app file; other URLs stay unchanged. */
 function targetOf({ method, url = '', headers }: IncomingMessage, { assets }: Release): string {
   if (method !== 'GET' && method !== 'HEAD') return url
   const file = fileOf(url)

@@ -10,7 +10,7 @@ export class AppFolder {
   readonly #secrets: readonly string[]
   #release!: Release
   #problem: string | undefined
-  /** Signatures of the files at the last look, and at the last reading. */
+  /** Signatures of the files at the last poll, and at the last load. */
   #seen: string | undefined
   #read: string | undefined
 
@@ -43,7 +43,7 @@ export class AppFolder {
     return this.#problem
   }
 
-  /** Takes over files that are the same as at the look before. */
+  /** Polls the folder, and loads its files once they are unchanged since the previous poll. */
   async look(): Promise<void> {
     try {
       const listing = await listFiles(this.#directory)

@@ -24,22 +24,22 @@ import { openEngine, openForCopy } from '../../store/sqlite.ts'
 import type { StoreEngine } from '../../store/store-engine.ts'
 import { machineEnv } from '../machine/env.ts'
 
-/** What `backup.json` says of the backup beside it. */
+/** The contents of `backup.json`. */
 export interface BackupManifest {
   /** Version of the layout of a backup. One of version 1 has nothing but the store. */
   readonly format: 1 | 2
   /** The node that it was taken from, and the epoch of its store. */
   readonly node: string
   readonly epoch: string
-  /** Records in it: entries, feed and indexes, events. */
+  /** The number of records in all parts. */
   readonly records: number
-  /** Records by what they are part of: `hints`, `events`, `cluster`, `store`. */
+  /** The number of records by part: `hints`, `events`, `cluster`, `store`. */
   readonly parts?: Readonly<Record<string, number>>
   /** Records that were damaged on the disk and are not in it, by path or key; left out if there are none. */
   readonly damaged?: readonly string[]
   /** SHA-256 of the file with the records, in hex. */
   readonly sha256: string
-  /** When it was finished: RFC 3339. */
+  /** The time of completion, in RFC 3339. */
   readonly taken: string
 }
 
@@ -47,7 +47,7 @@ export interface BackupManifest {
 export type BackupPart = [name: string, bytes: AsyncIterable<Uint8Array>]
 
 /** Parts that lie in a directory of their own, in the order in which they are read. */
-const BESIDES = ['hints', 'events', 'cluster']
+const OTHER_PARTS = ['hints', 'events', 'cluster']
 const STORE = 'store'
 
 /** Parts that hold entries at paths. */
@@ -65,7 +65,7 @@ const RECORDS_FILE = 'records.msgpack.gz'
 /** Takes less than half of the time that the default level does, for a tenth more bytes. */
 const COMPRESSION = { level: 3, chunkSize: 256 * 1024 }
 
-/** Compressed at once: each piece wakes another thread, which costs as much as compressing a small one. */
+/** The chunk size for compression. Each chunk wakes a worker thread, which costs as much as compressing a small one. */
 const WRITTEN_BYTES = 512 * 1024
 
 /** Called as the work goes on, with the records done so far. */
@@ -102,10 +102,10 @@ export async function writeBackup(
 }
 
 /**
- * The bytes of a backup of the data directory of a node that is not running.
- * @param lost is told of records that are missing, since the disk has lost them and no peer has given them back
- * @param release `0.1.0`: makes it one that this release can restore too
- * @throws SKERRY_DATA_DIR_IN_USE if it is running: take the backup from the node then
+ * Streams a backup from the data directory of a stopped node.
+ * @param lost called if the disk has lost records and no peer has restored them
+ * @param release `0.1.0` writes a format that this release can restore too
+ * @throws SKERRY_DATA_DIR_IN_USE if the node is running: take the backup through the node then
  */
 export async function* restingBackup(
   data: string,
@@ -141,12 +141,12 @@ export async function* restingBackup(
  * @throws SKERRY_DATA_DIR_UNREADABLE if there are none
  */
 export async function partsOf(data: string): Promise<[name: string, dir: string][]> {
-  // An engine would create its files in any other directory, which would then pass for a whole one.
+  // Opening any other directory would create an empty database, which would then pass for valid data.
   if ((await isVacant(data)) || !(await holdsData(data))) {
     throw skerryError('DATA_DIR_UNREADABLE', data, 'it holds no data of a node')
   }
   const parts: [string, string][] = []
-  for (const name of BESIDES) {
+  for (const name of OTHER_PARTS) {
     const dir = join(data, name)
     if (!(await isVacant(dir))) parts.push([name, dir])
   }
@@ -209,7 +209,7 @@ async function writeRecords(
   const sum = createHash('sha256')
   gzip.on('data', (piece: Uint8Array) => sum.update(piece))
   const written = pipeline(gzip, createWriteStream(file, { flush: true, mode: PRIVATE_FILE }))
-  // Its failure is told when it is awaited below.
+  // A failure surfaces where `written` is awaited below.
   written.catch(() => undefined)
   const records = readRecords(through(bytes, gzip), progress)
   const read = await records.catch((error: unknown) => {
@@ -221,7 +221,7 @@ async function writeRecords(
   return { ...read, sha256: sum.digest('hex') }
 }
 
-/** Hands the bytes on and writes them, at the pace of the slower of both. */
+/** Yields the bytes and copies them to `sink`, with backpressure from both. */
 async function* through(
   bytes: AsyncIterable<Uint8Array>,
   sink: NodeJS.WritableStream & { readonly destroyed: boolean },
@@ -232,7 +232,7 @@ async function* through(
   }
 }
 
-/** Joins pieces until they have so many bytes. */
+/** Joins chunks until they have at least `least` bytes. */
 async function* inPiecesOf(
   least: number,
   bytes: AsyncIterable<Uint8Array>,
@@ -301,7 +301,7 @@ async function restoreRecords(
       records += items.length
       progress(records)
     }
-    // Peers must not take the restored store for the one that they knew.
+    // A new epoch keeps peers from trusting their old positions in this store.
     const store = await LocalStore.open(engines.get(STORE)!, machineEnv)
     await store.renewEpoch()
     await restored(engines)
@@ -312,7 +312,7 @@ async function restoreRecords(
 }
 
 async function* piecesIn(file: string): AsyncGenerator<BackupPiece> {
-  // A fault of either stream ends the bytes, and so is told below.
+  // An error of either stream surfaces in the iteration below.
   const bytes = piped(createReadStream(file), createGunzip(), () => undefined)
   try {
     yield* backupPieces(bytes, crc32)
@@ -325,7 +325,7 @@ async function* piecesIn(file: string): AsyncGenerator<BackupPiece> {
 /** @throws SKERRY_BACKUP_INVALID if there is no such part */
 function directoryOf(data: string, part: string): string {
   if (part === STORE) return data
-  if (BESIDES.includes(part)) return join(data, part)
+  if (OTHER_PARTS.includes(part)) return join(data, part)
   throw skerryError('BACKUP_INVALID', `it has a part '${part}', which this version does not know`)
 }
 

@@ -23,7 +23,6 @@ interface ChangesRoute {
   }
 }
 
-/** The parameters of a request. */
 interface Asked {
   readonly key: string
   readonly origin: string | undefined
@@ -33,8 +32,9 @@ interface Asked {
 }
 
 /**
- * `GET /_skerry/changes?origin=&by=&since=&key=&after=`: what a node or person wrote since a time, deletes included. It finds the newest
- * change of each path, and those before it of which the history is kept. `next` is the `after` of the next page.
+ * `GET /_skerry/changes?origin=&by=&since=&key=&after=` lists the writes and deletes of a node or person since a
+ * time. It covers the newest change of each path, and earlier ones if history is kept. `next` is the `after` of the
+ * next page.
  */
 export function changesRoutes(store: Store, state: State) {
   return async function changes(app: FastifyInstance): Promise<void> {
@@ -78,7 +78,7 @@ async function written(
       return `{"path":${JSON.stringify(path)},${versionMembers(version)}}`
     })
   } catch (error) {
-    // A static node tells only of what is open.
+    // A static node lists only the paths that its filters open.
     if (error instanceof SkerryError && error.code === 'SKERRY_ROUTE_CLOSED') return []
     throw error
   }

@@ -7,9 +7,9 @@ import { partsOf } from './backup.ts'
 export interface PartFaults {
   /** `store` for the entries, `events`, `hints`, or `cluster` for the registry. */
   readonly part: string
-  /** Files with damage, and what it is, in words. */
+  /** Descriptions of the damaged files. */
   readonly files: readonly string[]
-  /** Paths of damaged entries, as far as they can be told. */
+  /** Paths of damaged entries, where still readable. */
   readonly paths: readonly string[]
   /** Number of other damaged records. */
   readonly others: number

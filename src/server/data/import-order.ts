@@ -1,31 +1,31 @@
 import type { ServerResponse } from 'node:http'
 import { skerryError } from '../../core/errors.ts'
 
-/** The most imports whose requests are remembered, and the most requests of one that wait for those before them. */
+/** The limits on tracked imports, and on waiting requests per import. */
 const MAX_IMPORTS = 100
 const MAX_WAITING = 8
 
 const PLACE = /^(\S{1,64}) (\d{1,12})$/
 
-/** The end of a request: true if its entries were merged. */
-interface Ending {
+/** The outcome of a request: true if its entries were merged. */
+interface Outcome {
   readonly isMerged: Promise<boolean>
   readonly settle: (isMerged: boolean) => void
 }
 
 interface Import {
-  /** Of the last requests, by their number. */
-  readonly endings: Map<number, Ending>
-  /** The last request whose turn it was. */
+  /** The outcomes of recent requests, by request number. */
+  readonly outcomes: Map<number, Outcome>
+  /** The number of the last request allowed to merge. */
   reached: number
 }
 
 /**
- * Has the requests of one import merged in their order, though several are under way: the node reads one while its disk
- * takes the one before. Behind one that is refused, nothing more is merged.
+ * Merges the concurrent requests of an import in order, so the node can parse one while it commits the previous one.
+ * After a refused request, no later one is merged.
  */
 export class ImportOrder {
-  /** By name, the one that was used last at the end. */
+  /** By name, least recently used first. */
   readonly #imports = new Map<string, Import>()
 
   /**
@@ -43,15 +43,15 @@ export class ImportOrder {
     if (name === undefined) throw skerryError('REQUEST_INVALID', 'an import has a name and number')
     const number = Number(digits)
     const known = this.#importOf(name, number)
-    const before = endingOf(known, number - 1)
-    const own = endingOf(known, number)
-    // One that never comes would leave those behind it waiting for ever.
+    const before = outcomeOf(known, number - 1)
+    const own = outcomeOf(known, number)
+    // If the previous request never arrives, this one must not wait for ever.
     response.once('close', () => before.settle(false))
     const turn = async (): Promise<void> => {
       const isNext = (await before.isMerged) && number > known.reached
       if (!isNext) throw skerryError('IMPORT_UNORDERED')
       known.reached = number
-      known.endings.delete(number - 1)
+      known.outcomes.delete(number - 1)
     }
     try {
       const result = await work(turn)
@@ -64,8 +64,8 @@ export class ImportOrder {
   }
 
   #importOf(name: string, number: number): Import {
-    const known = this.#imports.get(name) ?? begun(number)
-    if (number <= known.reached || known.endings.size > MAX_WAITING) {
+    const known = this.#imports.get(name) ?? newImport(number)
+    if (number <= known.reached || known.outcomes.size > MAX_WAITING) {
       throw skerryError('IMPORT_UNORDERED')
     }
     this.#imports.delete(name)
@@ -75,20 +75,20 @@ export class ImportOrder {
   }
 }
 
-/** Another node may have the requests before, or this one before it was started anew. */
-function begun(number: number): Import {
+/** An unknown import must begin at 0; otherwise its earlier requests went to another node or preceded a restart. */
+function newImport(number: number): Import {
   if (number > 0) throw skerryError('IMPORT_UNORDERED')
-  const known = { endings: new Map<number, Ending>(), reached: -1 }
-  endingOf(known, -1).settle(true)
+  const known = { outcomes: new Map<number, Outcome>(), reached: -1 }
+  outcomeOf(known, -1).settle(true)
   return known
 }
 
-function endingOf({ endings }: Import, number: number): Ending {
-  const known = endings.get(number)
+function outcomeOf({ outcomes }: Import, number: number): Outcome {
+  const known = outcomes.get(number)
   if (known !== undefined) return known
-  let settle: Ending['settle'] = () => undefined
+  let settle: Outcome['settle'] = () => undefined
   const isMerged = new Promise<boolean>((resolve) => (settle = resolve))
-  const ending = { isMerged, settle }
-  endings.set(number, ending)
-  return ending
+  const outcome = { isMerged, settle }
+  outcomes.set(number, outcome)
+  return outcome
 }

@@ -5,12 +5,11 @@ import type { Links } from '../links/links.ts'
 import { bodyMembers } from '../rest/body.ts'
 
 /**
- * The route by which operators say where a leader is. It takes one of these, and answers what the status has of it:
+ * `POST /_skerry/leader` changes a leader's address and returns the leadership status. The body is one of:
  *
- * - `{"movesTo":"https://office2"}`: this node will be found there, as its nodes learn; with `"node":"id"`, under
- *   another id
- * - `{"movesTo":null}`: it stays where it is
- * - `{"addresses":["https://office2"]}`: there this node looks for its own leader
+ * - `{"movesTo":"https://office2"}` announces this node's move to its followers; `"node":"id"` names a new id
+ * - `{"movesTo":null}` withdraws the announcement
+ * - `{"addresses":["https://office2"]}` sets the addresses of this node's own leader
  */
 export function leaderRoute(links: Links) {
   return async function leader(app: FastifyInstance): Promise<void> {

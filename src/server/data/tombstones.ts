@@ -13,12 +13,13 @@ import type { Links } from '../links/links.ts'
 export const MAX_WITHHELD_PATHS = 1000
 
 /**
- * The routes by which operators say what no node can know by itself:
+ * Routes for decisions that only an operator can make:
  *
- * - `POST /_skerry/forget` `{"node":"north"}`: it won't come back, and no tombstone waits for it any more
- * - `GET /_skerry/withheld?after=PATH` versions that may undo a forgotten delete, in order of path; `next` tells where
- *   the next page begins, `horizons` up to when deletes are forgotten
- * - `POST /_skerry/withheld` `{"release":[path, …]}` and `{"drop":[path, …]}` decide on them
+ * - `POST /_skerry/forget` `{"node":"north"}` forgets a node, so that tombstones no longer wait for it
+ * - `GET /_skerry/withheld?after=PATH` lists by path the versions that may undo a garbage-collected delete
+ * - `POST /_skerry/withheld` `{"release":[path, …]}` or `{"drop":[path, …]}` decides on them
+ *
+ * The list has the cursor `next` and the GC `horizons`.
  */
 export function tombstoneRoutes(store: Store, links: Links) {
   return async function tombstones(app: FastifyInstance): Promise<void> {
@@ -66,7 +67,7 @@ export function tombstoneRoutes(store: Store, links: Links) {
   }
 }
 
-/** Up to when deletes are forgotten where these versions are: those that they may undo are no later. */
+/** The GC horizons of the keys that cover the listed versions. A delete that they might undo is no newer. */
 function horizonsJson(store: Store, listed: readonly Withheld[]): string {
   const horizons = store
     .horizons()
@@ -75,7 +76,7 @@ function horizonsJson(store: Store, listed: readonly Withheld[]): string {
   return horizons.length === 0 ? '' : `,"horizons":[${horizons.join(',')}]`
 }
 
-/** As text: parsed and printed again, a large number in the data would change. */
+/** Builds the JSON by hand: parsing the data would round large numbers. */
 function withheldJson({ entry, peer }: Withheld): string {
   const { path, created, updated, origin, data }: Entry = entry
   return (

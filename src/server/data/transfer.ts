@@ -36,26 +36,24 @@ interface ImportRoute {
   Body: Buffer | undefined
 }
 
-/** What is carried: the entries, and what the node keeps besides them. */
 export interface Transferred {
   readonly store: Store
   /** Directory of the node's data; undefined: in memory, or in another system. */
   readonly data: string | undefined
-  /** What lies beside the store, in the order in which it is to be read. */
+  /** The backup parts other than the store, in reading order. */
   readonly besides: () => readonly BackupPart[]
   /** Keys that are written elsewhere, and only read here. */
   readonly readOnly: readonly string[]
 }
 
 /**
- * The routes that carry entries out of a node and into it, with their times and origins, as NDJSON:
+ * Routes for bulk transfer. Entries travel as NDJSON, with their times and origins:
  *
- * - `GET /_skerry/export?key=users/*` what readers see; without a key, everything
- * - `POST /_skerry/import?key=users/*` merges what is posted, last write wins; all of the body or nothing
- * - `GET /_skerry/backup?data=DIR` all that the node keeps, as it is now, for `writeBackup`; with `data`, only if
- *   it keeps its data there
+ * - `GET /_skerry/export?key=users/*` streams the visible entries; without a key, all of them
+ * - `POST /_skerry/import?key=users/*` merges the body atomically; the last write wins
+ * - `GET /_skerry/backup?data=DIR` streams a backup for `writeBackup`; `data` must be the node's directory, if given
  *
- * An entry that is there throughout is sent once, in one of the versions that it had meanwhile.
+ * An entry that exists throughout an export is sent once, in one of its versions of that time.
  */
 export function transferRoutes({ store, data, besides, readOnly }: Transferred) {
   return async function transfer(app: FastifyInstance): Promise<void> {
@@ -69,7 +67,7 @@ export function transferRoutes({ store, data, besides, readOnly }: Transferred) 
       void reply.header(DAMAGED_HEADER, damagedCount(store, key))
       return sendAll(request, reply.type('application/x-ndjson'), exportLines(store, key))
     })
-    const saving = { config: { access: SAVING } }
+    const saving = { config: { access: BACKUP_RIGHTS } }
     app.get<{ Querystring: { data?: string } }>(
       '/_skerry/backup',
       saving,
@@ -113,13 +111,13 @@ function importedBy(
   return entries
 }
 
-/** A backup holds all that a node keeps, so it takes the right to read it. */
-const SAVING: readonly Demand[] = [
+/** A backup contains all data, so it also needs the right to read everything. */
+const BACKUP_RIGHTS: readonly Demand[] = [
   ['admin', EVERYTHING],
   ['read', EVERYTHING],
 ]
 
-/** The rights on each key that is asked for: filters don't stand between, so reading alone is not enough. */
+/** Requires the verbs on each requested key. Transfers bypass the filters, so `read` alone is not enough. */
 function onKeys(...verbs: readonly Verb[]): Access {
   return ({ query }: FastifyRequest) => {
     const { key = EVERYTHING } = query as ImportRoute['Querystring']
@@ -134,7 +132,7 @@ async function countOf(store: Store, key: string): Promise<number> {
   return count
 }
 
-/** Counting has just read all of them. */
+/** Call it after {@link countOf}, whose scan discovers the damage. */
 function damagedCount({ disk }: Store, key: string): number {
   return disk?.damage.paths().filter((path) => matches(key, path)).length ?? 0
 }
@@ -145,7 +143,7 @@ async function* exportLines(store: Store, key: string): AsyncGenerator<string> {
   }
 }
 
-/** The entries of a store that can't stream them: by the hash of its path each one comes once. */
+/** Pages by path hash through a store that can't stream, so that each entry comes once. */
 async function* entriesByHash(store: Store, key: string): AsyncGenerator<readonly Entry[]> {
   for (let from = FIRST_HASH; from !== AFTER_LAST_HASH;) {
     const page = await store.hashed(key, from, AFTER_LAST_HASH, EXPORT_PAGE)
@@ -161,7 +159,7 @@ function exportLine(entry: Entry): string {
   return `{"path":${pathJson(path)},"created":${created},"updated":${updated},"origin":"${origin}"${authorMembers(entry)},"data":${oneLine(data!)}}\n`
 }
 
-/** Between the tokens of JSON a line may end; within its texts it may not. */
+/** Line breaks in JSON occur only between tokens, so spaces can replace them. */
 function oneLine(data: string): string {
   return /[\r\n]/.test(data) ? data.replace(/[\r\n]/g, ' ') : data
 }
@@ -196,7 +194,7 @@ function importedEntry(line: string): Entry {
   return entry
 }
 
-/** Reads most lines, in half of the time; undefined if that is not enough, such as for further members. */
+/** A fast path for lines in the export's form; it halves the time. Undefined for others, such as with more members. */
 function exportedEntry(line: string): Entry | undefined {
   const [, path, created, updated, origin, data] = EXPORTED.exec(line) ?? []
   if (data === undefined) return undefined
@@ -224,7 +222,7 @@ function entryIn(line: string): Entry {
   return withAuthor(entryOf(members, undefined, origin), { by, via })
 }
 
-/** Who names a data directory must not be handed the data of another node. */
+/** A caller that names a data directory must not get the backup of another node. */
 async function assertSameData(named: string | undefined, data: string | undefined): Promise<void> {
   if (named === undefined) return
   const [theirs, ours] = await Promise.all([named, data ?? ''].map(realPath))

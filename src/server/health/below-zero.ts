@@ -4,7 +4,7 @@ import { valuesOf } from '../../core/members/version.ts'
 import type { Commit } from '../../store/store.ts'
 import type { Logger } from '../log.ts'
 
-/** The most paths that are named, the newest ones. */
+/** The most paths listed; the newest are kept. */
 const MAX_NAMED = 20
 
 /** A number that additions have taken below 0. */

@@ -5,7 +5,7 @@ import { BelowZero } from './below-zero.ts'
 import { Overruled } from './overruled.ts'
 import { Unshared } from './unshared.ts'
 
-/** What a node finds out about data that did not get where somebody meant it to be. */
+/** Collects data problems for the status: refused, overruled and unshared writes, and negative counts. */
 export class Findings {
   readonly refused = new RefusedWrites()
   readonly overruled = new Overruled()

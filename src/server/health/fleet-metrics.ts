@@ -98,7 +98,7 @@ const GAUGES: readonly FleetGauge[] = [
 ]
 
 /**
- * Adds the metrics that alerts stand on. They come from the same verdict as `skerry status --check`.
+ * Adds the metrics for alerts. They come from the same verdict as `skerry status --check`.
  * @param status returns the same object throughout one scrape
  */
 export function addFleetMetrics(registry: Registry, status: () => NodeStatus): void {

@@ -12,7 +12,7 @@ import type { OverruledVersion } from './overruled.ts'
 import type { UnsharedEntries } from './unshared.ts'
 import type { IndexStatus } from '../../state/indexes/index.ts'
 
-/** What `GET /_skerry/status` says of this node. */
+/** The response of `GET /_skerry/status`. */
 export interface NodeStatus {
   readonly id: string
   /** The version of Skerry that runs. */
@@ -28,19 +28,16 @@ export interface NodeStatus {
   readonly disk: 'ok' | Trouble['kind']
   /** Room on that disk, or in the memory of Redis; undefined without a known limit. */
   readonly space?: Space | undefined
-  /** Number of records on the disk that are damaged and not replaced yet, and the first ones: paths, or keys of other records. */
+  /** The number of damaged records not yet repaired. `damaged` lists the first ones, by path or record key. */
   readonly damagedCount: number
   readonly damaged: readonly string[]
-  /** Acknowledged writes that the disk had lost, in words, if it had; until the node is started again. */
+  /** Describes acknowledged writes that the disk has lost, if any. Cleared by a restart. */
   readonly lostWrites?: string
-  /** Versions that readers don't see yet, as they are stamped ahead: the clock of their node was wrong. At most 1,000. */
+  /** The number of versions hidden because a wrong clock stamped them in the future. Capped at 1,000. */
   readonly deferred: number
   /** Error of the disk, if it takes no writes. */
   readonly diskError?: string
-  /**
-   * Faults of files of tokens, keys, secrets or certificates that changed and can't be read: what they held
-   * before goes on to hold.
-   */
+  /** Errors from reloading tokens, keys, secrets or certificates. The previous contents stay in force. */
   readonly accessErrors: readonly string[]
   /** True if this server runs the links; false while another one that shares its store does. */
   readonly leads: boolean
@@ -53,17 +50,17 @@ export interface NodeStatus {
   readonly indexes: readonly IndexStatus[]
   /** The version of the folder at `/`, and why newer files there are not served. Only with the option `app`. */
   readonly app?: { readonly version: string; readonly problem: string | undefined }
-  /** Writes of clients that are connected and keep them, as this node refuses them. */
+  /** Writes that this node refused and that connected clients still keep. */
   readonly refusedWrites: ReturnType<RefusedWrites['status']>
-  /** The versions that were overruled last by writers who can't have known of them; `sync.conflicts` counts all. */
+  /** The latest versions that lost to a concurrent write; `sync.conflicts` counts all. */
   readonly overruled: readonly OverruledVersion[]
-  /** Counts that are below 0, of the 20 entries that changed last among those since the node started. */
+  /** Negative counts seen since the start, for the 20 most recently changed entries. */
   readonly belowZero: readonly NegativeCount[]
   /** Entries that no other node gets, as no shared key covers them. */
   readonly unshared: readonly UnsharedEntries[]
-  /** What is shared with other nodes, and how that goes. */
+  /** The state of replication. */
   readonly sync: SyncStatus
-  /** How all nodes are, as far as this one knows: what each reports of itself and of its peers, this one first. */
+  /** The latest known report of each node, this one first. */
   readonly fleet: readonly NodeReport[]
 }
 
@@ -72,7 +69,7 @@ const MAX_DAMAGED = 20
 
 /**
  * The status of a store.
- * @param besides what lies beside it
+ * @param besides damage in the other parts of the data directory
  */
 export function storeStatus(
   { epoch, run, seq, durable, disk }: Store,
@@ -96,9 +93,9 @@ export function storeStatus(
 }
 
 /**
- * The routes by which operators and balancers ask how the node is.
- * @param fresh waits a moment for figures that are counted from time to time
- * @param isFilled false while balancers are to wait for the first sync
+ * Adds the routes for liveness, readiness and status.
+ * @param fresh waits briefly for up-to-date lag figures
+ * @param isFilled false while load balancers should wait for the first sync
  */
 export function healthRoutes(
   app: FastifyInstance,
@@ -108,7 +105,7 @@ export function healthRoutes(
   app.get('/healthz', { config: { access: 'nothing' } }, async () => ({ status: 'ok' }))
   app.get('/readyz', { config: { access: 'nothing' } }, async () => {
     const { ready, disk } = status()
-    // The error of the disk names files, which is for those who may see the status.
+    // The disk's error names files, so this unauthenticated route must not show it.
     if (disk === 'full') throw skerryError('STORE_FULL', 'the status of the node says more')
     if (disk === 'failed') throw skerryError('STORE_FAILED', 'the status of the node says why')
     if (!ready) throw skerryError('NOT_READY')

@@ -1,14 +1,14 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
 import type { Env } from '../../core/env.ts'
 
-/** Is told of an answer that has gone out, and how long after its request's head. */
+/** Called for each finished response, with the time since the request's headers. */
 export type Answered = (
   request: IncomingMessage,
   response: ServerResponse,
   elapsedMs: number,
 ) => void
 
-/** Follows the requests that are not answered yet, so that a stop can wait for them. */
+/** Tracks unanswered requests, so that a stop can wait for them. */
 export class InFlight {
   readonly #env: Env
   readonly #answered: Answered
@@ -20,7 +20,7 @@ export class InFlight {
     this.#answered = answered
   }
 
-  /** Has requests handled, and follows each until its answer has gone out, or nobody waits for it any more. */
+  /** Wraps a handler to track each request until its response is finished or aborted. */
   following(handle: RequestListener): RequestListener {
     return (request, response) => {
       this.#follow(request, response)
@@ -28,7 +28,7 @@ export class InFlight {
     }
   }
 
-  /** Answers that have begun, and are not over yet. */
+  /** Responses that are being sent. */
   *answers(): Iterable<[ServerResponse, IncomingMessage]> {
     for (const answer of this.#open) if (answer[0].headersSent) yield answer
   }
@@ -42,7 +42,7 @@ export class InFlight {
   #follow(request: IncomingMessage, response: ServerResponse): void {
     const startMs = this.#env.monotonicMs()
     this.#open.set(response, request)
-    // It comes once, after the last byte was handed over as well as when the other side has gone.
+    // `close` fires once, for both finished and aborted responses.
     response.on('close', () => {
       if (response.writableFinished) {
         this.#answered(request, response, this.#env.monotonicMs() - startMs)

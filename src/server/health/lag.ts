@@ -1,24 +1,23 @@
 import type { CancelTimer, Env } from '../../core/env.ts'
 
-/** How often is counted what peers lack, though nobody asks. */
+/** The interval for measuring replication lag in the background. */
 export const LAG_INTERVAL_MS = 2000
 
-/** Whoever asks waits so long for newer figures; a store that hangs must not keep the status back. */
-const PATIENCE_MS = 250
+/** The longest wait for fresh figures: a hanging store must not block the status. */
+const MAX_WAIT_MS = 250
 
-/** What a {@link LagWatch} needs of its node. */
 export interface LagSource {
-  /** Somebody wants to know how the peers are. */
+  /** Called when fresh figures are requested. */
   asked(): void
-  /** Counts, unless that was done a moment ago. */
+  /** Measures the lag, unless that was just done. */
   measure(): Promise<unknown>
-  /** Figures may have changed. */
+  /** Called after each measurement. */
   measured(): void
-  /** It did not work; told once until it works again. */
+  /** Called for the first of consecutive failures. */
   failed(error: unknown): void
 }
 
-/** Has the node count, from time to time and when somebody asks, what its peers lack. */
+/** Measures replication lag periodically and on demand. */
 export class LagWatch {
   readonly #env: Env
   readonly #source: LagSource
@@ -35,11 +34,11 @@ export class LagWatch {
     void this.#measure().then(() => this.#schedule())
   }
 
-  /** Resolves once the figures are as new as they get, or after {@link PATIENCE_MS}. */
+  /** Resolves once the figures are up to date, or after {@link MAX_WAIT_MS}. */
   fresh(): Promise<void> {
     this.#source.asked()
     return new Promise((resolve) => {
-      const cancel = this.#env.setTimer(PATIENCE_MS, resolve)
+      const cancel = this.#env.setTimer(MAX_WAIT_MS, resolve)
       void this.#measure().then(() => {
         cancel()
         resolve()

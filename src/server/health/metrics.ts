@@ -15,25 +15,24 @@ const LOOP_RESOLUTION_MS = 100
 
 const NS_PER_SECOND = 1e9
 
-/** What metrics are read from. */
 export interface MetricsSource {
   status(): NodeStatus
   /** Lists the lag of peers without a native link. */
   unlinkedLags?(): { peer: string; lag: readonly KeyLag[] }[]
-  /** Waits a moment for figures that are counted from time to time. */
+  /** Waits briefly for up-to-date lag figures. */
   fresh(): Promise<void>
-  /** How often a slow subscriber got one snapshot in the place of patches. */
+  /** The number of times that a slow subscriber got a snapshot instead of patches. */
   readonly collapses: number
-  /** How many subscribe, all patterns together. */
+  /** The number of subscribers over all patterns. */
   readonly subscribers: number
   watch(listener: (commit: Commit) => void): () => void
 }
 
-/** What `GET /metrics` tells: numbers about a node, in a registry of its own. */
+/** The Prometheus metrics of a node, in a registry of their own. */
 export class Metrics {
-  /** Add metrics of your own here; their names had better not begin with `skerry_`. */
+  /** Add your own metrics here; avoid the prefix `skerry_`. */
   readonly registry = new Registry()
-  /** To be told of every answer. */
+  /** Must be notified of every response. */
   readonly requests = new RequestFigures(this.registry)
   readonly refusals = new Counter({
     name: 'skerry_refusals_total',
@@ -47,7 +46,7 @@ export class Metrics {
   readonly #unwatch: () => void
   #changes = 0
   #closedBytes = 0
-  #made: NodeStatus | undefined
+  #cachedStatus: NodeStatus | undefined
 
   constructor(source: MetricsSource) {
     this.#source = source
@@ -78,20 +77,19 @@ export class Metrics {
     })
   }
 
-  /** Measures no more. */
   close(): void {
     this.#unwatch()
     this.#loop.disable()
   }
 
   /**
-   * How the node is, made once for all metrics of a scrape: the registry collects them in one turn. They so agree with
-   * each other, and a large node does not count its peers over again for each.
+   * Caches the status for one scrape, which runs in one turn. All metrics then agree, and a large node computes its
+   * status only once.
    */
   #status(): NodeStatus {
-    if (this.#made === undefined) queueMicrotask(() => (this.#made = undefined))
-    this.#made ??= this.#source.status()
-    return this.#made
+    if (this.#cachedStatus === undefined) queueMicrotask(() => (this.#cachedStatus = undefined))
+    this.#cachedStatus ??= this.#source.status()
+    return this.#cachedStatus
   }
 
   #storeGauges(): void {
@@ -193,7 +191,7 @@ export class Metrics {
     })
   }
 
-  /** By addresses without their ports, which change with each attempt to link. */
+  /** Labels omit the port, which changes with each attempt to link. */
   #cloneGauge(): void {
     const gauge = new Gauge({
       name: 'skerry_cloned_nodes',
@@ -266,15 +264,15 @@ export class Metrics {
 
   /** @param total read when asked for; it only grows */
   #counter(name: string, help: string, total: () => number): void {
-    let told = 0
+    let reported = 0
     const counter: Counter = new Counter({
       name,
       help,
       registers: [this.registry],
       collect: () => {
         const now = total()
-        counter.inc(Math.max(0, now - told))
-        told = Math.max(told, now)
+        counter.inc(Math.max(0, now - reported))
+        reported = Math.max(reported, now)
       },
     })
   }

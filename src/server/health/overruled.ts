@@ -4,13 +4,13 @@ import { versionIn } from '../../core/members/entries.ts'
 import { lastWrite, type Stamped } from '../../core/members/version.ts'
 import type { Conflict } from '../../sync/options.ts'
 
-/** The most that are named, the newest ones. */
+/** The most conflicts listed; the newest are kept. */
 const MAX_NAMED = 20
 
-/** A version that was overruled by a writer who can't have known of it. */
+/** A version that lost to a concurrent write. */
 export interface OverruledVersion {
   readonly path: string
-  /** When it was written, and when the one that stands: milliseconds since the epoch. */
+  /** The times of the losing and the winning write, in milliseconds since the epoch. */
   readonly writtenMs: number
   readonly overruledByMs: number
   /** The holders of the tokens that wrote the two versions, if known. */
@@ -20,7 +20,7 @@ export interface OverruledVersion {
   readonly members?: readonly string[] | undefined
 }
 
-/** The conflicts that links have found last. */
+/** The most recent conflicts found by links. */
 export class Overruled {
   #named: readonly OverruledVersion[] = []
 

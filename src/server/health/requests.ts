@@ -10,14 +10,14 @@ const HELP = 'From the head of a request to the end of its answer.'
 
 type Label = 'method' | 'route'
 
-/** What stands for the route of a request that has none. */
+/** The label of requests that match no route. */
 const NO_ROUTE = 'none'
 
 const FIGURES = Symbol('figures')
 
 /**
- * Numbers about requests. They are counted plainly, and told to prom-client when it asks: it looks labels and
- * buckets up for each observation, which a request would notice.
+ * Request metrics. They are kept in plain counters until a scrape, because prom-client's lookup of labels and buckets
+ * would slow down every request.
  */
 export class RequestFigures {
   readonly #requests: Counter
@@ -32,37 +32,37 @@ export class RequestFigures {
       labelNames: ['method', 'route', 'status'],
       registers,
       collect: () => {
-        for (const [route, figures] of this.#routes) figures.tell(route, this.#requests)
+        for (const [route, figures] of this.#routes) figures.flush(route, this.#requests)
       },
     })
     this.#durations = new Durations(registry, this.#routes)
   }
 
-  /** Has requests know the figures of their route, for routes from now on: asking Fastify for it costs more. */
+  /** Attaches the counters of its route to each request, which is cheaper than asking Fastify for the route. */
   follow(app: FastifyInstance): void {
     app.addHook('onRoute', (route) => {
-      const figures = this.#of(route.url)
-      const know = ({ raw }: FastifyRequest, _reply: FastifyReply, done: () => void): void => {
+      const figures = this.#figuresOf(route.url)
+      const attach = ({ raw }: FastifyRequest, _reply: FastifyReply, done: () => void): void => {
         raw[FIGURES] = figures
         done()
       }
-      route.onRequest = [know, ...[route.onRequest ?? []].flat()]
+      route.onRequest = [attach, ...[route.onRequest ?? []].flat()]
     })
   }
 
-  /** Has a request know its figures that was refused before its route was come to. */
+  /** Attaches the counters to a request that was refused before its route's hooks ran. */
   refused({ raw, routeOptions }: FastifyRequest): void {
-    raw[FIGURES] ??= this.#of(routeOptions.url ?? NO_ROUTE)
+    raw[FIGURES] ??= this.#figuresOf(routeOptions.url ?? NO_ROUTE)
   }
 
   /** Counts an answer that has gone out. */
   answered(request: IncomingMessage, { statusCode }: ServerResponse, elapsedMs: number): void {
-    const figures = request[FIGURES] ?? this.#of(NO_ROUTE)
+    const figures = request[FIGURES] ?? this.#figuresOf(NO_ROUTE)
     figures.answered(request.method!, statusCode, elapsedMs)
   }
 
   /** @param route the pattern of a route, never the path that was asked for */
-  #of(route: string): RouteFigures {
+  #figuresOf(route: string): RouteFigures {
     let figures = this.#routes.get(route)
     if (figures === undefined) this.#routes.set(route, (figures = new RouteFigures()))
     return figures
@@ -79,8 +79,8 @@ class RouteFigures {
     series.observe(status, elapsedMs / 1000)
   }
 
-  /** Tells prom-client what was counted since it asked last. */
-  tell(route: string, requests: Counter): void {
+  /** Moves the counts since the last scrape to prom-client. */
+  flush(route: string, requests: Counter): void {
     for (const [method, { statuses }] of this.series) {
       for (const [status, count] of statuses) {
         requests.inc({ method, route, status: String(status) }, count)
@@ -90,7 +90,6 @@ class RouteFigures {
   }
 }
 
-/** How long requests took. */
 class Durations extends Histogram<Label> {
   readonly #routes: ReadonlyMap<string, RouteFigures>
 
@@ -100,7 +99,7 @@ class Durations extends Histogram<Label> {
     this.#routes = routes
   }
 
-  /** What the registry and `get` of prom-client's own ask; its types don't tell. */
+  /** Overrides an untyped method of prom-client, which its registry and `get` call. */
   async getForPromString() {
     const values = [...this.#routes].flatMap(([route, figures]) =>
       [...figures.series].flatMap(([method, series]) => series.values({ method, route })),
@@ -116,11 +115,11 @@ class Durations extends Histogram<Label> {
   }
 }
 
-/** What came of one route's requests of one method. */
+/** The statuses and durations of one route and method. */
 class Series {
-  /** How many were answered with a status, since it was told last. */
+  /** Responses by status since the last scrape. */
   readonly statuses = new Map<number, number>()
-  /** How many fell into each bucket and into none before it; the last one has no upper bound. */
+  /** Counts per bucket, not cumulative; the last bucket has no upper bound. */
   readonly #counts = new Array<number>(BUCKETS_SECONDS.length + 1).fill(0)
   #sum = 0
 
@@ -153,7 +152,7 @@ class Series {
 
 declare module 'node:http' {
   interface IncomingMessage {
-    /** Where its answer is counted; undefined until its route was come to. */
+    /** The counters of the request's route; undefined until it is routed. */
     [FIGURES]?: RouteFigures
   }
 }

@@ -5,10 +5,9 @@ import type { DiskReport } from '../../core/fleet/report.ts'
 import type { Space } from '../../store/disk-health.ts'
 import type { Store } from '../../store/store.ts'
 
-/** How often is looked how full the disk is. */
-const LOOK_INTERVAL_MS = 30_000
+const POLL_INTERVAL_MS = 30_000
 
-/** What is known of the disk under the data: whether it takes writes, since when not, and how full it is. */
+/** Tracks how full the data disk is, and since when it refuses writes. */
 export class DiskSpace {
   readonly #env: Env
   readonly #store: Store
@@ -51,12 +50,12 @@ export class DiskSpace {
     }
   }
 
-  /** Looks at once, and from then on now and then. */
+  /** Measures now, and then periodically. */
   async start(): Promise<void> {
     if (this.#dir === undefined) return
-    // Where the system does not tell, it stays unknown.
+    // If the system can't report it, the space stays unknown.
     this.#onDisk = await spaceOf(this.#dir).catch(() => undefined)
-    if (!this.#stopped) this.#cancel = this.#env.setTimer(LOOK_INTERVAL_MS, () => void this.start())
+    if (!this.#stopped) this.#cancel = this.#env.setTimer(POLL_INTERVAL_MS, () => void this.start())
   }
 
   stop(): void {

@@ -1,11 +1,11 @@
 import { EVERYTHING, literalPrefix, matches } from '../../core/path.ts'
 import type { Commit, EntryStore } from '../../store/entry-store.ts'
 
-/** The most groups that are told apart; what is beyond is counted with the last one. */
+/** The most groups reported; further entries are counted under an empty name. */
 const MAX_GROUPS = 100
 
-/** Names that differ by so many letters at most are taken for a slip. */
-const MAX_SLIPS = 2
+/** The largest edit distance that counts as a typo. */
+const MAX_TYPOS = 2
 
 /** Entries that no other node gets, as no shared key covers them. */
 export interface UnsharedEntries {
@@ -14,7 +14,7 @@ export interface UnsharedEntries {
   readonly count: number
   /** A path among them. */
   readonly path: string
-  /** The shared key that they may have been meant for; left out if none has a name like theirs. */
+  /** A shared key with a similar name, if any: the path may have a typo. */
   readonly nearest?: string
 }
 
@@ -31,7 +31,6 @@ export class Unshared {
     this.#keys = keys
   }
 
-  /** @throws whatever the store fails with */
   async start(): Promise<void> {
     if (this.#keys.includes(EVERYTHING)) return
     const missed: Commit[] = []
@@ -65,7 +64,7 @@ export class Unshared {
   }
 
   #follow({ changes, deleted = [], rewound }: Commit): void {
-    // A delete of many at once does not name them.
+    // A range delete does not list its entries, so count again.
     if ((rewound || deleted.length > 0) && !this.#stopped) {
       void this.#count().catch(() => undefined)
       return
@@ -85,16 +84,16 @@ export class Unshared {
   }
 }
 
-/** The key whose first segment is most like the name, if it is like it at all. */
+/** The key whose first segment is closest to the name, within the distance of a typo. */
 function nearestOf(name: string, keys: readonly string[]): string | undefined {
   const found = keys
-    .map((key) => ({ key, slips: slipsBetween(name, literalPrefix(key).split('/')[0]!) }))
-    .filter(({ key, slips }) => slips <= MAX_SLIPS && slips < literalPrefix(key).length - 1)
-  return found.sort((a, b) => a.slips - b.slips)[0]?.key
+    .map((key) => ({ key, typos: editDistance(name, literalPrefix(key).split('/')[0]!) }))
+    .filter(({ key, typos }) => typos <= MAX_TYPOS && typos < literalPrefix(key).length - 1)
+  return found.sort((a, b) => a.typos - b.typos)[0]?.key
 }
 
-/** Letters to add, leave out or replace (Levenshtein, 1965). */
-function slipsBetween(a: string, b: string): number {
+/** The Levenshtein distance. */
+function editDistance(a: string, b: string): number {
   let row = Array.from({ length: b.length + 1 }, (_, at) => at)
   for (const [i, letter] of [...a].entries()) {
     const next = [i + 1]

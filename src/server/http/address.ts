@@ -2,10 +2,10 @@ import { isIPv6 } from 'node:net'
 import { hostname } from 'node:os'
 import { messageOf, skerryError } from '../../core/errors.ts'
 
-/** Where one node opens its link to another. */
+/** The WebSocket path for links between nodes. */
 export const LINK_PATH = '_skerry/link'
 
-/** Where clients of our own open their one socket. */
+/** The WebSocket path for `skerry/client`. */
 export const LIVE_PATH = '_skerry/live'
 
 const PROTOCOLS: Record<string, string> = {
@@ -66,13 +66,12 @@ export function targetPath(target: string): string {
   }
 }
 
-/** What the query of a request's target says. */
 export function targetQuery(target: string): URLSearchParams {
   const query = target.indexOf('?')
   return new URLSearchParams(query === -1 ? '' : target.slice(query + 1))
 }
 
-/** True if the address stands for all of a machine's. */
+/** True for an address that binds all interfaces. */
 export function isWildcard(host: string): boolean {
   return host === '0.0.0.0' || host === '::'
 }

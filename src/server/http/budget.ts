@@ -1,6 +1,6 @@
 import type { Env } from '../../core/env.ts'
 
-/** Time for several steps together: each is waited for up to its own limit, and all for no longer than there is. */
+/** A shared deadline for several steps, each of which also has its own timeout. */
 export class TimeBudget {
   readonly #env: Env
   readonly #endMs: number
@@ -10,7 +10,7 @@ export class TimeBudget {
     this.#endMs = env.monotonicMs() + totalMs
   }
 
-  /** Waits for the promise, but not for longer than that. */
+  /** Waits for the promise, at most for `limitMs` or until the deadline. A timeout is no error. */
   within(limitMs: number, promise: Promise<unknown>): Promise<void> {
     const leftMs = Math.max(0, this.#endMs - this.#env.monotonicMs())
     return new Promise((resolve, reject) => {

@@ -6,8 +6,8 @@ import { END_HEADER, NODE_HEADER } from '../../core/transfer.ts'
 const WORD = /^[\w-]{1,64}$/
 
 /**
- * Sends an answer of any length. Its last line is the word by which the reader recognizes the end, if it named one.
- * @throws SKERRY_REQUEST_INVALID if it is no word
+ * Streams a response, ending with the client's end marker if it sent one.
+ * @throws SKERRY_REQUEST_INVALID if the marker is malformed
  */
 export function sendAll(
   { headers }: FastifyRequest,
@@ -28,7 +28,7 @@ async function* endedBy(pieces: AsyncIterable<string | Uint8Array>, end: string)
   yield end
 }
 
-/** Has each answer name the node, for those who are let in: the id may tell strangers what the machine is for. */
+/** Adds the node id to responses after authentication: the id could reveal the machine's purpose to strangers. */
 export function signAnswers(app: FastifyInstance, id: string): void {
   app.addHook('onRequest', (_request, reply, done) => {
     void reply.header(NODE_HEADER, id)
