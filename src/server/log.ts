@@ -1,11 +1,11 @@
-/** Where a node logs; a pino logger fits. */
+/** The logger of a node; a pino logger fits. */
 export interface Logger {
   info(fields: object, message: string): void
   warn(fields: object, message: string): void
   error(fields: object, message: string): void
 }
 
-/** Tells of a fault in code that nobody called who could be told: in the log, or else as a warning of the process. */
+/** Reports errors of timers and listeners: to the log, or without a logger as a process warning. */
 export function faultsTo(logger: Logger | undefined): (error: unknown) => void {
   return (error) => {
     if (logger) logger.error({ err: error }, 'a listener or a timer failed; the node goes on')
@@ -13,5 +13,4 @@ export function faultsTo(logger: Logger | undefined): (error: unknown) => void {
   }
 }
 
-/** Logs nothing. */
 export const silent: Logger = { info() {}, warn() {}, error() {} }

@@ -6,13 +6,13 @@ import { SkerryError, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { BatchError } from '../../state/writes/batch.ts'
 import type { Logger } from '../log.ts'
 
-/** What a 401 asks for. */
+/** The `WWW-Authenticate` header of a 401. */
 const CHALLENGE = 'Bearer realm="skerry"'
 
-/** When to come again who asked too often, if nothing is known better. */
+/** The default `Retry-After` of a 429. */
 const RETRY_AFTER_SECONDS = 60
 
-/** The body of every answer that is an error. */
+/** The body of every error response. */
 export function failureJson(failure: SkerryError): string {
   const { code, message } = failure
   return JSON.stringify({
@@ -22,7 +22,7 @@ export function failureJson(failure: SkerryError): string {
   })
 }
 
-/** Turns what a route or Fastify threw into the error that the client is told. */
+/** Converts an exception of a route or Fastify into the error for the client. */
 export function failureOf(thrown: unknown, bodyLimitBytes: number): SkerryError {
   if (thrown instanceof SkerryError) return thrown
   const { code, statusCode, message } = thrown as Partial<FastifyError>
@@ -34,37 +34,36 @@ export function failureOf(thrown: unknown, bodyLimitBytes: number): SkerryError 
   return skerryErrorFrom(thrown, 'INTERNAL')
 }
 
-/** Refusals for the same reason are told once in this time. */
-const TOLD_ONCE_MS = 60_000
+/** Failures with the same code are logged once per interval. */
+const LOG_INTERVAL_MS = 60_000
 
-/** When each reason was told last, and how often it came up since. */
-const refusals = new WeakMap<Logger, Map<string, { toldMs: number; more: number }>>()
+/** By error code: the time of the last log line, and the number of failures suppressed since. */
+const refusals = new WeakMap<Logger, Map<string, { loggedMs: number; more: number }>>()
 
 /**
- * Logs what is not the caller's fault; with a stack only what nobody foresaw or the disk did. Refusals of a busy node
- * come by thousands: they are counted, and told once a minute.
+ * Logs server errors (5xx), with a stack only for status 500. A busy node refuses thousands of requests, so repeats
+ * are counted and logged once a minute.
  */
 export function logFailure(logger: Logger, failure: SkerryError, asked: object): void {
   const { status, code, message } = failure
   if (code === 'SKERRY_INTERNAL')
     return logger.error({ err: failure, ...asked }, 'a request failed')
   if (status < 500) return
-  let told = refusals.get(logger)
-  if (told === undefined)
-    refusals.set(logger, (told = new Map<string, { toldMs: number; more: number }>()))
-  const last = told.get(code)
+  let byCode = refusals.get(logger)
+  if (byCode === undefined)
+    refusals.set(logger, (byCode = new Map<string, { loggedMs: number; more: number }>()))
+  const last = byCode.get(code)
   const nowMs = performance.now()
-  if (last !== undefined && nowMs - last.toldMs < TOLD_ONCE_MS) {
+  if (last !== undefined && nowMs - last.loggedMs < LOG_INTERVAL_MS) {
     last.more++
     return
   }
-  told.set(code, { toldMs: nowMs, more: 0 })
+  byCode.set(code, { loggedMs: nowMs, more: 0 })
   const before = last?.more ? { refusedBefore: last.more } : {}
   if (status === 500) logger.error({ err: failure, ...asked, ...before }, 'a request failed')
   else logger.warn({ code, reason: message, ...asked, ...before }, 'a request was refused')
 }
 
-/** Answers a failed request. */
 export function answerFailure(
   failure: SkerryError,
   request: FastifyRequest,
@@ -85,7 +84,7 @@ const clientFailures: Record<string, () => SkerryError> = {
   HPE_HEADER_OVERFLOW: () => skerryError('HEADERS_TOO_LARGE'),
 }
 
-/** Answers what Node could not even read as HTTP. */
+/** Answers a request that Node could not parse as HTTP. */
 export function answerClientError(error: Error & { code?: string }, socket: Socket): void {
   if (error.code === 'ECONNRESET' || !socket.writable) {
     socket.destroy()
@@ -95,7 +94,7 @@ export function answerClientError(error: Error & { code?: string }, socket: Sock
   answerRaw(socket, known?.() ?? skerryError('REQUEST_INVALID', error.message))
 }
 
-/** Answers on the bare socket, where no HTTP response is to be had, and closes it. */
+/** Writes an error response directly to a socket, and closes it. */
 export function answerRaw(socket: Duplex, failure: SkerryError): void {
   const body = failureJson(failure)
   const head = [

@@ -3,21 +3,17 @@ import { createServer, type RequestListener, type Server, type ServerOptions } f
 import { createServer as createSecureServer } from 'node:https'
 import type { TlsOptions } from 'node:tls'
 
-/** What stands under the application. */
 export interface ListenerOptions {
   readonly http: ServerOptions
-  /** Undefined: it speaks plain HTTP. */
+  /** Undefined for plain HTTP. */
   readonly tls: TlsOptions | undefined
-  /** A connection could not be taken, for instance because the process has too many files open. */
+  /** Called if a connection can't be accepted, for instance with too many open files. */
   readonly failed: (error: Error) => void
-  /** What a request comes through before the application. */
+  /** Wraps the application's request handler. */
   readonly around: (handle: RequestListener) => RequestListener
 }
 
-/**
- * Makes Node's own server for the application. What every request comes through on its way there is cheaper here
- * than as a hook.
- */
+/** Creates the HTTP server for Fastify. Wrapping the handler here is cheaper than a Fastify hook. */
 export function listenerFactory({ http, tls, failed, around }: ListenerOptions) {
   return (handle: RequestListener, { keepAliveTimeout }: FastifyServerOptions): Server => {
     const listener = around(handle)
@@ -27,8 +23,8 @@ export function listenerFactory({ http, tls, failed, around }: ListenerOptions) 
     // An earlier error is the reason why the node can't listen.
     server.once('listening', () => server.on('error', failed))
     server.keepAliveTimeout = keepAliveTimeout!
-    // Closing takes a connection for idle as soon as its answer was given, be that still on its way out, and cuts it
-    // off. A stop of ours waits for answers, and then closes all.
+    // Node counts a connection as idle while its response is still being flushed, and would cut it off. The node's
+    // own stop waits for responses, and then closes all connections.
     server.closeIdleConnections = () => undefined
     return server
   }

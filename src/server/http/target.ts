@@ -1,12 +1,9 @@
 import type { IncomingMessage } from 'node:http'
 
-/** A target as proxies are asked: with the host in front of the path. */
+/** A request target in absolute form, as sent to proxies. */
 const ABSOLUTE = /^https?:\/\/([^/?#@]+)(\/?.*)$/i
 
-/**
- * The target of a request from its path on, as nearly all come. What names its host in front (RFC 9112, 3.2.2) is
- * taken too, and the header `Host` then counts for nothing.
- */
+/** Converts a request target to origin form. The host of an absolute target replaces `Host` (RFC 9112, 3.2.2). */
 export function originForm(request: IncomingMessage): string {
   const target = request.url!
   if (target.startsWith('/')) return target

@@ -3,15 +3,15 @@ import type { ServerOptions } from 'node:http'
 /** The longest that the head of a request may take to arrive. */
 const MAX_HEADERS_MS = 60_000
 
-/** How often requests are looked at that have not arrived yet. */
+/** The longest interval between Node's checks for timed-out requests. */
 const MAX_CHECK_MS = 10_000
 
-/** How many times a request is looked at before its time is over: by so much of it longer it may take. */
+/** Checks per timeout period: a request may overrun its timeout by one interval. */
 const CHECKS = 10
 
 /**
- * How long Node waits for requests to arrive, head and body, before it gives them up.
- * @param requestTimeoutMs how long the whole of one may take
+ * Node's timeouts for receiving a request.
+ * @param requestTimeoutMs the limit for headers and body together
  */
 export function patienceOf(requestTimeoutMs: number): ServerOptions {
   return {

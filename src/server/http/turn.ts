@@ -1,9 +1,9 @@
 let end: Promise<void> | undefined
 
 /**
- * Resolves when the event loop has looked at every connection that had something to say. Requests that wait for it are
- * done together and answered together: writes share a group in the store, and whoever asked is not woken for each
- * answer by itself. Under load each costs a third to a half less, and alone it waits for next to nothing.
+ * Resolves after the event loop's poll phase. Requests that await it are processed and answered together, so writes
+ * share a group commit and clients wake less often. Under load this saves a third to a half per request; a lone
+ * request hardly waits.
  */
 export function turnEnd(): Promise<void> {
   end ??= new Promise((resolve) => {

@@ -17,7 +17,7 @@ const KEPT_MS = 30 * 86_400_000
 export interface LoggedVersion extends Author {
   readonly created: string
   readonly updated: string
-  /** As readers may know it. */
+  /** In the form shown to readers; see `Inspector.originOf`. */
   readonly origin: string
   readonly data?: string | null
 }
@@ -43,7 +43,7 @@ export class ConflictLog extends NoteLog<LoggedConflict> {
   note(conflict: Conflict, atMs: number): void {
     const winner = this.#logged(conflict.winner, conflict.members?.[0])
     const loser = this.#logged(conflict.loser, conflict.members?.[0])
-    // Without the values their names are of no use, and have no bound.
+    // Member names are useless without the values, and their size is unbounded.
     const members = loser.data === undefined ? undefined : conflict.members
     this.add(atMs, { atMs, path: conflict.winner.path, winner, loser, members })
     this.trim(MAX_CONFLICTS)

@@ -4,10 +4,10 @@ import { NoteLog, type NoteStore } from './note-log.ts'
 
 export const MAX_INCIDENTS = 5000
 
-/** Peers have so long to link again after this node's start, before they count as away. */
+/** The grace period after this node's start before an unlinked peer counts as away. */
 export const RELINK_MS = 60_000
 
-/** The end of a link may be noticed so much later. An earlier time comes from a wrong clock. */
+/** The longest delay in noticing a lost link. An earlier time comes from a wrong clock. */
 const NOTICE_MS = 60_000
 
 /** A link that is replaced within this time was no outage. */

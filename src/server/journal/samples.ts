@@ -3,7 +3,7 @@ import { type FleetNode, isBehind, type Survey } from '../../core/fleet/survey.t
 import type { Commit } from '../../store/store.ts'
 import { NoteLog, type NoteStore, sortable } from './note-log.ts'
 
-/** Figures are kept of this node and the first others by name, so many in all. */
+/** The most nodes sampled: this one, and the first others by name. */
 const MAX_SAMPLED_NODES = 250
 
 /** Sums up writes, lag, disk and clock of each node, in one record for every ten minutes. */
@@ -66,7 +66,7 @@ function merged(node: FleetNode, newWrites: number, before: Figures | undefined)
   ]
 }
 
-/** The value further from zero. NaN is not known. */
+/** The value further from zero. NaN means unknown. */
 function worst(before: number | null, now = NaN): number | null {
   if (Number.isNaN(now)) return before
   return before === null || Math.abs(now) > Math.abs(before) ? now : before

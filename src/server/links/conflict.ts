@@ -6,7 +6,7 @@ interface ConflictHook {
   readonly logger?: Logger | undefined
 }
 
-/** Calls the hook of conflicts out of the merge that found one: what it throws or rejects with is only logged. */
+/** Wraps `onConflict` to run asynchronously, outside the merge. Its errors are only logged. */
 export function conflictHook({
   onConflict,
   logger = silent,

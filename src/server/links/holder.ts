@@ -9,7 +9,7 @@ export function holderOf(principal: Principal): TokenHolder | undefined {
   return { rights: peerRights(principal), nodes: principal.nodes }
 }
 
-/** The bounds of the keys that a peer shares: none with the right `admin` on everything, else its other rights. */
+/** The keys that a peer may read and write; undefined (no limit) with the right `admin` on everything. */
 function peerRights(principal: Principal): PeerRights | undefined {
   if (principal.may('admin', EVERYTHING)) return undefined
   const [read, write, remove] = SHARING.map((verb) => principal.paths?.(verb) ?? [])

@@ -12,30 +12,30 @@ import type { Sync } from '../../sync/sync.ts'
 const MAX_DEFERRED = 1000
 
 /**
- * The links of the node, while this server is the one to run them. Where several servers share a store, one of
- * them does; whenever that changes, links begin anew or end.
+ * Runs the node's links. Of several servers on one store only the lease holder does, so links start and stop with the
+ * lease.
  */
 export class Links {
   readonly #store: Store
-  readonly #make: () => Sync
+  readonly #createSync: () => Sync
   readonly #failed: (error: unknown) => void
   #sync: Sync
   #running = false
   #stopped = false
-  /** The end of what ran before. */
+  /** Resolves once the previous links have stopped. */
   #ending: Promise<void> = Promise.resolve()
   #unwatch: () => void = () => undefined
   #deferred = 0
 
-  /** @param failed what could not be ended in order */
+  /** @param failed called if the links fail to stop cleanly */
   constructor(store: Store, make: () => Sync, failed: (error: unknown) => void) {
     this.#store = store
-    this.#make = make
+    this.#createSync = make
     this.#failed = failed
     this.#sync = make()
   }
 
-  /** True if this server runs them. */
+  /** True if this server runs the links. */
   get running(): boolean {
     return this.#running
   }
@@ -59,38 +59,38 @@ export class Links {
     return this.#sync.repairs
   }
 
-  /** How all nodes are, as far as this one knows. */
+  /** The latest known report of each node. */
   get fleet(): readonly NodeReport[] {
     return this.#sync.fleet.reports
   }
 
-  /** True once the node has had all that its leader shares, see `FirstSync`. */
+  /** True once the first sync with the leader is complete; see `FirstSync`. */
   hasSynced(): Promise<boolean> {
     return this.#sync.firstSync.isOver()
   }
 
-  /** There is news of this node that its links don't show. */
+  /** Signals that this node's fleet report has changed. */
   tell(): void {
     if (this.#running) this.#sync.fleet.changed()
   }
 
-  /** Somebody wants to know how the nodes are, see `Fleet.look`. */
+  /** Signals that somebody is reading the fleet status; see `Fleet.look`. */
   look(): void {
     if (this.#running) this.#sync.fleet.look()
   }
 
-  /** How many versions readers don't see yet, as they are stamped ahead; counted with the lag, up to 1,000. */
+  /** The number of versions hidden for a future stamp, capped at 1,000. Updated with the lag. */
   get deferred(): number {
     return this.#deferred
   }
 
-  /** Has it counted what peers lack, see `Sync.measureLag`; only the server that runs the links can tell. */
+  /** Counts deferred versions and, if this server runs the links, measures the lag; see `Sync.measureLag`. */
   async measureLag(): Promise<void> {
     this.#deferred = (await this.#store.aside(MAX_DEFERRED)).length
     if (this.#running) await this.#sync.measureLag()
   }
 
-  /** Runs the links from now on, whenever this server is the one to do so. */
+  /** Starts the links: at once, or on a shared store whenever this server holds the lease. */
   start(): void {
     if (this.#store.lead === undefined) this.#run()
     else this.#unwatch = this.#store.lead((leads) => (leads ? this.#run() : this.#end()))
@@ -103,7 +103,7 @@ export class Links {
   }
 
   /**
-   * Has the cluster go on without a node, see `Sync.forget`.
+   * Forgets a node; see `Sync.forget`.
    * @throws SKERRY_LEASE_LOST if no server runs the links at the moment
    */
   async forget(nodeId: string): Promise<void> {
@@ -113,7 +113,7 @@ export class Links {
   }
 
   /**
-   * Where leaders are and move, see `Leadership`.
+   * The addresses and moves of leaders.
    * @throws SKERRY_LEASE_LOST if another server runs the links
    */
   get leadership(): Leadership {
@@ -128,15 +128,15 @@ export class Links {
   }
 
   /**
-   * Takes a place for a write that is to wait for other nodes, see `Sync.reserve`.
-   * @throws SKERRY_LEASE_LOST if another server runs the links, and so is the one to hear of it
+   * Reserves a slot for a write with a commit level; see `Sync.reserve`.
+   * @throws SKERRY_LEASE_LOST if another server runs the links, and so gets the acknowledgements
    */
   async reserve(asked: CommitAsked): Promise<CommitPlace> {
     if (!this.#running && this.#store.lead !== undefined) throw skerryError('LEASE_LOST')
     return this.#sync.reserve(asked)
   }
 
-  /** Ends all links, in order. */
+  /** Closes all links gracefully. */
   async stop(): Promise<void> {
     this.#stopped = true
     this.#unwatch()
@@ -148,7 +148,7 @@ export class Links {
     if (this.#running || this.#stopped) return
     this.#running = true
     if (this.#store.relay) this.#store.relay.handler = ({ forget }) => this.#sync.forget(forget)
-    // Links of before must have ended: what they still merge belongs to their time.
+    // Wait for the previous links: they may still be merging.
     const ended = this.#ending
     void ended.then(() => {
       if (this.#running && this.#ending === ended) this.#sync.start()
@@ -160,7 +160,7 @@ export class Links {
     this.#running = false
     if (this.#store.relay) this.#store.relay.handler = undefined
     const sync = this.#sync
-    this.#sync = this.#make()
+    this.#sync = this.#createSync()
     this.#ending = Promise.all([this.#ending, sync.stop()]).then(
       () => undefined,
       (error: unknown) => this.#failed(error),

@@ -3,17 +3,16 @@ import type { RepairProgress } from '../../sync/repair/repairs.ts'
 import type { RepairStatus } from '../../sync/status.ts'
 import type { Logger } from '../log.ts'
 
-/** Logs how links with other nodes come and go, and how far repairs are that take a while, such as a first sync. */
+/** Logs link events and the progress of long repairs, such as a first sync. */
 export class LinkLog {
   readonly #logger: Logger
-  /** The repairs as they were told last, by peer: a link has one at a time. */
+  /** The last logged repair of each peer; a link runs one at a time. */
   #repairs: ReadonlyMap<string, RepairProgress> = new Map()
 
   constructor(logger: Logger) {
     this.#logger = logger
   }
 
-  /** Logs what happened. */
   tell(event: SyncEvent): void {
     const logger = this.#logger
     switch (event.type) {
@@ -84,7 +83,7 @@ export class LinkLog {
     }
   }
 
-  /** Logs how far repairs are; called from time to time with how the links are. */
+  /** Logs the progress of repairs. Called periodically. */
   follow(links: readonly RepairStatus[]): void {
     const before = this.#repairs
     this.#repairs = new Map(links.flatMap(repairOf))
@@ -106,7 +105,7 @@ function repairOf({ peer, repairing }: RepairStatus): [string, RepairProgress][]
   return peer === undefined || repairing === undefined ? [] : [[peer, repairing]]
 }
 
-/** True of the peer's link if it has the key in step; one that is still greeting has nothing. */
+/** True if this is the link with the peer `of`, its handshake is done, and the key is repaired. */
 function isRepaired({ peer, open, unrepaired }: RepairStatus, of: string, key: string): boolean {
   return peer === of && open && !unrepaired.includes(key)
 }

@@ -1,16 +1,16 @@
 import type { SyncStatus } from '../../sync/status.ts'
 
-/** How a node stands to its leader, as it tells its clients. */
+/** A node's sync state with its leader, as reported to clients. */
 export interface LeaderStanding {
   /** The leader's id, or its address before the first link. */
   readonly id: string
-  /** True while changes flow, and all from before has been compared. */
+  /** True while the link is open and all keys are repaired. */
   readonly inStep: boolean
-  /** When the last link ended, in milliseconds since the epoch; left out in step, and if there never was one. */
+  /** The end of the last link, in milliseconds since the epoch; absent while in step, or if never linked. */
   readonly sinceMs?: number
 }
 
-/** Undefined of a node that follows nobody. Of several leaders one counts that it is not in step with, if there is one. */
+/** Returns undefined for a node without a leader. With several, it prefers one that is out of step. */
 export function standingOf({ links, waiting, peers }: SyncStatus): LeaderStanding | undefined {
   const since = (peer: string | undefined): { sinceMs?: number } => {
     const sinceMs = peers.find((known) => known.peer === peer)?.endedMs

@@ -14,14 +14,14 @@ const sleptMs = sleepMeter({
 
 let [lastMs, lastNs] = [0, 0n]
 
-/** Wall time, which is asked for several times a write: most of these fall into the same millisecond. */
+/** Caches the bigint of the current millisecond, since each write reads the clock several times. */
 function wallNs(): bigint {
   const ms = Date.now()
   if (ms !== lastMs) [lastMs, lastNs] = [ms, BigInt(ms) * NS_PER_MS]
   return lastNs
 }
 
-/** Time, chance and hashing of the machine this runs on. */
+/** The real clocks, randomness and hashing. */
 export const machineEnv: Env = {
   // The wall clock of Node reads milliseconds; the hybrid clock counts up between two of them.
   now: wallNs,
@@ -37,8 +37,8 @@ export const machineEnv: Env = {
 }
 
 /**
- * The same time and chance, but what a timer throws is told instead of ending the process. Listeners' errors come
- * that way too, see `throwLater`.
+ * Wraps an `Env` so that errors of timers go to `failed` instead of ending the process. That includes errors of
+ * listeners; see `throwLater`.
  */
 export function guarded(env: Env, failed: (error: unknown) => void): Env {
   return {

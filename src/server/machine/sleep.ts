@@ -8,12 +8,12 @@ export interface MachineClocks {
   readonly uptimeMs: () => number
 }
 
-/** Less than this is no sleep: clocks are read one after the other, and not all to the millisecond. */
-const LEAST_MS = 100
+/** Smaller differences are noise from reading the clocks one after another. */
+const MIN_SLEEP_MS = 100
 
 /**
- * Tells for how long the machine has slept so far. Only when the wall clock has jumped against the monotonic one, which
- * it does too when somebody sets it, is the machine asked.
+ * Measures the total time that the machine was suspended. It reads the costly uptime only after the wall clock has
+ * jumped against the monotonic one.
  */
 export function sleepMeter({ monotonicMs, wallMs, uptimeMs }: MachineClocks): () => number {
   const offsetMs = uptimeMs() - monotonicMs()
@@ -22,10 +22,10 @@ export function sleepMeter({ monotonicMs, wallMs, uptimeMs }: MachineClocks): ()
   return () => {
     const nowMs = monotonicMs()
     const shownMs = wallMs() - nowMs
-    if (Math.abs(shownMs - gapMs) < LEAST_MS) return sleptMs
+    if (Math.abs(shownMs - gapMs) < MIN_SLEEP_MS) return sleptMs
     gapMs = shownMs
     const foundMs = uptimeMs() - nowMs - offsetMs
-    if (foundMs - sleptMs >= LEAST_MS) sleptMs = foundMs
+    if (foundMs - sleptMs >= MIN_SLEEP_MS) sleptMs = foundMs
     return sleptMs
   }
 }

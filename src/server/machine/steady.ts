@@ -1,6 +1,6 @@
 import { elapsedMs, type Env, NS_PER_MS } from '../../core/env.ts'
 
-/** Links measure the clocks of others every 10 s: without a measurement for so long there is none to wait for. */
+/** Links measure clock offsets every 10 s. After this long without a measurement, jumps are no longer held back. */
 const MEASURED_MS = 30_000
 
 /** A moment by both clocks. */
@@ -11,12 +11,11 @@ interface Moment {
 }
 
 /**
- * The wall clock for stamps, which somebody may set at any time. While links measure it, a jump counts only from the next
- * measurement on, which tells by how much the clock is off then: until that, the time goes on by the monotonic clock. A
- * write in between would else be stamped ahead, and stay hidden at other nodes.
+ * Holds back jumps of the wall clock until links next measure its offset; meanwhile time follows the monotonic clock.
+ * Otherwise a write in between could be stamped in the future, and stay hidden on other nodes.
  */
 export class SteadyClock {
-  /** The same time and chance as the machine's, but for the jumps. */
+  /** The machine's `Env` with the steadied wall clock. */
   readonly env: Env
   readonly #machine: Env
   readonly #limitNs: bigint
@@ -30,8 +29,8 @@ export class SteadyClock {
   }
 
   /**
-   * The clocks of others are measured at this moment.
-   * @returns by how much the wall clock has jumped since the last time, in nanoseconds
+   * Records that clock offsets were just measured.
+   * @returns the jump of the wall clock since the previous measurement, in nanoseconds
    */
   measured(): bigint {
     const jumpNs = this.#jumpNs()
@@ -43,7 +42,7 @@ export class SteadyClock {
     return jumpNs
   }
 
-  /** By how much the wall clock is ahead of the time that has passed since the last measurement; 0 for small jumps. */
+  /** The jump of the wall clock since the last measurement; 0 if it is small. */
   #jumpNs(): bigint {
     if (this.#measured === undefined) return 0n
     const { wallNs, monotonicMs } = this.#measured
@@ -51,7 +50,7 @@ export class SteadyClock {
     if (passedMs > MEASURED_MS) return 0n
     const shownNs = this.#machine.now() - wallNs
     if (!this.#isJump(shownNs - nanoseconds(passedMs))) return 0n
-    // The machine may have slept, which takes longer to find out.
+    // Rule out a suspension last, since that check costs more.
     const jumpNs = shownNs - nanoseconds(elapsedMs(this.#machine) - this.#measured.elapsedMs)
     return this.#isJump(jumpNs) ? jumpNs : 0n
   }

@@ -1,13 +1,12 @@
-/** How many ticks it takes, one after the other: some milliseconds in all. */
+/** The ticks needed to trigger compilation; they take a few milliseconds. */
 const TICKS = 20_000
 
 let warmed: Promise<void> | undefined
 
 /**
- * Has V8 compile `process.nextTick`, once a process and before anything else runs much. Every request goes through it
- * half a dozen times. What it makes holds the id of an asynchronous operation; if the function that counts these ids
- * is compiled first, it hands them over in another form, and V8 then gives up to make ticks the fast way for as long
- * as the process lives. In Node 20 that costs a read over REST a sixth of its time.
+ * Makes V8 optimise `process.nextTick` early, once per process; each request calls it half a dozen times. A tick
+ * object holds an async id. If the id counter is optimised first, the id changes its representation, and V8 abandons
+ * the fast path for good. In Node 20 that costs a sixth of the time of a REST read.
  */
 export function warmUp(): Promise<void> {
   warmed ??= ticks()
@@ -15,9 +14,8 @@ export function warmUp(): Promise<void> {
 }
 
 /**
- * Each tick makes the next one, so that none lives long: if many lived at once, V8 could take ticks for something that
- * stays, and make them where only a full collection comes by. Each would keep its request alive until then, and the
- * small collections, which copy what lives, would cost more than the requests.
+ * Chains the ticks, so that each dies young. With many alive at once, V8 could pretenure tick objects. Each would
+ * then keep its request alive until a full GC, and scavenges would cost more than the requests.
  */
 function ticks(): Promise<void> {
   return new Promise((resolve) => {

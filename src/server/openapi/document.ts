@@ -13,7 +13,7 @@ export class Routes {
   readonly #keys = new Set<string>()
   readonly #undeclared = new Set<string>()
 
-  /** Follows the routes from now on, and adds the one of the document. */
+  /** Records all routes added later, and adds `/openapi.json`. */
   serve(app: FastifyInstance): void {
     app.addHook('onRoute', ({ method, url, config }) => {
       for (const name of [method].flat()) {
@@ -36,12 +36,12 @@ export class Routes {
     return [...this.#keys]
   }
 
-  /** Those that don't say what they ask of callers: whoever is known may use them. */
+  /** Routes without declared access; any principal may use them. */
   get undeclared(): readonly string[] {
     return [...this.#undeclared]
   }
 
-  /** The routes of the node, in OpenAPI 3.1; those that an application added are its own. */
+  /** The OpenAPI 3.1 document. Routes without a description are left out. */
   document(): Schema {
     const paths: Record<string, Record<string, unknown>> = {}
     for (const key of this.#keys) {
@@ -108,7 +108,7 @@ function headersOf(tells: Readonly<Record<string, string>>): Schema {
   return Object.fromEntries(described) as Schema
 }
 
-/** What may be answered: JSON of a schema, or other types by name; null is nothing at all. */
+/** Describes a response: JSON by schema, other content types by name, null for no body. */
 function response(answers: readonly (Answer | null)[]): Schema {
   const given = answers.filter((answer) => answer !== null)
   if (given.length === 0) return { description: 'Nothing more.' }

@@ -3,18 +3,17 @@ import { listOf, ref, type Schema } from './schemas.ts'
 /** The schema of JSON, or the name of another content type, which is text or bytes. */
 export type Answer = Schema | string
 
-/** What one route does. */
+/** The OpenAPI description of one route. */
 export interface Operation {
   readonly summary: string
-  /** What it answers by status, beside errors; null is an answer without a body. */
+  /** Responses by status, apart from errors; null means no body. */
   readonly answers: Readonly<Record<number, Answer | null | readonly (Answer | null)[]>>
   /** Statuses of errors besides those that every route has. */
   readonly errors?: readonly number[]
-  /** Parameters of the query. */
   readonly query?: readonly string[]
-  /** Headers that it looks at. */
+  /** Request headers that the route reads. */
   readonly headers?: readonly string[]
-  /** Headers of the answer that lead on, each with what it says. */
+  /** Response headers, with their descriptions. */
   readonly tells?: Readonly<Record<string, string>>
   /** Content types of the body. */
   readonly body?: readonly string[]

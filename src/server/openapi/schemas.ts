@@ -6,7 +6,6 @@ export function ref(name: keyof typeof schemas): Schema {
   return { $ref: `#/components/schemas/${name}` }
 }
 
-/** An array of it. */
 export function listOf(items: Schema): Schema {
   return { type: 'array', items }
 }
@@ -14,16 +13,16 @@ export function listOf(items: Schema): Schema {
 const text = { type: 'string' }
 const whole = { type: 'integer', minimum: 0 }
 const flag = { type: 'boolean' }
-/** RFC 3339; null for what never was. */
+/** RFC 3339; null for never. */
 const time = { type: ['string', 'null'], pattern: '^\\d{4}-\\d\\d-\\d\\dT.*Z$' }
 const lags = { type: 'array', items: { $ref: '#/components/schemas/Lag' } }
 
-/** An object that has all of these, and may have more in a later version. */
+/** An object with these required properties; later versions may add more. */
 export function having(properties: Readonly<Record<string, Schema>>): Schema {
   return { type: 'object', required: Object.keys(properties), properties }
 }
 
-/** What answers are made of. */
+/** The schemas of responses. */
 export const schemas = {
   Error: {
     ...having({ code: { type: 'string', pattern: '^SKERRY_[A-Z_]+$' }, message: text }),

@@ -1,8 +1,6 @@
 import { LINK_PATH, LIVE_PATH } from '../http/address.ts'
 
-/**
- * What can be upgraded to a WebSocket, in the member `x-websockets` of the document: OpenAPI has no place for it.
- */
+/** The WebSocket endpoints. OpenAPI can't describe them, so they go into the extension `x-websockets`. */
 export const webSockets = {
   '/': { summary: 'The time of the node, once a second.', manual: 'docs/subscriptions.md' },
   '/{path}': {

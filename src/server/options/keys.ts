@@ -5,13 +5,13 @@ import type { Direction, Directions } from '../../sync/protocol/sharing.ts'
 import { keyLeaderUrl } from './addresses.ts'
 import { invalid, object, oneOf, orText, pattern, toggle, value } from './kinds.ts'
 
-/** A key to share, where more is to be said than its path. */
+/** A shared key with options. */
 export interface KeyOptions {
   /** A path, a glob, or `**` for everything. */
   readonly path: string
   /**
-   * Where its entries lie. Default: the store of the node. A key with a store of its own is shared by the pivot
-   * protocol only, and not served to clients; attach it to hear of writes. Whoever opened it closes it.
+   * The store of the key's entries. Default: the node's. A key with its own store is shared only by the pivot
+   * protocol and not served to clients; attach the store to be notified of writes. The caller closes it.
    */
   readonly store?: Store
   /** The leader of this key, in place of `leader`, which must be set too. Default: `leader`. */
@@ -25,7 +25,6 @@ export interface KeyOptions {
   readonly direction?: Direction
 }
 
-/** A key with all that was said of it. */
 export interface ResolvedKey {
   readonly path: string
   /** Undefined: the store of the node. */
@@ -79,7 +78,7 @@ function resolveKey(
   return { path, store, leader: address === undefined ? undefined : httpUrl(address), direction }
 }
 
-/** Keys that overlap must agree on where entries lie, who leads them, and which way they go. */
+/** Overlapping keys must agree on store, leader and direction. */
 function assertApart(keys: readonly ResolvedKey[]): void {
   for (const [i, a] of keys.entries()) {
     for (const b of keys.slice(i + 1)) {

@@ -65,7 +65,7 @@ export function whole(
   }
 }
 
-/** A text that is not empty. The config schema can tell of a `rule` only if it is a pattern. */
+/** A non-empty string. `rule` appears in the config schema only if it is a regular expression. */
 export function text(
   placeholder: string,
   expected = 'a text that is not empty',
@@ -135,7 +135,7 @@ export function byPath<In, Out>(
   }
 }
 
-/** Gathers the values of a path that is named again if `each` is a list; else the last one counts. */
+/** Parses `path=value` pairs. For a repeated path, lists accumulate; otherwise the last value wins. */
 function parsePairs(pairs: readonly string[], each: Kind): [string, unknown][] {
   const values = new Map<string, unknown>()
   for (const pair of pairs) {
