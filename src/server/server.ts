@@ -51,13 +51,13 @@ import { Upgrades } from './sockets/upgrade.ts'
 import { VERSION } from './version.ts'
 import { originForm } from './http/target.ts'
 
-/** How long a stop waits for requests in flight. */
+/** The time that a stop waits for requests in flight. */
 const DRAIN_MS = 5000
 
-/** How long a stop waits for sockets to be closed by the other side too. */
+/** The time that a stop waits for each closing step, such as the handshake of sockets. */
 const CLOSE_MS = 2000
 
-/** Time limit for all of that, and for the store as well, which gets what is left. */
+/** The deadline of a stop, without and with closing the store. */
 const STOP_MS = 9000
 const STOP_WITH_STORE_MS = 10_000
 
@@ -68,12 +68,12 @@ export interface Server extends FeatureNode {}
  * A node: its store, the state in it, and the HTTP server in front. Made by {@link createServer}.
  */
 export class Server {
-  /** State by path, for use in this process: in plain values, or at `state.text` exact to the digit. */
+  /** The state for use in this process, as plain values. `state.text` has the exact JSON text. */
   readonly state: ValueState
   readonly store: Store
   /** The HTTP application; add routes and hooks of your own before {@link listen}. */
   readonly app: FastifyInstance
-  /** The routes it has, and the document that describes them. */
+  /** The routes, and their OpenAPI document. */
   readonly routes = new Routes()
   readonly #text: State
   readonly #options: ResolvedOptions
@@ -152,12 +152,12 @@ export class Server {
       },
       failed: (error) => this.#logger.warn({ err: error }, 'what peers lack was not counted'),
     })
-    this.#live = this.#converser()
+    this.#live = this.#createLiveSockets()
     const board = protocol?.board ?? this.#text
     const reached = { state: this.#text, board, env, links: this.#links }
     const targets = targetsOf({ ...reached, live: this.#live })
     this.#upgrades = new Upgrades(targets, accessControl, options)
-    this.#metrics = new Metrics(this.#measured())
+    this.#metrics = new Metrics(this.#metricsSource())
     const { requests } = this.#metrics
     this.#inFlight = new InFlight(env, (...answer) => requests.answered(...answer))
     this.app = this.#application()
@@ -204,14 +204,14 @@ export class Server {
     return this.#metrics.registry
   }
 
-  /** Where the node is reached from its own machine; with port 0 only known once it listens. */
+  /** The node's URL on its own machine. With port 0 it is known only after {@link listen}. */
   get url(): string {
     const address = this.app.server.address() as AddressInfo | null
     const { host, port, tls } = this.#options
     return serverUrl(host, address?.port ?? port, tls !== undefined)
   }
 
-  /** How the node is: what `GET /_skerry/status` answers. What peers lack is as it was counted last. */
+  /** The response of `GET /_skerry/status`. The lag is that of the last measurement. */
   status(): NodeStatus {
     const own = {
       id: this.id,
@@ -262,8 +262,8 @@ export class Server {
   }
 
   /**
-   * Goes on serving for so long, but says at `/readyz` that it is not ready: load balancers need a moment to send
-   * requests elsewhere. For use before {@link close}, which ends it.
+   * Keeps serving for `durationMs` while `/readyz` fails, so that load balancers can move requests elsewhere. Call it
+   * before {@link close}, which ends it.
    */
   async drain(durationMs: number): Promise<void> {
     if (this.#phase !== 'ready') return
@@ -286,7 +286,7 @@ export class Server {
     return this.#closed
   }
 
-  /** Has {@link close} call the hook at a phase, and wait up to 2 s for it. Its errors are logged. */
+  /** Registers a hook for a phase of {@link close}, which waits up to 2 s for it. Its errors are logged. */
   onClose(phase: ClosePhase, hook: () => unknown): void {
     this.#closeHooks.add(phase, hook)
   }
@@ -331,7 +331,7 @@ export class Server {
     }
   }
 
-  #measured(): MetricsSource {
+  #metricsSource(): MetricsSource {
     const { store } = this
     const state = this.#text
     return {
@@ -348,7 +348,7 @@ export class Server {
     }
   }
 
-  #converser(): LiveSockets {
+  #createLiveSockets(): LiveSockets {
     return new LiveSockets({
       state: this.#text,
       store: this.store,
@@ -364,9 +364,9 @@ export class Server {
     })
   }
 
-  #listeners(): FastifyServerFactory {
+  #serverFactory(): FastifyServerFactory {
     return listenerFactory({
-      // Who names no host is answered where errors have a code.
+      // Access control refuses a missing Host header, with an error code.
       http: { ...patienceOf(this.#options.requestTimeoutMs), requireHostHeader: false },
       tls: this.#accessControl.certificates?.serverOptions,
       failed: (error) => this.#logger.error({ err: error }, 'a connection could not be taken'),
@@ -382,7 +382,7 @@ export class Server {
   #application(): FastifyInstance {
     const { bodyLimitBytes } = this.#options
     const app = fastify({
-      serverFactory: this.#listeners(),
+      serverFactory: this.#serverFactory(),
       bodyLimit: bodyLimitBytes,
       return503OnClosing: false,
       clientErrorHandler: answerClientError,
@@ -401,7 +401,7 @@ export class Server {
     })
     app.addHook('onRequest', (request, reply, done) => {
       const { url } = request.raw
-      // The next request on that connection would come too late.
+      // End keep-alive: the next request on this connection could arrive after the stop.
       if (this.#phase === 'draining') void reply.header('connection', 'close')
       if (this.#phase === 'stopping' && url !== '/healthz' && url !== '/readyz') {
         throw skerryError('NOT_READY')
@@ -438,7 +438,7 @@ export class Server {
   }
 }
 
-/** Describes properties as a class has them: a spread or a log of the node must not call their getters. */
+/** Makes properties non-enumerable, so that spreading or logging the node does not call their getters. */
 function hiddenProperties(members: object): PropertyDescriptorMap {
   const properties: PropertyDescriptorMap = Object.getOwnPropertyDescriptors(members)
   for (const property of Object.values(properties)) property.enumerable = false

@@ -15,7 +15,7 @@ import type { PagesSource } from './source.ts'
 /** The most groups that are listed; a node with flat paths has as many as entries. */
 const MAX_GROUPS = 200
 
-/** Values are read for a page until they have so many characters together. */
+/** The total size of values after which a page reads no more. */
 const MAX_READ_CHARACTERS = 16 * 1024 * 1024
 
 /** Counts entries by the first segment of their paths, and lists a page of those that a search finds. */

@@ -5,10 +5,10 @@ import { skerryError } from '../../core/errors.ts'
 import { sendText } from '../rest/compression.ts'
 import { conditionOf } from '../rest/conditions.ts'
 
-/** Where the parts of the page lie. */
+/** The URL prefix of the dashboard's assets. */
 const PARTS_PATH = '/_skerry/dashboard'
 
-/** Where the build puts the bundle: beside the built sources, `dist/src`. */
+/** The directory of the built bundle, beside `dist/src`. */
 const BUNDLE = new URL('../../../dashboard/', import.meta.url)
 
 const PAGE_FILE = 'index.html'
@@ -19,7 +19,7 @@ const TYPES: Readonly<Record<string, string>> = {
   'icon.svg': 'image/svg+xml',
 }
 
-/** The page runs its own script, speaks to this node, and does nothing else; nobody frames it. */
+/** The Content Security Policy: own assets only, connections to this node only, no framing. */
 const POLICY = [
   "default-src 'none'",
   ...["script-src 'self'", "style-src 'self'", "img-src 'self'", "connect-src 'self'"],
@@ -34,7 +34,7 @@ const HEADERS: Readonly<Record<string, string>> = {
   'referrer-policy': 'no-referrer',
   'cross-origin-opener-policy': 'same-origin',
   'cross-origin-resource-policy': 'same-origin',
-  // A newer node has a newer page: browsers ask whether theirs still holds.
+  // An upgraded node has a new page, so browsers must revalidate.
   'cache-control': 'no-cache',
 }
 

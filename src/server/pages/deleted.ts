@@ -5,7 +5,7 @@ import { Matcher } from './matcher.ts'
 import { isOnPage, searchIn, timeIn } from './query.ts'
 import type { PagesSource } from './source.ts'
 
-/** Deletes in one group belong to one burst while they are at most so far apart. */
+/** The longest gap between two deletes of one burst. */
 const BURST_GAP_MS = 2000
 
 /** The most deletes in the short list of `api=deletes`. */

@@ -7,18 +7,17 @@ import { apiPage } from './pages.ts'
 import type { PagesSource } from './source.ts'
 import { PAGE } from './page.ts'
 
-/** What stands behind the front: what its pages tell of, and who asks. */
 export interface Front {
   readonly source: PagesSource
   readonly authenticator: Authenticator
-  /** Undefined: a plain page stands in for it. */
+  /** Undefined: a plain page is served instead. */
   readonly dashboard: Dashboard | undefined
 }
 
 /**
- * `GET /`: with the parameter `api` one of the pages of {@link apiPage}; else the dashboard, with status 200 for
- * anybody, since Go nodes ask it whether this one lives. Who asks for JSON and not for HTML, as ooo-client does, gets
- * the paths of all entries instead, if they may read everything.
+ * `GET /` serves the dashboard, or with the parameter `api` a page of {@link apiPage}. The dashboard needs no token,
+ * since Go nodes use it as a health check. A client that accepts JSON but not HTML, like ooo-client, gets all paths
+ * instead; that needs the right to read everything.
  */
 export function frontRoute(
   app: FastifyInstance,

@@ -7,7 +7,7 @@ import { type SearchTerms, termsOf } from '../../core/search.ts'
 import { groupOf } from '../../state/reads/sorted-paths.ts'
 import type { Search } from './search.ts'
 
-/** Only so much of a value is searched, so that a large one holds up nobody. */
+/** The searched prefix of a value, so that a large one does not block the event loop. */
 export const MAX_SEARCHED_CHARACTERS = 256 * 1024
 
 const MAX_FILTER_CHARACTERS = 1100

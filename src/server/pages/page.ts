@@ -1,4 +1,4 @@
-/** What `GET /` shows where there is no dashboard. Any 200 tells a Go node that this one lives. */
+/** The fallback for `GET /` without a dashboard. Go nodes take any 200 as healthy. */
 export const PAGE = `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">

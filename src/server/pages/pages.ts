@@ -19,7 +19,7 @@ const MAX_PATTERNS = 1000
 
 type Page = (source: PagesSource, query: URLSearchParams, principal: Principal) => unknown
 
-/** What a node tells of itself, by the parameter `api`; as ooo has it. */
+/** The JSON pages by the parameter `api`, compatible with ooo. */
 const pages: Readonly<Record<string, Page>> = {
   keys: keysPage,
   browse: browsePage,
@@ -41,7 +41,7 @@ const pages: Readonly<Record<string, Page>> = {
   },
   state: ({ state }, _query, principal) => {
     assertMay(principal, 'monitor', EVERYTHING)
-    // Who operates the node without reading its data learns of no paths.
+    // An operator without read rights must not learn any paths.
     return state.subscriptions(MAX_PATTERNS).filter(({ pattern }) => principal.may('read', pattern))
   },
   pivot: (source, _query, principal) => {

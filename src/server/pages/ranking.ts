@@ -5,10 +5,10 @@ import { jsonKind, membersIn } from '../../core/json.ts'
 import { MAX_SEARCHED_CHARACTERS } from './matcher.ts'
 import type { Search } from './search.ts'
 
-/** Pages of a search or a sorted list reach so far: all rows before a page are held while it is made. */
+/** The deepest row that paging can reach: all earlier rows are held in memory while a page is built. */
 const MAX_ROWS = 200_000
 
-/** Texts are sorted by so many of their first characters. */
+/** The prefix length by which strings are sorted. */
 const SORTED_CHARACTERS = 48
 
 const SORT = /^(-?)(?:(path|changed)|data\.(.+))$/s

@@ -2,7 +2,7 @@ import { isGlob, literalPrefix, matches } from '../../core/path.ts'
 import { groupOf, type SortedPaths } from '../../state/reads/sorted-paths.ts'
 import { turnEnd } from '../http/turn.ts'
 
-/** So many chunks of paths are looked through before others get their turn. */
+/** The chunks searched before yielding to the event loop. */
 const CHUNKS_PER_TURN = 32
 
 /** A search for paths, and the page of its result. */

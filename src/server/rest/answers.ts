@@ -3,10 +3,10 @@ import type { State } from '../../state/state.ts'
 import { ClockCache } from '../../store/reads/cache.ts'
 import { etagOf } from './conditions.ts'
 
-/** The most characters of answers that are kept. */
+/** The size of the cache. */
 const MAX_CHARACTERS = 8 * 1024 * 1024
 
-/** What an entry is answered with. */
+/** The serialised response for an entry. */
 export interface Answer {
   readonly entry: Entry
   readonly etag: string
@@ -14,23 +14,23 @@ export interface Answer {
 }
 
 /**
- * The answers that entries were read with lately: writing times in digits and putting the text together is half of what
- * a read does for itself, and what is read is mostly read again.
+ * Caches the responses for recently read entries. Serialising is half of a read's own cost, and most entries are read
+ * repeatedly.
  */
 export class Answers {
   readonly state: State
-  readonly #kept = new ClockCache<Answer>(MAX_CHARACTERS)
+  readonly #cache = new ClockCache<Answer>(MAX_CHARACTERS)
 
   constructor(state: State) {
     this.state = state
   }
 
-  /** The answer that shows an entry; made anew unless it was made of this very version. */
+  /** Returns the cached response for this exact version, or builds it. */
   of(entry: Entry): Answer {
-    const kept = this.#kept.get(entry.path)
+    const kept = this.#cache.get(entry.path)
     if (kept?.entry === entry) return kept
     const answer = { entry, etag: etagOf(this.state.versionOf(entry)), text: entryJson(entry) }
-    this.#kept.set(entry.path, answer, entry.path.length + answer.text.length)
+    this.#cache.set(entry.path, answer, entry.path.length + answer.text.length)
     return answer
   }
 }

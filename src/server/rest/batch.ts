@@ -15,7 +15,7 @@ import { turnEnd } from '../http/turn.ts'
 import { bodyText, JSON_TYPE } from './body.ts'
 import { commitAskedBy, shortOf } from './commit.ts'
 
-/** What a write of a batch may say, by what it does. */
+/** The allowed members of a write, by its `op`. */
 const MEMBERS: Readonly<Record<string, readonly string[]>> = {
   set: ['op', 'path', 'data', 'ifMatch', 'ifNoneMatch'],
   push: ['op', 'path', 'data'],
@@ -59,13 +59,13 @@ export function allowedBatch(body: string, principal: Principal): WriteRequest[]
   return by === undefined ? requests : requests.map((write) => ({ ...write, by }))
 }
 
-/** A test tells what an entry holds, so it takes the right to read it. */
+/** A JSON Patch `test` reveals the stored value, so it needs the right to read. */
 export function assertMayTest(
   principal: Principal,
   { path, data, form }: { path: string; data: string; form?: PatchForm },
 ): void {
   if (form !== 'json-patch' || principal.may('read', path)) return
-  // An escape may spell the word otherwise.
+  // A Unicode escape could hide the word.
   if (/"test"|\\u/i.test(data)) assertMay(principal, 'read', path)
 }
 

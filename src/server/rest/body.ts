@@ -4,12 +4,11 @@ import { isUtf8 } from 'node:buffer'
 import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { scanData } from '../../core/json-scan.ts'
 
-/** The content type of what is answered. */
 export const JSON_TYPE = 'application/json; charset=utf-8'
 
 /**
- * Reads bodies, as they come, up to the limit. Fastify's own way takes its listeners away again and copies each body
- * once more: a twentieth of the CPU time of a small write.
+ * Reads a request body up to the limit. Fastify's own parser removes its listeners and copies the body again, which
+ * costs a twentieth of the CPU time of a small write.
  */
 export function bodyReader(limitBytes: number) {
   return (

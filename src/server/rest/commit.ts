@@ -11,7 +11,7 @@ const WHOLE = /^\d{1,9}$/
 const PARAMETERS = ['commit', 'timeoutMs']
 
 /**
- * What a request asks of other nodes for its writes.
+ * The commit options of a request.
  * @throws SKERRY_COMMIT_INVALID
  */
 export function commitAskedBy(request: FastifyRequest): CommitOptions {
@@ -20,12 +20,12 @@ export function commitAskedBy(request: FastifyRequest): CommitOptions {
 }
 
 /**
- * What a write asks of other nodes by its query: `commit` and `timeoutMs`. Other parameters are left alone.
- * @throws SKERRY_COMMIT_INVALID if one is given twice or misspelt; the values are checked where the write is done
+ * Reads `commit` and `timeoutMs`, and ignores other parameters. The write validates the values.
+ * @throws SKERRY_COMMIT_INVALID if one is given twice or misspelt
  */
 function commitOf(query: URLSearchParams): CommitOptions {
   for (const name of query.keys()) {
-    const meant = PARAMETERS.find((known) => name !== known && isSlipOf(name, known))
+    const meant = PARAMETERS.find((known) => name !== known && isTypoOf(name, known))
     if (meant !== undefined) {
       throw skerryError(
         'COMMIT_INVALID',
@@ -41,8 +41,8 @@ function commitOf(query: URLSearchParams): CommitOptions {
   }
 }
 
-/** True if one sign too many, too few or wrong, or the case of letters, makes the difference. */
-function isSlipOf(typed: string, name: string): boolean {
+/** True if the names differ only by case, or by one inserted, missing or wrong character. */
+function isTypoOf(typed: string, name: string): boolean {
   const [a, b] = [typed.toLowerCase(), name.toLowerCase()]
   let start = 0
   while (start < a.length && a[start] === b[start]) start++
@@ -58,8 +58,8 @@ function single(query: URLSearchParams, name: string): string | undefined {
 }
 
 /**
- * Waits for other nodes as far as that was asked for. If they did not have it in time, the answer becomes a 202, and
- * what resolves says who has it, by name to those who may see that.
+ * Waits for the requested commit level. If it is missed, sets status 202 and returns the nodes that have and lack the
+ * write, redacted by the caller's rights.
  */
 export async function shortOf(
   reply: FastifyReply,

@@ -7,7 +7,7 @@ import { SMALL_BYTES } from '../access/capacity.ts'
 /** Answers below this are sent as they are: compressing them costs more than it saves. */
 export const COMPRESS_FROM_BYTES = 16 * 1024
 
-/** Of Brotli's 0 to 11: beyond it answers take far longer for hardly fewer bytes. */
+/** On Brotli's scale of 0 to 11; higher levels take far longer and save little. */
 const BROTLI_QUALITY = 4
 
 type Done = (error: Error | null, packed: Buffer) => void
@@ -28,9 +28,9 @@ const STREAM_PACKERS: Readonly<Record<string, () => Transform>> = {
 const encodings = new Negotiator({ supportedValues: [...Object.keys(PACKERS), 'identity'] })
 
 /**
- * Sends a text, compressed if it is large and the client takes that. Never used for streams of events.
+ * Sends a text, compressed if it is large and the client accepts that. Never used for event streams.
  *
- * Nothing is hooked into requests for it: most answers are small, and would pay for what few need.
+ * This is not a Fastify hook, because the many small responses would pay for it too.
  */
 export function sendText(reply: FastifyReply, text: string): FastifyReply {
   if (text.length < COMPRESS_FROM_BYTES) return reply.send(text)
@@ -57,7 +57,7 @@ export function sendPieces(reply: FastifyReply, pieces: AsyncIterable<string>): 
   const packer = STREAM_PACKERS[encoding ?? 'identity']?.()
   if (packer === undefined) return reply.send(text)
   void reply.header('content-encoding', encoding)
-  // A fault of either ends the answer too early, and so is told.
+  // An error of either stream aborts the response, so the client notices it.
   return reply.send(pipeline(text, packer, () => undefined))
 }
 

@@ -6,13 +6,12 @@ import type { Condition } from '../../state/writes/version.ts'
 const TAGS = /^\s*(W\/)?"[^"]*"(\s*,\s*(W\/)?"[^"]*")*\s*$/
 const TAG = /"([^"]*)"/g
 
-/** A version as a header names it. */
 export function etagOf(version: string): string {
   return `"${version}"`
 }
 
 /**
- * What `If-Match` and `If-None-Match` ask, if there is one of them.
+ * Parses `If-Match` and `If-None-Match`; undefined if neither is sent.
  * @throws SKERRY_CONDITION_INVALID if they are not `*` or a list of quoted versions
  */
 export function conditionOf(headers: IncomingHttpHeaders): Condition | undefined {
@@ -25,7 +24,7 @@ export function conditionOf(headers: IncomingHttpHeaders): Condition | undefined
   }
 }
 
-/** A proxy that compresses answers makes their tags weak, but a version names the very data: it is as good as before. */
+/** Accepts weak tags too: a compressing proxy weakens ETags, but the version still identifies the data. */
 function versionsIn(name: string, value: string): string | string[] {
   if (value.trim() === '*') return '*'
   if (!TAGS.test(value)) {

@@ -20,17 +20,16 @@ import { commitAskedBy, shortOf } from './commit.ts'
 import { sendText } from './compression.ts'
 import { conditionOf, etagOf } from './conditions.ts'
 
-/** Where the history of a path lies: here, and behind it the path. */
 const HISTORY_PATH = '_skerry/history/'
 
 const WHOLE = /^\d{1,15}$/
 
 /**
- * The routes of what paths held before:
+ * The routes of history:
  *
- * - `GET /_skerry/history/{path}?limit=&before=` the versions of a path, newest first
- * - `POST /_skerry/history/{path}` `{"restore":"<version>"}` writes the data of one again
- * - `DELETE /_skerry/history/{path or glob}` lets go of what is kept, for operators
+ * - `GET /_skerry/history/{path}?limit=&before=` lists the versions of a path, newest first
+ * - `POST /_skerry/history/{path}` `{"restore":"<version>"}` writes the data of a version again
+ * - `DELETE /_skerry/history/{path or glob}` clears the history; for operators
  */
 export function historyRoutes(app: FastifyInstance, state: State): void {
   app.get('/_skerry/history/*', { config: { access: onPath('read') } }, async (request, reply) => {
@@ -44,7 +43,7 @@ export function historyRoutes(app: FastifyInstance, state: State): void {
   // Restoring shows a version and writes it, so it takes both rights.
   const restoring = { config: { access: onPath('write', 'read') } }
   app.post('/_skerry/history/*', restoring, (request, reply) => restore(state, request, reply))
-  // Whoever may delete must not be able to wipe out the traces of it.
+  // The right to delete must not include erasing the record of the delete.
   app.delete('/_skerry/history/*', { config: { access: OPERATORS } }, async (request) => {
     return { cleared: await state.clearHistory(pathOf(request)) }
   })
@@ -103,11 +102,11 @@ function whole(query: URLSearchParams, name: string): number | undefined {
   const [value] = values
   if (value === undefined) return undefined
   if (values.length > 1) throw skerryError('RANGE_INVALID', name, values.join(), 'give it once')
-  // What is no number is refused where the range is checked.
+  // NaN is refused when the range is validated.
   return WHOLE.test(value) ? Number(value) : NaN
 }
 
-/** As text: parsed and printed again, a large number in the data would change. */
+/** Builds the JSON by hand: parsing the data would round large numbers. */
 function pageJson(path: string, { versions, next }: PathVersions): string {
   const more = next === undefined ? '' : `,"next":${next}`
   return `{"path":${pathJson(path)},"versions":[${versions.map(versionJson).join(',')}]${more}}`

@@ -1,14 +1,14 @@
 import { type Entry, entryJson, sizeOf } from '../../core/entry.ts'
 import { turnEnd } from '../http/turn.ts'
 
-/** So many entries, or characters of them, are put together in one turn of the event loop. */
+/** The most entries and characters serialised in one turn of the event loop. */
 const TURN_ENTRIES = 500
 const TURN_CHARACTERS = 256 * 1024
 
 /** Entries of a list, at once or in pieces. */
 export type Listed = readonly Entry[] | AsyncIterable<readonly Entry[]>
 
-/** Characters of the entries, about. */
+/** The approximate total size in characters. */
 export function charactersOf(entries: readonly Entry[]): number {
   return entries.reduce((sum, entry) => sum + sizeOf(entry), 0)
 }

@@ -4,19 +4,19 @@ import { keyJson, keyOf } from '../../core/query/key.ts'
 import { parseExact } from '../../core/query/parse.ts'
 import type { Place } from '../../core/query/query.ts'
 
-/** The parameter of a query that says behind which entry a page begins. */
+/** The query parameter for the page cursor. */
 export const AFTER = 'after'
 
 const CURSOR = /^(\d{1,19}) ([^\n]+)(?:\n(.+))?$/s
 
-/** A place as text for URLs. What all paths of the glob begin with is left out, to keep it short. */
+/** Encodes a cursor for URLs. The glob's literal prefix is left out, to keep it short. */
 function cursorOf(glob: string, { created, path, key }: Place): string {
   const text = `${created} ${path.slice(literalPrefix(glob).length)}`
   return Buffer.from(key === undefined ? text : `${text}\n${keyJson(key)}`).toString('base64url')
 }
 
 /**
- * The place that a cursor for a page of the glob stands for.
+ * Decodes a cursor for a page of the glob.
  * @throws SKERRY_RANGE_INVALID
  */
 export function placeOf(glob: string, cursor: string): Place {
@@ -25,16 +25,13 @@ export function placeOf(glob: string, cursor: string): Place {
   const refuse = (): never => {
     throw skerryError('RANGE_INVALID', AFTER, cursor, 'take it from the Link header of a page')
   }
-  // Decoding passes over what is no base64url.
+  // The decoder silently skips invalid characters, so check the round trip.
   if (created === undefined || bytes.toString('base64url') !== cursor) return refuse()
   const key = json === undefined ? undefined : keyOf(parseExact(AFTER, json, refuse))
   return { created: BigInt(created), path: literalPrefix(glob) + rest, key }
 }
 
-/**
- * The `Link` header that leads from a page of the glob, asked for by `query`, to the entries after `last`. It is only a
- * query, which is right under whatever path a proxy shows the node.
- */
+/** The `Link` header for the page after `last`. It is only a query string, so it works under any proxy prefix. */
 export function nextLink(glob: string, query: URLSearchParams, last: Place): string {
   const next = new URLSearchParams(query)
   next.set(AFTER, cursorOf(glob, last))

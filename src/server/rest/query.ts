@@ -12,7 +12,7 @@ const WHOLE = /^\d{1,19}$/
  * @throws SKERRY_RANGE_INVALID
  */
 export function rangeOf(glob: string, query: URLSearchParams): Range {
-  // Other systems spell conditions so. Left alone, they would bring the whole list.
+  // Other systems use this syntax. Ignoring it would return the whole list.
   const foreign = [...query.keys()].find((name) => /^where[[.]/.test(name))
   if (foreign !== undefined) invalidRange('where', foreign, 'write it as where=stock:lt:5')
   const limit = single(query, 'limit')
@@ -23,7 +23,7 @@ export function rangeOf(glob: string, query: URLSearchParams): Range {
   return {
     where: whereOf(query.getAll('where')),
     orderBy: single(query, 'orderBy'),
-    // What is no number is refused where the range is checked.
+    // NaN is refused when the range is validated.
     ...(limit !== undefined && { limit: WHOLE.test(limit) ? Number(limit) : NaN }),
     ...(from !== undefined && { from: nanoseconds('from', from) }),
     ...(to !== undefined && { to: nanoseconds('to', to) }),

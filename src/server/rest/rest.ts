@@ -28,9 +28,8 @@ import { countOf, rangeOf } from './query.ts'
 /** The methods of a path or glob. */
 export const METHODS = 'GET, HEAD, POST, PATCH, DELETE'
 
-/** What the routes have beside the state. */
 export interface RestParts {
-  /** Where {@link STATUS_PATH} lies. */
+  /** The state that serves {@link STATUS_PATH}. */
   readonly status: State
   /** Called before a path or glob is read; nobody waits for it. */
   readonly beforeRead: (pattern: string) => void
@@ -45,12 +44,12 @@ export function restRoutes(state: State, { status, beforeRead }: RestParts) {
     // Whatever the content type says: the body is checked as JSON and kept as it came.
     app.removeAllContentTypeParsers()
     const reader = bodyReader(app.initialConfig.bodyLimit!)
-    // Named, the usual type is found at once.
+    // Registering the usual type by name gives Fastify a fast lookup.
     for (const type of ['application/json', '*']) app.addContentTypeParser(type, reader)
     const [ofState, ofStatus] = [new Answers(state), new Answers(status)]
     app.get('/*', { config: { access: onTarget('read') } }, (request, reply) => {
       const path = targetPath(request.raw.url!)
-      // It names the nodes, and their addresses.
+      // The status reveals the names and addresses of nodes.
       if (path === STATUS_PATH) assertMay(request.principal, 'monitor', EVERYTHING)
       beforeRead(path)
       const from = path === STATUS_PATH ? ofStatus : ofState
@@ -108,7 +107,7 @@ async function list(
   return reply
 }
 
-/** Most reads find what they look for in memory, and wait for no promise of their own. */
+/** Stays synchronous for a cached entry, as most are, to save a promise. */
 function read(
   answers: Answers,
   path: string,
@@ -156,7 +155,7 @@ function write(state: State, request: FastifyRequest, reply: FastifyReply): Prom
   // A spread costs as much as checking the data.
   const asked: WriteRequest =
     condition === undefined ? { op, path, data, by } : { ...condition, op, path, data, by }
-  // A function that waits costs a promise more, and so does one that returns what another waits for.
+  // Deliberately not async: that would cost an extra promise per write.
   return performed(state, request, asked).then((done) => written(state, reply, done))
 }
 
@@ -179,7 +178,7 @@ function performed(
   })
 }
 
-/** How a PATCH is to be read, by its content type; merging is the way of every other one. */
+/** The patch form by content type; any other type means `merge`. */
 const FORMS: Readonly<Record<string, PatchForm>> = {
   'application/json-patch+json': 'json-patch',
   'application/merge-patch+json': 'merge-patch',
