@@ -8,13 +8,13 @@ import { silent } from './log.ts'
 import type { ResolvedOptions } from './options/resolve.ts'
 import { pulledKeys } from './options/keys.ts'
 
-/** Share of the heap that a watched list may take, for each of its characters: objects, its JSON, and room for others. */
+/** Heap bytes budgeted per character of a watched list: for its objects and JSON, with headroom. */
 const HEAP_PER_WATCHED_CHARACTER = 12
 
 /** Share of the heap that all indexes together may take. */
 const HEAP_FOR_INDEXES = 0.4
 
-/** The state of a node, in its two faces; what its hooks and listeners throw is logged. */
+/** Creates the state of a node. Errors of its hooks and listeners are logged. */
 export function stateOn(
   store: Store,
   env: Env,

@@ -4,41 +4,37 @@ import type { CancelTimer, Env } from '../core/env.ts'
 import { skerryError } from '../core/errors.ts'
 import { clientOf, Holdings } from './access/client.ts'
 
-/** Streams that a node serves at a time. */
+/** The most concurrent streams of a node. */
 const STREAMS_MAX = 256
-/** Those of one caller, so that others find a place. */
+/** The most streams per caller, to leave room for others. */
 const STREAMS_OF_CALLER = 64
-/** An empty line that often shows both ends that the other is still there. */
+/** The interval of the keep-alive, an empty line. */
 const PULSE_MS = 5_000
-/** Who reads so slowly that this much waits is cut off. */
+/** The buffered size at which a slow reader is disconnected. */
 const WAITING_BYTES_MAX = 4 * 1024 * 1024
 
 const HEAD = {
   'content-type': 'application/x-ndjson',
   'cache-control': 'no-store',
-  // nginx holds answers back until they end, or some kilobytes are there, unless it is told not to.
+  // By default nginx buffers a response until it ends or has several kilobytes.
   'x-accel-buffering': 'no',
 }
 
-/** One answer that goes on until either side ends it: a line of JSON each, empty lines between. */
+/** An open-ended NDJSON response, with empty lines as keep-alives. `send` adds the line break. */
 export interface LiveStream {
-  /** False once it is over; what is sent then is dropped. */
+  /** False once the stream has ended; later lines are dropped. */
   readonly open: boolean
-  /** @param line without its line break */
   send(line: string): void
   /** Fulfilled when there is room for more, or the stream is over. */
   drained(): Promise<void>
   end(): void
 }
 
-/**
- * The streams of a node. They have no end of their own, so a node that stops ends them all: nobody
- * waits for them.
- */
+/** The open streams of a node. They never finish by themselves, so a stop ends them instead of waiting. */
 export class Streams {
   readonly #env: Env
   readonly #open = new Set<LiveStream>()
-  readonly #held = new Holdings(STREAMS_OF_CALLER)
+  readonly #perCaller = new Holdings(STREAMS_OF_CALLER)
   #closed = false
 
   constructor(env: Env) {
@@ -58,14 +54,14 @@ export class Streams {
     if (this.#closed) throw skerryError('NOT_READY')
     if (this.#open.size >= STREAMS_MAX) throw skerryError('SOCKETS_FULL', STREAMS_MAX)
     const caller = clientOf(reply.request.principal, reply.request.ip)
-    if (!this.#held.take(caller)) throw skerryError('CLIENT_SOCKETS_FULL', STREAMS_OF_CALLER)
+    if (!this.#perCaller.take(caller)) throw skerryError('CLIENT_SOCKETS_FULL', STREAMS_OF_CALLER)
     const { raw } = reply
     reply.hijack()
     for (const [name, value] of Object.entries(reply.getHeaders())) {
       if (value !== undefined) raw.setHeader(name, value)
     }
     raw.writeHead(200, HEAD)
-    // Fastify has let go of it, so nobody else hears of its errors.
+    // Fastify no longer handles errors of a hijacked response.
     raw.on('error', () => raw.destroy())
     let cancel: CancelTimer = () => {}
     const stream: LiveStream = {
@@ -90,7 +86,7 @@ export class Streams {
     }
     raw.once('close', () => {
       cancel()
-      this.#held.release(caller)
+      this.#perCaller.release(caller)
       this.#open.delete(stream)
       over()
     })
@@ -99,7 +95,7 @@ export class Streams {
     return stream
   }
 
-  /** Ends all there are; no other begins. */
+  /** Ends all streams, and refuses new ones. */
   close(): void {
     this.#closed = true
     for (const stream of this.#open) stream.end()

@@ -19,15 +19,15 @@ interface SyncParts {
   readonly accessControl: AccessControl
   readonly headers: PeerHeaders
   readonly log: LinkLog
-  /** What the node tells all others of itself. */
+  /** The facts for this node's fleet report. */
   readonly about: () => OwnFacts
-  /** Told of each measurement of the clocks of others. */
+  /** Notified of each measurement of clock offsets. */
   readonly clock: SteadyClock
   readonly overruled: Overruled
   readonly journal: Journal
 }
 
-/** How the store of a server is kept in step by links with other nodes. */
+/** Derives the options of replication from those of the server. */
 export function syncOptions(
   store: Store,
   env: Env,

@@ -1,6 +1,5 @@
 import { messageOf, skerryErrorFrom } from '../core/errors.ts'
 
-/** What a hook that failed was. */
 export interface HookFailure {
   /** Such as `write` or `onChange`. */
   readonly hook: string
@@ -8,7 +7,7 @@ export interface HookFailure {
   readonly error: unknown
 }
 
-/** Runs the functions of filters; what they throw concerns one request and nobody else. */
+/** Runs the user's filter hooks, confining their errors to one request. */
 export class Hooks {
   readonly #report: (failure: HookFailure) => void
 
@@ -17,7 +16,7 @@ export class Hooks {
   }
 
   /**
-   * Asks a hook that decides about a request.
+   * Runs a synchronous hook that can refuse a request.
    * @throws SKERRY_FILTER_REFUSED if it throws
    */
   ask<T>(hook: string, path: string, run: () => T): T {
@@ -34,7 +33,7 @@ export class Hooks {
   }
 
   /**
-   * The same for a hook that may take its time.
+   * Like {@link ask}, for an asynchronous hook.
    * @throws SKERRY_FILTER_REFUSED
    */
   async wait(hook: string, path: string, run: () => unknown): Promise<void> {
@@ -45,7 +44,7 @@ export class Hooks {
     }
   }
 
-  /** Tells a hook of what is done already: whatever it throws is only logged. */
+  /** Runs a notification hook; its errors are only logged. */
   tell(hook: string, path: string, run: () => unknown): void {
     try {
       const answer = run()

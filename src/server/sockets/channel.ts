@@ -10,14 +10,14 @@ import { renewalIn } from './renewal.ts'
 const CLOSED_NORMALLY = 1000
 const CLOSED_FOR_TEXT = 1003
 
-/** An open WebSocket as a channel. Nothing is read from it before somebody listens. */
+/** Adapts a WebSocket to a link's channel. The socket stays paused until `listen` is called. */
 export class SocketChannel implements Channel {
   readonly #socket: WebSocket
   readonly #stream: Duplex
   #listener: ChannelListener | undefined
   #failure: string | undefined
 
-  /** @param stream what the WebSocket stands on */
+  /** @param stream the WebSocket's underlying connection */
   constructor(socket: WebSocket, stream: Duplex) {
     this.#socket = socket
     this.#stream = stream

@@ -1,13 +1,12 @@
 import type { WebSocket } from 'ws'
 import type { CancelTimer, Env } from '../../core/env.ts'
 
-/** How often the time is told. */
 const TICK_MS = 1000
 
-/** A socket with more than this waiting is not told the time again before that has gone out. */
+/** A socket with more buffered bytes skips ticks. */
 const MAX_BUFFERED_BYTES = 4096
 
-/** Tells sockets the time: nanoseconds since the Unix epoch as decimal text, at once and each second. */
+/** Sends the time to sockets, at once and each second: nanoseconds since the Unix epoch as decimal text. */
 export class ClockSockets {
   readonly #env: Env
   readonly #sockets = new Set<WebSocket>()

@@ -1,7 +1,7 @@
 import type { WebSocket } from 'ws'
 import type { CancelTimer, Env } from '../../core/env.ts'
 
-/** How often sockets are pinged; one that gave no sign of life since the last time is dropped. */
+/** The ping interval. A socket that was silent for a whole interval is dropped. */
 export const PING_INTERVAL_MS = 30_000
 
 interface Pulse {
@@ -22,8 +22,8 @@ export class Heartbeat {
   follow(socket: WebSocket): void {
     const pulse = { alive: true, bufferedBytes: 0 }
     this.#pulses.set(socket, pulse)
-    const heard = (): void => void (pulse.alive = true)
-    socket.on('pong', heard).on('message', heard)
+    const markAlive = (): void => void (pulse.alive = true)
+    socket.on('pong', markAlive).on('message', markAlive)
     socket.once('close', () => this.#forget(socket))
     this.#cancel ??= this.#env.setTimer(PING_INTERVAL_MS, () => this.#beat())
   }
@@ -39,7 +39,7 @@ export class Heartbeat {
     this.#cancel = this.#env.setTimer(PING_INTERVAL_MS, () => this.#beat())
     for (const [socket, pulse] of this.#pulses) {
       const { bufferedAmount } = socket
-      // On a slow line the ping itself may still wait behind what is being read.
+      // On a slow connection the ping may still be queued, so a shrinking buffer counts as alive.
       if (!pulse.alive && bufferedAmount >= pulse.bufferedBytes) {
         socket.terminate()
         continue

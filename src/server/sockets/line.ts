@@ -1,8 +1,8 @@
-/** Has things happen one after the other. */
+/** A first-in, first-out mutex. */
 export class Line {
   #last: Promise<void> = Promise.resolve()
 
-  /** Resolves once everybody before has left, to what leaves. */
+  /** Acquires the lock, and resolves to a function that releases it. */
   async enter(): Promise<() => void> {
     const before = this.#last
     let leave!: () => void

@@ -36,11 +36,11 @@ import { renewalIn } from './renewal.ts'
 /** The most subscriptions of one socket. */
 const MAX_SUBSCRIPTIONS = 1000
 
-/** With so many requests unanswered, or so many bytes unread, a socket is not read any further. */
+/** Backpressure limits: unanswered requests and unsent bytes at which a socket is paused. */
 const MAX_IN_FLIGHT = 256
 const MAX_BUFFERED_BYTES = 1024 * 1024
 
-/** Messages that count as a request of their address; a delivery is one, as a batch is. */
+/** Operations that count against the rate limit; a delivery or batch counts once. */
 const WRITES: ReadonlySet<LiveRequest['op']> = new Set([
   'set',
   'push',
@@ -55,7 +55,6 @@ const WRITES: ReadonlySet<LiveRequest['op']> = new Set([
 const CLOSED_FOR_NONSENSE = 1008
 const CLOSED_FOR_SLOWNESS = 1013
 
-/** What the sockets of our own clients stand on. */
 export interface LiveContext {
   readonly state: State
   readonly store: Store
@@ -66,29 +65,28 @@ export interface LiveContext {
   readonly refused: RefusedWrites
   readonly applied: (path: string, report: Applied) => Promise<void>
   readonly leader: () => LeaderStanding | undefined
-  /** Counts a request of an address, which is refused beyond its limit; undefined where there is none. */
+  /** Counts a request against the rate limit, and rejects above it. Returns undefined without a limit. */
   readonly counted: (remote: string | undefined) => Promise<void> | undefined
-  /** What large requests and answers wait for. */
+  /** The memory budget for large requests and responses. */
   readonly capacity: Capacity
 }
 
 /**
- * The sockets of our own clients, `ws://…/_skerry/live`: each carries any number of subscriptions, and reads and
- * writes. A message of the node is the number of what it answers, a line feed, and JSON; docs/client.md has them all.
+ * Serves `skerry/client` at `/_skerry/live`. Each socket multiplexes subscriptions, reads and writes. A message from
+ * the node is the request id, a line feed, and JSON.
  */
 export class LiveSockets {
   readonly #context: LiveContext
   readonly #heartbeat: Heartbeat
   readonly #sockets = new Set<LiveSocket>()
-  /** What clients were told last of the leader, as JSON. */
-  #told: string | undefined
+  /** The leader state last sent to clients, as JSON. */
+  #sentLeader: string | undefined
 
   constructor(context: LiveContext) {
     this.#context = context
     this.#heartbeat = new Heartbeat(context.env)
   }
 
-  /** Takes a socket over. */
   add(socket: WebSocket, stream: Duplex, principal: Principal): void {
     this.#heartbeat.follow(socket)
     const live = new LiveSocket(this.#context, { socket, stream, principal })
@@ -96,12 +94,12 @@ export class LiveSockets {
     socket.once('close', () => this.#sockets.delete(live))
   }
 
-  /** Tells all clients how the node stands to its leader, if that has changed. */
+  /** Sends the node's sync state with its leader to all clients, if it has changed. */
   tellLeader(): void {
     if (this.#sockets.size === 0) return
     const leader = JSON.stringify(this.#context.leader())
-    if (leader === this.#told) return
-    this.#told = leader
+    if (leader === this.#sentLeader) return
+    this.#sentLeader = leader
     for (const live of this.#sockets) live.tell(`{"leader":${leader ?? null}}`)
   }
 }
@@ -118,16 +116,16 @@ class LiveSocket {
   readonly #outbox: Outbox
   readonly #order: TurnOrder
   readonly #subscriptions = new Map<number, Subscription>()
-  /** Where it comes from; a stream that has ended does not say so any more. */
+  /** The remote address, saved because a closed stream no longer has it. */
   readonly #remote: string | undefined
   readonly #connection: Connection
-  /** Messages that are still to be read, the one under way first. */
+  /** Messages waiting to be parsed; the first is in progress. */
   readonly #received: Buffer[] = []
-  /** Requests that were read, and are still to begin. */
+  /** Parsed requests that have not started. */
   readonly #waiting: LiveRequest[] = []
-  /** Gives back the room for answers that the client is yet to take. */
-  readonly #sent: (() => void)[] = []
-  /** The client takes one long answer before the next one is made. */
+  /** Releases the memory reservations of responses that are still buffered. */
+  readonly #releases: (() => void)[] = []
+  /** Allows one large response at a time, until the client has read it. */
   readonly #longAnswers = new Line()
   #isClosed = false
   #inFlight = 0
@@ -148,11 +146,11 @@ class LiveSocket {
     socket.once('close', () => this.#closed())
     stream.on('drain', () => {
       for (const subscription of this.#subscriptions.values()) subscription.drained()
-      this.#regulate()
+      this.#applyBackpressure()
     })
   }
 
-  /** Says something that nobody asked for. */
+  /** Sends an unsolicited message. */
   tell(text: string): void {
     this.#send(0, text)
   }
@@ -163,7 +161,7 @@ class LiveSocket {
     const { name, authenticated } = this.#peer.principal
     const hello = {
       ...{ node, epoch, maxClockDriftMs: options.maxClockDriftMs },
-      // Clients keep what they store apart by it.
+      // Clients partition their local storage by principal.
       principal: authenticated ? name : '',
       joins: true,
       batches: true,
@@ -175,16 +173,16 @@ class LiveSocket {
     this.#send(0, `{"hello":${JSON.stringify(hello)},"time":${store.time()}}`)
   }
 
-  /** Reads a message, after those that came before it. */
+  /** Parses messages in their order of arrival. */
   #receive(message: Buffer): void {
     if (this.#received.length === 0 && message.length < SMALL_BYTES) return this.#read(message)
     this.#received.push(message)
     if (this.#received.length === 1) void this.#readReceived()
   }
 
-  /** Long messages wait until there is room, and others behind them. */
+  /** A large message waits for a memory reservation, and later ones queue behind it. */
   async #readReceived(): Promise<void> {
-    this.#regulate()
+    this.#applyBackpressure()
     for (let [message] = this.#received; message !== undefined; [message] = this.#received) {
       const next = message
       if (next.length < SMALL_BYTES) this.#read(next)
@@ -194,7 +192,7 @@ class LiveSocket {
         )
       this.#received.shift()
     }
-    this.#regulate()
+    this.#applyBackpressure()
   }
 
   #read(message: Buffer): void {
@@ -202,7 +200,7 @@ class LiveSocket {
     if (requests.length > 1) this.#outbox.joins = true
     for (const request of requests) this.#request(request)
     this.#begin()
-    this.#regulate()
+    this.#applyBackpressure()
   }
 
   #request(text: string): void {
@@ -210,14 +208,14 @@ class LiveSocket {
     try {
       request = parseRequest(text)
     } catch (error) {
-      // Without a number there is nothing to answer: who sends this does not speak the protocol.
+      // Without a request id, no error response is possible.
       this.#peer.socket.close(CLOSED_FOR_NONSENSE, closeReason(messageOf(error)))
       return
     }
     this.#waiting.push(request)
   }
 
-  /** Begins requests that wait, in their order, as long as the client keeps up. */
+  /** Starts queued requests in order, as long as the client keeps up. */
   #begin(): void {
     while (this.#waiting.length > 0 && !this.#isFull) {
       this.#inFlight++
@@ -226,7 +224,7 @@ class LiveSocket {
   }
 
   async #handle(request: LiveRequest): Promise<void> {
-    /** What is given back once the client has taken the answer. */
+    /** Locks and reservations to release once the response is sent. */
     const held: (() => void)[] = []
     const turn = async (): Promise<void> => {
       if (held.length === 0) held.push(await this.#longAnswers.enter())
@@ -242,7 +240,7 @@ class LiveSocket {
       const result = await this.#resultOf(request, room)
       if (result !== undefined) this.#send(request.id, `{"result":${result}}`)
     } catch (error) {
-      const failure = this.#shown(failureOf(error, this.#context.options.bodyLimitBytes))
+      const failure = this.#redacted(failureOf(error, this.#context.options.bodyLimitBytes))
       if (!(failure instanceof CommitError)) {
         this.#context.countRefusal(failure.code)
         logFailure(this.#context.logger, failure, { operation: request.op })
@@ -250,13 +248,13 @@ class LiveSocket {
       this.#sendError(request.id, failure)
     } finally {
       this.#inFlight--
-      this.#sent.push(...held)
-      this.#regulate()
+      this.#releases.push(...held)
+      this.#applyBackpressure()
     }
   }
 
-  /** Names nodes only to those who may see them. */
-  #shown(failure: SkerryError): SkerryError {
+  /** Redacts node names by the caller's rights. */
+  #redacted(failure: SkerryError): SkerryError {
     if (!(failure instanceof CommitError)) return failure
     const { committed, missing, results } = failure
     const found = { reached: false, committed, missing }
@@ -287,14 +285,14 @@ class LiveSocket {
     return 'null'
   }
 
-  /** Tells the time if that is asked, and takes what the client says of itself. */
+  /** Records the client's report of refused writes, and returns the time if asked. */
   #ping({ path, data }: LiveRequest): string {
     const { name, authenticated } = this.#peer.principal
     if (data !== '') this.#context.refused.note(this, authenticated ? name : '', data)
     return path === 'time' ? `${this.#context.store.time()}` : 'null'
   }
 
-  /** Begins a subscription; under a number that has one already, begins it anew. */
+  /** Starts a subscription, replacing any with the same id. */
   #watch({ id, path: target, version }: LiveRequest): string {
     const path = patternOf(target)
     assertMay(this.#peer.principal, 'read', path)
@@ -342,11 +340,11 @@ class LiveSocket {
     this.#outbox.answer(id, text)
   }
 
-  /** A client that asks faster than it reads, or than the node answers, waits in its own socket. */
-  #regulate(): void {
+  /** Pauses the socket while the client sends faster than it reads, or than the node answers. */
+  #applyBackpressure(): void {
     const { socket } = this.#peer
-    if (socket.readyState !== socket.OPEN) return this.#giveBack()
-    if (this.#outbox.bufferedBytes <= MAX_BUFFERED_BYTES) this.#giveBack()
+    if (socket.readyState !== socket.OPEN) return this.#releaseReservations()
+    if (this.#outbox.bufferedBytes <= MAX_BUFFERED_BYTES) this.#releaseReservations()
     this.#begin()
     const isBusy = this.#isFull || this.#waiting.length > 0 || this.#received.length > 0
     if (isBusy && !socket.isPaused) socket.pause()
@@ -357,9 +355,9 @@ class LiveSocket {
     return this.#inFlight >= MAX_IN_FLIGHT || this.#outbox.bufferedBytes > MAX_BUFFERED_BYTES
   }
 
-  /** The client has taken its answers, or is gone. */
-  #giveBack(): void {
-    for (const release of this.#sent.splice(0)) release()
+  /** Releases the reservations once responses are sent or the client is gone. */
+  #releaseReservations(): void {
+    for (const release of this.#releases.splice(0)) release()
   }
 
   #closed(): void {
@@ -367,7 +365,7 @@ class LiveSocket {
     this.#isClosed = true
     endConnection(this.#connection.ended)
     this.#waiting.length = 0
-    this.#giveBack()
+    this.#releaseReservations()
     for (const subscription of this.#subscriptions.values()) subscription.close()
     this.#subscriptions.clear()
   }

@@ -35,9 +35,9 @@ export const OPERATIONS = [
   'applied',
 ] as const
 
-/** What a client asks for on its socket. */
+/** A client's request on the live socket. */
 export interface LiveRequest {
-  /** The client's number for it. */
+  /** Chosen by the client, and repeated in the response. */
   readonly id: number
   readonly op: (typeof OPERATIONS)[number]
   readonly path: string
@@ -45,11 +45,11 @@ export interface LiveRequest {
   readonly data: string
   /** For `watch`: the version that the client has. */
   readonly version: string | undefined
-  /** For `deliver`: who wrote. */
+  /** For `deliver`: the id of the writing client. */
   readonly client: string
   /** For `deliver`: the JSON text of its receipts. */
   readonly receipts?: string | undefined
-  /** For writes: on how many nodes they are to be, and how long to wait for that. */
+  /** For writes: the commit level and its timeout. */
   readonly commit: CommitOptions
 }
 
@@ -64,7 +64,7 @@ export function parseRequest(text: string): LiveRequest {
   return plainWrite(text) ?? requestIn(text)
 }
 
-/** Reads most writes, in a third of the time; undefined if that is not enough, such as for further members. */
+/** A fast path for simple writes, in a third of the time. Undefined for other requests. */
 function plainWrite(text: string): LiveRequest | undefined {
   const found = WRITE.exec(text)
   if (found === null) return undefined
@@ -114,7 +114,7 @@ function requestIn(text: string): LiveRequest {
   }
 }
 
-/** What it asks of other nodes; the values are checked where the write is done. */
+/** Reads the commit options; the write validates their values. */
 function commitIn(members: ReadonlyMap<string, string>): CommitOptions {
   const [level, timeoutMs] = [members.get('commit'), members.get('timeoutMs')]
   return {
@@ -129,18 +129,17 @@ function invalid(why: string): never {
   throw skerryError('LIVE_MESSAGE_INVALID', why)
 }
 
-/** What requests are performed on, for whom, and in which order. */
 export interface Performer {
   readonly state: State
   readonly principal: Principal
   readonly order: TurnOrder
   readonly capacity: Capacity
   readonly connection: Connection
-  /** Resolves once there is room for an answer of so many characters. */
+  /** Reserves memory for a response of this size. */
   readonly room: (characters: number) => Promise<void>
 }
 
-/** Does what a request for reading or writing asks for; resolves to the answer as JSON text. */
+/** Performs a read or write, and resolves to the result as JSON text. */
 export async function perform(request: LiveRequest, performer: Performer): Promise<string> {
   const { op, path, data } = request
   const { state, principal, order } = performer
@@ -159,7 +158,7 @@ export async function perform(request: LiveRequest, performer: Performer): Promi
       const by = writerIn(performer)
       const remove = () => turnEnd().then(() => state.perform({ op, path, by }, commit))
       const done = isGlob(path) ? order.runAlone(remove) : order.run(path, remove, isPlain(request))
-      // Other nodes are waited for out of its turn, so that it keeps none behind it waiting.
+      // Await the commit level outside the write queue, so that it blocks no later write.
       return `${((await reached(await done)) as { deleted: number }).deleted}`
     }
     case 'push':
@@ -188,7 +187,7 @@ export async function perform(request: LiveRequest, performer: Performer): Promi
   }
 }
 
-/** Reads a list for one message: while others have their turn, and while there is room for it. */
+/** Builds a list as one message, yielding to other work and within the memory budget. */
 async function list(target: string, performer: Performer): Promise<string> {
   const path = patternOf(target)
   assertMay(performer.principal, 'read', path)
@@ -216,12 +215,12 @@ async function list(target: string, performer: Performer): Promise<string> {
   }
 }
 
-/** Nobody waits for other nodes once the client has gone. */
+/** Attaches the connection, so that the wait for other nodes ends when the client leaves. */
 function commitOf({ commit }: LiveRequest, { connection }: Performer): CommitOptions {
   return commit.commit === undefined ? commit : { ...commit, from: connection }
 }
 
-/** With a commit level a write first waits for a place among those that wait for other nodes. */
+/** True without a commit level. With one, a write first waits for a slot and so reaches the store later. */
 function isPlain({ commit }: LiveRequest): boolean {
   return commit.commit === undefined
 }
@@ -236,7 +235,7 @@ function written(result: WriteResult): string {
   return `{"path":${pathJson(path)},"index":${pathJson(lastSegment(path))}}`
 }
 
-/** Takes in what a client wrote by its own clock; the answer has an element for each write. */
+/** Applies a client's offline writes with their own stamps. The result has an element for each write. */
 async function deliver(
   { data, client, receipts }: LiveRequest,
   performer: Performer,

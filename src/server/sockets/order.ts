@@ -1,15 +1,15 @@
 /**
- * The order of one client's writes: those to one path take effect as they came, and a write to a glob after all before
- * it and before all that follow. Others run side by side, and share a sync to the disk.
+ * Orders one client's writes. Writes to the same path apply in arrival order, and a write to a glob is a barrier. All
+ * others run concurrently and share an fsync.
  */
 export class TurnOrder {
   readonly #storeKeepsOrder: boolean
-  /** Number of writes under way for which only a write to a glob has to wait. */
+  /** The number of running writes that only a barrier has to wait for. */
   #open = 0
   #noneOpen: () => void = () => undefined
-  /** The last write to each path that the next one there has to wait for. */
+  /** The last pending write to each path. */
   readonly #last = new Map<string, Promise<unknown>>()
-  /** The last write to many paths, while it is not over. */
+  /** The last pending write to several paths. */
   #barrier: Promise<unknown> | undefined
 
   /** @param storeKeepsOrder true: a write may begin as soon as the one before it was handed to the store */
@@ -18,15 +18,15 @@ export class TurnOrder {
   }
 
   /**
-   * Runs a write to one path in its turn.
-   * @param isHandedOver true if it is with the store at the end of the turn of the event loop in which it begins
+   * Runs a write after earlier ones to its path.
+   * @param isHandedOver true if the write reaches the store within the event-loop turn in which it starts
    */
   run<T>(path: string, write: () => Promise<T>, isHandedOver: boolean): Promise<T> {
     const turn = this.#last.get(path) ?? this.#barrier
     const running = turn === undefined ? write() : turn.then(write, write)
     if (turn === undefined && isHandedOver && this.#storeKeepsOrder) {
       this.#open++
-      running.then(this.#over, this.#over)
+      running.then(this.#finishOne, this.#finishOne)
       return running
     }
     this.#last.set(path, running)
@@ -37,9 +37,9 @@ export class TurnOrder {
     return running
   }
 
-  /** Runs what concerns many paths alone. */
+  /** Runs a write to several paths as a barrier. */
   runAlone<T>(write: () => Promise<T>): Promise<T> {
-    const before = [this.#barrier ?? this.#ended(), ...this.#last.values()]
+    const before = [this.#barrier ?? this.#allFinished(), ...this.#last.values()]
     const running = Promise.allSettled(before).then(write)
     this.#last.clear()
     const over = (): void => {
@@ -50,12 +50,12 @@ export class TurnOrder {
     return running
   }
 
-  readonly #over = (): void => {
+  readonly #finishOne = (): void => {
     if (--this.#open === 0) this.#noneOpen()
   }
 
-  /** Resolves once none is open; others open only when the write that waits for it is over. */
-  #ended(): Promise<void> {
+  /** Resolves once the open writes have finished. No new ones open until the barrier is done. */
+  #allFinished(): Promise<void> {
     if (this.#open === 0) return Promise.resolve()
     return new Promise((resolve) => (this.#noneOpen = resolve))
   }

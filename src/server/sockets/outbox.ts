@@ -4,7 +4,7 @@ import type { Frame } from '../../state/live/subscription.ts'
 import { Joining } from '../../core/joined.ts'
 import { type Fragment, isWorthDeflating, writeDeflated } from './deflate.ts'
 
-/** What waits of one turn goes out early once it is as long as that, in bytes. */
+/** The buffered size at which a socket is flushed before the turn ends. */
 const MAX_CORKED_BYTES = 64 * 1024
 
 /** Each frame goes to many sockets and is encoded once. */
@@ -14,8 +14,8 @@ const encoded = new WeakMap<Frame, Buffer>()
 let waiting: Outbox[] = []
 
 /**
- * What a socket is sent. All frames of one turn of the event loop go out in one write, whoever they are of: the
- * system call is what fan-out costs.
+ * Buffers a socket's outgoing messages. All frames of one event-loop turn go out in one write, since system calls
+ * dominate the cost of fan-out.
  */
 export class Outbox {
   readonly #socket: WebSocket
@@ -24,23 +24,23 @@ export class Outbox {
   readonly #answers = new Joining((text) => this.#write(() => this.#putText(text)))
   readonly #deflates: boolean
   #corked = false
-  /** Writes that wait for the end of a long frame: nothing may come between its parts. */
-  #held: [write: () => void, frame: Frame | undefined][] | undefined
-  /** Characters of its parts that are still to come, and of what waits behind them. */
-  #heldCharacters = 0
+  /** Writes queued behind a fragmented frame, whose parts must not be interleaved with others. */
+  #queued: [write: () => void, frame: Frame | undefined][] | undefined
+  /** The size of the remaining parts and the queued writes. */
+  #queuedCharacters = 0
   /** True if the client has sent joined requests, and so takes joined answers. */
   joins = false
 
-  /** @param stream what the WebSocket writes to */
+  /** @param stream the WebSocket's underlying connection */
   constructor(socket: WebSocket, stream: Duplex) {
     this.#socket = socket
     this.#stream = stream
     this.#deflates = socket.extensions === 'permessage-deflate'
   }
 
-  /** Bytes sent that have not gone out yet. */
+  /** Bytes queued but not yet transmitted. */
   get bufferedBytes(): number {
-    return this.#socket.bufferedAmount + this.#heldCharacters
+    return this.#socket.bufferedAmount + this.#queuedCharacters
   }
 
   /** Sends a frame, unless the socket is closing. */
@@ -48,7 +48,7 @@ export class Outbox {
     this.#write(() => this.#put(frame, true), frame)
   }
 
-  /** Answers a request; with the other answers of this turn, if the client takes them so. */
+  /** Sends a response, joined with the others of this turn if the client supports that. */
   answer(id: number, result: string): void {
     const text = `${id}\n${result}`
     if (!this.joins) return this.#write(() => this.#putText(text), { text })
@@ -56,7 +56,7 @@ export class Outbox {
     this.#answers.add(text)
   }
 
-  /** Sends a frame behind a number and a line feed; its bytes are shared all the same. */
+  /** Sends a frame prefixed with a request id. Its encoded bytes are still shared between sockets. */
   sendAs(id: number, frame: Frame): void {
     // Earlier answers come first.
     this.#answers.flush()
@@ -75,8 +75,8 @@ export class Outbox {
     if (parts === undefined) {
       return this.#putFragment(frame, whole, this.#deflates && isWorthDeflating(frame))
     }
-    this.#held = []
-    this.#heldCharacters = lengthOf(frame)
+    this.#queued = []
+    this.#queuedCharacters = lengthOf(frame)
     this.#putParts(parts, whole)
   }
 
@@ -89,28 +89,28 @@ export class Outbox {
 
   #putParts([part, ...rest]: readonly Frame[], fragment: Fragment): void {
     if (this.#socket.readyState !== this.#socket.OPEN) return
-    this.#heldCharacters -= part!.text.length
+    this.#queuedCharacters -= part!.text.length
     this.#putFragment(part!, { ...fragment, isLast: rest.length === 0 }, this.#deflates)
     if (rest.length > 0) {
-      // A client that reads fast drains the stream at once, so that has others wait, too.
+      // Always yield: a fast client drains at once, and would otherwise block other work.
       const next = (): unknown =>
         setImmediate(() => this.#putParts(rest, { ...fragment, prefix: '', isFirst: false }))
       if (this.#stream.writableNeedDrain) this.#stream.once('drain', next)
       else next()
       return
     }
-    const held = this.#held!
-    this.#held = undefined
-    this.#heldCharacters = 0
+    const held = this.#queued!
+    this.#queued = undefined
+    this.#queuedCharacters = 0
     for (const [write, frame] of held) this.#write(write, frame)
   }
 
-  /** @param frame what is written, if it is one that may be long */
+  /** @param frame counted in `bufferedBytes` if the write has to queue */
   #write(write: () => void, frame?: Frame): void {
     if (this.#socket.readyState !== this.#socket.OPEN) return
-    if (this.#held !== undefined) {
-      this.#held.push([write, frame])
-      this.#heldCharacters += lengthOf(frame)
+    if (this.#queued !== undefined) {
+      this.#queued.push([write, frame])
+      this.#queuedCharacters += lengthOf(frame)
       return
     }
     if (!this.#corked) this.#cork()
@@ -128,7 +128,7 @@ export class Outbox {
     waiting.push(this)
   }
 
-  /** Lets what waits go out. */
+  /** Sends everything buffered in this turn. */
   flush(): void {
     this.#answers.flush()
     this.#corked = false

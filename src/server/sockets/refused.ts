@@ -3,13 +3,13 @@ import { skerryError } from '../../core/errors.ts'
 /** The most clients that are named; all are counted. */
 const MAX_NAMED = 20
 
-/** The longest path or code that is taken over, in characters. */
+/** The longest path or code in a report, in characters. */
 const MAX_TEXT = 1024
 
 /** The longest report, in characters: both texts fit, with each character escaped. */
 const MAX_REPORT = 16 * MAX_TEXT
 
-/** Writes that a client keeps, as its node refuses them. */
+/** A client's report of the refused writes that it still keeps. */
 export interface RefusedOnClient {
   /** The holder of its token; empty if that is not known. */
   readonly client: string
@@ -19,13 +19,13 @@ export interface RefusedOnClient {
   readonly code: string
 }
 
-/** What the clients of a node say that they keep of refused writes. */
+/** Collects the reports of connected clients about their refused writes. */
 export class RefusedWrites {
   readonly #reports = new Map<object, RefusedOnClient>()
 
   /**
-   * Takes what a client says of itself, in the place of what it said before.
-   * @param of its socket
+   * Replaces a client's report.
+   * @param of the client's socket
    * @throws SKERRY_LIVE_MESSAGE_INVALID
    */
   note(of: object, client: string, data: string): void {
@@ -38,7 +38,6 @@ export class RefusedWrites {
     else this.#reports.set(of, { client, count: count!, path, code })
   }
 
-  /** The socket is closed. */
   forget(of: object): void {
     this.#reports.delete(of)
   }

@@ -1,16 +1,16 @@
 import type { WebSocket } from 'ws'
 import type { CancelTimer, Env } from '../../core/env.ts'
 
-/** A text message that begins so brings a new token for the socket. */
+/** The prefix of a text message that renews the socket's token. */
 const PREFIX = 'bearer '
 
-/** The header by which a node says that it takes such messages; its value is the kind of token. */
+/** The handshake header that announces support for renewal; its value is the token type. */
 export const RENEWAL_HEADER = 'skerry-renewal'
 
 /** The interval at which a node looks for a new token for a link. */
-const LOOK_MS = 10_000
+const POLL_MS = 10_000
 
-/** The new token that a message brings, if it is one of these. */
+/** The token of a renewal message; undefined for other messages. */
 export function renewalIn(data: Buffer, isBinary: boolean): string | undefined {
   if (isBinary || data[0] !== PREFIX.charCodeAt(0)) return undefined
   const text = data.toString()
@@ -18,9 +18,9 @@ export function renewalIn(data: Buffer, isBinary: boolean): string | undefined {
 }
 
 /**
- * Shows the other side of a link each new token, so that the link outlives the one that it was opened with.
- * @param shown the header `Authorization` that opened it
- * @param current the same header as of now; throws while it can't be read
+ * Sends each new token to the peer, so that the link outlives its first token.
+ * @param shown the `Authorization` header of the handshake
+ * @param current returns the current header; throws while the token can't be read
  */
 export function renewTokens(
   socket: WebSocket,
@@ -30,18 +30,18 @@ export function renewTokens(
 ): void {
   let last = shown
   let cancel: CancelTimer
-  const look = (): void => {
-    cancel = env.setTimer(LOOK_MS, look)
+  const poll = (): void => {
+    cancel = env.setTimer(POLL_MS, poll)
     const next = readable(current)
     if (next === undefined || next === last) return
     last = next
     socket.send(next.replace(/^bearer +/i, PREFIX))
   }
-  cancel = env.setTimer(LOOK_MS, look)
+  cancel = env.setTimer(POLL_MS, poll)
   socket.once('close', () => cancel())
 }
 
-/** A file that is being replaced is read the next time; if it stays away, the next dial says so. */
+/** Ignores a read error, as the file may be being replaced. A lasting one is reported at the next dial. */
 function readable(current: () => string | undefined): string | undefined {
   try {
     return current()

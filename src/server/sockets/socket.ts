@@ -9,15 +9,14 @@ import { Outbox } from './outbox.ts'
 import { SocketSubscriber } from './subscriber.ts'
 import type { Range } from '../../state/reads/range.ts'
 
-/** What a subscriber asks for. */
 export interface SubscriptionRequest {
   /** A path or glob, checked. */
   readonly pattern: string
   /** The part of a glob's list, checked. */
   readonly range: Range
-  /** The version that it already has. */
+  /** The version that the subscriber already has. */
   readonly version: string | undefined
-  /** Who asks; may read all that the pattern covers. */
+  /** The caller, already checked for the right to read the pattern. */
   readonly principal: Principal
 }
 
@@ -33,7 +32,7 @@ export class ClientSockets {
     this.#heartbeat = new Heartbeat(env)
   }
 
-  /** Has the socket watch a path or glob. */
+  /** Subscribes the socket to a path or glob. */
   subscribe(
     socket: WebSocket,
     stream: Duplex,
@@ -46,7 +45,7 @@ export class ClientSockets {
     socket.once('close', () => subscription.close())
   }
 
-  /** Has the socket be told the time. */
+  /** Subscribes the socket to the clock. */
   tellTime(socket: WebSocket): void {
     this.#heartbeat.follow(socket)
     this.#clock.add(socket)

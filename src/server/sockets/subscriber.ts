@@ -2,7 +2,7 @@ import type { WebSocket } from 'ws'
 import type { EndReason, Frame, Subscriber } from '../../state/live/subscription.ts'
 import type { Outbox } from './outbox.ts'
 
-/** How a socket is closed when its subscription ends. */
+/** The close code and reason for each way that a subscription can end. */
 const closings: Record<EndReason, [code: number, reason: string]> = {
   stuck: [1013, 'too slow; subscribe again'],
   stopped: [1001, 'the node is stopping'],

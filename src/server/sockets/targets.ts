@@ -8,18 +8,17 @@ import type { LiveSockets } from './live.ts'
 import { ClientSockets } from './socket.ts'
 import type { UpgradeTargets } from './upgrade.ts'
 
-/** What sockets of a node reach. */
-interface Reached {
+interface TargetContext {
   readonly state: State
-  /** What shows how nodes of the pivot protocol are. */
+  /** The state that serves `STATUS_PATH`. */
   readonly board: State
   readonly env: Env
   readonly links: Links
   readonly live: LiveSockets
 }
 
-/** Leads each socket to what its address names. */
-export function targetsOf({ state, board, env, links, live }: Reached): UpgradeTargets {
+/** Builds the handler for each kind of WebSocket. */
+export function targetsOf({ state, board, env, links, live }: TargetContext): UpgradeTargets {
   const clients = new ClientSockets(state, env)
   const watchers = new ClientSockets(board, env)
   return {

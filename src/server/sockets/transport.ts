@@ -12,17 +12,17 @@ import { RENEWAL_HEADER, renewTokens } from './renewal.ts'
 import type { PeerHeaders } from '../trust/credentials.ts'
 import type { PeerTls } from '../access/tls.ts'
 
-/** A node has this long to accept a link. */
+/** The time for a peer to accept a link. */
 const HANDSHAKE_TIMEOUT_MS = 10_000
 
 /**
  * Opens links to other nodes as WebSockets.
- * @param headersFor says who dials
- * @param tls what is shown and trusted where an address begins with https or wss
+ * @param headersFor makes this node's credentials
+ * @param tls the certificate and CAs for https and wss addresses
  */
 export function socketTransport(headersFor: PeerHeaders, env: Env, tls?: PeerTls): Transport {
   return {
-    /** @throws SKERRY_PEER_UNREACHABLE if no link comes about */
+    /** @throws SKERRY_PEER_UNREACHABLE if the connection fails */
     async dial(address: string): Promise<Channel> {
       const url = linkUrl(address)
       if (url === undefined) throw skerryError('PEER_UNREACHABLE', address, 'it is not an address')

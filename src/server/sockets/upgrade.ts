@@ -20,16 +20,16 @@ import { assertWatchable } from '../../state/live/live.ts'
 import { queryOf } from '../../state/reads/range.ts'
 import { rangeOf } from '../rest/query.ts'
 
-/** Clients say nothing but new tokens: the largest message they may send, in bytes. */
+/** The message limit for plain subscribers, which send only token renewals. */
 const MAX_CLIENT_MESSAGE_BYTES = 16 * 1024
 
-/** The largest message of a client of our own, in bytes; it may carry data of the largest size. */
+/** The message limit on the live socket, whose messages carry data. */
 const MAX_LIVE_MESSAGE_BYTES = 16 * 1024 * 1024
 
 const CLOSED_FOR_STOP = 1001
 const CLOSED_FOR_TOKEN = 1008
 
-/** Who takes over the sockets. */
+/** The handlers of accepted WebSockets. */
 export interface UpgradeTargets {
   /** Refuses a path or glob that nobody may watch. */
   assertOpen(pattern: string): void
@@ -37,13 +37,13 @@ export interface UpgradeTargets {
   subscribe(socket: WebSocket, stream: Duplex, request: SubscriptionRequest): void
   /** A client asks for the time. */
   tellTime(socket: WebSocket, principal: Principal): void
-  /** A client of our own opens its one socket. */
+  /** A `skerry/client` opens its live socket. */
   converse(socket: WebSocket, stream: Duplex, principal: Principal): void
   /** Another node opens a link. */
   link(socket: WebSocket, stream: Duplex, principal: Principal): void
 }
 
-/** How many sockets may be open at once, and when those of clients are compressed. */
+/** The limits on open sockets, and the compression mode for clients. */
 export interface SocketBounds {
   readonly maxSockets: number
   readonly maxSocketsPerClient: number
@@ -57,17 +57,17 @@ interface Upgrade {
   readonly head: Buffer
 }
 
-/** One that was let in. */
+/** An authenticated upgrade. */
 interface Admitted extends Upgrade {
   readonly principal: Principal
 }
 
-/** Turns requests to upgrade into WebSockets, or refuses them, and closes them all in the end. */
+/** Accepts or refuses WebSocket upgrades, and closes all sockets on a stop. */
 export class Upgrades {
   readonly #targets: UpgradeTargets
   readonly #accessControl: AccessControl
   readonly #bounds: SocketBounds
-  readonly #held: Holdings
+  readonly #perClient: Holdings
   readonly #links = webSockets(MAX_FRAME_BYTES)
   readonly #clients = webSockets(MAX_CLIENT_MESSAGE_BYTES)
   readonly #live = webSockets(MAX_LIVE_MESSAGE_BYTES)
@@ -80,17 +80,16 @@ export class Upgrades {
     this.#targets = targets
     this.#accessControl = accessControl
     this.#bounds = bounds
-    this.#held = new Holdings(bounds.maxSocketsPerClient)
+    this.#perClient = new Holdings(bounds.maxSocketsPerClient)
   }
 
-  /** How many sockets are open. */
   get size(): number {
     return this.#open.size
   }
 
   /** Takes an `upgrade` of the HTTP server. */
   handle(request: IncomingMessage, stream: Duplex, head: Buffer): void {
-    // Until a WebSocket takes the stream over, nobody else hears of its end.
+    // The stream has no other error listener until a WebSocket takes it over.
     stream.on('error', () => stream.destroy())
     this.#pending++
     this.#admit({ request, stream, head })
@@ -98,7 +97,7 @@ export class Upgrades {
       .finally(() => this.#pending--)
   }
 
-  /** Closes all sockets, in order; resolves when the last one is gone. */
+  /** Closes all sockets gracefully; resolves when the last one is closed. */
   close(): Promise<void> {
     this.#stopping = true
     for (const socket of this.#open) socket.close(CLOSED_FOR_STOP, 'the node is stopping')
@@ -106,12 +105,12 @@ export class Upgrades {
     return new Promise((resolve) => (this.#emptied = resolve))
   }
 
-  /** Cuts off what is still open. */
+  /** Destroys the sockets that are still open. */
   terminate(): void {
     for (const socket of this.#open) socket.terminate()
   }
 
-  /** Lets the request in if page, token and numbers allow it, and hands it on. */
+  /** Checks limits, origin and token, and routes the upgrade. */
   async #admit(upgrade: Upgrade): Promise<void> {
     this.#assertServing()
     const { maxSockets } = this.#bounds
@@ -123,13 +122,13 @@ export class Upgrades {
       pattern === LINK_PATH ? 'nodes' : 'pages',
     )
     this.#assertServing()
-    // Who is gone by now gives nothing back any more.
+    // A closed stream emits no further `close`, so its slot would never be released.
     if (upgrade.stream.destroyed) return
     const client = clientOf(principal, request.socket.remoteAddress)
-    if (!this.#held.take(client)) {
+    if (!this.#perClient.take(client)) {
       throw skerryError('CLIENT_SOCKETS_FULL', this.#bounds.maxSocketsPerClient)
     }
-    upgrade.stream.once('close', () => this.#held.release(client))
+    upgrade.stream.once('close', () => this.#perClient.release(client))
     this.#route({ ...upgrade, principal }, pattern)
   }
 
@@ -172,7 +171,7 @@ export class Upgrades {
     { request, stream, head, principal }: Admitted,
     take: (socket: WebSocket) => void,
   ): void {
-    // Links compress before they seal.
+    // Links compress their own frames, before sealing them.
     if (server === this.#links || !acceptsDeflate(this.#bounds.compress, request)) {
       delete request.headers['sec-websocket-extensions']
     }
@@ -186,7 +185,7 @@ export class Upgrades {
       })
       take(socket)
       const end = (reason: string): void => {
-        // Messages that it still sends are ignored.
+        // Ignore further messages of this client.
         socket.removeAllListeners('message')
         socket.close(CLOSED_FOR_TOKEN, closeReason(reason))
       }
@@ -195,7 +194,7 @@ export class Upgrades {
     })
   }
 
-  /** A new token takes the place of the old one; one that does not hold ends the socket. */
+  /** Handles token renewals; an invalid token closes the socket. */
   #renewable(socket: WebSocket, session: Session, end: (reason: string) => void): void {
     socket.once('close', () => session.close())
     socket.on('message', (data, isBinary) => {
@@ -203,7 +202,7 @@ export class Upgrades {
       if (token === undefined) return
       this.#accessControl.renew(session, token).catch((error: unknown) => {
         const { code, message } = failureOf(error, MAX_CLIENT_MESSAGE_BYTES)
-        // While the keys can't be had, the old token and its grace go on to count.
+        // While the keys are unavailable, the old token and its grace period still apply.
         if (code !== 'SKERRY_KEYS_UNAVAILABLE') end(message)
       })
     })
@@ -225,7 +224,7 @@ function webSockets(maxPayload: number): WebSocketServer {
   return server
 }
 
-/** A token that came behind `bearer` is not repeated. */
+/** Selects `bearer` if offered, so that the token after it is never echoed. */
 function chooseProtocol(offered: ReadonlySet<string>): string | false {
   const [first] = offered
   return offered.has(BEARER_PROTOCOL) ? BEARER_PROTOCOL : (first ?? false)

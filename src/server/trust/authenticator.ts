@@ -3,14 +3,14 @@ import type { OwnNames } from './names.ts'
 import { CALLED_HEADER, SIGNATURE_SCHEME, type SignatureCheck } from './signature.ts'
 import { ClusterPrincipal } from './signed.ts'
 
-/** Knows nodes of the cluster by their signatures, and leaves all others to another authenticator. */
+/** Authenticates cluster nodes by their signatures, and passes other requests to a second authenticator. */
 export class SignedAuthenticator implements Authenticator {
   readonly #signatures: SignatureCheck
   readonly #others: Authenticator
   readonly #names: Pick<OwnNames, 'has'>
   readonly #allowUnbound: boolean
 
-  /** @param allowUnbound takes requests that don't say which address they were sent to, as older nodes send them */
+  /** @param allowUnbound accepts signatures without a destination address, as older nodes send them */
   constructor(
     signatures: SignatureCheck,
     others: Authenticator,
@@ -29,10 +29,10 @@ export class SignedAuthenticator implements Authenticator {
     const digest = this.#signatures.verify(authorization, { method, target: url })
     const header = asked.headers[CALLED_HEADER]
     const called = this.#signatures.calledIn(authorization, header?.toString())
-    return new ClusterPrincipal(digest, this.#astray(called))
+    return new ClusterPrincipal(digest, this.#destinationFault(called))
   }
 
-  #astray(called: string | undefined): string | undefined {
+  #destinationFault(called: string | undefined): string | undefined {
     if (called === undefined) {
       return this.#allowUnbound
         ? undefined

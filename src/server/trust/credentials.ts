@@ -4,7 +4,7 @@ import { readSecretFile } from '../access/secret-file.ts'
 import { calledAddress } from './names.ts'
 import { CALLED_HEADER, calledSignature, signature } from './signature.ts'
 
-/** A request to another node, as far as it is signed. */
+/** The signed parts of a request to another node. */
 export interface PeerRequest {
   /** The address that is called, or any below it. */
   readonly url: string
@@ -14,20 +14,18 @@ export interface PeerRequest {
   readonly body?: string | undefined
 }
 
-/** The headers that say to another node who sends a request. */
+/** Makes the credential headers of a request to another node. */
 export type PeerHeaders = (request: PeerRequest) => Readonly<Record<string, string>>
 
-/** What a node has to show. */
 export interface CredentialOptions {
-  /** File with a token. */
   readonly tokenFile: string | undefined
   readonly secrets: ClusterSecrets | undefined
 }
 
-/** How long a token that was read is used: a new one in the file is found within this time. */
+/** The time for which the token is cached before its file is read again. */
 const KEPT_MS = 5_000
 
-/** Signs requests to other nodes with the cluster secret, or else shows the token, if there is one. */
+/** Signs requests to other nodes with the cluster secret, or else sends the token, if there is one. */
 export function peerHeaders(env: Env, { tokenFile, secrets }: CredentialOptions): PeerHeaders {
   if (secrets !== undefined) return signatures(env, secrets)
   return tokenFile === undefined ? () => ({}) : tokens(env, tokenFile)

@@ -4,17 +4,17 @@ import { hostAndPort, isWildcard } from '../http/address.ts'
 
 /** Names and addresses of a node, from its configuration and its machine. */
 export interface NamesOptions {
-  /** Addresses it listens on. */
+  /** The listening address. */
   readonly host: string
   /** `host:port`, or with a scheme before it, as other nodes know it. */
   readonly advertised: readonly (string | undefined)[]
-  /** Names without a port, whatever port a proxy has. */
+  /** Host names that match on any port, such as a proxy's. */
   readonly allowedHosts: readonly string[]
 }
 
 /**
- * The addresses that this node knows as its own. What a request says of them counts for nothing: whoever passes on a
- * request that was meant for them can write what they like into `Host`.
+ * The node's own addresses, to check the destination of signed requests. The `Host` header is no evidence: an
+ * attacker who relays a request can forge it.
  */
 export class OwnNames {
   readonly #options: NamesOptions
@@ -24,7 +24,7 @@ export class OwnNames {
     this.#options = options
   }
 
-  /** The port that it listens on, once that is known. */
+  /** Records the bound port. */
   listening(port: number): void {
     this.#port = port
   }

@@ -2,23 +2,23 @@ import type { PeerHeaders } from '../trust/credentials.ts'
 import { isLoopback } from '../access/host.ts'
 import type { Logger } from '../log.ts'
 
-/** Addresses that are remembered as told of; beyond that they are told of again. */
-const MAX_TOLD = 1_024
+/** The most origins remembered as logged; beyond it, warnings repeat. */
+const MAX_WARNED = 1_024
 
 /**
- * Shows the peer token to members that are reached over TLS or on this machine only: on the way to others anybody who
- * listens could read it. They are asked without, and the log says so once for each.
+ * Sends the peer token only over TLS or loopback, since an eavesdropper could read it elsewhere. Other members are
+ * called without it, with one warning for each.
  */
 export function tokenOverTls(headers: PeerHeaders, logger: Logger): PeerHeaders {
-  const told = new Set<string>()
+  const warned = new Set<string>()
   return (request) => {
     const { protocol, hostname, origin } = new URL(request.url)
     if (protocol === 'https:' || isLoopback(hostname.replace(/^\[(.*)\]$/, '$1'))) {
       return headers(request)
     }
-    if (!told.has(origin)) {
-      if (told.size >= MAX_TOLD) told.clear()
-      told.add(origin)
+    if (!warned.has(origin)) {
+      if (warned.size >= MAX_WARNED) warned.clear()
+      warned.add(origin)
       logger.warn({ member: origin }, WITHHELD)
     }
     return {}

@@ -5,12 +5,12 @@ import type { Logger } from '../log.ts'
 import { readSecretFile, shownName, warnIfWritable } from '../access/secret-file.ts'
 import { FileWatch } from '../access/watch.ts'
 
-/** The secrets of the cluster as their file has them: one a line, the preferred one first. */
+/** The cluster secrets from their file: one per line, the preferred one first. */
 export class ClusterSecrets {
   readonly #file: string
   readonly #logger: Logger
   readonly #watch: FileWatch
-  /** Why what changed last can't be read, if it can't. */
+  /** The error of the last reload, if it failed. */
   fault: string | undefined
   #secrets: readonly Secret[] = []
 
@@ -38,12 +38,11 @@ export class ClusterSecrets {
     return secrets
   }
 
-  /** Those in use now. */
   current(): readonly Secret[] {
     return this.#secrets
   }
 
-  /** Reads the file no more. */
+  /** Stops watching the file. */
   close(): void {
     this.#watch.close()
   }
@@ -53,7 +52,7 @@ export class ClusterSecrets {
     warnIfWritable(this.#file, this.#logger)
   }
 
-  /** Half a file must not cut a node off: the secrets from before hold until it can be read. */
+  /** Keeps the old secrets on failure: a half-written file must not cut the node off. */
   async #reload(): Promise<void> {
     try {
       await this.#load()

@@ -2,7 +2,7 @@ import { createHmac, hash, randomBytes, timingSafeEqual } from 'node:crypto'
 import { skerryError } from '../../core/errors.ts'
 import type { Secret, Secrets } from '../../sync/trust/secrets.ts'
 
-/** What is signed of a request. */
+/** The signed parts of a request. */
 export interface Signed {
   readonly method: string
   /** Path and query, as they are sent. */
@@ -13,7 +13,7 @@ export interface Signed {
 /** The scheme in the header `Authorization`. */
 export const SIGNATURE_SCHEME = 'Skerry-HMAC'
 
-/** A signature counts for so long before and after the time in it: clocks may differ by as much. */
+/** The validity of a signature before and after its timestamp, and so the allowed clock skew. */
 export const SIGNATURE_WINDOW_MS = 60_000
 
 /** The most nonces that are remembered; beyond it, signed requests are refused for a while. */
@@ -39,27 +39,27 @@ export function signature(secret: Secret, signed: Signed, nowMs: number): string
   return `${SIGNATURE_SCHEME} ${secret.id}.${nowMs}.${nonce}.${digest}.${mac}`
 }
 
-/** Names the address that a signed request was sent to, and signs that. */
+/** Carries the signed destination address of a request. */
 export const CALLED_HEADER = 'x-skerry-called'
 
 const CALLED_FORM = /^(\S{1,300}) ([0-9a-f]{64})$/
 
 /**
- * The header {@link CALLED_HEADER}: by it whoever is called can't use the request elsewhere. It is a header of its own,
- * so that older nodes, which don't know it, take the request all the same.
+ * The value of {@link CALLED_HEADER}, which keeps the receiver from replaying the request to another node. It is a
+ * separate header so that older nodes can ignore it.
  */
 export function calledSignature(secret: Secret, authorization: string, address: string): string {
   return `${address} ${macOf(secret, ['called', authorization, address])}`
 }
 
-/** Tells signed requests that are true, fresh and new from all others. */
+/** Verifies that signed requests are authentic, fresh and not replayed. */
 export class SignatureCheck {
   readonly #secrets: Secrets
   readonly #nowMs: () => number
   /** Nonces of this window and the one before it. */
   #recent = new Set<string>()
   #older = new Set<string>()
-  #turnedMs = -Infinity
+  #rotatedMs = -Infinity
 
   constructor(secrets: Secrets, nowMs: () => number) {
     this.#secrets = secrets
@@ -68,7 +68,7 @@ export class SignatureCheck {
 
   /**
    * @returns the digest that the body of the request must have
-   * @throws SKERRY_UNAUTHENTICATED if the signature is none of ours, out of its time, or was seen before
+   * @throws SKERRY_UNAUTHENTICATED if the signature is invalid, expired or replayed
    */
   verify(authorization: string, { method, target }: Omit<Signed, 'body'>): string {
     const [, id, time, nonce = '', digest = '', mac = ''] = FORM.exec(authorization) ?? []
@@ -87,9 +87,9 @@ export class SignatureCheck {
   }
 
   /**
-   * The address that a request which was verified was sent to, as its sender has it.
-   * @returns undefined if it does not say, as those of older nodes
-   * @throws SKERRY_UNAUTHENTICATED if that is not signed
+   * The signed destination of a verified request.
+   * @returns undefined without the header, as from older nodes
+   * @throws SKERRY_UNAUTHENTICATED if the header's signature is invalid
    */
   calledIn(authorization: string, header: string | undefined): string | undefined {
     if (header === undefined) return undefined
@@ -102,12 +102,12 @@ export class SignatureCheck {
     throw refused('the address that it was sent to is not signed')
   }
 
-  /** A nonce is kept for at least two windows: longer than its signature can count. */
+  /** Records a nonce for at least two windows, which outlasts its signature. */
   #spend(nonce: string, nowMs: number): void {
-    if (Math.abs(nowMs - this.#turnedMs) > 2 * SIGNATURE_WINDOW_MS) {
+    if (Math.abs(nowMs - this.#rotatedMs) > 2 * SIGNATURE_WINDOW_MS) {
       this.#older = this.#recent
       this.#recent = new Set()
-      this.#turnedMs = nowMs
+      this.#rotatedMs = nowMs
     }
     if (this.#recent.has(nonce) || this.#older.has(nonce)) throw refused('it was sent before')
     if (this.#recent.size >= MAX_NONCES) throw refused('too many signed requests; try again later')

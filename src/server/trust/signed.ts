@@ -9,20 +9,20 @@ export class ClusterPrincipal implements Principal {
   readonly name = 'cluster'
   readonly anonymous = false
   readonly authenticated = true
-  /** What the body of its request must have as digest. */
+  /** The signed digest of the request's body. */
   readonly bodyDigest: string
 
-  /** Why the request may have been meant for another node; undefined: it was meant for this one. */
-  readonly #astray: string | undefined
+  /** The reason to suspect that the request was meant for another node, if any. */
+  readonly #destinationFault: string | undefined
 
-  constructor(bodyDigest: string, astray?: string) {
+  constructor(bodyDigest: string, destinationFault?: string) {
     this.bodyDigest = bodyDigest
-    this.#astray = astray
+    this.#destinationFault = destinationFault
   }
 
-  /** @throws SKERRY_UNAUTHENTICATED if somebody may have passed on what was signed for them */
+  /** @throws SKERRY_UNAUTHENTICATED if the request may have been relayed from another destination */
   may(): boolean {
-    if (this.#astray !== undefined) throw skerryError('UNAUTHENTICATED', this.#astray)
+    if (this.#destinationFault !== undefined) throw skerryError('UNAUTHENTICATED', this.#destinationFault)
     return true
   }
 }

@@ -7,7 +7,7 @@ import { Turns } from '../../core/turns.ts'
 import type { Commit, EntryStore } from '../../store/entry-store.ts'
 import { Rows, take } from './rows.ts'
 
-/** The status names so many duplicate values of a member, and so many paths of each. */
+/** The most duplicate values per member, and paths per value, listed in the status. */
 const MAX_NAMED = 10
 
 /** Entries that share the value of a unique member. */

@@ -49,12 +49,12 @@ export class Indexes {
     return (await this.caughtUp()) && index.state === 'ready'
   }
 
-  /** Waits until listeners have heard of all commits so far; false if that takes too long. */
+  /** Waits until listeners have received all commits so far; false on timeout. */
   async caughtUp(): Promise<boolean> {
     const store = this.#store
     // Only a store outside of the process can be ahead of its feed.
     if (store.readNow !== undefined) return true
-    // The listing of any path tells the store's newest number.
+    // Listing any path returns the store's newest sequence number.
     const { seq } = await store.list('_')
     if (store.seq >= seq) return true
     await new Promise<void>((resolve) => {
