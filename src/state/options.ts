@@ -5,15 +5,14 @@ import type { HistoryStore } from '../store/history.ts'
 import type { Filters } from './rules/filters.ts'
 import type { HookFailure } from './hooks.ts'
 
-/** The parts of a {@link State}. */
 export interface StateOptions {
   readonly store: EntryStore & HistoryStore
   readonly env: Env
   /** The most characters that the data of one entry may have. Default 10,485,760. */
   readonly maxDataCharacters?: number
   /**
-   * A list of more characters, with 90 for each entry besides its path and data, can't be watched, nor one that is too
-   * much with those watched already. Default: any can.
+   * The most characters of all watched lists together, counting 90 per entry besides path and data. Default: no
+   * limit.
    */
   readonly maxWatchedCharacters?: number
   /** The members to index, by glob. Default none. */
@@ -30,7 +29,7 @@ export interface StateOptions {
   readonly static?: boolean
   /** Keys that are written elsewhere, and only read here. Default none. */
   readonly readOnly?: readonly string[]
-  /** Is told of each hook that threw. */
+  /** Called for each hook that throws. */
   readonly hookFailed?: (failure: HookFailure) => void
   /** Knows which nodes have a write. Default: no other node counts. */
   readonly committer?: Committer

@@ -17,7 +17,7 @@ const LAST = '\uffff'.repeat(MAX_KEY_CHARACTERS + 1)
 /** Rows are counted up to this number to choose between two members. */
 const MANY = 1000
 
-/** Up to so many candidates are copied. More need a clone of their tree, which slows down the next writes. */
+/** The most candidates that are copied. More need a clone of their tree, which slows down the next writes. */
 const FEW = 64
 
 const NO_KEYS: readonly Key[] = []
@@ -36,9 +36,9 @@ export interface Row extends Place {
 /** Keys from one to another, both included. */
 type Span = readonly [low: Key, high: Key]
 
-/** Rows of one moment. All entries of the query are among them, and maybe others. */
+/** A snapshot of rows: a superset of the query's result. */
 export interface Candidates {
-  /** Can be gone through several times. */
+  /** Can be iterated repeatedly. */
   readonly rows: Iterable<Row>
   /** True if they come in the order of the query. */
   readonly isOrdered: boolean
@@ -75,7 +75,10 @@ export class Rows {
     return (member) => (member === PATH ? row.path : keyIn(row, this.#members.indexOf(member)))
   }
 
-  /** Follows a change of a path. @returns the rows that went and came */
+  /**
+   * Applies a change of a path.
+   * @returns the removed and added rows
+   */
   set(path: string, entry: Entry | undefined): Row[] {
     const keys = entry === undefined ? [] : this.#members.map(fieldsOf(entry))
     const row = rowOf(path, entry?.created ?? -1n, keys)
@@ -87,7 +90,7 @@ export class Rows {
       this.bytes -= bytesOf(old)
     }
     if (entry === undefined) return old === undefined ? [] : [old]
-    // A path that was cut from a request would keep all of that in memory.
+    // Copy the path: a slice of a request would retain the whole request.
     row.path = old?.path ?? (JSON.parse(JSON.stringify(path)) as string)
     this.#byPath.set(row, row)
     for (const tree of this.#byMember) tree.set(row, undefined)
@@ -100,7 +103,7 @@ export class Rows {
     for (const { path } of this.#walk(this.#treeOf(member), member, [[key, key]])) yield path
   }
 
-  /** Takes the member that leaves the fewest rows; if each leaves many, the one that a page is ordered by. */
+  /** Uses the most selective member; if none is selective, the member that a page is ordered by. */
   candidates({ clauses, options, limit, isDescending }: Query): Candidates {
     const { orderBy, after } = options
     const named = new Set(clauses.map(({ member }) => member))
@@ -188,7 +191,7 @@ export function take<T>(all: Iterable<T>, count: number): T[] {
   return taken
 }
 
-/** The spans, in order, outside of which no key meets the conditions on the member. */
+/** The sorted key ranges that can satisfy the conditions on a member. */
 function spansOf(member: string, clauses: readonly Clause[]): Span[] {
   let [low, high]: Span = [undefined, COMPOSITE]
   for (const clause of clauses.filter((each) => each.member === member)) {

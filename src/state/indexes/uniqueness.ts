@@ -14,7 +14,7 @@ import type {
 import { type Index, isClaimable } from './index.ts'
 import type { Indexes } from './indexes.ts'
 
-/** A value that a write takes. The index shows it only after the commit. */
+/** A unique value reserved by a pending write. The index shows it only after the commit. */
 interface Claim {
   /** Glob, member and value. */
   readonly name: string
@@ -33,8 +33,8 @@ interface Decision {
 }
 
 /**
- * Keeps the values of unique members apart. Writes reach the store through it, and claim their values while they are
- * decided. A value that one call gives up is free for other calls only after the commit, since that may fail.
+ * Enforces unique members. Writes pass through it to the store, and claim their values while they are decided. A
+ * released value is free for other calls only after the commit, since that may fail.
  */
 export class Uniqueness implements Pick<EntryStore, 'write' | 'deliver'> {
   readonly #store: EntryStore

@@ -4,23 +4,23 @@ import type { Turns } from '../../core/turns.ts'
 import { entryPatch, operation, removal } from './patch.ts'
 import { Timeline } from '../reads/timeline.ts'
 
-/** What readers see now at each path that changed; undefined where nothing is any more. */
+/** The new visible entry at each changed path; undefined if it was removed. */
 export type Changes = ReadonlyMap<string, Entry | undefined>
 
-/** What a view shows, and how it changes. */
+/** The data of a live view. */
 export interface Contents {
   /**
-   * Takes the changes. Returns the operations that patch what a reader has, none if nothing looks different,
-   * or `undefined` if only the whole says it.
+   * Applies changes, and returns their JSON Patch operations: empty if nothing visible changed, undefined if
+   * subscribers need a snapshot.
    */
   apply(changes: Changes): string[] | undefined
-  /** Drops all that the glob matches. False if nothing looks different. */
+  /** Removes the entries that match the glob. False if nothing visible changed. */
   delete(glob: string): boolean
-  /** The whole, as JSON. */
+  /** The snapshot as JSON. */
   json(): string
-  /** The whole as of now, as JSON in parts, made while others have their turn. */
+  /** The current snapshot as JSON in parts, yielding to the event loop between them. */
   jsonInTurns(turns: Turns): Promise<string[]>
-  /** About how many characters that is. */
+  /** The approximate length of the snapshot. */
   readonly characters: number
 }
 
@@ -38,7 +38,7 @@ export class EntryContents implements Contents {
 
   apply(changes: Changes): string[] | undefined {
     const before = this.#entry
-    // A view of one entry is told of no other path.
+    // The view of one entry gets changes of that path only.
     const [after] = changes.values()
     this.#entry = after
     if (before !== undefined && after !== undefined) return entryPatch('', before, after)
@@ -60,7 +60,7 @@ export class EntryContents implements Contents {
   }
 }
 
-/** A part of a long list ends once it has so many characters. */
+/** The target size of one part of a long snapshot. */
 const PART_CHARACTERS = 256 * 1024
 
 /** A list, in the order of its timeline. */
@@ -144,14 +144,14 @@ export class ListContents implements Contents {
   }
 }
 
-/** Names, times and signs of an entry's JSON. */
+/** The JSON overhead of an entry: member names, times and punctuation. */
 const FRAME_CHARACTERS = 90
 
 function totalLength(entries: readonly Entry[]): number {
   return entries.reduce((characters, entry) => characters + lengthOf(entry), 0)
 }
 
-/** About how many characters the entry has in a list. */
+/** The approximate length of an entry's JSON in a list. */
 export function lengthOf(entry: Entry | undefined): number {
   if (entry === undefined) return 0
   const { path, data } = entry

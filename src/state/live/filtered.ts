@@ -6,15 +6,15 @@ import { looksLike } from '../rules/filters.ts'
 import type { ReadFilter } from '../rules/read-filter.ts'
 import { newestFirst } from '../reads/timeline.ts'
 
-/** What a view shows once its entries have gone through the read filters. */
+/** Applies the read filters to a view's contents. */
 export class FilteredContents implements Contents {
   readonly #reader: ReadFilter
   readonly #inner: Contents
-  /** What is stored, and what is shown of it; only where entries are compared with each other. */
+  /** The entries before and after filtering; kept only for filters that compare entries. */
   readonly #stored = new Map<string, Entry>()
   #shown = new Map<string, Entry>()
 
-  /** @param make makes the contents of what is shown */
+  /** @param make builds the inner contents from the filtered entries */
   constructor(
     reader: ReadFilter,
     entries: readonly Entry[],

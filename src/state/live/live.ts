@@ -21,22 +21,22 @@ import { Router } from './router.ts'
 import { WindowDrained } from './window.ts'
 import { wholeWindow, WindowReader } from './window-reader.ts'
 
-/** A view that nobody watches is kept for so long, for a subscriber that comes back after a short cut. */
+/** The time for which an unwatched view is kept, in case its subscriber reconnects. */
 const LINGER_MS = 30_000
 
-/** The most views kept that nobody watches; the one longest alone goes first. */
+/** The most unwatched views kept; the oldest is evicted first. */
 const MAX_LINGERING = 64
 
-/** A view with a limit holds at least so many entries behind it. */
+/** The minimum number of spare entries that a view holds beyond its limit. */
 const RESERVE = 32
 
 /** The highest limit of a view, whose entries are sorted in one go. */
 const MAX_LIMIT = 10_000
 
-/** Views of queries are read anew once they are behind by so many characters of changes. */
+/** The backlog of changes, in characters, at which query views are reloaded instead. */
 const MAX_BACKLOG = 8 * 1024 * 1024
 
-/** How many watch a path or glob. */
+/** The number of subscribers of a path or glob. */
 export interface PatternSubscribers {
   readonly pattern: string
   readonly subscribers: number
@@ -56,7 +56,7 @@ export class Live {
   readonly #byPath = new Map<string, View>()
   readonly #byGlob = new Map<string, View>()
   readonly #byQuery = new Map<string, View>()
-  /** Commits on their way to the views of queries, of which one change may concern thousands. */
+  /** Commits queued for query views; one change may affect thousands of views. */
   readonly #backlog: Backlog
   readonly #router = new Router()
   readonly #windows: WindowReader
@@ -84,17 +84,17 @@ export class Live {
     this.#unwatch = store.watch((commit) => this.#commit(commit))
   }
 
-  /** How many patterns have a view now. */
+  /** The number of open views. */
   get size(): number {
     return this.#byPath.size + this.#byGlob.size + this.#byQuery.size
   }
 
-  /** How often a slow subscriber got a snapshot in the place of patches. */
+  /** The number of times that a slow subscriber got a snapshot instead of patches. */
   get collapses(): number {
     return this.#collapses
   }
 
-  /** How many watch what. */
+  /** The subscriber count of each watched view. */
   *subscriptions(): Iterable<PatternSubscribers> {
     for (const views of [this.#byPath, this.#byGlob, this.#byQuery]) {
       for (const { pattern, subscribers } of views.values()) {
@@ -152,7 +152,7 @@ export class Live {
     this.#views(asked).set(name, view)
     // A read filter may show other values than the router sees.
     if (query) this.#router.add(view, this.#rules.reader(pattern) === undefined ? query : undefined)
-    // The view follows the feed from this very turn on, and the listing shows this turn or a later one.
+    // No change is missed: the view follows the feed from now on, and the listing is at least as new.
     this.#fill(view).catch((error: unknown) => this.#fail(view, reasonOf(error)))
     return view
   }
@@ -200,16 +200,16 @@ export class Live {
       const listing = await this.#list(view.pattern)
       const contents = await this.#contents(view, listing)
       if (view.query) await this.#backlog.passed()
-      // Much of what it lists may be deleted meanwhile: then it is needed once more.
+      // A range delete during the listing makes it stale, and it is read again.
       isFilled = view.fill(listing.seq, contents)
     }
   }
 
-  /** @throws SKERRY_WATCH_TOO_LARGE as soon as it is more than may be held */
+  /** @throws SKERRY_WATCH_TOO_LARGE as soon as the list exceeds the memory budget */
   async #list(pattern: string): Promise<Listed> {
     const entries: Entry[] = []
     let characters = 0
-    // Most lists are short, so that nobody has to know what all others hold.
+    // Most lists are short; only a long one needs the sum over all views.
     let known = this.#maxCharacters / 16
     const seq = await this.#store.visit(pattern, (entry) => {
       characters += lengthOf(entry)
@@ -222,7 +222,7 @@ export class Live {
     return { seq, entries, characters }
   }
 
-  /** About how many characters all views hold. */
+  /** The approximate size of all views. */
   get #characters(): number {
     let characters = 0
     for (const views of [this.#byPath, this.#byGlob, this.#byQuery]) {
@@ -280,7 +280,7 @@ export class Live {
       for (const [glob, view] of this.#byGlob)
         if (matches(glob, path)) note(touched, view, path, after)
     }
-    for (const [view, noted] of touched) this.#tell(view, () => view.change(seq, noted))
+    for (const [view, noted] of touched) this.#update(view, () => view.change(seq, noted))
   }
 
   #enqueue(commit: Commit): void {
@@ -318,7 +318,7 @@ export class Live {
       }
       yield
     }
-    for (const [view, noted] of touched) yield this.#tell(view, () => view.change(seq, noted))
+    for (const [view, noted] of touched) yield this.#update(view, () => view.change(seq, noted))
   }
 
   #refill(view: View): void {
@@ -326,17 +326,17 @@ export class Live {
       this.#fill(view).catch((error: unknown) => this.#fail(view, reasonOf(error)))
   }
 
-  /** Takes the part of a commit that names no paths: lost data, and emptied globs. */
+  /** Applies the parts of a commit that list no paths: rewinds and range deletes. */
   #sweep(view: View, { rewound, deleted = [] }: Commit): void {
     if (rewound) this.#refill(view)
     for (const glob of deleted) {
-      if (intersect(glob, view.pattern) !== undefined) this.#tell(view, () => view.delete(glob))
+      if (intersect(glob, view.pattern) !== undefined) this.#update(view, () => view.delete(glob))
     }
   }
 
-  #tell(view: View, tell: () => void): void {
+  #update(view: View, update: () => void): void {
     try {
-      tell()
+      update()
       if (view.characters > this.#maxCharacters) this.#fail(view, 'large')
     } catch (error) {
       if (error instanceof WindowDrained) this.#refill(view)
@@ -344,13 +344,13 @@ export class Live {
     }
   }
 
-  /** Gives up a view that can't be read or put together, too large perhaps; never the write that showed it. */
+  /** Ends a view that can't be read or serialised. The write that triggered it is unaffected. */
   #fail(view: View, reason: EndReason): void {
     this.#drop(view)
     view.end(reason)
   }
 
-  /** Nanoseconds at which the version came up, or just above the last one, and then who says so. */
+  /** A strictly increasing time in nanoseconds, followed by the hash of this run. */
   #nextVersion(): string {
     const now = this.#env.now()
     this.#lastVersion = now > this.#lastVersion ? now : this.#lastVersion + 1n

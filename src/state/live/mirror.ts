@@ -5,16 +5,15 @@ import type { Value } from '../../core/value.ts'
 import type { Watched } from '../../core/watch.ts'
 import type { EndReason, Frame } from './subscription.ts'
 
-/** Is told of what a listener threw. */
+/** Receives the errors of listeners. */
 export type ListenerFailed = (pattern: string, error: unknown) => void
 
 /**
- * What a path or glob holds, as plain values, for all who watch it in this process. It takes each frame at once and
- * keeps the newest value only, so nothing ever waits in it, however slow its watchers are.
+ * The current value of a path or glob, shared by its in-process watches. It applies each frame at once and keeps only
+ * the newest value, so slow watchers cause no backlog.
  */
 export class Mirror implements Watched<SkerryError> {
   readonly pattern: string
-  /** How many watches look at it. */
   watches = 0
   readonly #copy: Copy
   readonly #listenerFailed: ListenerFailed
@@ -52,19 +51,19 @@ export class Mirror implements Watched<SkerryError> {
 
   take({ text }: Frame): void {
     this.#copy.take(membersIn(text))
-    this.#tell()
+    this.#notify()
   }
 
-  /** Nothing comes any more. */
+  /** Ends the updates; any reason but a stop is a failure. */
   end(reason: EndReason): void {
     this.#ended = true
     const code = reason === 'large' ? 'WATCH_TOO_LARGE' : 'WATCH_FAILED'
     if (reason !== 'stopped') this.#failure = skerryError(code, this.pattern)
-    this.#tell()
+    this.#notify()
   }
 
-  /** A listener that throws harms neither the write that it is told of nor the others. */
-  #tell(): void {
+  /** A listener's error affects neither the write nor other listeners. */
+  #notify(): void {
     for (const listener of [...this.#listeners]) {
       try {
         listener()

@@ -1,15 +1,15 @@
 import type { Entry } from '../../core/entry.ts'
 import { type Difference, differing } from './stretch.ts'
 
-// JSON Patch (RFC 6902), put together as text: values keep the very digits they were written with.
+// JSON Patch (RFC 6902), built as text so that numbers keep their exact digits.
 
-/** Below this, in characters, data is replaced whole: looking for what differs would not pay. */
+/** Data shorter than this is replaced whole: a diff would not pay. */
 const SMALL_DATA = 256
 
-/** How deep differences in data are looked for. */
+/** The deepest level of objects that is diffed. */
 const MAX_DEPTH = 4
 
-/** Names that libraries which apply patches refuse in a path, for fear of prototypes. */
+/** Names that patch libraries refuse, to prevent prototype pollution. */
 const REFUSED_NAMES: ReadonlySet<string> = new Set(['__proto__', 'constructor', 'prototype'])
 
 /** One operation of a patch, as JSON text. */
@@ -78,7 +78,7 @@ function membersPatch(
   return operations
 }
 
-/** A name as a JSON Pointer (RFC 6901) has it. */
+/** Escapes a name for a JSON Pointer (RFC 6901). */
 function escapeName(name: string): string {
   return name.replaceAll('~', '~0').replaceAll('/', '~1')
 }

@@ -6,7 +6,7 @@ import type { Query } from '../../core/query/query.ts'
 import { isEquality } from '../indexes/rows.ts'
 import type { View } from './view.ts'
 
-/** The views of one glob that ask for values of one member, by these values. */
+/** The views of one glob with an equality condition on one member, by value. */
 interface Table {
   readonly glob: string
   /** Undefined for views without such a condition, which all lie under the key undefined. */
@@ -31,7 +31,7 @@ export class Router {
     const nameOf = (member = ''): string => `${glob}\n${member}`
     const crowd = (member: string, [key]: readonly Key[]): number =>
       this.#tables.get(nameOf(member))?.views.get(key)?.size ?? 0
-    // Of `{ open: true, customer: 7 }`, the value that fewer views share tells them apart better.
+    // Choose the most selective condition: in `{ open: true, customer: 7 }`, the value that fewer views share.
     const [clause] = (query?.clauses ?? [])
       .filter((each) => isEquality(each) && each.operands.length > 0)
       .sort((a, b) => crowd(a.member, a.operands) - crowd(b.member, b.operands))
@@ -56,7 +56,7 @@ export class Router {
     if (views.size === 0) this.#tables.delete(route.name)
   }
 
-  /** Shows the views whose conditions this version of an entry meets. It takes a step for each view that it tests. */
+  /** Visits the views whose query matches the entry, yielding after each test. */
   *byEntry(entry: Entry, visitor: (view: View) => void): Iterable<void> {
     const fields = fieldsOf(entry)
     for (const { glob, member, views } of this.#tables.values()) {

@@ -1,6 +1,6 @@
 import { nameIn, nextPart, skipSpace, stringEnd, valueEnd } from '../../core/json.ts'
 
-/** So many characters are compared at once. */
+/** The largest block of characters compared at once. */
 const CHUNK = 64 * 1024
 
 /** The most members that are compared one by one; more would hold up the event loop. */
@@ -63,7 +63,7 @@ function sharedEnd(a: string, b: string, most: number): number {
   return length
 }
 
-/** Where the last member begins of which both have the beginning; undefined if there is none. */
+/** The offset of the last member that starts within the common prefix; undefined if there is none. */
 function memberAt(text: string, shared: number): number | undefined {
   let found: number | undefined
   let at = firstMember(text)
@@ -82,7 +82,7 @@ function memberEnd(text: string, at: number): number {
   return valueEnd(text, skipSpace(text, skipSpace(text, stringEnd(text, at)) + 1))
 }
 
-/** The members from one that begins at `from` to the first one that begins at `to` or later, and where that is. */
+/** Reads the members that start in the range from `from` up to `to`, and returns the offset after them. */
 function membersBetween(
   text: string,
   from: number,

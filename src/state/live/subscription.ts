@@ -1,54 +1,53 @@
 import type { CancelTimer, Env } from '../../core/env.ts'
 
-/** The most bytes that may wait for a subscriber besides a snapshot; beyond, it gets no patches, but a snapshot later. */
+/** The buffer limit of a subscriber, not counting a snapshot. Beyond it, patches are dropped for a later snapshot. */
 const MAX_BUFFERED_BYTES = 1024 * 1024
 
-/** A subscriber whose buffer stays over the bound, and doesn't shrink for so long, is given up. */
+/** The time after which a subscriber is dropped if its overfull buffer does not shrink. */
 const STUCK_MS = 30_000
 
 /** A message to subscribers. The same object goes to all of them, so it can be encoded once. */
 export interface Frame {
   /** `{"snapshot":…,"version":…,"data":…}` */
   readonly text: string
-  /** The same text in pieces, where it is long: none is short, and others may have their turn between two of them. */
+  /** A long text in large pieces, so that the sender can yield between them. */
   readonly parts?: readonly Frame[]
 }
 
-/** Why a subscription ended: its subscriber stayed stuck, the node stops, reading or sending failed, or it is too much to watch. */
+/** The reason why a subscription ended: a stuck subscriber, a stopping node, an error, or too large a list. */
 export type EndReason = 'stuck' | 'stopped' | 'failed' | 'large'
 
-/** Who watches a path or glob. */
+/** The receiver of a subscription's frames. */
 export interface Subscriber {
-  /** Takes a frame and keeps it until it can go out. Throwing ends the subscription as failed. */
+  /** Sends or buffers a frame. Throwing ends the subscription as failed. */
   frame(frame: Frame): void
-  /** Bytes taken that have not gone out yet. */
+  /** Bytes accepted but not yet transmitted. */
   readonly bufferedBytes: number
-  /** Nothing comes any more. Not called after `Subscription.close`; must not throw. */
+  /** Called when the subscription ends, except by `Subscription.close`. Must not throw. */
   ended(reason: EndReason): void
 }
 
-/** What a subscription needs of the view it is on. */
+/** A view as its subscriptions see it. */
 export interface SubscribedView {
-  /** Has the subscription renewed with the whole, at once or soon. */
+  /** Sends the subscription a snapshot, at once or soon. */
   renew(subscription: Subscription): void
-  /** A subscriber was too slow, and gets a snapshot in the place of patches. */
+  /** Counts a slow subscriber's switch from patches to a snapshot. */
   collapsed(): void
   leave(subscription: Subscription): void
 }
 
-/** What a subscription needs besides. */
 export interface SubscriptionHost {
   readonly env: Env
-  /** Called once, when it has ended. */
+  /** Called once, when the subscription has ended. */
   left(): void
 }
 
-/** A subscriber on a view. However slow it is, it costs bounded memory and nobody else waits for it. */
+/** Connects a subscriber to a view. A slow one costs bounded memory and delays nobody else. */
 export class Subscription {
   readonly #view: SubscribedView
   readonly #subscriber: Subscriber
   readonly #host: SubscriptionHost
-  /** True while it gets no patches, since the whole comes later. */
+  /** True while patches are dropped because a snapshot will follow. */
   #behind = false
   #maxBufferedBytes = MAX_BUFFERED_BYTES
   #closed = false
@@ -61,8 +60,8 @@ export class Subscription {
   }
 
   /**
-   * Passes a patch on, or the whole where there is none. If too much waits already, it drops the patch, for the whole to
-   * make up for it.
+   * Sends a patch, or a snapshot if there is none. If the buffer is over its limit, drops the patch and sends a
+   * snapshot later.
    */
   deliver(patch: Frame | undefined): void {
     if (this.#behind || this.#closed) return
@@ -70,7 +69,7 @@ export class Subscription {
     if (bufferedBytes > (patch === undefined ? MAX_BUFFERED_BYTES : this.#maxBufferedBytes)) {
       this.#behind = true
       this.#view.collapsed()
-      this.#watchOver(bufferedBytes)
+      this.#endIfStuck(bufferedBytes)
     } else if (patch === undefined) {
       this.catchUp()
     } else {
@@ -78,23 +77,23 @@ export class Subscription {
     }
   }
 
-  /** Asks for the whole, as of now or later. */
+  /** Requests a snapshot from the view. */
   catchUp(): void {
     if (this.#closed) return
     this.#behind = true
     this.#view.renew(this)
   }
 
-  /** Passes the whole on, and the patches that came while it was put together. */
+  /** Sends a snapshot, and the patches made while it was built. */
   renewed(frames: readonly Frame[]): void {
     if (this.#closed) return
     this.#behind = false
     for (const frame of frames) this.#send(frame)
-    // The length of a list alone must not make its reader fall behind.
+    // A large snapshot alone must not count as falling behind.
     this.#maxBufferedBytes = this.#subscriber.bufferedBytes + MAX_BUFFERED_BYTES
   }
 
-  /** The subscriber calls this when all it took has gone out. */
+  /** Called by the subscriber when its buffer has drained. */
   drained(): void {
     // Parts of a long frame are still to come.
     if (this.#subscriber.bufferedBytes > MAX_BUFFERED_BYTES) return
@@ -104,7 +103,7 @@ export class Subscription {
     this.catchUp()
   }
 
-  /** Ends it: the subscriber hears no more. */
+  /** Ends the subscription without notifying the subscriber. */
   close(): void {
     if (this.#closed) return
     this.#closed = true
@@ -113,14 +112,14 @@ export class Subscription {
     this.#host.left()
   }
 
-  /** Ends it and tells the subscriber why. */
+  /** Ends the subscription, and notifies the subscriber. */
   end(reason: EndReason): void {
     if (this.#closed) return
     this.close()
     this.#subscriber.ended(reason)
   }
 
-  /** Whatever goes wrong here concerns this subscriber, never the write that is being told of. */
+  /** An error ends this subscription, and never fails the write. */
   #send(frame: Frame): void {
     if (this.#closed) return
     try {
@@ -130,10 +129,10 @@ export class Subscription {
     }
   }
 
-  #watchOver(bufferedBytes: number): void {
+  #endIfStuck(bufferedBytes: number): void {
     this.#cancel = this.#host.env.setTimer(STUCK_MS, () => {
       const left = this.#subscriber.bufferedBytes
-      if (left < bufferedBytes) this.#watchOver(left)
+      if (left < bufferedBytes) this.#endIfStuck(left)
       else this.end('stuck')
     })
   }

@@ -6,11 +6,11 @@ import type { Changes, Contents } from './contents.ts'
 import { History } from './replay.ts'
 import type { EndReason, Frame, SubscribedView, Subscription } from './subscription.ts'
 
-/** What a view needs of what it belongs to. */
+/** The callbacks from a view to its owner. */
 export interface ViewHost {
   /** A version that no view had before, and greater than all of them. */
   nextVersion(): string
-  /** Has others have their turn while a long list is put together. */
+  /** Makes the time slicer for building a long snapshot. */
   turns(): Turns
   /** The last subscriber has gone. */
   abandoned(view: View): void
@@ -18,10 +18,10 @@ export interface ViewHost {
   collapsed(): void
 }
 
-/** What a snapshot has besides its data: names, signs and the version. */
+/** The JSON overhead of a snapshot frame. */
 const SNAPSHOT_CHARACTERS = 62
 
-/** A snapshot of up to so many characters is put together in one go, which takes some milliseconds. */
+/** The largest snapshot built without yielding; it takes a few milliseconds. */
 const MAX_AT_ONCE = 1024 * 1024
 
 /** Patches that follow a snapshot. */
@@ -30,7 +30,7 @@ interface Since {
   characters: number
 }
 
-/** A change that came while the listing was on its way. */
+/** A change that arrived while the listing was being read. */
 interface EarlyChange {
   readonly seq: number
   readonly entry: Entry | undefined
@@ -42,7 +42,7 @@ interface EarlyChange {
  */
 export class View implements SubscribedView {
   readonly pattern: string
-  /** Tells it from other views of the pattern. */
+  /** Identifies the view by pattern and query. */
   readonly name: string
   /** Undefined for the whole of the pattern. */
   readonly query: Query | undefined
@@ -50,10 +50,10 @@ export class View implements SubscribedView {
   readonly #subscriptions = new Set<Subscription>()
   /** Undefined until the listing is there. */
   #contents: Contents | undefined
-  /** True while a listing is on its way. */
+  /** True while the listing is being read. */
   #isListing = true
-  #early = new Map<string, EarlyChange>()
-  /** True if more was deleted since the listing was asked for than the changes tell. */
+  #bufferedChanges = new Map<string, EarlyChange>()
+  /** True if a range delete or rewind has made the pending listing stale. */
   #isListingOld = false
   readonly #history = new History()
   #seq = 0
@@ -62,7 +62,7 @@ export class View implements SubscribedView {
   /** Subscriptions that wait while a long snapshot is put together. */
   readonly #waiting = new Set<Subscription>()
   #isRenewing = false
-  /** The patches since that was begun; undefined once the whole is shorter. */
+  /** The patches since the long snapshot was begun; undefined once a new snapshot would be shorter. */
   #since: Since | undefined
 
   constructor({ pattern, name, query }: Pick<View, 'pattern' | 'name' | 'query'>, host: ViewHost) {
@@ -72,24 +72,22 @@ export class View implements SubscribedView {
     this.#host = host
   }
 
-  /** How many watch. */
   get subscribers(): number {
     return this.#subscriptions.size
   }
 
-  /** About how many characters it holds. */
+  /** The approximate size of the contents. */
   get characters(): number {
     return this.#contents?.characters ?? 0
   }
 
-  /** True if nobody watches. */
   get isAbandoned(): boolean {
     return this.#subscriptions.size === 0
   }
 
   /**
-   * Takes the contents as of a sequence number. The view was following the feed since before they were read.
-   * @returns false if they are needed once more
+   * Sets the contents as of a sequence number, and applies the changes buffered while they were read.
+   * @returns false if they are stale and must be read again
    */
   fill(seq: number, contents: Contents): boolean {
     if (this.#isListingOld) {
@@ -97,14 +95,14 @@ export class View implements SubscribedView {
       return false
     }
     this.#seq = seq
-    const early = [...this.#early].filter(([, change]) => change.seq >= seq)
+    const early = [...this.#bufferedChanges].filter(([, change]) => change.seq >= seq)
     if (early.length > 0) contents.apply(new Map(early.map(([path, { entry }]) => [path, entry])))
-    this.#early.clear()
+    this.#bufferedChanges.clear()
     this.#isListing = false
     const isRefilled = this.#contents !== undefined
     this.#contents = contents
     if (isRefilled) {
-      this.#show(undefined)
+      this.#publish(undefined)
       return true
     }
     this.#version = this.#host.nextVersion()
@@ -114,41 +112,41 @@ export class View implements SubscribedView {
 
   /** Holds changes back until the next `fill`. @returns false if a listing is on its way already */
   invalidate(): boolean {
-    this.#early.clear()
+    this.#bufferedChanges.clear()
     this.#isListingOld = this.#isListing
     this.#isListing = true
     return !this.#isListingOld
   }
 
-  /** Takes that all is gone that the glob matches. */
+  /** Applies a range delete. */
   delete(glob: string): void {
     if (this.#isListing) this.invalidate()
     else if (this.#contents!.delete(covers(glob, this.pattern) ? EVERYTHING : glob)) {
-      this.#show(undefined)
+      this.#publish(undefined)
     }
   }
 
-  /** Takes what a commit changed within the pattern. */
+  /** Applies a commit's changes within the pattern. */
   change(seq: number, changes: Changes): void {
     if (this.#isListing) {
-      for (const [path, entry] of changes) this.#early.set(path, { seq, entry })
+      for (const [path, entry] of changes) this.#bufferedChanges.set(path, { seq, entry })
       return
     }
-    // A deferred version that is released comes under the number that the listing had, too.
+    // An equal number must pass: a deferred version becomes visible without a new sequence number.
     if (seq < this.#seq) return
     this.#seq = seq
     const operations = this.#contents!.apply(changes)
-    if (operations?.length !== 0) this.#show(operations)
+    if (operations?.length !== 0) this.#publish(operations)
   }
 
-  /** Makes a new version of the contents, which these operations lead to; undefined if only the whole says it. */
-  #show(operations: readonly string[] | undefined): void {
+  /** Publishes a new version: as a patch of these operations, or without them as a snapshot. */
+  #publish(operations: readonly string[] | undefined): void {
     const previous = this.#version
     this.#version = this.#host.nextVersion()
     this.#snapshot = undefined
     const patch = this.#patch(operations, previous)
     if (patch === undefined) this.#history.clear()
-    else this.#history.add(previous, patch, this.#worth)
+    else this.#history.add(previous, patch, this.#snapshotCharacters)
     this.#noteSince(patch)
     for (const subscription of this.#subscriptions) subscription.deliver(patch)
   }
@@ -158,18 +156,18 @@ export class View implements SubscribedView {
     if (since === undefined) return
     if (patch !== undefined) since.patches.push(patch)
     since.characters += patch?.text.length ?? Infinity
-    if (since.characters > this.#worth) this.#since = undefined
+    if (since.characters > this.#snapshotCharacters) this.#since = undefined
   }
 
   /**
-   * Takes a subscriber, which then gets every change. First it gets nothing if it already has this version, the
-   * patches that it missed if they are known and shorter than the whole, and otherwise a snapshot.
-   * @param version what the subscriber has, from an earlier subscription
+   * Adds a subscriber and brings it up to date: by the missed patches if they are kept and shorter than a snapshot,
+   * otherwise by a snapshot.
+   * @param version the subscriber's version from an earlier subscription; if it is current, nothing is sent
    */
   join(subscription: Subscription, version: string | undefined): void {
     this.#subscriptions.add(subscription)
     if (this.#contents === undefined || version === this.#version) return
-    const missed = version === undefined ? undefined : this.#history.since(version, this.#worth)
+    const missed = version === undefined ? undefined : this.#history.since(version, this.#snapshotCharacters)
     if (missed === undefined) subscription.catchUp()
     else for (const patch of missed) subscription.deliver(patch)
   }
@@ -180,12 +178,11 @@ export class View implements SubscribedView {
     if (this.isAbandoned) this.#host.abandoned(this)
   }
 
-  /** A subscriber was too slow, and gets a snapshot in the place of patches. */
   collapsed(): void {
     this.#host.collapsed()
   }
 
-  /** Has the subscription take the whole, which is put together once, however many ask for it. */
+  /** Sends the subscription a snapshot, which is built once for all subscribers. */
   renew(subscription: Subscription): void {
     const contents = this.#contents!
     if (this.#snapshot === undefined && contents.characters > MAX_AT_ONCE) {
@@ -201,7 +198,7 @@ export class View implements SubscribedView {
     subscription.renewed([this.#snapshot])
   }
 
-  /** Puts a long snapshot together while others have their turn. The patches that come meanwhile follow it. */
+  /** Builds a long snapshot in time slices. Patches made meanwhile are sent after it. */
   async #renewWaiting(): Promise<void> {
     this.#isRenewing = true
     try {
@@ -229,12 +226,12 @@ export class View implements SubscribedView {
     for (const subscription of this.#subscriptions) subscription.end(reason)
   }
 
-  /** About how many characters a snapshot has. */
-  get #worth(): number {
+  /** The approximate length of a snapshot frame. */
+  get #snapshotCharacters(): number {
     return this.#contents!.characters + SNAPSHOT_CHARACTERS
   }
 
-  /** The patch from the previous version to this one, or undefined where the whole is shorter. */
+  /** The patch from the previous version to this one; undefined if a snapshot is shorter. */
   #patch(operations: readonly string[] | undefined, previous: string): Frame | undefined {
     const patch = operations?.join(',')
     if (patch === undefined || patch.length > this.#contents!.characters) return undefined

@@ -13,7 +13,7 @@ export class WindowReader {
   readonly #search: Search
   readonly #env: Env
   readonly #maxCharacters: number
-  /** The end of each lane, which hands the lane's turns on. */
+  /** The tail of each queue of fills. It resolves to the queue's shared time slicer. */
   readonly #lanes = new Map<string, Promise<Turns>>()
 
   constructor(search: Search, env: Env, maxCharacters: number) {
@@ -23,8 +23,8 @@ export class WindowReader {
   }
 
   /**
-   * Runs the fills of a glob one after the other, since a thousand at once would each take a turn of the event loop.
-   * Those by an index don't wait for scans.
+   * Runs the fills of a glob one at a time, since a thousand at once would each take a time slice. Indexed queries
+   * have their own queue, and don't wait for scans.
    */
   inLane(glob: string, query: Query, fill: () => Promise<void>): Promise<void> {
     const lane = `${glob}\n${this.#search.indexFor(glob, query) === undefined}`

@@ -66,7 +66,10 @@ export class Window implements Contents {
     return this.#list.jsonInTurns(turns)
   }
 
-  /** Applies changes to the held entries. @returns the changes before the limit */
+  /**
+   * Applies changes to the held entries.
+   * @returns the changes within the limit
+   */
   #shift(changes: Changes): Changes {
     const held = this.#held
     const { limit } = this.#query

@@ -11,7 +11,6 @@ import { storedEntry } from '../rules/read-filter.ts'
 import type { Rules } from '../rules/rules.ts'
 import type { Versions } from '../writes/version.ts'
 
-/** How to read a history. */
 export interface HistoryOptions {
   /** The most versions to return, from 1 to 1,000. Default 100. */
   readonly limit?: number
@@ -19,20 +18,20 @@ export interface HistoryOptions {
   readonly before?: number
 }
 
-/** A version of a path: what it holds, or held once. */
+/** A current or earlier version of a path. */
 export interface PathVersion {
-  /** What {@link State.restore} takes, and what reads name as the entry's version. */
+  /** The version id, as reads report it and {@link State.restore} takes it. */
   readonly version: string
   /**
-   * `current`: the path holds it. `superseded`: it did, until a later version came. `overruled`: it lost against one
-   * whose writer did not know it, as far as this node can tell; maybe it was never held here.
+   * `current`: stored now. `superseded`: replaced by a later write. `overruled`: lost to a concurrent write, as far
+   * as this node can tell; it may never have been current here.
    */
   readonly kind: 'current' | 'superseded' | 'overruled'
   /** The data is null in a version that deleted the path. */
   readonly entry: Entry
-  /** The node that accepted the write, or `client.` and digits of one that was offline; empty for a pivot peer. */
+  /** The node that accepted the write, or `client.` and digits for an offline client; empty for a pivot peer. */
   readonly writer: string
-  /** When this node put it aside, in nanoseconds since the epoch; undefined while it is current. */
+  /** The time at which it entered this node's history, in nanoseconds since the epoch; undefined while current. */
   readonly keptAt: bigint | undefined
   /** The members that were changed apart since the entry was last written whole; left out if there are none. */
   readonly members?: readonly MemberChange[]
@@ -48,30 +47,29 @@ export interface MemberChange extends Author {
   readonly origin: string
 }
 
-/** A page of the versions of a path, newest first: in the order in which they were put aside here. */
+/** A page of a path's versions, in the order in which they entered the history, newest first. */
 export interface PathVersions {
   readonly versions: readonly PathVersion[]
-  /** What to pass as `before` for the next page; left out if there is none. */
+  /** The `before` of the next page; absent on the last. */
   readonly next?: number
 }
 
-/** How many versions one page has by default, and at most. */
+/** The default and the largest page size. */
 const DEFAULT_PAGE = 100
 export const MAX_HISTORY_PAGE = 1000
 
 const VERSION = /^[0-9a-f]{24}$/
 
-/** What a past is read from. */
 export interface HistoryReaderParts {
   readonly store: EntryStore & HistoryStore
   readonly rules: Rules
   readonly versions: Versions
 }
 
-/** What paths held before, as far as the store keeps it and the filters show it. */
+/** Reads earlier versions of paths, through the read filters. */
 export class HistoryReader {
   readonly #parts: HistoryReaderParts
-  readonly #copies: ((pattern: string) => Promise<void>)[] = []
+  readonly #clearHooks: ((pattern: string) => Promise<void>)[] = []
 
   constructor(parts: HistoryReaderParts) {
     this.#parts = parts
@@ -116,24 +114,24 @@ export class HistoryReader {
     throw skerryError(deleted ? 'VERSION_DELETED' : 'VERSION_UNKNOWN', path, version)
   }
 
-  /** Has a copy of earlier values cleared whenever the history is. */
+  /** Registers a callback that clears other copies of earlier values along with the history. */
   onClear(clear: (pattern: string) => Promise<void>): void {
-    this.#copies.push(clear)
+    this.#clearHooks.push(clear)
   }
 
-  /** Lets go of what is kept. See `State.clearHistory`. */
+  /** See `State.clearHistory`. */
   async clear(pattern: string): Promise<number> {
     assertPattern(pattern)
     const { store } = this.#parts
     if (store.clearHistory === undefined) throw skerryError('HISTORY_UNAVAILABLE')
     const count = await store.clearHistory(pattern)
-    for (const clear of this.#copies) await clear(pattern)
+    for (const clear of this.#clearHooks) await clear(pattern)
     return count
   }
 
   /**
-   * What the filters show. A path whose present they hide has no past either; and that something was deleted is told
-   * only beside something that is shown.
+   * Applies the read filters. A hidden current version hides the whole history, and tombstones appear only beside a
+   * visible version.
    */
   #shown(
     path: string,
@@ -151,8 +149,8 @@ export class HistoryReader {
       return visible === undefined ? [] : [this.#version(visible, kind, keptAt)]
     })
     if (first && present !== undefined) shown.unshift(this.#version(present, 'current', undefined))
-    const told = reader === undefined || shown.some(({ entry }) => entry.data !== null)
-    return told ? shown : []
+    const isVisible = reader === undefined || shown.some(({ entry }) => entry.data !== null)
+    return isVisible ? shown : []
   }
 
   #version(entry: Entry, kind: PathVersion['kind'], keptAt: bigint | undefined): PathVersion {

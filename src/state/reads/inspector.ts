@@ -11,11 +11,11 @@ import type { Search } from './search.ts'
 /** The most deletions that are listed, the newest ones. */
 const MAX_DELETIONS = 100_000
 
-/** A store without a list of its deletions has so many of its latest changes searched, and so many at once. */
+/** For a store that can't list its deletions: the number of recent changes searched, and the batch size. */
 const MAX_CHANGES = 20_000
 const CHANGES_AT_ONCE = 1000
 
-/** So many versions before a delete are searched for one with data. */
+/** The number of versions before a delete that are searched for one with data. */
 const VERSIONS_BEFORE = 10
 
 /** A path that was deleted. */

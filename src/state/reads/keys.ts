@@ -1,13 +1,13 @@
 import type { KeyRange } from './range.ts'
 
-/** The most paths that count as the first ones while a page far behind is looked for. */
+/** The most paths held in memory while skipping to a deep page. */
 const MAX_HELD = 50_000
 
-/** The first of many paths in their order, in memory for twice as many. */
+/** Selects the first `limit` paths in order, holding at most twice as many. */
 export class FirstKeys {
   readonly #range: KeyRange
   #paths: string[] = []
-  /** No path above it is among the first ones. */
+  /** The cutoff: greater paths can't be in the result. */
   #last: string | undefined
 
   constructor(range: KeyRange) {
@@ -22,7 +22,7 @@ export class FirstKeys {
     if (this.#paths.length >= 2 * limit) this.take()
   }
 
-  /** Those that were found so far. */
+  /** The selection so far, sorted. */
   take(): string[] {
     const { limit = Infinity } = this.#range
     this.#paths.sort()
@@ -34,7 +34,6 @@ export class FirstKeys {
   }
 }
 
-/** A page of paths. */
 export interface KeyPageRange extends Required<Omit<KeyRange, 'after'>> {
   /** The number of paths before the page. */
   readonly skip: number
@@ -42,10 +41,7 @@ export interface KeyPageRange extends Required<Omit<KeyRange, 'after'>> {
   readonly maxHeld?: number
 }
 
-/**
- * The paths of a page, and how many there are in all. For a page far behind, all paths are gone through several times
- * rather than held.
- */
+/** Returns a page of paths and their total. A deep page takes several scans, to bound memory. */
 export async function keyPage(
   keysOf: (range: KeyRange) => Promise<string[]>,
   { skip, limit, accepts, maxHeld = MAX_HELD }: KeyPageRange,

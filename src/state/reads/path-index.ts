@@ -4,16 +4,13 @@ import type { EntryStore } from '../../store/entry-store.ts'
 import type { Commit } from '../../store/store.ts'
 import { SortedPaths } from './sorted-paths.ts'
 
-/** The paths are kept for so long after somebody asked for them. */
+/** The time for which the paths stay cached after their last use. */
 const LINGER_MS = 60_000
 
 /** The most characters of paths that are kept. */
 const MAX_CHARACTERS = 64 * 1024 * 1024
 
-/**
- * Keeps all paths of a store in memory while somebody turns their pages: the first page goes through the store, and
- * each one after it costs only itself.
- */
+/** Caches all paths of a store while somebody pages through them, so that only the first page needs a scan. */
 export class PathIndex {
   readonly #store: Pick<EntryStore, 'visit' | 'watch'>
   readonly #env: Pick<Env, 'setTimer'>
@@ -45,7 +42,7 @@ export class PathIndex {
     }
   }
 
-  /** Drops the paths; whoever asks again has them gathered anew. */
+  /** Drops the cache; the next read rebuilds it. */
   close(): void {
     this.#cancel()
     this.#unwatch()
@@ -54,7 +51,7 @@ export class PathIndex {
 
   async #fill(): Promise<SortedPaths | undefined> {
     const paths = new SortedPaths()
-    // What is committed from this turn on is applied after the listing, which shows this turn or a later one.
+    // Commits from now on are buffered and applied after the listing, so that none is missed.
     let early: Change[] | undefined = []
     const unwatch = this.#store.watch((commit) => {
       if (commit.rewound) return this.close()
