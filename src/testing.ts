@@ -1,6 +1,5 @@
 /**
- * What adapters and embedders test their own code with: outages, virtual time, and the conformance suites that
- * every adapter of a port passes.
+ * Test tools for adapters and embedders: simulated outages, virtual time, and the conformance suites of the ports.
  *
  * @module
  */

@@ -33,9 +33,8 @@ import { type PatchForm, Planner, type WriteRequest, type WriteResult } from './
 /** The most characters of one entry's data, by default. */
 const DEFAULT_MAX_DATA_CHARACTERS = 10 * 1024 * 1024
 
-/** How to patch. */
 export type PatchOptions = WriteOptions & {
-  /** How the patch is to be read. Default `merge`. */
+  /** The format of the patch. Default `merge`. */
   readonly form?: PatchForm
 }
 
@@ -63,7 +62,7 @@ export class State extends Queries {
   readonly #indexes: Indexes
   readonly #uniqueness: Uniqueness
   readonly #paths: PathIndex
-  readonly #keepers: readonly Evictor[]
+  readonly #evictors: readonly Evictor[]
   #unfollow: () => void = () => undefined
 
   /** @throws SKERRY_OPTION_INVALID, SKERRY_OPTION_UNKNOWN, SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED for bad filters */
@@ -89,21 +88,21 @@ export class State extends Queries {
     const { committer = new LoneCommitter(store) } = options
     this.#writer = new Writer({ ...parts, store: uniqueness, planner: this.#planner, committer })
     this.#live = new Live(options, this.#rules, search)
-    this.#keepers = this.#rules.terms().map((term) => new Evictor(term, { store, env, report }))
-    if (this.#rules.followsChanges || this.#keepers.length > 0) this.#follow(store)
+    this.#evictors = this.#rules.terms().map((term) => new Evictor(term, { store, env, report }))
+    if (this.#rules.followsChanges || this.#evictors.length > 0) this.#follow(store)
   }
 
-  /** How many paths and globs are watched. */
+  /** The number of open live views. */
   get watched(): number {
     return this.#live.size
   }
 
-  /** How often a subscriber that was too slow got one snapshot in the place of patches. */
+  /** The number of times that a slow subscriber got a snapshot instead of patches. */
   get collapses(): number {
     return this.#live.collapses
   }
 
-  /** What is watched now, and by how many; of more than `limit` paths and globs, the first ones. */
+  /** Up to `limit` watched paths and globs, with their subscriber counts. */
   subscriptions(limit: number): PatternSubscribers[] {
     const found: PatternSubscribers[] = []
     for (const subscription of this.#live.subscriptions()) {
@@ -113,7 +112,7 @@ export class State extends Queries {
     return found
   }
 
-  /** How many subscriptions there are now. */
+  /** The number of open subscriptions. */
   get subscribers(): number {
     return this.subscriptions(Infinity).reduce((sum, { subscribers }) => sum + subscribers, 0)
   }
@@ -123,14 +122,14 @@ export class State extends Queries {
     return this.#indexes.status()
   }
 
-  /** The filters, most specific first, and what they are made of. */
+  /** Describes the filters, most specific first. */
   filters(): FilterDescription[] {
     return this.#rules.describe()
   }
 
   /**
-   * True if somebody from outside may try this: always, unless the node is static, and then if a filter opens it.
-   * For a glob, one filter must cover all of it. Every method here asks by itself.
+   * True unless the node is static and no filter opens the verb. For a glob, one filter must cover all of it. Reads
+   * and writes check this themselves.
    */
   isOpen(pattern: string, verb: StateVerb): boolean {
     return this.#rules.isOpen(pattern, verb)
@@ -142,7 +141,7 @@ export class State extends Queries {
   }
 
   /**
-   * Refuses to hand out as it is stored what a filter may hide or change.
+   * Refuses raw access to data that a read filter may hide or change.
    * @throws SKERRY_ROUTE_CLOSED, SKERRY_NODE_UNPROVEN
    */
   assertUnfiltered(pattern: string): void {
@@ -166,8 +165,8 @@ export class State extends Queries {
   }
 
   /**
-   * All paths that readers see, kept in memory for whoever turns their pages. Undefined if they are too many, or if a
-   * filter may hide entries: {@link State.keys} goes through them.
+   * All visible paths, cached for paging. Undefined if there are too many or a filter may hide entries; use {@link
+   * State.keys} then.
    * @throws SKERRY_ROUTE_CLOSED
    */
   async paths(): Promise<SortedPaths | undefined> {
@@ -175,12 +174,12 @@ export class State extends Queries {
     return this.#rules.reader(EVERYTHING) === undefined ? this.#paths.read() : undefined
   }
 
-  /** The version of an entry: the same digits on every node that holds the same. */
+  /** The version id of an entry, which is the same on every node. */
   versionOf(entry: Entry): string {
     return this.#versions.of(storedEntry(entry))
   }
 
-  /** True if the entry is there, in one of the versions; `*` stands for any. */
+  /** True if the entry has one of the versions; `*` matches any. */
   isVersion(entry: Entry, versions: string | readonly string[]): boolean {
     return this.#versions.names(versions, storedEntry(entry))
   }
@@ -190,7 +189,7 @@ export class State extends Queries {
    * @returns the entry as written
    * @throws SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED, SKERRY_JSON_INVALID, SKERRY_DATA_TOO_LARGE
    * @throws SKERRY_PRECONDITION_FAILED, SKERRY_WRITE_FAILED
-   * @throws SKERRY_COMMIT_INVALID, SKERRY_COMMITS_TOO_MANY; CommitError if it was written and did not come far enough
+   * @throws SKERRY_COMMIT_INVALID, SKERRY_COMMITS_TOO_MANY; CommitError if it missed its commit level
    * @example
    * await state.set('users/42', '{}', { ifNoneMatch: '*' }) // only if nothing is there yet
    * await state.set('users/42', '{}', { commit: 'QUORUM' }) // once more than half of the nodes have it
@@ -213,7 +212,7 @@ export class State extends Queries {
 
   /**
    * Changes the data at `path` by a patch, in one atomic step: patches of different members made at once all
-   * land. What a patch does not touch keeps the digits it was written with.
+   * land. Untouched numbers keep their exact digits.
    * @param patch JSON text
    * @returns the entry as written
    * @throws SKERRY_NOT_FOUND, SKERRY_PATCH_INVALID, SKERRY_PATCH_TEST_FAILED, SKERRY_DATA_TOO_LARGE
@@ -229,7 +228,7 @@ export class State extends Queries {
 
   /**
    * Deletes the entry at a path, or all that a glob matches in one atomic step. An entry created while
-   * the delete is under way may stay. With a commit level, all deletes must have come so far.
+   * the delete is under way may stay. With a commit level, all deletes must reach it.
    * @param options conditions are for a path, not for a glob
    * @returns how many were deleted
    * @throws SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED, SKERRY_CONDITION_INVALID, SKERRY_PRECONDITION_FAILED, SKERRY_WRITE_FAILED
@@ -244,8 +243,8 @@ export class State extends Queries {
    * Does several writes in one atomic step on this node: all of them, or none if one is refused. Each sees what
    * those before it did; a delete by glob takes what was there when the batch began.
    * @param requests at most 1,000
-   * @returns what came of each, in order
-   * @throws BatchError, with the code of what a write was refused for, and which one in `item`
+   * @returns the result of each, in order
+   * @throws BatchError, with the code of the refused write, and its index in `item`
    * @throws SKERRY_BATCH_TOO_LARGE, SKERRY_WRITE_FAILED
    * @example
    * await state.batch([
@@ -260,15 +259,12 @@ export class State extends Queries {
     return reached(await this.performAll(requests, options))
   }
 
-  /**
-   * Does one write, and resolves once it is durable on this node, before others have it: what {@link State.set} and
-   * the like are made of.
-   */
+  /** Performs one write, and resolves once it is durable locally. The commit level can be awaited separately. */
   perform(request: WriteRequest, options: CommitOptions = {}): Promise<Performed<WriteResult>> {
     return this.#writer.perform(request, options)
   }
 
-  /** About how many characters a write reads and makes; a patch makes a new version of the whole entry. */
+  /** The approximate cost of a write in characters; a patch rewrites the whole entry. */
   weightOf(request: WriteRequest): number {
     return this.#planner.weightOf(request)
   }
@@ -282,12 +278,12 @@ export class State extends Queries {
   }
 
   /**
-   * Takes in what a client wrote by a clock of its own, maybe while it was cut off: each write wins if it is the
-   * newest version of its path, and what is delivered again changes nothing.
-   * @param client 32 hex digits, the client's own
-   * @param writes in the order of their stamps, which grow from one delivery of a client to the next
-   * @returns what came of each write, in order; a refused one has its error, and keeps no other one back
-   * @throws SKERRY_REQUEST_INVALID for a client or stamps that can't be; SKERRY_WRITE_FAILED
+   * Applies writes that a client stamped itself, possibly offline. The newest version of a path wins, and a repeated
+   * delivery changes nothing.
+   * @param client the client's id, 32 hex digits
+   * @param writes ordered by their stamps, which must also grow across deliveries
+   * @returns the outcome or error of each write, in order; a refused one does not block the others
+   * @throws SKERRY_REQUEST_INVALID for an invalid id or stamps; SKERRY_WRITE_FAILED
    */
   async deliver(client: string, writes: readonly DeliveryItem[]): Promise<DeliveryResult[]> {
     const results = await deliver(this.#uniqueness, this.#planner, client, writes)
@@ -305,7 +301,7 @@ export class State extends Queries {
    * them. Each frame carries a version; hex digits, growing.
    * @param version the last version seen, if the subscriber was here before: no snapshot comes if it is still the newest
    * @param range a part of a glob's list, as for {@link State.list}
-   * @returns what ends it
+   * @returns the subscription, to close it
    * @throws SKERRY_PATH_INVALID
    * @example
    * const subscription = state.watch('users/*', {
@@ -326,8 +322,8 @@ export class State extends Queries {
   }
 
   /**
-   * What a path holds and what it held before, as far as that is kept: with the option `history`. Newest first, a page
-   * of it. Read filters are asked for each version; a path that they hide has no history.
+   * A page of the current and earlier versions of a path, newest first; see the option `history`. Read filters apply
+   * to each version, and a hidden path has no history.
    * @throws SKERRY_PATH_INVALID, SKERRY_RANGE_INVALID, SKERRY_ROUTE_CLOSED, SKERRY_FILTER_REFUSED
    * @throws SKERRY_HISTORY_UNAVAILABLE if the store keeps none
    */
@@ -336,9 +332,8 @@ export class State extends Queries {
   }
 
   /**
-   * Recent deletes, newest first, as far as the latest changes tell. Paths whose entries readers were never
-   * shown are left out.
-   * @param isAsked tells which paths are asked for
+   * Recent deletes, newest first, without those of entries hidden by read filters.
+   * @param isAsked selects the paths
    * @throws SKERRY_ROUTE_CLOSED, SKERRY_FILTER_REFUSED
    */
   deletes(limit: number, isAsked: (path: string) => boolean = () => true): Promise<DeletedPath[]> {
@@ -346,7 +341,7 @@ export class State extends Queries {
   }
 
   /**
-   * Writes the data of an earlier version again, as {@link State.set} does: filters, schema and conditions hold.
+   * Writes the data of an earlier version again, as {@link State.set} does: filters, schema and conditions apply.
    * @throws SKERRY_VERSION_UNKNOWN if it is not kept, or not shown; SKERRY_VERSION_DELETED if it deleted the path
    * @throws what {@link State.history} and {@link State.set} throw
    */
@@ -355,7 +350,7 @@ export class State extends Queries {
   }
 
   /**
-   * The JSON text that a version of the path holds, as it was written: what {@link State.restore} writes again.
+   * The stored JSON text of a version, as {@link State.restore} writes it.
    * @throws SKERRY_VERSION_UNKNOWN, SKERRY_VERSION_DELETED, and what {@link State.history} throws
    */
   versionData(path: string, version: string): Promise<string> {
@@ -363,7 +358,7 @@ export class State extends Queries {
   }
 
   /**
-   * Lets go of what is kept of the past of a path, or of all that a glob matches; what they hold now stays.
+   * Deletes the earlier versions of a path or glob; current versions stay.
    * @returns how many paths had a history
    * @throws SKERRY_PATH_INVALID, SKERRY_HISTORY_UNAVAILABLE, SKERRY_WRITE_FAILED
    */
@@ -371,12 +366,12 @@ export class State extends Queries {
     return this.inspector.history.clear(pattern)
   }
 
-  /** Ends every subscription and the work of limits. Reads and writes end with the store. */
+  /** Ends subscriptions and evictions. Reads and writes work until the store closes. */
   close(): void {
     this.#unfollow()
     this.#paths.close()
     this.#indexes.close()
-    for (const keeper of this.#keepers) keeper.close()
+    for (const evictor of this.#evictors) evictor.close()
     this.#live.close()
   }
 
@@ -393,13 +388,13 @@ export class State extends Queries {
       for (const change of changes) {
         if (change.before === change.after) continue
         this.#rules.onChange(change)
-        for (const keeper of this.#keepers) keeper.changed(change)
+        for (const evictor of this.#evictors) evictor.changed(change)
       }
     })
   }
 }
 
-/** Conditions, and what is to be waited for. */
+/** Separates the commit options from the rest. */
 function split<T extends WriteOptions>({
   commit,
   commitTimeoutMs,

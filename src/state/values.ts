@@ -25,16 +25,14 @@ import type { PatchForm, WriteRequest } from './writes/writing.ts'
 
 /** An entry as reads and writes give it. */
 export interface VersionedEntry<T = unknown> extends StateEntry<T> {
-  /** Names what is stored, for `ifMatch` and `ifNoneMatch`: the same digits on every node that holds the same. */
+  /** The version id for `ifMatch` and `ifNoneMatch`; it is the same on every node. */
   readonly version: string
 }
 
-/** How to patch. */
 export type ValuePatchOptions = WriteOptions & ValuePatchForm
 
-/** How a patch is to be read. */
 export interface ValuePatchForm {
-  /** How the patch is to be read. Default `merge-patch`, as `skerry/client` has it. */
+  /** The format of the patch. Default `merge-patch`, as in `skerry/client`. */
   readonly form?: PatchForm
 }
 
@@ -46,17 +44,17 @@ export type ValueWrite =
       ValuePatchForm)
   | ({ readonly op: 'delete'; readonly path: string } & Condition)
 
-/** What came of a write of a batch: the entry that is there now, or how many were deleted. */
+/** The result of one write of a batch: the written entry, or the number deleted. */
 export type ValueResult = { readonly entry: VersionedEntry } | { readonly deleted: number }
 
-/** A version of a path: what it holds, or held once. */
+/** A current or earlier version of a path. */
 export interface ValueVersion<T = unknown>
   extends Author, Pick<PathVersion, 'version' | 'kind' | 'keptAt' | 'members'> {
   readonly path: string
-  /** As of the entry then; nanoseconds since the Unix epoch. */
+  /** The times of this version, in nanoseconds since the Unix epoch. */
   readonly created: bigint
   readonly updated: bigint
-  /** The node that accepted the write, or `client.` and digits of one that was offline; empty for a pivot peer. */
+  /** The node that accepted the write, or `client.` and digits for an offline client; empty for a pivot peer. */
   readonly origin: string
   /** True if this version deleted the path; then the data is null. */
   readonly deleted: boolean
@@ -66,7 +64,7 @@ export interface ValueVersion<T = unknown>
 /** A page of the versions of a path, newest first. */
 export interface ValueVersions<T = unknown> {
   readonly versions: readonly ValueVersion<T>[]
-  /** What to pass as `before` for the next page; left out if there is none. */
+  /** The `before` of the next page; absent on the last. */
   readonly next?: number
 }
 
@@ -78,11 +76,11 @@ interface Opened {
 }
 
 /**
- * JSON state by path, in plain values: what `skerry/client` has, within the process of the node. Every write that
+ * JSON state by path, in plain values: the API of `skerry/client`, within the process of the node. Every write that
  * resolves is durable on this node.
  *
  * Values go through `JSON.stringify` and `JSON.parse`, so integers beyond 2^53 are rounded when they are read;
- * {@link ValueState.text} has the very digits. Type parameters say what you expect: nothing is checked against them,
+ * {@link ValueState.text} has the exact digits. Type parameters say what you expect: nothing is checked against them,
  * unless the path has a `schema`.
  *
  * @example
@@ -154,10 +152,10 @@ export class ValueState {
   /**
    * Creates or overwrites the entry at a path.
    * @returns the entry as written
-   * @throws SKERRY_VALUE_INVALID for what JSON has no form for: undefined, NaN, BigInt, what holds itself
+   * @throws SKERRY_VALUE_INVALID if JSON can't express the data: undefined, NaN, BigInt, a cycle
    * @throws SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED, SKERRY_DATA_TOO_LARGE, SKERRY_PRECONDITION_FAILED
    * @throws SKERRY_FILTER_REFUSED, SKERRY_SCHEMA_VIOLATED, SKERRY_ROUTE_CLOSED, SKERRY_WRITE_FAILED
-   * @throws SKERRY_COMMIT_INVALID, SKERRY_COMMITS_TOO_MANY; CommitError if it was written and did not come far enough
+   * @throws SKERRY_COMMIT_INVALID, SKERRY_COMMITS_TOO_MANY; CommitError if it missed its commit level
    * @example
    * await state.set('stock/7', { left: 3 }, { commit: 'QUORUM', commitTimeoutMs: 2000 })
    * const before = await state.get<Stock>('stock/7')
@@ -207,7 +205,7 @@ export class ValueState {
   }
 
   /**
-   * Adds to numbers in the data at a path; a missing member counts as 0. What several nodes add, adds up.
+   * Adds to numbers in the data at a path; a missing member counts as 0. Additions of all nodes are summed.
    * @returns the entry as written
    * @throws what {@link ValueState.patch} throws
    * @example await state.add('stock/lamp', { left: -1 })
@@ -221,7 +219,7 @@ export class ValueState {
   }
 
   /**
-   * Deletes the entry at a path, or all that a glob matches in one atomic step. What is not there is no error.
+   * Deletes the entry at a path, or all that a glob matches in one atomic step. A missing entry is no error.
    * @param options conditions are for a path, not for a glob
    * @returns how many were deleted
    * @throws SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED, SKERRY_CONDITION_INVALID, SKERRY_PRECONDITION_FAILED
@@ -234,8 +232,8 @@ export class ValueState {
   /**
    * Does several writes in one atomic step on this node: all of them, or none if one is refused.
    * @param writes at most 1,000
-   * @returns what came of each, in order
-   * @throws BatchError, with the code of what a write was refused for, and which one in `item`
+   * @returns the result of each, in order
+   * @throws BatchError, with the code of the refused write, and its index in `item`
    * @throws SKERRY_BATCH_TOO_LARGE, SKERRY_WRITE_FAILED
    * @example
    * await state.batch([
@@ -251,7 +249,7 @@ export class ValueState {
   }
 
   /**
-   * What a path holds and what it held before, newest first, as far as that is kept here: with the option `history`.
+   * The current and earlier versions of a path on this node, newest first; see the option `history`.
    * Read filters are asked for each version; a path that they hide has no history.
    * @throws SKERRY_PATH_INVALID, SKERRY_RANGE_INVALID, SKERRY_ROUTE_CLOSED, SKERRY_FILTER_REFUSED
    * @throws SKERRY_HISTORY_UNAVAILABLE if the store keeps none
@@ -267,7 +265,7 @@ export class ValueState {
   }
 
   /**
-   * Writes the data of an earlier version again, as a new write: filters, schema, conditions and commit levels hold.
+   * Writes the data of an earlier version again, as a new write: filters, schema, conditions and commit levels apply.
    * @returns the entry as written
    * @throws SKERRY_VERSION_UNKNOWN if it is not kept, or not shown; SKERRY_VERSION_DELETED if it deleted the path
    * @throws what {@link ValueState.history} and {@link ValueState.set} throw
@@ -281,7 +279,7 @@ export class ValueState {
   }
 
   /**
-   * Lets go of what is kept of the past of a path, or of all that a glob matches; what they hold now stays.
+   * Deletes the earlier versions of a path or glob; current versions stay.
    * @returns how many paths had a history
    * @throws SKERRY_PATH_INVALID, SKERRY_HISTORY_UNAVAILABLE, SKERRY_WRITE_FAILED
    */
@@ -330,7 +328,7 @@ export class ValueState {
     return watch
   }
 
-  /** What is known already is told at once, and what the listener throws then is no reason not to watch. */
+  /** The listener may be called at once; an error of that call must not prevent the watch. */
   #subscribe(
     watch: Watch<unknown, SkerryError>,
     { pattern }: Mirror,
@@ -347,7 +345,7 @@ export class ValueState {
   #open(name: string, pattern: string, range: Range): Opened {
     const mirror = new Mirror(pattern, this.#listenerFailed)
     const subscriber: Subscriber = {
-      // It takes every frame at once.
+      // The mirror never buffers.
       bufferedBytes: 0,
       frame: (frame) => mirror.take(frame),
       ended: (reason) => {

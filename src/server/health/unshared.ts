@@ -31,6 +31,7 @@ export class Unshared {
     this.#keys = keys
   }
 
+  /** @throws if the store can't be read */
   async start(): Promise<void> {
     if (this.#keys.includes(EVERYTHING)) return
     const missed: Commit[] = []

@@ -22,7 +22,8 @@ export class ClusterPrincipal implements Principal {
 
   /** @throws SKERRY_UNAUTHENTICATED if the request may have been relayed from another destination */
   may(): boolean {
-    if (this.#destinationFault !== undefined) throw skerryError('UNAUTHENTICATED', this.#destinationFault)
+    if (this.#destinationFault !== undefined)
+      throw skerryError('UNAUTHENTICATED', this.#destinationFault)
     return true
   }
 }

@@ -167,7 +167,8 @@ export class View implements SubscribedView {
   join(subscription: Subscription, version: string | undefined): void {
     this.#subscriptions.add(subscription)
     if (this.#contents === undefined || version === this.#version) return
-    const missed = version === undefined ? undefined : this.#history.since(version, this.#snapshotCharacters)
+    const missed =
+      version === undefined ? undefined : this.#history.since(version, this.#snapshotCharacters)
     if (missed === undefined) subscription.catchUp()
     else for (const patch of missed) subscription.deliver(patch)
   }

@@ -14,7 +14,7 @@ import type { Rules } from '../rules/rules.ts'
 import type { Search } from './search.ts'
 import { MAX_HELD_CHARACTERS, Selection } from './selection.ts'
 
-/** Where a piece of a long list is closed, so that others get their turn. */
+/** The size of one piece of a long list; other work runs between pieces. */
 const PIECE_ENTRIES = 500
 const PIECE_CHARACTERS = 256 * 1024
 
@@ -53,8 +53,8 @@ export class Queries {
   }
 
   /**
-   * The same as {@link Queries.get}, but at once, and thrown at once, where nothing has to be waited for: a store
-   * in this process, and no `beforeRead`.
+   * Like {@link Queries.get}, but returns or throws synchronously if the store is in this process and no `beforeRead`
+   * filter is set.
    */
   read(path: string): Entry | undefined | Promise<Entry | undefined> {
     assertPattern(path)
@@ -62,11 +62,11 @@ export class Queries {
     this.#rules.assertOpen(path, 'read')
     const store = this.#store
     const waits = this.#rules.delaysReads || store.disk?.reopening !== undefined
-    if (waits || store.readNow === undefined) return this.#later(path)
-    return this.#shown(path, store.readNow(path))
+    if (waits || store.readNow === undefined) return this.#readAsync(path)
+    return this.#filtered(path, store.readNow(path))
   }
 
-  /** The entries at the places, as far as they are still there, a piece at a time. */
+  /** Reads the selected entries in pieces, skipping those that are gone or no longer match. */
   async *#fetch(glob: string, query: Query, places: Iterable<Place>): AsyncGenerator<Entry[]> {
     const reader = this.#rules.reader(glob)
     let piece: Entry[] = []
@@ -105,7 +105,7 @@ export class Queries {
     return { entries: selection.entries()!, hasMore: selection.hasMore }
   }
 
-  /** The same as {@link Queries.page}, for entries of any size, as {@link Queries.listInPieces} has them. */
+  /** Like {@link Queries.page}, but streams a page that is too large for memory. */
   async pageInPieces(glob: string, range: Range): Promise<LongPage> {
     // A filter that compares entries can't show them one by one.
     const bound = this.#rules.reader(glob)?.comparesEntries ? Infinity : MAX_HELD_CHARACTERS
@@ -129,8 +129,8 @@ export class Queries {
   }
 
   /**
-   * The same as {@link Queries.list}, for lists of any length: one that is too long to be held in memory comes in pieces.
-   * An entry that is there throughout is in one of them, in one of the versions that it had meanwhile.
+   * Like {@link Queries.list}, but streams a list that is too large for memory. An entry that exists throughout
+   * appears once, in one of its versions of that time.
    * @throws what {@link Queries.list} throws
    */
   async listInPieces(glob: string, range: Range = {}): Promise<Entry[] | AsyncGenerator<Entry[]>> {
@@ -156,19 +156,19 @@ export class Queries {
     const { after, orderBy } = query.options
     if (orderBy === undefined || typeof after?.key !== 'bigint') return query
     if (!matches(glob, after.path) || pathFault(after.path) !== undefined) return query
-    const entry = this.#shown(after.path, await this.#store.read(after.path))
+    const entry = this.#filtered(after.path, await this.#store.read(after.path))
     const key = entry && fieldsOf(entry)(orderBy)
     if (typeof key !== 'bigint' || keyOf(Number(key)) !== after.key) return query
     return queryOf({ ...query.options, after: { ...after, key } })
   }
 
-  async #later(path: string): Promise<Entry | undefined> {
+  async #readAsync(path: string): Promise<Entry | undefined> {
     if (this.#rules.delaysReads) await this.#rules.beforeRead(path)
-    return this.#shown(path, await this.#store.read(path))
+    return this.#filtered(path, await this.#store.read(path))
   }
 
-  /** What the filters show of an entry. */
-  #shown(path: string, entry: Entry | undefined): Entry | undefined {
+  /** Applies the read filters to an entry. */
+  #filtered(path: string, entry: Entry | undefined): Entry | undefined {
     if (entry === undefined) return undefined
     const reader = this.#rules.reader(path)
     return reader === undefined ? entry : reader.all([entry])[0]

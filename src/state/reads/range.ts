@@ -16,11 +16,11 @@ export interface Range extends Omit<ListOptions, 'after'> {
 /** A range that names no member, and so fits lists of any data. */
 export type PlainRange = Omit<Range, 'where' | 'orderBy'>
 
-/** The first entries of a range, however much they hold. */
+/** A page of any size. */
 export interface LongPage {
-  /** In pieces, if they are too much to be held in memory. */
+  /** Streamed in pieces if too large for memory. */
   readonly entries: Entry[] | AsyncGenerator<Entry[]>
-  /** Where the last one stands, if the range has others after it. */
+  /** The cursor for the next page, if there is one. */
   readonly last: Place | undefined
   readonly source: Source
 }
@@ -42,7 +42,7 @@ export function queryOf(range: Range): Query {
   return new Query({ ...range, after: query.placeOf(after, fields) }, invalidRange)
 }
 
-/** Names a list: the same for queries that ask the same, and the pattern alone for the whole list. */
+/** A key that is equal for equivalent queries; for the whole list, the pattern itself. */
 export function listName(pattern: string, { clauses, isDescending, options }: Query): string {
   const { orderBy, limit, from, to, after } = options
   const place = after && `${after.created} ${after.path}\n${keyJson(after.key)}`
@@ -57,7 +57,7 @@ export function listName(pattern: string, { clauses, isDescending, options }: Qu
 /** The highest time that the index by creation can be asked for. */
 const LAST_TIME = 2n ** 63n - 1n
 
-/** The stretch of the index by creation in which all entries of the range lie, with others at its ends. */
+/** The range of the creation index that covers the query; it may include extra entries at its ends. */
 export function stretchOf({
   options,
   clauses,
@@ -79,12 +79,12 @@ function asTime(time: bigint): bigint {
   return time < 0n ? 0n : time > LAST_TIME ? LAST_TIME : time
 }
 
-/** Which paths are meant, of those that a glob matches. */
+/** Selects among the paths that a glob matches. */
 export interface KeyRange {
   /** Only paths above this one. */
   readonly after?: string
   /** The most paths; the first ones in order stay. Default: all. */
   readonly limit?: number
-  /** Is asked once for each path that the glob matches, in no particular order. Default: takes all. */
+  /** Called once for each matching path, in no particular order. Default: accepts all. */
   readonly accepts?: (path: string) => boolean
 }

@@ -16,13 +16,13 @@ import { stretchOf } from './range.ts'
 import { Selection } from './selection.ts'
 import { newestFirst } from './timeline.ts'
 
-/** Up to so many entries are read one by one, in their order; more are found sooner by going through all. */
+/** The largest limit served in creation order; beyond it a full scan is faster. */
 const MAX_ONE_BY_ONE = 10_000
 
 /** Places beyond a page that are sorted in the first pass, for entries that fail a condition outside of the index. */
 const SPARE_PLACES = 64
 
-/** So many entries are asked for at once from a store outside of the process. */
+/** The number of concurrent reads from a remote store. */
 const READS_AT_ONCE = 32
 
 /** Finds the entries of a query as readers see them: by an index, in the order of creation, or by a scan. */
@@ -58,7 +58,7 @@ export class Search {
     const isByCreation = orderBy === undefined && query.limit <= MAX_ONE_BY_ONE
     const comparesEntries = this.#rules.reader(glob)?.comparesEntries === true
     if (isByCreation && !comparesEntries && this.#store.creations?.covers(glob) === true) {
-      // Those of one moment come in any order, so the last moment is read to its end.
+      // Entries with equal creation times come in any order, so read all that tie with the last one.
       await this.#byCreation(
         glob,
         query,
@@ -71,7 +71,7 @@ export class Search {
     return 'scan'
   }
 
-  /** Shows these members of each entry of the query. No entry is read if an index has all members. */
+  /** Visits these members of each matching entry. A covering index saves reading the entries. */
   async each(
     glob: string,
     query: Query,
@@ -97,7 +97,7 @@ export class Search {
     return 'index'
   }
 
-  /** Goes through all that readers see; only filters that compare entries need all of them at once. */
+  /** Visits all visible entries. Only a filter that compares entries needs them all in memory. */
   async scan(pattern: string, visitor: (entry: Entry) => void): Promise<void> {
     const reader = this.#rules.reader(pattern)
     if (reader?.comparesEntries === true) {

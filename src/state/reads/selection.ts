@@ -2,7 +2,7 @@ import { type Entry, sizeOf } from '../../core/entry.ts'
 import type { Place, PlaceOrder } from '../../core/query/query.ts'
 import { BTree } from '../../core/tree.ts'
 
-/** Up to so many characters of paths and data a list is held whole. */
+/** The largest list kept in memory, in characters of paths and data. */
 export const MAX_HELD_CHARACTERS = 16 * 1024 * 1024
 
 /** Memory of an entry besides its path and data, in characters. */
@@ -55,7 +55,7 @@ export class Selection {
     return this.#tree.keysArray().map((place) => this.#entries.get(place)!)
   }
 
-  /** The places in order; once. */
+  /** The places in order; iterable only once. */
   places(): Iterable<Place> {
     return this.#tree.keys()
   }

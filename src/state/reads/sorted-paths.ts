@@ -12,7 +12,7 @@ export function groupOf(path: string): string {
   return slash === -1 ? path : path.slice(0, slash)
 }
 
-/** A set of paths in order, in chunks: a change moves few of them, and a page far behind is found at once. */
+/** A sorted set of paths, in chunks, so that insertions and deep pages are both cheap. */
 export class SortedPaths {
   readonly #chunks: string[][] = []
   readonly #groups = new Map<string, number>()
@@ -112,7 +112,7 @@ export class SortedPaths {
     return chunk?.[placeOf(chunk, path)] ?? this.#chunks[at + 1]?.[0]
   }
 
-  /** True if the path is in the chunk if it is anywhere. */
+  /** True if the path falls into the chunk's range. */
   #holds(at: number, path: string): boolean {
     const [chunk, next] = [this.#chunks[at], this.#chunks[at + 1]]
     return chunk !== undefined && chunk[0]! <= path && (next === undefined || path < next[0]!)
@@ -137,7 +137,7 @@ export class SortedPaths {
     if (place >= chunk.length) this.#latest = at + 1
   }
 
-  /** Counts paths that have come or gone, in order: those of a group follow each other. */
+  /** Updates the counts for added or removed paths, given in sorted order. */
   #count(paths: readonly string[], sign: 1 | -1): void {
     this.#size += sign * paths.length
     for (let at = 0; at < paths.length;) {

@@ -8,10 +8,10 @@ export function newestFirst(a: Place, b: Place): number {
   return a.path < b.path ? -1 : a.path > b.path ? 1 : 0
 }
 
-/** Up to so many entries are moved one by one; more in one pass over the list. */
+/** The most entries moved one by one; more are handled in one pass over the list. */
 const FEW = 8
 
-/** So many entries are sorted, or merged, before the time is looked at. */
+/** The entries sorted or merged between two checks of the time slice. */
 const RUN = 1024
 
 /** An entry and its place in the list, 0 for the newest. */
@@ -33,7 +33,7 @@ export class Timeline {
     this.#byPath = new Map(entries.map((entry) => [entry.path, entry]))
   }
 
-  /** Makes one of any length, and lets others have their turn meanwhile. */
+  /** Builds a timeline of any length, yielding to the event loop. */
   static async inTurns(
     entries: readonly Entry[],
     turns: Turns,
@@ -118,7 +118,7 @@ export class Timeline {
     this.#byPath.set(entry.path, entry)
   }
 
-  /** Removes entries. Their positions come highest first: so each holds when it is its turn to go. */
+  /** Removes entries. Returns their positions highest first, so each is valid when they are applied in order. */
   remove(entries: readonly Entry[]): number[] {
     const positions = entries.map((entry) => this.position(entry)).sort((a, b) => b - a)
     for (const { path } of entries) this.#byPath.delete(path)
@@ -130,7 +130,7 @@ export class Timeline {
     return positions
   }
 
-  /** Adds entries. Their positions come lowest first: so each holds when it is its turn to come. */
+  /** Adds entries. Returns their positions lowest first, so each is valid when they are applied in order. */
   add(entries: readonly Entry[]): Placed[] {
     for (const entry of entries) this.#byPath.set(entry.path, entry)
     if (entries.length <= FEW) {
@@ -144,7 +144,7 @@ export class Timeline {
       .sort((a, b) => a.position - b.position)
   }
 
-  /** Where the entry is, or would be. */
+  /** The index of the entry, or its insertion point. */
   #search(entry: Entry): number {
     let low = 0
     let high = this.#entries.length

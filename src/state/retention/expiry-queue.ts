@@ -1,34 +1,34 @@
 import type { Entry } from '../../core/entry.ts'
 
-/** An entry that is to go. */
+/** An entry to evict. */
 export interface Removal {
   readonly path: string
-  /** True if what is there by then is still what was looked at. */
+  /** True if the stored entry is still the one chosen for eviction. */
   readonly isMeant: (held: Entry) => boolean
 }
 
-/** What is to go at a moment. */
+/** The evictions that are due. */
 export interface Due {
-  /** They go in one step, so they are bounded. */
+  /** Bounded, since they are written in one commit. */
   readonly removals: readonly Removal[]
-  /** True if more are to go at once. */
+  /** True if further evictions are already due. */
   readonly more: boolean
 }
 
-/** Tells what a filter's limit or ttl does not let stay. */
+/** Finds the entries that exceed a filter's limit or TTL. */
 export interface ExpiryQueue {
-  /** How many entries there are; 0 where nobody counts them. */
+  /** The number of entries; 0 if they are not counted. */
   readonly size: number
-  /** When the next entry is to go by its age, in nanoseconds since the epoch, as of the last {@link ExpiryQueue.at}. */
+  /** The next expiry in nanoseconds since the epoch, as of the last {@link ExpiryQueue.at}. */
   readonly soonest: bigint | undefined
-  /** Takes what readers see at the path now. */
+  /** Records a change of the visible entry at a path. */
   changed(path: string, after: Entry | undefined): void
-  /** Takes that an entry of {@link ExpiryQueue.at} is gone. */
+  /** Records a completed eviction. */
   removed(removal: Removal): void
   /**
-   * What is to go.
+   * Lists the due evictions.
    * @param now in nanoseconds since the epoch
-   * @param count the most that may stay
+   * @param count the most entries to keep
    */
   at(now: bigint, count: number): Promise<Due>
 }

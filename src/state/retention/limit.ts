@@ -4,23 +4,23 @@ import { NS_PER_MS } from '../../core/env.ts'
 /** The most entries that one step removes. */
 export const MAX_REMOVED_PER_STEP = 500
 
-/** How many entries, and how old ones, are kept of those that a filter is for. */
+/** Limits on the number and age of a filter's entries. */
 export interface Limit {
   /** The most entries; whole, from 1 on. Default: no limit. */
   readonly count?: number
-  /** Gives `count` at each look, in its place. */
+  /** A dynamic `count`, called at each check. */
   readonly countOf?: () => number
-  /** Entries created longer ago than this go, in milliseconds. Default: none go. */
+  /** The maximum time since an entry's creation, in milliseconds. Default: no limit. */
   readonly maxAgeMs?: number
-  /** Which entries stay: those created last, or those created first; ties by path. Default `newest`. */
+  /** The entries to keep, by time of creation; ties by path. Default `newest`. */
   readonly keep?: 'newest' | 'oldest'
   /** @deprecated `desc` means `keep: 'newest'`, and `asc` means `keep: 'oldest'`; `keep` counts where both are given. */
   readonly order?: 'asc' | 'desc'
-  /** How long a look at them waits, in milliseconds, while more come to be due. Default 10,000. */
+  /** The minimum interval between sweeps for expired entries, in milliseconds. Default 10,000. */
   readonly cleanupIntervalMs?: number
 }
 
-/** What of a filter says how long entries stay. */
+/** The retention settings of a filter. */
 export interface Retention {
   readonly limit?: Limit
   readonly ttlMs?: number
@@ -31,7 +31,7 @@ export function keepsOldest({ keep, order }: Limit): boolean {
   return keep === undefined ? order === 'asc' : keep === 'oldest'
 }
 
-/** When the entry is to go, in nanoseconds since the epoch; undefined if never. */
+/** The entry's expiry in nanoseconds since the epoch; undefined if it never expires. */
 export function endOf(entry: Entry, { limit, ttlMs }: Retention): bigint | undefined {
   const ends: bigint[] = []
   if (limit?.maxAgeMs !== undefined) ends.push(endOfAge(entry.created, limit.maxAgeMs))
@@ -40,7 +40,7 @@ export function endOf(entry: Entry, { limit, ttlMs }: Retention): bigint | undef
   return ends.reduce((a, b) => (a < b ? a : b))
 }
 
-/** When an entry is to go by age alone, in nanoseconds since the epoch: so long after its creation. */
+/** The expiry by `maxAgeMs` alone, in nanoseconds since the epoch. */
 export function endOfAge(created: bigint, maxAgeMs: number): bigint {
   return created + toNs(maxAgeMs)
 }

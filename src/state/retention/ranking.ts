@@ -13,9 +13,8 @@ interface Rank {
 }
 
 /**
- * The entries that a limit counts, in the order of their creation. It goes through the store once and follows the
- * changes from then on, so an eviction costs the same however many entries there are. It holds path and time of
- * each: as many as the limit lets stay.
+ * Tracks the entries of a count limit in creation order. It scans the store once and then follows changes, so an
+ * eviction needs no scan. It keeps the path and time of each entry in memory.
  */
 export class Ranking implements ExpiryQueue {
   readonly #visit: Visit
@@ -24,8 +23,8 @@ export class Ranking implements ExpiryQueue {
   readonly #ranks = new BTree<Rank, undefined>(undefined, oldestFirst)
   readonly #created = new Map<string, bigint>()
   #filled = false
-  /** What changed while the store was gone through; undefined if it is not. */
-  #early: Map<string, Entry | undefined> | undefined
+  /** Changes made during the initial scan; otherwise undefined. */
+  #bufferedChanges: Map<string, Entry | undefined> | undefined
 
   constructor(visit: Visit, limit: Limit) {
     this.#visit = visit
@@ -44,37 +43,37 @@ export class Ranking implements ExpiryQueue {
   }
 
   changed(path: string, after: Entry | undefined): void {
-    if (this.#early !== undefined) this.#early.set(path, after)
-    else if (this.#filled) this.#take(path, after?.created)
+    if (this.#bufferedChanges !== undefined) this.#bufferedChanges.set(path, after)
+    else if (this.#filled) this.#track(path, after?.created)
   }
 
   removed({ path, isMeant }: Removal): void {
     const created = this.#created.get(path)
     // It may have been created anew meanwhile.
-    if (created !== undefined && isMeant({ created } as Entry)) this.#take(path, undefined)
+    if (created !== undefined && isMeant({ created } as Entry)) this.#track(path, undefined)
   }
 
   async at(now: bigint, count: number): Promise<Due> {
     if (!this.#filled) await this.#fill()
     const expired = this.#expired(now)
     const excess = Math.max(0, this.size - expired.length - count)
-    const outnumbered = this.#outnumbered(expired.length, Math.min(excess, MAX_REMOVED_PER_STEP))
+    const outnumbered = this.#surplus(expired.length, Math.min(excess, MAX_REMOVED_PER_STEP))
     const more = excess > outnumbered.length || expired.length === MAX_REMOVED_PER_STEP
     return { removals: [...expired, ...outnumbered].map(removalOf), more }
   }
 
   async #fill(): Promise<void> {
-    const early = (this.#early = new Map<string, Entry | undefined>())
+    const early = (this.#bufferedChanges = new Map<string, Entry | undefined>())
     try {
-      await this.#visit(({ path, created }) => this.#take(path, created))
-      for (const [path, after] of early) this.#take(path, after?.created)
+      await this.#visit(({ path, created }) => this.#track(path, created))
+      for (const [path, after] of early) this.#track(path, after?.created)
       this.#filled = true
     } finally {
-      this.#early = undefined
+      this.#bufferedChanges = undefined
     }
   }
 
-  #take(path: string, created: bigint | undefined): void {
+  #track(path: string, created: bigint | undefined): void {
     const before = this.#created.get(path)
     if (before === created) return
     if (before !== undefined) this.#ranks.delete({ path, created: before })
@@ -97,8 +96,8 @@ export class Ranking implements ExpiryQueue {
     return expired
   }
 
-  /** The first ones to go, behind those that go for their age. */
-  #outnumbered(expired: number, most: number): Rank[] {
+  /** The entries to evict for the count limit, besides the expired ones. */
+  #surplus(expired: number, most: number): Rank[] {
     if (most === 0) return []
     if (!keepsOldest(this.#limit)) return take(this.#ranks.keys(), expired, most)
     return take(keysOf(this.#ranks.entriesReversed()), 0, most)

@@ -7,57 +7,56 @@ import { endOf, type Retention } from './limit.ts'
 import { Ranking } from './ranking.ts'
 import { Survey, type Visit } from './survey.ts'
 
-/** How often a limit is looked after at most, by default. */
+/** The default minimum interval between sweeps. */
 const CLEANUP_INTERVAL_MS = 10_000
 
-/** What removes entries of its own accord stands on. */
 export interface RetentionContext {
   readonly store: EntryStore
   readonly env: Env
   readonly report: (failure: HookFailure) => void
 }
 
-/** What a filter says of how long entries stay. */
+/** One retention rule of a filter: its `limit` or its `ttlMs`. */
 export interface Term {
   readonly part: keyof Retention
   readonly pattern: string
   readonly retention: Retention
-  /** True for the paths of the pattern that no other filter is more specific for. */
+  /** True for the paths where this is the most specific rule. */
   readonly holds: (path: string) => boolean
 }
 
 /**
- * Removes what a filter's `limit` and `ttlMs` don't let stay: too many entries as soon as they are there, old ones
- * by a timer. A removal is a delete that a rule infers: it takes stamp and origin of what it removes, so all nodes
- * make the same one of it, and it goes to peers and subscribers as any other change does.
+ * Enforces a filter's `limit` or `ttlMs`: evicts surplus entries at once, and expired ones by a timer. An eviction is
+ * a delete with the stamp and origin of the evicted entry, so all nodes derive the same tombstone. It reaches peers
+ * and subscribers like any other change.
  */
 export class Evictor {
   readonly #context: RetentionContext
-  readonly #term: Term
+  readonly #rule: Term
   readonly #intervalMs: number
   readonly #entries: ExpiryQueue
   #cancel: CancelTimer | undefined
   #dueMs = Infinity
   #busy = false
-  #again = false
+  #sweepRequested = false
   #closed = false
 
   constructor(term: Term, context: RetentionContext) {
-    this.#term = term
+    this.#rule = term
     this.#context = context
     this.#intervalMs = term.retention.limit?.cleanupIntervalMs ?? CLEANUP_INTERVAL_MS
     this.#entries = entriesOf(term, context.store)
-    this.#look()
+    this.#sweep()
   }
 
-  /** Is told of each change, from wherever it came. */
+  /** Called for each change, local or replicated. */
   changed({ entry, before, after }: Change): void {
-    if (!this.#term.holds(entry.path)) return
+    if (!this.#rule.holds(entry.path)) return
     this.#entries.changed(entry.path, after)
     if (after === undefined) return
-    const end = endOf(after, this.#term.retention)
-    if (end !== undefined) this.#lookAt(end)
-    if (before === undefined && this.#entries.size > this.#count()) this.#look()
+    const end = endOf(after, this.#rule.retention)
+    if (end !== undefined) this.#scheduleSweep(end)
+    if (before === undefined && this.#entries.size > this.#count()) this.#sweep()
   }
 
   close(): void {
@@ -65,9 +64,9 @@ export class Evictor {
     this.#cancel?.()
   }
 
-  /** The most that may stay now. */
+  /** The current count limit. */
   #count(): number {
-    const { count, countOf } = this.#term.retention.limit ?? {}
+    const { count, countOf } = this.#rule.retention.limit ?? {}
     if (countOf === undefined) return count ?? Infinity
     try {
       const now = countOf()
@@ -79,8 +78,8 @@ export class Evictor {
     }
   }
 
-  /** Sets the timer for what is due then; never shorter than the interval, so that a look is for many. */
-  #lookAt(end: bigint): void {
+  /** Schedules a sweep for an expiry. It waits at least one interval, so that a sweep covers many entries. */
+  #scheduleSweep(end: bigint): void {
     const { env, store } = this.#context
     const waitMs = Number((end - store.time()) / NS_PER_MS) + 1
     this.#setTimer(env.monotonicMs() + Math.max(waitMs, this.#intervalMs))
@@ -92,21 +91,21 @@ export class Evictor {
     this.#cancel?.()
     this.#dueMs = dueMs
     const waitMs = Math.min(dueMs - env.monotonicMs(), MAX_TIMER_MS)
-    this.#cancel = env.setTimer(waitMs, () => this.#look())
+    this.#cancel = env.setTimer(waitMs, () => this.#sweep())
   }
 
-  /** Begins a look, or has the one under way be followed by another. */
-  #look(): void {
-    this.#again = true
+  /** Starts a sweep, or queues another after the running one. */
+  #sweep(): void {
+    this.#sweepRequested = true
     if (!this.#busy) void this.#work()
   }
 
   async #work(): Promise<void> {
     this.#busy = true
     try {
-      while (this.#again && !this.#closed) await this.#step()
+      while (this.#sweepRequested && !this.#closed) await this.#step()
     } catch (error) {
-      // The store may be closed under a look; nothing is lost, for the next start looks again.
+      // The store may close during a sweep. That loses nothing, since the next start sweeps again.
       if (!this.#closed) {
         this.#failed(error)
         this.#setTimer(this.#context.env.monotonicMs() + this.#intervalMs)
@@ -118,27 +117,27 @@ export class Evictor {
 
   async #step(): Promise<void> {
     const { store } = this.#context
-    this.#again = false
+    this.#sweepRequested = false
     this.#cancel?.()
     this.#dueMs = Infinity
     const { removals, more } = await this.#entries.at(store.time(), this.#count())
     const written = removals.length === 0 ? [] : await store.write(removals.map(writeOf))
     const removed = removals.filter((_, at) => written[at]!.changed)
     for (const removal of removed) this.#entries.removed(removal)
-    // What can't go yet, since a deferred version lies above it, must not keep this busy.
-    if (removed.length < removals.length) this.#lookAt(store.time())
-    this.#again ||= removed.length > 0 && more
+    // A deferred version can block an eviction: retry later instead of spinning.
+    if (removed.length < removals.length) this.#scheduleSweep(store.time())
+    this.#sweepRequested ||= removed.length > 0 && more
     const { soonest } = this.#entries
-    if (soonest !== undefined) this.#lookAt(soonest)
+    if (soonest !== undefined) this.#scheduleSweep(soonest)
   }
 
   #failed(error: unknown): void {
-    const { part: hook, pattern: path } = this.#term
+    const { part: hook, pattern: path } = this.#rule
     this.#context.report({ hook, path, error })
   }
 }
 
-/** Timers of machines hold no more than 31 bits. */
+/** The longest delay of Node's timers. */
 const MAX_TIMER_MS = 2 ** 31 - 1
 
 function writeOf({ path, isMeant }: Removal): Write {
@@ -146,7 +145,7 @@ function writeOf({ path, isMeant }: Removal): Write {
   return { path, inferred: true, decide }
 }
 
-/** Those that are counted are kept in mind; where only age counts, a look from time to time is enough. */
+/** A count limit needs an index in memory; for age alone, periodic scans are enough. */
 function entriesOf({ pattern, retention, holds }: Term, store: EntryStore): ExpiryQueue {
   const visit: Visit = async (visitor) => {
     await store.visit(pattern, (entry) => {

@@ -5,10 +5,7 @@ import { endOf, MAX_REMOVED_PER_STEP, type Retention } from './limit.ts'
 /** Goes through all entries. */
 export type Visit = (visitor: (entry: Entry) => void) => Promise<void>
 
-/**
- * The entries that are to go by their age, found by a look at all of them. Nothing is kept in mind between two looks,
- * which are as far apart as `cleanupIntervalMs` says, however many entries there are.
- */
+/** Finds expired entries by a full scan, and keeps none in memory between scans. */
 export class Survey implements ExpiryQueue {
   readonly size = 0
   readonly #visit: Visit
@@ -25,11 +22,11 @@ export class Survey implements ExpiryQueue {
   }
 
   changed(): void {
-    // The next look sees it.
+    // The next scan finds the change.
   }
 
   removed(): void {
-    // Likewise.
+    // Nothing is kept between scans.
   }
 
   async at(now: bigint): Promise<Due> {
@@ -52,7 +49,7 @@ export class Survey implements ExpiryQueue {
   }
 }
 
-/** What was written since is another version, and stays. */
+/** Evicts only this version, and not one written since. */
 function removalOf(entry: Entry): Removal {
   const stamp = stampOf(entry)
   return { path: entry.path, isMeant: (held) => stampOf(held) === stamp }

@@ -1,13 +1,12 @@
 import { joinMembers, jsonKind, splitElements, splitMembers } from '../../core/json.ts'
 
-/** How deep unchanged parts are looked for. */
+/** The deepest level searched for unchanged parts. */
 const MAX_DEPTH = 8
 
 /**
- * The text of a value that was parsed from `text`, handed to somebody and came back as `after`: whatever is still
- * the same keeps the very digits that it was written with.
- * @param text valid JSON
- * @param after what `JSON.stringify` made of what came back
+ * Restores the original text of the parts that a filter left unchanged, so that numbers keep their exact digits.
+ * @param text the original, valid JSON
+ * @param after the filter's result, from `JSON.stringify`
  */
 export function restated(text: string, after: string, depth = 0): string {
   if (JSON.stringify(JSON.parse(text)) === after) return text

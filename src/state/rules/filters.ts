@@ -3,7 +3,7 @@ import { lastSegment } from '../../core/path.ts'
 import type { StateEntry } from '../../core/value.ts'
 import type { Limit } from '../retention/limit.ts'
 
-/** What happened to a path: what readers saw before, and what they see now; undefined where nothing is. */
+/** The visible entry of a path before and after a change; undefined if there is none. */
 export interface StateChange<T = unknown> {
   readonly path: string
   readonly before: StateEntry<T> | undefined
@@ -17,7 +17,7 @@ export interface WriteContext {
 }
 
 /**
- * What holds for a path, or for all that a glob matches. All functions but `beforeRead` and `afterWrite` answer at
+ * The rules and hooks for a path or glob. All functions but `beforeRead` and `afterWrite` answer at
  * once, without a promise. One that throws refuses the one request (SKERRY_FILTER_REFUSED), and is logged.
  *
  * @example
@@ -31,38 +31,38 @@ export interface WriteContext {
  */
 // eslint-disable-next-line @typescript-eslint/no-explicit-any -- what data is, the one who writes the filter knows
 export interface Filter<T = any> {
-  /** True opens reading, writing and deleting; with `static`, and where a less specific filter would hold. */
+  /** True opens reading, writing and deleting on a `static` node, and overrides less specific filters for these. */
   readonly open?: boolean
   /** Checks or changes what is about to be written. Returns what to write; undefined leaves it as it is. */
   readonly write?: (path: string, data: T, context: WriteContext) => unknown
-  /** Is told that something was written, once it is durable. */
+  /** Called after a write is durable. */
   readonly afterWrite?: (path: string) => unknown
   /** Shows, changes or hides an entry: returns it with the data to show, or undefined to hide it. */
   readonly read?: (path: string, entry: StateEntry<T>) => { readonly data: unknown } | undefined
   /**
-   * Is asked once for all entries that a read shows, one of them or a list: returns those to show, with the data to
-   * show. Their order stays.
+   * Called once per read with all its entries, even a single one. Returns the entries and data to show; their order
+   * is unchanged.
    * @param path the path or glob that is read
    */
   readonly readList?: (
     path: string,
     entries: StateEntry<T>[],
   ) => readonly { readonly path: string; readonly data: unknown }[]
-  /** Is asked before an entry is deleted; throwing keeps it. */
+  /** Called before an entry is deleted; throwing prevents that. */
   readonly delete?: (path: string, context: WriteContext) => unknown
   /** A JSON Schema, 2020-12 or draft-07, that data must fit when it is written. */
   readonly schema?: Readonly<Record<string, unknown>>
-  /** How many entries stay, and how old they get; all that are too many or too old are deleted. */
+  /** Limits the number and age of entries; the excess is deleted. */
   readonly limit?: Limit
-  /** An entry is deleted so long after it was last written, in milliseconds. Default never. */
+  /** The time to live after an entry's last write, in milliseconds. Default: unlimited. */
   readonly ttlMs?: number
   /** Runs before a read, which waits for it, and before a view of subscribers is first filled. */
   readonly beforeRead?: (path: string) => unknown
-  /** Is told of each change that readers can see, from wherever it came. */
+  /** Called for each visible change, local or replicated. */
   readonly onChange?: (change: StateChange<T>) => unknown
-  /** Is told that somebody began to watch a path or glob. */
+  /** Called when a subscription to a path or glob starts. */
   readonly onSubscribe?: (path: string) => unknown
-  /** Is told that such a subscription has ended, for whatever reason. */
+  /** Called when a subscription ends, for any reason. */
   readonly onUnsubscribe?: (path: string) => unknown
 }
 
@@ -75,7 +75,7 @@ export function valueOf(entry: Entry): StateEntry {
   return { path, index: lastSegment(path), created, updated, data: JSON.parse(data!) as unknown }
 }
 
-/** What reads differ by: equal marks, equal looks. */
+/** True if readers can't distinguish the two entries. */
 export function looksLike(a: Entry | undefined, b: Entry | undefined): boolean {
   if (a === undefined || b === undefined) return a === b
   return a.data === b.data && a.created === b.created && stampOf(a) === stampOf(b)

@@ -4,7 +4,7 @@ import type { HistoryPolicy } from '../../store/archive/policy.ts'
 import type { Filters } from './filters.ts'
 import { bySpecificity, rulesOf, Winners } from './rule.ts'
 
-/** How many versions are kept that are not the newest any more, by path or glob, `**` for everything. */
+/** The number of earlier versions to keep, by path or glob; `**` for everything. */
 export type HistoryCounts = Readonly<Record<string, number>>
 
 interface Count {
@@ -12,7 +12,7 @@ interface Count {
   readonly versions: number
 }
 
-/** What of the past is kept, as options and filters say. Of the counts, the most specific one that matches holds. */
+/** The history policy from options and filters. The most specific matching count applies. */
 export class HistoryRetention implements HistoryPolicy {
   readonly #byPath = new Map<string, number>()
   readonly #globs: readonly Count[]

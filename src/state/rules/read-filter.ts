@@ -5,7 +5,7 @@ import { valueOf } from './filters.ts'
 import type { Hooks } from '../hooks.ts'
 import type { Rule, Winners } from './rule.ts'
 
-/** What was stored of an entry that a filter changed for its reader. */
+/** Maps an entry changed by a read filter to the stored one. */
 const stored = new WeakMap<Entry, Entry>()
 
 /** The entry as it is stored, if a read filter showed it another way. */
@@ -13,13 +13,13 @@ export function storedEntry(entry: Entry): Entry {
   return stored.get(entry) ?? entry
 }
 
-/** What readers of a pattern get to see. */
+/** Applies the `read` and `readList` filters for a pattern. */
 export class ReadFilter {
   readonly #pattern: string
   readonly #read: Winners
   readonly #readList: Winners
   readonly #hooks: Hooks
-  /** False if each entry is shown or hidden for itself, whatever else is there. */
+  /** True with a `readList` filter, which can make an entry's visibility depend on other entries. */
   readonly comparesEntries: boolean
 
   constructor(pattern: string, reads: { read: Winners; readList: Winners }, hooks: Hooks) {
@@ -31,7 +31,7 @@ export class ReadFilter {
   }
 
   /**
-   * What `read` shows of an entry; undefined if it hides it.
+   * Applies `read`; undefined if it hides the entry.
    * @throws SKERRY_FILTER_REFUSED
    */
   one(entry: Entry): Entry | undefined {
@@ -43,7 +43,7 @@ export class ReadFilter {
   }
 
   /**
-   * What `read` and `readList` show of the entries, in the order they have.
+   * Applies `read` and `readList`, keeping the order.
    * @throws SKERRY_FILTER_REFUSED
    */
   all(entries: readonly Entry[]): Entry[] {
@@ -90,7 +90,7 @@ export class ReadFilter {
   }
 }
 
-/** @throws TypeError if it is nothing that JSON can say */
+/** @throws TypeError if JSON can't express the value */
 export function textOf(value: unknown): string {
   const text = JSON.stringify(value) as string | undefined
   if (text === undefined) throw new TypeError('what it returned is not JSON')

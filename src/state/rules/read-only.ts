@@ -2,7 +2,7 @@ import { skerryError } from '../../core/errors.ts'
 import { intersect } from '../../core/path.ts'
 
 /**
- * Refuses a path or glob that is written elsewhere, and only read here.
+ * Refuses a write that overlaps a pull-only key.
  * @param readOnly keys that only come from a leader
  * @throws SKERRY_READ_ONLY
  */

@@ -6,21 +6,21 @@ import type { Limit } from '../retention/limit.ts'
 /** The most paths and globs with a filter. */
 const MAX_FILTERS = 1024
 
-/** A filter and what it is for. */
+/** A filter with its pattern. */
 export interface Rule {
   readonly pattern: string
   readonly filter: Filter
 }
 
-/** The parts of a filter that each have a winner of their own. */
+/** A part of a filter. The most specific rule is chosen for each part separately. */
 export type Kind = Exclude<keyof Filter, 'open'>
 
-/** What `open` stands for, where the filter says nothing itself. */
+/** The parts that `open` sets to pass-through, unless the filter defines them. */
 const OPENED: readonly Kind[] = ['write', 'read', 'readList', 'delete']
 
 /**
- * Checks the filters, most specific first: a path before a glob; of two globs the one that names a segment first
- * where the other has `*`; `**` last.
+ * Validates the filters and sorts them by specificity: at the first differing segment, a name goes before `*`, and
+ * `*` before `**`.
  * @throws SKERRY_OPTION_INVALID, SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED
  */
 export function rulesOf(filters: Filters): Rule[] {
@@ -35,11 +35,11 @@ export function rulesOf(filters: Filters): Rule[] {
   return rules.sort((a, b) => bySpecificity(a.pattern, b.pattern))
 }
 
-/** Finds the winner of one kind. */
+/** Finds the most specific rule of one kind for a path. */
 export class Winners {
   readonly #byPath = new Map<string, Rule>()
   readonly #globs: Rule[] = []
-  /** All of them, most specific first. */
+  /** All rules of the kind, most specific first. */
   readonly all: readonly Rule[]
 
   /** @param rules most specific first */

@@ -11,18 +11,18 @@ import { type Kind, type Rule, rulesOf, Winners } from './rule.ts'
 import type { Term } from '../retention/retention.ts'
 import { Schema } from './schema.ts'
 
-/** What may be done with a path or glob. */
+/** An action on a path or glob. */
 export type StateVerb = 'read' | 'write' | 'delete'
 
-/** What holds for a path or glob, for people to look at. */
+/** A summary of a filter, for display. */
 export interface FilterDescription {
   readonly pattern: string
-  /** What it opens where `static` is set. */
+  /** The verbs that it opens on a static node. */
   readonly verbs: readonly StateVerb[]
-  /** Which functions it has. */
+  /** The names of its hooks. */
   readonly hooks: readonly string[]
   readonly schema?: Filter['schema']
-  /** Its limit; of `countOf` the fact. */
+  /** The limit, with `countOf` reduced to a flag. */
   readonly limit?: Omit<Limit, 'countOf'> & { readonly countOf?: true }
   readonly ttlMs?: number
 }
@@ -36,17 +36,16 @@ const OPENING: Readonly<Record<StateVerb, readonly Kind[]>> = {
 
 const VERBS: readonly StateVerb[] = ['read', 'write', 'delete']
 
-/** Rules besides the filters. */
 export interface RulesOptions {
   /** True closes everything that no filter opens. */
   readonly isStatic: boolean
-  /** Keys that are written elsewhere. */
+  /** Pull-only keys. */
   readonly readOnly: readonly string[]
-  /** Is told of each hook that threw. */
+  /** Called for each hook that throws. */
   readonly report: (failure: HookFailure) => void
 }
 
-/** All filters of a node. Of each kind, the most specific one that matches a path holds for it. */
+/** All filters of a node. For each kind, the most specific match applies to a path. */
 export class Rules {
   readonly #rules: readonly Rule[]
   readonly #static: boolean
@@ -98,7 +97,7 @@ export class Rules {
   }
 
   /**
-   * What to write at the path in place of the JSON text `data`.
+   * Applies the `write` filter and the schema, and returns the JSON text to store.
    * @throws SKERRY_FILTER_REFUSED, SKERRY_SCHEMA_VIOLATED
    */
   write(path: string, data: string, by: Writer | undefined): string {
@@ -125,7 +124,7 @@ export class Rules {
     )
   }
 
-  /** What readers of the pattern see; undefined if that is everything. */
+  /** The read filter for a pattern; undefined if none applies. */
   reader(pattern: string): ReadFilter | undefined {
     const [read, readList] = [this.#of('read'), this.#of('readList')]
     if (read.all.length + readList.all.length === 0) return undefined
@@ -138,19 +137,19 @@ export class Rules {
   }
 
   /**
-   * Runs what is to be done before a read.
+   * Runs the `beforeRead` hooks.
    * @throws SKERRY_FILTER_REFUSED
    */
   async beforeRead(pattern: string): Promise<void> {
     for (const { pattern: other, filter } of this.#of('beforeRead').all) {
       if (intersect(other, pattern) === undefined) continue
       await this.#hooks.wait('beforeRead', pattern, () => filter.beforeRead!(pattern))
-      // A path has one winner; a glob may reach several.
+      // One hook applies to a path, but a glob may overlap several.
       if (covers(other, pattern)) return
     }
   }
 
-  /** True if something is to be done before some reads. */
+  /** True if any filter has `beforeRead`. */
   get delaysReads(): boolean {
     return this.#of('beforeRead').all.length > 0
   }
@@ -160,7 +159,7 @@ export class Rules {
     if (afterWrite !== undefined) this.#hooks.tell('afterWrite', path, () => afterWrite(path))
   }
 
-  /** How long entries stay. */
+  /** The retention rules of all filters. */
   terms(): Term[] {
     return (['limit', 'ttlMs'] as const).flatMap((part) => {
       const winners = this.#of(part)
@@ -173,13 +172,13 @@ export class Rules {
     })
   }
 
-  /** Tells the most specific filter that covers the pattern. */
+  /** Calls the hook of the most specific filter that covers the pattern. */
   presence(hook: 'onSubscribe' | 'onUnsubscribe', pattern: string): void {
     const rule = this.#of(hook).all.find((one) => covers(one.pattern, pattern))
     if (rule !== undefined) this.#hooks.tell(hook, pattern, () => rule.filter[hook]!(pattern))
   }
 
-  /** True if somebody wants to be told of changes. */
+  /** True if any filter has `onChange`. */
   get followsChanges(): boolean {
     return this.#of('onChange').all.length > 0
   }

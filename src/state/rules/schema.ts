@@ -17,7 +17,7 @@ const UNIQUE_ITEMS: FuncKeywordDefinition = {
   validate: (isAsked: boolean, items: readonly unknown[]) => !isAsked || areUnique(items),
 }
 
-/** Elements are equal if they hold the same, in any order of their members. */
+/** Compares elements deeply, ignoring the order of members. */
 function areUnique(items: readonly unknown[]): boolean {
   // Sorting numbers is faster than putting them into a set.
   const numbers = new Float64Array(items.filter((item) => typeof item === 'number')).sort()
@@ -36,7 +36,7 @@ function sortedJson(value: unknown): string {
 
 let validators: typeof import('./validators.ts') | undefined
 
-/** Loads what schemas are checked with. To be awaited before the first {@link Schema} is made. */
+/** Loads the validator. Await it before creating the first {@link Schema}. */
 export async function loadValidators(): Promise<void> {
   validators ??= await import('./validators.ts')
 }
@@ -57,7 +57,7 @@ export class Schema {
     const old = typeof $schema === 'string' && $schema.includes('draft-07')
     const ajv = old ? new Ajv(OPTIONS) : new Ajv2020(OPTIONS)
     formats.default(ajv)
-    // The validator's own way compares each element with each other one.
+    // Ajv's own `uniqueItems` takes quadratic time.
     ajv.removeKeyword('uniqueItems').addKeyword(UNIQUE_ITEMS)
     try {
       this.#validate = ajv.compile(schema)

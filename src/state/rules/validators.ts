@@ -1,4 +1,4 @@
-/** The validator behind {@link Schema}: the heaviest packages of a node, loaded by those that have schemas. */
+/** The heaviest dependencies of a node, loaded only if a filter has a schema. */
 export { Ajv } from 'ajv'
 export { Ajv2020 } from 'ajv/dist/2020.js'
 export { default as formats } from 'ajv-formats'

@@ -4,9 +4,9 @@ import type { Write } from '../../store/store.ts'
 /** The most writes of one batch. */
 export const MAX_BATCH_WRITES = 1000
 
-/** Why a batch was refused: what one of its writes was refused for. Nothing of the batch was written. */
+/** The error of the write that failed a batch. Nothing of the batch was written. */
 export class BatchError extends SkerryError {
-  /** Which write it is, 0 for the first. */
+  /** The index of that write, from 0. */
   readonly item: number
 
   constructor(item: number, { code, status, message }: SkerryError, cause: unknown) {
@@ -15,12 +15,12 @@ export class BatchError extends SkerryError {
   }
 }
 
-/** Says of an error which write of the batch it is about. */
+/** Attributes an error to a write of a batch. */
 export function ofItem(item: number, error: unknown): unknown {
   return error instanceof SkerryError ? new BatchError(item, error, error) : error
 }
 
-/** The writes; whatever their decisions throw names the item. */
+/** Wraps writes so that errors of `decide` carry the item's index. */
 export function itemWrites(item: number, writes: readonly Write[]): Write[] {
   return writes.map((write) => ({
     ...write,

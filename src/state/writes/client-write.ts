@@ -6,13 +6,13 @@ import { MAX_BATCH_WRITES } from './batch.ts'
 import { CLIENT_ORIGIN } from './version.ts'
 import { readReceipts } from './receipts.ts'
 
-/** The name of a client: 128 bits that nobody else knows. */
+/** A client's id: 128 secret bits. */
 export const CLIENT_ID = /^[0-9a-f]{32}$/
 
 /** The most writes of one delivery; a batch counts as one. */
 const MAX_DELIVERED = 100
 
-/** A write that a client made, as it has it in its outbox. */
+/** A write from a client's outbox. */
 export interface ClientWrite extends Pick<Delivery, 'place' | 'receipts'> {
   /** A push is a set: its index is made of its stamp. */
   readonly kind: 'set' | 'patch' | 'add' | 'delete'

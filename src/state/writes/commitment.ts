@@ -13,45 +13,42 @@ import type { Written } from '../../store/store.ts'
 import type { Condition } from './version.ts'
 import type { WriteResult } from './writing.ts'
 
-/** The default of `commitTimeoutMs`. */
 const DEFAULT_COMMIT_TIMEOUT_MS = 5_000
 
-/** The most that `commitTimeoutMs` can be. */
 const MAX_COMMIT_TIMEOUT_MS = 60_000
 
-/** How far a write is to have come before it is answered. */
+/** The replication that a write waits for. */
 export interface CommitOptions {
   /**
-   * On how many nodes the write, or a newer one of its path, must be durable: one; `QUORUM`, more than half; or all.
-   * Those count that are known, share the path, and keep their data on a disk. Default: this node, and nobody waits.
+   * The nodes on which the write (or a newer version) must be durable: one, more than half, or all. A node counts if
+   * it is known, shares the path and has a disk. Default: only this node.
    */
   readonly commit?: CommitLevel | undefined
-  /** How long to wait for that, in ms, from 1 to 60,000. Default 5,000. */
+  /** The longest wait for the level, in ms, from 1 to 60,000. Default 5,000. */
   readonly commitTimeoutMs?: number | undefined
-  /** The connection that the write came by; once it ends, nobody waits any more. Default: this process asks. */
+  /** The write's connection; closing it ends the wait. Undefined within this process. */
   readonly from?: Connection | undefined
 }
 
-/** How to write. */
 export type WriteOptions = Condition & CommitOptions
 
 /** A write that is durable on this node, and maybe on its way to others. */
 export interface Performed<T> {
   readonly result: T
-  /** Resolves to who has it once enough nodes do, or time has run out; undefined if nobody asked. Never rejects. */
+  /** Resolves when the commit level is reached or times out, and never rejects. Undefined without a level. */
   readonly commitment: Promise<Commitment> | undefined
 }
 
 /**
- * A write is durable on this node, but was not known to be on enough others when its time had run out. It stays, and
- * goes on to them: only ask for it again if doing it twice does no harm.
+ * The write is durable on this node, but missed its commit level in time. It stays and keeps replicating, so retry
+ * only if it is idempotent.
  */
 export class CommitError extends SkerryError {
-  /** Nodes that have it. */
+  /** Nodes that acknowledged the write. */
   readonly committed: readonly string[]
-  /** Nodes that count, and are not known to have it. */
+  /** Nodes that count for the level and have not acknowledged it. */
   readonly missing: readonly string[]
-  /** What came of the write here; of a batch, of each. */
+  /** The local result of each write. */
   readonly results: readonly WriteResult[]
 
   constructor({ committed, missing }: Commitment, results: readonly WriteResult[]) {
@@ -64,7 +61,7 @@ export class CommitError extends SkerryError {
 }
 
 /**
- * Reads what a write asks for.
+ * Validates the commit options; undefined without a level.
  * @throws SKERRY_COMMIT_INVALID
  */
 export function commitAsked(options: CommitOptions): CommitAsked | undefined {
@@ -84,7 +81,7 @@ export function commitAsked(options: CommitOptions): CommitAsked | undefined {
   return { level: commit, timeoutMs, from }
 }
 
-/** The number of the newest change at each path that these writes changed. */
+/** The newest sequence number at each changed path. */
 export function changesOf(written: readonly Written[]): Map<string, number> {
   const changes = new Map<string, number>()
   for (const { entry, changed, seq } of written) {

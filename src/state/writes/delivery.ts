@@ -14,15 +14,15 @@ import { CLIENT_ORIGIN } from './version.ts'
 import type { Planner, WriteRequest } from './writing.ts'
 import { receiptsJson } from './receipts.ts'
 
-/** The most that the writes of one batch read and make, unless one alone is more. */
+/** The total weight of the writes in one call to the store, unless a single write exceeds it. */
 const MAX_BATCH_CHARACTERS = 2 * 1024 * 1024
 
 const MAX_STAMP = 2n ** 63n - 1n
 
-/** What the store is to write for a client's write. */
+/** The store operations for a client's write. */
 interface Prepared {
   readonly deliveries: readonly Delivery[]
-  /** Why the decision was to leave things, once it was made. */
+  /** Returns the write's error, if the store's call of `decide` refused it. */
   readonly failure: () => SkerryError | undefined
 }
 
@@ -53,7 +53,7 @@ export async function deliver(
       continue
     }
     const weight = planner.weightOf(requestOf(item))
-    // What a glob covers is only known once the writes before it are there.
+    // A glob can be expanded only after the preceding writes are stored.
     if (isGlob(item.path) || characters + weight > MAX_BATCH_CHARACTERS) await flush()
     batch.push(item)
     characters += weight
@@ -163,7 +163,7 @@ function assertClient(client: string, writes: readonly ClientWrite[]): void {
   }
 }
 
-/** Plans a write as any other one is planned; what is wrong with it refuses this one only, not those beside it. */
+/** Plans a client's write. An error refuses only this write, and not the rest of the delivery. */
 async function prepare(planner: Planner, write: ClientWrite): Promise<Prepared | SkerryError> {
   let failure: SkerryError | undefined
   const caught = (decide: Decide): Decide => {
@@ -187,7 +187,7 @@ async function prepare(planner: Planner, write: ClientWrite): Promise<Prepared |
   }
 }
 
-/** What a write would have made of things, as far as it would have been let through. */
+/** Computes the data of a losing write; undefined if the write would have been refused. */
 function attempted(decide: Decide): Decide {
   return (seen) => {
     try {

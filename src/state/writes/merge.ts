@@ -9,10 +9,9 @@ import {
   valueEnd,
 } from '../../core/json.ts'
 
-// Merging on JSON text, in one pass over the data: what a patch does not name is copied in long stretches, and so keeps
-// the very digits it was written with.
+// Merges JSON as text, in one pass. Untouched parts are copied verbatim, so numbers keep their exact digits.
 
-/** How deep a patch may reach into the data. */
+/** The deepest nesting of a patch. */
 const MAX_MERGE_DEPTH = 64
 
 /** A value of a patch. */
@@ -23,7 +22,7 @@ interface Patch {
   readonly members: ReadonlyMap<string, Patch> | undefined
 }
 
-/** A value that was made of one in the data, and where that ends. Undefined text: nothing takes its place. */
+/** A merged value (undefined if removed), and the end offset of the original in the data. */
 interface Merged<Text = string | undefined> {
   readonly text: Text
   readonly end: number
@@ -81,7 +80,7 @@ const replaceValue: Merge = (data, at, patch, pointer) => {
   return mergeMembers(data, at, patch, { pointer, merge: replaceValue, added: withoutNulls })
 }
 
-/** What a value of a merge patch adds where nothing is; null adds nothing. */
+/** The value that a merge patch adds for a new member: its nulls are dropped. */
 function withoutNulls(patch: Patch): string | undefined {
   const kind = jsonKind(patch.text)
   if (kind === 'null') return undefined
@@ -91,11 +90,10 @@ function withoutNulls(patch: Patch): string | undefined {
   return `{${members.text}}`
 }
 
-/** How members are merged, and where. */
 interface Place {
   readonly pointer: string
   readonly merge: Merge
-  /** What a member that is new adds. Default: its text. */
+  /** Makes the value of a new member. Default: the patch's text. */
   readonly added?: (patch: Patch) => string | undefined
 }
 
@@ -160,7 +158,7 @@ function mergeElements(data: string, start: number, patch: Patch, pointer: strin
 
 const INDEX = /^(0|[1-9]\d{0,8})$/
 
-/** Members or elements with commas between, put together of stretches of the data and new text. */
+/** Builds a comma-separated list from slices of the data and new text. */
 class Joined {
   readonly #data: string
   #text = ''
@@ -176,7 +174,7 @@ class Joined {
     return this.#text
   }
 
-  /** Takes what is in the data from one place to another; the next one that is kept joins it. */
+  /** Keeps a slice of the data; consecutive slices are combined. */
   keep(from: number, to: number): void {
     if (this.#to === 0) this.#from = from
     this.#to = to
@@ -184,7 +182,7 @@ class Joined {
 
   add(text: string): void {
     this.#flush()
-    // Strings that are joined so are copied only once, however deep they come to lie.
+    // Concatenation builds a rope, so the text is copied only once at any depth.
     this.#text += this.#text === '' ? text : `,${text}`
   }
 

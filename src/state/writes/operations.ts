@@ -21,13 +21,13 @@ const MAX_OPERATIONS = 1000
 /** The most segments of a pointer. */
 const MAX_POINTER_DEPTH = 64
 
-/** The work that one patch may make, in characters read: so many times the most that data may have. */
+/** The work budget of a patch, in passes over data of the maximum size. */
 const MAX_PASSES = 4
 
-/** Comparing two texts that mean the same in other words takes so much longer than reading them. */
-const COMPARING = 32
+/** The cost of comparing JSON by value, relative to reading it. */
+const COMPARE_COST = 32
 
-/** The time to move so many elements of an array is that of reading a character. */
+/** The number of array elements moved in the time of reading one character. */
 const ELEMENTS_MOVED = 8
 
 /** A value: its JSON text, or unfolded. */
@@ -36,7 +36,7 @@ type Tree = string | Tree[] | Members
 /** The members of an object that a patch names. */
 interface Members {
   [name: string]: Tree
-  /** All that was there, in order: these names, and the text of what lies between. */
+  /** The original order: the unfolded names, and the text between them. */
   [ORDER]?: readonly Part[]
 }
 
@@ -80,7 +80,7 @@ class Patching {
   readonly #maxCharacters: number
   #copied = 0
   /** Characters that may still be read. */
-  #left: number
+  #budget: number
 
   constructor(data: string, operations: readonly PatchOperation[], maxCharacters: number) {
     this.#tree = data
@@ -88,7 +88,7 @@ class Patching {
       for (const name of [...namesIn(pointer, at), ...namesIn(from, at)]) this.#names.add(name)
     }
     this.#maxCharacters = maxCharacters
-    this.#left = MAX_PASSES * Math.max(maxCharacters, data.length)
+    this.#budget = MAX_PASSES * Math.max(maxCharacters, data.length)
   }
 
   get text(): string {
@@ -120,7 +120,7 @@ class Patching {
 
   /** Adds, replaces or removes. */
   #change({ at, op, pointer }: PatchOperation, value?: Tree): void {
-    // Nothing would be left that an entry could hold.
+    // An entry must have a value.
     if (op === 'remove' && pointer === '') {
       throw invalid(at, 'the whole can not be removed; delete the entry instead')
     }
@@ -138,11 +138,11 @@ class Patching {
 
   #equals(text: string, value: string): boolean {
     if (text === value) return true
-    this.#spend(COMPARING * Math.min(text.length, value.length))
+    this.#spend(COMPARE_COST * Math.min(text.length, value.length))
     return equalJson(text, value)
   }
 
-  /** What the pointer leads to. */
+  /** Resolves a pointer. */
   #find(pointer: string, at: number): Tree {
     const parent = this.#unfold(pointer, at)
     const found = pointer === '' ? this.#tree : childOf(parent, namesIn(pointer, at).at(-1)!)
@@ -157,7 +157,7 @@ class Patching {
     return text
   }
 
-  /** Unfolds the tree down to what holds the last name of the pointer, and returns that. */
+  /** Unfolds the tree down to the parent of the pointer's target, and returns it. */
   #unfold(pointer: string, at: number): Tree {
     const names = namesIn(pointer, at)
     if (names.length === 0) return this.#tree
@@ -180,8 +180,8 @@ class Patching {
   }
 
   #spend(characters: number): void {
-    this.#left -= characters
-    if (this.#left < 0) this.#refuse()
+    this.#budget -= characters
+    if (this.#budget < 0) this.#refuse()
   }
 
   #refuse(): never {
@@ -244,7 +244,7 @@ function unescapeName(name: string): string {
   return name.replaceAll('~1', '/').replaceAll('~0', '~')
 }
 
-/** Where a value begins. */
+/** The start of a value in a text. */
 interface Place {
   readonly text: string
   readonly start: number

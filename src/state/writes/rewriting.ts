@@ -1,24 +1,23 @@
 import { skerryError } from '../../core/errors.ts'
 
-/** The most that the patches of one batch may write anew, in times the most that one entry may hold. */
+/** The most that a batch's patches may rewrite, as a multiple of the maximum entry size. */
 const MAX_ENTRIES = 2
 
-/** What a patch made of data. */
+/** Data before and after a patch. */
 export interface Patched {
   readonly base: string
   readonly text: string
 }
 
 /**
- * What the patches of a batch write anew: each makes a new version of its whole entry, and all of them are in memory
- * until the batch is durable. So many small patches of a large entry need far more than they say.
+ * Limits the data rewritten by a batch's patches. Each patch makes a full copy of its entry, which stays in memory
+ * until the commit, so many small patches of a large entry are expensive.
  *
- * They are applied in advance, one after the other, while others have their turn. The store only looks whether each
- * path still holds what was patched.
+ * Patches are applied in advance, yielding between them. The commit only checks that each base is unchanged.
  */
 export class Rewriting {
   readonly #limit: number
-  /** What each path will hold, as far as the batch changes it. */
+  /** The expected data at each path that the batch changes. */
   readonly #texts = new Map<string, string>()
   #expected = 0
   #written = 0
@@ -28,16 +27,16 @@ export class Rewriting {
     this.#limit = MAX_ENTRIES * maxDataCharacters
   }
 
-  /** Notes what a path will hold. */
+  /** Records the data of a set in the batch. */
   sets(path: string, text: string): void {
     this.#texts.set(path, text)
   }
 
   /**
    * Applies a patch in advance.
-   * @param held what the path holds now, if anything is known of it
-   * @param apply throws what is wrong with the patch
-   * @returns undefined if the patch does not fit; the store says why, if that is still so
+   * @param held returns the stored data, if it is available
+   * @param apply throws if the patch is invalid
+   * @returns undefined if the patch fails; the commit tries it again and reports the error
    * @throws SKERRY_BATCH_TOO_HEAVY
    */
   patches(
@@ -59,7 +58,7 @@ export class Rewriting {
   }
 
   /**
-   * Counts what a patch has made: others may have written in between.
+   * Counts the actual size of a patched entry, which concurrent writes may have changed.
    * @throws SKERRY_BATCH_TOO_HEAVY
    */
   writes(characters: number): void {

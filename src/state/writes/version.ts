@@ -3,15 +3,15 @@ import { skerryError } from '../../core/errors.ts'
 import { versionIn } from '../../core/members/entries.ts'
 import { lastWrite } from '../../core/members/version.ts'
 
-/** Before the name that a client gives itself, in the origin of what it wrote; no other origin has it. */
+/** The prefix of a client's id in the origin of its writes; no other origin has it. */
 export const CLIENT_ORIGIN = 'client.'
 
 /** The most origins whose digests are remembered. */
 const MAX_ORIGINS = 1024
 
 /**
- * What must be so for a write to be done: on what readers see at that very moment, no write comes in between.
- * Versions are those that entries are read with; `*` stands for any.
+ * The precondition of a write, checked atomically against the visible entry. Versions are those returned by reads;
+ * `*` matches any.
  */
 export interface Condition {
   /** The entry must be there, in this version or one of these. */
@@ -21,8 +21,8 @@ export interface Condition {
 }
 
 /**
- * Names the versions of entries, so that equal names mean equal entries on every node: the stamp, and digits that
- * tell apart what several nodes stamped at the same moment.
+ * Makes version ids that are equal on every node: the stamp, and a digest that distinguishes writers with the same
+ * stamp.
  */
 export class Versions {
   readonly #hash: Hash
@@ -37,12 +37,12 @@ export class Versions {
     return stampOf(entry).toString(16).padStart(16, '0') + this.#digest(entry)
   }
 
-  /** Who accepted the write, for readers: what a client calls itself, nobody else may know. */
+  /** The origin of the last write, as shown to readers. */
   writerOf(entry: Entry): string {
     return this.shownOrigin(lastWrite(versionIn(entry)).author.origin)
   }
 
-  /** An origin as readers may know it. */
+  /** Replaces a client's id by its digest, since the id is secret. */
   shownOrigin(origin: string): string {
     if (!origin.startsWith(CLIENT_ORIGIN)) return origin
     return CLIENT_ORIGIN + this.#digest({ origin, data: null })
@@ -58,7 +58,7 @@ export class Versions {
     throw skerryError('PRECONDITION_FAILED', path, held && this.of(held))
   }
 
-  /** True if the entry is there in one of the versions. */
+  /** True if the entry exists and has one of the versions. */
   names(versions: string | readonly string[], held: Entry | undefined): boolean {
     if (held === undefined) return false
     if (versions === '*') return true
@@ -78,7 +78,6 @@ export class Versions {
   }
 }
 
-/** True if nothing is asked. */
 export function isUnconditional({ ifMatch, ifNoneMatch }: Condition): boolean {
   return ifMatch === undefined && ifNoneMatch === undefined
 }

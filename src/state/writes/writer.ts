@@ -14,7 +14,6 @@ import type { Rules } from '../rules/rules.ts'
 import type { Rewriting } from './rewriting.ts'
 import type { Plan, Planner, WriteRequest, WriteResult } from './writing.ts'
 
-/** What writes go through. */
 export interface WriterParts {
   readonly store: Pick<EntryStore, 'write'>
   readonly planner: Planner
@@ -22,7 +21,7 @@ export interface WriterParts {
   readonly committer: Committer
 }
 
-/** Does the writes of a state, one or several in one atomic step, and waits for other nodes where that is asked. */
+/** Performs single writes and atomic batches, and waits for their commit level. */
 export class Writer {
   readonly #parts: WriterParts
 
@@ -32,7 +31,7 @@ export class Writer {
 
   /** Does one write; resolves once it is durable here. */
   perform(request: WriteRequest, options: CommitOptions): Promise<Performed<WriteResult>> {
-    // An async function, and each wait in it, costs turns of the queue of microtasks; most writes are planned at once.
+    // Deliberately not async: most writes are planned synchronously, and each await costs microtasks.
     try {
       const asked = commitAsked(options)
       const deleting = asked === undefined ? this.#parts.planner.deleteAll(request) : undefined
@@ -53,7 +52,7 @@ export class Writer {
     return this.#write(asked, plan.writes, (written) => plan.result(written))
   }
 
-  /** Writes, and waits for this node only, as most writes do: it needs no place to give up. */
+  /** The fast path for writes without a commit level. */
   #writeHere(plan: Plan): Promise<Performed<WriteResult>> {
     const { store, rules } = this.#parts
     return store.write(plan.writes).then((written) => {
@@ -63,7 +62,7 @@ export class Writer {
     })
   }
 
-  /** Does all of them, or none; resolves once they are durable here. */
+  /** Performs the writes atomically; resolves once they are durable locally. */
   async performAll(
     requests: readonly WriteRequest[],
     options: CommitOptions,
@@ -94,7 +93,7 @@ export class Writer {
     }
   }
 
-  /** Writes; where a commit level is asked for, only once there is room to wait. */
+  /** Writes, after reserving a slot if there is a commit level. */
   async #write<T extends WriteResult | WriteResult[]>(
     asked: CommitAsked | undefined,
     writes: readonly Write[],
@@ -114,8 +113,8 @@ export class Writer {
 }
 
 /**
- * Waits for other nodes as far as that was asked for.
- * @throws CommitError if they did not have it in time
+ * Waits for the commit level, if any.
+ * @throws CommitError if it is not reached in time
  */
 export async function reached<T extends WriteResult | WriteResult[]>({
   result,
@@ -126,7 +125,6 @@ export async function reached<T extends WriteResult | WriteResult[]>({
   return result
 }
 
-/** Rejects with what was thrown. */
 async function rejected(thrown: unknown): Promise<never> {
   throw thrown
 }

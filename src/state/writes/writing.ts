@@ -23,12 +23,12 @@ import {
 } from './members.ts'
 
 /**
- * How a patch is to be read: `merge`, members into members, nothing removed; `merge-patch`, RFC 7396;
- * `json-patch`, RFC 6902; `add`, numbers that are added to members.
+ * The format of a patch: `merge`, a deep merge that removes nothing; `merge-patch`, RFC 7396; `json-patch`, RFC 6902;
+ * `add`, numbers to add to members.
  */
 export type PatchForm = 'merge' | 'merge-patch' | 'json-patch' | 'add'
 
-/** Whose write it is, where several with different rights write. */
+/** The principal of a write, on a node with authentication. */
 interface Signed {
   readonly by?: Writer | undefined
 }
@@ -50,17 +50,16 @@ export type WriteRequest = Signed &
     | ({ readonly op: 'delete'; readonly path: string } & Condition)
   )
 
-/** What came of a write: the entry that is there now, or how many were deleted. */
+/** The written entry, or the number deleted. */
 export type WriteResult = { readonly entry: Entry } | { readonly deleted: number }
 
 /** A write made ready for the store. */
 export interface Plan {
   readonly writes: readonly Write[]
-  /** What came of it, from what came of its writes. */
+  /** Makes the request's result from those of its writes. */
   result(written: readonly Written[]): WriteResult
 }
 
-/** What plans stand on. */
 export interface PlannerOptions {
   readonly store: EntryStore
   readonly env: Env
@@ -72,7 +71,7 @@ export interface PlannerOptions {
   readonly merge?: readonly string[] | undefined
 }
 
-/** Turns what is asked for into writes that the store decides. */
+/** Validates write requests, and turns them into store operations. */
 export class Planner {
   readonly #store: EntryStore
   readonly #env: Env
@@ -94,7 +93,7 @@ export class Planner {
     this.#maxDataCharacters = maxDataCharacters
   }
 
-  /** Lets others have their turn while a long list of writes is planned. */
+  /** Makes a time slicer for planning many writes. */
   turns(): Turns {
     return new Turns(this.#env)
   }
@@ -104,14 +103,14 @@ export class Planner {
     return new Rewriting(this.#maxDataCharacters)
   }
 
-  /** About how many characters the write reads and makes: those of its own, and for a patch those of the entry. */
+  /** The approximate cost in characters: the request's data, and for a patch the stored entry too. */
   weightOf({ op, path, ...request }: WriteRequest): number {
     const { data } = request as { data?: string }
     const held = op === 'patch' ? this.#heldAt(path) : undefined
     return (data?.length ?? 0) + (held?.data?.length ?? 0) + membersWeight(held)
   }
 
-  /** The entry at the path, as far as that is known without waiting. What can't be read is told where it is written. */
+  /** The stored entry, if it can be read synchronously. A read error is left for the write to report. */
   #heldAt(path: string): Entry | undefined {
     if (pathFault(path) !== undefined || this.#store.disk?.reopening !== undefined) return undefined
     try {
@@ -143,7 +142,7 @@ export class Planner {
   }
 
   /**
-   * Deletes all that a glob matches at once, where the store can do that with any number of entries; undefined if not.
+   * Deletes a glob by the store's range delete. Undefined for other requests, or if the store has none.
    * @throws what {@link Planner.plan} throws
    */
   deleteAll(request: WriteRequest): Promise<number> | undefined {
@@ -197,7 +196,7 @@ export class Planner {
     })
   }
 
-  /** True if patches of the entry merge. Those of a counted one always do: written whole, they would set its numbers. */
+  /** True if patches merge by member. With counters they always do, since a whole write would reset them. */
   #merges(entry: Entry): boolean {
     return this.#merge.some((key) => matches(key, entry.path)) || isCounted(entry)
   }
@@ -217,7 +216,7 @@ export class Planner {
       if (writes.length === MAX_LISTED_DELETES && this.#store.deleteAll !== undefined) {
         throw skerryError('DELETE_TOO_LARGE', path, MAX_LISTED_DELETES)
       }
-      // Asked before anything is decided: one that is refused keeps all that a glob names.
+      // Run the filter before any write: one refusal cancels the delete of the whole glob.
       this.#rules.delete(at, by)
       const decide = (...seen: Parameters<Decide>): null => {
         this.#assertCondition({ ...request, path: at }, ...seen)
@@ -243,7 +242,7 @@ export class Planner {
     }
   }
 
-  /** Of a damaged entry nobody can tell whether it fulfils a condition. */
+  /** Checks the precondition. It can't be evaluated on a damaged entry. */
   #assertCondition(
     request: Condition & { readonly path: string },
     ...[held, isDamaged]: Parameters<Decide>
@@ -253,7 +252,7 @@ export class Planner {
     this.#versions.assert(path, held, request)
   }
 
-  /** What the filters let through to be written. */
+  /** Applies filters, size limit and uniqueness, and returns the data to store. */
   #admitted(path: string, data: string, by: Writer | undefined): string {
     const admitted = this.#rules.write(path, data, by)
     this.#assertSize(admitted)
@@ -305,7 +304,7 @@ const edits: Record<PatchForm, (patch: string) => Edit | undefined> = {
   add: amountsIn,
 }
 
-/** Data of so many characters is within all bounds, whatever it holds. */
+/** Data up to this length can't exceed a limit on complexity. */
 const SHORT = 2 * MAX_DEPTH
 
 /** Checks a path that names one entry to write to. */
