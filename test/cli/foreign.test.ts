@@ -55,6 +55,8 @@ const COMMANDS: readonly (readonly string[])[] = [
   ['withheld', '--drop', 'a'],
   ['leader'],
   ['leader', '--stays'],
+  ['applied', 'a'],
+  ['rollout', 'a'],
   ['export', 'FILE'],
   ['import', 'ENTRIES'],
   ['import', 'RECORDS', '--into', 'a/*'],
