@@ -14,29 +14,29 @@ export const DEFAULT_REPAIR_INTERVAL_MS = 600_000
 export const DEFAULT_COLLECT_INTERVAL_MS = 60_000
 
 /**
- * The least that `tombstoneTtlMs` may be: longer than a link stands that has gone silent, since nothing is doubted
- * that comes when it is heard from again. No delete may be forgotten meanwhile.
+ * The minimum of `tombstoneTtlMs`. Tombstones must outlive a silent link, since a peer that resumes on the same link
+ * is not checked for staleness.
  */
 export const MIN_TOMBSTONE_TTL_MS = 60_000
 
 /** The default of `tombstoneTtlMs`: 30 days. */
 export const DEFAULT_TOMBSTONE_TTL_MS = 2_592_000_000
 
-/** Two versions of a path whose writers can't have known of each other, as far as a node can tell. */
+/** Two versions of a path that were written concurrently, as far as a node can detect. */
 export type Conflict = Pick<StoredConflict, 'winner' | 'loser' | 'members'>
 
-/** How a node keeps in step with others. */
+/** Options of replication. */
 export interface SyncOptions {
   readonly store: Store
   readonly env: Env
   readonly transport: Transport
-  /** What to share: paths, globs or `**`. Default: everything. */
+  /** Paths, globs or `**` to share. Default: everything. */
   readonly keys?: readonly string[]
   /** Address of the leader, whose clock is the reference. */
   readonly leader?: string
   /** Further addresses of the leader, tried in order when it does not answer. */
   readonly otherLeaders?: readonly string[]
-  /** What is shared with the leader. Default: `keys`. */
+  /** The keys shared with the leader. Default: `keys`. */
   readonly leaderKeys?: readonly string[]
   /** Further leaders, each of some of the keys. */
   readonly branches?: readonly { readonly url: string; readonly keys: readonly string[] }[]
@@ -44,28 +44,28 @@ export interface SyncOptions {
   readonly directions?: Directions
   /** Addresses of further nodes to link with. */
   readonly peers?: readonly string[]
-  /** Secrets that links are sealed with; who has none of them gets no link. Default: links are not sealed. */
+  /** Secrets that encrypt and authenticate links. Default: links are not sealed. */
   readonly secrets?: Secrets
   /**
    * Hosts that may get the token of this node if its leader moves there, besides those in its addresses; `*.example.com`
    * stands for all below it. Default: this node shows no token.
    */
   readonly tokenHosts?: readonly string[]
-  /** How long after a repair the next one checks all keys, give or take half of it. Default 600,000 ms. */
+  /** Interval between repairs of all keys, with ±50% jitter. Default 600,000 ms. */
   readonly repairIntervalMs?: number
-  /** How long between two looks for tombstones that may go, give or take half of it. Default 60,000 ms. */
+  /** Interval of tombstone collection, with ±50% jitter. Default 60,000 ms. */
   readonly collectIntervalMs?: number
   /**
-   * After so long a tombstone goes though a peer has not acknowledged it. Default 2,592,000,000 ms: 30 days; a node
-   * takes no less than {@link MIN_TOMBSTONE_TTL_MS}.
+   * Age at which a tombstone is collected even if unacknowledged. Default 2,592,000,000 ms: 30 days; at least {@link
+   * MIN_TOMBSTONE_TTL_MS}.
    */
   readonly tombstoneTtlMs?: number
   /**
-   * Paths and globs where the leader's state wins over what a node brings back that was away for longer than tombstones
-   * live. Default: people decide.
+   * Paths and globs where the leader's state wins over a node that was away longer than tombstones live. Default: an
+   * operator decides.
    */
   readonly leaderWins?: readonly string[]
-  /** From so many characters on the data of an entry travels in parts, beside the stream. Default 131,072. */
+  /** Data of at least this many characters is sent in parts, beside the stream. Default 131,072. */
   readonly partsFrom?: number
   /** Compresses frames. Default: links are not compressed. */
   readonly zlib?: Zlib
@@ -77,14 +77,14 @@ export interface SyncOptions {
   readonly first?: readonly string[]
   /** Peers that share keys of the store by another protocol. Default: none. */
   readonly unlinkedPeers?: UnlinkedPeers
-  /** How far clocks may be apart before that is told. Default 60,000 ms. */
+  /** Clock offset above which drift is reported. Default 60,000 ms. */
   readonly maxClockDriftMs?: number
-  /** Called when one of two versions that were written apart overrules the other, once that is durable. */
+  /** Called when one of two concurrent versions overrules the other, once that is durable. */
   readonly onConflict?: (conflict: Conflict) => void
-  /** What the node tells all others of itself besides its links. Default: it tells and learns nothing of that kind. */
+  /** Supplies this node's report to the fleet. Default: no reports are sent or received. */
   readonly about?: () => OwnFacts
   /** See `ClockOptions`. */
   readonly onClockMeasured?: () => bigint
-  /** Called of what whoever runs the node wants to know. */
+  /** Called with events for operators. */
   readonly onEvent?: (event: SyncEvent) => void
 }

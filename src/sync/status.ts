@@ -13,7 +13,7 @@ import type { RefusedEntry } from './stream/refused.ts'
 import type { RepairProgress } from './repair/repairs.ts'
 import type { WithheldFromPeer } from './tombstones/withheld-counts.ts'
 
-/** What goes on with one peer. */
+/** Status of one link. */
 export interface LinkStatus {
   /** The peer's id; undefined before it has introduced itself. */
   readonly peer: string | undefined
@@ -23,22 +23,22 @@ export interface LinkStatus {
   /** Both sides have agreed what they share, and changes flow. */
   readonly open: boolean
   readonly keys: readonly string[]
-  /** Shared keys of which this node only takes what changes at the peer. */
+  /** Shared keys that this node only receives. */
   readonly pulled: readonly string[]
-  /** Shared keys of which it only sends what changes here. */
+  /** Shared keys that this node only sends. */
   readonly pushed: readonly string[]
-  /** Keys that this node offers and that the peer takes in part, as far as `keys` names it, or not at all. */
+  /** Offered keys that the peer accepts only in part (see `keys`), or not at all. */
   readonly unshared: readonly string[]
   /** True if the rights of this node at the peer limit what is shared. */
   readonly bounded?: true
-  /** How many numbers of this node's feed the peer has yet to acknowledge, of whatever key; at 0 it has all. */
+  /** Sequence numbers of this node's feed not yet acknowledged, over all keys; 0 means caught up. */
   readonly unacknowledged: number
   /** Shared keys that the repair has not finished. */
   readonly unrepaired: readonly string[]
   readonly repairing: RepairProgress | undefined
   /**
-   * Shared keys under which the peer holds back what this node has from before, if it may undo deletes: from the start
-   * of a link under a new epoch until the first repair is done and the peer has all that was merged here by then.
+   * Keys for which the peer treats this node as stale, and withholds old versions that may undo deletes. After a new
+   * epoch, this lasts until the first repair is done and the peer has caught up to that point.
    */
   readonly doubted: readonly string[]
   /** The peer's clock minus this node's, in milliseconds, measured every 10 s; undefined before that was done once. */
@@ -53,13 +53,13 @@ export interface LinkStatus {
   readonly bytesReceived: number
   readonly refused: { readonly count: number; readonly named: readonly RefusedEntry[] }
   /**
-   * What the peer withholds of this node's versions, as they may undo deletes forgotten there, until somebody decides
-   * there; with the first paths.
+   * Count and first paths of this node's versions that the peer withholds for an operator, since they may undo
+   * deletes.
    */
   readonly unaccepted: WithheldFromPeer
-  /** Entries that wait because the peer is of a version that can't take them: they fit no frame. */
+  /** Entries held back as too large for the peer's release. */
   readonly oversized: { readonly count: number; readonly named: readonly OversizedEntry[] }
-  /** Paths that wait because the peer is of a version that takes only letters and digits of ASCII, `_`, `.` and `-`. */
+  /** Paths held back because the peer's release accepts only ASCII letters, digits, `_`, `.` and `-`. */
   readonly unsupportedPaths: { readonly count: number; readonly named: readonly string[] }
 }
 
@@ -80,29 +80,26 @@ export interface WaitingStatus {
 export interface PeerStatus {
   readonly peer: string
   readonly linked: boolean
-  /** False if it keeps its data in memory only: nothing waits for it. */
+  /** False if the peer keeps data in memory only; tombstones and commits then don't wait for it. */
   readonly durable: boolean
-  /** True if an operator has said that it won't come back. */
+  /** True if an operator has declared the peer gone. */
   readonly forgotten: boolean
-  /** When it was linked last, or forgotten: milliseconds since the epoch. */
+  /** Time at which the peer last linked or was forgotten, in Unix milliseconds. */
   readonly sinceMs: number
-  /** When the last link with it ended, in milliseconds since the epoch; undefined if this node has seen no end. */
+  /** The end of the last link, in Unix milliseconds; undefined if unknown. */
   readonly endedMs: number | undefined
   readonly keys: readonly string[]
-  /**
-   * What it lacks of each key, as it was counted last; empty if nothing waits for it: it is forgotten, or it is away
-   * and keeps its data in memory only.
-   */
+  /** The last measured lag by key; empty if the peer is forgotten, or away and not durable. */
   readonly lag: readonly KeyLag[]
-  /** How many of its versions are withheld here, until somebody decides. */
+  /** Number of the peer's versions withheld here. */
   readonly withheld: number
   /** Losses of its link in the last 15 minutes; at most 100. */
   readonly recentLosses: number
-  /** Time for which it has been linked and has lacked changes older than 30 s. */
+  /** Time for which the linked peer has lagged by more than 30 s. */
   readonly lateMs: number
 }
 
-/** What goes on between this node and all others. */
+/** Status of this node's replication. */
 export interface SyncStatus {
   readonly nodeId: string
   readonly epoch: string
@@ -114,23 +111,23 @@ export interface SyncStatus {
   readonly peers: readonly PeerStatus[]
   /** The cost of the links with each peer. */
   readonly traffic: readonly PeerTraffic[]
-  /** Where this node looks for its leader; undefined if it has none. */
+  /** The leader's addresses; undefined without a leader. */
   readonly leader: LeaderStatus | undefined
-  /** Where this node moves, which may lead others; undefined if it stays. */
+  /** This node's announced move, if any. */
   readonly relocation: RelocationStatus | undefined
-  /** Tombstones that went since the node started, and why the last round ended early, if it did. */
+  /** Tombstones collected since startup, and the error of the last round, if any. */
   readonly collection: { readonly collected: number; readonly lastError: string | undefined }
   /** Versions that may undo a delete, which wait for an operator to decide. */
   readonly withheld: number
-  /** Nodes of which several processes run, as from a copied data directory: one is linked, the others are refused. */
+  /** Node ids claimed by several processes, as from a copied data directory. Only one of them is linked. */
   readonly clones: readonly CloneStatus[]
-  /** Versions overruled, since the node started, by others whose writers can't have known of them. */
+  /** Versions overruled by concurrent writes since startup. */
   readonly conflicts: number
   /** Writes that wait until enough nodes have them. */
   readonly waitingCommits: number
 }
 
-/** What is reckoned of a peer besides what is known of it. */
+/** Derived figures of a peer. */
 type PeerFigures = Pick<
   PeerStatus,
   'linked' | 'endedMs' | 'lag' | 'withheld' | 'recentLosses' | 'lateMs'

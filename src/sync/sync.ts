@@ -53,11 +53,11 @@ import { Unsettled } from './link/unsettled.ts'
 import { WithheldCounts } from './tombstones/withheld-counts.ts'
 
 /**
- * Keeps a store in step with its leader and peers. Opens links to those it was told of and takes
- * those that others open; each pair of nodes keeps one. Nothing here makes a local read or write wait.
+ * Replicates a store with its leader and peers. It dials the configured nodes and accepts links from others, keeping
+ * one link for each peer. Local reads and writes never wait for it.
  */
 export class Sync {
-  /** How all nodes are, as far as this one knows. */
+  /** This node's view of all nodes. */
   readonly fleet: Fleet
   readonly positions: ReplicationPositions
   readonly firstSync: FirstSync
@@ -67,7 +67,7 @@ export class Sync {
   readonly #keys: readonly string[]
   /** Every link, from its first frame on. */
   readonly #links = new Map<Link, Dialer | undefined>()
-  /** The one link with each node that was let in. */
+  /** Admitted links by peer id. */
   readonly #admitted = new Map<string, Link>()
   readonly #clocks: PeerClocks
   readonly #host: LinkHost
@@ -85,7 +85,7 @@ export class Sync {
   readonly #admission: Admission
   readonly #reporter: Reporter
   #conflicts = 0
-  /** The epoch that was told last. */
+  /** The epoch last reported. */
   #epoch: string
   #stopped = false
 
@@ -171,7 +171,7 @@ export class Sync {
   /** Begins to dial. Links that others open are taken from now on. */
   start(): void {
     this.#unwatch = this.#options.store.watch(() => {
-      // Others than links may begin a new history too.
+      // A new epoch may also begin outside a link.
       this.#renewed()
       for (const link of this.#admitted.values()) link.wake()
     })
@@ -181,8 +181,8 @@ export class Sync {
   }
 
   /**
-   * Takes a channel that another node has opened.
-   * @param holder what its token says of it; left out: it brought none, and knows the secret if there is one
+   * Accepts a channel opened by another node.
+   * @param holder the rights of its token; without one it must know the secret, if there is one
    */
   accept(channel: Channel, holder?: TokenHolder): void {
     if (this.#stopped) return channel.close('stopped')
@@ -190,7 +190,7 @@ export class Sync {
     this.#links.set(new Link(this.#host, opened, { ...holder, dialed: false }), undefined)
   }
 
-  /** What goes on, for people and programs. */
+  /** The current status of replication. */
   status(): SyncStatus {
     const { store } = this.#options
     const links = [...this.#links].map(([link, dialer]) => linkStatus(link, dialer))
@@ -232,8 +232,8 @@ export class Sync {
   }
 
   /**
-   * Counts what peers lack, linked or away, unless that was done a moment ago; {@link status} tells it.
-   * @throws what reading the store throws
+   * Measures the lag of all peers for {@link status}, unless a recent measurement exists.
+   * @throws errors from reading the store
    */
   async measureLag(): Promise<void> {
     await this.fleet.load()
@@ -243,20 +243,19 @@ export class Sync {
   }
 
   /**
-   * Says that a node won't come back, so that nothing waits for it any more; all others learn it. If it comes
-   * back nevertheless, what it has from before and may undo deletes is withheld. A peer of the pivot protocol,
-   * `pivot:` and its `host:port`, is forgotten here only, and known again once it is heard of.
-   * @throws SKERRY_PEER_UNKNOWN if no node of this id was ever linked or heard of
-   * @throws SKERRY_PEER_LINKED if it is there at this moment: stop it first
+   * Declares a node gone on all nodes, so that tombstones and commits no longer wait for it. If it returns, its old
+   * versions that may undo deletes are withheld. A pivot peer (`pivot:host:port`) is forgotten only here, until its
+   * next contact.
+   * @throws SKERRY_PEER_UNKNOWN if the id is unknown
+   * @throws SKERRY_PEER_LINKED if the node is linked: stop it first
    */
   forget(nodeId: string): Promise<void> {
     return this.#forgetting.forget(nodeId)
   }
 
   /**
-   * Takes a place for a write that is to wait until enough nodes have it. The nodes that count are this one and
-   * those of its known peers that share the path, keep their data on a disk, and were not forgotten; a silent one
-   * counts, and so does an address that was never reached, but no peer of the pivot protocol.
+   * Reserves a slot for a write that waits for a commit level. The level counts this node and its durable,
+   * unforgotten peers that share the path. Silent peers and unreached addresses count too; pivot peers don't.
    * @throws SKERRY_COMMITS_TOO_MANY if too many writes wait
    */
   async reserve(asked: CommitAsked): Promise<CommitPlace> {
@@ -274,7 +273,7 @@ export class Sync {
     return { wait, release }
   }
 
-  /** Ends all links, in order; nothing is dialed or taken any more. */
+  /** Closes all links gracefully, and stops dialing and accepting. */
   async stop(): Promise<void> {
     this.#stopped = true
     this.#reporter.stop()
@@ -298,7 +297,7 @@ export class Sync {
     return { ...rule, isOwed: (path, seq) => this.#isOwed(path, seq) }
   }
 
-  /** True of a change that somebody who is let in may have yet to get. */
+  /** True if an admitted peer may still need the change. */
   #isOwed(path: string, seq: number): boolean {
     return [...this.#admitted.values()].some((link) => link.session?.isOwed(path, seq) !== false)
   }
@@ -336,7 +335,7 @@ export class Sync {
     return secrets === undefined ? channel : new SealedChannel(channel, env, secrets(), dialed)
   }
 
-  /** Also where the link that the peer opened stays, or takes the place of this one: somebody is at the address. */
+  /** Records which node answers at a dialed address, even if this link is then dropped as a duplicate. */
   async #greeted(link: Link): Promise<void> {
     const dialer = this.#links.get(link)
     const { nodeId } = link.peer!
@@ -359,12 +358,12 @@ export class Sync {
     this.#admission.assertFirst(link)
   }
 
-  /** Lets a peer in, if it is who it says it is and this is the link to keep. */
+  /** Admits and records a peer, unless it is a clone or the link is a duplicate. */
   async #admit(link: Link, hello: Hello): Promise<KnownPeer | undefined> {
     await this.fleet.load()
     await this.#admission.takePlace(link, hello)
     this.#clocks.note(link)
-    // Both may offer more than this link shares; nothing waits for word of what it never carries.
+    // Record only the shared keys, so that nothing waits for acknowledgements of others.
     const sharing = link.sharing(hello)
     const { store } = this.#options
     // Whatever is shared once has a horizon from then on, even while it is not shared.
@@ -372,7 +371,7 @@ export class Sync {
     return this.#known.note(hello, sharing, store.time())
   }
 
-  /** True if the node, this one or a peer, has the changes and shows them. */
+  /** True if the changes are durable and visible at the node. */
   #has(nodeId: string, changes: ReadonlyMap<string, number>, seq: number): boolean {
     if (nodeId === this.#options.store.nodeId) return true
     return this.#admitted.get(nodeId)?.session?.has(changes, seq) === true
@@ -383,11 +382,11 @@ export class Sync {
     this.#options.onConflict?.({ winner, loser, ...(members && { members }) })
   }
 
-  /** The clock of a peer was measured again; it may be this node's that has jumped. */
+  /** Corrects the clock and restamps after a measurement, since the local clock may have jumped. */
   #measured(link: Link): void {
     if (this.#admitted.get(link.peer?.nodeId ?? '') !== link) return
     this.#clocks.note(link)
-    // It is to be known even if nobody asks before the node is offline; a disk that fails says so by itself.
+    // Record a completed initial sync while still linked. A disk failure is reported elsewhere.
     this.firstSync.isOver().catch(() => undefined)
     const restamped = this.#clocks.restamp().then(() => this.#renewed())
     restamped.catch((error: unknown) => link.close(asSkerryError(error)))

@@ -37,8 +37,8 @@ import type { WithheldFromPeer } from '../tombstones/withheld-counts.ts'
 const NOTHING_KNOWN: Knows = () => false
 
 /**
- * What goes on between two nodes that know what they share: their streams of changes, alike both
- * ways, and the repair of keys that no checkpoint covers, driven by the node that opened the link.
+ * Replication over one link: a stream of changes in each direction, and the repair of keys without a usable
+ * checkpoint. The node that opened the link drives repairs.
  */
 export class Session {
   readonly sharing: Sharing
@@ -48,16 +48,16 @@ export class Session {
   readonly #ownEpoch: string
   readonly #repairs: Repairs
   readonly #handover: Handover
-  /** Keys whose repair is done as far as entries go. */
+  /** Keys whose repair has exchanged all entries; only the GC horizon is left to settle. */
   readonly #settling = new Set<string>()
   readonly #refused = new Refused()
   readonly #carrier: EntryCarrier
-  readonly #contests: Conflicts
+  readonly #conflicts: Conflicts
   readonly #merges: RepairMerges
   readonly #notShown = new NotShown()
-  readonly #told: ProgressReports
-  readonly #kept: KeptAcknowledgements
-  /** Undefined before the peer has said how far it has this node's feed. */
+  readonly #reports: ProgressReports
+  readonly #savedAcks: KeptAcknowledgements
+  /** Undefined until the peer's `resume` arrives. */
   #had: HadEntries | undefined
   #outgoing: Outgoing | undefined
   #incoming: Incoming | undefined
@@ -72,13 +72,13 @@ export class Session {
     this.#ownEpoch = link.store.epoch
     const { store, env, repairIntervalMs } = link
     const resume = resumeOf(store, peer, keys)
-    this.#told = new ProgressReports(link, peer, keys)
+    this.#reports = new ProgressReports(link, peer, keys)
     this.#handover = new Handover(store, keys)
-    this.#kept = new KeptAcknowledgements(store, peer)
-    this.#contests = new Conflicts((contest) => link.conflict(contest))
+    this.#savedAcks = new KeptAcknowledgements(store, peer)
+    this.#conflicts = new Conflicts((contest) => link.conflict(contest))
     this.#carrier = new EntryCarrier(link, peer)
     this.#merges = new RepairMerges({
-      ...{ store, sharing, peerId: peer.nodeId, refused: this.#refused, contests: this.#contests },
+      ...{ store, sharing, peerId: peer.nodeId, refused: this.#refused, contests: this.#conflicts },
       ...{ leads: link.leads, precedence: link.precedence, staleKeys: this.#handover.staleKeys },
       known: () => this.#known,
       resumes: (key) => resume.positions[keys.indexOf(key)] !== undefined,
@@ -96,35 +96,35 @@ export class Session {
       merge: (brought, of) => this.#merge(brought, of),
       isSettled: ({ seq }, key) => hasAcknowledged(store, peer, key, seq),
       repaired: (key) => this.#repaired(key),
-      // A peer that doubts nothing does not need this.
+      // Needed only if the peer treats this node as stale.
       had: async (found, key) => this.#handover.doubted.of(key) && this.#had?.places(found, key),
-      progress: (progress) => this.#told.tellProgress(progress),
+      progress: (progress) => this.#reports.tellProgress(progress),
     })
     link.send(resume)
   }
 
-  /** The shared keys, in the order by which both sides name them. */
+  /** The shared keys; messages refer to them by index. */
   get keys(): readonly string[] {
     return this.sharing.keys
   }
 
-  /** How many numbers of this node's feed the peer has yet to acknowledge, of whatever key they are. */
+  /** Sequence numbers of this node's feed not yet acknowledged, over all keys. */
   get unacknowledged(): number {
     return this.#link.store.seq - (this.#outgoing?.acknowledged.latest ?? 0)
   }
 
-  /** Up to where the peer has this node's changes of a shared key; undefined if only a repair can tell. */
+  /** The peer's acknowledged position for a key; undefined until the key is repaired. */
   position(key: string): number | undefined {
     return this.#repairs.open.has(key) ? undefined : this.#outgoing?.position(key)
   }
 
-  /** True of a change that the peer may have yet to get: by the stream, or by a repair. */
+  /** True if the peer may still need the change, by stream or repair. */
   isOwed(path: string, seq: number): boolean {
     const { sent } = this.sharing
     return sent.some((key) => matches(key, path) && seq > (this.position(key) ?? 0))
   }
 
-  /** Which changes of this node the peer knows by now. */
+  /** A snapshot of which local changes the peer has seen. */
   get #known(): Knows {
     const acknowledged = this.#outgoing?.known ?? NOTHING_KNOWN
     const open = this.unrepaired
@@ -140,17 +140,17 @@ export class Session {
     return [...this.#repairs.open]
   }
 
-  /** How far the repair is, whichever side drives it. */
+  /** Progress of the repair, whichever side drives it. */
   get repairing(): RepairProgress | undefined {
-    return this.#repairs.progress ?? this.#told.progress
+    return this.#repairs.progress ?? this.#reports.progress
   }
 
-  /** What the peer withholds of this node's versions, until somebody decides there. */
+  /** This node's versions that the peer withholds. */
   get unaccepted(): WithheldFromPeer {
-    return this.#told.unaccepted
+    return this.#reports.unaccepted
   }
 
-  /** Shared keys under which what the peer has yet to take in may undo deletes, so that it asks people. */
+  /** Keys for which the peer treats this node as stale, and withholds versions that may undo deletes. */
   get doubted(): readonly string[] {
     return this.#handover.doubted.at(this.#outgoing?.acknowledged.latest ?? 0)
   }
@@ -159,12 +159,12 @@ export class Session {
     return this.#refused
   }
 
-  /** Entries that wait until the peer takes larger ones, or other paths. */
+  /** Entries held back because the peer's release can't accept their size or path. */
   get waiting(): Pick<EntryCarrier, 'oversized' | 'unsupportedPaths'> {
     return this.#carrier
   }
 
-  /** Takes a message; a promise if the next one has to wait for it. */
+  /** Handles a message; returns a promise if the next one must wait. */
   handle(message: Message, bytes: number): Promise<void> | void {
     switch (message.kind) {
       case 'resume':
@@ -189,47 +189,47 @@ export class Session {
       case 'settled':
         return this.#handover.staleKeys.end(this.#key(message), message.seq, message.stamp)
       case 'horizon':
-        return this.#takeOver(message)
+        return this.#horizonRaised(message)
       case 'forget':
         return this.#link.forget(message.nodes)
       case 'withheld':
-        return this.#told.hearWithheld(message)
+        return this.#reports.hearWithheld(message)
       case 'progress':
-        return this.#told.hearProgress(message, this.#key(message))
+        return this.#reports.hearProgress(message, this.#key(message))
       default:
         throw skerryError('LINK_PROTOCOL', `'${message.kind}' is out of place`)
     }
   }
 
-  /** There is something new in the store. */
+  /** Signals new changes in the store. */
   wake(): void {
     this.#outgoing?.wake()
   }
 
-  /** Tells the peer of nodes that won't come back. */
+  /** Sends the list of forgotten nodes. */
   forget(nodes: Forget['nodes']): void {
     if (this.open && nodes.length > 0) this.#link.send({ kind: 'forget', nodes })
   }
 
   /**
-   * True if the peer has each of these changes durably, or a newer one, and shows it.
-   * @param seq the highest number of the changes
+   * True if these changes, or newer ones, are durable and visible at the peer.
+   * @param seq their highest sequence number
    */
   has(changes: ReadonlyMap<string, number>, seq: number): boolean {
     return this.#outgoing?.has(changes, seq) === true && !this.#notShown.hides(changes)
   }
 
-  /** Has the peer acknowledge up to `seq` soon. */
+  /** Requests a prompt acknowledgement up to `seq`. */
   ask(seq: number): void {
     this.#outgoing?.ask(seq)
   }
 
-  /** Keeps what was learnt meanwhile: called now and then, and at the end. A quiet link tells no mere progress. */
+  /** Saves acknowledgements, periodically and at close. With `isQuiet`, sends no frame that only moves the position. */
   async saveProgress(isQuiet = false): Promise<void> {
-    this.#tellHorizons()
+    this.#sendHorizons()
     if (!isQuiet) this.#outgoing?.reportProgress()
     if (this.#settle()) await this.#saveAcknowledged()
-    await this.#told.tellWithheld()
+    await this.#reports.tellWithheld()
   }
 
   /** Resolves once all that the peer sent is merged, or could not be. */
@@ -242,7 +242,7 @@ export class Session {
     this.#outgoing?.close()
   }
 
-  /** The peer says how far it has this node's feed. */
+  /** Starts the outgoing stream from the peer's checkpoints, or a new epoch if they prove a rollback here. */
   async #resume(resume: Resume): Promise<void> {
     const { store } = this.#link
     const { positions, seen } = resume
@@ -288,7 +288,7 @@ export class Session {
     }
   }
 
-  /** The peer says where its stream starts. */
+  /** Starts the incoming stream. */
   #stream({ start, resumed, horizons, doubted }: Stream): void {
     const lengths = [resumed.length, horizons.length, doubted.length]
     if (this.#incoming !== undefined || lengths.some((length) => length !== this.keys.length)) {
@@ -321,7 +321,7 @@ export class Session {
     const entries = this.#refused.acceptable(message.entries, this.sharing.taken)
     const known = this.#known
     const doubted = (): string[] => {
-      this.#tellHorizons()
+      this.#sendHorizons()
       const paths = this.#merges.doubted(message, entries)
       return paths.filter((path) => !this.sharing.followsAt(path))
     }
@@ -331,7 +331,7 @@ export class Session {
         await this.#following.takeBeaten(merged)
         this.#bytesMerging -= bytes
         const paths = new Set(entries.map(({ path }) => path))
-        this.#contests.report(merged, known, paths)
+        this.#conflicts.report(merged, known, paths)
         this.#sendAgain(merged, known, entries)
         const aside = merged?.aside.filter((path) => paths.has(path)) ?? []
         this.#send({ kind: 'ack', upTo, seq: this.#link.store.seq, aside })
@@ -340,11 +340,11 @@ export class Session {
   }
 
   /**
-   * What the peer offers is older than what it has acknowledged, or sent: a delete that it has collected since.
-   * No stream would carry that to it again.
+   * Resends newer versions that the peer once had: it has collected a tombstone and now offers an older version. The
+   * stream would not repeat them.
    */
   #sendAgain(merged: Merged | undefined, known: Knows, offered: readonly Entry[]): void {
-    // Other frames may have been merged with this one; of what they offered the peer knew more, or less.
+    // Ignore other frames merged with this one: `known` applies only to this frame.
     const mine = new Set(offered)
     const forgotten = (merged?.beaten ?? []).filter(
       ({ entry, by: { seq, from } }) =>
@@ -360,9 +360,9 @@ export class Session {
     this.#link.acknowledged()
   }
 
-  /** What a repair brings was decided against horizons of which the peer is told first. */
+  /** Merges entries from a repair, after sending the GC horizons that they are checked against. */
   #merge(brought: Brought, key: string): Promise<void> {
-    this.#tellHorizons()
+    this.#sendHorizons()
     return this.#merges.merge(brought, key)
   }
 
@@ -378,64 +378,64 @@ export class Session {
       .catch((error: unknown) => this.#link.failed(error))
   }
 
-  /** Both sides hold the same under the key, and this one takes the peer's horizon over. */
+  /** Finishes a key's repair; the first one also adopts the peer's GC horizon. */
   async #repaired(key: string): Promise<void> {
-    this.#told.repaired(key)
+    this.#reports.repaired(key)
     if (this.#repairs.open.has(key)) await this.#settleHorizon(key)
     else await this.#incoming?.repaired(key)
   }
 
-  /** The peer has forgotten deletes that this node may lack. */
-  async #takeOver(raised: HorizonRaised): Promise<void> {
+  /** Handles a raised GC horizon: the peer collected tombstones that this node may lack. */
+  async #horizonRaised(raised: HorizonRaised): Promise<void> {
     const key = this.#key(raised)
     if (this.#incoming === undefined) throw skerryError('LINK_PROTOCOL', 'horizon before stream')
     this.#handover.raise(raised)
-    // What a repair is yet to bring is older than that, and wanted.
+    // Wait for a running repair, whose older entries must not be withheld.
     if (!this.#repairs.open.has(key) || this.#settling.has(key)) await this.#settleHorizon(key)
   }
 
-  /** Takes the peer's horizon over, and says from where on what is merged here was held against it. */
+  /** Adopts the peer's GC horizon, and reports the sequence number from which merges respect it. */
   async #settleHorizon(key: string): Promise<void> {
     const { store } = this.#link
     this.#settling.add(key)
     const stamp = this.#handover.take(key)
-    // Deletes of a peer that nothing is taken from are its own affair.
+    // The peer's deletes don't matter for a key that is only sent to it.
     const isTaken = this.sharing.taken.includes(key)
     if (stamp > 0n && isTaken) await store.raiseHorizons([{ key, stamp }])
-    // What any link had read before that is merged by then, too.
+    // This save also waits for the merges that any link queued earlier.
     await this.#incoming?.repaired(key)
     await this.settled()
     await this.#saveAcknowledged([key])
     this.#handover.doubted.end(key, store.seq)
     this.#send({ kind: 'settled', key: this.keys.indexOf(key), seq: store.seq, stamp })
-    await this.#told.tellWithheld()
+    await this.#reports.tellWithheld()
   }
 
-  /** Sends a message, after word of horizons that rose: with it the peer takes in what comes later. */
+  /** Sends a message, preceded by any raised GC horizons, which the peer must apply first. */
   #send(message: Message): number {
-    this.#tellHorizons()
+    this.#sendHorizons()
     return this.#link.send(message)
   }
 
-  #tellHorizons(): void {
+  #sendHorizons(): void {
     if (this.#outgoing === undefined) return
     const due = this.#handover.due((key) => this.position(key))
     for (const raised of due) this.#link.send({ kind: 'horizon', ...raised })
   }
 
-  /** Looks which acknowledgements are settled by now; true if there is something to keep. */
+  /** Settles acknowledgements; true if there are new ones to save. */
   #settle(): boolean {
     const acknowledged = this.#outgoing?.acknowledged
     if (acknowledged === undefined || this.#incoming === undefined) return false
     if (this.#repairs.idle && this.#merges.idle) acknowledged.settle(this.#incoming.merged)
-    return this.#kept.lacks(acknowledged)
+    return this.#savedAcks.lacks(acknowledged)
   }
 
   async #saveAcknowledged(also: readonly string[] = []): Promise<void> {
     const acknowledged = this.#outgoing?.acknowledged
     if (acknowledged === undefined) return
     const keys = this.keys.filter((key) => !this.#repairs.open.has(key) || also.includes(key))
-    await this.#kept.save(acknowledged, keys)
+    await this.#savedAcks.save(acknowledged, keys)
   }
 
   /** @throws SKERRY_LINK_PROTOCOL if there is no such shared key */

@@ -1,4 +1,4 @@
-/** Who waits until no link with a node is up any more. */
+/** Callbacks waiting for the link with a node to end. */
 export class UnlinkedWaiters {
   #waiting: { readonly nodeId: string; readonly callback: () => void }[] = []
 
@@ -6,7 +6,7 @@ export class UnlinkedWaiters {
     this.#waiting.push({ nodeId, callback })
   }
 
-  /** The last link with the node is over. */
+  /** Runs and removes the callbacks for a node. */
   call(nodeId: string): void {
     const due = this.#waiting.filter((waiting) => waiting.nodeId === nodeId)
     this.#waiting = this.#waiting.filter((waiting) => waiting.nodeId !== nodeId)

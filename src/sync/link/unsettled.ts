@@ -8,7 +8,7 @@ export class Unsettled {
     return this.#merging.has(nodeId)
   }
 
-  /** Resolves once all that is known of by now is merged, or could not be. */
+  /** Resolves once the peer's current merges have finished or failed. */
   async of(nodeId: string): Promise<void> {
     await this.#merging.get(nodeId)
   }

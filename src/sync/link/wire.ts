@@ -12,28 +12,28 @@ import type { Way } from '../peers/traffic.ts'
 import { PLAIN_TERMS } from '../protocol/terms.ts'
 import { Compression, isWorthDeflating, type Zlib } from './compression.ts'
 
-/** How often a link pings, and saves what it learnt meanwhile. */
+/** Interval of pings, and of saving replication progress. */
 export const PING_INTERVAL_MS = 10_000
 
-/** A link opened so shortly before the next ping of all has its first with the one after. */
+/** A new link skips the shared ping time if it is this near. */
 const NEXT_PING_MS = 100
 
 /** A peer silent for so long is taken for gone. */
 export const SILENCE_LIMIT_MS = 30_000
 
-/** While somebody looks, a peer that has been silent for so long is asked for a sign of life. */
+/** A status request pings peers that have been silent this long. */
 export const LOOKED_AT_MS = 2000
 
-/** The longest that a link stands which has gone silent: that is looked at with each ping. */
+/** The longest life of a silent link, since silence is checked only at pings. */
 export const LONGEST_SILENCE_MS = SILENCE_LIMIT_MS + PING_INTERVAL_MS
 
-/** How often a metered link pings at rest. Many mobile networks forget a connection after five minutes. */
+/** Ping interval of an idle metered link. Many mobile networks drop a connection after five minutes. */
 export const METERED_PING_MS = 240_000
 
-/** The longest that a silent metered link stands. */
+/** The longest life of a silent metered link. */
 export const LONGEST_METERED_SILENCE_MS = METERED_PING_MS + PING_INTERVAL_MS + LONGEST_SILENCE_MS
 
-/** A metered link tells progress through changes that it does not carry once in so many intervals: 12 minutes. */
+/** Ping intervals between position-only frames on a metered link: 12 minutes. */
 const METERED_PROGRESS_TICKS = 72
 
 /** More bytes than this in one interval are more than pings and acknowledgements. */
@@ -42,35 +42,33 @@ const BUSY_BYTES = 512
 /** A link whose pings take so long leaves the local network, or is full. */
 const SLOW_ROUND_TRIP_MS = 10
 
-/** How often a link that waits for the peer's clock asks again at once, where an answer said nothing. */
+/** Limit on immediate retries of an unusable clock measurement. */
 export const MAX_ASKED_AGAIN = 8
 
-/** What a wire tells its link. */
+/** Callbacks of a {@link Wire}. */
 export interface WireListener {
   message(message: Message, bytes: number): void
   /** The peer's clock was measured. */
   measured(): void
   /** A frame of so many bytes has crossed the channel. */
   carried(way: Way, bytes: number, message: Message): void
-  /** Called at each ping interval. @param isQuiet a metered link tells no progress this time */
+  /** Called at each ping interval; `isQuiet` if a metered link skips reporting its position. */
   tick(isQuiet: boolean): void
   /** Called once, whichever side ended it. */
   closed(error: SkerryError): void
 }
 
-/** The other side, as the wire needs to know it. */
 export interface WirePeer {
   readonly clock: PeerClock
   /** True if this node opened the channel. */
   readonly dialed: boolean
 }
 
-/** The part of a node that a wire needs. */
 export interface WireHost {
   readonly env: Env
   /** Parts of large texts that have arrived, by whichever link. */
   readonly partials: Partials
-  /** From so many characters on data travels in parts. */
+  /** Data of at least this many characters is sent in parts. */
   readonly partsFrom: number
   readonly zlib?: Zlib | undefined
   /** True if tombstones outlive {@link LONGEST_METERED_SILENCE_MS}. Otherwise a metered link pings as others do. */
@@ -105,12 +103,12 @@ export class Wire {
   #measuring: (() => void)[] = []
   #askedAgain = 0
   #ticks = 0
-  #lastAskedMs: number
+  #lastPingMs: number
   /** True if the ping of this interval went with an answer to that of the peer. */
   #hasPinged = false
   #closed = false
-  /** The time of the first question since the peer was heard last; undefined: none was asked. */
-  #askedMs: number | undefined
+  /** Time of the oldest unanswered ping, if any. */
+  #unansweredSinceMs: number | undefined
   readonly #sender: PartSender
   readonly #receiver: PartReceiver
   /** Bytes that the channel had received at the last check. */
@@ -128,7 +126,7 @@ export class Wire {
     this.#channel = channel
     this.#listener = listener
     this.#lastHeardMs = env.monotonicMs()
-    this.#lastAskedMs = this.#lastHeardMs
+    this.#lastPingMs = this.#lastHeardMs
     this.#cancelPing = this.#pingLater()
     channel.listen({
       frame: (bytes) => this.#receive(bytes),
@@ -156,23 +154,23 @@ export class Wire {
   }
 
   get silentMs(): number {
-    this.#hearBytes()
+    this.#checkReceivedBytes()
     return this.#env.monotonicMs() - this.#lastHeardMs
   }
 
-  /** For how long the peer has left a question unanswered; 0 if it has not. */
+  /** Age of the oldest unanswered ping; 0 if there is none. */
   get unansweredMs(): number {
-    this.#hearBytes()
-    return this.#askedMs === undefined ? 0 : this.#env.monotonicMs() - this.#askedMs
+    this.#checkReceivedBytes()
+    return this.#unansweredSinceMs === undefined ? 0 : this.#env.monotonicMs() - this.#unansweredSinceMs
   }
 
-  /** Asks a peer for a sign of life that has given none for a moment: somebody wants to know now. */
+  /** Pings a quiet peer, to freshen the status. */
   look(): void {
     if (this.terms.metered) return
-    if (this.silentMs >= LOOKED_AT_MS && this.#askedMs === undefined) this.#sendPing()
+    if (this.silentMs >= LOOKED_AT_MS && this.#unansweredSinceMs === undefined) this.#sendPing()
   }
 
-  /** Sends a message; returns the size in bytes of its uncompressed frame, and of what went ahead of it. */
+  /** Sends a message; returns its uncompressed size in bytes, including parts sent ahead. */
   send(message: Message): number {
     if (this.#closed) return 0
     const number = this.#framesSent++
@@ -187,12 +185,12 @@ export class Wire {
     return frame.length + this.#sender.takeReferred()
   }
 
-  /** Sends the large data of entries ahead of the frame that is to have them; see `PartSender.bring`. */
+  /** Uploads large entry data ahead of its frame; see `PartSender.bring`. */
   bring(entries: readonly Entry[]): Promise<() => void> | undefined {
     return this.#sender.bring(entries)
   }
 
-  /** Resolves to true when the peer is heard, to false if it stays silent for `timeoutMs`. */
+  /** Pings the peer; true if it responds within `timeoutMs`. */
   probe(timeoutMs: number): Promise<boolean> {
     return new Promise((resolve) => {
       if (this.#closed) return resolve(false)
@@ -214,7 +212,7 @@ export class Wire {
     })
   }
 
-  /** Ends it, telling the peer why. */
+  /** Closes the channel, after sending the reason. */
   close(error: SkerryError): void {
     if (this.#closed) return
     this.send({ kind: 'bye', code: error.code, message: error.message })
@@ -224,7 +222,7 @@ export class Wire {
 
   #receive(bytes: Uint8Array): void {
     if (this.#closed) return
-    this.#hear()
+    this.#noteAlive()
     this.#heardBytes = this.#channel.receivedBytes
     this.#bytesReceived += bytes.length
     try {
@@ -259,12 +257,12 @@ export class Wire {
     else this.#listener.message(message, bytes)
   }
 
-  /** The side that opened the link pings as it answers: so a node with many links is woken by all its peers at once. */
+  /** Answers a ping. The dialing side adds its own ping, so that a node with many links wakes once for all. */
   #answer(): void {
     this.send(this.#clock.answer())
     if (!this.#dialed || this.#hasPinged) return
     const intervalMs = this.#pingsRarely ? METERED_PING_MS : PING_INTERVAL_MS
-    if (this.#env.monotonicMs() - this.#lastAskedMs < intervalMs / 2) return
+    if (this.#env.monotonicMs() - this.#lastPingMs < intervalMs / 2) return
     this.#hasPinged = true
     this.#sendPing()
   }
@@ -276,7 +274,7 @@ export class Wire {
     } else if (this.#measuring.length > 0) this.#askAgain()
   }
 
-  /** Who answers in vain all the time is asked with the next ping, as long as whoever waits has time. */
+  /** Repeats an unusable clock measurement; beyond the limit, the regular pings take over. */
   #askAgain(): void {
     if (this.#askedAgain === MAX_ASKED_AGAIN) return
     this.#askedAgain++
@@ -287,8 +285,8 @@ export class Wire {
     const ping = this.#clock.ask()
     if (ping === undefined) return
     this.send(ping)
-    this.#lastAskedMs = this.#env.monotonicMs()
-    this.#askedMs ??= this.#lastAskedMs
+    this.#lastPingMs = this.#env.monotonicMs()
+    this.#unansweredSinceMs ??= this.#lastPingMs
   }
 
   #endMeasuring(): void {
@@ -305,16 +303,16 @@ export class Wire {
     this.#channel.close('bye')
   }
 
-  /** On a thin line a frame may take longer than a peer may be silent: each byte of it is a sign of life. */
-  #hearBytes(): void {
+  /** Counts any received byte as a sign of life, since on a slow link one frame may outlast the timeout. */
+  #checkReceivedBytes(): void {
     const { receivedBytes } = this.#channel
-    if (receivedBytes !== this.#heardBytes) this.#hear()
+    if (receivedBytes !== this.#heardBytes) this.#noteAlive()
     this.#heardBytes = receivedBytes
   }
 
-  #hear(): void {
+  #noteAlive(): void {
     this.#lastHeardMs = this.#env.monotonicMs()
-    this.#askedMs = undefined
+    this.#unansweredSinceMs = undefined
     this.#awaitsAck = false
   }
 
@@ -338,10 +336,10 @@ export class Wire {
 
   get #isMeteredPingDue(): boolean {
     const { framesSent, heardBytes } = this.#before
-    // The peer's own ping waits behind its long frame, so it has to hear of this node meanwhile.
+    // The peer's ping is queued behind its long frame, so ping it to keep it from timing out.
     const isInLongFrame =
       framesSent === this.#framesSent && (this.#heardBytes ?? 0) - heardBytes > BUSY_BYTES
-    const isTime = this.#env.monotonicMs() - this.#lastAskedMs >= METERED_PING_MS
+    const isTime = this.#env.monotonicMs() - this.#lastPingMs >= METERED_PING_MS
     return isTime || isInLongFrame || this.#awaitsAck
   }
 
@@ -370,7 +368,7 @@ export class Wire {
   }
 }
 
-/** Errors of other kinds are faults of this node, told to the peer without detail of their type. */
+/** Wraps an unexpected error as SKERRY_LINK_CLOSED, keeping only its message. */
 export function asSkerryError(error: unknown): SkerryError {
   return error instanceof SkerryError ? error : skerryError('LINK_CLOSED', messageOf(error))
 }

@@ -1,7 +1,7 @@
 import { deflateRawSync, inflateRawSync } from 'node:zlib'
 import type { Zlib } from './compression.ts'
 
-/** The zlib of Node. It works in the calling turn, so that frames keep their order. */
+/** Node's zlib, used synchronously so that frames keep their order. */
 export const nodeZlib: Zlib = {
   deflate: (bytes, dictionary) => deflateRawSync(bytes, { dictionary }),
   inflate: (bytes, dictionary, maxOutputLength) =>

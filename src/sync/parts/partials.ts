@@ -4,16 +4,16 @@ import { skerryError } from '../../core/errors.ts'
 import type { Part } from '../protocol/messages.ts'
 import { MAX_TEXT_BYTES } from './text.ts'
 
-/** The most bytes kept of texts that no link goes on with; the text cut off last stays whatever its size. */
-const MAX_RESTING_BYTES = 64 * 1024 * 1024
+/** Bytes of abandoned transfers that are kept; the latest one stays whatever its size. */
+const MAX_ABANDONED_BYTES = 64 * 1024 * 1024
 
-/** Takes texts that come in parts. */
+/** A receiver of texts sent in parts. */
 export interface PartTaker {
-  /** The text is whole, whichever link brought the last part. */
+  /** Called when a text is complete, whichever link brought the last part. */
   whole(id: string, text: string, bytes: number): void
 }
 
-/** A text of which some has arrived. */
+/** A partly received text. */
 interface Partial {
   readonly total: number
   readonly pieces: Uint8Array[]
@@ -27,7 +27,7 @@ interface Partial {
  */
 export class Partials {
   readonly #hash: Hash
-  /** The text that was cut off last comes last. */
+  /** Partial texts by hash, the most recently abandoned last. */
   readonly #texts = new Map<string, Partial>()
 
   constructor(hash: Hash) {
@@ -35,8 +35,8 @@ export class Partials {
   }
 
   /**
-   * Takes a part; returns up to where the text is here now.
-   * @throws SKERRY_LINK_PROTOCOL, SKERRY_CODEC_INVALID if it is not the text that it was said to be
+   * Adds a part; returns the number of bytes received so far.
+   * @throws SKERRY_LINK_PROTOCOL, SKERRY_CODEC_INVALID for a wrong size or hash
    */
   take({ id, total, at, bytes }: Part, taker: PartTaker): number {
     if (total > MAX_TEXT_BYTES) throw skerryError('LINK_PROTOCOL', 'a text is too large')
@@ -46,7 +46,7 @@ export class Partials {
     text.takers.add(taker)
     const end = at + bytes.length
     if (at <= text.bytes && end > text.bytes && end <= total) {
-      // A copy: what was read from the socket together with the part is not kept.
+      // Copy, so that the socket's larger buffer can be freed.
       text.pieces.push(new Uint8Array(bytes.subarray(text.bytes - at)))
       text.bytes = end
     }
@@ -54,7 +54,7 @@ export class Partials {
     return text.bytes
   }
 
-  /** The link of the taker has ended. */
+  /** Detaches a receiver whose link has ended. */
   leave(taker: PartTaker): void {
     for (const [id, text] of [...this.#texts]) {
       if (!text.takers.delete(taker) || text.takers.size > 0) continue
@@ -76,7 +76,7 @@ export class Partials {
     resting.pop()
     let bytes = resting.reduce((sum, [, text]) => sum + text.bytes, 0)
     for (const [id, text] of resting) {
-      if (bytes <= MAX_RESTING_BYTES) return
+      if (bytes <= MAX_ABANDONED_BYTES) return
       this.#texts.delete(id)
       bytes -= text.bytes
     }

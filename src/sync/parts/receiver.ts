@@ -2,14 +2,14 @@ import { skerryError } from '../../core/errors.ts'
 import type { Part, PartReceived } from '../protocol/messages.ts'
 import type { Partials, PartTaker } from './partials.ts'
 
-/** The most texts kept that no frame has named yet: as many as a frame has entries. */
+/** Limit on complete texts waiting for their frame: as many as a frame has entries. */
 const MAX_WHOLE = 1000
 
-/** Of texts that no frame has named the oldest go beyond so many bytes, but for the last few. */
+/** Byte limit for those texts. The oldest are dropped, but the last few always stay. */
 const MAX_WHOLE_BYTES = 64 * 1024 * 1024
 const LEAST_WHOLE = 4
 
-/** Takes the large data that a peer sends ahead of the frames that name it. */
+/** Receives large data ahead of the frame that refers to it. */
 export class PartReceiver implements PartTaker {
   readonly #partials: Partials
   readonly #whole = new Map<string, { readonly text: string; readonly bytes: number }>()
@@ -39,8 +39,8 @@ export class PartReceiver implements PartTaker {
   }
 
   /**
-   * The text that a frame names.
-   * @throws SKERRY_LINK_PROTOCOL if it is not here
+   * Returns the text that a frame refers to.
+   * @throws SKERRY_LINK_PROTOCOL if it was not received
    */
   named(id: string): string {
     const found = this.#whole.get(id)
@@ -50,7 +50,7 @@ export class PartReceiver implements PartTaker {
     return found.text
   }
 
-  /** The frame is read; returns the bytes of what it named. Each text is for one frame. */
+  /** Releases the texts of a decoded frame, and returns their size in bytes. */
   takeNamed(): number {
     const bytes = this.#named
     if (bytes > 0) this.#whole.clear()
@@ -58,7 +58,7 @@ export class PartReceiver implements PartTaker {
     return bytes
   }
 
-  /** The link has ended; what has come so far stays for the next one. */
+  /** Detaches from the link; partial texts stay for the next one. */
   close(): void {
     this.#partials.leave(this)
     this.#whole.clear()

@@ -6,80 +6,79 @@ import type { Part, PartReceived } from '../protocol/messages.ts'
 import { SendWindow } from '../protocol/window.ts'
 import { largeTexts, partBytes } from './text.ts'
 
-/** Bytes of parts that may be on their way, however fast the line is. */
+/** Limit on unacknowledged bytes of parts. */
 const MAX_WINDOW_BYTES = 1024 * 1024
 
-/** Fewer parts than this on their way would leave a line idle that takes its time to answer. */
+/** Minimum of parts in flight, so that a link with high latency does not idle. */
 const LEAST_PARTS = 2
 
-/** A text on its way. */
-interface Passage {
+interface Transfer {
   readonly id: string
   readonly bytes: Uint8Array
   sent: number
-  /** Up to where the peer has it. */
+  /** Bytes acknowledged by the peer. */
   there: number
   readonly done: () => void
   readonly failed: (error: SkerryError) => void
 }
 
-/** A text that the peer has, and the bytes that it took. */
-interface Brought {
+/** Hash and size of an uploaded text. */
+interface Uploaded {
   readonly id: string
   readonly bytes: number
 }
 
-const NONE: ReadonlyMap<string, Brought> = new Map()
+const NONE: ReadonlyMap<string, Uploaded> = new Map()
 
 /**
- * Sends large data ahead of the frame that needs it, in parts: the peer says how much it has, from whichever link, and
- * the rest follows. No more is under way than the line carries in a moment, so that other frames get through between.
+ * Uploads large data in parts, ahead of its frame, resuming from the bytes that the peer already has. An adaptive
+ * window leaves room for other frames.
  */
 export class PartSender {
   readonly #env: Env
-  readonly #from: number
+  readonly #minLength: number
   readonly #send: (part: Part) => void
   readonly #window: SendWindow
-  /** When an answer about a certain part was last waited for. */
+  /** The part whose round trip is being timed. */
   #timed: { readonly upTo: number; readonly atMs: number } | undefined
-  #passage: Passage | undefined
+  #transfer: Transfer | undefined
   #queue: Promise<unknown> = Promise.resolve()
   /** Data that the next frame may refer to. */
-  #brought = NONE
+  #uploaded = NONE
   #referred = 0
   #closed: SkerryError | undefined
 
-  /** @param from from so many characters on data travels in parts */
+  /** @param from data of at least this many characters is sent in parts */
   constructor(env: Env, from: number, send: (part: Part) => void) {
     this.#env = env
-    this.#from = from
+    this.#minLength = from
     this.#send = send
     this.#window = new SendWindow(LEAST_PARTS * partBytes(from), MAX_WINDOW_BYTES)
   }
 
   /**
-   * Brings the large data of the entries to the peer. What is sent then refers to it, until the returned function is
-   * called; others wait so long. Undefined if there is no such data.
+   * Uploads the entries' large data. Frames refer to it, and other uploads wait, until the returned function is
+   * called. Undefined if no data is large.
    */
   bring(entries: readonly Entry[]): Promise<() => void> | undefined {
-    const texts = largeTexts(entries, this.#from)
+    const texts = largeTexts(entries, this.#minLength)
     if (texts.length === 0) return undefined
     const before = this.#queue
     let release = (): void => undefined
     this.#queue = new Promise<void>((resolve) => {
       release = () => {
-        this.#brought = NONE
+        this.#uploaded = NONE
         resolve()
       }
     })
-    return before.then(() => this.#bringAll(texts, release))
+    return before.then(() => this.#uploadAll(texts, release))
   }
 
-  async #bringAll(texts: readonly string[], release: () => void): Promise<() => void> {
+  async #uploadAll(texts: readonly string[], release: () => void): Promise<() => void> {
     try {
-      const brought = new Map<string, Brought>()
-      for (const text of texts) brought.set(text, await this.#carry(text, this.#env.hash))
-      this.#brought = brought
+      const brought = new Map<string, Uploaded>()
+      for (const text of texts) brought.set(text, await this.#upload(text, this.#env.hash))
+      this.#uploaded = brought
       return release
     } catch (error) {
       release()
@@ -87,67 +86,67 @@ export class PartSender {
     }
   }
 
-  /** Reference in a frame to data that the peer has already. */
+  /** The id of uploaded data, for use in a frame. */
   refer(data: string): string | undefined {
-    // Looking a text up reads all of it.
-    if (this.#brought === NONE) return undefined
-    const brought = this.#brought.get(data)
+    // Skip the lookup, which hashes the whole text.
+    if (this.#uploaded === NONE) return undefined
+    const brought = this.#uploaded.get(data)
     this.#referred += brought?.bytes ?? 0
     return brought?.id
   }
 
-  /** The bytes of what was referred to since this was asked last. */
+  /** Returns and resets the count of bytes referred to. */
   takeReferred(): number {
     const bytes = this.#referred
     this.#referred = 0
     return bytes
   }
 
-  /** The peer says how much of a text it has. */
+  /** Handles the peer's acknowledgement of a part. */
   received({ id, upTo }: PartReceived): void {
-    const passage = this.#passage
+    const passage = this.#transfer
     if (passage?.id !== id || upTo > passage.bytes.length) return
     this.#adapt(upTo)
-    // It had more, by another link; or less than it said, as it let go of what nobody sent on.
+    // The peer may have more from another link, or less if it dropped an abandoned transfer.
     if (upTo < passage.there) passage.sent = upTo
     passage.there = upTo
     passage.sent = Math.max(passage.sent, upTo)
     this.#fill(passage)
   }
 
-  /** Nothing goes out any more. */
+  /** Fails the current and all later uploads. */
   close(error: SkerryError): void {
     this.#closed = error
-    this.#passage?.failed(error)
-    this.#passage = undefined
+    this.#transfer?.failed(error)
+    this.#transfer = undefined
   }
 
-  #carry(text: string, hash: Hash): Promise<Brought> {
+  #upload(text: string, hash: Hash): Promise<Uploaded> {
     const bytes = pack(text)
     const id = hash(text)
     return new Promise((resolve, reject) => {
       if (this.#closed !== undefined) return reject(this.#closed)
       const done = (): void => resolve({ id, bytes: bytes.length })
       const passage = { id, bytes, sent: 0, there: 0, done, failed: reject }
-      this.#passage = passage
+      this.#transfer = passage
       this.#timed = undefined
       this.#fill(passage)
     })
   }
 
-  /** Sends as much as the window has room for. Frames keep their order, so what is sent need not be waited for. */
-  #fill(passage: Passage): void {
+  /** Fills the window. The upload ends with the last part sent, since frames keep their order. */
+  #fill(passage: Transfer): void {
     const { id, bytes } = passage
     const total = bytes.length
     while (passage.sent < total && passage.sent - passage.there < this.#window.bytes) {
       const at = passage.sent
-      const part = bytes.subarray(at, at + partBytes(this.#from))
+      const part = bytes.subarray(at, at + partBytes(this.#minLength))
       passage.sent += part.length
       this.#timed ??= { upTo: passage.sent, atMs: this.#env.monotonicMs() }
       this.#send({ kind: 'part', id, total, at, bytes: part })
     }
     if (passage.sent < total) return
-    this.#passage = undefined
+    this.#transfer = undefined
     passage.done()
   }
 

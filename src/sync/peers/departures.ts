@@ -1,25 +1,24 @@
 import { pack, readStamp, readText, readTuple, unpack } from '../../core/codec.ts'
 import type { Store } from '../../store/store.ts'
 
-/** Where what is known of the ends of links lies among a store's notes. */
 const NOTES = 'left/'
 
-/** The note of when this node was linked with anybody last: it may end without having seen the end of a link. */
+/** Note with the last time that any link was up, which dates the end of links after a crash. */
 const LINKED = 'linked-until'
 
-/** What was known of a node when its last link ended. */
+/** A node's state at the end of its last link. */
 export interface Departure {
-  /** When that was, in nanoseconds; undefined if this node was not there to see it. */
+  /** The end of the link, in nanoseconds; undefined if unknown. */
   readonly ended?: bigint | undefined
   /** The clock of the node minus that of this one, in nanoseconds. */
   readonly clockOffset?: bigint | undefined
-  /** What the node reported last, as it came. */
+  /** The node's last report, as received. */
   readonly report?: string | undefined
   /** The node that was found at its address afterwards. */
   readonly replacedBy?: string | undefined
 }
 
-/** How the last link with each node ended, durably: for people who look for one that is away. */
+/** The durable record of how each node's last link ended, for the status of nodes that are away. */
 export class Departures {
   readonly #store: Store
   readonly #departures = new Map<string, Departure>()
@@ -36,24 +35,27 @@ export class Departures {
     return this.#departures
   }
 
-  /** Reads them from the store. @param isKnown false of nodes that are nobody's concern any more */
+  /** Loads the records, and deletes those of nodes for which `isKnown` is false. */
   async load(isKnown: (nodeId: string) => boolean): Promise<void> {
     const gone: { name: string }[] = []
     for (const { name, value } of await this.#store.notes(NOTES)) {
       const nodeId = name.slice(NOTES.length)
       if (!isKnown(nodeId)) gone.push({ name })
-      // What happened meanwhile is newer.
+      // A record made during loading is newer.
       else if (!this.#departures.has(nodeId)) this.#departures.set(nodeId, unpackDeparture(value))
     }
     if (gone.length > 0) await this.#store.saveNotes(gone)
   }
 
-  /** The links that there are last until now, at least. */
+  /** Records that links are still up. */
   async noteLinked(now: bigint): Promise<void> {
     await this.#store.saveNotes([{ name: LINKED, value: pack([now]) }])
   }
 
-  /** Nodes that were linked when this one ended: it saw no end of that. @param linked each with when that began */
+  /**
+   * Dates the end of links that were still up when this node stopped or crashed.
+   * @param linked each node with the start of its last link
+   */
   async endAll(linked: readonly (readonly [nodeId: string, since: bigint])[]): Promise<void> {
     const note = (await this.#store.notes(LINKED)).find(({ name }) => name === LINKED)
     if (note === undefined) return
@@ -65,7 +67,7 @@ export class Departures {
     }
   }
 
-  /** Adds to what is known of the last link with a node. */
+  /** Updates a node's record. */
   async note(nodeId: string, news: Departure): Promise<void> {
     const departure = { ...this.get(nodeId), ...news }
     this.#departures.set(nodeId, departure)

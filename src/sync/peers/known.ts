@@ -11,48 +11,47 @@ import type { Sharing } from '../protocol/sharing.ts'
 /** The most nodes that a node knows. */
 export const MAX_KNOWN_PEERS = 1000
 
-/** Where the nodes that a store has been linked with lie among its notes. */
 const NOTES = 'peer/'
 
-/** Another node that this one has been linked with, or heard of because it won't come back. */
+/** A node that this one has linked with, or that was reported as forgotten. */
 export interface KnownPeer {
   readonly nodeId: string
-  /** The epoch that it had when it was linked last. */
+  /** The peer's epoch on its last link. */
   readonly epoch: string
-  /** The key paths of which the last link sent it what changes here. */
+  /** The keys sent to the peer on its last link. */
   readonly keys: readonly string[]
-  /** Those of which it only took what changes there. */
+  /** The keys only received from the peer. */
   readonly taken: readonly string[]
-  /** True if its rights for this node bound what it shared: it lacks the rest of what this node offers. */
+  /** True if this node's rights at the peer limited the shared keys. */
   readonly bounded: boolean
-  /** False if what it holds goes with its process: then nothing waits for it. */
+  /** False if the peer keeps data in memory only; tombstones and commits then don't wait for it. */
   readonly durable: boolean
-  /** False if it is of a version that takes only some paths; see {@link isNarrow}. */
+  /** False if the peer's release accepts only some paths; see {@link isNarrow}. */
   readonly anyPath: boolean
-  /** True if it follows this node; undefined if it is of a version that doesn't tell. */
+  /** True if the peer follows this node; undefined for releases that don't report it. */
   readonly follows?: boolean | undefined
-  /** When it was linked last, or forgotten: nanoseconds. */
+  /** Time at which the peer last linked or was forgotten, in nanoseconds. */
   readonly since: bigint
-  /** True once an operator has said that it won't come back. */
+  /** True if an operator has declared the peer gone. */
   readonly forgotten: boolean
 }
 
 /**
- * The nodes that this one has been linked with, durably. A tombstone waits for all of them that share its path,
- * whether they answer or not, until one of them is forgotten.
+ * The durable record of peers. A tombstone waits for every peer that shares its path, reachable or not, unless that
+ * peer is forgotten.
  */
 export class KnownPeers {
   readonly #store: Store
   readonly #keys: readonly string[]
   readonly #peers = new Map<string, KnownPeer>()
 
-  /** @param keys what this node shares */
+  /** @param keys this node's shared keys */
   constructor(store: Store, keys: readonly string[]) {
     this.#store = store
     this.#keys = keys
   }
 
-  /** Reads them from the store; once that has worked, does nothing. */
+  /** Loads the peers; does nothing after the first success. */
   readonly load = untilDone(() => this.#load())
 
   get all(): readonly KnownPeer[] {
@@ -63,17 +62,17 @@ export class KnownPeers {
     return this.#peers.get(nodeId)
   }
 
-  /** What it shares with this node. */
+  /** The keys that this node sends to the peer. */
   sharedWith({ keys }: KnownPeer): string[] {
     return sharedKeys(this.#keys, keys)
   }
 
-  /** Those whose word counts: durable, and not forgotten. */
+  /** The peers whose acknowledgements count: durable, and not forgotten. */
   get counted(): KnownPeer[] {
     return this.all.filter(({ durable, forgotten }) => durable && !forgotten)
   }
 
-  /** Those whose word counts, with what each should have of this node: more than it gets, if its rights bound that. */
+  /** The counted peers with the keys that each should have, including keys blocked by missing rights. */
   get sharing(): { readonly nodeId: string; readonly keys: readonly string[] }[] {
     return this.counted.map((peer) => {
       return { nodeId: peer.nodeId, keys: peer.bounded ? this.#keys : this.sharedWith(peer) }
@@ -81,11 +80,11 @@ export class KnownPeers {
   }
 
   /**
-   * Tells which deletes of this node stay though all have acknowledged them: those under keys that some peer only
-   * sends, as far as they are not its own. Undefined: there are no such keys.
+   * A test for tombstones that must stay: a send-only peer never receives the delete, and would offer the entry
+   * again. Undefined if there is no such peer.
    */
   get staying(): CollectionRule['stays'] {
-    // One that keeps its data in memory offers it again, too, for as long as it runs.
+    // In-memory peers count too, since they offer the entry again while they run.
     const senders = this.all.filter(({ taken, forgotten }) => taken.length > 0 && !forgotten)
     if (senders.length === 0) return undefined
     return async (path) => {
@@ -97,9 +96,9 @@ export class KnownPeers {
   }
 
   /**
-   * Which tombstones this node may collect.
-   * @param addresses how many nodes it is told to link with: as long as it knows fewer, some are still to come
-   * @param others what is known of peers by another protocol
+   * Builds the rule for tombstone collection.
+   * @param addresses number of configured nodes; while fewer are known, tombstones wait for the rest
+   * @param others the peers of other protocols
    */
   rule(
     expired: bigint,
@@ -124,7 +123,7 @@ export class KnownPeers {
     }
   }
 
-  /** Notes a node that is let in now; resolves to what was known of it before. */
+  /** Records an admitted peer; returns its previous record. */
   async note(hello: Hello, { sent, taken }: Sharing, now: bigint): Promise<KnownPeer | undefined> {
     const { nodeId, epoch, durable } = hello
     const known = this.#peers.get(nodeId)
@@ -140,8 +139,8 @@ export class KnownPeers {
   }
 
   /**
-   * Keeps what is known of a node, in the place of what was.
-   * @throws SKERRY_PEERS_TOO_MANY if it would be one too many
+   * Stores or replaces a peer's record.
+   * @throws SKERRY_PEERS_TOO_MANY if there is no room
    */
   async save(peer: KnownPeer): Promise<void> {
     const { nodeId, epoch, keys, durable, since, forgotten, taken, bounded, anyPath } = peer
@@ -158,14 +157,14 @@ export class KnownPeers {
     this.#peers.set(nodeId, peer)
   }
 
-  /** Those that won't come back, as nodes tell each other. */
+  /** The forgotten nodes, in the form of a `forget` message. */
   get forgotten(): Forget['nodes'] {
     return this.all
       .filter(({ forgotten }) => forgotten)
       .map(({ nodeId, since }) => [nodeId, since] as const)
   }
 
-  /** Notes that a node won't come back; false if that is no news, or it was linked since. */
+  /** Marks a node as forgotten; false if it already is, or has linked since. */
   async forget(nodeId: string, since: bigint): Promise<boolean> {
     const known = this.#peers.get(nodeId)
     if (known !== undefined && (known.forgotten || known.since >= since)) return false
@@ -176,7 +175,7 @@ export class KnownPeers {
     return true
   }
 
-  /** Whom to drop for another one, if need be: nothing waits for who is in memory only or forgotten. */
+  /** Picks a record to evict at the limit: the oldest in-memory or forgotten peer. */
   #makeRoom(): string | undefined {
     if (this.#peers.size < MAX_KNOWN_PEERS) return undefined
     const free = this.all.filter(({ durable, forgotten }) => !durable || forgotten)
@@ -188,7 +187,7 @@ export class KnownPeers {
   async #load(): Promise<void> {
     for (const { name, value } of await this.#store.notes(NOTES)) {
       const nodeId = name.slice(NOTES.length)
-      // What came by a link meanwhile is newer.
+      // A record made during loading is newer.
       if (!this.#peers.has(nodeId)) this.#peers.set(nodeId, unpackPeer(nodeId, value))
     }
   }

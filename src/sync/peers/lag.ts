@@ -3,57 +3,56 @@ import { type Env, NS_PER_MS } from '../../core/env.ts'
 import { matches } from '../../core/path.ts'
 import type { Store } from '../../store/store.ts'
 
-/** The most changes that are looked at for one peer and key; a lag beyond is told as "at least". */
+/** Limit on the changes scanned for one peer and key; a larger lag is reported as "at least". */
 export const MAX_LAG_CHANGES = 10_000
 
-/** The most changes that one look takes in, of all peers and keys together; each gets an equal share. */
+/** Limit on the changes scanned in one measurement, split evenly among peers and keys. */
 export const MAX_LOOKED_CHANGES = 100_000
 
-/** The most characters of paths and data that one look reads, shared alike. */
+/** Limit on the characters of paths and data read in one measurement, split likewise. */
 const MAX_LOOKED_CHARACTERS = 64 * 1024 * 1024
 
-/** The most pairs of a peer and a key that are counted for; others are told as not counted. */
+/** Limit on the pairs of peer and key measured; others are reported as not counted. */
 export const MAX_POSITIONS = 10_000
 
-/** How many changes are read at a time. */
 const PAGE_CHANGES = 256
 
-/** Two looks are at least so far apart, however often somebody asks. */
+/** Minimum interval between measurements. */
 export const LOOK_PAUSE_MS = 500
 
-/** A look that took long is followed by a pause so many times as long, within {@link MAX_PAUSE_MS}. */
+/** The pause after a measurement as a multiple of its duration, up to {@link MAX_PAUSE_MS}. */
 const PAUSE_FACTOR = 50
 
 const MAX_PAUSE_MS = 60_000
 
-/** How far a peer is behind with a key. */
+/** A peer's replication lag for one key. */
 export interface KeyLag {
   readonly key: string
   /** Paths with a change that the peer has yet to make durable: a path that changed often counts once. */
   readonly entries: number
-  /** How long ago the oldest of these changes was written; 0 if there is none. */
+  /** Age of the oldest of these changes; 0 if there is none. */
   readonly seconds: number
-  /** True if there may be more than was looked at: both figures are "at least" then. */
+  /** True if the scan was incomplete, so both figures are lower bounds. */
   readonly more: boolean
 }
 
-/** Up to where a peer has what a store's feed holds of a key. */
+/** A peer's acknowledged position in a store's feed, for one key. */
 export interface ReplicationPosition {
   readonly store: Store
-  /** The peer's name in the feed: what came from it, it has. */
+  /** The peer's name in the feed; its own changes are not lag. */
   readonly peer: string
   readonly key: string
   readonly position: number
 }
 
 /** The changes in the feed that a peer lacks. */
-interface Found {
+interface LagCount {
   readonly epoch: string
-  /** The position that it was counted from. */
+  /** The peer's position at the time of the count. */
   readonly position: number
   /** The peer lacks nothing up to here. */
   readonly start: number
-  /** The feed was looked at up to here. */
+  /** The end of the scanned range. */
   readonly upTo: number
   /** The number of the newest change that was counted. */
   readonly last: number
@@ -61,52 +60,51 @@ interface Found {
   readonly oldest: bigint | undefined
 }
 
-/** The most that one look may still read for one peer. */
-interface Share {
+/** The remaining scan budget for one peer and key. */
+interface ScanBudget {
   changes: number
   characters: number
 }
 
 /**
- * Counts, now and then, what of a store's feed its peers have yet to get: the feed is read from where each of them
- * has it. Writes pay nothing for that, and whoever asks gets what was counted last. How much a look reads is bounded,
- * and so is how often there is one.
+ * Measures replication lag on demand, by scanning the feed from each peer's position, so writes pay nothing for it.
+ * Scans are limited in size and frequency, and readers get the last result.
  */
 export class LagSurvey {
   readonly #env: Env
   readonly #positions: () => readonly ReplicationPosition[]
-  #found = new Map<string, Found>()
-  #looking: Promise<void> | undefined
+  #counts = new Map<string, LagCount>()
+  #scanning: Promise<void> | undefined
   #nextMs = -Infinity
 
-  /** @param positions whom to count for */
+  /** @param positions returns the positions to measure */
   constructor(env: Env, positions: () => readonly ReplicationPosition[]) {
     this.#env = env
     this.#positions = positions
   }
 
   /**
-   * Brings the figures up to date, unless that was done a moment ago.
-   * @throws what reading the feed throws; the figures stay as they were
+   * Measures the lag, unless a recent measurement exists.
+   * @throws errors from reading the feed; the old figures stay
    */
   measure(): Promise<void> {
     const beganMs = this.#env.monotonicMs()
-    if (this.#looking === undefined && beganMs < this.#nextMs) return Promise.resolve()
-    this.#looking ??= this.#look().finally(() => {
+    if (this.#scanning === undefined && beganMs < this.#nextMs) return Promise.resolve()
+    this.#scanning ??= this.#scan().finally(() => {
       const nowMs = this.#env.monotonicMs()
       const pauseMs = Math.min((nowMs - beganMs) * PAUSE_FACTOR, MAX_PAUSE_MS)
       this.#nextMs = nowMs + Math.max(pauseMs, LOOK_PAUSE_MS)
-      this.#looking = undefined
+      this.#scanning = undefined
     })
-    return this.#looking
+    return this.#scanning
   }
 
-  /** How far the peer is behind, as far as was looked: zero is only told without `more` if that is sure. */
+  /** The last measured lag. Zero without `more` means that the peer has certainly caught up. */
   of(reached: ReplicationPosition): KeyLag {
     const { store, key, position } = reached
     if (position >= store.seq) return { key, entries: 0, seconds: 0, more: false }
-    const found = this.#known(reached)
-    // All that was counted has arrived there.
+    const found = this.#lastCount(reached)
+    // The peer has acknowledged every counted change.
     if (found === undefined || found.last <= position) {
       return { key, entries: 0, seconds: 0, more: (found?.upTo ?? 0) < store.seq }
     }
@@ -114,44 +112,44 @@ export class LagSurvey {
     return { key, entries, seconds: this.#age(oldest), more: upTo < store.seq }
   }
 
-  async #look(): Promise<void> {
+  async #scan(): Promise<void> {
     const positions = this.#positions().slice(0, MAX_POSITIONS)
-    const before = this.#found
-    this.#found = new Map()
+    const before = this.#counts
+    this.#counts = new Map()
     for (const reached of positions) {
       const known = before.get(nameOf(reached))
-      if (known !== undefined) this.#found.set(nameOf(reached), known)
+      if (known !== undefined) this.#counts.set(nameOf(reached), known)
     }
     const due = positions.filter((reached) => this.#isDue(reached))
     const changes = Math.max(1, Math.floor(MAX_LOOKED_CHANGES / due.length))
     const characters = MAX_LOOKED_CHARACTERS / due.length
     for (const reached of due) {
       const share = { changes: Math.min(MAX_LAG_CHANGES, changes), characters }
-      this.#found.set(nameOf(reached), await this.#count(reached, share))
+      this.#counts.set(nameOf(reached), await this.#count(reached, share))
     }
   }
 
-  /** The last count, if it still holds for the place that the peer has reached. */
-  #known(reached: ReplicationPosition): Found | undefined {
-    const found = this.#found.get(nameOf(reached))
+  /** The last count, if it is still valid for the peer's position. */
+  #lastCount(reached: ReplicationPosition): LagCount | undefined {
+    const found = this.#counts.get(nameOf(reached))
     const { store, position } = reached
     if (found === undefined || found.epoch !== store.epoch) return undefined
-    // The peer was taken back.
+    // A lower position means that the peer was rolled back.
     return position < found.position ? undefined : found
   }
 
   #isDue(reached: ReplicationPosition): boolean {
     const { store, position } = reached
     if (position >= store.seq) return false
-    const found = this.#known(reached)
+    const found = this.#lastCount(reached)
     return found === undefined || found.upTo < store.seq || found.position !== position
   }
 
-  async #count(reached: ReplicationPosition, share: Share): Promise<Found> {
+  async #count(reached: ReplicationPosition, share: ScanBudget): Promise<LagCount> {
     const { store, peer, key, position } = reached
     const { epoch, seq } = store
-    // Changes only ever get higher numbers, so what the peer lacked nothing of stays so.
-    const from = Math.max(position, this.#known(reached)?.start ?? 0)
+    // Skip the range found free of lag: new changes only get higher numbers.
+    const from = Math.max(position, this.#lastCount(reached)?.start ?? 0)
     let [start, upTo, last, entries] = [from, from, 0, 0]
     let oldest: bigint | undefined
     while (upTo < seq && share.changes > 0 && share.characters > 0) {
@@ -173,7 +171,7 @@ export class LagSurvey {
     return { epoch, position, start, upTo, last, entries, oldest }
   }
 
-  /** A stamp from a clock that runs ahead is as good as now. */
+  /** Seconds since a stamp; 0 for one in the future. */
   #age(oldest: bigint | undefined): number {
     if (oldest === undefined) return 0
     return Math.max(0, Number((this.#env.now() - oldest) / NS_PER_MS) / 1000)

@@ -139,7 +139,7 @@ function divide(
   return shares
 }
 
-/** Under `**`, the first segment tells more than the key. */
+/** The key to count a path under. `**` is broken down by first segment. */
 function keyOf(path: string, keys: readonly string[]): string {
   const key = keys.find((one) => matches(one, path))
   if (key !== EVERYTHING) return key ?? LINK_ITSELF

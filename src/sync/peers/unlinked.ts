@@ -2,17 +2,17 @@ import type { CollectionRule } from '../../store/collection-rule.ts'
 
 /** Peers that share keys of the store by another protocol than links. They acknowledge nothing. */
 export interface UnlinkedPeers {
-  /** Reads them from the store; once that has worked, does nothing. */
+  /** Loads the peers; does nothing after the first success. */
   load(): Promise<void>
-  /** True if some peer may hold what was deleted here, whether anything waits for it or not. */
+  /** True if any peer is recorded; even a dropped one may still have deleted entries. */
   readonly any: boolean
-  /** True if the peer at the address shares keys by now. */
+  /** True if the peer at the address currently shares keys. */
   sharesAt(address: string): boolean
-  /** Has nothing wait for the peer any more; false if nothing did. */
+  /** Stops keeping tombstones for a peer; false if none were kept. */
   drop(name: string): Promise<boolean>
   /**
-   * What a collection waits for because of them.
-   * @param expired tombstones stamped at or below have expired; so has a peer that was not heard of since
+   * Lists the peers that tombstone collection must wait for.
+   * @param expired tombstones up to this stamp have expired, as have peers silent since then
    */
   waitFor(expired: bigint): CollectionRule['waitFor']
 }

@@ -3,23 +3,22 @@ import type { Entry } from '../../core/entry.ts'
 import { isNarrow } from '../../core/path.ts'
 import type { Hello } from './messages.ts'
 
-/** An entry that can't go to a peer. */
+/** An entry too large for a peer. */
 export interface OversizedEntry {
   readonly path: string
-  /** Bytes of its data. */
   readonly bytes: number
 }
 
 /** The largest frame of a link, in bytes. */
 export const MAX_FRAME_BYTES = 16 * 1024 * 1024
 
-/** The most bytes of data that fit a frame together with all that may stand beside them. */
+/** The largest data that fits a frame, leaving room for the rest of it. */
 const MAX_WHOLE_BYTES = MAX_FRAME_BYTES - 1024 * 1024
 
 /** The most bytes that a character takes. */
 const CHARACTER_BYTES = 3
 
-/** The entries that a status names of those that wait; it counts them all, up to a bound. */
+/** Limits on the held-back entries that the status lists and counts. */
 const NAMED = 10
 const MAX_COUNTED = 10_000
 
@@ -28,15 +27,14 @@ export function takesAnyPath({ features }: Pick<Hello, 'features'>): boolean {
   return features?.includes('paths') === true
 }
 
-/** Carries large data over a link. */
 export interface CarrierLink {
-  /** From so many characters on data travels in parts, where the peer takes them. */
+  /** Data of at least this many characters is sent in parts, if the peer supports that. */
   readonly partsFrom: number
-  /** Sends the large data of entries ahead of the frame that is to have them; see `PartSender.bring`. */
+  /** Uploads large entry data ahead of its frame; see `PartSender.bring`. */
   bring(entries: readonly Entry[]): Promise<() => void> | undefined
 }
 
-/** Knows which entries a peer can take, and how: large data travels in parts, ahead of its frame, if it takes those. */
+/** Decides which entries a peer's release can accept, and whether their data is sent in parts. */
 export class EntryCarrier {
   readonly #link: CarrierLink
   readonly #takesParts: boolean
@@ -52,23 +50,23 @@ export class EntryCarrier {
     this.#takesAnyPath = takesAnyPath(peer)
   }
 
-  /** Entries that wait until the peer takes larger ones. */
+  /** Entries held back as too large for the peer's release. */
   get oversized(): { readonly count: number; readonly named: readonly OversizedEntry[] } {
     const named = [...this.#oversized].slice(0, NAMED).map(([path, bytes]) => ({ path, bytes }))
     return { count: this.#oversized.size, named }
   }
 
-  /** Paths that wait until the peer takes all characters. */
+  /** Paths held back for characters that the peer's release refuses. */
   get unsupportedPaths(): { readonly count: number; readonly named: readonly string[] } {
     return { count: this.#unsupported.size, named: [...this.#unsupported].slice(0, NAMED) }
   }
 
-  /** True if the peer takes entries at the path; it never counts as having others. */
+  /** True if the peer accepts the path. Other paths never count as replicated to it. */
   takes(path: string): boolean {
     return this.#takesAnyPath || isNarrow(path)
   }
 
-  /** True if the entry can go to the peer; otherwise it is named until a smaller version does. */
+  /** True if the entry can be sent; otherwise records it for the status. */
   fits({ path, data }: Entry): boolean {
     if (!this.takes(path)) {
       if (this.#unsupported.size < MAX_COUNTED) this.#unsupported.add(path)
@@ -91,8 +89,8 @@ export class EntryCarrier {
   }
 
   /**
-   * Brings the large data of entries to the peer. The frame with them is to be sent before the returned function is
-   * called. Undefined if it can be sent at once.
+   * Uploads the entries' large data. Send their frame, then call the returned function. Undefined if there is nothing
+   * to upload.
    */
   bring(entries: readonly Entry[]): Promise<() => void> | undefined {
     return this.#takesParts ? this.#link.bring(entries) : undefined

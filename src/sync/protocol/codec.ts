@@ -12,25 +12,25 @@ import type { Message } from './messages.ts'
 export type Kind = Message['kind']
 type Of<K extends Kind> = Extract<Message, { kind: K }>
 
-/** Reference in a frame to data that went ahead of it; undefined if it holds the data itself. */
+/** Returns the id of data uploaded ahead of the frame; undefined to inline it. */
 export type Refer = (data: string) => string | undefined
 
-/** The data that a frame names. */
+/** Resolves an id to the uploaded data. */
 export type Named = (id: string) => string
 
-/** The form of one kind of message: the fields of a tuple, read back with every field checked. */
+/** Encodes one kind of message as a tuple, and decodes it with validation. */
 export interface Codec<K extends Kind> {
   readonly fields: (message: Of<K>, refer: Refer) => Packable[]
   readonly read: (fields: unknown[], named: Named) => Omit<Of<K>, 'kind'>
 }
 
-/** A codec of whatever kind; the kind beside it in the list tells which. */
+/** A codec with its message type erased. */
 export interface AnyCodec {
   readonly fields: (message: never, refer: Refer) => Packable[]
   readonly read: (fields: unknown[], named: Named) => object
 }
 
-/** Entries as a frame has them: in the place of data that went ahead stands its name in a tuple. */
+/** Encodes entries for a frame, with uploaded data replaced by `[id]`. */
 export function sentEntries(entries: readonly Entry[], refer: Refer): Packable[] {
   return entries.map((entry) => {
     const tuple = entryTuple(entry)
@@ -50,7 +50,6 @@ export function readEntries(value: unknown, named: Named): Entry[] {
   })
 }
 
-/** The place of the data in the tuple of an entry. */
 const DATA_PLACE = 4
 
 /** A sequence number that older nodes don't send. */

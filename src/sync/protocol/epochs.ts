@@ -23,8 +23,8 @@ export function isOwnEpoch({ epoch, formerly }: Store, other: string): boolean {
 }
 
 /**
- * How far the peer, in its present epoch or one before, acknowledged this store's feed: up to nothing, if that was
- * of a history that was lost since; undefined if nothing is known of its epoch.
+ * The peer's saved acknowledgement, from its current or a former epoch; undefined if there is none. The position is 0
+ * if this store has since lost that history.
  */
 export function heardOf(
   store: Store,
@@ -43,8 +43,8 @@ export function hasAcknowledged(store: Store, peer: Hello, key: string, seq: num
 }
 
 /**
- * What is known here of the peer's history: it must have all of that, or it was taken back, and lacks what it sent
- * since. That holds for its former epochs too, which it may have ended after that had happened.
+ * Builds the `resume` message from the checkpoints of the peer's feed. The peer detects its own rollback if it lacks
+ * one of these positions. Former epochs are included, since it may have ended one after a rollback.
  */
 export function resumeOf(store: Store, peer: Hello, keys: readonly string[]): Resume {
   const known = (key: string): Position | undefined => {
@@ -53,23 +53,20 @@ export function resumeOf(store: Store, peer: Hello, keys: readonly string[]): Re
   }
   const later = epochLeft(store, peer, keys)
   const positions = keys.map((key) => {
-    // No store was ever there: whoever names it says that the epoch went on elsewhere.
+    // An impossible position makes the peer detect that it was rolled back to an ended epoch.
     if (later !== undefined) return { epoch: peer.epoch, run: later, seq: Number.MAX_SAFE_INTEGER }
     return known(key)
   })
   return { kind: 'resume', positions, seen: known(HIGH_WATERMARK) }
 }
 
-/** True if the position proves that this store was taken back. */
+/** True if the position proves that this store was rolled back. */
 export function provesRewind(store: Store, position: Position | undefined): boolean {
   if (position === undefined || store.knows(position)) return false
   return isOwnEpoch(store, position.epoch)
 }
 
-/**
- * The epoch under which the peer was seen here after it had left the present one, if it did: no store returns to
- * one, unless it is taken back.
- */
+/** A later epoch in which the peer was already seen, if any. Only a rollback returns a store to an earlier one. */
 function epochLeft(store: Store, peer: Hello, keys: readonly string[]): string | undefined {
   const seen = store.checkpoint(peer.nodeId, HIGH_WATERMARK)
   if (seen === undefined || isItsEpoch(peer, seen.epoch)) return undefined

@@ -1,8 +1,8 @@
 import type { Message } from './messages.ts'
 
 /**
- * The rights that each message of a link needs: `none`; `shared`, so that it is held to the keys that the
- * link shares; or `all`, since it concerns the whole cluster. What a peer lacks the rights for is passed over.
+ * The rights that each message needs: `none`; `shared`, limited to the link's keys; or `all`, for messages about the
+ * whole fleet. Messages beyond a peer's rights are ignored.
  */
 export const FRAME_RIGHTS: Readonly<Record<Message['kind'], 'none' | 'shared' | 'all'>> = {
   hello: 'none',
@@ -31,9 +31,9 @@ export const FRAME_RIGHTS: Readonly<Record<Message['kind'], 'none' | 'shared' | 
   progress: 'shared',
   receipts: 'shared',
   forget: 'all',
-  // Who has restricted rights reports itself only, see `Fleet`.
+  // A restricted peer may report only itself; see `Gossip`.
   reports: 'none',
-  // The receiver looks whether it comes from its leader, or from one of its nodes.
+  // The receiver checks that the sender is its leader or follower.
   relocation: 'none',
   'relocation-answer': 'none',
 }

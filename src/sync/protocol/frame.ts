@@ -206,7 +206,7 @@ export function encodeFrame(
   return pack([frame, number, ...codecs[number]![1].fields(message as never, refer)])
 }
 
-/** What the first frame of a sealed link begins with; the number is the version of the seal. */
+/** Marker in the first frame of a sealed link; the number is the version of the seal. */
 export const SEAL_OFFER = 'skerry seal 1'
 
 /** A frame whose message is yet to be read. */
@@ -232,7 +232,7 @@ export function openFrame(bytes: Uint8Array): OpenedFrame {
 }
 
 /**
- * A frame and its message; where that names data that went ahead, it has the name in its place.
+ * Decodes a frame, leaving ids in the place of uploaded data.
  * @throws SKERRY_CODEC_INVALID if it is not a frame of this protocol
  */
 export function decodeFrame(bytes: Uint8Array): { frame: number; message: Message } {

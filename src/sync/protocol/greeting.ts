@@ -10,7 +10,7 @@ import { firstWithin, type LinkWishes, MAX_FIRST_KEYS, wishedFeatures } from './
 export const WINDOW_BYTES = 1024 * 1024
 
 /** The most former epochs that a peer may name. */
-const MAX_FORMERLY = 10
+const MAX_PREVIOUS_EPOCHS = 10
 
 /** The most keys that a peer may offer to share. */
 const MAX_KEYS = 1000
@@ -56,7 +56,7 @@ export function greeting(
 }
 
 /**
- * Checks how a peer introduces itself.
+ * Validates a peer's hello.
  * @throws SKERRY_LINK_VERSION, SKERRY_NODE_SELF, SKERRY_LINK_PROTOCOL, SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED
  */
 export function checkGreeting(hello: Hello, nodeId: string): void {
@@ -71,8 +71,8 @@ export function checkGreeting(hello: Hello, nodeId: string): void {
   if ([sends, takes, follows].some(({ length }) => length > MAX_KEYS)) {
     throw skerryError('LINK_PROTOCOL', `more than ${MAX_KEYS} keys`)
   }
-  if (hello.previousEpochs.length > MAX_FORMERLY) {
-    throw skerryError('LINK_PROTOCOL', `more than ${MAX_FORMERLY} former epochs`)
+  if (hello.previousEpochs.length > MAX_PREVIOUS_EPOCHS) {
+    throw skerryError('LINK_PROTOCOL', `more than ${MAX_PREVIOUS_EPOCHS} former epochs`)
   }
   if (first.length > MAX_FIRST_KEYS) {
     throw skerryError('LINK_PROTOCOL', `more than ${MAX_FIRST_KEYS} first keys`)

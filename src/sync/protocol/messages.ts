@@ -9,17 +9,20 @@ export const PROTOCOL = 1
 export const OLDEST_PROTOCOL = 1
 
 /**
- * What this version knows beyond the protocol. Frames and members that came later go only to peers that name theirs:
- * `withheld`, to be told what is not accepted of it; `progress`, how far a repair is that the peer drives; `had`, which
- * entries it had before; `paths`, paths with any character; `copy`, to be asked for all that it has.
+ * Protocol extensions, used only with peers that list them:
+ * - `withheld`: counts of withheld versions
+ * - `progress`: progress of a repair
+ * - `had`: marks on repaired entries that the receiver once had
+ * - `paths`: paths with any character
+ * - `copy`: a full copy instead of a comparison
  */
 export const FEATURES = ['withheld', 'progress', 'had', 'paths', 'copy', 'receipts'] as const
 export type Feature = (typeof FEATURES)[number]
 
-/** The feature that a node names to its leader only: it wants to be told where that moves. */
+/** The feature that a node lists only to its leader, to receive announcements of a move. */
 export const FOLLOWS = 'relocation'
 
-/** The first message each way: who speaks, and what it offers to share. */
+/** The first message each way: the sender's identity and offered keys. */
 export interface Hello {
   readonly kind: 'hello'
   readonly oldest: number
@@ -30,19 +33,19 @@ export interface Hello {
   readonly durable: boolean
   /** The keys that go both ways, in the form that nodes without offers know. */
   readonly keys: readonly string[]
-  /** Wall time of the sender in nanoseconds, as corrected by its own leader or peers: nodes of before go by it. */
+  /** The sender's corrected wall time in nanoseconds, which older nodes rely on. */
   readonly clock: bigint
-  /** Bytes of changes that the sender of the hello lets travel unacknowledged. */
+  /** Receive window: the limit on unacknowledged bytes of changes. */
   readonly window: number
   /** Epochs of the sender before this one that ended without any loss, newest first. */
   readonly previousEpochs: readonly string[]
-  /** True if it takes large data in parts, ahead of the frame that names it; left out by nodes that don't. */
+  /** True if the sender accepts large data in parts; omitted by older nodes. */
   readonly parts?: boolean | undefined
-  /** True if it takes reports of nodes; left out by nodes that don't. */
+  /** True if the sender accepts node reports. */
   readonly reports?: boolean | undefined
-  /** What it knows beyond the protocol, see {@link FEATURES}; left out by nodes that don't tell. */
+  /** The sender's protocol extensions, see {@link FEATURES}; omitted by older nodes. */
   readonly features?: readonly string[] | undefined
-  /** All that it shares, and which way; left out by nodes that share both ways only. */
+  /** The offered keys with their directions; omitted by older nodes. */
   readonly offer?: Offer | undefined
   /** True if the rights of the receiver bound what is offered. */
   readonly bounded?: boolean | undefined
@@ -50,23 +53,23 @@ export interface Hello {
   readonly first?: readonly string[] | undefined
 }
 
-/** How far the sender has merged the receiver's feed, a position for each shared key, in order. */
+/** The sender's checkpoints in the receiver's feed, one for each shared key, in order. */
 export interface Resume {
   readonly kind: 'resume'
-  /** Of an epoch that the receiver has left they cover nothing: it looks whether it was there. */
+  /** Positions in a former epoch of the receiver can't be resumed from, but can reveal a rollback. */
   readonly positions: readonly (Position | undefined)[]
-  /** The furthest point at which the receiver was seen; left out by nodes that don't note it. */
+  /** The receiver's high watermark as seen by the sender; omitted by older nodes. */
   readonly seen?: Position | undefined
 }
 
-/** Where the sender's stream starts, and for which shared keys it takes up where it left off. */
+/** The start of the sender's stream, and which shared keys resume without a repair. */
 export interface Stream {
   readonly kind: 'stream'
   readonly start: number
   readonly resumed: readonly boolean[]
   /** For each shared key the highest stamp of a tombstone that the sender has collected. */
   readonly horizons: readonly bigint[]
-  /** For each shared key whether the sender doubts what the receiver offers: it may undo deletes. */
+  /** For each shared key, whether the sender treats the receiver as stale: its versions may undo deletes. */
   readonly doubted: readonly boolean[]
 }
 
@@ -77,14 +80,11 @@ export interface Changes {
   readonly upTo: number
   readonly entries: readonly Entry[]
   /**
-   * Places of the sender's own writes from before the link that somebody has acknowledged: they may be deleted
-   * since. Left out where there are none.
+   * Indexes in `entries` of the sender's writes from before the link that some peer acknowledged, and so may have
+   * been deleted since. Omitted if there are none.
    */
   readonly heard?: readonly number[] | undefined
-  /**
-   * The number of the sender's newest change among these, where the stream stays behind it because a large entry is
-   * still on its way. Left out where the stream moves up to it.
-   */
+  /** The sequence number reached, if beyond `upTo`: the frame overtakes a large entry or a backlog. */
   readonly reached?: number | undefined
 }
 
@@ -94,7 +94,7 @@ export interface Ack {
   readonly upTo: number
   /** The sender's own newest sequence number. */
   readonly seq: number
-  /** Paths of the changes acknowledged whose versions the sender's readers don't see. */
+  /** Acknowledged paths whose versions are deferred or withheld at the sender. */
   readonly aside: readonly string[]
 }
 
@@ -109,18 +109,18 @@ export interface Pong {
   readonly kind: 'pong'
   /** The sender's wall clock. */
   readonly clock: bigint
-  /** The same as corrected by its own leader or peers; left out by nodes that don't tell. */
+  /** The sender's time as corrected by its leader or peers; omitted by older nodes. */
   readonly time?: bigint | undefined
 }
 
-/** Digests of the children of some nodes of the tree of a shared key (of the root itself at level 0). */
+/** Digests of the children of `parents` in a shared key's hash tree; of the root at level 0. */
 export interface Compare {
   readonly kind: 'compare'
   readonly id: number
-  /** Which shared key, by its place in the list. */
+  /** Index of the shared key. */
   readonly key: number
   readonly level: number
-  /** True if tombstones are left out, as they go at their own time on each node. */
+  /** True if tombstones are left out, since nodes collect them at different times. */
   readonly live: boolean
   readonly parents: readonly number[]
   readonly sums: Uint8Array
@@ -133,7 +133,7 @@ export interface Compared {
   readonly differing: readonly (readonly [index: number, count: number])[]
 }
 
-/** What the sender has between two path hashes; see `repair/repair.ts` for the items. */
+/** Summaries of the sender's versions in a range of path hashes; see `repair/items.ts`. */
 export interface Items {
   readonly kind: 'items'
   readonly id: number
@@ -143,12 +143,12 @@ export interface Items {
   readonly items: Uint8Array
 }
 
-/** Asks for all that the receiver has, page by page, in whatever order is the cheapest there. */
+/** Requests one page of a full copy, in the order that is cheapest for the receiver. */
 export interface Copy {
   readonly kind: 'copy'
   readonly id: number
   readonly key: number
-  /** Where the page before ended, as its answer said; empty at first. */
+  /** The previous page's `upTo`; empty at first. */
   readonly after: string
 }
 
@@ -159,11 +159,11 @@ export interface Entries {
   readonly entries: readonly Entry[]
   readonly wanted: readonly string[]
   readonly upTo: string
-  /** Places in `entries` of the sender's own writes that nobody has acknowledged. */
+  /** Indexes in `entries` of the sender's own writes that no peer has acknowledged. */
   readonly fresh: readonly number[]
-  /** Places in `entries` of those that the receiver once had; left out if it did not ask, or nobody can tell. */
+  /** Indexes in `entries` of versions that the receiver once had; omitted if unneeded or unknown. */
   readonly had?: readonly number[] | undefined
-  /** The sender's newest sequence number, once it had read these; left out by nodes that don't tell. */
+  /** The sender's sequence number after reading the entries; omitted by older nodes. */
   readonly seq?: number | undefined
 }
 
@@ -173,11 +173,11 @@ export interface Push {
   readonly id: number
   readonly key: number
   readonly entries: readonly Entry[]
-  /** Places in `entries` of the sender's own writes that nobody has acknowledged. */
+  /** Indexes in `entries` of the sender's own writes that no peer has acknowledged. */
   readonly fresh: readonly number[]
   /** As in {@link Entries}. */
   readonly had?: readonly number[] | undefined
-  /** The sender's newest sequence number, once it had read these; left out by nodes that don't tell. */
+  /** The sender's sequence number after reading the entries; omitted by older nodes. */
   readonly seq?: number | undefined
 }
 
@@ -193,57 +193,54 @@ export interface Repaired {
   readonly key: number
 }
 
-/**
- * The sender has taken over the receiver's horizons: whatever it merges from this sequence number on was
- * held against them.
- */
+/** Confirms that the sender has adopted the receiver's GC horizon, and checks merges against it from `seq` on. */
 export interface Settled {
   readonly kind: 'settled'
   readonly key: number
   readonly seq: number
-  /** The horizon that it took over; left out by nodes that don't tell. */
+  /** The adopted horizon; omitted by older nodes. */
   readonly stamp?: bigint | undefined
 }
 
-/** The sender's horizon has risen by deletes that the receiver may lack: that takes it over, or it stays doubted. */
+/** Announces a raised GC horizon. The receiver may lack those deletes, and counts as stale until it adopts it. */
 export interface HorizonRaised {
   readonly kind: 'horizon'
   readonly key: number
   readonly stamp: bigint
 }
 
-/** Nodes that an operator has said won't come back, each with when that was. */
+/** Nodes that an operator has declared gone, each with the time. */
 export interface Forget {
   readonly kind: 'forget'
   readonly nodes: readonly (readonly [nodeId: string, since: bigint])[]
 }
 
-/** A piece of a large text that a later frame names in the place of an entry's data. */
+/** A piece of a large text, which a later frame refers to as an entry's data. */
 export interface Part {
   readonly kind: 'part'
   /** The hash of the text. */
   readonly id: string
   /** Size of the packed text in bytes. */
   readonly total: number
-  /** Where this piece begins. */
+  /** Byte offset of this piece. */
   readonly at: number
   readonly bytes: Uint8Array
 }
 
-/** The answer to part: up to where the sender has the text, by whichever link it came. */
+/** The answer to part: the bytes of the text received so far, over any link. */
 export interface PartReceived {
   readonly kind: 'part-received'
   readonly id: string
   readonly upTo: number
 }
 
-/** What nodes report of themselves, as JSON: the sender, and others that it knows of. */
+/** Node reports as JSON: the sender's own and relayed ones. */
 export interface Reports {
   readonly kind: 'reports'
   readonly reports: readonly string[]
 }
 
-/** What the sender withholds of what the receiver offered, until somebody decides there. */
+/** The receiver's versions that the sender withholds until an operator decides. */
 export interface WithheldTold {
   readonly kind: 'withheld'
   readonly count: number
@@ -251,7 +248,7 @@ export interface WithheldTold {
   readonly named: readonly string[]
 }
 
-/** How far the repair of a shared key is that the sender drives, in entries. */
+/** Progress of the repair driven by the sender, in entries. */
 export interface ProgressTold {
   readonly kind: 'progress'
   readonly key: number
@@ -259,12 +256,12 @@ export interface ProgressTold {
   readonly total: number
 }
 
-/** Where else the sender, which leads the receiver, will be found. */
+/** A leader's announcement of its new address. */
 export interface Relocation {
   readonly kind: 'relocation'
-  /** When that was said, by the sender's clock: another one is another word. */
+  /** Time of the announcement by the sender's clock, which also identifies it. */
   readonly stamp: bigint
-  /** Undefined: it stays, whatever it said before. */
+  /** Undefined withdraws an earlier announcement. */
   readonly url: string | undefined
   /** The id of the leader there. */
   readonly node: string
@@ -274,7 +271,7 @@ export interface Relocation {
 export interface RelocationAnswer {
   readonly kind: 'relocation-answer'
   readonly stamp: bigint
-  /** Why the sender does not follow there; undefined if it does. */
+  /** The reason if the sender refuses to follow. */
   readonly refusal: string | undefined
 }
 
@@ -290,7 +287,7 @@ export interface Deflated {
   readonly bytes: Uint8Array
 }
 
-/** Why the sender ends the link. */
+/** The sender's reason for closing the link. */
 export interface Bye {
   readonly kind: 'bye'
   readonly code: string

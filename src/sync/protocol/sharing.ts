@@ -2,18 +2,18 @@ import { covers, isSubtree, matches, sharedKeys } from '../../core/path.ts'
 
 /** The keys that a node offers to share over a link. A key that is both sent and taken goes both ways. */
 export interface Offer {
-  /** Keys whose changes it sends. */
+  /** Keys whose changes the node sends. */
   readonly sends: readonly string[]
-  /** Keys whose changes it takes. */
+  /** Keys whose changes the node accepts. */
   readonly takes: readonly string[]
-  /** Keys that it takes, under which it goes by what the peer has, whatever it holds itself. */
+  /** Accepted keys for which the peer's versions always win. */
   readonly follows: readonly string[]
 }
 
 /** The rights of a peer on the entries of this node, as paths and globs. */
 export interface PeerRights {
   readonly read: readonly string[]
-  /** To write and to delete. */
+  /** Covers deletes too. */
   readonly write: readonly string[]
 }
 
@@ -45,7 +45,7 @@ export function offerToOthers(keys: readonly string[], directions = NONE): Offer
   return { sends: keys, takes, follows: [] }
 }
 
-/** The offer to a peer with restricted rights: the part of its own offer that these cover. */
+/** Limits this node's offer to a restricted peer's keys and rights. */
 export function offerWithin(own: Offer, theirs: Offer, { read, write }: PeerRights): Offer {
   return {
     sends: sharedKeys(sharedKeys(own.sends, theirs.takes), read),
@@ -54,7 +54,7 @@ export function offerWithin(own: Offer, theirs: Offer, { read, write }: PeerRigh
   }
 }
 
-/** The keys of an offer that go both ways and that nodes of version 0.1.0 can name: they know no others. */
+/** The keys of an offer that version 0.1.0 understands: two-way, and not subtrees. */
 export function plainKeys({ sends, takes }: Offer): string[] {
   const both = sends === takes ? sends : sharedKeys(sends, takes)
   return both.filter((key) => !isSubtree(key))
@@ -72,11 +72,11 @@ export function offerOf({ keys, offer }: Introduced): Offer {
 
 /** The shared keys of a link, as one side sees them. */
 export class Sharing {
-  /** All keys, in the order by which both sides name them. */
+  /** The shared keys; messages refer to them by index. */
   readonly keys: readonly string[]
-  /** Those whose changes this node sends. */
+  /** Keys whose changes this node sends. */
   readonly sent: readonly string[]
-  /** Those whose changes it takes. */
+  /** Keys whose changes this node accepts. */
   readonly taken: readonly string[]
   /** Keys that this node offers, and that are sent in part or not at all. */
   readonly unsent: readonly string[]
@@ -107,17 +107,17 @@ export class Sharing {
     return this.sent.some((key) => matches(key, path))
   }
 
-  /** True of a shared key under which this node goes by what the peer has. */
+  /** True if the peer's versions always win under the key. */
   follows(key: string): boolean {
     return isIn(this.#followed, key)
   }
 
-  /** The same of a path. */
+  /** True if the peer's versions always win at the path. */
   followsAt(path: string): boolean {
     return this.#followed.some((key) => matches(key, path))
   }
 
-  /** True of a shared key under which the peer goes by what this node has. */
+  /** True if this node's versions always win under the key. */
   leads(key: string): boolean {
     return isIn(this.#led, key)
   }

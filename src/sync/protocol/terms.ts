@@ -5,11 +5,11 @@ import type { Offer } from './sharing.ts'
 /** The most keys that one side names as `first`. Each costs a pass over the backlog. */
 export const MAX_FIRST_KEYS = 16
 
-/** When to compress. `auto`: on metered links, and on slow ones to other machines. */
+/** Compression modes. `auto` compresses on metered links, and on slow ones to other machines. */
 export const COMPRESS_MODES = ['auto', 'always', 'never'] as const
 export type CompressMode = (typeof COMPRESS_MODES)[number]
 
-/** The wishes of one side for a link, which it names in its greeting. */
+/** One side's preferred link settings, sent in its hello. */
 export interface LinkWishes {
   readonly compress: CompressMode
   readonly metered: boolean
@@ -28,8 +28,8 @@ export interface LinkTerms {
 export const PLAIN_TERMS: LinkTerms = { compress: 'never', metered: false, first: [] }
 
 /**
- * The features that tell the wishes to a peer.
- * @param isRemote the peer is on another machine; behind a proxy, only the side that dials can tell
+ * Encodes preferred settings as features of a hello.
+ * @param isRemote the peer is on another machine; behind a proxy, only the dialing side knows
  */
 export function wishedFeatures({ compress, metered }: LinkWishes, isRemote: boolean): string[] {
   return [

@@ -1,4 +1,4 @@
-/** What happens to a channel. Each channel has one listener; frames arrive in order. */
+/** The one listener of a channel. Frames arrive in order. */
 export interface ChannelListener {
   frame(bytes: Uint8Array): void
   /** Called once; nothing comes after it. */
@@ -7,19 +7,19 @@ export interface ChannelListener {
 
 /** An open connection that carries binary frames both ways. */
 export interface Channel {
-  /** Sets who listens; called once, in the turn in which the channel was handed over. */
+  /** Sets the listener; called once, in the tick in which the channel is handed over. */
   listen(listener: ChannelListener): void
   /** Sends a frame; after the channel closed it does nothing. */
   send(frame: Uint8Array): void
   /** Bytes that wait to go out. */
   readonly bufferedBytes: number
-  /** Bytes that came so far, those of a frame that is not whole yet included. Left out: only whole frames tell. */
+  /** Bytes received, including incomplete frames. If omitted, only whole frames count as signs of life. */
   readonly receivedBytes?: number | undefined
-  /** The other end's address and port. Left out: the network does not tell. */
+  /** The other end's address and port, if known. */
   readonly remoteAddress?: string | undefined
   /** True if the other end is on another machine. */
   readonly isRemote?: boolean | undefined
-  /** Closes it, telling the other side why. */
+  /** Closes the channel, and sends the reason to the other side. */
   close(reason: string): void
 }
 

@@ -1,9 +1,9 @@
-/** An answer within the first time says that the line carries more, one after the second that it carries less. */
+/** Round trips below the first time grow the window; those above the second shrink it. */
 const QUICK_MS = 500
 const SLOW_MS = 2000
 
 /**
- * The bytes that may be on their way: no more than the line carries in a moment, so that other frames get through.
+ * An adaptive limit on bytes in flight, small enough for other frames to get through.
  *
  * After: the congestion window of TCP (double while answers are quick, halve when they are slow).
  */
@@ -22,7 +22,7 @@ export class SendWindow {
     return this.#bytes
   }
 
-  /** Takes the time from a frame to its answer. */
+  /** Adjusts the window by a measured round trip. */
   adapt(tookMs: number): void {
     if (tookMs < QUICK_MS) this.#bytes = Math.min(this.#bytes * 2, this.#most)
     else if (tookMs > SLOW_MS) this.#bytes = Math.max(Math.ceil(this.#bytes / 2), this.#least)

@@ -9,12 +9,11 @@ import type { RepairTarget } from './order.ts'
 import { childrenOf, MAX_PAGE_ENTRIES } from './repair.ts'
 import type { Sharing } from '../protocol/sharing.ts'
 
-// What the node that accepted the link answers to the one that drives the repair. It keeps no
-// state between two questions.
+// The responding side of a repair. It keeps no state between requests.
 
 /**
- * Which nodes of the digest differ from the peer's.
- * @throws SKERRY_CODEC_INVALID if the question makes no sense
+ * Finds the hash tree nodes that differ from the peer's.
+ * @throws SKERRY_CODEC_INVALID for a malformed request
  */
 export async function answerCompare(
   store: Store,
@@ -40,18 +39,17 @@ export async function answerCompare(
   return { kind: 'compared', id, differing }
 }
 
-/** Facts that decide an answer. */
 export interface AnswerRules {
   readonly hash: Hash
   /** True of a tombstone that the peer has acknowledged. */
   readonly isSettled: IsSettled
   readonly carrier: EntryCarrier
-  /** Places of entries that the peer once had; undefined if it did not ask, or nobody can tell. */
+  /** Indexes of the entries that the peer once had; undefined if unneeded or unknown. */
   readonly had: (found: readonly SequencedEntry[]) => Promise<readonly number[] | undefined>
   readonly sharing: Sharing
 }
 
-/** What the peer lacks of a stretch of hashes, and what it has that is missing or older here. */
+/** Compares a range of path hashes: returns the entries that the peer lacks, and asks for those missing or older here. */
 export async function answerItems(
   store: Store,
   { key, paths }: RepairTarget,
@@ -93,7 +91,7 @@ export async function answerItems(
   }
 }
 
-/** All that is here, page by page: for a peer that has nothing, and so need not tell what it has. */
+/** Returns one page of a full copy, for an empty peer. */
 export async function answerCopy(
   store: Store,
   { key, paths }: RepairTarget,

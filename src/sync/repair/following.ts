@@ -3,8 +3,8 @@ import type { Beaten, HashedEntry, Merged, Store, Write } from '../../store/stor
 import type { Sharing } from '../protocol/sharing.ts'
 
 /**
- * Has this node hold what its leader holds, under keys that only come from there. A newer version that is there for
- * some other reason, such as a write from before the key was one-way, gives way, and a history keeps it.
+ * Enforces the leader's versions under pull-only keys. A newer local version, such as one from before the key was
+ * one-way, is overwritten; a history keeps it.
  */
 export class Following {
   readonly #store: Store
@@ -17,7 +17,7 @@ export class Following {
     this.#sharing = sharing
   }
 
-  /** The leader's stream brought versions that lost: they are written anew, above those that beat them. */
+  /** Rewrites the leader's streamed versions that lost a merge, so that they win. */
   async takeBeaten(merged: Merged | undefined): Promise<void> {
     const isLate = ({ by }: Beaten): boolean => by.from === this.#leader
     const lost = (merged?.beaten ?? []).filter(
@@ -26,7 +26,7 @@ export class Following {
     await this.#write(lost.map(({ entry, by }) => replacing(by.entry, entry.data)))
   }
 
-  /** The leader was told of what is here, and answered with what differs there. What it lacks stays. */
+  /** Adopts the leader's older versions from a repair. Entries that the leader lacks stay. */
   async takeAnswer(listed: readonly HashedEntry[], entries: readonly Entry[]): Promise<void> {
     const theirs = new Map(entries.map((entry) => [entry.path, entry]))
     const older = listed.flatMap(({ entry: held }) => {
@@ -42,7 +42,7 @@ export class Following {
   }
 }
 
-/** Writes `data` in the place of a version, if that is there still. */
+/** Makes a write that replaces a version only if it is still current. */
 function replacing(version: Entry, data: string | null): Write {
   const isThere = (held: Entry | undefined): boolean =>
     version.data === null

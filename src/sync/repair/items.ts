@@ -3,20 +3,19 @@ import { skerryError } from '../../core/errors.ts'
 import { wholeOrigin } from '../../core/members/entries.ts'
 import type { HashedEntry, SequencedEntry, Store } from '../../store/store.ts'
 
-// An item tells a peer which version a node has of a path, without the path: 8 bytes of the path's
-// hash, 8 of the stamp, 4 of the fingerprint. The last bit of these says that the version is a tombstone which
-// the peer has acknowledged: who has nothing at the path has collected it, and needs it no more.
+// An item summarises a version: 8 bytes of path hash, 8 of stamp, 4 of fingerprint. The last bit marks a tombstone
+// acknowledged by the peer; a peer without the path has collected it and does not need it again.
 
 const ITEM_BYTES = 20
 
-/** A version that a peer has. */
+/** The summary of one version. */
 export interface Item {
   readonly stamp: bigint
   readonly print: number
   readonly settled: boolean
 }
 
-/** Tells of a tombstone whether the peer has acknowledged it. */
+/** True for a tombstone that the peer has acknowledged. */
 export type IsSettled = (placed: SequencedEntry) => boolean
 
 export function packItems(
@@ -64,7 +63,7 @@ export function itemOf(hashed: HashedEntry, hash: Hash, isSettled: IsSettled): I
   }
 }
 
-/** Who has the newer version. With equal stamps but other contents both may: let the merge decide. */
+/** Decides which side must send its version. With equal stamps but different contents both do. */
 export function newer(mine: Item, theirs: Item | undefined): { mine: boolean; theirs: boolean } {
   if (theirs === undefined) return { mine: !mine.settled, theirs: false }
   if (mine.stamp !== theirs.stamp) {
@@ -75,8 +74,8 @@ export function newer(mine: Item, theirs: Item | undefined): { mine: boolean; th
 }
 
 /**
- * The places of writes that this node took and that nobody has acknowledged. Their origin may be an offline client, or the
- * id that the node had before.
+ * Indexes of local writes that no peer has acknowledged. Their origin may be an offline client, or this node's former
+ * id.
  */
 export function freshOf(store: Store, found: readonly SequencedEntry[]): number[] {
   return found.flatMap(({ entry, seq, from }, place) => {

@@ -9,7 +9,6 @@ import type { Refused } from '../stream/refused.ts'
 import type { Brought } from './repair.ts'
 import type { Sharing } from '../protocol/sharing.ts'
 
-/** What merges of repairs need of their session. */
 export interface RepairMergesSession {
   readonly store: Store
   readonly peerId: string
@@ -20,30 +19,30 @@ export interface RepairMergesSession {
   readonly staleKeys: StaleKeys
   readonly contests: Conflicts
   readonly sharing: Sharing
-  /** Which changes of this node the peer knew when it sent what it brings. */
+  /** A snapshot of which local changes the peer has seen. */
   known(): Knows
-  /** True if the peer was told how far this node has its feed under the key. */
+  /** True if this node sent the peer a checkpoint for the key. */
   resumes(key: string): boolean
-  /** What to keep with what the peer told when its newest change was number `seq`. */
+  /** Raises the peer's high watermark to `seq`; returns the checkpoint to save with the merge. */
   saw(seq: number): Checkpoint
 }
 
-/** Merges what the repairs of one link bring, and rules on what may be from before a forgotten delete. */
+/** Merges the entries from a link's repairs, and rules on those that may undo a collected delete. */
 export class RepairMerges {
   readonly #session: RepairMergesSession
-  /** Those that are under way, or failed: what these were to bring has not arrived. */
+  /** Running merges, and failed ones, whose entries never arrived. */
   readonly #merges = new Set<Promise<unknown>>()
 
   constructor(session: RepairMergesSession) {
     this.#session = session
   }
 
-  /** True if all that repairs brought has been merged. */
+  /** True if every merge has succeeded. */
   get idle(): boolean {
     return this.#merges.size === 0
   }
 
-  /** Resolves once all that was brought is merged, or could not be. */
+  /** Resolves once all merges have finished or failed. */
   async settled(): Promise<void> {
     await Promise.allSettled(this.#merges)
   }
@@ -75,9 +74,9 @@ export class RepairMerges {
   }
 
   /**
-   * Paths of streamed entries that are to be withheld if they may undo a delete. A stream begins where this node had the
-   * peer's feed, so it brings nothing that was here before.
-   * @param accepted those of the frame's entries that are taken in
+   * Paths of streamed entries to withhold if they may undo a delete. A resumed stream brings only entries that this
+   * node never had.
+   * @param accepted the frame's valid entries
    */
   doubted(message: Changes, accepted: readonly Entry[]): string[] {
     const { staleKeys, peerId } = this.#session

@@ -5,7 +5,7 @@ export interface RepairTarget {
   readonly key: string
   /** The paths to compare: the key itself, or fewer. */
   readonly paths: string
-  /** The number by which messages name it. Shared keys have their place in the list, and parts come behind them. */
+  /** The target's number in messages: shared keys by their index, then the parts. */
   readonly index: number
 }
 

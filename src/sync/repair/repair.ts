@@ -7,13 +7,13 @@ import type { Following } from './following.ts'
 import { freshOf, type IsSettled, packItems } from './items.ts'
 import type { Compare, Compared, Copy, Entries, Items, Push, Pushed } from '../protocol/messages.ts'
 
-/** With at most so many entries below a node that differs, they are told one by one. */
+/** A differing tree node with at most this many entries is compared entry by entry. */
 const FEW_ITEMS = 16
 
-/** Where the peer has more than so many, they are fetched in several stretches side by side. */
+/** A range with more entries at the peer is split and fetched in parallel. */
 const MANY_ITEMS = 1000
 
-/** The most entries of a stretch that one frame tells of. */
+/** Limit on the entries of one repair frame. */
 export const MAX_PAGE_ENTRIES = 1000
 
 /** The most parents whose children one frame compares. */
@@ -22,34 +22,34 @@ const MAX_PARENTS = 512
 /** The number of pages of a copy that are merged at the same time. */
 const MERGES_AHEAD = 8
 
-/** How many stretches of hashes are exchanged at the same time. */
+/** Hash ranges exchanged concurrently. */
 const CONCURRENCY = 8
 const CONCURRENCY_LEAVING_ROOM = 2
 
 /** A question before it has got its id. */
 type Question<M> = Omit<M, 'id' | 'kind'>
 
-/** What the other side of a repair brings: see the messages. */
+/** Entries received in a repair, with their marks. */
 export type Brought = Pick<Entries, 'entries' | 'fresh' | 'had' | 'seq'>
 
-/** What the repair needs of its link: to ask the peer, to merge, to tell how far it is. */
+/** The link's services for one repair. */
 export interface RepairLink {
   compare(question: Question<Compare>): Promise<Compared>
   items(question: Question<Items>): Promise<Entries>
-  /** Left out if the peer can't be asked for all that it has. */
+  /** Omitted if the peer does not support full copies. */
   copy?(question: Question<Copy>): Promise<Entries>
   push(question: Question<Push>): Promise<Pushed>
   merge(brought: Brought): Promise<void>
-  /** Set for a key under which this side goes by what the peer has. */
+  /** Set if the peer's versions always win under the key. */
   readonly following?: Following
   /** True of a tombstone that the peer has acknowledged. */
   readonly isSettled: IsSettled
   readonly carrier: EntryCarrier
   /** True if urgent changes must not wait behind many pages. */
   readonly leavesRoom: boolean
-  /** Places of entries that the peer once had; undefined if it did not ask, or nobody can tell. */
+  /** Indexes of the entries that the peer once had; undefined if unneeded or unknown. */
   had(found: readonly SequencedEntry[]): Promise<readonly number[] | undefined>
-  /** Of the `total` entries that the peer has, this node now has about `done`. */
+  /** Reports that about `done` of the peer's `total` entries are here. */
   progress(done: number, total: number): void
 }
 
@@ -60,10 +60,9 @@ interface Stretch {
 }
 
 /**
- * Makes both sides of a link hold the same under one shared key. The node that opened the link
- * drives: level by level it has the peer compare digests, follows only the nodes that differ, and where few
- * entries are left both sides exchange what the other lacks. What agrees costs nothing, so a
- * repair that was cut off takes up where it stopped.
+ * Anti-entropy for one shared key, driven by the node that opened the link. It compares hash trees level by level,
+ * descends where they differ, and exchanges entries once few are left. Equal subtrees cost nothing, so an interrupted
+ * repair resumes cheaply.
  *
  * After: Riak's anti-entropy (hash trees compared top down).
  */
@@ -74,7 +73,7 @@ export class Repair {
   readonly #key: string
   /** The number by which messages name the key. */
   readonly #index: number
-  /** Tombstones go at their own time on each node: where the streams have carried them they are left out. */
+  /** Excludes tombstones once the streams have carried them, since nodes collect them at different times. */
   readonly #scope: DigestScope
   #total = 0
 
@@ -120,11 +119,11 @@ export class Repair {
     }
   }
 
-  /** Takes in all that the peer has, where nothing is here yet. What changes meanwhile is found out afterwards. */
+  /** Fetches a full copy into an empty key. The comparison afterwards finds concurrent changes. */
   async #copy(digest: Digest): Promise<void> {
     const link = this.#link
     if (link.copy === undefined) return
-    // The peer may have to read all of its entries to tell their number: it sends them meanwhile.
+    // Counting may take the peer a full scan, so don't wait for it.
     let total = 0
     const counted = this.#compare(digest, 0, []).then(([root]) => void (total = root?.[1] ?? 0))
     counted.catch(() => undefined)
@@ -143,7 +142,7 @@ export class Repair {
     await Promise.all([counted, ...merging])
   }
 
-  /** The nodes of the level that differ, below the parents that did, with the peer's counts. */
+  /** The differing children of `parents`, with the peer's entry counts. */
   async #compare(
     digest: Digest,
     level: number,
@@ -174,7 +173,7 @@ export class Repair {
     }
   }
 
-  /** Sends what the peer lacks of what is here; or, where that is the one to go by, gives it up. */
+  /** Sends what the peer lacks. If the peer leads, adopts its state. */
   async #give(here: readonly HashedEntry[], answer: Entries): Promise<void> {
     const { following, carrier } = this.#link
     if (following !== undefined) return following.takeAnswer(here, answer.entries)

@@ -22,14 +22,13 @@ import { Requests } from './requests.ts'
 import type { Following } from './following.ts'
 import type { Sharing } from '../protocol/sharing.ts'
 
-/** How far the repair of a shared key has come, in entries. */
+/** Progress of a shared key's repair, in entries. */
 export interface RepairProgress {
   readonly key: string
   readonly done: number
   readonly total: number
 }
 
-/** What the repairs of a link need of its session. */
 export interface RepairsSession {
   readonly store: Store
   readonly env: Env
@@ -42,15 +41,14 @@ export interface RepairsSession {
   send(message: Message): void
   readonly carrier: EntryCarrier
   failed(error: unknown): void
-  /** Merges what a repair brought. */
   merge(brought: Brought, key: string): Promise<void>
   /** True of a tombstone that the peer has acknowledged. */
   isSettled(placed: SequencedEntry, key: string): boolean
-  /** Places of entries that the peer once had; undefined if it did not ask, or nobody can tell. */
+  /** Indexes of the entries that the peer once had; undefined if unneeded or unknown. */
   had(found: readonly SequencedEntry[], key: string): Promise<readonly number[] | undefined>
-  /** Both sides hold the same under the key. */
+  /** Called when both sides agree on the key. */
   repaired(key: string): Promise<void>
-  /** A repair that this side drives has come further. */
+  /** Called with the progress of a repair driven by this side. */
   progress(progress: RepairProgress): void
 }
 
@@ -59,7 +57,7 @@ export class Repairs {
   readonly #session: RepairsSession
   readonly #requests: Requests
   readonly #targets: readonly RepairTarget[]
-  /** Keys whose two sides may differ in what no stream will carry. */
+  /** Keys that need a repair, since the streams won't carry all their differences. */
   readonly #open = new Set<string>()
   /** Keys whose repair is under way. */
   readonly #active = new Set<string>()
@@ -82,7 +80,7 @@ export class Repairs {
     return this.#open
   }
 
-  /** True if no repair is under way, so that nothing read for one is on its way. */
+  /** True if no repair is running, so no repair entries are in flight. */
   get idle(): boolean {
     return this.#active.size === 0
   }
@@ -91,7 +89,7 @@ export class Repairs {
     return this.#progress
   }
 
-  /** The key is to be repaired before it counts as in step. */
+  /** Marks a key as needing a repair. */
   need(key: string): void {
     this.#open.add(key)
   }
@@ -107,7 +105,7 @@ export class Repairs {
     this.#requests.close(skerryError('LINK_CLOSED', reason))
   }
 
-  /** What the peer answers to this side's questions. */
+  /** Handles the peer's response to a request. */
   answered(answer: Compared | Entries | Pushed): void {
     this.#requests.answered(answer)
   }
@@ -147,7 +145,7 @@ export class Repairs {
     const page = await (isNext ? ahead.page : read(after))
     if (page.upTo !== '' && !this.#closed) {
       const next = read(page.upTo)
-      // Whoever asks for it gets the error.
+      // The error surfaces when the page is requested.
       next.catch(() => undefined)
       this.#ahead = { key, after: page.upTo, page: next }
     }
@@ -159,7 +157,7 @@ export class Repairs {
     return { kind: 'pushed', id: message.id }
   }
 
-  /** A repair of the key is done, on this side and the other. */
+  /** Marks a key as repaired on both sides. */
   async done(key: string): Promise<void> {
     this.#active.delete(key)
     await this.#session.repaired(key)

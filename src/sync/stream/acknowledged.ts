@@ -1,41 +1,41 @@
-/** What a peer said it has, and its own sequence number as it said so. */
-interface Said {
+/** An acknowledged position, with the peer's own sequence number at that time. */
+interface Ack {
   readonly upTo: number
   readonly seq: number
 }
 
 /**
- * When an acknowledgement is settled: the peer has the change, and whatever older version it may have sent
- * before has arrived here. Only then may a tombstone go, or what is still on its way would undo it.
+ * Tracks a peer's acknowledgements. One is settled once everything that the peer sent before it has arrived here.
+ * Only then may a tombstone be collected, or an older version in flight could undo the delete.
  */
 export class Acknowledged {
-  #latest: Said
-  #waiting: Said | undefined
+  #latest: Ack
+  #waiting: Ack | undefined
   #settled: number
 
-  /** @param start up to where the peer has this store's feed as the stream begins */
+  /** @param start the peer's position at the start of the stream */
   constructor(start: number) {
     this.#latest = { upTo: start, seq: 0 }
     this.#settled = start
   }
 
-  /** Up to where the peer has made changes durable. */
+  /** The highest acknowledged position. */
   get latest(): number {
     return this.#latest.upTo
   }
 
-  /** Up to where that is settled. */
+  /** The highest settled position. */
   get settled(): number {
     return this.#settled
   }
 
-  /** The peer has merged up to `upTo`; its own newest change is number `seq`. */
+  /** Records an acknowledgement up to `upTo`, sent at the peer's sequence number `seq`. */
   note(upTo: number, seq: number): void {
     if (upTo >= this.#latest.upTo) this.#latest = { upTo, seq }
     this.#waiting ??= this.#latest
   }
 
-  /** All of the peer's feed up to `merged` is durable here, and no repair is under way. */
+  /** Settles acknowledgements once the peer's feed is durable here up to `merged`. No repair may be running. */
   settle(merged: number): void {
     if (this.#waiting === undefined || this.#waiting.seq > merged) return
     this.#settled = this.#waiting.upTo

@@ -6,11 +6,11 @@ import { judgeResumption, type ResumptionFacts } from './resumption.ts'
 
 /** The state of a peer as the link begins, for each shared key. */
 export interface Arrival {
-  /** The position in this store's feed that the peer names; undefined if it names none of this history. */
+  /** The peer's checkpoint in this store's feed; undefined if it has none in this history. */
   readonly named: readonly (Position | undefined)[]
-  /** The same, where the stream can take up there; undefined where a repair has to find out. */
+  /** The checkpoint if the stream can resume there; undefined if a repair is needed. */
   readonly known: readonly (Position | undefined)[]
-  /** Why what it offers may undo deletes, if it may. */
+  /** The reason why the peer is stale, if it is. */
   readonly staleKeys: readonly (Staleness | undefined)[]
 }
 
@@ -50,13 +50,13 @@ function factsOf(
   }
 }
 
-/** Which epoch of the peer's that is; undefined if it is none that it knows of. */
+/** The peer's current or former epoch; undefined if unknown. */
 function epochOf(peer: Hello, epoch: string): 'present' | 'former' | undefined {
   if (epoch === peer.epoch) return 'present'
   return isItsEpoch(peer, epoch) ? 'former' : undefined
 }
 
-/** Takes back the acknowledgements of a peer whose disk was set back. */
+/** Lowers the saved acknowledgements of a peer that was rolled back. */
 export async function takeBack(
   store: Store,
   { nodeId: peer, epoch }: Hello,

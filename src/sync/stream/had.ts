@@ -4,16 +4,16 @@ import type { Arrival } from './arrival.ts'
 import type { Hello } from '../protocol/messages.ts'
 import { isItsEpoch } from '../protocol/epochs.ts'
 
-/** An entry of so many characters may not have gone to a peer that took no parts, whatever that acknowledged. */
+/** A larger entry may never have reached a peer without support for parts, despite its acknowledgements. */
 const MAX_CERTAIN_CHARACTERS = 4 * 1024 * 1024
 
-/** Entries of this node that a peer had when the link began, as the peer says. */
+/** Determines from a peer's checkpoints which local entries it had when the link began. */
 export class HadEntries {
   readonly #store: Store
   readonly #peer: Hello
   readonly #keys: readonly string[]
   readonly #named: Arrival['named']
-  /** The end of this store's feed at that time. */
+  /** This store's sequence number when the link began. */
   readonly #beganAt: number
 
   constructor(store: Store, peer: Hello, keys: readonly string[], { named }: Arrival) {
@@ -25,8 +25,8 @@ export class HadEntries {
   }
 
   /**
-   * True of a change from before the link that the peer had not seen by then, though it had seen others.
-   * @param keys those under which a repair is yet to tell it
+   * True for a change between the peer's checkpoint and the start of the link.
+   * @param keys the keys not yet repaired
    */
   lacks(path: string, seq: number, keys: readonly string[]): boolean {
     return keys.some((key) => {
@@ -35,10 +35,7 @@ export class HadEntries {
     })
   }
 
-  /**
-   * Places of the entries that the peer had: it sent or acknowledged them, and has lost nothing since. Undefined if that
-   * can't be told.
-   */
+  /** Indexes of the entries that the peer sent or acknowledged, with no data loss since; undefined if unknown. */
   async places(found: readonly SequencedEntry[], key: string): Promise<number[] | undefined> {
     const named = this.#named[this.#keys.indexOf(key)]
     if (named === undefined || !this.#peer.features?.includes('had')) return undefined

@@ -21,15 +21,15 @@ export class Incoming {
   readonly #ownEpoch: string
   readonly #at: Omit<Position, 'seq'>
   readonly #repairing: Set<string>
-  /** Up to where changes have arrived. */
+  /** The last position received. */
   #received: number
-  /** Up to where they are durable here, and the checkpoints with them. */
+  /** The last position merged durably, with its checkpoints. */
   #merged: number
-  /** The furthest that the peer was seen. */
+  /** The peer's high watermark: its highest sequence number seen. */
   #seen: number
   /** Entries that arrived while a merge is under way; the next merge takes them together. */
   #waiting: Entry[] = []
-  /** What of these may undo a delete; horizons may rise while they wait. */
+  /** Finders of waiting paths that may undo a delete; evaluated late, since GC horizons may rise. */
   #doubted: (() => readonly string[])[] = []
   #merging: Promise<Merged | undefined> = Promise.resolve(undefined)
   #next: Promise<Merged | undefined> | undefined
@@ -37,8 +37,8 @@ export class Incoming {
   /**
    * @param at the peer's epoch and run
    * @param ownEpoch this store's epoch when the link began
-   * @param start where its stream begins
-   * @param repairing the shared keys that can't be taken up where they were left
+   * @param start the first position of the stream
+   * @param repairing the shared keys that can't resume
    */
   constructor(
     store: Store,
@@ -62,34 +62,31 @@ export class Incoming {
     this.#seen = stream.start
   }
 
-  /** Up to where the peer's changes are durable here. */
   get merged(): number {
     return this.#merged
   }
 
-  /** The shared keys under repair. */
   get repairing(): ReadonlySet<string> {
     return this.#repairing
   }
 
   /**
-   * The peer told of something when its newest change was number `seq`. Returns what to keep together with that:
-   * no checkpoint covers what a repair brings, and yet it is never sent back.
+   * Raises the peer's high watermark, and returns it for saving. It reveals a rollback of the peer that loses
+   * repaired entries, which no key's checkpoint covers and no stream sends back.
    */
   saw(seq: number): Checkpoint {
     this.#seen = Math.max(this.#seen, seq)
     return this.#checkpoint(HIGH_WATERMARK, this.#seen)
   }
 
-  /** True if the changes follow on those before. */
+  /** True if the frame continues the stream without a gap. */
   follows({ since, upTo }: Changes): boolean {
     return since === this.#received && upTo >= since
   }
 
   /**
-   * Merges changes that follow; resolves once they and their checkpoint are durable, to what came of them and of
-   * those that were merged with them.
-   * @param doubted looks for paths of entries that may undo a delete
+   * Merges a frame, possibly together with others; resolves to the joint result once it is durable.
+   * @param doubted finds the paths of entries that may undo a delete
    */
   merge(
     entries: readonly Entry[],
@@ -97,7 +94,7 @@ export class Incoming {
     doubted: () => readonly string[],
   ): Promise<Merged | undefined> {
     this.#received = upTo
-    // Kept with what is merged: if the peer is taken back to before that, nobody else would tell it.
+    // Saved with the merge, so that a rollback of the peer to before these changes is detected.
     this.#seen = Math.max(this.#seen, reached)
     this.#waiting.push(...entries)
     this.#doubted.push(doubted)
@@ -106,8 +103,8 @@ export class Incoming {
   }
 
   /**
-   * Merges what has arrived once the merge before is durable. One at a time: if it fails, nothing later may
-   * write a checkpoint, which would then cover what was lost.
+   * Merges the waiting entries after the previous merge. After a failure no later merge runs, since its checkpoint
+   * would cover the lost changes.
    */
   async #mergeAfter(before: Promise<unknown>): Promise<Merged | undefined> {
     await before
@@ -119,7 +116,7 @@ export class Incoming {
     this.#waiting = []
     this.#doubted = []
     const checkpoints = this.#checkpoints(upTo)
-    // What is acknowledged is never ahead of the checkpoint: a peer that names less was taken back.
+    // Save the checkpoint before acknowledging: a checkpoint below an acknowledgement means a rollback.
     const merged =
       entries.length > 0
         ? await this.#store.merge(entries, { peer: this.#peerId, checkpoints, doubted })
@@ -133,7 +130,7 @@ export class Incoming {
     await Promise.allSettled([this.#next ?? this.#merging])
   }
 
-  /** The repair of a key is done, so what was merged of the stream covers it. */
+  /** Starts checkpointing a key after its repair. */
   async repaired(key: string): Promise<void> {
     this.#repairing.delete(key)
     await this.#store.saveCheckpoints(this.#checkpoints(this.#merged))

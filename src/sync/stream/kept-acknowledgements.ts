@@ -1,19 +1,19 @@
 import type { Store } from '../../store/store.ts'
 import type { Hello } from '../protocol/messages.ts'
 
-/** The places in this node's feed that a peer has acknowledged over a link. */
+/** A peer's acknowledged positions in this node's feed. */
 interface Reached {
-  /** All up to here is merged there, and what the peer sent before that has arrived here. */
+  /** The highest settled position; see `Acknowledged`. */
   readonly settled: number
-  /** The most that it acknowledged. */
+  /** The highest acknowledged position. */
   readonly latest: number
 }
 
-/** Keeps in the store what the peer of a link acknowledges. */
+/** Saves a linked peer's acknowledgements in the store. */
 export class KeptAcknowledgements {
   readonly #store: Store
   readonly #peer: Hello
-  /** That of the store as the link began. */
+  /** This store's epoch when the link began. */
   readonly #ownEpoch: string
   #kept: Reached = { settled: 0, latest: 0 }
 
@@ -23,12 +23,12 @@ export class KeptAcknowledgements {
     this.#ownEpoch = store.epoch
   }
 
-  /** True if the peer has acknowledged more than is kept. */
+  /** True if there are unsaved acknowledgements. */
   lacks({ settled, latest }: Reached): boolean {
     return settled > this.#kept.settled || latest > this.#kept.latest
   }
 
-  /** @param keys the shared keys for which it holds */
+  /** Saves the positions for the given keys. */
   async save({ settled, latest }: Reached, keys: readonly string[]): Promise<void> {
     this.#kept = { settled, latest }
     const { nodeId: peer, epoch } = this.#peer

@@ -5,10 +5,10 @@ import type { FeedPage, SequencedEntry, Store } from '../../store/store.ts'
 /** The most changes that one frame carries. */
 export const MAX_FRAME_ENTRIES = 256
 
-/** Where a frame of changes is closed, in characters of paths and data. */
+/** Size at which a frame of changes is full, in characters of paths and data. */
 export const MAX_FRAME_CHARACTERS = 256 * 1024
 
-/** Changes of one lane that fit a frame, and the place in the feed up to which they were looked for. */
+/** One frame's worth of a lane's changes, and the feed position scanned up to. */
 export interface LanePage extends FeedPage {
   readonly lane: number
 }
@@ -21,7 +21,7 @@ export class Lanes {
   readonly #store: Store
   readonly #keys: readonly string[]
   readonly #mayOvertake: (change: SequencedEntry) => boolean
-  /** For each lane, the place up to which its changes were sent, and acknowledged. */
+  /** The sent and the acknowledged position of each lane. */
   readonly #sent: number[]
   #acknowledged: readonly number[]
 
@@ -66,7 +66,7 @@ export class Lanes {
     return Math.max(0, ...this.#acknowledged)
   }
 
-  /** Tells for a path up to where the peer has acknowledged its lane by now, whatever comes later. */
+  /** A snapshot of the acknowledged lane position for any path. */
   get acknowledgedNow(): (path: string) => number {
     const acknowledged = this.#acknowledged
     return (path) => acknowledged[this.#laneOf(path)] ?? 0

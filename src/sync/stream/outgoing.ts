@@ -17,10 +17,9 @@ const SHORT_BACKLOG = 16
 /** The least window of a stream with `first` keys: their changes can't overtake frames on the way. */
 const LEAST_WINDOW_BYTES = 64 * 1024
 
-/** The most paths that wait to be sent once more; what is beyond that is left to the next repair. */
-const MAX_AGAIN = 1000
+/** Limit on the paths queued for resending; the next repair covers the rest. */
+const MAX_RESENDS = 1000
 
-/** What the stream needs of its link. */
 export interface OutgoingLink {
   readonly peerId: string
   readonly peerEpoch?: string
@@ -28,9 +27,9 @@ export interface OutgoingLink {
   /** Keys whose changes overtake a backlog. */
   readonly first: readonly string[]
   readonly sharing: Sharing
-  /** Shared keys of which the peer may lack what this stream did not bring. */
+  /** Shared keys for which the peer may lack changes from before the stream. */
   readonly unrepaired: ReadonlySet<string>
-  /** True while the peer doubts what it is offered, by where in the feed that stands. */
+  /** True while the peer treats this node as stale, and judges changes by stream position. */
   isDoubted(): boolean
   /** Sends the frame; returns its size in bytes. */
   send(message: Changes): number
@@ -38,17 +37,17 @@ export interface OutgoingLink {
   failed(error: unknown): void
 }
 
-/** True of a change, by its path and number, that a peer knew when that was asked. */
+/** Tests a change, by path and sequence number, against a snapshot of what a peer has seen. */
 export type Knows = (path: string, seq: number) => boolean
 
 /** A frame that the peer has yet to acknowledge. */
 interface SentFrame {
   readonly upTo: number
-  /** Up to where the peer then has the feed, but for what the stream went past. */
+  /** The position that the frame covers, except for postponed entries. */
   readonly reached: number
   readonly complete: number
   readonly bytes: number
-  /** Versions in it at whose paths the stream had gone past one. */
+  /** The frame's versions at paths with a postponed entry. */
   readonly late: readonly Passed[]
   readonly ahead: LanePage | undefined
   /** The time of sending, if the frame filled the window: only those tell the speed of the line. */
@@ -64,36 +63,35 @@ export class Outgoing {
   readonly #link: OutgoingLink
   readonly #window: SendWindow
   readonly #lanes: Lanes
-  /** For each shared key, up to where the peer has it already. */
+  /** The position from which each shared key is streamed. */
   readonly #floors: ReadonlyMap<string, number>
-  /** Where the store's feed ended as the link began: what is older may be deleted elsewhere. */
+  /** The sequence number when the link began; older writes may have been deleted elsewhere. */
   readonly #began: number
-  /** Everything up to here was looked at. */
+  /** The last position read from the feed. */
   #cursor: number
-  /** Everything up to here was sent, or need not be. */
+  /** The last position sent to the peer. */
   #sent: number
-  /** What the peer has acknowledged. */
   readonly acknowledged: Acknowledged
-  /** Up to where somebody waits for the peer's word. */
+  /** The highest position for which a prompt acknowledgement was requested. */
   #asked = 0
-  /** Paths whose newest version the peer once had, and lacks. */
-  readonly #again = new Set<string>()
+  /** Paths to resend, since the peer no longer has their newest version. */
+  readonly #resends = new Set<string>()
   /**
-   * Up to here the stream has brought the newest change of every path, or a newer one. What was read of the feed
-   * may have left out a change because a newer one of its path comes later, so this is only where the feed ended.
+   * The last position at which the reader caught up with the feed. Only there is every path's newest change covered,
+   * since a page omits changes superseded by later ones.
    */
   #complete: number
-  /** The same, of what was sent. */
+  /** The value of `#complete` at the last frame sent. */
   #completeSent: number
-  /** The same, of what the peer has acknowledged. */
-  #completeThere: number
-  #reachedThere = 0
+  /** The value of `#complete` at the last frame acknowledged. */
+  #completeAcked: number
+  #reachedAcked = 0
   /** Frames not yet acknowledged, oldest first. */
   #inFlight: SentFrame[] = []
-  readonly #passed = new PassedEntries()
+  readonly #postponed = new PassedEntries()
   #sendingLarge = false
   /** Called once there is room in the window, or the link has ended. */
-  #roomy: (() => void)[] = []
+  #windowWaiters: (() => void)[] = []
   #bytesInFlight = 0
   #pumping = false
   #closed = false
@@ -111,17 +109,17 @@ export class Outgoing {
     this.acknowledged = new Acknowledged(this.#cursor)
     this.#complete = this.#cursor === store.seq ? this.#cursor : 0
     this.#completeSent = this.#complete
-    this.#completeThere = this.#complete
+    this.#completeAcked = this.#complete
   }
 
-  /** Where the stream begins. */
+  /** The stream's first position, if read before anything is sent. */
   get start(): number {
     return this.#sent
   }
 
   /** The newest change that the peer has acknowledged, also beyond the stream's position. */
   get reached(): number {
-    return Math.max(this.#reachedThere, this.#lanes.reached)
+    return Math.max(this.#reachedAcked, this.#lanes.reached)
   }
 
   /** Sends what there is to send. Called after each commit. */
@@ -130,27 +128,27 @@ export class Outgoing {
     this.#pump().catch((error: unknown) => this.#link.failed(error))
   }
 
-  /** The peer, whose own newest change is number `seq`, has made everything up to `upTo` durable. */
+  /** Handles an acknowledgement up to `upTo`, sent at the peer's sequence number `seq`. */
   acknowledge(upTo: number, seq: number): void {
     while (this.#inFlight[0] !== undefined && this.#inFlight[0].upTo <= upTo) {
       const frame = this.#inFlight.shift()!
       this.#bytesInFlight -= frame.bytes
-      this.#completeThere = frame.complete
-      this.#reachedThere = Math.max(frame.reached, this.#reachedThere)
-      this.#passed.acknowledged(frame.late)
+      this.#completeAcked = frame.complete
+      this.#reachedAcked = Math.max(frame.reached, this.#reachedAcked)
+      this.#postponed.acknowledged(frame.late)
       if (frame.ahead) this.#lanes.acknowledge(frame.ahead)
       if (frame.filledMs) this.#window.adapt(this.#link.env.monotonicMs() - frame.filledMs)
-      // Frames that don't move the stream end where others do; each is acknowledged by itself.
+      // Several frames may share a position, and each gets its own acknowledgement.
       if (frame.upTo === upTo) break
     }
-    this.#tellRoomy()
+    this.#wakeWindowWaiters()
     this.acknowledged.note(Math.min(upTo, this.#sent), seq)
     this.hear()
     this.#answerAsked()
     this.wake()
   }
 
-  /** Has what the peer says that it has count at once: what this node stamps anew, it may find out at any moment. */
+  /** Passes acknowledgements to the store at once, since restamping may need them at any moment. */
   hear(): void {
     const { peerId: peer, peerEpoch, sharing, unrepaired } = this.#link
     sharing.sent.forEach((key) => {
@@ -159,10 +157,10 @@ export class Outgoing {
     })
   }
 
-  /** Tells whether the peer has acknowledged a change by now, whatever comes later. */
+  /** A snapshot of which changes the peer has acknowledged. */
   get known(): Knows {
-    const upTo = Math.max(this.#reachedThere, this.acknowledged.latest)
-    const lacking = this.#passed.lackingNow
+    const upTo = Math.max(this.#reachedAcked, this.acknowledged.latest)
+    const lacking = this.#postponed.lackingNow
     const { sharing, carrier } = this.#link
     const carries = (path: string) => sharing.sends(path) && carrier.takes(path)
     const ahead = this.#lanes.acknowledgedNow
@@ -170,7 +168,7 @@ export class Outgoing {
       (seq <= upTo || seq <= ahead(path)) && seq > (lacking.get(path) ?? 0) && carries(path)
   }
 
-  /** Up to where the peer has made this store's changes of a shared key durable. */
+  /** The peer's acknowledged position for a shared key. */
   position(key: string): number {
     return Math.max(this.#floorOf(key), this.acknowledged.latest)
   }
@@ -180,40 +178,37 @@ export class Outgoing {
    * @param seq the highest number of the changes
    */
   has(changes: ReadonlyMap<string, number>, seq: number): boolean {
-    if (seq > this.#completeThere) return false
-    // What another link or a repair brought, this stream did not carry, and knows nothing of.
+    if (seq > this.#completeAcked) return false
+    // This stream can vouch only for changes that it carried itself.
     for (const [path, number] of changes) {
       if (!this.#link.carrier.takes(path)) return false
-      if (!this.#lacks(path, number) || this.#passed.lacks(path, number)) return false
+      if (!this.#lacks(path, number) || this.#postponed.lacks(path, number)) return false
     }
     return true
   }
 
-  /** Has the peer acknowledge up to `seq` soon, even if nothing that it shares has changed. */
+  /** Requests a prompt acknowledgement up to `seq`, with an empty frame if need be. */
   ask(seq: number): void {
     this.#asked = Math.max(this.#asked, seq)
     this.#answerAsked()
   }
 
-  /**
-   * Sends the newest versions of these paths once more: the peer has acknowledged or sent them, and offers older
-   * ones all the same, so it has forgotten them.
-   */
+  /** Resends the newest versions of paths for which the peer offers older ones than it once had. */
   again(paths: readonly string[]): void {
     const sent = paths.filter((path) => this.#link.sharing.sends(path))
-    for (const path of sent) if (this.#again.size < MAX_AGAIN) this.#again.add(path)
+    for (const path of sent) if (this.#resends.size < MAX_RESENDS) this.#resends.add(path)
     this.wake()
   }
 
-  /** Tells the peer of progress through changes that it does not share, so that its checkpoint moves. */
+  /** Sends an empty frame to move the peer's checkpoint past unshared changes. */
   reportProgress(): void {
-    const isBehind = this.#cursor > this.#sent && this.#passed.isEmpty
+    const isBehind = this.#cursor > this.#sent && this.#postponed.isEmpty
     if (isBehind && this.#inFlight.length === 0) this.#send([], this.#cursor)
   }
 
   close(): void {
     this.#closed = true
-    this.#tellRoomy()
+    this.#wakeWindowWaiters()
   }
 
   #answerAsked(): void {
@@ -222,7 +217,7 @@ export class Outgoing {
   }
 
   #hasWork(): boolean {
-    const behind = this.#cursor < this.#store.seq || this.#again.size > 0
+    const behind = this.#cursor < this.#store.seq || this.#resends.size > 0
     return behind && !this.#closed && this.#hasRoom && !this.#mustWait
   }
 
@@ -230,19 +225,22 @@ export class Outgoing {
     return this.#bytesInFlight < this.#window.bytes
   }
 
-  /** Changes that overtake a large entry keep its place in the feed, and a peer that doubts goes by this. */
+  /**
+   * True if no more changes may overtake large entries: too many are postponed, or the peer treats this node as
+   * stale.
+   */
   get #mustWait(): boolean {
-    return this.#passed.isFull || (!this.#passed.isEmpty && this.#link.isDoubted())
+    return this.#postponed.isFull || (!this.#postponed.isEmpty && this.#link.isDoubted())
   }
 
-  #tellRoomy(): void {
+  #wakeWindowWaiters(): void {
     if (!this.#hasRoom && !this.#closed) return
-    for (const tell of this.#roomy.splice(0)) tell()
+    for (const tell of this.#windowWaiters.splice(0)) tell()
   }
 
   async #room(): Promise<void> {
     while (!this.#hasRoom && !this.#closed) {
-      await new Promise<void>((resolve) => this.#roomy.push(resolve))
+      await new Promise<void>((resolve) => this.#windowWaiters.push(resolve))
     }
   }
 
@@ -250,7 +248,7 @@ export class Outgoing {
     this.#pumping = true
     try {
       while (this.#hasWork()) {
-        if (this.#again.size > 0) await this.#sendAgain()
+        if (this.#resends.size > 0) await this.#sendAgain()
         if (this.#closed || this.#cursor >= this.#store.seq) continue
         if (this.#isOvertaken && (await this.#sendAhead())) continue
         const page = await this.#store.changesAfter(this.#cursor, MAX_FRAME_ENTRIES)
@@ -263,7 +261,7 @@ export class Outgoing {
     }
   }
 
-  /** A peer that doubts judges changes by the stream's position, so none may go ahead of that. */
+  /** True if `first` keys may overtake the backlog. They can't while the peer judges staleness by stream position. */
   get #isOvertaken(): boolean {
     const backlog = this.#store.seq - this.#cursor
     return this.#link.first.length > 0 && backlog > SHORT_BACKLOG && !this.#link.isDoubted()
@@ -285,13 +283,13 @@ export class Outgoing {
     return true
   }
 
-  /** A frame of what is due once more, which moves the stream no further. */
+  /** Sends a frame of the paths to resend, without moving the stream's position. */
   async #sendAgain(): Promise<void> {
     const again: SequencedEntry[] = []
     let characters = 0
-    for (const path of this.#again) {
+    for (const path of this.#resends) {
       if (again.length === MAX_FRAME_ENTRIES || characters > MAX_FRAME_CHARACTERS) break
-      this.#again.delete(path)
+      this.#resends.delete(path)
       const placed = await this.#store.placed(path)
       if (placed === undefined || this.#goesBeside(placed)) continue
       again.push(placed)
@@ -300,31 +298,31 @@ export class Outgoing {
     if (again.length > 0 && !this.#closed) this.#send(again, this.#sent)
   }
 
-  /** True if the entry is too large for the stream, which goes past it. */
+  /** Postpones a large entry, or skips one that the peer can't accept; false for any other. */
   #goesBeside({ entry, seq }: SequencedEntry): boolean {
     const { carrier } = this.#link
     if (!carrier.fits(entry)) {
-      if (carrier.takes(entry.path)) this.#passed.leaveOut(entry.path, seq)
+      if (carrier.takes(entry.path)) this.#postponed.leaveOut(entry.path, seq)
       return true
     }
     if (!carrier.isLarge(entry)) return false
-    this.#passed.add(entry.path, seq)
+    this.#postponed.add(entry.path, seq)
     this.#sendLarge().catch((error: unknown) => this.#link.failed(error))
     return true
   }
 
-  /** Sends what the stream went past, one after the other. */
+  /** Sends the postponed entries, one at a time. */
   async #sendLarge(): Promise<void> {
     if (this.#sendingLarge) return
     this.#sendingLarge = true
     try {
-      for (let next = this.#passed.next; next !== undefined; next = this.#passed.next) {
+      for (let next = this.#postponed.next; next !== undefined; next = this.#postponed.next) {
         const [path, seq] = next
         const placed = await this.#store.placed(path)
         if (placed?.seq === seq) await this.#sendBeside(placed)
         if (this.#closed) return
         // A newer version is on its way through the feed.
-        this.#passed.drop(path, seq)
+        this.#postponed.drop(path, seq)
       }
     } finally {
       this.#sendingLarge = false
@@ -338,11 +336,11 @@ export class Outgoing {
     try {
       await this.#room()
       const newest = await this.#store.placed(path)
-      if (this.#closed || !this.#passed.isDue(path)) return
-      // While a large value is written again and again, each version that was begun is of use.
+      if (this.#closed || !this.#postponed.isDue(path)) return
+      // Send an uploaded version even if superseded, or a frequently written large value would never arrive.
       const isOfUse = newest?.seq === placed.seq || (newest && this.#isForPeer(newest))
       if (!isOfUse) return
-      this.#passed.drop(path, placed.seq)
+      this.#postponed.drop(path, placed.seq)
       this.#sendPlaced([placed], this.#cursor)
     } finally {
       release?.()
@@ -366,15 +364,15 @@ export class Outgoing {
         break
       }
       this.#cursor = seq
-      this.#passed.replaced(entry.path)
+      this.#postponed.replaced(entry.path)
       if (from === this.#link.peerId || !this.#lacks(entry.path, seq)) continue
-      const wentAhead = this.#lanes.hasSent(change) && !this.#passed.lacks(entry.path, 0)
+      const wentAhead = this.#lanes.hasSent(change) && !this.#postponed.lacks(entry.path, 0)
       hasSkipped ||= wentAhead
       if (wentAhead || this.#goesBeside(change)) {
         entries.delete(entry.path)
         continue
       }
-      // Of two changes of a path the later one is enough; it also keeps the place of the later.
+      // Keep only a path's latest change, in that change's order.
       entries.delete(entry.path)
       entries.set(entry.path, change)
       characters += sizeOf(entry)
@@ -389,12 +387,12 @@ export class Outgoing {
   }
 
   #sendPlaced(placed: readonly SequencedEntry[], upTo: number, ahead?: LanePage): void {
-    const heard = placed.flatMap((each, place) => (this.#isHeard(each) ? [place] : []))
+    const heard = placed.flatMap((each, place) => (this.#wasReplicated(each) ? [place] : []))
     this.#send(placed, upTo, heard, ahead)
   }
 
-  /** True of a write of this node, from before the link, that somebody has: it may have been deleted since. */
-  #isHeard({ entry, seq }: SequencedEntry): boolean {
+  /** True for a local write from before the link that some peer acknowledged: it may have been deleted since. */
+  #wasReplicated({ entry, seq }: SequencedEntry): boolean {
     if (seq > this.#began || wholeOrigin(entry) !== this.#store.nodeId) return false
     return this.#store.wasAcknowledged(entry.path, seq)
   }
@@ -414,15 +412,15 @@ export class Outgoing {
     ahead?: LanePage,
   ): void {
     const entries = placed.map(({ entry }) => entry)
-    // Entries that the stream went past are still to come, so it ends where it did.
-    const upTo = this.#passed.isEmpty ? reached : this.#sent
+    // The position can't advance while postponed entries are unsent.
+    const upTo = this.#postponed.isEmpty ? reached : this.#sent
     const newest = ahead?.upTo ?? reached
     const bytes = this.#link.send({
       ...({ kind: 'changes', since: this.#sent, upTo, entries } as const),
       ...(heard.length > 0 && { heard }),
       ...(newest > upTo && { reached: newest }),
     })
-    const late = this.#passed.lackingOf(placed)
+    const late = this.#postponed.lackingOf(placed)
     this.#sent = upTo
     this.#completeSent = this.#complete
     this.#bytesInFlight += bytes

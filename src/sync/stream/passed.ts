@@ -6,20 +6,20 @@ export interface Passed {
   readonly seq: number
 }
 
-/** The most large entries that a stream goes past before it waits for them. */
-const MAX_PASSED = 1000
+/** Limit on postponed entries, at which the stream waits. */
+const MAX_POSTPONED = 1000
 
 const NOTHING: ReadonlyMap<string, number> = new Map()
 
 /**
- * Large entries that a stream has gone past: they travel beside it, in parts, and what is written after them does not
- * wait. Until they are there the stream's position stays where it was, so a link that breaks loses none.
+ * Large entries postponed by a stream. They are sent in parts while later changes overtake them. The stream's
+ * position stays until they are sent, so a broken link loses none.
  */
 export class PassedEntries {
   /** Paths whose large version is yet to be sent, each with its number. */
   readonly #due = new Map<string, number>()
   /** Paths whose version the peer has yet to acknowledge, sent or not. */
-  readonly #lacking = new Map<string, number>()
+  readonly #unacknowledged = new Map<string, number>()
 
   /** True if the stream's position may move. */
   get isEmpty(): boolean {
@@ -27,69 +27,69 @@ export class PassedEntries {
   }
 
   get isFull(): boolean {
-    return this.#due.size >= MAX_PASSED
+    return this.#due.size >= MAX_POSTPONED
   }
 
-  /** Goes past a version, which is due from now on. */
+  /** Postpones a version. */
   add(path: string, seq: number): void {
     this.#due.set(path, seq)
-    this.#lacking.set(path, seq)
+    this.#unacknowledged.set(path, seq)
   }
 
-  /** Goes past a version that the peer can't take. */
+  /** Skips a version that the peer can't accept. */
   leaveOut(path: string, seq: number): void {
     this.#due.delete(path)
-    this.#lacking.set(path, seq)
+    this.#unacknowledged.set(path, seq)
   }
 
-  /** The feed has a newer version, which goes the usual way. */
+  /** Cancels a postponed version, since the feed has a newer one. */
   replaced(path: string): void {
     this.#due.delete(path)
   }
 
-  /** The one that has waited longest. */
+  /** The oldest postponed version. */
   get next(): readonly [path: string, seq: number] | undefined {
     const next = this.#due.entries().next()
     return next.done === true ? undefined : next.value
   }
 
-  /** True if this version, or a later large one, is to be sent. */
+  /** True if the path has a postponed version. */
   isDue(path: string): boolean {
     return this.#due.has(path)
   }
 
-  /** The version is on its way, or gone from the store; a later one of the path stays due. */
+  /** Removes a sent or superseded version; a later one of the path stays due. */
   drop(path: string, seq: number): void {
     if (this.#due.get(path) === seq) this.#due.delete(path)
   }
 
-  /** Of versions that are sent now, those that end a lack once the peer acknowledges them. */
+  /** Selects the versions whose acknowledgement will settle a postponed or skipped one. */
   lackingOf(versions: readonly SequencedEntry[]): Passed[] {
-    if (this.#lacking.size === 0) return []
+    if (this.#unacknowledged.size === 0) return []
     return versions.flatMap(({ entry: { path }, seq }) =>
       this.#lacksUpTo(path, seq) ? { path, seq } : [],
     )
   }
 
-  /** The peer has these versions; a later one that the stream went past since is still to come. */
+  /** Records acknowledged versions; a later postponed one of a path stays outstanding. */
   acknowledged(versions: readonly Passed[]): void {
-    for (const { path, seq } of versions) if (this.#lacksUpTo(path, seq)) this.#lacking.delete(path)
+    for (const { path, seq } of versions) if (this.#lacksUpTo(path, seq)) this.#unacknowledged.delete(path)
   }
 
-  /** The changes that the peer lacks now, which stay the same if more come and go. */
+  /** A snapshot of the unacknowledged versions. */
   get lackingNow(): ReadonlyMap<string, number> {
-    return this.#lacking.size === 0 ? NOTHING : new Map(this.#lacking)
+    return this.#unacknowledged.size === 0 ? NOTHING : new Map(this.#unacknowledged)
   }
 
-  /** True if the peer lacks a version of the path, and none after that number. */
+  /** True if the path's unacknowledged version is at or before `seq`. */
   #lacksUpTo(path: string, seq: number): boolean {
-    const lacking = this.#lacking.get(path)
+    const lacking = this.#unacknowledged.get(path)
     return lacking !== undefined && lacking <= seq
   }
 
-  /** True if the peer lacks the change of that number at the path, though it has all around it. */
+  /** True if the path's unacknowledged version is at or after `seq`. */
   lacks(path: string, seq: number): boolean {
-    const lacking = this.#lacking.get(path)
+    const lacking = this.#unacknowledged.get(path)
     return lacking !== undefined && lacking >= seq
   }
 }

@@ -4,22 +4,22 @@ import { skerryError } from '../../core/errors.ts'
 import { matches } from '../../core/path.ts'
 import { membersFault } from '../../core/members/entries.ts'
 
-/** An entry that a peer sent and this node must not take. */
+/** An invalid entry from a peer. */
 export interface RefusedEntry {
   readonly path: string
   readonly why: string
 }
 
-/** The refused entries that a status names; it counts them all. */
+/** Limit on the refused entries listed in the status; all are counted. */
 const REFUSED_NAMED = 10
 
-/** Sorts out what this node must not take of a peer's entries. */
+/** Filters out and counts a peer's invalid entries. */
 export class Refused {
   readonly named: RefusedEntry[] = []
   count = 0
 
   /**
-   * What this node takes; the rest is named in the status.
+   * Returns the valid entries, and records the others for the status.
    * @throws SKERRY_LINK_PROTOCOL if an entry is not under the keys
    */
   acceptable(entries: readonly Entry[], keys: readonly string[]): readonly Entry[] {

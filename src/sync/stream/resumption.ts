@@ -2,35 +2,35 @@ import type { Staleness } from '../tombstones/stale-peer.ts'
 
 /** The facts about a peer for one shared key as a link with it begins. Numbers are places in this store's feed. */
 export interface ResumptionFacts {
-  /** Up to where the peer says that it has the feed; undefined if it names no place in this store's history. */
+  /** The peer's checkpoint in this store's feed; undefined if it has none in this history. */
   readonly named: number | undefined
-  /** False if that place is of a run too old to be remembered: this store may have been taken back since. */
+  /** False if the checkpoint's run is too old to verify, so this store may have been rolled back since. */
   readonly isRemembered: boolean
-  /** Up to where the peer acknowledged the feed before; undefined if this store knows of nothing. */
+  /** The peer's saved acknowledgement, if any. */
   readonly acknowledged: number | undefined
-  /** The epoch of the peer's in which it did so last. */
+  /** The peer's epoch at that acknowledgement. */
   readonly acknowledgedIn: 'present' | 'former' | undefined
-  /** The epoch of the peer's of which something was merged here last; undefined if none of its epochs. */
+  /** The peer's epoch in this store's checkpoint; undefined if it is none of the peer's. */
   readonly mergedOf: 'present' | 'former' | undefined
-  /** Up to where tombstones were removed here. */
+  /** The highest sequence number of a collected tombstone. */
   readonly collected: number
-  /** True if an operator has said that the peer won't come back. */
+  /** True if an operator has declared the peer gone. */
   readonly isForgotten: boolean
 }
 
-/** The decision where a link takes up under one key. */
+/** The decision whether a key's stream can resume. */
 export interface Resumption {
-  /** Why what the peer offers may undo deletes, if it may. */
+  /** The reason why the peer is stale, if it is. */
   readonly staleness: Staleness | undefined
-  /** True if the stream goes on at the place that the peer names; else a repair finds out what it lacks. */
+  /** True if the stream resumes at the peer's checkpoint; otherwise a repair is needed. */
   readonly resumes: boolean
 }
 
 /** Decides whether a peer may lack deletes that this store has forgotten, and whether the stream can go on. */
 export function judgeResumption(facts: ResumptionFacts): Resumption {
   const staleness = judgeStaleness(facts)
-  // A peer of whose present epoch nothing is known here may have been rewound unnoticed, and then lacks
-  // writes of its own, which this stream does not carry back to it. One that is doubted lacks deletes.
+  // A peer in an unseen epoch may have lost its own writes, which are never streamed back. A stale peer lacks
+  // deletes.
   const isWhole = staleness === undefined && facts.mergedOf === 'present'
   return { staleness, resumes: isWhole && facts.named !== undefined && facts.isRemembered }
 }
@@ -39,7 +39,7 @@ function judgeStaleness(facts: ResumptionFacts): Staleness | undefined {
   const { named, acknowledged, acknowledgedIn, mergedOf, collected, isForgotten } = facts
   if (acknowledged === undefined && mergedOf === undefined) return 'unknown'
   const said = acknowledged ?? 0
-  // As it begins an epoch a peer lets its checkpoints go: only of the present one it names what it acknowledged.
+  // A peer drops its checkpoints with a new epoch, so a missing one proves a loss only in the same epoch.
   const has = named ?? (acknowledgedIn === 'present' ? 0 : said)
   if (has < said) return 'rewound'
   return has < collected || isForgotten ? 'fenced' : undefined

@@ -1,14 +1,14 @@
-/** The most paths of which it is remembered that the peer does not show them. */
+/** Limit on the hidden paths tracked. */
 const MAX_PATHS = 1000
 
-/** Which of this node's changes the peer has but does not show its readers: it defers them, or withholds them. */
+/** Tracks local changes that the peer has stored but deferred or withheld. */
 export class NotShown {
-  /** Each path with the newest change that the peer said so of; of the paths, those said last. */
+  /** The acknowledged position at which each path was hidden, most recent last. */
   readonly #paths = new Map<string, number>()
-  /** Up to this number, a path may have been dropped from the list. */
+  /** Changes up to this number count as hidden, since their paths may have been evicted. */
   #floor = 0
 
-  /** The peer, having acknowledged up to `upTo`, does not show what it has at the paths. */
+  /** Records the paths reported as hidden in an acknowledgement up to `upTo`. */
   note(paths: readonly string[], upTo: number): void {
     for (const path of paths) {
       this.#paths.delete(path)
@@ -17,7 +17,7 @@ export class NotShown {
     }
   }
 
-  /** True if one of these changes may be among them. */
+  /** True if any of the changes may be hidden at the peer. */
   hides(changes: ReadonlyMap<string, number>): boolean {
     for (const seq of changes.values()) if (seq <= this.#floor) return true
     for (const [path, upTo] of this.#paths) {

@@ -3,19 +3,18 @@ import { messageOf } from '../../core/errors.ts'
 import type { CollectionRule } from '../../store/collection-rule.ts'
 import type { Store } from '../../store/store.ts'
 
-/** The most steps of one round; what is left waits for the next. */
+/** Limit on the batches of one round; the rest waits for the next. */
 const MAX_STEPS = 100
 
-/** What a collector needs of its node. */
 export interface CollectorHost {
   readonly store: Store
   readonly env: Env
   readonly intervalMs: number
-  /** Which tombstones may go now. */
+  /** Returns the current rule for which tombstones may be collected. */
   rule(): Promise<CollectionRule>
 }
 
-/** Has the store drop tombstones that nobody needs any more, from time to time. */
+/** Collects unneeded tombstones periodically. */
 export class Collector {
   readonly #host: CollectorHost
   #cancel: CancelTimer = () => undefined
@@ -27,12 +26,12 @@ export class Collector {
     this.#host = host
   }
 
-  /** How many tombstones have gone since the node started. */
+  /** Tombstones collected since startup. */
   get collected(): number {
     return this.#collected
   }
 
-  /** Why the last round came to an early end; undefined if it did not. */
+  /** The error of the last round, if any. */
   get lastError(): string | undefined {
     return this.#lastError
   }

@@ -3,13 +3,13 @@ import { matches } from '../../core/path.ts'
 import { wholeOrigin } from '../../core/members/entries.ts'
 import type { Staleness } from './stale-peer.ts'
 
-/** The decision on an entry that may be older than a delete which is forgotten here. */
+/** The decision on an entry that may predate a collected tombstone. */
 export type Ruling =
-  /** It is merged like any other. */
+  /** Merge the entry as usual. */
   | 'merged'
-  /** It is withheld until somebody decides. */
+  /** Withhold the entry until an operator decides. */
   | 'withheld'
-  /** It was deleted here, and is deleted everywhere, as of its own stamp. */
+  /** The entry was deleted here: delete it everywhere, as of its own stamp. */
   | 'deleted'
 
 /** The peer that offers the entry. */
@@ -18,21 +18,21 @@ export interface Offerer {
   /** True if it is this node's leader. */
   readonly leads: boolean
   readonly staleness: Staleness
-  /** True if this node once had the entry; undefined if that can't be told. */
+  /** True if this node once had the entry; undefined if unknown. */
   readonly had: boolean | undefined
 }
 
 /**
- * Decides by key what a node that was away for long brings back. Under the keys on its list the leader's state wins: what
- * it once had and has no more was deleted, and what was written elsewhere since is news. Under others people decide.
+ * Rules on the old entries of a stale peer. Under `leaderWins` keys, an entry that the leader once had counts as
+ * deleted, and one that it never had counts as new. Under other keys an operator decides.
  */
 export class Precedence {
   readonly #keys: readonly string[]
   readonly #isKnown: (nodeId: string) => boolean
 
   /**
-   * @param keys where the leader's state wins
-   * @param isKnown true of nodes that this one was linked with
+   * @param keys the keys where the leader's state wins
+   * @param isKnown true for known peers
    */
   constructor(keys: readonly string[], isKnown: (nodeId: string) => boolean) {
     this.#keys = keys
@@ -42,13 +42,13 @@ export class Precedence {
   rule(entry: Entry, { nodeId, leads, staleness, had }: Offerer): Ruling {
     if (!this.#keys.some((key) => matches(key, entry.path))) return 'withheld'
     if (leads) return 'merged'
-    // A peer that was taken back can't know who has what.
+    // A rolled-back peer no longer knows which entries this node had.
     if (staleness === 'rewound' || had === undefined) return 'withheld'
     if (had) return 'deleted'
     const origin = wholeOrigin(entry)
-    // A change of members brings back nothing that another node wrote.
+    // A change of single members must not resurrect another node's entry.
     if (entry.members !== undefined && origin !== nodeId) return 'withheld'
-    // Writes of a third node come from that node itself, if it is linked here: they were deleted, or are on their way.
+    // A known third node sends its writes itself, so this one is either deleted or on its way.
     return origin === nodeId || !this.#isKnown(origin) ? 'merged' : 'withheld'
   }
 }

@@ -4,7 +4,7 @@ import { wholeOrigin } from '../../core/members/entries.ts'
 import type { Horizon } from '../../store/store.ts'
 import type { Changes } from '../protocol/messages.ts'
 
-/** The highest stamp collected under paths that the key covers too. */
+/** The highest stamp of a collected tombstone under keys that overlap `key`. */
 export function horizonOf(horizons: readonly Horizon[], key: string): bigint {
   let highest = 0n
   for (const { key: other, stamp } of horizons) {
@@ -13,28 +13,26 @@ export function horizonOf(horizons: readonly Horizon[], key: string): bigint {
   return highest
 }
 
-/** The highest sequence number collected under paths that the key covers too. */
+/** The highest sequence number of a collected tombstone under keys that overlap `key`. */
 export function collectedTo(horizons: readonly Horizon[], key: string): number {
   const sharing = horizons.filter((each) => intersect(each.key, key) !== undefined)
   return Math.max(0, ...sharing.map(({ seq }) => seq))
 }
 
 /**
- * Why a peer may lack deletes that this store has forgotten: nothing is known of its epoch (`unknown`); it has less of
- * this store's feed than was collected (`fenced`); or less than it once acknowledged (`rewound`).
+ * The reason why a peer may lack collected tombstones: its epoch is `unknown`; it is `fenced`, behind the collected
+ * position; or it is `rewound`, behind its own acknowledgements.
  */
 export type Staleness = 'unknown' | 'fenced' | 'rewound'
 
-/**
- * Keys under which one side of a link doubts the other, each until that itself holds what it takes in against the
- * horizons. Both sides count along.
- */
+/** The keys for which one side of a link is stale, until it has adopted the other's GC horizon. Both sides track this. */
 export class StaleKeys {
   readonly #staleKeys = new Map<string, { staleness: Staleness; stamp: bigint; until: number }>()
 
   /**
-   * @param staleness why; the side that is doubted is not told
-   * @param stamp the horizon that is to be taken over
+   * Marks a key as stale.
+   * @param staleness the reason, which the stale side does not learn
+   * @param stamp the horizon to adopt
    */
   begin(key: string, staleness: Staleness = 'unknown', stamp = 0n): void {
     this.#staleKeys.set(key, { staleness, stamp, until: Infinity })
@@ -45,8 +43,8 @@ export class StaleKeys {
   }
 
   /**
-   * What the peer merged after its change of number `seq` needs no more doubt, unless the horizon has risen since.
-   * @param stamp the horizon that was taken over; left out by nodes that take over only the first
+   * Ends the staleness for changes after `seq`, unless the horizon has risen again.
+   * @param stamp the adopted horizon; omitted by older nodes, which adopt only the first
    */
   end(key: string, seq: number, stamp?: bigint): void {
     const staleness = this.#staleKeys.get(key)
@@ -55,9 +53,9 @@ export class StaleKeys {
   }
 
   /**
-   * Streamed entries that may undo a delete, each with a key under which the peer is doubted. What it wrote itself is new
-   * if nobody has acknowledged it; a peer that was set back can't know that.
-   * @param accepted those of the frame's entries that are taken in
+   * Finds streamed entries that may undo a delete, each with its stale key. The peer's own unacknowledged writes are
+   * exempt, unless it was rolled back.
+   * @param accepted the frame's valid entries
    */
   paths(
     { since, entries, heard = [] }: Changes,
@@ -76,7 +74,7 @@ export class StaleKeys {
     })
   }
 
-  /** The keys under which a stretch of the peer's feed that begins at `since` is doubted. */
+  /** The keys that are still stale at position `since`. */
   at(since: number): string[] {
     for (const [key, { until }] of this.#staleKeys) if (since >= until) this.#staleKeys.delete(key)
     return [...this.#staleKeys.keys()]

@@ -1,16 +1,15 @@
 import type { Env } from '../../core/env.ts'
 import type { Store } from '../../store/store.ts'
 
-/** The most paths that are named of what one peer offered; all are counted. */
+/** Limit on the paths listed for one peer; all are counted. */
 const MAX_NAMED = 100
 
-/** How many versions are read at once. */
 const PAGE = 1000
 
-/** What is withheld may have changed though there is as much of it: it is counted anew after so long. */
+/** Interval of recounting with an unchanged total, since the versions may differ. */
 const RECOUNT_MS = 60_000
 
-/** What a node withholds of the versions of one peer. */
+/** One peer's versions that a node withholds. */
 export interface WithheldFromPeer {
   readonly count: number
   /** The first paths. */
@@ -19,12 +18,12 @@ export interface WithheldFromPeer {
 
 const NOTHING: WithheldFromPeer = { count: 0, named: [] }
 
-/** Counts what a store withholds, by the peer that offered it. All links share one count. */
+/** Counts withheld versions by the peer that offered them. All links share one count. */
 export class WithheldCounts {
   readonly #store: Store
   readonly #env: Env
   #peers: ReadonlyMap<string, WithheldFromPeer> = new Map()
-  /** How much was withheld as it was counted last. */
+  /** The total at the last count. */
   #counted = 0
   #countedAtMs = 0
   #counting: Promise<void> | undefined
@@ -34,7 +33,7 @@ export class WithheldCounts {
     this.#env = env
   }
 
-  /** As it was counted last. */
+  /** A peer's withheld versions as last counted. */
   of(peer: string): WithheldFromPeer {
     return this.#store.withheldCount === 0 ? NOTHING : (this.#peers.get(peer) ?? NOTHING)
   }

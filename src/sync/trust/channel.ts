@@ -133,7 +133,7 @@ function readOffer(bytes: Uint8Array): { nonce: Uint8Array; ids: string[] } {
       return { nonce: offered.nonce, ids: offered.ids.map((id) => readText(id, 'id')) }
     }
   } catch {
-    // Whatever it is, it is no offer: told below.
+    // Malformed input gets the error below.
   }
   throw skerryError('LINK_UNTRUSTED', 'it does not seal its frames with a cluster secret')
 }

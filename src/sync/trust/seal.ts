@@ -6,7 +6,7 @@ import { skerryError } from '../../core/errors.ts'
 
 const KEY_BYTES = 32
 const CIPHER_NONCE_BYTES = 12
-/** The count of a sealed frame stands before it. */
+/** Size of the counter that precedes a sealed frame. */
 const COUNT_BYTES = 8
 const TAG_BYTES = 16
 
@@ -26,7 +26,7 @@ export class Seal {
   }
 }
 
-/** Opens what a {@link Seal} of the same key closed, each frame once. */
+/** Decrypts the frames of a {@link Seal} with the same key, and drops replays. */
 export class Opener {
   readonly #key: Uint8Array
   #next = 0
@@ -52,7 +52,7 @@ export class Opener {
     try {
       return chacha20poly1305(this.#key, cipherNonce(count)).decrypt(frame.subarray(COUNT_BYTES))
     } catch {
-      // Why it can't be opened is nobody's business.
+      // Reveal no detail of the failure.
       throw untrusted()
     }
   }

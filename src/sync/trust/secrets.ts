@@ -5,18 +5,17 @@ import { skerryError } from '../../core/errors.ts'
 
 /** A secret that the nodes of a cluster share. */
 export interface Secret {
-  /** Names it without giving it away. */
+  /** Identifies the secret without revealing it. */
   readonly id: string
   readonly key: Uint8Array
 }
 
-/** The secrets in use now, the preferred one first: two of them while one takes the place of the other. */
+/** Returns the current secrets, the preferred one first; there are two during a rotation. */
 export type Secrets = () => readonly Secret[]
 
-/** What can be guessed is no secret: the fewest characters of one. */
+/** Minimum length in characters, against guessing. */
 const MIN_SECRET_LENGTH = 32
 
-/** The most secrets at once. */
 const MAX_SECRETS = 4
 
 const KEY_BYTES = 32
