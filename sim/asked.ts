@@ -1,23 +1,23 @@
 /** The deletes that clients and operators asked for: no node deletes anything else. */
 export class Asked {
-  /** How many are not told of yet: by the node's name, and the path. */
+  /** Counts of requested deletes not yet committed, by node and path. */
   readonly #deletes = new Map<string, Map<string, number>>()
   /** Paths on which an operator decided, which may be to delete. */
   readonly #decided = new Set<string>()
 
-  /** A client of the node asked for a delete, which is about to be done. */
+  /** Records a client's request to delete a path. */
   delete(node: string, path: string): void {
     let deletes = this.#deletes.get(node)
     if (deletes === undefined) this.#deletes.set(node, (deletes = new Map<string, number>()))
     deletes.set(path, (deletes.get(path) ?? 0) + 1)
   }
 
-  /** An operator decided on the path, here or elsewhere. */
+  /** Records an operator's decision on a path, at any node. */
   decided(path: string): void {
     this.#decided.add(path)
   }
 
-  /** The node has deleted the path; false if nobody asked it to. */
+  /** Matches a committed delete to a request; false if there was none. */
   done(node: string, path: string): boolean {
     if (this.#decided.has(path)) return true
     const deletes = this.#deletes.get(node)
@@ -28,7 +28,7 @@ export class Asked {
     return true
   }
 
-  /** A run of the node is over: what it was asked for and has not done by now it won't do. */
+  /** Drops a node's open requests when its process ends. */
   ended(node: string): void {
     this.#deletes.delete(node)
   }

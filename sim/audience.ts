@@ -11,36 +11,34 @@ import { QUERIES, type SimQuery, WHOLE } from './queries.ts'
 import type { Random } from './random.ts'
 import { Watcher } from './watcher.ts'
 
-/** What is watched: of what clients write, most of it. */
+/** The watched patterns, which cover most of the workload. */
 const PATTERNS = ['users/*', 'users/*/posts/*', 'log/*', 'users/0', 'users/1', 'settings']
 
-/** The most that watch at once. */
 const MAX_WATCHING = 12
 
-/** Over the bound of what may wait for a subscriber. */
+/** A send buffer size above a subscriber's limit. */
 const STALLED_BYTES = 2 ** 21
 
-/** By when a view is there, and each who watches has it, once nothing is broken. */
+/** Deadline for every subscriber to have its view after healing. */
 const SHOWN_MS = 5000
 
-/** Somebody who watches a node. */
+/** A connected subscriber. */
 interface Member {
   readonly pattern: string
   readonly query: SimQuery
   readonly node: Node
-  /** That run of the node. */
+  /** The state of the node's run at subscription. */
   readonly state: State
   readonly watcher: Watcher
   readonly subscription: Subscription
 }
 
-/** Somebody who left, or whose node has ended, with what they had by then. */
+/** A disconnected subscriber, with its last copy. */
 type Absent = Pick<Member, 'pattern' | 'query' | 'watcher'>
 
 /**
- * Who watches paths and globs at all nodes. They come at any moment, leave, read too slowly, and come back with the
- * version that they had, to the same node or to another one. Whenever anything has changed at their node, what they
- * hold is what its disk has for readers.
+ * Simulated subscribers at all nodes. They join, leave, stall, and resume from their last version at any node. After
+ * each commit, their copies must equal the visible entries on their node's disk.
  */
 export class Audience {
   readonly #cluster: Cluster
@@ -63,27 +61,27 @@ export class Audience {
     this.#next()
   }
 
-  /** Nobody leaves any more, and who had left comes back. */
+  /** Stops the churn, and reconnects all absent subscribers. */
   async gather(): Promise<void> {
     const { world, nodes } = this.#cluster
     this.#running = false
     await world.runUntil(() => nodes.every((node) => node.serving), SHOWN_MS)
-    this.#part()
+    this.#removeEnded()
     for (const absent of this.#absent.splice(0)) this.#watch(absent)
     for (const node of nodes) this.#join(node)
     for (const member of this.#members) drain(member)
   }
 
-  /** All is quiet: everybody holds what their node has. */
+  /** Checks at rest that every subscriber's copy matches its node. */
   async check(): Promise<void> {
     const { world } = this.#cluster
     await world.run(SHOWN_MS)
-    this.#part()
+    this.#removeEnded()
     for (const { node, pattern, watcher } of this.#members) {
       if (watcher.version !== undefined) continue
       world.fail('views', `${node.name} shows nothing of ${pattern} to who came to watch it`)
     }
-    // Who came back and was told nothing had the newest version.
+    // A resumed subscriber that got no frame must already be current.
     for (const node of this.#cluster.nodes) await this.#compare(node, () => true)
     world.note(`${this.#comparisons} times what was watched was compared with what there is`)
     await world.run(0)
@@ -93,7 +91,7 @@ export class Audience {
     const pauseMs = -Math.log(1 - this.#random.next()) * this.#meanPauseMs
     this.#cluster.world.at(pauseMs, '', () => {
       if (!this.#running) return
-      this.#part()
+      this.#removeEnded()
       this.#act()
       this.#next()
     })
@@ -143,7 +141,7 @@ export class Audience {
     this.#members.push({ pattern, query, node, state, watcher, subscription })
   }
 
-  /** Compares after each commit of this run of the node; the views hear of it first. */
+  /** Compares after each commit of this run, once the views are updated. */
   #follow(node: Node, state: State): void {
     if (this.#followed.has(state)) return
     this.#followed.add(state)
@@ -158,8 +156,8 @@ export class Audience {
     })
   }
 
-  /** Takes out who has lost their node, or was given up as stuck. */
-  #part(): void {
+  /** Removes subscribers whose node ended or that were dropped as stuck. */
+  #removeEnded(): void {
     const { world } = this.#cluster
     const left = this.#members.filter(({ node, state, watcher }) => {
       return watcher.reason !== undefined || node.state !== state
@@ -175,9 +173,9 @@ export class Audience {
     this.#absent = [...this.#absent, ...left].slice(-MAX_WATCHING)
   }
 
-  /** Holds those who watch the node to what its disk has at this moment. */
+  /** Compares the copies of a node's subscribers with its disk. */
   async #compare(node: Node, counts = isUpToDate): Promise<void> {
-    this.#part()
+    this.#removeEnded()
     const members = this.#members.filter((member) => member.node === node && counts(member))
     if (members.length === 0) return
     const entries = records(node.disk.copy()).flatMap((held) => visible(held) ?? [])
@@ -199,13 +197,13 @@ function isUpToDate({ watcher }: Member): boolean {
   return watcher.texts.length > 0 && watcher.bufferedBytes === 0
 }
 
-/** All that waits for the member goes out. */
+/** Empties a subscriber's send buffer. */
 function drain({ watcher, subscription }: Member): void {
   watcher.bufferedBytes = 0
   subscription.drained()
 }
 
-/** What readers are to see of the pattern, as JSON: of a glob, the newest created first, ties by path. */
+/** The expected JSON of a pattern; a list is newest created first, ties by path. */
 function shown(pattern: string, query: SimQuery, entries: readonly Entry[]): string {
   const matching = entries.filter(({ path }) => matches(pattern, path))
   if (!isGlob(pattern))

@@ -50,7 +50,6 @@ export const canaries: Readonly<Record<string, NonNullable<NodePlan['open']>>> =
   'no horizon is kept': replaced({
     collect: (store, rule: CollectionRule) => store.collect({ ...rule, linked: false }),
   }),
-  /** Nothing is ever collected. */
   'tombstones never go': replaced({ collect: () => Promise.resolve(0) }),
   /** A large delete by glob leaves no record, so that a crash undoes half of it. */
   'a delete by glob is not recorded': (engine, env, options) => {
@@ -61,7 +60,7 @@ export const canaries: Readonly<Record<string, NonNullable<NodePlan['open']>>> =
       )
     return LocalStore.open({ ...engine, write }, env, options)
   },
-  /** What a crash left of a large delete by glob is not done afterwards. */
+  /** A large delete by glob is not resumed after a crash. */
   'a delete by glob ends with the process': (engine, env, options) => {
     const scan: typeof engine.scan = (range) =>
       engine.scan(range.from === RANGE_DELETES ? { ...range, to: range.from } : range)

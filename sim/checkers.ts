@@ -14,7 +14,7 @@ import { sha256 } from './env.ts'
 import { say } from './say.ts'
 import type { Node } from './node.ts'
 
-/** What lies on a node's disk at one moment. */
+/** A snapshot of a node's disk. */
 interface State {
   readonly node: Node
   readonly contents: MemoryEngine
@@ -68,7 +68,7 @@ export async function checkProgress(cluster: Cluster): Promise<void> {
   }
 }
 
-/** `by` is said to have merged what `of` had at the position. */
+/** Checks the claim that `by` has merged the feed of `of` up to the position. */
 function checkMerged(
   cluster: Cluster,
   { by, of, shared }: { by: State; of: State; shared: string },
@@ -84,15 +84,15 @@ function checkMerged(
     if (cluster.plan.takes?.(by.node.name, entry.path) === false) continue
     const held = by.records.get(entry.path)?.entry
     if (held !== undefined && compareVersions(held, entry, sha256) >= 0) continue
-    // It had it, and will find out that it has not.
+    // The version was merged and then damaged, which the node will detect.
     if (by.node.disk.isFlipped(entry.path)) continue
-    // Where a delete was forgotten, an older one may have come from who remembers that.
+    // After a tombstone is collected, an older one may arrive from another peer.
     if (held?.data === null && isForgotten(by, entry)) continue
     if (held === undefined && isForgotten(by, entry)) continue
-    // What its writer could tell nobody before is taken in above a delete that was forgotten; who remembers tells again.
+    // A late, unreplicated write is accepted over a collected tombstone, until a peer resends that.
     const late = held !== undefined && cluster.history.cameLate(by.node, held)
     if (late && entry.data === null && isForgotten(by, entry)) continue
-    // A tombstone that expired went though somebody who is away still has what it deleted.
+    // An expired tombstone is collected even if an absent node still has the entry.
     const expires = cluster.plan.tombstoneTtlMs !== undefined
     if (held === undefined && expires && stampOf(entry) <= by.horizons.at(entry.path)) continue
     cluster.world.fail(
@@ -111,12 +111,12 @@ function isForgotten({ node, horizons }: State, entry: Entry): boolean {
   return withheld !== undefined && stamp <= stampOf(withheld)
 }
 
-/** True if the two hold alike: the same, or one has forgotten what the other has. */
+/** True if both nodes have the same version, or one has collected or withheld the other's. */
 function alike(a: State, b: State, path: string): boolean {
   const [left, right] = [a.records.get(path)?.entry, b.records.get(path)?.entry]
   if (left === undefined && right !== undefined) return isForgotten(a, right)
   if (right === undefined && left !== undefined) return isForgotten(b, left)
-  // An older delete may have come to where the version is withheld; people decide on that still.
+  // An older tombstone may sit beside a withheld version, which still awaits an operator.
   if (isWithheld(a, right) || isWithheld(b, left)) return true
   return printOf(left) === printOf(right)
 }
@@ -131,10 +131,7 @@ function positionOf(value: Uint8Array): Position {
   return { epoch: epoch as string, run: run as string, seq: readCount(seq, 'sequence') }
 }
 
-/**
- * A node begins a new history where it was stamped anew, or taken back without its knowledge. One that
- * began with an empty disk is held to its word like any other.
- */
+/** True if the node was restamped or rolled back, which voids its acknowledgements. An empty disk is no such excuse. */
 function isNewHistory({ node, contents }: State): boolean {
   const bytes = contents.get(IDENTITY_KEY)
   if (bytes === undefined) return true
@@ -152,7 +149,7 @@ function seqOf(contents: MemoryEngine): number {
   return clock === undefined ? 0 : readCount(readTuple(unpack(clock), 'clock')[0], 'sequence')
 }
 
-/** What two linked nodes do not have alike, or undefined if they have all they share alike. */
+/** Describes the first difference in the shared data of linked nodes; undefined if there is none. */
 export async function difference(cluster: Cluster): Promise<string | undefined> {
   const states = await statesOf(cluster.nodes)
   for (const edge of cluster.edges) {
@@ -222,7 +219,7 @@ export async function tombstonesLeft(cluster: Cluster): Promise<number> {
   return counts.reduce((sum, count) => sum + count, 0)
 }
 
-/** What readers of two linked nodes do not see alike. */
+/** Describes the first difference in the visible data of linked nodes, if any. */
 export async function visibleDifference(cluster: Cluster): Promise<string | undefined> {
   const states = await statesOf(cluster.nodes)
   for (const edge of cluster.edges) {
@@ -238,7 +235,7 @@ export async function visibleDifference(cluster: Cluster): Promise<string | unde
   return undefined
 }
 
-/** What is kept up to date in memory equals what is worked out anew from the disk. */
+/** Checks that incrementally kept digests equal those rebuilt from the disk. */
 export async function checkDigests(cluster: Cluster): Promise<void> {
   const { world } = cluster
   for (const edge of cluster.edges) {

@@ -15,15 +15,15 @@ import type { NetworkOptions } from './connection.ts'
 import { Node, type NodePlan } from './node.ts'
 import type { World } from './world.ts'
 
-/** How to build a cluster; what is left out is calm and fast. */
+/** Configuration of a simulated cluster; the defaults are fast and free of faults. */
 export interface ClusterPlan {
   readonly topology: Topology
   readonly size: number
-  /** What the nodes share; default everything, or what the topology says. */
+  /** Each node's shared keys; by default those of the topology. */
   readonly keys?: (node: number) => readonly string[]
-  /** Whether a node takes what others have at the path; default: whatever it shares. */
+  /** Whether a node accepts others' changes at a path; by default wherever it shares. */
   readonly takes?: (node: string, path: string) => boolean
-  /** How far a node's wall clock is off, in milliseconds. */
+  /** Each node's clock offset. */
   readonly clockOffsetMs?: (node: number) => number
   readonly clockDriftPpm?: (node: number) => number
   readonly disk?: DiskOptions
@@ -31,19 +31,19 @@ export interface ClusterPlan {
   readonly repairIntervalMs?: number
   readonly collectIntervalMs?: number
   readonly tombstoneTtlMs?: number
-  /** Paths where deletes of n0, the leader, hold for nodes that were away for long. */
+  /** The `leaderWins` option of n0, the leader. */
   readonly leaderWins?: readonly string[]
-  /** From so many characters on data travels in parts. */
+  /** Data of at least this many characters is sent in parts. */
   readonly partsFrom?: number
   /** The time that metered links may add until news and the loss of a link are known everywhere. */
   readonly meteredMs?: number
-  /** What the links of a node are sealed with; default: they are not. */
+  /** Each node's link secrets; by default links are not sealed. */
   readonly secrets?: (node: number) => Secrets | undefined
   /** Gives the node the next file of secrets. */
   readonly rotate?: (node: number) => void
-  /** Changes what a node's links are made of; a canary puts broken parts there. */
+  /** Alters each node's sync options, so that a canary can inject faults. */
   readonly sync?: (options: SyncOptions) => SyncOptions
-  /** Changes what the state of a node stands on; a canary puts broken parts there. */
+  /** Alters each node's state options, so that a canary can inject faults. */
   readonly state?: (options: StateOptions) => StateOptions
   /** Opens the nodes' stores; a canary puts broken ones here. */
   readonly open?: (engine: StoreEngine, env: Env, options: { nodeId: string }) => Promise<Store>
@@ -149,7 +149,7 @@ export class Cluster {
       disk: new Disk(disk, world.random.fork()),
       clock: new WallClock(world, clockOffsetMs?.(i) ?? 0, clockDriftPpm?.(i) ?? 0),
       links: (parts) => {
-        const options = { ...parts, ...this.#told(topology, i), keys: this.#offered(i) }
+        const options = { ...parts, ...this.#syncOptions(topology, i), keys: this.#offered(i) }
         return new Sync(this.plan.sync?.(options) ?? options)
       },
       ...(open && { open }),
@@ -158,8 +158,8 @@ export class Cluster {
     return new Node(plan, { world, network, history })
   }
 
-  /** What a node is told of others, and how often it looks after things. */
-  #told(topology: Topology, i: number): Partial<SyncOptions> {
+  /** A node's sync options: leader, peers, secrets and intervals. */
+  #syncOptions(topology: Topology, i: number): Partial<SyncOptions> {
     const { repairIntervalMs, collectIntervalMs, tombstoneTtlMs, leaderWins, partsFrom } = this.plan
     const ways = upwards(topology, i, this.plan.size)
     const secrets = this.plan.secrets?.(i)

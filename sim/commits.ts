@@ -15,37 +15,37 @@ import type { Scenario } from './scenario.ts'
 import { converge, stopAll } from './settle.ts'
 import type { World } from './world.ts'
 
-/** By when all links are up though all nodes dial at once. */
+/** Time for all links to come up when all nodes dial at once. */
 const LINKED_MS = 60_000
 
-/** How long a write waits for other nodes at most, and how long for its own disk. */
+/** Time limits of a write: for other nodes, and for its own disk. */
 const LONGEST_WAIT_MS = 2000
 const ON_DISK_MS = 1000
 
-/** A disk is lost only where the scenario says so: then it is known how many are. */
+/** Faults without disk loss, so that the scenario controls the number of lost disks. */
 const KINDS: readonly Fault[] = [
   ...(['kill', 'power', 'stop', 'pause', 'part', 'isolate'] as const),
   ...(['deafen', 'reset', 'tarPit', 'disk', 'clock'] as const),
 ]
 
-/** How far clocks are off: also further than they may drift, so that nodes stamp anew what nobody has acknowledged. */
+/** Clock skews, including one beyond the allowed drift to force restamping. */
 const SKEWS_MS = [0, 50, 5000, 20_000, HOUR_MS]
 
-/** What nodes promised by answering writes at a level, and whether they keep it. */
+/** Checks that acknowledged commit levels are kept. */
 class Promises {
   readonly #cluster: Cluster
-  /** Of each path the newest version that was answered at QUORUM or ALL. */
+  /** The newest version of each path acknowledged at QUORUM or ALL. */
   readonly #kept = new Map<string, Entry>()
   reached = 0
   short = 0
-  /** Set when disks are lost: what is answered from then on may be of before. */
+  /** Set when disks are lost, since later answers may describe the state before. */
   closed = false
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster
   }
 
-  /** A write was answered: whoever is said to have it has it on its disk by now. */
+  /** Checks that every node named as committed has the write on its disk. */
   answered(asked: CommitAsked, written: readonly Written[], commitment: Commitment): void {
     if (this.closed) return
     const { reached, committed, missing } = commitment
@@ -59,7 +59,7 @@ class Promises {
     for (const { entry, changed } of written) {
       if (!changed) continue
       for (const name of committed) {
-        // What the writer has on its own disk, under whatever stamp, the history of the simulation looks after.
+        // `History` checks the writer's own disk, allowing for restamping.
         if (name === entry!.origin) continue
         const held = nodes.find((node) => node.name === name)!.disk.record(entry!.path)?.entry
         if (held !== undefined && follows(held, entry!)) continue
@@ -94,8 +94,8 @@ class Promises {
 }
 
 /**
- * True if the version is that write, or was written later by somebody who knew it: a newer one, or one of the same node,
- * whichever of the two the node has stamped anew. All of a node's writes are known to it here, and they are numbered.
+ * True if `held` is the write or supersedes it. One node's writes are also compared by serial number, since it may
+ * have restamped either.
  */
 function follows(held: Entry, entry: Entry): boolean {
   if (compareVersions(held, entry, sha256) >= 0) return true
@@ -167,7 +167,7 @@ async function play(world: World, base: Partial<ClusterPlan>): Promise<void> {
   faults.start()
   await world.run(random.within([500, 4000]))
   work.stop()
-  // All are answered by now, while what is broken stays so.
+  // Wait for all answers while the faults last.
   await world.run(LONGEST_WAIT_MS + ON_DISK_MS)
   promises.closed = true
   loseMinority(cluster)
@@ -179,7 +179,7 @@ async function play(world: World, base: Partial<ClusterPlan>): Promise<void> {
   await stopAll(cluster)
 }
 
-/** The disks of less than half of the nodes go at one moment, whichever they are. */
+/** Wipes the disks of a random minority of nodes at once. */
 function loseMinority({ world, nodes }: Cluster): void {
   const left = [...nodes]
   for (let i = 0; i < Math.floor((nodes.length - 1) / 2); i++) {

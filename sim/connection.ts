@@ -6,23 +6,23 @@ import type { World } from './world.ts'
 /** More than this waiting to go out means that the sender heeds no flow control. */
 export const MAX_BUFFERED_BYTES = 8 * 1024 * 1024
 
-/** How the network behaves; all rates are probabilities. */
+/** Network behaviour; all rates are probabilities. */
 export interface NetworkOptions {
-  /** The way in one direction takes so long, in milliseconds; drawn anew for each frame. */
+  /** Range of the one-way delay, drawn for each frame. */
   readonly delayMs: readonly [low: number, high: number]
   /** Bytes that a connection carries in a millisecond, each way. */
   readonly bytesPerMs: number
-  /** How often a single frame is lost, comes twice, or comes late and out of order. */
+  /** Probabilities that a frame is lost, duplicated or reordered. */
   readonly loss: number
   readonly duplicate: number
   readonly reorder: number
-  /** How often a connection breaks, for each frame that it carries. */
+  /** Probability, for each frame, that the connection breaks. */
   readonly reset: number
-  /** How often a dial is refused though somebody listens. */
+  /** Probability that a dial to a listening node is refused. */
   readonly refuse: number
 }
 
-/** What connections need of the network that they lie in. */
+/** The network as its connections use it. */
 export interface Medium {
   readonly world: World
   readonly random: Random
@@ -42,7 +42,7 @@ export class Connection {
   readonly acceptor: End
   readonly #network: Medium
 
-  /** @param readyMs when the dialler learns of it: nothing reaches it earlier */
+  /** @param readyMs delay until the dialler sees the connection; nothing reaches it earlier */
   constructor(network: Medium, from: Process, to: Process, readyMs: number) {
     this.#network = network
     this.dialler = new End(network, from)
@@ -69,7 +69,7 @@ export class Connection {
     if (this.dialler.isClosed && this.acceptor.isClosed) this.#network.forget(this)
   }
 
-  /** Lets go of the frames that waited for a way that is open again. */
+  /** Delivers the frames held during a partition that has healed. */
   release(): void {
     this.dialler.release()
     this.acceptor.release()
@@ -77,7 +77,7 @@ export class Connection {
   }
 }
 
-/** Something under way to the other end, where it happens. */
+/** A frame or close in flight. */
 interface Parcel {
   readonly bytes: number
   readonly leavesMs: number
@@ -94,11 +94,11 @@ class End implements Channel {
   #closed = false
   /** The machine lost its power: not even a reset comes back from it. */
   #mute = false
-  /** What came before anybody listened. */
+  /** Frames received before a listener was set. */
   #early: Uint8Array[] = []
   /** Frames that have not left yet, for counting what is buffered. */
   #leaving: Parcel[] = []
-  /** What arrived at a blocked way, in order. */
+  /** Parcels held by a partition, in order. */
   #held: Parcel[] = []
   #lastLeavesMs = 0
   #lastArrivesMs = 0
@@ -169,7 +169,7 @@ class End implements Channel {
 
   release(): void {
     if (this.#network.isBlocked(this.process.name, this.#peer.process.name)) return
-    // At once, or what is under way already would come before it.
+    // Deliver at once, or frames in flight would overtake these.
     for (const { arrive } of this.#held.splice(0)) arrive()
   }
 
@@ -178,7 +178,7 @@ class End implements Channel {
     const leavesMs = Math.max(world.nowMs, this.#lastLeavesMs) + bytes / options.bytesPerMs
     this.#lastLeavesMs = leavesMs
     const inOrderMs = Math.max(leavesMs + this.#network.delay(), this.#lastArrivesMs)
-    // What is late is overtaken: it doesn't hold up what comes after it.
+    // A reordered frame does not delay later ones.
     if (lateMs === 0) this.#lastArrivesMs = inOrderMs
     const parcel = { bytes, leavesMs, arrive }
     this.#leaving.push(parcel)

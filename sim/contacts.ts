@@ -1,33 +1,33 @@
 import { compareVersions, type Entry } from '../src/core/entry.ts'
 import { sha256 } from './env.ts'
 
-/** A delete that a node has collected, and whom that node knew by then. */
+/** A collected tombstone, and the peers that its node knew at the time. */
 interface Collected {
   readonly entry: Entry
   readonly known: ReadonlySet<string>
 }
 
 /**
- * Whom each node has exchanged versions with since it lost its disk last. A node waits with a tombstone for all that it
- * knows: a lost disk explains that it did not wait for the others, and nothing else.
+ * The peers that each node has exchanged versions with since it last lost its disk. A node must keep tombstones for
+ * these peers; a lost disk excuses only not waiting for others.
  */
 export class Contacts {
   readonly #known = new Map<string, Set<string>>()
   readonly #collected = new Map<string, Collected>()
 
-  /** The node has taken in a version of the other one, or the other way round. */
+  /** Records an exchange of versions. */
   met(node: string, other: string): void {
     const known = this.#known.get(node)
     if (known === undefined) this.#known.set(node, new Set([other]))
     else known.add(other)
   }
 
-  /** The node's disk is gone, and with it whom it knew. */
+  /** Forgets a node's peers when it loses its disk. */
   lost(node: string): void {
     this.#known.delete(node)
   }
 
-  /** The node has collected the delete; whom it meets later does not count. */
+  /** Records a collected tombstone with the peers known at that time. */
   collected(node: string, entry: Entry): void {
     const at = `${node} ${entry.path}`
     const before = this.#collected.get(at)?.entry

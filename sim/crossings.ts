@@ -5,7 +5,7 @@ import type { Network } from './network.ts'
 
 /** Counts how often each version crosses each link, either way, from the frames themselves. */
 export class Crossings {
-  /** Link → version → how often. */
+  /** Crossings by link and version. */
   readonly #links = new Map<string, Map<string, number>>()
 
   /** Counts from now on. Frames must not be sealed. */
@@ -22,12 +22,12 @@ export class Crossings {
     return most
   }
 
-  /** How many versions crossed any link. */
+  /** Number of distinct versions that crossed a link. */
   get versions(): number {
     return new Set([...this.#links.values()].flatMap((versions) => [...versions.keys()])).size
   }
 
-  /** How often versions crossed links, all together. */
+  /** Total number of crossings. */
   get total(): number {
     const counts = [...this.#links.values()].flatMap((versions) => [...versions.values()])
     return counts.reduce((sum, times) => sum + times, 0)

@@ -5,7 +5,7 @@ import type { Scenario } from './scenario.ts'
 import { Script } from './script.ts'
 import type { World } from './world.ts'
 
-// What becomes of deletes once their tombstones have gone, as scripts.
+// Scripted scenarios for deletes whose tombstones are collected.
 
 const PLAN = { collectIntervalMs: 1000 }
 
@@ -82,7 +82,7 @@ function waitingScenarios(plan: Partial<ClusterPlan>): readonly Scenario[] {
   ]
 }
 
-/** What node 1 shares changes over its restarts. */
+/** Scenarios in which node 1 changes its shared keys between restarts. */
 function sharingScenarios(plan: Partial<ClusterPlan>): readonly Scenario[] {
   return [
     {
@@ -136,7 +136,7 @@ function endingScenarios(plan: Partial<ClusterPlan>): readonly Scenario[] {
         await script.expect([leader, script.node(2)], { 'users/u3': undefined })
         await script.expect(cluster.nodes, { 'users/u2': '2' })
         await expectWithheld(script, leader, 1)
-        // What expires before all have it may be undone, once an operator says so.
+        // An operator may undo a delete that expired before all nodes had it.
         cluster.history.decided('users/u3')
         await script.finish()
       },

@@ -12,9 +12,9 @@ import type { Random } from './random.ts'
 import { asItCounts, heldBy, rangeDeletes } from './records.ts'
 
 export interface DiskOptions {
-  /** How long a synced write takes, in milliseconds. */
+  /** Duration of a synced write. */
   readonly writeMs: readonly [low: number, high: number]
-  /** How long it takes to read one chunk of a scan, in milliseconds. */
+  /** Duration of reading one chunk of a scan. */
   readonly scanMs: readonly [low: number, high: number]
   /** The most items of a chunk. */
   readonly chunk: number
@@ -22,11 +22,11 @@ export interface DiskOptions {
 
 /** The engine of a simulated disk. */
 export interface SimulatedEngine extends StoreEngine {
-  /** What lies at the path, damaged or not: for a store that checks nothing. */
+  /** Reads a path without verifying its checksum. */
   unchecked(path: string): Held | undefined
 }
 
-/** How writes fail. */
+/** Failure modes of a write. */
 export type DiskFault =
   /** The write has no effect; the next one may work. */
   | 'write'
@@ -38,7 +38,7 @@ export type DiskFault =
 /** The time that the engine takes to open the disk anew: at times longer than writes wait for that. */
 const REOPEN_MS = [50, 3000] as const
 
-/** The chance that all of a write is there that failed on the way. */
+/** Probability that an interrupted write was stored after all. */
 const WHOLE_RATE = 0.3
 
 /** The most of its newest writes that a lying disk may lose at a power cut. */
@@ -50,12 +50,12 @@ interface Health {
   changed: TroubleListener
 }
 
-/** What lies on a disk: the value of a record, or what a path holds. */
+/** A stored item: a record's value, or a path's entry. */
 type Item = Uint8Array | Held
 
 /**
- * A machine's disk, which outlives its processes. A write takes time, and is then durable and shown in one
- * instant; a crash before that loses it, or keeps it without anybody having been told.
+ * A machine's disk, which outlives its processes. A write takes time, then becomes durable and visible at once. A
+ * crash before that loses it, or keeps it unacknowledged.
  */
 export class Disk {
   readonly #options: DiskOptions
@@ -69,7 +69,7 @@ export class Disk {
   readonly #damaged = new Map<Item, StoreStep>()
   /** The contents before each of the newest writes, oldest first. */
   #earlier: MemoryEngine[] = []
-  /** Writes that were lost and found to be, until that is made good. */
+  /** A detected loss of writes, until it is settled. */
   #loss: Loss | undefined
   #health: Health = newHealth()
   #losses = 0
@@ -85,7 +85,7 @@ export class Disk {
     return this.#options
   }
 
-  /** How often it was wiped or rewound. */
+  /** Number of wipes and rollbacks. */
   get losses(): number {
     return this.#losses
   }
@@ -95,7 +95,7 @@ export class Disk {
     return this.#reopened
   }
 
-  /** The epoch of the copy that took its place last: until its node finds out, it takes that history for its own. */
+  /** The epoch of the last restored copy, which the node keeps until it detects the rollback. */
   get copiedEpoch(): string | undefined {
     return this.#copiedEpoch
   }
@@ -144,10 +144,7 @@ export class Disk {
     }
   }
 
-  /**
-   * The process ended without warning: the write under way is lost, or it was just made durable.
-   * Returns what it kept that nobody was told of.
-   */
+  /** Randomly loses or keeps the write in progress; returns the entries kept unacknowledged. */
   crash(): readonly Held[] {
     const pending = this.#pending
     this.#pending = undefined
@@ -156,12 +153,12 @@ export class Disk {
     return heldBy(pending)
   }
 
-  /** A power cut, by which it loses some of its newest writes, though it had said that it has them. */
+  /** Loses some of the newest synced writes, as a lying disk does at a power cut. */
   loseTail(): void {
     const [first] = this.#earlier.slice(-1 - this.#random.below(MAX_TAIL))
     this.#contents = first ?? this.#contents
     this.#earlier = []
-    // What tells that the end is missing may be missing, too.
+    // The loss is not always detectable.
     if (this.#random.chance(0.5)) {
       const settle = (): Promise<void> => Promise.resolve(void (this.#loss = undefined))
       this.#loss = { why: 'the simulated log ends early', isOfAnyAge: false, settle }
@@ -198,7 +195,7 @@ export class Disk {
     this.restore(new MemoryEngine())
   }
 
-  /** All that can be read of it now, as a copied data directory. */
+  /** Copies the undamaged contents, like copying a data directory. */
   copy(): MemoryEngine {
     const copy = this.#contents.copy()
     for (const [item, removal] of this.#damaged) {
@@ -217,7 +214,7 @@ export class Disk {
     this.#noteCopy()
   }
 
-  /** What is durable at the path. */
+  /** The durable record of a path. */
   record(path: string): Held | undefined {
     const held = this.#contents.held(path)
     if (held === undefined || this.#damaged.has(held)) return undefined
@@ -242,7 +239,7 @@ export class Disk {
     return due.map(({ entry }) => entry.path)
   }
 
-  /** What is durable of a version withheld at the path. */
+  /** The durable withheld version of a path. */
   withheld(path: string): Entry | undefined {
     const bytes = this.#contents.get(withheldKey(path))
     return bytes === undefined ? undefined : readEntry(readTuple(unpack(bytes), 'withheld')[0])
@@ -292,7 +289,7 @@ export class Disk {
   #damage(item: Item, putting: StoreStep, removal: StoreStep): void {
     this.#damaged.set(item, removal)
     void this.#contents.write([putting])
-    // It has long been there: no lost write takes the damage with it.
+    // Drop the snapshots, so that losing recent writes can't undo the damage.
     this.#earlier = []
   }
 
@@ -303,7 +300,7 @@ export class Disk {
 
   #fail(fault: DiskFault): void {
     if (fault === 'sync') this.#broken = true
-    // What a failed sync left behind stays pending: the end of the process decides.
+    // After a failed sync the write stays pending, until `crash` keeps or loses it.
     else if (!this.#broken) this.#pending = undefined
   }
 

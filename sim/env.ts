@@ -25,12 +25,12 @@ export class WallClock {
     this.#driftPpm = driftPpm
   }
 
-  /** How far it is ahead of true time, in milliseconds. */
+  /** Milliseconds ahead of true time. */
   get offsetMs(): number {
     return this.#offsetMs + (this.#world.nowMs * this.#driftPpm) / 1_000_000
   }
 
-  /** Nanoseconds; that it reads whole milliseconds makes stamps collide. */
+  /** Nanoseconds, in whole milliseconds so that stamps collide. */
   now(): bigint {
     return wallNs(this.#world.nowMs + this.offsetMs)
   }

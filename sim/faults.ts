@@ -5,7 +5,7 @@ import type { Node } from './node.ts'
 import type { Random } from './random.ts'
 import { GLOBS } from './workload.ts'
 
-/** What may go wrong while a cluster is at work. */
+/** The faults injected by default. */
 export const FAULTS = [
   'kill',
   'power',
@@ -24,8 +24,8 @@ export const FAULTS = [
 ] as const
 
 /**
- * The last ones are for scenes that ask for them. `flip`: a bit of a record at rest; `partial`: writes that fail on
- * their way, and may be there; `tail`: a power cut takes what the disk had acknowledged last.
+ * All faults, with those that a scene must request: `flip` corrupts a bit at rest; `partial` interrupts writes;
+ * `tail` loses the last synced writes at a power cut.
  */
 export type Fault = (typeof FAULTS)[number] | 'flip' | 'partial' | 'tail'
 
@@ -34,7 +34,7 @@ export interface FaultOptions {
   readonly kinds: readonly Fault[]
   /** The mean time between two faults, in milliseconds. */
   readonly meanPauseMs: number
-  /** How long a fault lasts, in milliseconds. */
+  /** Duration of a fault. */
   readonly lastsMs: readonly [low: number, high: number]
   /** The furthest that a clock is set forwards or backwards at once, in milliseconds. */
   readonly clockStepMs: number
@@ -59,7 +59,7 @@ export class Faults {
     if (this.#options.kinds.length > 0) this.#next()
   }
 
-  /** No further fault; and what is broken is mended at once. */
+  /** Stops injecting faults, and heals all current ones. */
   heal(): void {
     this.#running = false
     this.#cluster.world.note('everything heals')
@@ -137,7 +137,7 @@ export class Faults {
     }
   }
 
-  /** The node ends in the middle of a delete by glob: when that is answered, most of it is left to be done. */
+  /** Crashes the node after it acknowledges a delete by glob, with most tombstones still unwritten. */
   #endHalfway(node: Node): void {
     if (!node.serving) return
     node.deleteAll(this.#random.pick(GLOBS), () => {
@@ -167,7 +167,7 @@ export class Faults {
     else this.#lose(node, () => node.disk.restore(copy))
   }
 
-  /** A machine is off, and on its disk a bit flips of what a path holds, and one of a record at times. */
+  /** Stops the node and corrupts a random entry, sometimes also another record. */
   #flip(node: Node): void {
     node.crash(false)
     const contents = node.disk.copy()

@@ -3,7 +3,7 @@ import type { Commit } from '../src/store/store.ts'
 import type { Witness } from './witness.ts'
 import type { World } from './world.ts'
 
-/** Once a delete by glob is told, all of it is durable at once: nothing is left but what was written since. */
+/** Checks that a reported delete by glob is durable as a whole: only later writes remain. */
 export function checkDeleted(
   world: World,
   { name, disk }: Witness,

@@ -23,8 +23,8 @@ interface Restamp {
 }
 
 /**
- * What all nodes together have written and promised, seen from outside. The floor of a path is the
- * newest version that was acknowledged and that no loss of a disk excuses.
+ * The checker's record of all writes and acknowledgements. The floor of a path is its newest acknowledged version
+ * whose loss no disk failure excuses.
  */
 export class History {
   readonly #world: World
@@ -35,20 +35,20 @@ export class History {
   readonly #written = new Set<string>()
   readonly #paths = new Set<string>()
   readonly #floors = new Map<string, Entry>()
-  /** What each node has told of each path: it may not fall behind that again. */
-  readonly #told = new Map<string, Map<string, Told>>()
-  /** The newest version of each path that a node took back, to give it a stamp that is not ahead. */
+  /** The versions that each node has published, by path; it must not regress below them. */
+  readonly #published = new Map<string, Map<string, Told>>()
+  /** The newest version that each node has restamped, by path. */
   readonly #restamped = new Map<string, Map<string, Restamp>>()
-  /** Versions that a node other than their writer has told of. */
-  readonly #spread = new Set<string>()
+  /** Versions published by a node other than their writer. */
+  readonly #replicated = new Set<string>()
   /** Versions that come late, legitimately: see {@link History.#noteLate}. */
   readonly #late = new Set<string>()
   readonly #lostDeletes = new LostDeletes()
   readonly #asked = new Asked()
   readonly #contacts = new Contacts()
-  /** Versions that are back with an old disk: a delete that was collected meanwhile is not to blame for them. */
+  /** Versions brought back by an old disk, which don't prove that a tombstone was collected too early. */
   readonly #restored = new Set<string>()
-  /** Nodes that are about to forget some, each with the keys under which others may have them. */
+  /** Nodes that are collecting tombstones, each with its keys ever shared. */
   readonly #collecting = new Map<string, readonly string[] | undefined>()
   #acknowledged = 0
 
@@ -62,39 +62,39 @@ export class History {
     return this.#acknowledged
   }
 
-  /** The paths of which something acknowledged must be there, with the version it must not be older than. */
+  /** The oldest acceptable version of each acknowledged path. */
   get floors(): ReadonlyMap<string, Entry> {
     return this.#floors
   }
 
   join(witness: Witness): void {
     this.#witnesses.push(witness)
-    this.#told.set(witness.name, new Map())
+    this.#published.set(witness.name, new Map())
     this.#restamped.set(witness.name, new Map())
   }
 
-  /** A node's disk was copied to another machine, whose node has told of what is there, in its way. */
+  /** Gives a clone the record of its original. */
   cloned(original: Witness, twin: Witness): void {
-    this.#askAgain(twin)
-    for (const [path, told] of this.#told.get(original.name)!) {
+    this.#expectDueTombstones(twin)
+    for (const [path, told] of this.#published.get(original.name)!) {
       const held = twin.disk.record(path)
       if (held === undefined) continue
-      this.#told.get(twin.name)!.set(path, told)
+      this.#published.get(twin.name)!.set(path, told)
       this.#restored.add(fingerprint(held.entry, sha256))
     }
   }
 
-  /** A client of the node asked for a delete, which is about to be done. */
+  /** Records a client's request to delete a path. */
   deleting({ name }: Witness, path: string): void {
     this.#asked.delete(name, path)
   }
 
-  /** What a delete by glob has left to be done is done after the next start. */
-  #askAgain({ name, disk }: Witness): void {
+  /** Expects the remaining tombstones of a delete by glob after the next start. */
+  #expectDueTombstones({ name, disk }: Witness): void {
     for (const path of disk.dueTombstones) this.#asked.delete(name, path)
   }
 
-  /** A node told its listeners of a commit. */
+  /** Checks and records a commit that a node published. */
   committed(witness: Witness, { changes }: Commit): void {
     const last = new Map<string, Change>()
     for (const change of changes) {
@@ -116,13 +116,13 @@ export class History {
       this.#noteContact(witness, change)
       this.#noteLate(witness, change)
       this.#checkShown(witness, change.entry, change.after)
-      if (change.entry.origin !== witness.id) this.#spread.add(fingerprint(change.entry, sha256))
+      if (change.entry.origin !== witness.id) this.#replicated.add(fingerprint(change.entry, sha256))
     }
   }
 
-  /** A run of the node ended; these writes, that nobody was told of, are on its disk. */
+  /** Records writes that reached the disk unpublished as a node's run ended. */
   kept(witness: Witness, records: readonly Held[]): void {
-    const told = this.#told.get(witness.name)!
+    const told = this.#published.get(witness.name)!
     for (const { entry, from } of records) {
       if (from === '') this.#wrote(witness, entry)
       this.#lostDeletes.has(witness.name, entry)
@@ -131,16 +131,16 @@ export class History {
       told.set(entry.path, { newest: entry, shown: older ? undefined : shown })
     }
     this.#asked.ended(witness.name)
-    this.#askAgain(witness)
+    this.#expectDueTombstones(witness)
     const remembered = this.#collecting.get(witness.name)
     if (remembered !== undefined) this.collected(witness, remembered)
   }
 
-  /** A node told a client that its write, which it took at `sinceMs`, is done. */
+  /** Checks that an acknowledged write, begun at `sinceMs`, is durable, and raises the path's floor. */
   acknowledgedWrite(witness: Witness, entry: Entry, sinceMs: number): void {
     this.#acknowledged++
     const held = witness.disk.record(entry.path)?.entry
-    // Between the write and its answer the node may have stamped it anew; the promise goes along.
+    // If the write was restamped before its answer, the guarantee applies to the new version.
     const restamp = this.#restamped.get(witness.name)!.get(entry.path)
     const moved = restamp && restamp.atMs >= sinceMs
     if (held && moved && compareVersions(entry, restamp.from, sha256) <= 0) entry = held
@@ -151,7 +151,7 @@ export class History {
     if (!floor || compareVersions(entry, floor, sha256) > 0) this.#floors.set(entry.path, entry)
   }
 
-  /** What a reader was given at a node. */
+  /** Checks a read against the node's disk. */
   read(witness: Witness, path: string, entry: Entry | undefined): void {
     if (entry && !this.#written.has(fingerprint(entry, sha256)))
       this.#fail('integrity', witness, `served ${say(entry)}, which nobody wrote`)
@@ -162,28 +162,28 @@ export class History {
     }
   }
 
-  /** A disk was wiped or taken back: what was acknowledged and is nowhere any more is excused. */
+  /** Excuses acknowledged writes that existed only on a wiped or rolled-back disk. */
   lost(witness: Witness): void {
-    this.#askAgain(witness)
+    this.#expectDueTombstones(witness)
     this.#contacts.lost(witness.name)
-    // A copy may also have what the node had collected, or lost with another disk before, and tells of it again.
-    for (const path of this.#paths) this.#goBack(witness, path)
+    // A restored copy may also bring back versions that were collected or lost earlier.
+    for (const path of this.#paths) this.#resetToDisk(witness, path)
     for (const [path, floor] of this.#floors) this.#excuse(path, floor)
   }
 
-  /** A disk lost its newest writes: that excuses what it had in them and nobody else has, and nothing else. */
+  /** Excuses only the writes in a disk's lost tail that no other disk has. */
   lostTail(witness: Witness, lose: () => void): void {
     const held = (path: string): Entry | undefined => witness.disk.record(path)?.entry
     const before = [...this.#paths].map((path) => [path, held(path)] as const)
     lose()
-    this.#askAgain(witness)
+    this.#expectDueTombstones(witness)
     for (const [path, entry] of before) {
       const left = held(path)
       if (entry === undefined ? left === undefined : isSame(left, entry)) continue
-      this.#goBack(witness, path)
+      this.#resetToDisk(witness, path)
       const floor = this.#floors.get(path)
       if (floor === undefined) continue
-      // A delete that it had forgotten since went with the rest.
+      // A tombstone written and collected within the tail is lost too.
       const had = entry
         ? compareVersions(entry, floor, sha256) >= 0
         : this.#lostDeletes.reached(witness.name, floor)
@@ -191,9 +191,9 @@ export class History {
     }
   }
 
-  /** What the node told of the path counts only as far as its disk still has it. */
-  #goBack(witness: Witness, path: string): void {
-    const told = this.#told.get(witness.name)!
+  /** Resets a node's published version of a path to the one on its disk. */
+  #resetToDisk(witness: Witness, path: string): void {
+    const told = this.#published.get(witness.name)!
     const newest = told.get(path)?.newest
     const held = witness.disk.record(path)
     if (newest && !isSame(held?.entry, newest)) this.#lostDeletes.lose(witness.name, newest)
@@ -204,7 +204,7 @@ export class History {
     }
   }
 
-  /** A newer version that is left stands for what is nowhere any more, also once it is stamped lower. */
+  /** Replaces a floor that is on no disk with the newest surviving version. */
   #excuse(path: string, floor: Entry): void {
     const newest = newestOn(this.#witnesses, path)
     if (newest === undefined) this.#floors.delete(path)
@@ -216,7 +216,7 @@ export class History {
   checkNothingLost(): void {
     for (const [path, floor] of this.#floors) {
       const newest = newestOn(this.#witnesses, path)
-      // A delete of which nobody has what it deleted, nor anything else, is done, remembered or not.
+      // A delete is complete if no disk has any version of the path.
       if (newest === undefined && isTombstone(floor)) continue
       if (newest === undefined || compareVersions(newest, floor, sha256) < 0) {
         if (this.#isCollected(path, floor)) continue
@@ -225,47 +225,44 @@ export class History {
     }
   }
 
-  /** A node is about to forget deletes, or there were none: if it ends meanwhile, its disk may have done so. */
+  /** Marks a collection in progress, since a crash may leave it applied; undefined clears the mark. */
   collecting({ name }: Witness, remembered: readonly string[] | undefined): void {
     this.#collecting.set(name, remembered)
   }
 
   /**
-   * A node forgot deletes. Those that nobody else ever had, since it was never linked or never shared their
-   * paths, bind nobody: like a tombstone that is stamped anew it may be followed by a lower stamp.
-   * @param remembered the keys under which others may have them
+   * Records collected tombstones. One that was never shared binds no other node, so a lower stamp may follow it.
+   * @param remembered the keys ever shared
    */
   collected(witness: Witness, remembered: readonly string[]): void {
     this.#collecting.delete(witness.name)
-    for (const [path, { newest }] of this.#told.get(witness.name)!) {
+    for (const [path, { newest }] of this.#published.get(witness.name)!) {
       if (!isTombstone(newest) || witness.disk.record(path) !== undefined) continue
       this.#contacts.collected(witness.name, newest)
       if (remembered.some((key) => matches(key, path))) continue
-      this.#told.get(witness.name)!.delete(path)
+      this.#published.get(witness.name)!.delete(path)
       const floor = this.#floors.get(path)
       if (floor === undefined || compareVersions(floor, newest, sha256) > 0) continue
       this.#excuse(path, floor)
     }
   }
 
-  /** An operator decided on a version that was withheld: what was told of the path counts no more. */
+  /** Lifts all guarantees for a path after an operator's decision on a withheld version. */
   decided(path: string): void {
-    for (const told of this.#told.values()) told.delete(path)
+    for (const told of this.#published.values()) told.delete(path)
     this.#floors.delete(path)
     this.#asked.decided(path)
   }
 
   /**
-   * A delete, and what it deleted, may be gone without a trace once some node had it and has nothing at the path
-   * any more, or an older delete that came after it was collected there; that holds for a delete that nobody was
-   * told is done, too. What is older can then only be on a disk that was taken back, withheld, or where the delete
-   * never goes.
+   * True if rightful tombstone collection explains why the floor is on no disk, even for an unacknowledged delete.
+   * Older versions may then survive only on a rolled-back disk, withheld, or beyond the delete's reach.
    */
   #isCollected(path: string, floor: Entry): boolean {
     // Once a delete has expired nobody waits for it: old disks may bring back what it deleted.
     if (isTombstone(floor) && this.#isExpired(floor)) return true
     const collectors = this.#witnesses.filter((witness) => {
-      const newest = this.#told.get(witness.name)!.get(path)?.newest
+      const newest = this.#published.get(witness.name)!.get(path)?.newest
       if (newest === undefined || !isTombstone(newest)) return false
       const reached = compareVersions(newest, floor, sha256) >= 0
       const held = witness.disk.record(path)?.entry
@@ -274,13 +271,12 @@ export class History {
       return reached && (held === undefined || older)
     })
     if (collectors.length === 0) return false
-    const told = (name: string): Entry => this.#told.get(name)!.get(path)!.newest
+    const told = (name: string): Entry => this.#published.get(name)!.get(path)!.newest
     if (collectors.some(({ name }) => this.#isExpired(told(name)))) return true
     const holders = this.#witnesses.filter((witness) => this.#isHolder(witness, path))
     const knew = (by: Witness, holder: Witness): boolean =>
       this.#together(by, holder, path) && this.#contacts.knewOf(by.name, holder.name, path)
-    // Each node waits for its own peers only: one that collected may have relied on a disk that is lost since,
-    // and that its own peers beyond had not heard from yet.
+    // A node waits only for its own peers, and one of them may have lost its disk before relaying the delete.
     const onTheWay = holders.every(
       (holder) =>
         this.#lostDeletes.reached(holder.name, floor) ||
@@ -306,47 +302,47 @@ export class History {
     return !this.#restored.has(fingerprint(held, sha256))
   }
 
-  /** Two nodes know each other from then on; what a lost run of the giver had sent before says nothing of it. */
+  /** Records a contact; for the sender only if it has not lost its disk since sending. */
   #noteContact(witness: Witness, { entry, from }: Change): void {
     if (from === '') return
     for (const giver of this.#witnesses) {
       if (giver.id !== from) continue
       this.#contacts.met(witness.name, giver.name)
-      const newest = this.#told.get(giver.name)!.get(entry.path)?.newest
+      const newest = this.#published.get(giver.name)!.get(entry.path)?.newest
       const has = newest !== undefined && compareVersions(newest, entry, sha256) >= 0
       if (has) this.#contacts.met(giver.name, witness.name)
     }
   }
 
-  /** True of a delete that is not waited for any more. */
+  /** True for a tombstone past its time to live. */
   #isExpired(entry: Entry): boolean {
     if (this.#tombstoneTtlMs === Infinity) return false
     return stampOf(entry) <= wallNs(this.#world.nowMs - this.#tombstoneTtlMs)
   }
 
-  /** True of a write that nobody but its writer has told of. */
+  /** True for a write published only by its writer. */
   #isOwn({ id }: Witness, entry: Entry): boolean {
-    return entry.origin === id && !this.#spread.has(fingerprint(entry, sha256))
+    return entry.origin === id && !this.#replicated.has(fingerprint(entry, sha256))
   }
 
   /**
-   * A write that its node could tell nobody of is taken in though a newer delete was collected meanwhile, by
-   * nodes that had never met the writer: rather a delete undone than a write lost. It counts from then on.
+   * Allows an unreplicated write over a newer tombstone collected by nodes that never met its writer: undoing a
+   * delete is better than losing a write.
    */
   #noteLate(witness: Witness, { entry, from }: Change): void {
     // A late delete undoes none.
     if (isTombstone(entry)) return
     const print = fingerprint(entry, sha256)
-    const fresh = !this.#spread.has(print) || this.#isUnaware(entry)
+    const fresh = !this.#replicated.has(print) || this.#isUnaware(entry)
     if (entry.origin === from && fresh && this.#isDeleted(entry)) this.#late.add(print)
-    const told = this.#told.get(witness.name)!
+    const told = this.#published.get(witness.name)!
     const newest = told.get(entry.path)?.newest
     if (!this.#late.has(print) || newest === undefined || !isTombstone(newest)) return
     if (compareVersions(entry, newest, sha256) >= 0) return
     told.delete(entry.path)
     const floor = this.#floors.get(entry.path)
     if (floor === undefined) return
-    // What the delete had deleted is owed no more, though nobody was told that the delete is done.
+    // The deleted version is no longer owed, even if the delete was never acknowledged.
     const deleted = isTombstone(floor) || compareVersions(newest, floor, sha256) > 0
     if (deleted) this.#floors.set(entry.path, entry)
   }
@@ -359,60 +355,59 @@ export class History {
     )
   }
 
-  /** True if the newest that the node has told of the path is a delete. */
+  /** True if the node's newest published version of the path is a tombstone. */
   knewDeleted({ name }: Witness, path: string): boolean {
-    const newest = this.#told.get(name)!.get(path)?.newest
+    const newest = this.#published.get(name)!.get(path)?.newest
     return newest !== undefined && isTombstone(newest)
   }
 
-  /** True if the writer does not know that others have it: it was taken back, or their word was lost. */
+  /** True if the writer does not know that the version was replicated, after a rollback or a lost acknowledgement. */
   #isUnaware({ origin, path }: Entry): boolean {
     const writers = this.#witnesses.filter(({ id }) => id === origin)
     return writers.some((writer) => writer.disk.losses > 0 || !writer.knowsAcknowledged(path))
   }
 
-  /** True if some node has told of a newer delete. */
+  /** True if some node has published a newer tombstone. */
   #isDeleted(entry: Entry): boolean {
-    return [...this.#told.values()].some((told) => {
+    return [...this.#published.values()].some((told) => {
       const newest = told.get(entry.path)?.newest
       return newest && isTombstone(newest) && compareVersions(newest, entry, sha256) > 0
     })
   }
 
-  /** @param inCommit what the same commit had at the path before, such as a version that a peer gave back */
+  /** Records a local write. `inCommit` is the path's previous version in the same commit, if any. */
   #wrote(witness: Witness, entry: Entry, inCommit?: Entry): void {
     this.#written.add(fingerprint(entry, sha256))
     this.#paths.add(entry.path)
-    const told = this.#told.get(witness.name)!
+    const told = this.#published.get(witness.name)!
     const before = inCommit ?? told.get(entry.path)?.newest
     this.#moveFloor(entry, before)
     if (before === undefined || compareVersions(entry, before, sha256) > 0) {
-      // Nobody but clients and operators deletes: no error, no empty peer, nothing that a peer lacks.
+      // Only clients and operators may cause a delete; never an error or absence at a peer.
       const again = before !== undefined && isTombstone(before) && before.origin === entry.origin
       if (isTombstone(entry) && !again && !this.#asked.done(witness.name, entry.path)) {
         this.#fail('absence', witness, `deleted what nobody asked it to: ${say(entry)}`)
       }
-      // Of the changes of one commit a later one may give this one another stamp.
+      // A later change in the same commit may restamp this one.
       told.set(entry.path, { newest: entry, shown: told.get(entry.path)?.shown })
       return
     }
-    // A clock that was put right: the node stamps its own version anew, and its promise goes along.
+    // The same data with a lower stamp is a restamp after a clock correction.
     if (entry.data !== before.data || before.origin !== entry.origin) return
     if (this.#restored.has(fingerprint(before, sha256)))
       this.#restored.add(fingerprint(entry, sha256))
-    // Where it is a delete and gets yet another stamp in the same commit, it still is the one that was asked for.
+    // A delete restamped again in the same commit still counts as the requested one.
     told.set(entry.path, { newest: entry, shown: undefined })
     const restamped = this.#restamped.get(witness.name)!
     const earlier = restamped.get(entry.path)?.from
-    // One that was written before the last of several may be answered only after it.
+    // Keep the highest original, since a write may be answered only after several restamps.
     const first = earlier && compareVersions(earlier, before, sha256) > 0
     restamped.set(entry.path, { from: first ? earlier : before, atMs: this.#world.nowMs })
   }
 
   /**
-   * A node stamps below what it promised only after it took that back to give it a stamp that is not
-   * ahead; a crash may show no more of it than what it wrote on top. The promise goes along. What went with its
-   * disk it can't take back: others may still have that.
+   * Lowers the floor when a node restamps its own acknowledged write; after a crash only a later write may show that.
+   * A version lost with a disk can't be restamped, since others may still have it.
    */
   #moveFloor(entry: Entry, before: Entry | undefined): void {
     const floor = this.#floors.get(entry.path)
@@ -421,16 +416,16 @@ export class History {
     if (knew && floor.origin === entry.origin) this.#floors.set(entry.path, entry)
   }
 
-  /** What is told is durable, is never older than what was told before, and shows nothing deleted. */
+  /** Checks that a published version is durable, never regresses, and resurrects nothing. */
   #checkShown(witness: Witness, entry: Entry, after: Entry | undefined): void {
     const durable = witness.disk.record(entry.path)?.entry
     if (durable === undefined || compareVersions(durable, entry, sha256) !== 0) {
       this.#fail('feed', witness, `told of ${say(entry)}, its disk has ${say(durable)}`)
     }
-    const told = this.#told.get(witness.name)!
+    const told = this.#published.get(witness.name)!
     const { newest, shown: before } = told.get(entry.path) ?? {}
     const older = newest !== undefined && compareVersions(entry, newest, sha256) < 0
-    // Where a delete is forgotten, an older one may come from who remembers that.
+    // After a tombstone is collected, an older one may arrive from another peer.
     const forgotten = isTombstone(entry) && this.#contacts.hasCollected(witness.name, entry.path)
     if (forgotten && older) return
     if (older) {

@@ -6,7 +6,7 @@ import type { Scenario } from './scenario.ts'
 import { converge, stopAll } from './settle.ts'
 import type { World } from './world.ts'
 
-/** By when the nodes are linked, and have measured each other's clocks. */
+/** Time for the nodes to link and measure each other's clocks. */
 const LINKED_MS = 60_000
 
 /** Time limit for a node to serve, or to write. */
@@ -16,8 +16,8 @@ const ANSWER_MS = 5000
 const WRITES = 6
 
 /**
- * A node whose clock is wrong is cut off and starts again, some times, which has it forget what it knew of its clock;
- * the clock may be set meanwhile, right or wrong. Both sides write the same paths. Once they are linked again, of each path the write that came last in true time stands.
+ * Cuts off a node with a wrong clock, restarts it several times and may set its clock, while both sides write the
+ * same paths. After healing, each path's last write in true time must win.
  */
 async function play(world: World, base: Partial<ClusterPlan>): Promise<void> {
   const { random } = world

@@ -5,15 +5,15 @@ import { sha256 } from './env.ts'
 export class LostDeletes {
   /** The newest delete that a node ever had: by its name, and the path. */
   readonly #had = new Map<string, Entry>()
-  /** The newest one of each path that went with a disk. */
+  /** The newest tombstone of each path lost with a disk. */
   readonly #lost = new Map<string, Entry>()
 
-  /** The node has the version now. */
+  /** Records that a node has a version. */
   has(node: string, entry: Entry): void {
     if (isTombstone(entry)) raise(this.#had, `${node} ${entry.path}`, entry)
   }
 
-  /** A node's newest version of a path is gone with its disk: the delete that it was, or that it had replaced. */
+  /** Records the tombstone lost with a node's newest version: that version itself, or the one it replaced. */
   lose(node: string, newest: Entry): void {
     const deleted = isTombstone(newest) ? newest : this.#had.get(`${node} ${newest.path}`)
     if (deleted && isCovered(deleted, newest)) raise(this.#lost, newest.path, deleted)

@@ -3,10 +3,10 @@ import { runSeed, runSeeds } from './runner.ts'
 import type { Outcome } from './scenario.ts'
 import { scenarios, scenes } from './scenarios.ts'
 
-/** How often progress is told, in runs. */
+/** Runs between two progress lines. */
 const PROGRESS_EVERY = 100
 
-/** The most failures that are told in full. */
+/** Limit on the failures printed in full. */
 const MAX_TOLD = 20
 
 interface Options {
@@ -46,7 +46,7 @@ export async function main(args: readonly string[]): Promise<number> {
   return run(names, options)
 }
 
-/** The scenarios that are meant: one by its name, or all that seeds play through. */
+/** The named scenario, or by default all randomised scenes. */
 function namesOf(name: string | undefined): string[] {
   if (name === undefined) return scenes.map((scene) => scene.name)
   return scenarios.has(name) ? [name] : []

@@ -15,10 +15,9 @@ export const CALM: NetworkOptions = {
   refuse: 0,
 }
 
-/** When a dial gives up if nobody answers. */
 const DIAL_TIMEOUT_MS = 10_000
 
-/** Who listens at an address. */
+/** A process listening at an address. */
 export interface Listener {
   readonly process: Process
   readonly accept: (channel: Channel) => void
@@ -47,7 +46,7 @@ export class Network implements Medium {
     this.#listeners.set(url, listener)
   }
 
-  /** A listener that lets everybody in and never answers; or no longer. */
+  /** Turns on or off a tar pit: an address that accepts connections and never answers. */
   tarPit(url: string, on: boolean): void {
     if (on) this.#tarPits.add(url)
     else this.#tarPits.delete(url)
@@ -60,7 +59,7 @@ export class Network implements Medium {
     }
   }
 
-  /** Nothing goes from one machine to the other any more; the way back is not touched. */
+  /** Blocks one direction between two machines. */
   block(from: string, to: string): void {
     this.#blocked.add(`${from}>${to}`)
   }
@@ -101,7 +100,7 @@ export class Network implements Medium {
     this.#connections.delete(connection)
   }
 
-  /** How long one frame is under way. */
+  /** Draws the delay of one frame. */
   delay(): number {
     return this.random.within(this.options.delayMs)
   }

@@ -24,7 +24,7 @@ import type { Random } from './random.ts'
 import { heldBy } from './records.ts'
 import type { World } from './world.ts'
 
-/** What links a node to others; `Sync`, or nothing for a node on its own. */
+/** The part of `Sync` that a simulated node uses. */
 export interface Links {
   readonly rollouts?: Rollouts
   start(): void
@@ -35,7 +35,7 @@ export interface Links {
   status(): SyncStatus
 }
 
-/** What a node is made of. */
+/** Configuration of a simulated node. */
 export interface NodePlan {
   readonly name: string
   /** The id that it is started with; by default its name. Two nodes of one id are clones. */
@@ -47,18 +47,18 @@ export interface NodePlan {
   readonly links?: (parts: { store: Store; env: Env; transport: Transport }) => Links
   /** Opens the store; a canary puts a broken one here. */
   readonly open?: (engine: StoreEngine, env: Env, options: { nodeId: string }) => Promise<Store>
-  /** Changes what its state stands on; a canary puts broken parts there. */
+  /** Alters the state options, so that a canary can inject faults. */
   readonly state?: (options: StateOptions) => StateOptions
 }
 
-/** What a node lives in. */
+/** The simulation shared by all nodes. */
 export interface Surroundings {
   readonly world: World
   readonly network: Network
   readonly history: History
 }
 
-/** How long a node that failed to start waits before the next try, as its supervisor has it. */
+/** Delay before a failed start is retried, as by a supervisor. */
 const RESTART_MS = 500
 
 /** Errors of a node whose disk fails, or has damaged the entry. */
@@ -70,27 +70,27 @@ const DISK_ERRORS: ReadonlySet<string> = new Set([
   'SKERRY_ENTRY_DAMAGED',
 ])
 
-/** How long what a link carries may be on its way: no longer than it takes to find it dead. */
+/** The longest time that a frame may be in flight: until its link times out. */
 const ON_ITS_WAY_MS = LONGEST_SILENCE_MS
 
 /** Tombstones that a delete by glob writes in one step: few, so that most deletes need several steps. */
 const DELETES_PER_STEP = 2
 
-/** One whole node, with the very classes of the product, on simulated hardware. */
+/** A whole node, made of the product's classes, on simulated hardware. */
 export class Node {
   readonly plan: NodePlan
   readonly #around: Surroundings
   readonly #random: Random
   #process: Process | undefined
   #store: Store | undefined
-  /** The same as it was opened: questions to it are heard by nobody. */
+  /** The unwrapped store, whose calls are not recorded. */
   #opened: Store | undefined
   #links: Links | undefined
   #state: State | undefined
   /** Deletes by glob that this run of the node has not answered yet. */
   #deletesUnderWay = 0
-  /** When its links last took its version of a path for one that nobody had acknowledged, and its number. */
-  readonly #unheard = new Map<string, { readonly seq: number; readonly atMs: number }>()
+  /** The last time that links found a path's version unacknowledged, with its sequence number. */
+  readonly #unacknowledged = new Map<string, { readonly seq: number; readonly atMs: number }>()
 
   constructor(plan: NodePlan, around: Surroundings) {
     this.plan = plan
@@ -107,7 +107,7 @@ export class Node {
     return this.plan.id ?? this.plan.name
   }
 
-  /** How it stands with its links, while it serves. */
+  /** Replication status, while the node serves. */
   get status(): SyncStatus | undefined {
     return this.#links?.status()
   }
@@ -120,7 +120,7 @@ export class Node {
     return this.plan.disk
   }
 
-  /** True while a delete by glob looks for what it matches, which takes a slow disk long. */
+  /** True while a delete by glob scans for matches, which is slow on a slow disk. */
   get isDeleting(): boolean {
     return this.serving && this.#deletesUnderWay > 0
   }
@@ -128,8 +128,8 @@ export class Node {
   knowsAcknowledged(path: string): boolean {
     const seq = this.disk.record(path)?.seq
     if (seq === undefined || this.#store === undefined) return false
-    const said = this.#unheard.get(path)
-    // What it offered as such may still be on its way when it learns better.
+    const said = this.#unacknowledged.get(path)
+    // A frame that marks the version as unacknowledged may still be in flight.
     if (said?.seq === seq && this.#around.world.nowMs < said.atMs + ON_ITS_WAY_MS) return false
     return this.#opened!.wasAcknowledged(path, seq)
   }
@@ -153,7 +153,7 @@ export class Node {
     return this.#store!
   }
 
-  /** What those watch who subscribe in this run of the node; while it serves. */
+  /** The state of the current run, while the node serves. */
   get state(): State | undefined {
     return this.#state
   }
@@ -226,12 +226,12 @@ export class Node {
     this.#around.history.lost(this)
   }
 
-  /** A power cut took the newest of what its disk had acknowledged; the node must not be running. */
+  /** Loses the disk's newest synced writes; the node must not be running. */
   loseTail(): void {
     this.#around.history.lostTail(this, () => this.disk.loseTail())
   }
 
-  /** Writes, and holds the node to what it promises. `done` gets what was written. */
+  /** Writes, and checks latency and durability. `done` gets the results. */
   write(writes: readonly Write[], done: (written: readonly Written[]) => void = () => {}): void {
     const process = this.#process!
     const { world, history } = this.#around
@@ -301,7 +301,7 @@ export class Node {
     )
   }
 
-  /** The writes, of whose deletes the history hears. */
+  /** Wraps writes so that the history records their deletes. */
   #noted(writes: readonly Write[]): Write[] {
     return writes.map((write) => {
       const { path, decide } = write
@@ -316,7 +316,7 @@ export class Node {
     })
   }
 
-  /** An operator says here that a node won't come back. */
+  /** Declares another node gone, as an operator would. */
   forget(nodeId: string, done: () => void): void {
     const process = this.#process!
     this.#links!.forget(nodeId).then(done, (error: unknown) =>
@@ -357,14 +357,14 @@ export class Node {
     const options = { nodeId: this.id, deletesPerStep: DELETES_PER_STEP }
     let isOpen = false
     const opened = await open(
-      this.#overheard(process, () => !isOpen),
+      this.#recordingEngine(process, () => !isOpen),
       env,
       options,
     )
     isOpen = true
     if (!process.alive) return
     for (const path of this.disk.visiblePaths) history.read(this, path, this.disk.shown(path))
-    const store = this.#witnessed(process, opened)
+    const store = this.#recordingStore(process, opened)
     this.#opened = opened
     this.#store = store
     store.watch((commit) => {
@@ -380,8 +380,8 @@ export class Node {
     links.start()
   }
 
-  /** The disk, of whose writes the history hears while a store has no listeners, as it is being opened. */
-  #overheard(process: Process, isOpening: () => boolean): StoreEngine {
+  /** Opens the disk, and records writes made while the store is opening and has no listeners. */
+  #recordingEngine(process: Process, isOpening: () => boolean): StoreEngine {
     const engine = this.disk.open(process)
     const write = engine.write.bind(engine)
     return Object.assign(engine, {
@@ -393,8 +393,8 @@ export class Node {
     })
   }
 
-  /** The store, of whose collections the history hears, and of what it offers as heard by nobody. */
-  #witnessed(process: Process, opened: Store): Store {
+  /** Wraps the store to record its collections, and the versions that it finds unacknowledged. */
+  #recordingStore(process: Process, opened: Store): Store {
     return override(opened, {
       collect: async (store, rule: CollectionRule) => {
         const { history } = this.#around
@@ -408,13 +408,13 @@ export class Node {
       },
       wasAcknowledged: (store, path: string, seq: number) => {
         const acknowledged = store.wasAcknowledged(path, seq)
-        if (!acknowledged) this.#unheard.set(path, { seq, atMs: this.#around.world.nowMs })
+        if (!acknowledged) this.#unacknowledged.set(path, { seq, atMs: this.#around.world.nowMs })
         return acknowledged
       },
     })
   }
 
-  /** Nothing but the node's own disk may hold up what a client asks of it. */
+  /** Returns a check that a request waited for nothing but the node's own disk. */
   #stopwatch(what: string, limitMs: number): () => void {
     const { world } = this.#around
     const process = this.#process!
@@ -424,7 +424,7 @@ export class Node {
     return () => {
       const took = world.nowMs - startMs
       if (took <= limitMs + 0.01 || process.pauses > pauses) return
-      // A write that the disk had only begun waits till it is known what became of it.
+      // An interrupted write waits until the disk is reopened.
       if (this.disk.reopened > reopened) return
       world.fail('latency', `a ${what} on ${this.name} took ${took} ms, its disk ${limitMs}`)
     }

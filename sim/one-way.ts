@@ -15,15 +15,15 @@ import type { World } from './world.ts'
 /** Time limit for a node to serve. */
 const SERVING_MS = 5000
 
-/** How often it is looked at whether all have what they should; what clients asked for is on the disks by then. */
+/** Interval of checking convergence; long enough for requests to reach the disks. */
 const POLL_MS = 500
 
-/** How long all is offered again and again, by repairs and by links that begin anew. */
+/** Time during which repairs and reconnects keep offering all entries. */
 const OFFERED_MS = 60_000
 
 const PATHS = 4
 
-/** No disk is lost: then it is known what each node should have. */
+/** Faults without disk loss, so that each node's expected data is known. */
 const KINDS: readonly Fault[] = [
   ...(['kill', 'power', 'stop', 'pause'] as const),
   ...(['part', 'isolate', 'deafen', 'reset', 'tarPit'] as const),
@@ -83,7 +83,7 @@ class Chain {
     node.write([{ path, decide: () => data }])
   }
 
-  /** What is not yet as the directions have it; undefined if all is. */
+  /** Describes the first entry not yet replicated in its key's direction, if any. */
   left(): string | undefined {
     const held = (node: Node, path: string) => node.disk.record(path)?.entry
     for (const shop of this.shops) {
@@ -145,7 +145,7 @@ async function play(world: World, base: Partial<ClusterPlan>): Promise<void> {
   }
   faults.heal()
   await agree(chain)
-  // What the office does now with what it got is never undone.
+  // The office's edits and deletes of received sales must never be undone.
   const sold = chain.shops.flatMap(({ name }) => [`sales/${name}/0`, `sales/${name}/1`])
   for (const path of sold) chain.put(office, path, path.endsWith('0'))
   for (const shop of chain.shops) {
@@ -171,7 +171,7 @@ async function beginApart({ cluster, office, shops }: Chain): Promise<void> {
     const paths = Array.from({ length: PATHS }, (_, n) => `prices/${n}`)
     node.write(paths.map((path) => ({ path, decide: () => `"${node.name}"` })))
     await world.run(100)
-    // Whoever made the key one-way asked for them to give way.
+    // Making the key one-way counts as the operator's decision to give these up.
     for (const path of paths) history.decided(path)
   }
   for (const shop of shops) cluster.isolate(shop, false)

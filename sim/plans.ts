@@ -10,10 +10,10 @@ import type { Random } from './random.ts'
 /** The longest offset of a clock, and so the longest that a version may be deferred. */
 export const HOUR_MS = 3_600_000
 
-/** With repairs so far between, what a run does is done by the streams. */
+/** A repair interval so long that the streams do all the work of a run. */
 export const RARE_REPAIRS_MS = 600_000
 
-/** Where hours may pass until a clock's time has come: each collection reads all tombstones that still wait. */
+/** Collection intervals for runs of hours, since each collection reads all waiting tombstones. */
 export const RARE_COLLECTIONS_MS = [5000, 60_000]
 
 /** Clocks, disks, network and what is shared, all as the seed has it. */
@@ -73,7 +73,7 @@ function randomNetwork(random: Random): NetworkOptions {
   }
 }
 
-/** How often what goes wrong, for how long, and how far clocks are set wrong. */
+/** Draws the kinds, frequency and duration of faults, and the size of clock steps. */
 export function randomFaults(
   random: Random,
   kinds: readonly Fault[],

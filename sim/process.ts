@@ -1,10 +1,7 @@
 import type { CancelTimer } from '../src/core/env.ts'
 import type { World } from './world.ts'
 
-/**
- * One run of a node's program. What is to happen in it happens only while it lives, and waits while it
- * is paused, as with a machine that hangs or a program that is stopped for a while.
- */
+/** One run of a node's program. Its events wait while it is paused, and are dropped once it is killed. */
 export class Process {
   readonly name: string
   readonly #world: World
@@ -25,7 +22,6 @@ export class Process {
     return this.#backlog !== undefined
   }
 
-  /** How often it was paused. */
   get pauses(): number {
     return this.#pauses
   }
@@ -46,7 +42,6 @@ export class Process {
     for (const action of backlog) this.at(0, '', action)
   }
 
-  /** Nothing of it runs any more. */
   kill(): void {
     this.#alive = false
     this.#backlog = undefined

@@ -40,7 +40,7 @@ export class Random {
     return items[this.below(items.length)]!
   }
 
-  /** A generator of its own: what it is asked for does not shift what this one yields. */
+  /** Makes an independent generator, whose draws don't affect this one. */
   fork(): Random {
     return new Random(this.#word())
   }

@@ -7,12 +7,12 @@ import type { MemoryEngine } from '../src/store/memory.ts'
 import { deletedBy, type RangeDelete, unpackRangeDelete } from '../src/store/range-delete.ts'
 import { isHeldStep, type StoreStep } from '../src/store/store-engine.ts'
 
-/** What paths hold by these steps. */
+/** The entries written by these steps. */
 export function heldBy(steps: readonly StoreStep[]): Held[] {
   return steps.flatMap((step) => (isHeldStep(step) && step.held) || [])
 }
 
-/** What all paths of a copied disk hold. */
+/** The records of all paths on a copied disk. */
 export function records(contents: MemoryEngine): Held[] {
   return contents.all.map((held) => asItCounts(held, contents))
 }
@@ -21,7 +21,7 @@ export function rangeDeletes(contents: MemoryEngine): RangeDelete[] {
   return contents.items('r', 's').map(([, value]) => unpackRangeDelete(value))
 }
 
-/** What a path holds as it counts: what a range delete covers is a tombstone whose number is still to come. */
+/** A path's effective record: under a pending range delete, a tombstone without a sequence number yet. */
 export function asItCounts(held: Held, contents: MemoryEngine): Held {
   const range = deletedBy(held, rangeDeletes(contents))
   if (range === undefined) return held

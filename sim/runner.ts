@@ -11,11 +11,11 @@ export interface RunnerOptions {
   readonly scenarios: readonly string[]
   readonly firstSeed: number
   readonly runs: number
-  /** How many workers run side by side. Default: one a core. */
+  /** Number of worker threads. Default: one a core. */
   readonly workers?: number
 }
 
-/** Which scenario a seed runs, if several are to be run. */
+/** Picks a seed's scenario, round robin. */
 function scenarioOf(names: readonly string[], seed: number): string {
   return names[seed % names.length]!
 }
@@ -59,7 +59,7 @@ export async function runSeeds(
   await Promise.all(Array.from({ length: workers }, work))
 }
 
-/** What a worker does: seeds in, outcomes out, until it gets no more seeds. */
+/** Runs a worker thread: seeds in, outcomes out, until an empty batch. */
 function serve(names: readonly string[]): void {
   parentPort!.on('message', (seeds: number[]) => {
     if (seeds.length === 0) return parentPort!.close()

@@ -23,7 +23,7 @@ import { rotationScene } from './scenes/rotation.ts'
 import { topologyScene } from './scenes/topologies.ts'
 import { watching } from './scenes/watching.ts'
 
-/** A part that is broken on purpose, where it shows, and the rule that must find it out. */
+/** A deliberate defect, the scene that exposes it, and the rule that must detect it. */
 interface Sabotage {
   readonly scene: Scene
   readonly plan: Partial<ClusterPlan>
@@ -123,7 +123,7 @@ const discouraged: NonNullable<NodePlan['open']> = async (engine, env, options) 
   return LocalStore.open(engine, env, options)
 }
 
-/** A store that takes its disk for whole, whatever that or its peers tell. */
+/** A store that ignores all signs of data loss, from its disk or its peers. */
 const unaware: NonNullable<NodePlan['open']> = async (engine, env, options) =>
   override(await LocalStore.open({ ...engine, watchLoss: () => undefined }, env, options), {
     knows: () => true,
@@ -135,7 +135,7 @@ function linked(methods: Overrides): Partial<ClusterPlan> {
   return { sync: (options) => ({ ...options, store: override(options.store, methods) }) }
 }
 
-/** Links that delete what a peer, which they compare with, has not offered. */
+/** Links that delete every entry which a repair did not offer. */
 const covetous = linked({
   merge: async (store, entries: readonly Entry[], source: MergeSource) => {
     const merged = await store.merge(entries, source)
@@ -169,7 +169,7 @@ function viewed(methods: Overrides): Partial<ClusterPlan> {
   }
 }
 
-/** Views that do not hear of what comes from peers. */
+/** Views that miss changes from peers. */
 const deaf = viewed({
   watch: (store, listener: (commit: Commit) => void) =>
     store.watch(({ changes, seq }) => {
@@ -177,7 +177,7 @@ const deaf = viewed({
     }),
 })
 
-/** Lists that are older than the number says that they come with. */
+/** Lists that are older than their sequence number claims. */
 const behind = viewed({
   visit: async (store, pattern: string, visitor: (entry: Entry) => void) => {
     await store.visit(pattern, visitor)
@@ -198,7 +198,7 @@ const unforgiving: Partial<ClusterPlan> = {
 
 const star = topologyScene('star')
 
-/** What is broken, by what is wrong with it; after the invariant whose rule finds it. */
+/** The defects, each named after the invariant that it breaks. */
 export const sabotages: Readonly<Record<string, Sabotage>> = {
   'I1 I8: a link that was lost is not dialed again': {
     scene: star,

@@ -1,6 +1,6 @@
 import { type Entry, isTombstone, stampOf } from '../src/core/entry.ts'
 
-/** A version in a message. */
+/** Formats a version for a message. */
 export function say(entry: Entry | undefined): string {
   if (entry === undefined) return 'nothing'
   const stamp = `${stampOf(entry)} by ${entry.origin}`

@@ -3,7 +3,7 @@ import { Random } from './random.ts'
 import { Trace } from './trace.ts'
 import { Violation, World } from './world.ts'
 
-/** A simulation by name: what to build, what to do to it, what must hold. */
+/** A named simulation with its own setup, faults and checks. */
 export interface Scenario {
   readonly name: string
   /** One line for people. */
@@ -12,14 +12,14 @@ export interface Scenario {
   readonly run: (world: World) => Promise<void>
 }
 
-/** What came of one run. */
+/** The result of one run. */
 export interface Outcome {
   readonly scenario: string
   readonly seed: number
   readonly events: number
   /** Hash of the trace: equal for equal seeds. */
   readonly trace: string
-  /** What was wrong, if anything was. */
+  /** The violation, if any. */
   readonly violation?: string
 }
 

@@ -31,10 +31,10 @@ export const topologies: readonly Scene[] = [
   thin,
 ]
 
-/** What becomes of what was deleted. */
+/** Scenes of tombstone collection. */
 export const deletes: readonly Scene[] = [collection, fencing, returning]
 
-/** What turns a whole cluster, or a node, upside down. */
+/** Scenes of cloned nodes and rotated secrets. */
 export const upheavals: readonly Scene[] = [clone, rotationScene()]
 
 /** Disks that lie. */
@@ -43,10 +43,10 @@ export const disks: readonly Scene[] = [damage]
 /** Clocks that lie. */
 export const clocks: readonly Scene[] = [drift]
 
-/** What those see who watch. */
+/** Scenes with subscribers. */
 export const views: readonly Scene[] = [watching]
 
-/** What seeds play through: each seed another course of it. */
+/** All randomised scenes. */
 export const scenes: readonly Scene[] = [
   ...topologies,
   ...deletes,

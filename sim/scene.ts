@@ -7,35 +7,35 @@ import { settle, stopAll } from './settle.ts'
 import { Workload } from './workload.ts'
 import type { World } from './world.ts'
 
-/** A situation that seeds play through in ever other ways. All that is left out is random work and faults. */
+/** A randomised scenario: a cluster plan and hooks around random work and faults. */
 export interface Scene {
   readonly name: string
   /** One line for people. */
   readonly summary: string
   readonly plan: (random: Random) => ClusterPlan
-  /** What may go wrong; each seed has some of it. Default: everything. */
+  /** The possible faults, of which each seed picks some. Default: `FAULTS`. */
   readonly faults?: readonly Fault[]
   /** The mean time between two requests of clients, in milliseconds: one of these. Default: 2, 10 or 50. */
   readonly pausesMs?: readonly number[]
   /** The mean time between two faults, in milliseconds: one of these. Default: 100, 400 or 1500. */
   readonly faultPausesMs?: readonly number[]
-  /** Begins before the nodes start. */
+  /** Sets up the hooks, before the nodes start. */
   readonly begin?: (cluster: Cluster) => Act
 }
 
-/** What a scene does besides. */
+/** A scene's hooks into the phases of a run. */
 export interface Act {
-  /** Before anything goes wrong. */
+  /** Runs before any fault. */
   readonly calm?: () => Promise<void>
-  /** While clients are at work and things go wrong. */
+  /** Runs during the workload and faults. */
   readonly storm?: () => Promise<void>
-  /** All has healed: mends what only the scene broke. */
+  /** Runs after healing, to undo the scene's own faults. */
   readonly mend?: () => Promise<void>
-  /** All agree: what else must hold. */
+  /** Runs after convergence, for the scene's own checks. */
   readonly check?: () => Promise<void>
 }
 
-/** The scenario that plays a scene; `base` goes over its plan, for stores and links that are broken on purpose. */
+/** Makes a scenario of a scene; `base` overrides its plan, to inject defects. */
 export function played(scene: Scene, base: Partial<ClusterPlan> = {}): Scenario {
   const { name, summary } = scene
   return { name, summary, run: (world) => play(scene, world, base) }

@@ -7,7 +7,7 @@ import type { World } from './world.ts'
 /** The longest that a step of a script may take. */
 const STEP_LIMIT_MS = 60_000
 
-/** A cluster that is told, step by step, what happens to it. In a star n0 leads. */
+/** A cluster driven step by step. In a star n0 leads. */
 export class Script {
   readonly cluster: Cluster
   readonly world: World
@@ -35,7 +35,7 @@ export class Script {
     await this.#write(node, path, null)
   }
 
-  /** What readers of the node see at the path. */
+  /** Reads a path at a node. */
   async read(node: Node, path: string): Promise<Entry | undefined> {
     let found: { entry: Entry | undefined } | undefined
     node.read(path, (entry) => (found = { entry }))
@@ -79,7 +79,7 @@ export class Script {
     await this.until(`${node.name} starts`, () => node.serving)
   }
 
-  /** Lets everything come to rest, and holds the cluster to all that it promises. */
+  /** Waits for convergence, and checks all invariants. */
   settle(): Promise<void> {
     return settle(this.cluster)
   }

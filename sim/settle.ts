@@ -12,31 +12,33 @@ import type { Cluster } from './cluster.ts'
 import { HOUR_MS, RARE_REPAIRS_MS } from './plans.ts'
 
 /**
- * By when all nodes must agree once everything has healed. The worst that may come together: a link that
- * is dead but not known to be (40 s), a dial that times out (10 s), backoff (30 s), twice.
+ * Deadline for convergence after healing. The worst case is twice an undetected dead link (40 s), a dial timeout (10
+ * s) and backoff (30 s).
  */
 export const CONVERGENCE_LIMIT_MS = 180_000
 
-/** By when a request that was made has its answer, once everything has healed. */
+/** Time for open requests to be answered after healing. */
 const IN_FLIGHT_MS = 2000
 
-/** By when a delete by glob has found what it matches, on the slowest disk. */
+/** Deadline for the scan of a delete by glob, on the slowest disk. */
 const DELETING_MS = 60_000
 
-/** How often convergence is looked at. */
 const POLL_MS = 500
 
-/** By when nothing is deferred: clocks were wrong by at most an hour and some steps, and waits are cut at one hour. */
+/**
+ * Deadline for all deferred versions to be released: clocks were off by an hour plus some steps, and timers last up
+ * to an hour.
+ */
 const ASIDE_LIMIT_MS = 6 * HOUR_MS
 const ASIDE_POLL_MS = 120_000
 
-/** By when nodes have noticed that clocks were put right: some questions for them, each answered. */
+/** Time for nodes to detect corrected clocks: a few pings. */
 const MEASURED_MS = 40_000
 
-/** By when all tombstones are gone: the word that all have them goes round with the pings. */
+/** Deadline for collecting all tombstones; acknowledgements spread with the pings. */
 const COLLECTION_LIMIT_MS = 120_000
 
-/** What a cluster that has nothing to do may say: pings and their answers. */
+/** Traffic limits of an idle cluster: only pings and pongs. */
 const QUIET_MS = 60_000
 const QUIET_FRAMES_PER_LINK = 40
 const QUIET_BYTES_PER_FRAME = 64
@@ -44,7 +46,7 @@ const QUIET_BYTES_PER_FRAME = 64
 /** After healing: all agree in bounded time without any read or write, nothing is lost, all is quiet. */
 export async function settle(cluster: Cluster): Promise<void> {
   const { world, history } = cluster
-  // What clients asked for before is still on its way to the disks.
+  // Earlier requests are still on their way to the disks.
   await world.run(IN_FLIGHT_MS)
   await world.runUntil(() => !cluster.nodes.some((node) => node.isDeleting), DELETING_MS)
   await converge(cluster)
@@ -59,7 +61,7 @@ export async function settle(cluster: Cluster): Promise<void> {
   await world.run(0)
 }
 
-/** Waits till all nodes have all they share alike. */
+/** Waits until all linked nodes agree on their shared data. */
 export async function converge(cluster: Cluster): Promise<void> {
   const { world } = cluster
   const endMs = world.nowMs + CONVERGENCE_LIMIT_MS + (cluster.plan.meteredMs ?? 0)
@@ -114,7 +116,7 @@ async function checkCollected(cluster: Cluster): Promise<void> {
 async function checkVisible(cluster: Cluster): Promise<void> {
   const { world } = cluster
   for (const node of cluster.nodes) node.plan.clock.set()
-  // A node that finds its clock put right may stamp anew and compare: what is far ahead is deferred from then on.
+  // A clock correction may cause restamping and repairs, which defer versions that are far ahead.
   await world.run(MEASURED_MS + (cluster.plan.meteredMs ?? 0))
   await converge(cluster)
   if (await anyAside(cluster)) {

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 
-/** What happened in a simulation, a line an event; and a hash over all of it. */
+/** The log of a simulation, one line for each event, and its hash. */
 export class Trace {
   readonly #hash = createHash('sha256')
   readonly #print: ((line: string) => void) | undefined

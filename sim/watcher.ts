@@ -12,7 +12,7 @@ interface Message {
 /** A subscriber as a client would be: it holds a copy and applies each patch to it, with a library. */
 export class Watcher implements Subscriber {
   bufferedBytes = 0
-  /** What the client holds; undefined before the first snapshot. */
+  /** The client's copy; undefined before the first snapshot. */
   copy: unknown
   readonly texts: string[] = []
   readonly versions: string[] = []
@@ -20,7 +20,7 @@ export class Watcher implements Subscriber {
   #held: string | undefined
   #heard: (() => void)[] = []
 
-  /** One that comes back with what this one has, and hears of what it missed. */
+  /** Makes a watcher that resumes from this one's copy and version. */
   successor(): Watcher {
     const watcher = new Watcher()
     watcher.copy = structuredClone(this.copy)

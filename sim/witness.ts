@@ -2,7 +2,7 @@ import { compareVersions, type Entry } from '../src/core/entry.ts'
 import type { Disk } from './disk.ts'
 import { sha256 } from './env.ts'
 
-/** The versions that a node has told of a path: its newest version, and the newest that readers saw. */
+/** A node's published versions of a path: the newest, and the newest visible. */
 export interface Told {
   readonly newest: Entry
   readonly shown: Entry | undefined
@@ -11,18 +11,18 @@ export interface Told {
 /** A node as the history sees it. */
 export interface Witness {
   readonly name: string
-  /** Its own id; two of one id are clones. */
+  /** The node id, which clones share. */
   readonly id: string
   readonly disk: Disk
-  /** True if it knows that somebody has what it holds at the path. */
+  /** True if the node knows that a peer has acknowledged its version of the path. */
   knowsAcknowledged(path: string): boolean
 }
 
-/** Holds nodes to the promises of others. */
+/** The cluster's connectivity and tombstone lifetime, as the history needs them. */
 export interface Ties {
   /** True if changes of the path go from one to the other, directly or not. */
   readonly together?: (a: Witness, b: Witness, path: string) => boolean
-  /** After so long a tombstone goes though a node that is away has not acknowledged it. */
+  /** Age at which a tombstone is collected even if unacknowledged. */
   readonly tombstoneTtlMs?: number | undefined
 }
 

@@ -4,7 +4,7 @@ import type { Node } from './node.ts'
 import type { Random } from './random.ts'
 
 export interface WorkloadOptions {
-  /** How many paths of each kind there are: the fewer, the more writes meet. */
+  /** Number of paths of each kind; fewer cause more conflicts. */
   readonly paths: number
   /** The mean time between two requests to the whole cluster, in milliseconds. */
   readonly meanPauseMs: number
@@ -13,7 +13,7 @@ export interface WorkloadOptions {
 /** The most paths of one kind that a glob delete takes in one request. */
 const MAX_DELETED = 50
 
-/** What is deleted by glob. */
+/** The globs that the workload deletes. */
 export const GLOBS = ['users/*', 'users/*/posts/*', 'log/*'] as const
 
 /** Clients of all nodes: they write, edit, delete, write again, push, delete by glob, and read. */

@@ -18,7 +18,7 @@ interface Event {
   readonly action: () => void | Promise<void>
 }
 
-/** What a simulation found to be wrong. */
+/** A broken invariant found by a simulation. */
 export class Violation extends Error {
   /** The rule that does not hold, by its short name. */
   readonly rule: string
@@ -31,9 +31,8 @@ export class Violation extends Error {
 }
 
 /**
- * Simulated time: a queue of events in the order of their moment, then of their making. After each
- * event all that follows from it in the same turn is done before the next one begins, so one seed
- * has one outcome. No wall time is read and none passes.
+ * Simulated time: a queue of events, ordered by time and then by creation. All microtasks of an event finish before
+ * the next one, so a seed has one outcome. No real time is read or passes.
  */
 export class World {
   readonly random: Random
@@ -121,7 +120,7 @@ export class World {
     await this.#drain()
   }
 
-  /** Until nothing more happens in this turn: microtasks come before the next macrotask. */
+  /** Waits until all microtasks have run. */
   #drain(): Promise<void> {
     return new Promise((resolve) => setImmediate(resolve))
   }

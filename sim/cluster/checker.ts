@@ -3,10 +3,10 @@ import { INTERVAL_MS, MAX_FAILURES } from './fleet.ts'
 import type { World } from './world.ts'
 import type { Snapshot } from '../../src/cluster/registry/registry.ts'
 
-/** A death is rightly told this long after the member could last not be reached, at the latest. */
+/** Time after a member was last unreachable in which it may still be declared dead. */
 const DEATH_WINDOW_MS = INTERVAL_MS * MAX_FAILURES * 4
 
-/** Watches what must always hold, and judges what must hold after quiet. */
+/** Checks the cluster's invariants, continuously and after healing. */
 export class Checker {
   readonly violations: string[] = []
   readonly #world: World
@@ -61,7 +61,7 @@ export class Checker {
     }
   }
 
-  /** Called whenever somebody is told of a death. */
+  /** Called for every `died` event. */
   checkDeath(member: string): void {
     const impairedAt = this.#fleet.impairedAt.get(member) ?? -Infinity
     if (this.#world.now - impairedAt <= DEATH_WINDOW_MS) return
@@ -69,8 +69,8 @@ export class Checker {
   }
 
   /**
-   * After quiet. C5 All processes see the same. C6 Every slot is held by the one it is assigned to.
-   * C7 Every key belongs to one member. C8 Who is gone is dead, who is there is alive.
+   * Checks after healing. C5 All processes see the same. C6 Every slot is held by its assignee. C7 Every key belongs
+   * to one member. C8 Stopped members are dead, running ones alive.
    */
   async checkQuiet(keys: ReadonlySet<string>, buried: string | undefined): Promise<void> {
     const live = this.#fleet.processes.filter(({ host }) => !host.crashed)

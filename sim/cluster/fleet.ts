@@ -22,7 +22,7 @@ const TIMING: ClusterOptions = {
   handoverTimeoutMs: LEASE_MS,
 }
 
-/** Where the registry is: on one server, or with several keepers. */
+/** The registry's backend: one server, or several keepers. */
 export interface RegistryPlace {
   readonly faults: RegistryFaults
   /** Names of processes that can't reach it. */
@@ -36,13 +36,13 @@ export interface RegistryPlace {
 export interface Process {
   readonly host: Host
   readonly cluster: Cluster
-  /** Of a member's process. */
+  /** Undefined for a monitor. */
   worker: Worker | undefined
-  /** What it was told, with the moment. */
+  /** The cluster events received, with their times. */
   readonly events: { at: number; event: ClusterEvent }[]
 }
 
-/** All processes that run or ran, and who can reach whom. */
+/** All current and past processes, and the network between them. */
 export class Fleet<Place extends RegistryPlace = RegistryServer> {
   readonly world: World
   readonly server: Place
@@ -53,11 +53,11 @@ export class Fleet<Place extends RegistryPlace = RegistryServer> {
   readonly cut = new Set<string>()
   /** Members whose health check accepts and never answers. */
   readonly hung = new Set<string>()
-  /** Of probes of a process that is gone, so many are refused at once; the others get no answer. */
+  /** Share of probes to a crashed process that are refused at once; the others time out. */
   refused = 0.5
-  /** When each member was last seen in a state in which it may rightly be called dead. */
+  /** The last time at which each member could rightly be declared dead. */
   readonly impairedAt = new Map<string, number>()
-  /** Mistakes that no caller saw. */
+  /** Unexpected background errors. */
   readonly failures: string[] = []
 
   /** @param timing intervals and deadlines; by default short ones, so that much happens */
@@ -107,8 +107,8 @@ export class Fleet<Place extends RegistryPlace = RegistryServer> {
   }
 
   /**
-   * Notes which members may rightly be called dead for what is now: those that don't answer, and
-   * those cut off from one monitor while no other one is able to vouch for them.
+   * Records which members may now be declared dead: unresponsive ones, and those cut off from a monitor with no other
+   * to vouch for them.
    */
   watchImpairments(): void {
     const names = new Set(this.processes.map(({ host }) => host.name))
@@ -157,7 +157,7 @@ export class Fleet<Place extends RegistryPlace = RegistryServer> {
         const target = this.named(name)?.host
         if (lost || target === undefined) return answer('missed', timeoutMs)
         if (target.crashed) return answer('missed', this.world.chance(this.refused) ? 1 : timeoutMs)
-        // A process that stands still answers when it goes on, if that is not too late.
+        // A paused process answers once resumed, unless the probe has timed out.
         host.after(timeoutMs, () => resolve({ outcome: 'missed', tookMs: timeoutMs }))
         this.world.after(this.world.between(0.2, 3), () =>
           target.deliver(() => answer('alive', this.world.between(0.2, 3))),

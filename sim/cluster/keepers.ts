@@ -17,7 +17,7 @@ import type { RegistryFaults } from './registry.ts'
 import { Host, type World } from './world.ts'
 
 const CALL_TIMEOUT_MS = 2_000
-/** Between two keepers. */
+/** Timeout of a message between keepers. */
 const MESSAGE_TIMEOUT_MS = 800
 /** Made once: a stack trace for each message took a quarter of a run. */
 const NO_ANSWER = skerryError('REGISTRY_UNAVAILABLE', 'no answer in time')
@@ -32,11 +32,11 @@ export interface KeepersOptions {
   readonly names: readonly string[]
   readonly slots: number
   readonly leaseMs: number
-  /** A broken one, to see that the checkers notice. */
+  /** A deliberately broken keeper, to test the checkers. */
   readonly KeeperClass?: typeof Keeper | undefined
 }
 
-/** Nodes that keep a registry together, over an unkind network. */
+/** Nodes that replicate a registry over an unreliable network. */
 export class Keepers {
   readonly world: World
   readonly faults: RegistryFaults = { loss: 0, slow: 0 }
@@ -133,7 +133,7 @@ export class Keepers {
     return world.chance(faults.slow) ? world.between(5, 1_000) : world.between(0.2, 3)
   }
 
-  /** To lose the lead is no mistake. */
+  /** Records an error, except the expected ones from losing leadership. */
   #failed(name: string, error: unknown): void {
     const text = error instanceof Error ? error.message : String(error)
     if (!text.includes('registry')) this.failures.push(`${name}: ${text}`)

@@ -6,7 +6,7 @@ import { Keepers } from './keepers.ts'
 import type { Outcome } from './scenario.ts'
 import { World } from './world.ts'
 
-/** The defaults of the product: what the promise is about. */
+/** The product's default timing, for which the failover time is promised. */
 const TIMING: ClusterOptions = { leaseMs: 10_000, heartbeatIntervalMs: 30_000, slots: 32 }
 const OWNED_WITHIN_MS = 15_000
 const START_MS = 20_000
@@ -22,10 +22,10 @@ export function runLossScenario(seed: number, broken: Broken = {}): Promise<Outc
   return new Scenario(seed, broken).run()
 }
 
-/** What is broken on purpose, to see that the checkers notice. */
+/** Deliberate defects, to test the checkers. */
 export interface Broken {
   readonly KeeperClass?: typeof Keeper
-  /** How long a new leader believes that workers hold rights. */
+  /** The lease duration that a new leader assumes. */
   readonly leaseMs?: number
 }
 

@@ -12,11 +12,11 @@ import type { Host, World } from './world.ts'
 
 const CALL_TIMEOUT_MS = 400
 
-/** How unkind the way to the registry is. */
+/** Fault rates of the network to the registry. */
 export interface RegistryFaults {
-  /** Of a request or an answer that gets lost. */
+  /** Probability that a request or response is lost. */
   loss: number
-  /** Of one that takes long, perhaps longer than the caller waits. */
+  /** Probability that one is delayed, perhaps beyond the timeout. */
   slow: number
 }
 
@@ -67,7 +67,7 @@ export class RegistryServer {
     })
   }
 
-  /** Somebody deletes everything; the server goes on. */
+  /** Wipes the registry while the server keeps running. */
   empty(): void {
     if (!this.up) return
     this.#runs++
@@ -87,7 +87,7 @@ export class RegistryServer {
   }
 }
 
-/** One process's registry: every verb is a request over an unkind network. */
+/** One process's registry client, over an unreliable network. */
 export class RegistryClient extends RegistryProxy {
   readonly #server: RegistryServer
   readonly #host: Host
@@ -167,7 +167,7 @@ export class RegistryClient extends RegistryProxy {
   }
 }
 
-/** What the state replaces as a whole is shared: the copy is made very often, and seldom used. */
+/** Copies only the parts that are mutated in place, since copies are frequent and rarely used. */
 function copyOf(data: RegistryData): RegistryData {
   const keys = Array.from(data.keys, ([slot, held]) => [slot, new Set(held)] as const)
   return { ...data, members: new Map(data.members), keys: new Map(keys) }

@@ -9,14 +9,14 @@ const TROUBLE_MS = 50_000
 /** A takeover, a recovery, a detection and a handover, one after the other. */
 const QUIET_MS = LEASE_MS * 5 + INTERVAL_MS * (MAX_FAILURES + 2) * 2
 const HOUR_MS = 3_600_000
-/** Of so many seeds one also has members that step aside. */
+/** Every nth seed also has members that step aside. */
 const ASIDE_EVERY = 5
-/** Of so many seeds one also has a registry that is emptied. */
+/** Every nth seed also empties the registry. */
 const EMPTIED_EVERY = 4
-/** Of so many seeds one has few keys. */
+/** Every nth seed has few keys. */
 const FEW_KEYS_EVERY = 3
 
-/** What one seed brought. */
+/** The result of one seed. */
 export interface Outcome {
   readonly seed: number
   /** Empty if all went well. */
@@ -103,7 +103,7 @@ class Scenario {
     return this.#outcome()
   }
 
-  /** In trouble, nobody can say by when an emptied registry has to return. */
+  /** Empties the registry after healing, since its recovery has no deadline during faults. */
   async #emptyInQuiet(): Promise<void> {
     const { state } = this.#server
     const before = structuredClone(state.read())
@@ -112,7 +112,7 @@ class Scenario {
     this.#checker.checkReturned(before)
   }
 
-  /** Each kind of trouble, caused once. */
+  /** Injectors for each kind of fault. */
   readonly #causes = {
     crashWorker: () => this.#crash(this.#world.pick(this.#workers), 'worker'),
     crashMonitor: () => this.#crash(this.#world.pick(this.#monitors), 'monitor'),
@@ -222,7 +222,7 @@ class Scenario {
     this.#world.after(QUIET_MS / 2, () => void this.#rejoinDrained())
   }
 
-  /** What was drained stays drained until it joins again. */
+  /** Rejoins drained members, which would otherwise stay drained. */
   async #rejoinDrained(): Promise<void> {
     for (const { host, worker, cluster } of this.#fleet.processes) {
       if (host.crashed || worker === undefined) continue

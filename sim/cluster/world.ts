@@ -149,7 +149,7 @@ export class Host {
     return !this.#crashed && this.world.now >= this.#pausedUntil
   }
 
-  /** As a callback of this process: late if it stands still, never if it is gone. */
+  /** Schedules a callback in this process: delayed while paused, dropped after a crash. */
   after(delayMs: number, run: () => void): void {
     this.world.after(delayMs, () => this.deliver(run))
   }
@@ -160,7 +160,7 @@ export class Host {
     else this.#waiting.push(run)
   }
 
-  /** Stands still like a process under SIGSTOP: its clocks go on. */
+  /** Pauses the process like SIGSTOP; its clocks keep running. */
   pause(forMs: number): void {
     this.#pausedUntil = Math.max(this.#pausedUntil, this.world.now + forMs)
     this.world.after(forMs, () => this.#resume())

@@ -30,7 +30,7 @@ export class AgeingScenario {
   readonly #network: SimNetwork
   readonly #replicationFactor: number
   readonly #keys = new Set<string>()
-  /** Those of which a majority had a copy, so that no export may lack them. */
+  /** Keys stored on a majority, which must be exported. */
   readonly #certain = new Set<string>()
   readonly #exported = new Set<string>()
   /** The highest start that each node's log had. */
@@ -44,7 +44,7 @@ export class AgeingScenario {
     this.#replicationFactor = 1 + this.#env.pick(3)
   }
 
-  /** @throws with the seed, at the first thing that must not be */
+  /** @throws at the first violation, with the seed */
   async run(): Promise<AgeingReport> {
     const count = this.#replicationFactor + 1 + this.#env.pick(2)
     for (let index = 0; index < count; index++) {
@@ -93,8 +93,8 @@ export class AgeingScenario {
       () => (this.#network.loss = 0.3 * this.#env.random()),
       () => this.#network.partition(new Map([[node.id, 1]])),
       () => this.#network.heal(),
-      () => this.#misset(),
-      () => this.#misset(),
+      () => this.#toggleClockError(),
+      () => this.#toggleClockError(),
     ]
     const fault = faults[this.#env.pick(16)]
     if (!fault) return
@@ -111,13 +111,13 @@ export class AgeingScenario {
     const transport = this.#network.transport.bind(this.#network, node.id)
     await this.#env.pass(node.start(options, transport))
     for (const other of this.#all) if (other !== node) node.meet(other)
-    this.#tell(node.id, true)
+    this.#announceAvailability(node.id, true)
   }
 
   #crash(node: SimNode): void {
     if (this.#all.filter(({ isUp }) => isUp).length < 2) return
     node.crash()
-    this.#tell(node.id, false)
+    this.#announceAvailability(node.id, false)
   }
 
   #restartAll(): void {
@@ -127,13 +127,13 @@ export class AgeingScenario {
   }
 
   /** The clock of one node is wrong by up to ten days, or right again. */
-  #misset(): void {
+  #toggleClockError(): void {
     const node = this.#all.at(-1) as SimNode
     const wrongMs = Math.round((this.#env.random() - 0.5) * 20 * 24 * 60 * MINUTE_MS)
     node.skewMs = isWrong(node) ? 0 : wrongMs
   }
 
-  #tell(id: string, available: boolean): void {
+  #announceAvailability(id: string, available: boolean): void {
     for (const other of this.#all) {
       if (other.id !== id) other.running?.coordinator.setAvailable(id, available)
     }

@@ -8,8 +8,8 @@ interface Timer {
 }
 
 /**
- * Time and chance from a seed. Time stands still until {@link advance} moves it; timers run in
- * the order of their moments, and between two of them everything that was promised is done.
+ * Seeded virtual time and randomness. Time moves only by {@link advance}; timers run in order, and promises settle
+ * between them.
  */
 export class VirtualEnv implements Env {
   #nowMs = 0
@@ -97,7 +97,7 @@ export class VirtualEnv implements Env {
   }
 }
 
-/** Fulfilled when every promise that can go on by itself has done so. */
+/** Resolves once all pending microtasks have run. */
 export function quiet(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve))
 }

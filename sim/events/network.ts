@@ -9,7 +9,7 @@ import type { Life, SimNode } from './node.ts'
  * answered, as chance has it.
  */
 export class SimNetwork {
-  /** Part of requests, and of answers, that get lost. */
+  /** Share of requests and responses that are lost. */
   loss = 0
   readonly #env: VirtualEnv
   readonly #nodes: ReadonlyMap<string, SimNode>

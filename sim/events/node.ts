@@ -11,7 +11,7 @@ import type { Engine, EngineItem, EngineOp, EngineRange } from '../../src/store/
 import { MemoryEngine } from '../../src/store/memory.ts'
 import type { VirtualEnv } from './env.ts'
 
-/** One life of a node: what it started stops having any effect when it ends. */
+/** One run of a node; its timers stop when it ends. */
 export class Life implements Env {
   isOver = false
   readonly #env: VirtualEnv
@@ -81,7 +81,7 @@ export class Disk {
     if (this.isFull) return Promise.reject(new Error('the disk is full'))
     return new Promise((resolve) => {
       this.#env.setTimer(this.#env.random() * 4, () => {
-        // At the crash the write was under way: it may have reached the disk, but nobody hears.
+        // A write interrupted by a crash may reach the disk, unacknowledged.
         if (!life.isOver) void this.engine.write(ops).then(resolve)
         else if (this.#env.random() < 0.5) void this.engine.write(ops)
       })
@@ -89,7 +89,7 @@ export class Disk {
   }
 }
 
-/** Where a node stands. */
+/** A node's location. */
 export interface Place {
   readonly zone: string
   readonly region: string
@@ -109,7 +109,6 @@ export interface SimNodeOptions extends Omit<
   readonly interval?: IntervalLength | undefined
 }
 
-/** A running node. */
 export interface Running {
   readonly life: Life
   readonly log: EventLog
@@ -124,13 +123,13 @@ export class SimNode {
   readonly disk: Disk
   readonly #hintDisk: Disk
   readonly #env: VirtualEnv
-  /** By so much its clock is ahead, or behind if it is negative. */
+  /** Clock offset; negative if behind. */
   skewMs: number
   readonly #process: number
   #life: Life | undefined
   running: Running | undefined
   conflicts = 0
-  /** Whom its coordinator knows in this life. */
+  /** The peers known to the coordinator in this run. */
   readonly peers = new Map<string, PeerLocation>()
 
   constructor(env: VirtualEnv, index: number, place: Place) {
@@ -163,7 +162,7 @@ export class SimNode {
     return this.#life?.isOver === false
   }
 
-  /** Makes another node known, placed as it stands from here. */
+  /** Adds a peer, with its location relative to this node. */
   meet(other: SimNode): void {
     if (!this.running) return
     const location = locationFrom(this.place, other.place)

@@ -2,7 +2,7 @@ import { PeerBook } from '../../src/events/peers/peers.ts'
 import { place, type ReplicationStrategy } from '../../src/events/placement/placement.ts'
 import { locationFrom, type Place } from './node.ts'
 
-/** A node of a cluster, where it stands. */
+/** A node with its location. */
 export interface PlacedNode {
   readonly id: string
   readonly place: Place
@@ -15,10 +15,7 @@ export interface Wish {
   readonly nodes: readonly PlacedNode[]
 }
 
-/**
- * Whether the holders of an event are as many as they should be, and where a put would have placed
- * them if one of them had taken it.
- */
+/** True if an event has enough replicas, placed as a put at one of its holders would place them. */
 export function isPlaced(key: string, holders: readonly PlacedNode[], wish: Wish): boolean {
   const { replicationFactor, nodes } = wish
   if (holders.length < Math.min(replicationFactor, nodes.length)) return false

@@ -2,20 +2,20 @@ import { quorum, type CommitLevel } from '../../src/events/placement/commit.ts'
 import { PeerBook, type PeerLocation } from '../../src/events/peers/peers.ts'
 import { place, type ReplicationStrategy } from '../../src/events/placement/placement.ts'
 
-/** A put, with what its coordinator goes by. */
+/** A put, with its coordinator's view of the cluster. */
 export interface PromisedPut {
   readonly key: string
   readonly level: CommitLevel
   readonly region: string
-  /** The peers that the coordinator knows, as they stand from there. */
+  /** The coordinator's peers, with their relative locations. */
   readonly peers: ReadonlyMap<string, PeerLocation>
   readonly replicationFactor: number
   readonly replicationStrategy: ReplicationStrategy
 }
 
 /**
- * How many copies an acknowledgement of a LOCAL_QUORUM or EACH_QUORUM stands for, by region: the
- * majority of those placed there. Other levels don't look at regions.
+ * The copies that LOCAL_QUORUM or EACH_QUORUM guarantees, by region: a majority of those placed there. Empty for
+ * other levels.
  */
 export function promisedCopies(put: PromisedPut): ReadonlyMap<string, number> {
   const { key, level, peers, replicationFactor, replicationStrategy } = put

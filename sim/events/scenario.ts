@@ -7,7 +7,7 @@ import { SimNode, type Running } from './node.ts'
 import { isPlaced } from './placed.ts'
 import { promisedCopies } from './promise.ts'
 
-/** What one run came to. */
+/** A summary of one run. */
 export interface ScenarioReport {
   readonly seed: number
   readonly nodes: number
@@ -28,12 +28,9 @@ interface Put {
   readonly node: SimNode
   readonly level: CommitLevel
   acknowledged: boolean
-  /** On how many disks it was when it was acknowledged. */
+  /** Number of disks with the event at its acknowledgement. */
   copies: number
-  /**
-   * Copies that the level promises, by region: as placement was when the put was handed over, and
-   * as it was a moment later, when it may just have begun with a peer more or less.
-   */
+  /** Guaranteed copies by region, computed at the call and a moment later, since the peers may change in between. */
   readonly promised: ReadonlyMap<string, number>[]
 }
 
@@ -92,7 +89,7 @@ export class EventsScenario {
     }
   }
 
-  /** @throws with the seed, at the first thing that must not be */
+  /** @throws at the first violation, with the seed */
   async run(): Promise<ScenarioReport> {
     const count = this.replicationFactor + this.#env.pick(4)
     for (let node = 0; node < count; node++) await this.#env.pass(this.#join())
@@ -152,7 +149,7 @@ export class EventsScenario {
   #crash(): void {
     const node = this.#anyNode()
     node.crash()
-    if (this.#env.pick(2) === 0) this.#tell(node.id, false)
+    if (this.#env.pick(2) === 0) this.#announceAvailability(node.id, false)
   }
 
   #restart(): void {
@@ -160,14 +157,14 @@ export class EventsScenario {
     const node = down[this.#env.pick(down.length)]
     if (!node) return
     this.#start(node).catch((error) => this.#fail(error))
-    if (this.#env.pick(2) === 0) this.#tell(node.id, true)
+    if (this.#env.pick(2) === 0) this.#announceAvailability(node.id, true)
   }
 
   #partition(): void {
     this.#network.partition(new Map([...this.#nodes.keys()].map((id) => [id, this.#env.pick(2)])))
   }
 
-  /** One node for good, disks and all; only one, so that a second copy has to be enough. */
+  /** Removes a node and its disks for good; at most one, so that two copies must suffice. */
   #drop(): void {
     if (this.#dropped.length > 0 || this.#nodes.size <= this.replicationFactor) return
     const node = this.#anyNode()
@@ -177,13 +174,13 @@ export class EventsScenario {
     for (const other of this.#nodes.values()) other.forget(node)
   }
 
-  /** Somebody takes a node for dead that is not, or the other way round. */
+  /** Gives a coordinator a random, possibly wrong view of a node's availability. */
   #misjudge(): void {
     const { coordinator } = this.#anyRunning() ?? {}
     coordinator?.setAvailable(this.#anyNode().id, this.#env.pick(2) === 0)
   }
 
-  #tell(id: string, available: boolean): void {
+  #announceAvailability(id: string, available: boolean): void {
     for (const { running } of this.#nodes.values()) running?.coordinator.setAvailable(id, available)
   }
 
@@ -225,7 +222,7 @@ export class EventsScenario {
     return promisedCopies({ key, level, peers, region: node.place.region, ...this.#options })
   }
 
-  /** What the level says of regions: a majority of the copies placed in the own one, or in each. */
+  /** Checks the level's guarantee of copies in each region. */
   #checkPromise({ key, level, promised }: Put, holders: readonly SimNode[]): void {
     const kept = promised.filter((copies) =>
       [...copies].every(([region, needed]) => {
@@ -241,7 +238,7 @@ export class EventsScenario {
     if ([...(promised[0]?.values() ?? [])].some((needed) => needed > 1)) this.#promises++
   }
 
-  /** Sees each event once and in order; all that had a quorum before, unless it says it can't. */
+  /** Checks that a scan is ordered, free of duplicates, and has every quorum write unless it reports a gap. */
   async #scan(running: Running | undefined): Promise<void> {
     if (!running) return
     this.#scans++
@@ -267,13 +264,13 @@ export class EventsScenario {
   }
 
   /**
-   * Crashed nodes stay away, and the disk of one node may be full. After a repair by any node, each
-   * event that somebody has is in its places, or listed. A node that is away counts as having it.
+   * Checks that after a repair each reachable event is well placed or listed as under-replicated. Crashed nodes stay
+   * down and count as holders, and one disk may be full.
    */
   async #checkPlacesInNeed(): Promise<void> {
     this.#network.heal()
     const nodes = [...this.#nodes.values()]
-    for (const { id, isUp } of nodes) this.#tell(id, isUp)
+    for (const { id, isUp } of nodes) this.#announceAvailability(id, isUp)
     const up = nodes.filter(({ isUp }) => isUp)
     const full = up[this.#env.pick(2 * up.length)]
     if (full) full.disk.isFull = true
@@ -303,7 +300,7 @@ export class EventsScenario {
   async #heal(): Promise<void> {
     this.#network.heal()
     for (const node of this.#nodes.values()) if (!node.isUp) await this.#env.pass(this.#start(node))
-    for (const id of this.#nodes.keys()) this.#tell(id, true)
+    for (const id of this.#nodes.keys()) this.#announceAvailability(id, true)
     await this.#env.advance(SETTLE_MS)
     const [node] = this.#nodes.values() as unknown as [SimNode]
     const found = await this.#env.pass(node.running!.coordinator.repair())
@@ -334,7 +331,7 @@ export class EventsScenario {
     return this.#report(singleCopiesLost)
   }
 
-  /** Only one disk is ever gone for good: what was on two when it was acknowledged is still there. */
+  /** Checks that events acknowledged on two disks survive the loss of one. */
   #checkLoss(): void {
     const alive = [...this.#nodes.values()]
     const lost = this.#puts.filter(
@@ -377,7 +374,7 @@ export class EventsScenario {
 
   readonly #problems: string[] = []
 
-  /** Noted wherever it comes to light; the run throws it. */
+  /** Records a violation, which the run throws later. */
   #fail(problem: unknown): void {
     const text = problem instanceof Error ? (problem.stack ?? problem.message) : String(problem)
     this.#problems.push(text)

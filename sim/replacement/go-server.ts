@@ -17,7 +17,7 @@ export interface GoServerOptions {
   readonly keys: readonly string[]
   /** `host:port` of its leader; without one it leads. */
   readonly leader?: string
-  /** `host:port` of the nodes it tells, if it leads. */
+  /** Returns the `host:port` of the nodes that a leader notifies. */
   readonly nodes?: () => readonly string[]
 }
 
@@ -51,7 +51,6 @@ export abstract class GoServer {
   /** Rejects if no answer comes. */
   protected abstract send(request: PeerRequest): Promise<HttpAnswer>
 
-  /** A local write. */
   async set(path: string, data: string): Promise<void> {
     const held = this.entries.get(path)
     const now = this.now()
@@ -64,7 +63,6 @@ export abstract class GoServer {
     await this.#announce(path)
   }
 
-  /** A local delete. */
   async delete(path: string): Promise<void> {
     const now = this.now()
     this.entries.delete(path)
@@ -72,12 +70,12 @@ export abstract class GoServer {
     await this.#announce(path, now)
   }
 
-  /** Whatever is found at the path: JSON text. */
+  /** The JSON text at a path. */
   data(path: string): string | undefined {
     return this.entries.get(path)?.data
   }
 
-  /** A read, before which it looks for news. */
+  /** Reads a path, after pulling from the leader. */
   async read(path: string): Promise<string | undefined> {
     await this.#beforeRead(this.#keyOf(path))
     return this.data(path)
@@ -93,7 +91,7 @@ export abstract class GoServer {
     })
   }
 
-  /** Two-way, as it does on its start if it is told to. */
+  /** Synchronises both ways, as Go pivot optionally does at startup. */
   synchronize(): Promise<void> {
     return this.#inTurn(async () => {
       for (const key of this.#options.keys) {
@@ -123,7 +121,7 @@ export abstract class GoServer {
     if (this.#exchange === mine) this.#exchange = undefined
   }
 
-  /** Looks for news, unless an exchange is under way. */
+  /** Pulls, unless an exchange is under way. */
   async #beforeRead(key: string): Promise<void> {
     if (this.#options.leader !== undefined && this.#exchange === undefined) await this.pull(key)
   }
@@ -213,7 +211,7 @@ export abstract class GoServer {
     return entries
   }
 
-  /** The answer's body if it is a 200; what goes wrong is nothing to it. */
+  /** Returns the body of a 200 response, and ignores every failure. */
   async #call(
     method: PeerRequest['method'],
     route: string,
@@ -248,7 +246,7 @@ export abstract class GoServer {
     }
     const target = /^\/_pivot\/pivot\/(.+)$/.exec(path)?.[1] ?? ''
     if (method === 'GET') {
-      // A peer's read is a read too: what its leader lacks is gone before it answers.
+      // A peer's read pulls first too, which deletes the entries that the leader lacks.
       await this.#beforeRead(target)
       return this.#get(target)
     }

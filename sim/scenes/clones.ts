@@ -7,10 +7,10 @@ import type { Scene } from '../scene.ts'
 import { converge } from '../settle.ts'
 import { Workload } from '../workload.ts'
 
-/** By when a clone has asked everybody it knows, and links that were cut are known to be dead. */
+/** Time for a clone to dial all its peers, and for cut links to time out. */
 const ASKED_MS = 60_000
 
-/** How long clients work at original and clone apart. */
+/** Duration of the workload before and after the copy. */
 const APART_MS: readonly [number, number] = [0, 3000]
 
 /** A data directory is copied and started twice, then one of the two goes; random work and faults follow. */
@@ -37,7 +37,7 @@ async function cloneOne(cluster: Cluster): Promise<void> {
   expectRefused(cluster, twin)
   await write(cluster, twin)
   if (random.chance(0.5)) await takePlace(cluster, original, twin)
-  // The directory that was copied is thrown away, and what was only there with it.
+  // Discard the clone, with the writes that only it had.
   twin.crash(false)
   twin.lose(() => twin.disk.wipe())
   original.start()
@@ -63,7 +63,7 @@ async function takePlace(cluster: Cluster, original: Node, twin: Node): Promise<
   await world.run(world.random.within([0, 5000]))
 }
 
-/** Clients of the nodes, for a while. */
+/** Runs a workload for a random time. */
 async function work(cluster: Cluster): Promise<void> {
   const workload = new Workload(cluster, { paths: 5, meanPauseMs: 20 })
   workload.start()
@@ -71,7 +71,7 @@ async function work(cluster: Cluster): Promise<void> {
   workload.stop()
 }
 
-/** Clients that do not know that they talk to a clone. */
+/** Writes at the clone, as unaware clients would. */
 async function write({ world }: Cluster, twin: Node): Promise<void> {
   for (let n = 0; n < 5 && twin.serving; n++) {
     const data = world.random.chance(0.3) ? null : `{"twin":${n}}`

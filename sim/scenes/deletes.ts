@@ -5,7 +5,7 @@ import { TOPOLOGIES } from '../layout.ts'
 import { randomPlan } from '../plans.ts'
 import type { Scene } from '../scene.ts'
 
-/** How soon tombstones expire where nodes are away for longer than that: the least that a node takes. */
+/** The shortest allowed tombstone lifetime, so that an absence can exceed it. */
 const TTL_MS = MIN_TOMBSTONE_TTL_MS
 
 /** Tombstones go early and often, while random nodes are away, crash, or lose their disks. */
@@ -25,7 +25,7 @@ export const fencing: Scene = {
   summary: 'nodes are away for longer than tombstones are kept, or come back with an old disk',
   plan: (random) => ({
     ...randomPlan(random, random.pick(TOPOLOGIES)),
-    // Whether a tombstone has expired is to be the same question everywhere.
+    // Exact clocks, so that all nodes agree on whether a tombstone has expired.
     clockOffsetMs: () => 0,
     clockDriftPpm: () => 0,
     collectIntervalMs: 1000,
@@ -45,7 +45,7 @@ async function stayAway(cluster: Cluster): Promise<void> {
   const away = random.pick(nodes)
   const backup = away.disk.copy()
   cluster.isolate(away)
-  // A link that is cut without a word would last, and carry what is due once it is mended.
+  // Reset the links: a silently cut one would survive and deliver its backlog after healing.
   for (const node of nodes) cluster.network.reset(away.name, node.name)
   await world.run(random.within([1, 2.5]) * TTL_MS)
   if (random.chance(0.5)) return

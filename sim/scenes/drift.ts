@@ -4,7 +4,7 @@ import { TOPOLOGIES } from '../layout.ts'
 import { HOUR_MS, randomPlan, RARE_COLLECTIONS_MS, RARE_REPAIRS_MS } from '../plans.ts'
 import type { Scene } from '../scene.ts'
 
-/** How long a clock stays wrong. */
+/** Duration of a clock error. */
 const WRONG_MS: readonly [number, number] = [50, 3000]
 
 const ROUNDS = 4
@@ -27,10 +27,7 @@ export const drift: Scene = {
   begin: (cluster) => ({ storm: () => jump(cluster) }),
 }
 
-/**
- * From just above the allowed drift to an hour, either way; as often by minutes as by tens of them, since the
- * simulation has to wait until that time has come.
- */
+/** An offset between the allowed drift and an hour, either way. Log-uniform, since the run must wait it out. */
 function beyondDrift(share: number): number {
   const most = HOUR_MS / DEFAULT_MAX_CLOCK_DRIFT_MS
   return Math.sign(share) * DEFAULT_MAX_CLOCK_DRIFT_MS * most ** Math.abs(share)

@@ -10,20 +10,20 @@ import { converge, CONVERGENCE_LIMIT_MS } from '../settle.ts'
 
 const TTL_MS = MIN_TOMBSTONE_TTL_MS
 
-/** Both policies: of one path the leader's deletes hold, of the other people decide. */
+/** One path for each policy: the leader's delete wins, or an operator decides. */
 const LED = 'led/dead'
 const ASKED = 'asked/dead'
 
 /** Writes of the absent node, under each policy. */
 const OWN = ['led/own', 'asked/own']
 
-/** By when what a node brings back has been told, and deleted where that is due. */
+/** Time for a returning node's entries to be replicated or deleted. */
 const SETTLED_MS = 60_000
 
 /** A write is tried again for so long: its node may be down at that moment. */
 const WRITE_LIMIT_MS = 60_000
 
-/** By when the disk has a decision of people. */
+/** Deadline for an operator's decision to reach the disk. */
 const DECISION_LIMIT_MS = 10_000
 
 /** A node is away for longer than tombstones are kept; nobody touches what the leader deletes meanwhile. */
@@ -39,7 +39,7 @@ export const returning: Scene = {
     tombstoneTtlMs: TTL_MS,
     leaderWins: ['led/*'],
   }),
-  // Who lost data can't tell what it had: then people decide under either policy.
+  // No data loss: after one, an operator decides under either policy.
   faults: FAULTS.filter((fault) => !['clock', 'disk', 'wipe', 'rewind'].includes(fault)),
   pausesMs: [200, 1000],
   faultPausesMs: [4000, 15_000],
@@ -83,12 +83,12 @@ async function check(cluster: Cluster, away: Node): Promise<void> {
   const withheld = new Map(await withheldPaths(cluster))
   for (const node of nodes) {
     const shows = (path: string): boolean => visible(node.disk.record(path)) !== undefined
-    // A third node that was cut off for as long asks people before it takes what others had first.
+    // A third node that was cut off as long may withhold the relayed entry.
     const asks = (path: string): boolean =>
       node !== nodes[0] && withheld.get(node)?.includes(path) === true
     const lacks = OWN.find((path) => !shows(path) && !asks(path))
     if (lacks !== undefined) world.fail('arrival', `${node.name} lacks ${lacks} of ${away.name}`)
-    // Of the other path people decide, unless the node had heard of its delete; and they know that they are to.
+    // The other path may show only while it is withheld somewhere, and only on a node that never saw its delete.
     const isAsked = [...withheld.values()].some((paths) => paths.includes(ASKED))
     const settled = cluster.history.knewDeleted(node, ASKED) || !isAsked
     const dead = [LED, ...(settled ? [ASKED] : [])].find(shows)
@@ -97,7 +97,7 @@ async function check(cluster: Cluster, away: Node): Promise<void> {
   await drop(cluster, ASKED)
 }
 
-/** Has people drop what was deleted, wherever it is withheld: then no node serves it. */
+/** Drops the path wherever it is withheld, and checks that no node serves it. */
 async function drop(cluster: Cluster, path: string): Promise<void> {
   const { world, history, nodes } = cluster
   history.decided(path)

@@ -14,19 +14,19 @@ const SECRETS = {
   new: 'the secret that takes its place, two',
 }
 
-/** What the file of a node holds, step by step. */
+/** The contents of a node's secret file at each step. */
 type Steps = readonly (readonly (keyof typeof SECRETS)[])[]
 
 /** At each step others may be one step ahead or behind. */
 const STEPS: Steps = [['old'], ['old', 'new'], ['new', 'old'], ['new']]
 
-/** By when a link that was reset again and again is open: it is dialed after at most 30 s. */
+/** Deadline for a repeatedly reset link to reopen; its backoff is at most 30 s. */
 const GAP_MS = 45_000
 
-/** How long clients work between two changes of a file. */
+/** Duration of the workload between two changes of a file. */
 const WORK_MS = 300
 
-/** How far each node has come in replacing the secret. */
+/** Each node's step in the rotation. */
 class Rotation {
   readonly #steps: number[]
   readonly #files: readonly Secret[][]

@@ -9,7 +9,7 @@ import type { Scene } from '../scene.ts'
 
 const FIRST = [[], ['settings'], ['users/*'], ['log/*', 'users/**', 'users/*']]
 
-/** Each node has wishes of its own for its links, or none, as the released builds. */
+/** Each node has its own link settings, or none, like the released builds. */
 export const thin: Scene = {
   name: 'thin',
   summary: 'compressed, plain and metered links side by side, with keys that overtake others',

@@ -8,14 +8,14 @@ import type { Scene } from '../scene.ts'
 import { converge } from '../settle.ts'
 import { Workload } from '../workload.ts'
 
-/** By when all links are up and repaired though all nodes dial at once. */
+/** Time for all links to come up and repair when all nodes dial at once. */
 const LINKED_MS = 60_000
 
-/** How long clients work while crossings are counted, and how long what they did may be under way. */
+/** Duration of the counted workload, and the time for its changes to spread. */
 const WORK_MS = 1000
 const UNDER_WAY_MS = 5000
 
-/** How often a change may cross one link: two nodes that learn of it at once may tell each other. */
+/** Limit on a change's crossings of one link. In a mesh two nodes may send it to each other at once. */
 const MOST_CROSSINGS: Readonly<Record<Topology, number>> = {
   star: 1,
   chain: 1,
@@ -31,13 +31,13 @@ const SUMMARIES: Readonly<Record<Exclude<Topology, 'mixed'>, string>> = {
   mesh: 'all linked with all, up to 8; a change crosses each link at most twice',
 }
 
-/** Nodes linked in this way: counted while all is well, then random work and faults. */
+/** A topology's scene: counts crossings without faults, then runs random work and faults. */
 export function topologyScene(topology: Exclude<Topology, 'mixed'>): Scene {
   return {
     name: topology,
     summary: SUMMARIES[topology],
     plan: (random) => randomPlan(random, topology),
-    // A star has the others in the scene `damage`.
+    // The scene `damage` covers these disk faults for a star.
     faults: topology === 'star' ? FAULTS : [...FAULTS, 'partial', 'tail'],
     begin: (cluster) => ({ calm: () => countCrossings(cluster) }),
   }
@@ -46,7 +46,7 @@ export function topologyScene(topology: Exclude<Topology, 'mixed'>): Scene {
 /** Fails if a change crosses a link more often than it should while nothing goes wrong. */
 async function countCrossings(cluster: Cluster): Promise<void> {
   const { world, network, nodes, plan } = cluster
-  // Repairs that run beside the streams carry some of what these carry, too.
+  // Frequent repairs would carry some changes a second time.
   if (plan.repairIntervalMs !== RARE_REPAIRS_MS) return
   const { options } = network
   const offsets = nodes.map((node) => node.plan.clock.offsetMs)

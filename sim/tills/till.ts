@@ -20,7 +20,7 @@ const MESSAGE_MS = 60
 
 const RECONNECT_MS = 3000
 
-/** A device with a clock, and a storage for each who signs in. Both outlive its pages. */
+/** A device with a clock, and a storage for each user. Both outlive its pages. */
 export class Till {
   readonly name: string
   readonly shop: Shop
