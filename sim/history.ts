@@ -116,7 +116,8 @@ export class History {
       this.#noteContact(witness, change)
       this.#noteLate(witness, change)
       this.#checkShown(witness, change.entry, change.after)
-      if (change.entry.origin !== witness.id) this.#replicated.add(fingerprint(change.entry, sha256))
+      if (change.entry.origin !== witness.id)
+        this.#replicated.add(fingerprint(change.entry, sha256))
     }
   }
 

@@ -72,7 +72,8 @@ export class Bookmark {
       await writeFile(next, `${JSON.stringify(this.#place)}\n`)
       await rename(next, this.#file)
     } catch (error) {
-      if (!this.#hasWarned) process.stderr.write(`if cut off, it begins anew: ${messageOf(error)}\n`)
+      if (!this.#hasWarned)
+        process.stderr.write(`if cut off, it begins anew: ${messageOf(error)}\n`)
       this.#hasWarned = true
     }
   }

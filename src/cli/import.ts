@@ -50,7 +50,9 @@ export function addImport(program: Command): void {
     )
     .option('--number <names>', 'of a table: make numbers of these fields', list)
     .addOption(
-      new Option('--decimal <sign>', 'what stands before the decimals of numbers').choices(DECIMAL_SEPARATORS),
+      new Option('--decimal <sign>', 'what stands before the decimals of numbers').choices(
+        DECIMAL_SEPARATORS,
+      ),
     )
     .option('--all-rows', 'of a table: also take titles, units and totals for records')
     .option('--sheet <name>', 'of a workbook: the sheet to take, if several hold something')

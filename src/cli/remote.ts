@@ -224,7 +224,8 @@ export function refused(code: string, status: number, message: string): SkerryEr
 function refusalOf(url: string, target: string, answer: ReadAnswer): SkerryError {
   const said = codeIn(answer.text)
   if (said === undefined) return foreignError(url, answer)
-  const part = /^\/_skerry\/(cluster|events)\b/.exec(target)?.[1] as keyof typeof FEATURE_FLAGS | undefined
+  const part = /^\/_skerry\/(cluster|events)\b/.exec(target)?.[1] as
+    keyof typeof FEATURE_FLAGS | undefined
   // A node without the feature takes its routes for invalid data paths.
   const lacks = part !== undefined && said.code.startsWith('SKERRY_PATH_')
   if (lacks) return skerryError('NODE_LACKS', url, part, FEATURE_FLAGS[part])

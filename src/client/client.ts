@@ -266,7 +266,9 @@ export class Client {
   /** True while writes may be pending and the node may be reachable. */
   #isDelivering(): boolean {
     const { ready, pending } = this.sync.state
-    return this.#hasTriedConnecting ? pending > 0 && this.#hello !== undefined : pending > 0 || !ready
+    return this.#hasTriedConnecting
+      ? pending > 0 && this.#hello !== undefined
+      : pending > 0 || !ready
   }
 
   async #read(op: 'get' | 'list', target: string): Promise<[Value, (Source | undefined)?]> {
@@ -296,7 +298,8 @@ export class Client {
     if (this.#hello !== undefined || this.#offline === undefined) return undefined
     const whole = this.#wholeOf(target)
     return find(this.#offline, whole?.held && whole.value).then((known) => {
-      if (known !== undefined || !this.#hasTriedConnecting || this.#hello !== undefined) return known
+      if (known !== undefined || !this.#hasTriedConnecting || this.#hello !== undefined)
+        return known
       throw clientError('OFFLINE', `nothing is kept of '${patternOf(target)}'`)
     })
   }

@@ -66,5 +66,7 @@ function maxErrorMs({ roundTripMs, atMs }: ClockSample, nowMs: number): number {
 
 function agree(before: ClockSample, sample: ClockSample): boolean {
   const apartMs = Math.abs(Number((sample.offsetNs - before.offsetNs) / NS_PER_MS))
-  return apartMs <= maxErrorMs(before, sample.atMs) + maxErrorMs(sample, sample.atMs) + RESOLUTION_MS
+  return (
+    apartMs <= maxErrorMs(before, sample.atMs) + maxErrorMs(sample, sample.atMs) + RESOLUTION_MS
+  )
 }

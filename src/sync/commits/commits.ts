@@ -98,7 +98,8 @@ export class Commits {
       }
       const waiting: Waiting = { ...asked, groups: groups.map(counted), resolve, cancel }
       this.#waiting.add(waiting)
-      for (const group of waiting.groups) for (const node of group.nodes) this.#checkNode(group, node)
+      for (const group of waiting.groups)
+        for (const node of group.nodes) this.#checkNode(group, node)
       if (this.#stopped || !isReachable(waiting)) this.#answer(waiting)
       else this.#answerIfReached(waiting)
     })

@@ -161,7 +161,9 @@ export class Wire {
   /** Age of the oldest unanswered ping; 0 if there is none. */
   get unansweredMs(): number {
     this.#checkReceivedBytes()
-    return this.#unansweredSinceMs === undefined ? 0 : this.#env.monotonicMs() - this.#unansweredSinceMs
+    return this.#unansweredSinceMs === undefined
+      ? 0
+      : this.#env.monotonicMs() - this.#unansweredSinceMs
   }
 
   /** Pings a quiet peer, to freshen the status. */

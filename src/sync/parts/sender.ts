@@ -104,14 +104,14 @@ export class PartSender {
 
   /** Handles the peer's acknowledgement of a part. */
   received({ id, upTo }: PartReceived): void {
-    const passage = this.#transfer
-    if (passage?.id !== id || upTo > passage.bytes.length) return
+    const transfer = this.#transfer
+    if (transfer?.id !== id || upTo > transfer.bytes.length) return
     this.#adapt(upTo)
     // The peer may have more from another link, or less if it dropped an abandoned transfer.
-    if (upTo < passage.there) passage.sent = upTo
-    passage.there = upTo
-    passage.sent = Math.max(passage.sent, upTo)
-    this.#fill(passage)
+    if (upTo < transfer.there) transfer.sent = upTo
+    transfer.there = upTo
+    transfer.sent = Math.max(transfer.sent, upTo)
+    this.#fill(transfer)
   }
 
   /** Fails the current and all later uploads. */
@@ -127,27 +127,27 @@ export class PartSender {
     return new Promise((resolve, reject) => {
       if (this.#closed !== undefined) return reject(this.#closed)
       const done = (): void => resolve({ id, bytes: bytes.length })
-      const passage = { id, bytes, sent: 0, there: 0, done, failed: reject }
-      this.#transfer = passage
+      const transfer = { id, bytes, sent: 0, there: 0, done, failed: reject }
+      this.#transfer = transfer
       this.#timed = undefined
-      this.#fill(passage)
+      this.#fill(transfer)
     })
   }
 
   /** Fills the window. The upload ends with the last part sent, since frames keep their order. */
-  #fill(passage: Transfer): void {
-    const { id, bytes } = passage
+  #fill(transfer: Transfer): void {
+    const { id, bytes } = transfer
     const total = bytes.length
-    while (passage.sent < total && passage.sent - passage.there < this.#window.bytes) {
-      const at = passage.sent
+    while (transfer.sent < total && transfer.sent - transfer.there < this.#window.bytes) {
+      const at = transfer.sent
       const part = bytes.subarray(at, at + partBytes(this.#minLength))
-      passage.sent += part.length
-      this.#timed ??= { upTo: passage.sent, atMs: this.#env.monotonicMs() }
+      transfer.sent += part.length
+      this.#timed ??= { upTo: transfer.sent, atMs: this.#env.monotonicMs() }
       this.#send({ kind: 'part', id, total, at, bytes: part })
     }
-    if (passage.sent < total) return
+    if (transfer.sent < total) return
     this.#transfer = undefined
-    passage.done()
+    transfer.done()
   }
 
   #adapt(upTo: number): void {

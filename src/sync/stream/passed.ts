@@ -73,7 +73,8 @@ export class PassedEntries {
 
   /** Records acknowledged versions; a later postponed one of a path stays outstanding. */
   acknowledged(versions: readonly Passed[]): void {
-    for (const { path, seq } of versions) if (this.#lacksUpTo(path, seq)) this.#unacknowledged.delete(path)
+    for (const { path, seq } of versions)
+      if (this.#lacksUpTo(path, seq)) this.#unacknowledged.delete(path)
   }
 
   /** A snapshot of the unacknowledged versions. */
