@@ -9,7 +9,7 @@ export const NODE_ID = /^[A-Za-z0-9_.-]{1,64}$/
 
 /** One version of what is stored at a path: a value, or the tombstone of a deleted one. */
 export interface Entry extends Author {
-  /** Where it is stored, such as `users/42`. */
+  /** The path, such as `users/42`. */
   readonly path: string
   /** When the path was first written: int64 nanoseconds since the Unix epoch; 0 in a tombstone. */
   readonly created: bigint

@@ -1,7 +1,7 @@
 /** Stands for the page that a node serves with `--app`, wherever a rollout has a path. */
 export const APP_PATH = '_skerry/app'
 
-/** The word of a program on a setting. */
+/** A program's report on a setting. */
 export interface Applied {
   /**
    * The version that it means: the later of the entry's `created` and `updated`, or the member `version` of its data.
@@ -21,7 +21,7 @@ export type RolloutState = (typeof ROLLOUT_STATES)[number]
 /** One node in a rollout. Times are milliseconds since the epoch. */
 export interface RolloutNode {
   readonly node: string
-  /** How far the present version is there. */
+  /** The progress of the present version at this node. */
   readonly state: RolloutState
   /** The version that it applied last, and when by its own clock. */
   readonly version?: string | undefined

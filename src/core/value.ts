@@ -3,7 +3,7 @@ import { isGlob } from './path.ts'
 
 /** An entry with its data as a plain value. */
 export interface StateEntry<T = unknown> {
-  /** Where it is stored, such as `users/42`. */
+  /** The path, such as `users/42`. */
   readonly path: string
   /** The last segment of the path. */
   readonly index: string

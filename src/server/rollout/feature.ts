@@ -29,7 +29,7 @@ declare module '../feature.ts' {
   }
 }
 
-/** How often the version of the app is looked at. */
+/** The interval for polling the version of the app. */
 const APP_INTERVAL_MS = 5000
 
 const ANSWERED = { answers: { 200: ref('Any') }, errors: [404, 409] }
