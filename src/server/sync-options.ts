@@ -3,10 +3,10 @@ import type { Env } from '../core/env.ts'
 import type { Store } from '../store/store.ts'
 import type { OwnFacts } from '../sync/fleet/gossip.ts'
 import { nodeZlib } from '../sync/link/zlib.ts'
-import type { SyncOptions } from '../sync/options.ts'
+import type { Conflict, SyncOptions } from '../sync/options.ts'
 import type { PeerHeaders } from './trust/credentials.ts'
 import type { AccessControl } from './access-control.ts'
-import { conflictHook } from './links/conflict.ts'
+import { silent } from './log.ts'
 import type { Overruled } from './health/overruled.ts'
 import type { Journal } from './journal/journal.ts'
 import type { LinkLog } from './links/log.ts'
@@ -79,4 +79,18 @@ function leadersOf({ leader, allKeys }: ResolvedOptions): Partial<SyncOptions> {
     .filter((url) => url !== main)
     .map((url) => ({ url, keys: keysUnder(url) }))
   return { leader, leaderKeys: keysUnder(main), branches }
+}
+
+/** Wraps `onConflict` to run asynchronously, outside the merge. Its errors are only logged. */
+function conflictHook({
+  onConflict,
+  logger = silent,
+}: ResolvedOptions): (conflict: Conflict) => void {
+  if (onConflict === undefined) return () => undefined
+  return (conflict) => {
+    const { path } = conflict.winner
+    Promise.resolve(conflict)
+      .then(onConflict)
+      .catch((error: unknown) => logger.warn({ err: error, path }, 'a hook of conflicts failed'))
+  }
 }

@@ -43,7 +43,7 @@ export const EVERYONE: Principal = Object.freeze({
 })
 
 /** Any caller of a static node without tokens. It may use the paths that filters open, but not admin or monitor. */
-export const VISITOR: Principal = Object.freeze({
+const VISITOR: Principal = Object.freeze({
   name: 'a visitor',
   authenticated: false,
   anonymous: false,

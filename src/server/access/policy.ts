@@ -56,7 +56,7 @@ export function enforceAccess(app: FastifyInstance): void {
 }
 
 /** @throws SKERRY_FORBIDDEN, SKERRY_UNAUTHENTICATED if one of the rights is missing */
-export function assertAll(principal: Principal, demands: readonly Demand[]): void {
+function assertAll(principal: Principal, demands: readonly Demand[]): void {
   for (const [verb, pattern] of demands) assertMay(principal, verb, pattern)
 }
 

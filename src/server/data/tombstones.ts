@@ -10,7 +10,7 @@ import { bodyMembers, JSON_TYPE } from '../rest/body.ts'
 import type { Links } from '../links/links.ts'
 
 /** The most withheld versions that one answer lists, and that one request decides on. */
-export const MAX_WITHHELD_PATHS = 1000
+const MAX_WITHHELD_PATHS = 1000
 
 /**
  * Routes for decisions that only an operator can make:

@@ -5,7 +5,7 @@ import { brotliCompress, constants, createBrotliCompress, createGzip, gzip } fro
 import { SMALL_BYTES } from '../access/capacity.ts'
 
 /** Answers below this are sent as they are: compressing them costs more than it saves. */
-export const COMPRESS_FROM_BYTES = 16 * 1024
+const COMPRESS_FROM_BYTES = 16 * 1024
 
 /** On Brotli's scale of 0 to 11; higher levels take far longer and save little. */
 const BROTLI_QUALITY = 4

@@ -371,7 +371,7 @@ class LiveSocket {
   }
 }
 
-export function errorJson(failure: SkerryError): string {
+function errorJson(failure: SkerryError): string {
   const { code, status, message } = failure
   if (!(failure instanceof CommitError)) return JSON.stringify({ code, status, message })
   const { committed, missing, results } = failure

@@ -1,7 +1,9 @@
 import type { Env } from '../../core/env.ts'
-import { STATUS_PATH } from '../../core/path.ts'
+import { EVERYTHING, sharedKeys, STATUS_PATH } from '../../core/path.ts'
 import type { State } from '../../state/state.ts'
-import { holderOf } from '../links/holder.ts'
+import type { TokenHolder } from '../../sync/link/link.ts'
+import type { PeerRights } from '../../sync/protocol/sharing.ts'
+import type { Principal, Verb } from '../access/access.ts'
 import type { Links } from '../links/links.ts'
 import { SocketChannel } from './channel.ts'
 import type { LiveSockets } from './live.ts'
@@ -32,3 +34,18 @@ export function targetsOf({ state, board, env, links, live }: TargetContext): Up
     converse: (...given) => live.add(...given),
   }
 }
+
+/** The rights and node ids of a token; undefined without one. */
+function holderOf(principal: Principal): TokenHolder | undefined {
+  if (!principal.authenticated) return undefined
+  return { rights: peerRights(principal), nodes: principal.nodes }
+}
+
+/** The keys that a peer may read and write; undefined (no limit) with the right `admin` on everything. */
+function peerRights(principal: Principal): PeerRights | undefined {
+  if (principal.may('admin', EVERYTHING)) return undefined
+  const [read, write, remove] = SHARING.map((verb) => principal.paths?.(verb) ?? [])
+  return { read: read!, write: sharedKeys(write!, remove!) }
+}
+
+const SHARING: readonly Verb[] = ['read', 'write', 'delete']

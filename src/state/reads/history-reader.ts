@@ -56,7 +56,7 @@ export interface PathVersions {
 
 /** The default and the largest page size. */
 const DEFAULT_PAGE = 100
-export const MAX_HISTORY_PAGE = 1000
+const MAX_HISTORY_PAGE = 1000
 
 const VERSION = /^[0-9a-f]{24}$/
 

@@ -34,7 +34,7 @@ interface Signed {
 }
 
 /** The most entries that a glob deletes in a batch, for a client that was offline, or with a commit level. */
-export const MAX_LISTED_DELETES = 100_000
+const MAX_LISTED_DELETES = 100_000
 
 /** One write, as a batch has them. Data and patches are JSON text. */
 export type WriteRequest = Signed &
