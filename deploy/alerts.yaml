@@ -16,7 +16,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: '{{ $labels.instance }} runs and does not serve.'
-          description: GET /readyz answers a code that says why; docs/errors.md has the remedy.
+          description: GET /readyz answers a code that says why; docs/reference/errors.md has the remedy.
 
       - alert: SkerryDiskRefusesWrites
         expr: skerry_disk_writable == 0
@@ -24,7 +24,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: '{{ $labels.instance }} refuses writes, since its disk or its Redis is full or fails.'
-          description: Make room for at least 30 MB, and leave the node running. See docs/runbook.md.
+          description: Make room for at least 30 MB, and leave the node running. See docs/operate/runbook.md.
 
       - alert: SkerryDataDamaged
         expr: skerry_damaged_records > 0
@@ -32,7 +32,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: '{{ $labels.instance }} has {{ $value }} damaged records that no peer replaced.'
-          description: Link a peer that has them, or restore a backup. See docs/runbook.md.
+          description: Link a peer that has them, or restore a backup. See docs/operate/runbook.md.
 
       - alert: SkerryWritesLost
         expr: skerry_lost_writes == 1

@@ -1,4 +1,4 @@
-# One node that keeps its data in a volume. docs/deploy.md has the commands.
+# One node that keeps its data in a volume. docs/operate/deploy.md has the commands.
 services:
   skerry:
     build:

@@ -24,7 +24,7 @@ export interface ClientWrite {
   isOwed: boolean
 }
 
-/** All writes to a fleet, and the rules for which of them may be lost: G16 and G17 of docs/invariants.md. */
+/** All writes to a fleet, and the rules for which of them may be lost: G16 and G17 of docs/internals/invariants.md. */
 export class Ledger {
   readonly #world: World
   readonly #writes: ClientWrite[] = []

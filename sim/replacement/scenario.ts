@@ -18,7 +18,7 @@ const DRAIN_MS = 10_000
 /** Ways to do it against the guide, so that tests see the rules fail. */
 export type Mistake = 'wipe a node' | 'stop Go nodes unread'
 
-/** "Replacing a fleet" of docs/coming-from-pivot.md, with writes at every node, cuts and crashes. */
+/** "Replacing a fleet" of docs/coming-from/pivot.md, with writes at every node, cuts and crashes. */
 export function replacementScenario(mistake?: Mistake): Scenario {
   return {
     name: 'replacement',

@@ -25,7 +25,7 @@ const redis = group('A store on Redis', {
       '<url>',
       'redis://[user:password@]host:port[/database], redis+sentinel://… or redis+cluster://…; rediss for TLS',
     ),
-    text: '[Redis or Valkey](redis.md#the-store) that keeps the data. Servers that share it are one node. Not together with `--data` or `--memory`.',
+    text: '[Redis or Valkey](features/redis.md#the-store) that keeps the data. Servers that share it are one node. Not together with `--data` or `--memory`.',
   },
   redisName: {
     kind: text('<name>', '1 to 200 of A-Z a-z 0-9 _ . : -', /^[A-Za-z0-9_.:-]{1,200}$/),

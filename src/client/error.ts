@@ -16,7 +16,7 @@ export interface Refusal {
 }
 
 /**
- * Every error that a client reports, its own or the node's. The codes are those of docs/errors.md; a node may be
+ * Every error that a client reports, its own or the node's. The codes are those of docs/reference/errors.md; a node may be
  * newer than its clients and so have codes that they don't know, which is why `code` is any text.
  *
  * @example

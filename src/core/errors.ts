@@ -13,7 +13,7 @@ import { redisErrors } from './errors/redis.ts'
 
 /**
  * The one table of errors: code → HTTP status and message. A message says what was wrong and what
- * to do about it. Codes are stable; a retired code is never used again. `docs/errors.md` lists
+ * to do about it. Codes are stable; a retired code is never used again. `docs/reference/errors.md` lists
  * them all, and a test keeps both in step.
  */
 const table = {

@@ -9,11 +9,11 @@ import { read } from '../repo/sources.ts'
 import { scratchDir } from './command.ts'
 import { run } from './in-process.ts'
 
-const page = read('docs/fleet.md')
+const page = read('docs/operate.md')
 
 /** The config files for shops that share everything: that of the office, and that of a shop. */
 const [officeJson, shopJson] = Array.from(
-  read('docs/shops.md').matchAll(/^```json\n(.*?)^```$/gms),
+  read('docs/operate/shops.md').matchAll(/^```json\n(.*?)^```$/gms),
   ([, json = '']) => JSON.parse(json) as Record<string, unknown>,
 )
 

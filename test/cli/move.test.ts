@@ -8,7 +8,7 @@ import { read } from '../repo/sources.ts'
 import { scratchDir, serve, type Serving, SkerryCommand } from './command.ts'
 import { run } from './in-process.ts'
 
-const page = read('docs/fleet.md')
+const page = read('docs/operate.md')
 const PATIENCE = { timeout: 60_000 }
 
 /** Runs a command of the page, with the address that a test can use. */

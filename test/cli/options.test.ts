@@ -278,11 +278,11 @@ test('--event-retention and --event-export reach the events of the node', () => 
   }
 })
 
-test('the help of serve has all options, in the groups of docs/options.md', () => {
+test('the help of serve has all options, in the groups of docs/reference/options.md', () => {
   const program = new Command()
   addServe(program)
   const help = program.commands[0]!.helpInformation()
-  const page = read('docs/options.md')
+  const page = read('docs/reference/options.md')
   const shown = help.matchAll(/^(\S[^:\n]*):$|^ {2}(--[a-z-]+)/gm)
   const listed = page.matchAll(/^## (.+)$|^\| `(--[a-z-]+)/gm)
   const namesIn = (found: Iterable<RegExpExecArray>) =>

@@ -6,8 +6,8 @@ import { expect, onTestFinished, test } from 'vitest'
 import { FILE, project } from '../guides/guide.ts'
 import { read } from '../repo/sources.ts'
 
-test('the program of docs/coming-from-pantheon.md deals out keys, and again after a death', async () => {
-  const [, name = '', body = ''] = [...read('docs/coming-from-pantheon.md').matchAll(FILE)][0]!
+test('the program of docs/coming-from/pantheon.md deals out keys, and again after a death', async () => {
+  const [, name = '', body = ''] = [...read('docs/coming-from/pantheon.md').matchAll(FILE)][0]!
   const cwd = project()
   writeFileSync(join(cwd, name), body)
   const child = spawn(process.execPath, [name], { cwd })

@@ -11,7 +11,7 @@ import { freePort } from '../free-port.ts'
 
 /** The example of the document, made to run here: other ports, another directory, one peer. */
 async function example(peerPort: number, ownPeerPort: number, port: number, dir: string) {
-  const document = await readFile('docs/coming-from-alldata.md', 'utf8')
+  const document = await readFile('docs/coming-from/alldata.md', 'utf8')
   const [, code = ''] = /```js\n([\s\S]*?)```/.exec(document) ?? []
   const changes: readonly [string, string][] = [
     [`'skerry/events'`, JSON.stringify(pathToFileURL('dist/src/events.js').href)],

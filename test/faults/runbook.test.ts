@@ -6,7 +6,7 @@ import { createServer, restingBackup, restoreBackup, writeBackup } from '../../s
 import type { Server, ServerOptions } from '../../src/index.ts'
 import { directory } from '../server/directory.ts'
 
-// The steps of docs/runbook.md, one test a part. Those for a disk that is full or fails are in disk.test.ts.
+// The steps of docs/operate/runbook.md, one test a part. Those for a disk that is full or fails are in disk.test.ts.
 
 async function served(options: ServerOptions): Promise<Server> {
   const node = await createServer({ port: 0, ...options })
@@ -34,7 +34,7 @@ async function complete(node: Server, count = 2): Promise<void> {
 }
 
 test('each part of the runbook is rehearsed', () => {
-  const page = readFileSync(new URL('../../docs/runbook.md', import.meta.url), 'utf8')
+  const page = readFileSync(new URL('../../docs/operate/runbook.md', import.meta.url), 'utf8')
   expect([...page.matchAll(/^## (.*)$/gm)].map(([, title]) => title)).toEqual([
     ...['The disk is full', 'The disk fails', 'Data on the disk is damaged'],
     ...['The node is lost', 'The leader is lost', 'Restoring a backup'],

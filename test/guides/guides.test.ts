@@ -9,7 +9,8 @@ shareChromium()
 const TIMEOUT = { timeout: 120_000 }
 const WITH_A_PAGE = 'docs/guides/two-shops.md'
 const TWO_TILLS = 'docs/guides/two-tills.md'
-const guides = filesBelow('docs/guides').filter(
+const MIGRATIONS = ['docs/coming-from/json-server.md', 'docs/coming-from/pouchdb.md']
+const guides = [...filesBelow('docs/guides'), ...MIGRATIONS].filter(
   (path) => path !== WITH_A_PAGE && path !== TWO_TILLS,
 )
 

@@ -8,7 +8,7 @@ import { Gate } from '../interop/gate.ts'
 import { runningNode } from '../server/running.ts'
 import { becomes, shows } from './shown.ts'
 
-// What docs/coming-from-pivot.md names in pivot's words and ours, each by what it does. Nobody polls here: what
+// What docs/coming-from/pivot.md names in pivot's words and ours, each by what it does. Nobody polls here: what
 // comes into step does so by what is configured.
 
 const KEYS = ['users/*', 'settings']

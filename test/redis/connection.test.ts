@@ -110,7 +110,7 @@ test('a user with the documented rights can keep a store; without publish it is 
   const redis = await RedisServer.start()
   cleanUp.push(() => redis.stop())
   const admin = closing(new Redis(redis.url))
-  const manual = readFileSync(new URL('../../docs/redis.md', import.meta.url), 'utf8')
+  const manual = readFileSync(new URL('../../docs/features/redis.md', import.meta.url), 'utf8')
   const rights = /ACL SETUSER skerry on >password (.*)/.exec(manual)![1]!.split(' ')
   const open = async () => {
     const options = { username: 'skerry', password: 'password', timeoutMs: 2000 }

@@ -34,19 +34,20 @@ test('clients in Kubernetes reach nodes that are ready, and nodes find each othe
       ?.includes('publishNotReadyAddresses: true')
   expect(early('skerry-clients')).toBe(false)
   expect(early('skerry')).toBe(true)
-  expect(read('docs/deploy.md')).toContain('`http://skerry-clients:8800`')
+  expect(read('docs/operate/deploy.md')).toContain('`http://skerry-clients:8800`')
 })
 
 test('the printed commands install this version, and each is run in CI or says why not', () => {
   const { version } = JSON.parse(read('package.json')) as { version: string }
-  for (const path of ['README.md', 'docs/deploy.md']) {
+  for (const path of ['README.md', 'docs/operate/deploy.md']) {
     const named = [...read(path).matchAll(/skerry-(\d+\.\d+\.\d+)\.tgz/g)].map(([, each]) => each)
     expect(new Set(named)).toEqual(new Set([version]))
   }
-  const [, install = '', rest = ''] = read('docs/deploy.md').split(/^## Install$|^## systemd$/m)
+  const [, install = '', rest = ''] =
+    read('docs/operate/deploy.md').split(/^## Install$|^## systemd$/m)
   expect(install).toContain('```bash\nnpm run release\n')
   expect(read('.ci/smoke')).toContain('/^## Install$/,/^## systemd$/p')
-  const unmarked = `${rest}${read('docs/shops.md')}`.replaceAll(
+  const unmarked = `${rest}${read('docs/operate/shops.md')}`.replaceAll(
     /<!-- not run in CI: .+ -->\n\n```bash/g,
     '',
   )
@@ -68,7 +69,7 @@ test('a package is not made without its code', async (context) => {
 test('alerts and dashboard ask for metrics and labels that exist', () => {
   const labels = new Map(
     Array.from(
-      read('docs/metrics.md').matchAll(/^\| `(skerry_\w+)` +\| \w+ +\|([^|]*)/gm),
+      read('docs/reference/metrics.md').matchAll(/^\| `(skerry_\w+)` +\| \w+ +\|([^|]*)/gm),
       (row) => [row[1], Array.from(row[2]?.matchAll(/`(\w+)`/g) ?? [], ([, label]) => label)],
     ),
   )

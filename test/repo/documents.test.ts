@@ -4,15 +4,15 @@ import { expect, test } from 'vitest'
 import { errorCodes } from '../../src/core/errors.ts'
 import { filesBelow, packageFile, read, root } from './sources.ts'
 
-test('docs/errors.md lists exactly the codes of the error table, with their status', () => {
-  const rows = read('docs/errors.md').matchAll(/^\| `(SKERRY_\w+)` +\| (\d+) /gm)
+test('docs/reference/errors.md lists exactly the codes of the error table, with their status', () => {
+  const rows = read('docs/reference/errors.md').matchAll(/^\| `(SKERRY_\w+)` +\| (\d+) /gm)
   const documented = Array.from(rows, ([, code, status]) => `${code} ${status}`)
   const thrown = Array.from(errorCodes, ([code, status]) => `${code} ${status}`)
   expect(documented.sort()).toEqual(thrown.sort())
 })
 
-test('docs/coming-from-pantheon.md names every option of pantheon', () => {
-  const page = read('docs/coming-from-pantheon.md')
+test('docs/coming-from/pantheon.md names every option of pantheon', () => {
+  const page = read('docs/coming-from/pantheon.md')
   const options = [
     ...['Prefix', 'Name', 'HeartbeatInterval', 'HeartbeatTimeout', 'HearbeatConcurrency'],
     ...['RedisHost', 'RedisPort', 'RedisPassword', 'RedisDB', 'RedisMaxRetries'],
@@ -21,8 +21,8 @@ test('docs/coming-from-pantheon.md names every option of pantheon', () => {
   expect(options.filter((option) => !page.includes(`\`With${option}\``))).toEqual([])
 })
 
-test('docs/invariants.md names tests that exist, under numbers that are used once', () => {
-  const [, ...rules] = read('docs/invariants.md').split(/^### (?=[A-Z]+\d+\. )/m)
+test('docs/internals/invariants.md names tests that exist, under numbers that are used once', () => {
+  const [, ...rules] = read('docs/internals/invariants.md').split(/^### (?=[A-Z]+\d+\. )/m)
   const numbers = rules.map((rule) => rule.slice(0, rule.indexOf('.')))
   expect(numbers.length).toBeGreaterThan(20)
   expect(new Set(numbers).size).toBe(numbers.length)

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { filesBelow, read } from './sources.ts'
 
 interface Page {
-  /** Targets of its links to other places of the repository, resolved: `docs/rest.md#patches`. */
+  /** Targets of its links to other places of the repository, resolved: `docs/reference/rest.md#patches`. */
   readonly links: readonly string[]
   readonly anchors: ReadonlySet<string>
 }

@@ -1,7 +1,12 @@
+import { Command } from 'commander'
 import { format, resolveConfig } from 'prettier'
 import { expect } from 'vitest'
+import { addCommands } from '../../src/cli/commands.ts'
 import { commandOptions, flagOf, flags, serveOptions, variableOf } from '../../src/cli/options.ts'
+import { openapiPath } from '../../src/server/openapi/document.ts'
+import { operations } from '../../src/server/openapi/operations.ts'
 import { defaultText, type Option } from '../../src/server/options/option.ts'
+import { operations as rollouts } from '../../src/server/rollout/feature.ts'
 import { read, root } from './sources.ts'
 
 const MARK = '<!-- The rest of this page is written by `npm run docs`. -->'
@@ -40,7 +45,8 @@ function optionRow([name, option]: [string, Option]): string[] {
   return [
     flags.has(flag) ? `${written}<br>\`${variableOf(flag)}\`` : '',
     `\`${namesOf(name, option).join('`, `')}\`${only}`,
-    option.text,
+    // Links in the table start at docs/, where the schema lies.
+    option.text.replaceAll('](', '](../'),
     defaultText(option),
   ]
 }
@@ -62,4 +68,64 @@ export function configSchema() {
     additionalProperties: false,
     properties,
   }
+}
+
+const code = (text: string) => `\`${text}\``
+const escaped = (text: string) => text.replaceAll(/[*<]/g, '\\$&')
+
+export function routesPage(): string {
+  const routes = Object.entries({ ...operations, ...rollouts })
+  const rows = routes.map(([route, { summary, query, answers, errors }]) => [
+    code(openapiPath(route)),
+    summary,
+    (query ?? []).map(code).join(', '),
+    [...new Set([...Object.keys(answers).map(Number), ...(errors ?? [])])].join(', '),
+  ])
+  return markdownTable(['Route', 'Does', 'Query', 'Status'], rows)
+}
+
+export async function commandsPage(): Promise<string> {
+  const program = new Command('skerry')
+  await addCommands(program, '', undefined)
+  const commands = commandsBelow(program)
+  const list = commands.map((command) => [
+    code(`${nameOf(command)} ${command.usage().replace('[options]', '').trim()}`.trim()),
+    escaped(command.description()),
+  ])
+  const groups = flagGroups(commands.filter((command) => command.name() !== 'serve'))
+  const tables = Array.from(
+    groups,
+    ([names, rows]) => `**${names}**\n\n${markdownTable(['Flag', 'Meaning'], rows)}`,
+  )
+  return [markdownTable(['Command', 'Does'], list), '## Flags\n', ...tables].join('\n')
+}
+
+/** Lists the commands that the help shows, with each group replaced by its members. */
+function commandsBelow(parent: Command): Command[] {
+  const visible = parent.createHelp().visibleCommands(parent)
+  return visible
+    .filter((command) => command.name() !== 'help')
+    .flatMap((command) => (command.commands.length > 0 ? commandsBelow(command) : [command]))
+}
+
+function nameOf(command: Command): string {
+  return command.parent?.parent ? `${nameOf(command.parent)} ${command.name()}` : command.name()
+}
+
+/** Groups flags by the commands that take them, so that each flag stands once. */
+function flagGroups(commands: Command[]): Map<string, string[][]> {
+  const uses = new Map<string, { row: string[]; names: string[] }>()
+  for (const command of commands) {
+    for (const flag of command.options.filter(({ hidden }) => !hidden)) {
+      const row = [code(flag.flags), escaped(command.createHelp().optionDescription(flag))]
+      const names = [...(uses.get(row.join())?.names ?? []), nameOf(command)]
+      uses.set(row.join(), { row, names })
+    }
+  }
+  const groups = new Map<string, string[][]>()
+  for (const { row, names } of uses.values()) {
+    const heading = names.join(', ')
+    groups.set(heading, [...(groups.get(heading) ?? []), row])
+  }
+  return groups
 }

@@ -44,10 +44,10 @@ const statusOf = async (server: Server, path: string, init: RequestInit = {}, na
 }
 const post = { method: 'POST', body: '1' }
 
-test('docs/shops.md: a shop gets prices, hands in its own sales, and does nothing else', async () => {
+test('docs/operate/shops.md: a shop gets prices, hands in its own sales, and does nothing else', async () => {
   const start = followed()
-  const office = await start('docs/shops.md', 'office')
-  const shop = await start('docs/shops.md', 'shop-1', office)
+  const office = await start('docs/operate/shops.md', 'office')
+  const shop = await start('docs/operate/shops.md', 'shop-1', office)
   for (const path of ['prices/tea', 'wages/ada', 'sales/shop-2/1']) {
     expect(await statusOf(office, path, post, 'operator')).toBe(200)
   }
@@ -74,10 +74,10 @@ test('docs/shops.md: a shop gets prices, hands in its own sales, and does nothin
   }
 })
 
-test('docs/public-data.md: everybody reads what is public, and nobody does more', async () => {
+test('docs/access.md: everybody reads what is public, and nobody does more', async () => {
   const start = followed()
-  const office = await start('docs/shops.md', 'office')
-  const website = await start('docs/public-data.md', 'website', office)
+  const office = await start('docs/operate/shops.md', 'office')
+  const website = await start('docs/access.md', 'website', office)
   await office.state.set('public/news', 'open on Sunday')
   await office.state.set('prices/tea', 199)
   await expect.poll(() => statusOf(website, 'public/news')).toBe(200)

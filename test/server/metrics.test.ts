@@ -234,9 +234,9 @@ test('each server has its own registry, and an application adds to it', async ()
   expect([told.has('orders_total'), told.get('skerry_store_seq')]).toEqual([false, 0])
 })
 
-test('docs/metrics.md lists every metric with its type', async () => {
+test('docs/reference/metrics.md lists every metric with its type', async () => {
   const { metrics: registry } = await runningNode({ cluster: {}, events: {} })
-  const rows = read('docs/metrics.md').matchAll(/^\| `(skerry_\w+)` +\| (\w+) /gm)
+  const rows = read('docs/reference/metrics.md').matchAll(/^\| `(skerry_\w+)` +\| (\w+) /gm)
   const documented = Array.from(rows, ([, name, type]) => `${name} ${type}`)
   const told = (await registry.metrics()).matchAll(/^# TYPE (\w+) (\w+)$/gm)
   expect(documented.sort()).toEqual(Array.from(told, ([, name, type]) => `${name} ${type}`).sort())

@@ -77,9 +77,9 @@ interface Place {
   readonly key: string
 }
 
-/** The code block of that language in docs/proxies.md. */
+/** The code block of that language in docs/operate/proxies.md. */
 async function documented(language: string): Promise<string> {
-  const page = await readFile(new URL('../../docs/proxies.md', import.meta.url), 'utf8')
+  const page = await readFile(new URL('../../docs/operate/proxies.md', import.meta.url), 'utf8')
   return page.split(`\`\`\`${language}\n`)[1]!.split('```')[0]!
 }
 

@@ -32,8 +32,8 @@ export function addCluster(program: Command): void {
   add('members', 'list the members').action(act(showMembers))
   add('join [id] [address]', 'add a member at host:port, or have the node asked join again')
     .option('--path <path>', 'where its health is asked, by default /readyz')
-    .option('--zone <zone>')
-    .option('--region <region>')
+    .option('--zone <zone>', 'the zone of the member')
+    .option('--region <region>', 'the region of the member')
     .option('--weight <number>', 'its share of the work compared with others', Number)
     .action(actWith((control, flags: JoinFlags, id, address) => join(control, flags, id, address)))
   add('leave [id]', 'remove a member, by default the node asked').action(

@@ -13,7 +13,7 @@ const NODES_MAX = 1_000
 /** Keys of one request: `distribute` and `release`. */
 const KEYS_BODY_LIMIT_BYTES = 32 * 1024 * 1024
 
-/** Serves the routes of `docs/cluster.md`, as a Fastify plugin. Any node answers for the whole cluster. */
+/** Serves the routes of `docs/features/cluster.md`, as a Fastify plugin. Any node answers for the whole cluster. */
 export function clusterRoutes(membership: Membership, streams: Streams) {
   return async function cluster(app: FastifyInstance): Promise<void> {
     // Parses every body as JSON, whatever its content type.

@@ -9,7 +9,7 @@ const duration = whole('<ms>', 1, 86_400_000)
 export const clusterOptions = group('Cluster', {
   cluster: {
     kind: orText(nested<ServerClusterOptions>(), 'name', name),
-    text: 'Name of the [cluster](cluster.md) to join. Files and programs may give an object with all its options.',
+    text: 'Name of the [cluster](features/cluster.md) to join. Files and programs may give an object with all its options.',
     unset: '`my-cluster` if another option of this group is set',
   },
   registry: {

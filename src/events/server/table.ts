@@ -5,7 +5,7 @@ import type { ServerEventsOptions } from './options.ts'
 export const eventOptions = group('Events', {
   events: {
     kind: nested<ServerEventsOptions>(),
-    text: 'The options of [events](events.md) as one object. Any option of this group makes the node keep events.',
+    text: 'The options of [events](features/events.md) as one object. Any option of this group makes the node keep events.',
   },
   replicationFactor: {
     kind: whole('<number>', 1, 100),
@@ -43,13 +43,13 @@ export const eventOptions = group('Events', {
       'a duration in days, weeks or hours, such as P400D, P52W or PT36H',
       /^P([1-9][0-9]{0,4}[DW]|T[1-9][0-9]{0,5}H)$/,
     ),
-    text: 'Age from which [events are dropped](events.md#old-events), such as `P400D`, `P52W` or `PT36H`.',
+    text: 'Age from which [events are dropped](features/events.md#old-events), such as `P400D`, `P52W` or `PT36H`.',
     into: 'events.retention',
     unset: 'never',
   },
   eventSubject: {
     kind: text('<member>', 'the name of a member'),
-    text: 'Member of events [by which they can be read](events.md#read), such as `vehicle`.',
+    text: 'Member of events [by which they can be read](features/events.md#read), such as `vehicle`.',
     into: 'events.subject',
   },
   eventExport: {

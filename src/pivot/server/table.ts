@@ -13,7 +13,7 @@ const pivotPath = text('<path>', 'one path, or a glob that ends in its only *', 
 export const pivotOptions = group('Pivot protocol', {
   nodesKey: {
     kind: pivotPath,
-    text: 'Path or glob where nodes of the [pivot protocol](coming-from-pivot.md) register, such as `things/*`. It is shared too.',
+    text: 'Path or glob where nodes of the [pivot protocol](coming-from/pivot.md) register, such as `things/*`. It is shared too.',
   },
   extraNodeUrls: {
     kind: list(hostAndPort),

@@ -33,7 +33,7 @@ const SET_BATCH = 1_000
 /** Fields in one step of a scan. */
 const SCAN_BATCH = 1_000
 
-/** A registry on Redis or Valkey; `docs/redis-internals.md` describes its keys. */
+/** A registry on Redis or Valkey; `docs/internals/redis.md` describes its keys. */
 export class RedisRegistry implements Registry {
   readonly #options: RedisOptions
   readonly #base: string

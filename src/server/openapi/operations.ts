@@ -65,20 +65,20 @@ const state: Record<string, Operation> = {
     headers: ['If-Match'],
   },
   'POST /_skerry/batch': {
-    summary: 'Several writes, all or none.',
+    summary: 'Does several writes, all or none.',
     answers: { 200: listOf(ref('BatchResult')), 202: ref('ShortBatch') },
     errors: [404, 408, 409, 412, 413, 415, 422],
     query: COMMIT,
     body: JSON_BODY,
   },
   'GET /_skerry/history/*': {
-    summary: 'What a path holds and what it held before, newest first.',
+    summary: 'Lists the current and earlier versions of a path, newest first.',
     answers: { 200: ref('History') },
     errors: [501],
     query: ['limit', 'before'],
   },
   'POST /_skerry/history/*': {
-    summary: 'Writes the data of an earlier version again.',
+    summary: 'Takes `{"restore":"<version>"}`, and writes that data again. Answers `{"index"}`.',
     answers: { 200: ref('Index'), 202: ref('Short') },
     errors: [404, 408, 409, 412, 413, 415, 501],
     query: COMMIT,
@@ -86,12 +86,13 @@ const state: Record<string, Operation> = {
     body: JSON_BODY,
   },
   'DELETE /_skerry/history/*': {
-    summary: 'Lets go of what is kept of the past of a path, or of all that a glob matches.',
+    summary: 'Deletes the earlier versions of a path or glob. Answers `{"cleared":1}`.',
     answers: { 200: ref('Cleared') },
     errors: [501],
   },
   'GET /': {
-    summary: 'The dashboard; with `api`, or for who asks for JSON, what it keeps and does.',
+    summary:
+      'Shows the dashboard, or the view that `api` names. A caller that accepts only JSON gets `{"keys":[…]}`, the paths of all entries.',
     answers: {
       200: [
         {
@@ -114,7 +115,7 @@ const state: Record<string, Operation> = {
     query: ['api', 'page', 'limit', 'filter', 'group', 'sort', 'node', 'path', 'from', 'to'],
   },
   'GET /_skerry/dashboard/:file': {
-    summary: 'A part of the dashboard.',
+    summary: 'Serves a file of the dashboard.',
     answers: { 200: ['text/javascript', 'text/css', 'image/svg+xml'], 304: null },
     errors: [404],
     headers: ['If-None-Match'],
@@ -122,39 +123,50 @@ const state: Record<string, Operation> = {
 }
 
 const node: Record<string, Operation> = {
-  'GET /healthz': { summary: 'Lives?', answers: { 200: ref('Health') } },
-  'GET /readyz': { summary: 'Serves?', answers: { 200: ref('Health') } },
-  'GET /metrics': { summary: 'Numbers for Prometheus.', answers: { 200: 'text/plain' } },
-  'GET /openapi.json': { summary: 'This document.', answers: { 200: ref('Any') } },
-  'GET /_skerry/status': { summary: 'How the node is.', answers: { 200: ref('Status') } },
+  'GET /healthz': { summary: 'Tells that the process is alive.', answers: { 200: ref('Health') } },
+  'GET /readyz': {
+    summary:
+      'Tells that the node serves requests. Answers 503 while it starts, stops, waits for its first sync, or cannot write.',
+    answers: { 200: ref('Health') },
+  },
+  'GET /metrics': { summary: 'Gives metrics for Prometheus.', answers: { 200: 'text/plain' } },
+  'GET /openapi.json': { summary: 'Describes all routes.', answers: { 200: ref('Any') } },
+  'GET /_skerry/status': {
+    summary: 'Shows the store, sockets, links and their lag.',
+    answers: { 200: ref('Status') },
+  },
 }
 
 const tombstones: Record<string, Operation> = {
   'POST /_skerry/forget': {
-    summary: "Says that a node won't come back.",
+    summary: 'Takes `{"node":"north"}`: that node will not come back. Answers the same.',
     answers: { 200: ref('Any') },
     errors: [404, 408, 409, 413, 415],
     body: JSON_BODY,
   },
   'POST /_skerry/leader': {
-    summary: 'Says where this node moves, or where it looks for its leader.',
+    summary:
+      'Takes `{"movesTo":"https://…"}`: this leader moves there, or stays if it is null. With `{"addresses":[…]}`, this node looks for its leader there.',
     answers: { 200: ref('Any') },
     errors: [408, 409, 413, 415],
     body: JSON_BODY,
   },
   'GET /_skerry/changes': {
-    summary: 'What nodes wrote since a time, deletes included.',
+    summary:
+      'Lists the writes and deletes of a node (`origin`) or person (`by`) since a time in nanoseconds, as `{"changes":[…],"next"}`. Pass `next` as `after` for the next page.',
     answers: { 200: ref('Changes') },
     errors: [501],
     query: ['key', 'origin', 'by', 'since', 'after'],
   },
   'GET /_skerry/withheld': {
-    summary: 'Versions that may undo a delete, at most 1,000.',
+    summary:
+      'Lists up to 1,000 withheld versions after the path `after`, as `{"count","withheld":[…]}`, with `next` if there are more.',
     answers: { 200: ref('Withheld') },
     query: ['after'],
   },
   'POST /_skerry/withheld': {
-    summary: 'Takes such versions in, or deletes them.',
+    summary:
+      'Takes `{"release":[path],"drop":[path]}`, or one of both. Answers `{"released":1,"dropped":0}`.',
     answers: { 200: ref('Decided') },
     errors: [408, 413, 415],
     body: JSON_BODY,
@@ -163,12 +175,12 @@ const tombstones: Record<string, Operation> = {
 
 const transfer: Record<string, Operation> = {
   'GET /_skerry/export': {
-    summary: 'What readers see, a line each.',
+    summary: 'Streams the entries that readers see, one a line.',
     answers: { 200: NDJSON },
     query: ['key'],
   },
   'GET /_skerry/backup': {
-    summary: 'The store as a whole.',
+    summary: 'Streams a backup.',
     answers: { 200: 'application/octet-stream' },
     errors: [409, 501],
     query: ['data'],

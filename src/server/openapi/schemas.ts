@@ -26,7 +26,7 @@ export function having(properties: Readonly<Record<string, Schema>>): Schema {
 export const schemas = {
   Error: {
     ...having({ code: { type: 'string', pattern: '^SKERRY_[A-Z_]+$' }, message: text }),
-    description: 'What went wrong; docs/errors.md lists the codes.',
+    description: 'What went wrong; docs/reference/errors.md lists the codes.',
   },
   Entry: {
     ...having({ created: whole, updated: whole, index: text, path: text, data: {} }),
@@ -35,7 +35,7 @@ export const schemas = {
   },
   Count: {
     ...having({ count: whole, source: text }),
-    description: 'Has `sum` and `groups` too, if they were asked for; see docs/find.md.',
+    description: 'Has `sum` and `groups` too, if they were asked for; see docs/data.md.',
   },
   Index: { ...having({ index: text }), additionalProperties: false },
   Short: {

@@ -40,7 +40,7 @@ export const access = group('Access', {
   },
   allowedHosts: {
     kind: list(text('<name>', 'a host name without a port, or * for any', /^[^\s/]+$/)),
-    text: 'Name by which the node may be called, such as that of a proxy; `*` for any. [access.md](access.md#where-a-node-listens) has the names that need not be given.',
+    text: 'Name by which the node may be called, such as that of a proxy; `*` for any. [Where a node listens](access.md#where-a-node-listens) has the names that need not be given.',
     flag: 'allowedHost',
     default: [],
     unset: 'on loopback only those of loopback, elsewhere any',
@@ -84,12 +84,12 @@ export const access = group('Access', {
   },
   secretFile: {
     kind: file,
-    text: '[Secret](trust.md) that the nodes of a cluster share. Links are sealed and requests signed with it.',
+    text: '[Secret](access.md#trust-between-nodes) that the nodes of a cluster share. Links are sealed and requests signed with it.',
   },
   peerTokenFile: { kind: file, text: 'Token to show to leader and peers.' },
   leaderHosts: {
     kind: list(hostPattern),
-    text: 'Host that gets that token too if [the leader moves](link.md#a-leader-that-moves) there, such as `office2.example.com`, or `*.example.com` for all below it.',
+    text: 'Host that gets that token too if [the leader moves](reference/links.md#a-leader-that-moves) there, such as `office2.example.com`, or `*.example.com` for all below it.',
     flag: 'leaderHost',
     default: [],
     unset: 'hosts in `--leader`',
@@ -106,7 +106,7 @@ export const access = group('Access', {
   },
   allowUnboundSignatures: {
     kind: toggle,
-    text: 'Accept signed requests that name no address, while a [fleet is upgraded](upgrading.md#from-010).',
+    text: 'Accept signed requests that name no address, while a [fleet is upgraded](operate/upgrading.md#from-010).',
     default: false,
   },
   allowedPeerNetworks: {

@@ -19,7 +19,7 @@ import type { coreOptions } from './table.ts'
 /** The options of a node by name. Features add theirs to this interface. */
 export interface OptionTable extends Readonly<typeof coreOptions> {}
 
-/** The options of a node; `docs/options.md` lists them. */
+/** The options of a node; `docs/reference/options.md` lists them. */
 export interface ServerOptions extends Omit<Checked<OptionTable>, 'keys' | 'leader'> {
   /** Paths and globs to share with other nodes. Default: `**`, everything. */
   readonly keys?: readonly (string | KeyOptions)[]

@@ -78,7 +78,7 @@ const basics = group('Basics', {
 const links = group('Other nodes', {
   leader: {
     kind: list(nodeUrl),
-    text: 'Node to follow: `http(s)://host:port`, `ws(s)://host:port` or `host:port`. Its clock is the reference. Give more for [where else it may be](link.md#several-addresses-of-the-leader).',
+    text: 'Node to follow: `http(s)://host:port`, `ws(s)://host:port` or `host:port`. Its clock is the reference. Give more for [where else it may be](reference/links.md#several-addresses-of-the-leader).',
   },
   otherLeaders: {
     kind: list(nodeUrl),
@@ -108,7 +108,7 @@ const links = group('Other nodes', {
   },
   pullKey: {
     kind: list(pattern),
-    text: 'Key that only comes from the leader, and is read-only here. [link.md](link.md#keys-that-go-one-way) has the rules.',
+    text: 'Key that only comes from the leader, and is read-only here. [Keys that go one way](in-step.md#keys-that-go-one-way) has the rules.',
   },
   pushKey: {
     kind: list(pattern),
@@ -121,34 +121,34 @@ const links = group('Other nodes', {
   },
   maxClockDriftMs: {
     kind: whole('<ms>', 0),
-    text: "How far ahead of this node's clock a peer's write may be stamped before it is [deferred](conflicts.md#clocks).",
+    text: "How far ahead of this node's clock a peer's write may be stamped before it is [deferred](in-step.md#clocks).",
     default: DEFAULT_MAX_CLOCK_DRIFT_MS,
     unset: 'a minute',
   },
   tombstoneTtlMs: {
     kind: whole('<ms>', MIN_TOMBSTONE_TTL_MS),
-    text: 'How long a [tombstone](deletes.md#when-a-tombstone-is-removed) is kept for a known node that is away, at least a minute.',
+    text: 'How long a [tombstone](reference/links.md#when-a-tombstone-is-removed) is kept for a known node that is away, at least a minute.',
     default: DEFAULT_TOMBSTONE_TTL_MS,
     unset: '30 days',
   },
   leaderWins: {
     kind: list(pattern),
-    text: 'Path or glob where deletes of this leader hold for nodes that were [away for long](deletes.md#who-decides).',
+    text: 'Path or glob where deletes of this leader hold for nodes that were [away for long](in-step.md#who-decides).',
     default: [],
   },
   metered: {
     kind: toggle,
-    text: 'The link with the leader is [paid by the byte](thin-links.md#metered-links): compress it, and ping and report rarely. Without a leader: all links.',
+    text: 'The link with the leader is [paid by the byte](reference/links.md#metered-links): compress it, and ping and report rarely. Without a leader: all links.',
     default: false,
   },
   first: {
     kind: list(pattern, MAX_FIRST_KEYS),
-    text: 'Path or glob whose changes [go before all others](thin-links.md#important-keys-first), both ways. Several go in their order.',
+    text: 'Path or glob whose changes [go before all others](reference/links.md#important-keys-first), both ways. Several go in their order.',
     default: [],
   },
   compress: {
     kind: oneOf('<when>', COMPRESS_MODES),
-    text: 'When links and sockets of clients are [compressed](thin-links.md#compression): `auto`, `always` or `never`.',
+    text: 'When links and sockets of clients are [compressed](reference/links.md#compression): `auto`, `always` or `never`.',
     default: 'auto',
   },
   waitForSync: {
@@ -161,34 +161,34 @@ const links = group('Other nodes', {
       'a function',
       (given) => typeof given === 'function',
     ),
-    text: 'Called for each [conflict](conflicts.md) that this node finds. Its errors are logged.',
+    text: 'Called for each [conflict](in-step.md#which-write-wins) that this node finds. Its errors are logged.',
   },
 })
 
 const data = group('Data', {
   merge: {
     kind: list(pattern),
-    text: 'Path or glob where a patch changes only the members that it names, so that [changes made apart both stand](merging.md).',
+    text: 'Path or glob where a patch changes only the members that it names, so that [changes made apart both stand](data.md#edits-and-counts-that-both-stand).',
     default: [],
   },
   history: {
     kind: byPath('<path=n>', whole('<n>', 0, MAX_HISTORY_VERSIONS)),
-    text: 'How many [earlier versions](history.md) to keep of a path, or of each path of a glob, such as `docs/*=10`: 0 to 1,000. The most specific pattern applies.',
+    text: 'How many [earlier versions](data.md#history) to keep of a path, or of each path of a glob, such as `docs/*=10`: 0 to 1,000. The most specific pattern applies.',
     default: {},
   },
   index: {
     kind: membersByGlob,
-    text: 'Member of the data to [index](find.md#indexes) for the entries of a glob, such as `articles/*=barcode`.',
+    text: 'Member of the data to [index](data.md#indexes) for the entries of a glob, such as `articles/*=barcode`.',
     default: {},
   },
   unique: {
     kind: membersByGlob,
-    text: 'Member whose value must be [unique](find.md#unique-members) among the entries of a glob, such as `users/*=email`.',
+    text: 'Member whose value must be [unique](reference/data.md#unique-members) among the entries of a glob, such as `users/*=email`.',
     default: {},
   },
   filters: {
     kind: value<Filters>('filters by path or glob', isObject),
-    text: '[Filters and hooks](filters.md) by path or glob.',
+    text: '[Filters and hooks](embed.md#filters-and-hooks) by path or glob.',
     default: {},
   },
   static: {

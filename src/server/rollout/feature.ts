@@ -35,19 +35,19 @@ const APP_INTERVAL_MS = 5000
 const ANSWERED = { answers: { 200: ref('Any') }, errors: [404, 409] }
 const POSTED = { errors: [404, 408, 409, 413, 415, 422], body: JSON_BODY }
 
-const operations: NonNullable<BuiltInFeature['operations']> = {
+export const operations: NonNullable<BuiltInFeature['operations']> = {
   'POST /_skerry/applied/*': {
     summary: 'Reports that this node has applied a setting, or refuses it.',
     answers: { 204: null },
     ...POSTED,
   },
   'GET /_skerry/rollout': {
-    summary: 'The rollouts of all settings that nodes report on.',
+    summary: 'Lists the rollouts of all settings that nodes report on.',
     ...ANSWERED,
   },
-  'GET /_skerry/rollout/*': { summary: 'Which nodes have applied a setting.', ...ANSWERED },
+  'GET /_skerry/rollout/*': { summary: 'Shows which nodes have applied a setting.', ...ANSWERED },
   'POST /_skerry/rollout/*': {
-    summary: 'Tries new data on some nodes first.',
+    summary: 'Tries the data in the body on some nodes first: `on=shop1,shop2`.',
     ...ANSWERED,
     ...POSTED,
     query: ['on'],
