@@ -40,7 +40,7 @@ export const access = group('Access', {
   },
   allowedHosts: {
     kind: list(text('<name>', 'a host name without a port, or * for any', /^[^\s/]+$/)),
-    text: 'Name by which the node may be called, such as that of a proxy; `*` for any. [Where a node listens](access.md#where-a-node-listens) has the names that need not be given.',
+    text: 'Name by which the node may be called, such as that of a proxy; `*` for any. [The manual](access.md#where-a-node-listens) has the names that need not be given.',
     flag: 'allowedHost',
     default: [],
     unset: 'on loopback only those of loopback, elsewhere any',

@@ -108,7 +108,7 @@ const links = group('Other nodes', {
   },
   pullKey: {
     kind: list(pattern),
-    text: 'Key that only comes from the leader, and is read-only here. [Keys that go one way](in-step.md#keys-that-go-one-way) has the rules.',
+    text: 'Key that only comes from the leader, and is read-only here. [The manual](in-step.md#keys-that-go-one-way) has the rules.',
   },
   pushKey: {
     kind: list(pattern),
