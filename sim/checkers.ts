@@ -210,7 +210,7 @@ export async function withheldPaths(cluster: Cluster): Promise<[node: Node, path
   return found
 }
 
-/** How many tombstones are left on all disks. */
+/** Counts the tombstones left on all disks. */
 export async function tombstonesLeft(cluster: Cluster): Promise<number> {
   const states = await statesOf(cluster.nodes)
   const counts = states.map(

@@ -92,10 +92,6 @@ export class Cluster {
     return twin
   }
 
-  keysOf(node: Node): readonly string[] {
-    return this.#offered(this.nodes.indexOf(node))
-  }
-
   /** Cuts the nodes off from all others, both ways; or lets them back in. */
   isolate(node: Node, cut = true): void {
     for (const other of this.nodes) if (other !== node) this.part(node, other, cut)

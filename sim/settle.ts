@@ -95,7 +95,7 @@ async function decide(cluster: Cluster): Promise<void> {
   world.fail('withheld', 'what operators decide on is withheld again and again')
 }
 
-/** Where every node that shares a path has a delete, its tombstone goes; and nothing brings it back. */
+/** Checks that fully replicated tombstones are collected, and never return. */
 async function checkCollected(cluster: Cluster): Promise<void> {
   const { world } = cluster
   const intervalMs = cluster.plan.collectIntervalMs ?? 60_000

@@ -88,7 +88,7 @@ export class RegistryServer {
 }
 
 /** One process's registry client, over an unreliable network. */
-export class RegistryClient extends RegistryProxy {
+class RegistryClient extends RegistryProxy {
   readonly #server: RegistryServer
   readonly #host: Host
   readonly #listeners = new Set<(notice: Notice) => void>()

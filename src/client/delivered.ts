@@ -1,7 +1,7 @@
 import { after } from './platform.ts'
 import type { SyncStatus } from './status.ts'
 
-/** How long a client that is closed goes on to deliver. */
+/** Time that a closing client keeps delivering its outbox. */
 const DELIVERY_MS = 5000
 
 /** Resolves once a client is not delivering any more, or that takes long. */

@@ -16,7 +16,7 @@ const MIN_REWRITE_BYTES = 1024 * 1024
  * Stores tables in an append-only log file. Each transaction adds one line, a checksum and the changed rows as JSON,
  * and commits when that is synced.
  */
-export class DiskEngine extends MemoryEngine {
+class DiskEngine extends MemoryEngine {
   override readonly lasts = true
   readonly #path: string
   readonly #files: Files

@@ -1,7 +1,7 @@
 import { clientError } from './error.ts'
 
 /** Size limit of a write: a node's limit for messages, less room for the envelope. */
-export const MAX_WRITE_BYTES = 16 * 1024 * 1024 - 1024
+const MAX_WRITE_BYTES = 16 * 1024 * 1024 - 1024
 
 /** @throws SKERRY_WRITE_TOO_LARGE if no node would take a message with this text: it would end the connection */
 export function assertSendable(text: string): void {

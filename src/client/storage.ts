@@ -353,7 +353,7 @@ export class MemoryStorage extends Storage {
   }
 }
 
-export function newRecord(): ClientRecord {
+function newRecord(): ClientRecord {
   return { client: randomHex(32), mark: 0n, delivered: 0n, offset: 0n }
 }
 

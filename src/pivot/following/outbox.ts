@@ -27,7 +27,7 @@ export type Pushed =
   | { readonly status: 'refused'; readonly http: number; readonly reason: string }
 
 /** The most versions that are listed as undeliverable; with more the outbox waits. */
-export const MAX_UNDELIVERABLE = 10_000
+const MAX_UNDELIVERABLE = 10_000
 
 /** Undeliverable versions retried at a time. */
 const RETRIES = 256

@@ -63,11 +63,6 @@ export class PivotKeys {
       this.all.find((key) => matches(key.path, path)),
     )
   }
-
-  /** The key that covers the path in this store, if any does. */
-  covering(store: Store, path: string): PivotKey | undefined {
-    return this.all.find((key) => key.store === store && matches(key.path, path))
-  }
 }
 
 function shared(asked: string, key: PivotKey | undefined): PivotKey {

@@ -13,7 +13,7 @@ import { Announcement, type RelocationStatus } from './announcement.ts'
 import { type LeaderTrust, refusalOf } from './refusal.ts'
 
 /** The most addresses that an operator may name for a leader. */
-export const MAX_LEADER_ADDRESSES = 16
+const MAX_LEADER_ADDRESSES = 16
 
 /** The addresses at which a node looks for its leader. */
 export interface LeaderStatus {

@@ -28,7 +28,7 @@ export const LOOKED_AT_MS = 2000
 export const LONGEST_SILENCE_MS = SILENCE_LIMIT_MS + PING_INTERVAL_MS
 
 /** Ping interval of an idle metered link. Many mobile networks drop a connection after five minutes. */
-export const METERED_PING_MS = 240_000
+const METERED_PING_MS = 240_000
 
 /** The longest life of a silent metered link. */
 export const LONGEST_METERED_SILENCE_MS = METERED_PING_MS + PING_INTERVAL_MS + LONGEST_SILENCE_MS

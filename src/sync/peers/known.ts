@@ -9,7 +9,7 @@ import { FOLLOWS, type Forget, type Hello } from '../protocol/messages.ts'
 import type { Sharing } from '../protocol/sharing.ts'
 
 /** The most nodes that a node knows. */
-export const MAX_KNOWN_PEERS = 1000
+const MAX_KNOWN_PEERS = 1000
 
 const NOTES = 'peer/'
 

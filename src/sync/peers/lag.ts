@@ -7,13 +7,13 @@ import type { Store } from '../../store/store.ts'
 export const MAX_LAG_CHANGES = 10_000
 
 /** Limit on the changes scanned in one measurement, split evenly among peers and keys. */
-export const MAX_LOOKED_CHANGES = 100_000
+const MAX_LOOKED_CHANGES = 100_000
 
 /** Limit on the characters of paths and data read in one measurement, split likewise. */
 const MAX_LOOKED_CHARACTERS = 64 * 1024 * 1024
 
 /** Limit on the pairs of peer and key measured; others are reported as not counted. */
-export const MAX_POSITIONS = 10_000
+const MAX_POSITIONS = 10_000
 
 const PAGE_CHANGES = 256
 

@@ -12,7 +12,7 @@ export function isItsEpoch({ epoch, previousEpochs }: Hello, other: string): boo
 }
 
 /** The checkpoint for the peer's feed, if it is of its present epoch. */
-export function checkpointOf(store: Store, peer: Hello, key: string): Position | undefined {
+function checkpointOf(store: Store, peer: Hello, key: string): Position | undefined {
   const position = store.checkpoint(peer.nodeId, key)
   return position?.epoch === peer.epoch ? position : undefined
 }
