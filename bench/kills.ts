@@ -46,6 +46,7 @@ for (let round = 1; round <= ROUNDS; round++) {
     lostWrites?: string
   }
   if (lostWrites) throw new Error(`round ${round}: ${lostWrites}`)
+  if (round % 10 === 0) console.log(`${round} rounds`)
 }
 await node.stop()
 console.log(`${ROUNDS} kills, ${acknowledged} acknowledged writes, none lost`)
