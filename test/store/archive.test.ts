@@ -277,6 +277,16 @@ describe('bounds', () => {
     expect(await kept(store, 'back')).toEqual(['null superseded', '1 superseded'])
   })
 
+  test('a history of one keeps the last value when the tombstone goes', async () => {
+    const store = await open({ '**': 1 })
+    for (const value of ['1', '2']) {
+      await set(store, 'a', value)
+      await set(store, 'a', null)
+      await store.collect(ALL)
+      expect(await kept(store, 'a')).toEqual(['null superseded', `${value} superseded`])
+    }
+  })
+
   test('with a smaller number the rest goes with the next write', async () => {
     const engine = new MemoryEngine()
     const before = await open({ a: 5 }, { engine })
@@ -396,7 +406,7 @@ test.each(Array.from({ length: 20 }, (_, n) => n + 1))(
         for (const { entry, before } of changes) {
           const left = held.get(entry.path)
           if (left !== undefined)
-            model.set(entry.path, [left.data, ...(model.get(entry.path) ?? [])])
+            model.set(entry.path, [left.data, ...(model.get(entry.path) ?? [])].slice(0, most))
           held.set(entry.path, entry)
           expect(before?.data ?? null).toBe(left?.data ?? null)
         }
@@ -426,7 +436,7 @@ test.each(Array.from({ length: 20 }, (_, n) => n + 1))(
         for (const [at, entry] of held) {
           if (entry.data !== null || (await store.newest(at)) !== undefined) continue
           held.delete(at)
-          if (model.has(at)) model.get(at)!.unshift(null)
+          if (model.has(at)) model.set(at, [null, ...model.get(at)!.slice(0, most)])
         }
       } else {
         // The memory goes on as a disk would, under another store.
@@ -437,7 +447,7 @@ test.each(Array.from({ length: 20 }, (_, n) => n + 1))(
     }
     for (const path of paths) {
       const found = (await history(store, path)).map(({ entry }) => entry.data)
-      expect(found).toEqual((model.get(path) ?? []).slice(0, most))
+      expect(found).toEqual(model.get(path) ?? [])
     }
     await store.clearHistory('*/*')
     expect(await store.clearHistory('*')).toBe(

@@ -79,7 +79,8 @@ export class Step {
     this.#ops.set(goneKey(gone, path), NOTHING)
     if (this.#parts.policy.versions(path) > 0) {
       const version = { entry: tombstone, kind: 'superseded' } as const
-      index = this.#trimmed(path, this.#added(path, index, version))
+      // The delete is still the current version, so it must not push out the last value.
+      index = this.#added(path, this.#trimmed(path, index), version)
     }
     this.#set(path, { ...index, gone })
   }
