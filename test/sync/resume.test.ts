@@ -107,3 +107,17 @@ test.each(['leader', 'node'])(
   },
   60_000,
 )
+
+test('a repair counts no further than its total, though the node has entries of its own', async () => {
+  const loop = new Loop()
+  await fill(await loopNode(loop, 'leader'), [0, 100], '')
+  const node = await loopNode(loop, 'node', { leader: 'leader' })
+  await fill(node, [100, 2000], '')
+  const shown = new Set<string>()
+  loop.watcher = () => {
+    const repairing = node.sync.status().links[0]?.repairing
+    if (repairing !== undefined) shown.add(`${repairing.done} of ${repairing.total}`)
+  }
+  await loop.settled()
+  expect([...shown]).toEqual(['100 of 100'])
+})

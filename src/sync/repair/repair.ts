@@ -137,7 +137,7 @@ export class Repair {
       merged.catch(() => undefined)
       merging.push(merged)
       if (merging.length === MERGES_AHEAD) await merging.shift()
-      if (total > 0) link.progress(digest.count(0, 0), total)
+      if (total > 0) this.#report(digest, total)
     }
     await Promise.all([counted, ...merging])
   }
@@ -168,9 +168,14 @@ export class Repair {
       const question = { key: this.#index, from: next, to: page.upTo, items }
       const answer = await this.#link.items(question)
       await Promise.all([this.#link.merge(answer), this.#give(page.entries, answer)])
-      this.#link.progress(digest.count(0, 0), this.#total)
+      this.#report(digest, this.#total)
       next = answer.upTo
     }
+  }
+
+  /** Caps the count, since entries of this node and writes during the repair are not in the peer's total. */
+  #report(digest: Digest, total: number): void {
+    this.#link.progress(Math.min(digest.count(0, 0, this.#scope), total), total)
   }
 
   /** Sends what the peer lacks. If the peer leads, adopts its state. */
