@@ -52,6 +52,20 @@ export function membersIn(text: string): Map<string, string> {
   return members
 }
 
+/** Counts the members of a valid JSON object, and stops at the first one above `most`. */
+export function countMembers(text: string, most: number): number {
+  let count = 0
+  for (
+    let at = skipSpace(text, skipSpace(text, 0) + 1);
+    text[at] === '"' && count <= most;
+    count++
+  ) {
+    const start = skipSpace(text, skipSpace(text, stringEnd(text, at)) + 1)
+    at = nextPart(text, valueEnd(text, start))
+  }
+  return count
+}
+
 /**
  * The JSON texts of the elements of a JSON array.
  * @throws SKERRY_JSON_INVALID if the text is not a JSON array

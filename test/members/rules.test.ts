@@ -83,6 +83,16 @@ test('without the option a patch writes whole, unless the entry is counted in', 
   expect(await meet(a, b)).toBe(lamp({ price: 30, left: 8 }))
 })
 
+test('without the option, a new price after a stocktake erases no sale of a shop that is cut off', async () => {
+  const { a, b, env } = await twoShops(LAMP, { merge: [] })
+  await sell(a)
+  await b.take(await a.patch('{"left":50}'))
+  await sell(b)
+  env.advance(1000)
+  await a.patch('{"price":30}')
+  expect(await meet(a, b)).toBe(lamp({ price: 30, left: 49 }))
+})
+
 test.each([
   ['{"n":0.1}', '{"n":0.2}', '{"n":0.3}'],
   ['{"n":9007199254740993}', '{"n":1e-7,"m":-2.50}', '{"n":9007199254740993.0000001,"m":-2.5}'],

@@ -7,8 +7,8 @@ export const limitErrors = {
   },
   BATCH_TOO_HEAVY: {
     status: 413,
-    message: (limit: number) =>
-      `the patches of a batch would write more than ${limit} characters anew; put those of one path into one patch, or send several batches`,
+    message: (limit: number, what: string) =>
+      `the patches of a batch would write more than ${limit} ${what} anew; put those of one path into one patch, or send several batches`,
   },
   BATCH_TOO_LARGE: {
     status: 413,

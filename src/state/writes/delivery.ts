@@ -52,7 +52,7 @@ export async function deliver(
       results.push(await deliverAtomically(store, planner, { origin, writes: item }))
       continue
     }
-    const weight = planner.weightOf(requestOf(item))
+    const weight = planner.workOf(requestOf(item))
     // A glob can be expanded only after the preceding writes are stored.
     if (isGlob(item.path) || characters + weight > MAX_BATCH_CHARACTERS) await flush()
     batch.push(item)

@@ -1,12 +1,18 @@
-import type { Entry } from '../../core/entry.ts'
+import { type Entry, sizeOf } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
-import { joinMembers, membersIn } from '../../core/json.ts'
+import { countMembers, joinMembers, membersIn } from '../../core/json.ts'
 import { AMOUNT_DIGITS, boundedAmountOf, plus } from '../../core/members/amount.ts'
 import type { Edit } from '../../core/members/edit.ts'
 import { MAX_CHANGED_MEMBERS, versionIn } from '../../core/members/entries.ts'
 import { isObject } from '../../core/members/version.ts'
 
 // Tells which members a patch is about, and applies the form `add`.
+
+/** The most members at the top level of an entry whose patches merge: each patch splits the data several times. */
+const MAX_TOP_MEMBERS = 10_000
+
+/** A changed member takes as long to rewrite as so many others. */
+const CHANGED_MEMBER_COST = 8
 
 const A_NUMBER = `a number of at most ${AMOUNT_DIGITS} digits before and after its point`
 
@@ -17,10 +23,11 @@ const A_NUMBER = `a number of at most ${AMOUNT_DIGITS} digits before and after i
  */
 export function amountsIn(patch: string): Map<string, bigint> {
   if (!isObject(patch)) invalid('add takes an object of numbers, such as {"left":-1}')
+  if (countMembers(patch, MAX_CHANGED_MEMBERS) > MAX_CHANGED_MEMBERS) {
+    invalid(`add takes at most ${MAX_CHANGED_MEMBERS} members`)
+  }
   const amounts = new Map<string, bigint>()
   for (const [name, text] of membersIn(patch)) {
-    if (amounts.size === MAX_CHANGED_MEMBERS)
-      invalid(`add takes at most ${MAX_CHANGED_MEMBERS} members`)
     amounts.set(
       name,
       boundedAmountOf(text) ?? invalid(`the amount for '${name}' is not ${A_NUMBER}`),
@@ -35,6 +42,7 @@ export function amountsIn(patch: string): Map<string, bigint> {
  */
 export function applyAddition(data: string, patch: string): string {
   if (!isObject(data)) invalid('add needs an entry whose data is an object')
+  topMembers(data)
   const values = membersIn(data)
   for (const [name, amount] of amountsIn(patch)) {
     const value = values.get(name) ?? '0'
@@ -46,7 +54,9 @@ export function applyAddition(data: string, patch: string): string {
 
 /** The edit of a merge patch; undefined if it replaces the data. */
 export function mergeEdit(patch: string): Edit | undefined {
-  return isObject(patch) ? editSetting([...membersIn(patch).keys()]) : undefined
+  if (!isObject(patch)) return undefined
+  const isTooWide = countMembers(patch, MAX_CHANGED_MEMBERS) > MAX_CHANGED_MEMBERS
+  return isTooWide ? undefined : editSetting([...membersIn(patch).keys()])
 }
 
 /** The edit of a JSON Patch that is known to be valid; undefined if it replaces the data. */
@@ -58,20 +68,47 @@ export function operationsEdit(patch: string): Edit | undefined {
   return editSetting(tokens.map((token) => token.replaceAll('~1', '/').replaceAll('~0', '~')))
 }
 
-function editSetting(names: readonly string[]): Edit | undefined {
-  const edit = new Map(names.map((name) => [name, undefined]))
-  return edit.size > MAX_CHANGED_MEMBERS ? undefined : edit
+function editSetting(names: readonly string[]): Edit {
+  return new Map(names.map((name) => [name, undefined]))
 }
 
-/** True if something was added to a number of the entry since that was set. */
-export function isCounted(entry: Entry): boolean {
-  if (entry.members === undefined) return false
+/**
+ * Checks a merging patch against the limits of an entry.
+ * @returns the work of the patch, in members
+ * @throws SKERRY_DATA_TOO_COMPLEX
+ */
+export function checkEdit(held: Entry, patched: string, edit: Edit): number {
+  const members = Math.max(topMembers(held.data!), topMembers(patched))
+  const changed = new Set([...versionIn(held).members.keys(), ...edit.keys()]).size
+  // The entry would become a flat copy, and lose the additions of nodes that are cut off.
+  if (changed > MAX_CHANGED_MEMBERS && isCounted(held, edit)) {
+    const what = 'members that changed since it was last set'
+    throw skerryError('DATA_TOO_COMPLEX', what, MAX_CHANGED_MEMBERS)
+  }
+  return members + CHANGED_MEMBER_COST * changed
+}
+
+/** @throws SKERRY_DATA_TOO_COMPLEX */
+function topMembers(data: string): number {
+  const count = isObject(data) ? countMembers(data, MAX_TOP_MEMBERS) : 0
+  if (count <= MAX_TOP_MEMBERS) return count
+  throw skerryError('DATA_TOO_COMPLEX', 'members to merge or add to', MAX_TOP_MEMBERS)
+}
+
+/** True if the edit adds to a number, or the entry has a tally. */
+function isCounted(entry: Entry, edit: Edit): boolean {
+  if ([...edit.values()].some((amount) => amount !== undefined)) return true
   return [...versionIn(entry).members.values()].some(({ tallies }) => tallies.size > 0)
 }
 
 /** The work of rewriting an entry's members, in characters of data: each byte is unpacked, and not only copied. */
 export function membersWeight(entry: Entry | undefined): number {
   return 8 * (entry?.members?.length ?? 0)
+}
+
+/** Estimates the time of a merging patch, as the characters that plain writes store meanwhile. */
+export function mergingWeight(patch: string, held: Entry | undefined): number {
+  return 65_536 + 192 * patch.length + 24 * (held === undefined ? 0 : sizeOf(held))
 }
 
 function invalid(why: string): never {

@@ -3,6 +3,10 @@ import { skerryError } from '../../core/errors.ts'
 /** The most that a batch's patches may rewrite, as a multiple of the maximum entry size. */
 const MAX_ENTRIES = 2
 
+/** Limits of the merging patches of a batch, which the store applies in one turn: their work in members, and their number. */
+const MAX_MERGED_MEMBERS = 25_000
+const MAX_MERGES_OF_PATH = 200
+
 /** Data before and after a patch. */
 export interface Patched {
   readonly base: string
@@ -21,6 +25,9 @@ export class Rewriting {
   readonly #texts = new Map<string, string>()
   #expected = 0
   #written = 0
+  #mergedMembers = 0
+  /** The number of merging patches, by path. */
+  readonly #merges = new Map<string, number>()
 
   /** @param maxDataCharacters the most that one entry may hold */
   constructor(maxDataCharacters: number) {
@@ -47,7 +54,7 @@ export class Rewriting {
     const base = this.#texts.get(path) ?? held()
     if (base === undefined) return undefined
     this.#expected += base.length
-    this.#assert(this.#expected)
+    assertWithin(this.#expected, this.#limit, 'characters')
     try {
       const text = apply(base)
       this.#texts.set(path, text)
@@ -58,15 +65,24 @@ export class Rewriting {
   }
 
   /**
-   * Counts the actual size of a patched entry, which concurrent writes may have changed.
-   * @throws SKERRY_BATCH_TOO_HEAVY
+   * Makes the function that counts the real work of one patch, and throws SKERRY_BATCH_TOO_HEAVY. Only its last call
+   * counts, since a shared store decides again after a collision.
    */
-  writes(characters: number): void {
-    this.#written += characters
-    this.#assert(this.#written)
+  counter(path: string): (characters: number, members: number) => void {
+    let last = { characters: 0, members: 0 }
+    return (characters, members) => {
+      const merges = (this.#merges.get(path) ?? 0) + Math.sign(members) - Math.sign(last.members)
+      this.#merges.set(path, merges)
+      this.#written += characters - last.characters
+      this.#mergedMembers += members - last.members
+      last = { characters, members }
+      assertWithin(this.#written, this.#limit, 'characters')
+      assertWithin(this.#mergedMembers, MAX_MERGED_MEMBERS, 'members')
+      assertWithin(merges, MAX_MERGES_OF_PATH, 'versions of one entry')
+    }
   }
+}
 
-  #assert(characters: number): void {
-    if (characters > this.#limit) throw skerryError('BATCH_TOO_HEAVY', this.#limit)
-  }
+function assertWithin(count: number, limit: number, what: string): void {
+  if (count > limit) throw skerryError('BATCH_TOO_HEAVY', limit, what)
 }

@@ -16,9 +16,10 @@ import { type Condition, isUnconditional, type Versions } from './version.ts'
 import {
   amountsIn,
   applyAddition,
-  isCounted,
+  checkEdit,
   membersWeight,
   mergeEdit,
+  mergingWeight,
   operationsEdit,
 } from './members.ts'
 
@@ -110,6 +111,13 @@ export class Planner {
     return (data?.length ?? 0) + (held?.data?.length ?? 0) + membersWeight(held)
   }
 
+  /** Weighs a write by its time: a merging patch takes far longer than its size suggests. */
+  workOf(request: WriteRequest): number {
+    if (request.op !== 'patch') return this.weightOf(request)
+    const held = this.#heldAt(request.path)
+    return this.#merges(request, held) ? mergingWeight(request.data, held) : this.weightOf(request)
+  }
+
   /** The stored entry, if it can be read synchronously. A read error is left for the write to report. */
   #heldAt(path: string): Entry | undefined {
     if (pathFault(path) !== undefined || this.#store.disk?.reopening !== undefined) return undefined
@@ -182,8 +190,8 @@ export class Planner {
     this.#assertData(data)
     const apply = (base: string): string => this.#patched(base, data, form)
     const made = rewriting?.patches(path, () => this.#heldAt(path)?.data ?? undefined, apply)
-    const edit = (seen: Entry) =>
-      form === 'add' || this.#merges(seen) ? edits[form](data) : undefined
+    const count = rewriting?.counter(path)
+    const edit = (seen: Entry) => (this.#merges(request, seen) ? edits[form](data) : undefined)
     // The store may ask for the edit first, which must not throw.
     if (form === 'add') amountsIn(data)
     return entryPlan({ path, by: request.by, edit }, (held, isDamaged) => {
@@ -191,14 +199,17 @@ export class Planner {
       this.#assertCondition(request, held)
       if (held === undefined) throw skerryError('NOT_FOUND', path)
       const patched = made?.base === held.data ? made.text : apply(held.data!)
-      rewriting?.writes(patched.length + membersWeight(held))
+      const changes = edit(held)
+      const members = changes === undefined ? 0 : checkEdit(held, patched, changes)
+      count?.(patched.length + membersWeight(held), members)
       return this.#admitted(path, patched, request.by)
     })
   }
 
-  /** True if patches merge by member. With counters they always do, since a whole write would reset them. */
-  #merges(entry: Entry): boolean {
-    return this.#merge.some((key) => matches(key, entry.path)) || isCounted(entry)
+  /** An entry with merged members goes on merging: a whole write would erase additions that are still on their way. */
+  #merges({ path, form }: WriteRequest & { op: 'patch' }, held: Entry | undefined): boolean {
+    if (form === 'add' || held?.members !== undefined) return true
+    return this.#merge.some((key) => matches(key, path))
   }
 
   #patched(base: string, patch: string, form: PatchForm): string {

@@ -21,6 +21,9 @@ import { ceilingOf } from './replaced.ts'
 
 // Makes the entries of writes that change single members.
 
+/** Tallies keep few steps in a larger record of members, so that it stays within its limit. */
+const CROWDED_BYTES = 64 * 1024
+
 /** The entry after a local write that keeps the members of the held one; undefined if it writes the entry whole. */
 export function editedEntry(
   held: Held | undefined,
@@ -86,6 +89,7 @@ function editOf({ edit }: Pick<Write, 'edit'>, { entry, visibleEntry }: Held): E
 }
 
 function stepsFor({ entry, seq, from }: Held, context: GroupContext): number {
+  if ((entry.members?.length ?? 0) > CROWDED_BYTES) return STEPS_IN_TOUCH
   return from !== '' || context.acknowledged(entry.path, seq) ? STEPS_IN_TOUCH : STEPS_CUT_OFF
 }
 

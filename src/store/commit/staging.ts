@@ -3,6 +3,9 @@ import { type Held, visible } from '../held.ts'
 import type { RangeDelete } from '../range-delete.ts'
 import type { Change, Writer } from '../store.ts'
 
+/** An entry with merged members is slow to make, so it counts so many times and ends its group early. */
+const MERGED_WEIGHT = 128
+
 /** The entries of a group before they are durable. */
 export class Staging {
   /** The last record of each path that changed. */
@@ -39,7 +42,7 @@ export class Staging {
     }
     const change = { seq, entry, before: visible(old), after: visible(held), from }
     this.changes.push(this.by === undefined ? change : { ...change, by: this.by })
-    this.characters += sizeOf(entry)
+    this.characters += sizeOf(entry) * (entry.members === undefined ? 1 : MERGED_WEIGHT)
   }
 
   /** Changes the metadata of a record without a change in the feed. */

@@ -1,0 +1,97 @@
+import { expect, test } from 'vitest'
+import type { WriteRequest } from '../../src/state/writes/writing.ts'
+import { meet, PATH, type Shop, Till, twoShops } from './shop.ts'
+
+const SALE = '{"left":-1}'
+const TOO_COMPLEX = { code: 'SKERRY_DATA_TOO_COMPLEX' }
+const TOO_HEAVY = { code: 'SKERRY_BATCH_TOO_HEAVY' }
+
+/** The JSON of so many members with one value. */
+function wide(length: number, value = '1'): string {
+  return `{${Array.from({ length }, (_, i) => `"m${i}":${value}`).join()}}`
+}
+
+function additions(length: number, data: string): WriteRequest[] {
+  return Array<WriteRequest>(length).fill({ op: 'patch', path: PATH, data, form: 'add' })
+}
+
+/** Collects the number of changes of each commit. */
+function commitSizes({ store }: Shop): number[] {
+  const sizes: number[] = []
+  store.watch(({ changes }) => sizes.push(changes.length))
+  return sizes
+}
+
+test.each(['add', 'patch'] as const)(
+  '%s takes an entry of at most 10,000 members',
+  async (kind) => {
+    const { a, env } = await twoShops(wide(10_000))
+    const { data } = await a[kind]('{"m1":2}')
+    await expect(a[kind](SALE)).rejects.toMatchObject(TOO_COMPLEX)
+    const results = await new Till().deliver(a, [{ kind, data: SALE, stamp: env.now() }])
+    expect(results).toMatchObject([TOO_COMPLEX])
+    expect(a.data()).toBe(data)
+  },
+)
+
+test('a counted entry refuses its 1,025th changed member, and loses no addition', async () => {
+  const { a, b, env } = await twoShops('{}')
+  await b.add('{"m0":5}')
+  env.advance(1000)
+  await a.add(wide(1024))
+  await expect(a.add(SALE)).rejects.toMatchObject(TOO_COMPLEX)
+  await expect(a.patch(SALE)).rejects.toMatchObject(TOO_COMPLEX)
+  await a.add('{"m0":1}')
+  expect(JSON.parse((await meet(a, b))!)).toMatchObject({ m0: 7 })
+})
+
+test('a shop that is cut off and adds to many members erases no addition of another', async () => {
+  const { a, b, env } = await twoShops('{}')
+  await b.add(SALE)
+  // Long amounts fill the record in few additions.
+  for (let sale = 0; sale < 60; sale++) {
+    env.advance(60_000)
+    await a.add(wide(80, `${'1'.repeat(25)}.${'1'.repeat(30)}`))
+  }
+  expect(JSON.parse((await meet(a, b))!)).toMatchObject({ left: -1 })
+})
+
+test.each([
+  [200, 1],
+  [5, 500],
+])('a batch takes %i additions to %i members of an entry, and no more', async (most, members) => {
+  const { a } = await twoShops('{}')
+  await expect(a.state.batch(additions(most + 1, wide(members)))).rejects.toMatchObject(TOO_HEAVY)
+  await a.state.batch(additions(most, wide(members)))
+  expect(JSON.parse(a.data()!)).toMatchObject({ m0: most })
+})
+
+test('a batch is no heavier when the store decides on it again', async () => {
+  const { a } = await twoShops(wide(100), { maxDataCharacters: 1000 })
+  const write = a.store.write.bind(a.store)
+  a.store.write = (writes) => {
+    for (let attempt = 0; attempt < 300; attempt++) writes[0]!.decide(a.store.readNow(PATH))
+    return write(writes)
+  }
+  await a.state.batch(additions(1, SALE))
+  expect(JSON.parse(a.data()!)).toMatchObject({ left: -1 })
+})
+
+test('a long delivery of additions is split into short commits', async () => {
+  const { a, env } = await twoShops('{}')
+  const sizes = commitSizes(a)
+  const sale = (i: number) => ({ kind: 'add', data: SALE, stamp: env.now() + BigInt(i) }) as const
+  await new Till().deliver(
+    a,
+    Array.from({ length: 100 }, (_, i) => sale(i)),
+  )
+  expect(a.data()).toBe('{"left":-100}')
+  expect(Math.max(...sizes)).toBeLessThanOrEqual(32)
+})
+
+test('simultaneous additions to a large entry are split into short commits', async () => {
+  const { a } = await twoShops(wide(5000))
+  const sizes = commitSizes(a)
+  await Promise.all(Array.from({ length: 6 }, () => a.add(SALE)))
+  expect(sizes).toEqual([3, 3])
+})
