@@ -21,6 +21,7 @@ const flags = ['--cluster', 'disk', '--replication-factor', '1', '--log-level', 
 const values = new Map<string, number>()
 const events = new Set<string>()
 let url = ''
+let isLimited = false
 let written = 0
 let acknowledged = 0
 
@@ -57,11 +58,12 @@ async function write(): Promise<boolean> {
 }
 
 async function writeUntilRefused(): Promise<true> {
-  while (await write());
+  while (isLimited && (await write()));
   return true
 }
 
 function limitFiles(pid: number, bytes: number | 'unlimited'): void {
+  isLimited = bytes !== 'unlimited'
   execFileSync('prlimit', [`--pid=${pid}`, `--fsize=${bytes}:unlimited`])
 }
 
