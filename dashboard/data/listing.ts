@@ -48,11 +48,16 @@ export function useListing<T>(api: string, { session, place, change }: ListProps
   return { ...loaded, value: value?.answer, isCurrent: value?.search === search, reload }
 }
 
+/** A read that hangs holds up the next one for this long at most. */
+const TURN_MS = 1000
+
 /** Runs one read at a time, and skips those that a later one has replaced: each search reads the whole store. */
 function useLatestOnly() {
   const last = useRef<Promise<unknown>>(Promise.resolve())
   return <T>(read: () => Promise<T>): Promise<T | undefined> => {
-    const mine: Promise<T | undefined> = Promise.allSettled([last.current]).then(() =>
+    const overdue = new Promise((resolve) => setTimeout(resolve, TURN_MS))
+    const turn = Promise.race([Promise.allSettled([last.current]), overdue])
+    const mine: Promise<T | undefined> = turn.then(() =>
       last.current === mine ? read() : undefined,
     )
     last.current = mine
