@@ -52,14 +52,13 @@ test('every npm script that a document tells to run exists', () => {
   expect(unknown).toEqual([])
 })
 
-test('the first commands of the README are a line each: the demo that ends, the one that stays, then the tests', (context) => {
+test('the first commands of the README are a line each: the demo that ends by itself, then the tests', (context) => {
   if (!existsSync(join(root, 'README.md'))) context.skip('README.md is not written yet')
   const blocks = Array.from(read('README.md').matchAll(/^```bash\n(.*?)^```$/gms), ([, body]) =>
     body?.trim(),
   )
   expect(blocks[0]).toBe('npm ci && npm run demo -- --once')
-  expect(blocks[1]).toBe('npm ci && npm run demo')
-  expect(blocks[2]).toMatch(/^npm ci && npm (run )?test\b.*$/)
+  expect(blocks[1]).toMatch(/^npm ci && npm (run )?test\b.*$/)
 })
 
 test('every door is an export of the package, and every export a door', () => {
