@@ -74,9 +74,10 @@ export class Streams {
         if (raw.writableLength > WAITING_BYTES_MAX) raw.destroy()
       },
       async drained() {
-        if (stream.open && raw.writableNeedDrain) {
-          await Promise.race([once(raw, 'drain'), once(raw, 'close')])
-        }
+        if (!stream.open || !raw.writableNeedDrain) return
+        const waiting = new AbortController()
+        const events = ['drain', 'close'].map((name) => once(raw, name, { signal: waiting.signal }))
+        await Promise.race(events).finally(() => waiting.abort())
       },
       end: () => raw.end(),
     }

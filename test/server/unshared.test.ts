@@ -1,4 +1,6 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
+import { Unshared } from '../../src/server/health/unshared.ts'
+import type { Commit } from '../../src/store/entry-store.ts'
 import { connected } from '../client/connected.ts'
 import { directory } from './directory.ts'
 import { runningNode } from './running.ts'
@@ -25,4 +27,18 @@ test('entries outside of the shared keys are counted, with the key that they may
   await expect.poll(() => unshared().find(({ below }) => below === 'sale')?.count).toBe(2)
   await client.delete('sale/*')
   await expect.poll(unshared).toEqual([drafts])
+})
+
+test('entries count once though one recount is asked for during another', async () => {
+  const { store, state } = await runningNode()
+  await state.set('drafts/1', 1)
+  const [watch, visit] = [vi.spyOn(store, 'watch'), vi.spyOn(store, 'visit')]
+  const unshared = new Unshared(store, ['sales/*'])
+  unshared.start((error) => expect.fail(String(error)))
+  const rewound = { seq: store.seq, changes: [], rewound: true } as unknown as Commit
+  for (let times = 0; times < 2; times++) watch.mock.calls[0]![0](rewound)
+  await expect
+    .poll(() => visit.mock.settledResults.map(({ type }) => type))
+    .toEqual(Array(3).fill('fulfilled'))
+  expect(unshared.status()).toMatchObject([{ below: 'drafts', count: 1 }])
 })

@@ -1,7 +1,7 @@
 import type { FastifyInstance } from 'fastify'
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import { stampOf } from '../../core/entry.ts'
-import { assertPattern, EVERYTHING, matches } from '../../core/path.ts'
+import { assertKey, EVERYTHING, matches } from '../../core/path.ts'
 import type { PathVersion } from '../../state/reads/history-reader.ts'
 import type { State } from '../../state/state.ts'
 import type { Store } from '../../store/store.ts'
@@ -41,7 +41,7 @@ export function changesRoutes(store: Store, state: State) {
     const operators = { config: { access: OPERATORS } }
     app.get<ChangesRoute>('/_skerry/changes', operators, async ({ query, principal }, reply) => {
       const { key = EVERYTHING, origin, by } = query
-      if (key !== EVERYTHING) assertPattern(key)
+      assertKey(key)
       const [since, after] = [wholeIn(query, 'since'), wholeIn(query, 'after')]
       const { changes, upTo } = await store.changesAfter(Number(after), MAX_LOOKED_PATHS)
       const asked = { key, origin, by, since, principal }

@@ -22,7 +22,7 @@ export class Findings {
   }
 
   start(): void {
-    this.#unshared.start().catch((error: unknown) => {
+    this.#unshared.start((error: unknown) => {
       this.#logger.warn({ err: error }, 'entries outside of the shared keys were not counted')
     })
   }

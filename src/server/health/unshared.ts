@@ -24,29 +24,25 @@ export class Unshared {
   readonly #keys: readonly string[]
   readonly #groups = new Map<string, { count: number; path: string }>()
   #unwatch: () => void = () => undefined
-  #stopped = false
+  /** Commits that arrive during a count; undefined while none runs. */
+  #missed: Commit[] | undefined
+  #failed: (error: unknown) => void = () => undefined
 
   constructor(store: EntryStore, keys: readonly string[]) {
     this.#store = store
     this.#keys = keys
   }
 
-  /** @throws if the store can't be read */
-  async start(): Promise<void> {
+  /** @param failed is called if the store can't be read */
+  start(failed: (error: unknown) => void): void {
     if (this.#keys.includes(EVERYTHING)) return
-    const missed: Commit[] = []
-    let isCounted = false
-    this.#unwatch = this.#store.watch((commit) => {
-      if (!isCounted) missed.push(commit)
-      else this.#follow(commit)
-    })
-    const upTo = await this.#count()
-    isCounted = true
-    for (const commit of missed) if (commit.seq > upTo) this.#follow(commit)
+    this.#failed = failed
+    this.#unwatch = this.#store.watch((commit) => this.#follow(commit))
+    this.#count().catch(failed)
   }
 
   stop(): void {
-    this.#stopped = true
+    this.#missed?.splice(0)
     this.#unwatch()
   }
 
@@ -59,17 +55,23 @@ export class Unshared {
       })
   }
 
-  #count(): Promise<number> {
+  async #count(): Promise<void> {
+    const missed: Commit[] = (this.#missed = [])
     this.#groups.clear()
-    return this.#store.visit(EVERYTHING, ({ path }) => this.#add(path, 1))
+    let upTo: number
+    try {
+      upTo = await this.#store.visit(EVERYTHING, ({ path }) => this.#add(path, 1))
+    } finally {
+      this.#missed = undefined
+    }
+    for (const commit of missed) if (commit.seq > upTo || commit.rewound) this.#follow(commit)
   }
 
-  #follow({ changes, deleted = [], rewound }: Commit): void {
+  #follow(commit: Commit): void {
+    const { changes, deleted = [], rewound } = commit
+    if (this.#missed) return void this.#missed.push(commit)
     // A range delete does not list its entries, so count again.
-    if ((rewound || deleted.length > 0) && !this.#stopped) {
-      void this.#count().catch(() => undefined)
-      return
-    }
+    if (rewound || deleted.length > 0) return void this.#count().catch(this.#failed)
     for (const { entry, before, after } of changes) {
       const change = Number(after !== undefined) - Number(before !== undefined)
       if (change !== 0) this.#add(entry.path, change)

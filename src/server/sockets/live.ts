@@ -79,8 +79,6 @@ export class LiveSockets {
   readonly #context: LiveContext
   readonly #heartbeat: Heartbeat
   readonly #sockets = new Set<LiveSocket>()
-  /** The leader state last sent to clients, as JSON. */
-  #sentLeader: string | undefined
 
   constructor(context: LiveContext) {
     this.#context = context
@@ -98,9 +96,7 @@ export class LiveSockets {
   tellLeader(): void {
     if (this.#sockets.size === 0) return
     const leader = JSON.stringify(this.#context.leader())
-    if (leader === this.#sentLeader) return
-    this.#sentLeader = leader
-    for (const live of this.#sockets) live.tell(`{"leader":${leader ?? null}}`)
+    for (const live of this.#sockets) live.tellLeader(leader)
   }
 }
 
@@ -119,6 +115,8 @@ class LiveSocket {
   /** The remote address, saved because a closed stream no longer has it. */
   readonly #remote: string | undefined
   readonly #connection: Connection
+  /** The leader state last sent to this client, as JSON. */
+  #sentLeader: string | undefined
   /** Messages waiting to be parsed; the first is in progress. */
   readonly #received: Buffer[] = []
   /** Parsed requests that have not started. */
@@ -150,9 +148,10 @@ class LiveSocket {
     })
   }
 
-  /** Sends an unsolicited message. */
-  tell(text: string): void {
-    this.#send(0, text)
+  tellLeader(leader: string | undefined): void {
+    if (leader === this.#sentLeader) return
+    this.#sentLeader = leader
+    this.#send(0, `{"leader":${leader ?? null}}`)
   }
 
   #greet(): void {
@@ -170,6 +169,7 @@ class LiveSocket {
       rights: grantedTo(this.#peer.principal),
       leader: this.#context.leader(),
     }
+    this.#sentLeader = JSON.stringify(hello.leader)
     this.#send(0, `{"hello":${JSON.stringify(hello)},"time":${store.time()}}`)
   }
 
