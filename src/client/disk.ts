@@ -158,10 +158,12 @@ function lineOf(changes: readonly Change[]): string {
 function changesIn(line: string): readonly Change[] | undefined {
   const json = line.slice(9)
   if (line.slice(0, 9) !== `${checksumOf(json)} `) return undefined
-  return JSON.parse(json, (_, value: unknown) => {
+  const changes = JSON.parse(json, (_, value: unknown) => {
     if (typeof value !== 'string' || !value.startsWith(ESCAPE)) return value
     return value.startsWith(BIGINT) ? BigInt(value.slice(BIGINT.length)) : value.slice(1)
   }) as Change[]
+  // JSON stores a deleted row as null.
+  return changes.map(([table, key, row]) => [table, key, row ?? undefined])
 }
 
 /** Prefix that marks a bigint in JSON. A string that begins with it gets a second one. */

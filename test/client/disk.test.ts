@@ -32,6 +32,24 @@ test('in Node what waits is on the disk, and goes out when the program is there 
   expect(held.map((entry) => entry.data)).toEqual(['\0', data])
 })
 
+test('a program starts again after its writes were delivered', async () => {
+  const server = await runningNode()
+  const directory = scratchDir()
+  for (const n of [1, 2, 3]) {
+    const client = connected(server.url, { offline: true, directory })
+    await client.set(`sales/${n}`, n)
+    await expect.poll(() => client.sync.state.pending).toBe(0)
+    await expect.poll(() => logOf(directory)).toMatch(/"outbox","\w+",null/)
+    await client.close()
+  }
+  expect(await server.state.list('sales/*')).toHaveLength(3)
+})
+
+async function logOf(directory: string): Promise<string> {
+  const name = (await readdir(directory)).find((file) => file.endsWith('.log'))!
+  return readFile(`${directory}/${name}`, 'utf8')
+}
+
 /** Writes sales without end, and tells each that is kept. */
 const TILL = `
   import { connect } from 'skerry/client'
