@@ -250,7 +250,8 @@ export const sabotages: Readonly<Record<string, Sabotage>> = {
   'I6: what a peer lacks is deleted': { scene: star, plan: covetous, rule: 'absence' },
   'I7: subscribers hear of no change of a peer': { scene: watching, plan: deaf, rule: 'views' },
   'I7: a subscriber that has caught up is given up': {
-    scene: watching,
+    // Many writes make readers fall behind, and no crash ends their subscriptions.
+    scene: { ...watching, faults: [], pausesMs: [2] },
     plan: unforgiving,
     rule: 'readers',
   },

@@ -66,6 +66,11 @@ export class AgeingScenario {
 
   /** Half of the nodes are no majority: alone they drop nothing. */
   async #checkHalf(): Promise<void> {
+    // An export would fail without the others, and so prevent the drop by itself.
+    for (const node of this.#all) {
+      this.#crash(node)
+      await this.#start(node, { beforeDrop: undefined })
+    }
     for (const node of this.#all.slice(this.#nodes.size >> 1)) this.#crash(node)
     // Drops that were agreed on before may still be under way.
     await this.#env.advance(5 * MINUTE_MS)
@@ -102,11 +107,12 @@ export class AgeingScenario {
     fault()
   }
 
-  async #start(node: SimNode): Promise<void> {
+  async #start(node: SimNode, own: Partial<SimNodeOptions> = {}): Promise<void> {
     const options: SimNodeOptions = {
       ...{ interval: 'PT5M', retention: 'PT1H', replicationFactor: this.#replicationFactor },
       ...{ putTimeoutMs: 3_000, replicaTimeoutMs: 500, sweepIntervalMs: 20 * MINUTE_MS },
       beforeDrop: (interval: { from: string; below: string }) => this.#export(node, interval),
+      ...own,
     }
     const transport = this.#network.transport.bind(this.#network, node.id)
     await this.#env.pass(node.start(options, transport))

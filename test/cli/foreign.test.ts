@@ -45,6 +45,8 @@ const COMMANDS: readonly (readonly string[])[] = [
   ['push', 'a/*', '1'],
   ['patch', 'a', '{}'],
   ['delete', 'a'],
+  ['add', 'a', '{"left":1}'],
+  ['count', 'a/*'],
   ['watch', 'a'],
   ['history', 'a'],
   ['history', 'a', '--restore', '1'],

@@ -26,7 +26,7 @@ const FIRST_SEEDS: Readonly<Record<string, number>> = {
   'I3 I12: what a fenced node has is merged like anything else': 5,
   'I3 I10: what was there before is shown while a version waits': 3,
   'I5: checkpoints run ahead': 7,
-  'I5: a write reaches the disk in two halves': 12,
+  'I5: a write reaches the disk in two halves': 29,
   'I7: what is written while somebody joins is missed': 18,
   'I7: a reader sees what is deleted or deferred': 2,
   'I7 I10: what is deferred stays there': 3,
@@ -37,7 +37,7 @@ const FIRST_SEEDS: Readonly<Record<string, number>> = {
   'I15: changes go back to where they came from': 3,
   'I19: links carry more than their keys': 3,
   'I21: two runs of a node look alike': 3,
-  'I26: checksums are not looked at': 6,
+  'I26: checksums are not looked at': 42,
 }
 
 describe('a store that is broken on purpose is found out', () => {

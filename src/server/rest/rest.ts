@@ -88,7 +88,10 @@ async function list(
   try {
     if (counted !== undefined) {
       const count = await state.count(glob, { ...range, ...counted })
-      return sendText(reply.header(SOURCE_HEADER, count.source), exactJson(count))
+      const json = exactJson(count)
+      await capacity.hold(reply, json.length)
+      release()
+      return await sendText(reply.header(SOURCE_HEADER, count.source), json)
     }
     const { entries, last, source } = await state.pageInPieces(glob, range)
     void reply.header(SOURCE_HEADER, source)

@@ -1,6 +1,7 @@
 import { type Entry, type Hash, stampOf } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { jsonMembers } from '../../core/json.ts'
+import { scanData } from '../../core/json-scan.ts'
 import {
   MAX_ERROR_CHARACTERS,
   MAX_VERSION_CHARACTERS,
@@ -73,6 +74,7 @@ export function stateOf(
 
 /** Reads a report from valid JSON. A time as its version keeps all its digits. @throws SKERRY_REQUEST_INVALID */
 export function readApplied(json: string): Applied {
+  scanData(json)
   const report: unknown = JSON.parse(json)
   assertApplied(report)
   const isInexact = typeof report.version === 'number' && report.version > Number.MAX_SAFE_INTEGER
