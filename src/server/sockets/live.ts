@@ -139,6 +139,7 @@ class LiveSocket {
     this.#connection = { caller: clientOf(peer.principal, this.#remote), ended: new Set() }
     // `binaryType` is left at 'nodebuffer', so each message is one Buffer.
     socket.on('message', (data, isBinary) => {
+      if (socket.readyState !== socket.OPEN) return
       if (renewalIn(data as Buffer, isBinary) === undefined) this.#receive(data as Buffer)
     })
     socket.once('close', () => this.#closed())
