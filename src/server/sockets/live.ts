@@ -344,7 +344,11 @@ class LiveSocket {
   /** Pauses the socket while the client sends faster than it reads, or than the node answers. */
   #applyBackpressure(): void {
     const { socket } = this.#peer
-    if (socket.readyState !== socket.OPEN) return this.#releaseReservations()
+    if (socket.readyState !== socket.OPEN) {
+      // A paused socket would not read the client's answer to its close, and wait for half a minute.
+      socket.resume()
+      return this.#releaseReservations()
+    }
     if (this.#outbox.bufferedBytes <= MAX_BUFFERED_BYTES) this.#releaseReservations()
     this.#begin()
     const isBusy = this.#isFull || this.#waiting.length > 0 || this.#received.length > 0
