@@ -421,6 +421,7 @@ export class Server {
     const dashboard = this.#options.static ? undefined : Dashboard.built()
     frontRoute(app, { source, authenticator: this.#accessControl.authenticator, dashboard })
     healthRoutes(app, () => this.status(), {
+      state: this.#text,
       fresh: () => this.#lag.fresh(),
       isFilled: async () => !this.#options.waitForSync || this.#links.hasSynced(),
     })

@@ -10,6 +10,7 @@ import type { RefusedWrites } from '../sockets/refused.ts'
 import type { NegativeCount } from './below-zero.ts'
 import type { OverruledVersion } from './overruled.ts'
 import type { UnsharedEntries } from './unshared.ts'
+import type { State } from '../../state/state.ts'
 import type { IndexStatus } from '../../state/indexes/index.ts'
 
 /** The response of `GET /_skerry/status`. */
@@ -100,7 +101,11 @@ export function storeStatus(
 export function healthRoutes(
   app: FastifyInstance,
   status: () => NodeStatus,
-  { fresh, isFilled }: { fresh: () => Promise<void>; isFilled: () => Promise<boolean> },
+  {
+    state,
+    fresh,
+    isFilled,
+  }: { state: State; fresh: () => Promise<void>; isFilled: () => Promise<boolean> },
 ): void {
   app.get('/healthz', { config: { access: 'nothing' } }, async () => ({ status: 'ok' }))
   app.get('/readyz', { config: { access: 'nothing' } }, async () => {
@@ -112,8 +117,16 @@ export function healthRoutes(
     if (!(await isFilled())) throw skerryError('NOT_SYNCED')
     return { status: 'ready' }
   })
-  app.get('/_skerry/status', { config: { access: MONITORS } }, async () => {
+  app.get('/_skerry/status', { config: { access: MONITORS } }, async ({ principal }) => {
     await fresh()
-    return status()
+    const all = status()
+    // Counts are data, so rights and read filters apply to them.
+    const belowZero = all.belowZero.filter(
+      ({ path }) =>
+        principal.may('read', path) &&
+        state.isOpen(path, 'read') &&
+        !state.inspector.isFiltered(path),
+    )
+    return { ...all, belowZero }
   })
 }
