@@ -239,7 +239,7 @@ export class Pivot {
 
   /**
    * `GET /pivot/{…}`: JSON; undefined if a single entry is not there.
-   * @throws SKERRY_KEY_NOT_SHARED, SKERRY_KEY_HELD
+   * @throws SKERRY_KEY_NOT_SHARED
    */
   async read(
     target: string,
@@ -275,7 +275,6 @@ export class Pivot {
     { caller = LOCAL_CALLER, originator, admit, by }: Posting,
   ): Promise<Taken> {
     const target = { ...this.#target(path, originator), by, isSkerry: caller.isSkerry }
-    this.#leader.posted(target.key, caller)
     const entry = parsePosted(body, path)
     const data = admit?.(path, entry.data!) ?? entry.data
     const held = await target.key.store.newest(path)

@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest'
 import type { Server, ServerOptions } from '../../src/index.ts'
-import { Bursts, MAX_POSTPONED_MS } from '../../src/pivot/leading/bursts.ts'
 import { runningNode } from '../server/running.ts'
 import { GoPeer } from './go-peer.ts'
 import { goEntry, type Script, ScriptedPeer } from './scripted-peer.ts'
@@ -179,19 +178,6 @@ test('a node that stops asking for news is found out though only one key changes
   delete node.script.asked
   await leader.state.set('users/a', 1)
   await becomes(() => leader.pivot.status.nodes[0]?.reason.includes('never asks for news'))
-})
-
-test('a Go node gets its list in a pause of its writes, or once in 10 s if it never pauses', () => {
-  let nowMs = 0
-  const bursts = new Bursts({ monotonicMs: () => nowMs })
-  const key = { path: 'users/*' }
-  const listedMs = []
-  for (; nowMs <= 25_500; nowMs += 100) {
-    if (nowMs <= 25_000) bursts.note('10.0.0.1', key)
-    if (!bursts.postpones('10.0.0.1', key)) listedMs.push(nowMs)
-    expect(bursts.postpones('10.0.0.2', key)).toBe(false)
-  }
-  expect(listedMs).toEqual([0, 100, MAX_POSTPONED_MS, 2 * MAX_POSTPONED_MS, 25_500])
 })
 
 test('a Go node that lost a tie is offered the winner under a later time', async () => {

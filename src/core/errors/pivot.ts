@@ -20,7 +20,7 @@ export const pivotErrors = {
   KEY_HELD: {
     status: 503,
     message: (path: string) =>
-      `a Go node is being read or is writing, so news of '${excerpt(path)}' has to wait; ask again in a second`,
+      `a Go node is being read, so news of '${excerpt(path)}' has to wait; ask again in a second`,
   },
   LEADER_REFUSES: {
     status: 503,

@@ -1,12 +1,10 @@
 import type { CancelTimer, Env } from '../../core/env.ts'
 import { stampOf } from '../../core/entry.ts'
-import { skerryError } from '../../core/errors.ts'
 import { matches } from '../../core/path.ts'
 import type { Change, Store } from '../../store/store.ts'
 import { nodeAddress, peerName } from '../protocol/address.ts'
 import type { Caller } from '../protocol/caller.ts'
 import { activityOf, collectFrom } from '../protocol/collect.ts'
-import { Bursts } from './bursts.ts'
 import { Holds } from './holds.ts'
 import type { HttpClient } from '../protocol/http.ts'
 import type { PivotKey } from '../protocol/keys.ts'
@@ -53,7 +51,6 @@ export class Leader {
   readonly #options: LeaderOptions
   readonly #led: readonly PivotKey[]
   readonly #holds: Holds
-  readonly #bursts: Bursts
   readonly #nodes = new Map<string, NodePeer>()
   /** Registered addresses by the path of their entry. */
   readonly #registered = new Map<string, string>()
@@ -66,7 +63,6 @@ export class Leader {
   constructor(options: LeaderOptions) {
     this.#options = options
     this.#led = options.keys.filter(({ leader }) => leader === undefined)
-    this.#bursts = new Bursts(options.env)
     this.#holds = new Holds(options.env, (key) => this.tell(key))
   }
 
@@ -127,22 +123,13 @@ export class Leader {
     return true
   }
 
-  /** Notes a POST. A Go node takes the refusal of a single entry for its delete, so only lists can wait. */
-  posted(key: PivotKey, { address, isSkerry }: Caller): void {
-    if (!isSkerry && key.isGlob) this.#bursts.note(address, key)
-  }
-
   /**
    * Collects a Go node's unsent writes before it fetches a list, since it deletes every entry not listed.
-   * @throws SKERRY_KEY_HELD while the node is in a burst of writes
+   * Don't postpone the list instead: a Go node deadlocks if it takes in hundreds of changes while it writes.
    */
   async readBefore(key: PivotKey, { address, isSkerry }: Caller): Promise<void> {
     if (isSkerry) return
     const asking = this.#nodesAt(address, key).slice(0, MAX_READ)
-    if (asking.length > 0 && this.#bursts.postpones(address, key)) {
-      this.#holds.refused(key)
-      throw skerryError('KEY_HELD', key.path)
-    }
     // A node that can't be read still gets its list.
     await Promise.allSettled(asking.map((node) => node.readBefore(key)))
   }
