@@ -107,7 +107,7 @@ export class Cluster {
     }
   }
 
-  /** True if changes of the path go from one node to the other, over whatever others. */
+  /** True if changes to `path` replicate between the two nodes, directly or through other nodes. */
   #together(from: string, to: string, path: string): boolean {
     const reached = new Set([from])
     for (const name of reached) {

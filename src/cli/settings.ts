@@ -22,7 +22,7 @@ const OTHER_VARIABLES = ['SKERRY_CONFIG', 'SKERRY_URL', 'SKERRY_TOKEN', 'SKERRY_
 /** The mutually exclusive storage options. */
 const STORAGE = ['redis', 'memory', 'data']
 
-/** The options that JSON and text can give: no functions, no stores. */
+/** The options that can be set by flag, environment variable or config file. */
 const writable = Object.fromEntries(
   Object.entries<Option>(serveOptions).filter(([, { kind }]) => kind.schema),
 )

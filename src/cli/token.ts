@@ -77,7 +77,7 @@ async function textWith(file: string, entry: { readonly name: string }): Promise
   return text
 }
 
-/** Replaces a file in one step, and keeps its owner and mode. The draft beside it shuts out a second command. */
+/** Replaces a file atomically, keeping owner and mode. The temporary file also locks out concurrent commands. */
 async function replace(file: string, text: () => Promise<string>): Promise<void> {
   const target = existsSync(file) ? await realpath(file) : file
   const draft = `${target}.lock`

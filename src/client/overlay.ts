@@ -10,7 +10,10 @@ export interface PendingWrite {
   readonly kind: 'set' | 'patch' | 'add' | 'delete' | 'batch'
   /** A glob only for `delete`. A batch has the path of its first write. */
   readonly path: string
-  /** The value, the amounts or the patch (RFC 7396); undefined for `delete`. A batch has a list of `{ kind, path, data }`. */
+  /**
+   * The payload: a value for `set`, increments for `add`, a merge patch (RFC 7396) for `patch`, a list of `{ kind,
+   * path, data }` for `batch`.
+   */
   readonly data?: unknown
   /** By the client's hybrid clock, in nanoseconds; no other write of this client has it. */
   readonly stamp: bigint

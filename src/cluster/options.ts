@@ -66,8 +66,8 @@ const RINGS: readonly RingAlgorithm[] = ['slots', 'ketama', 'crc32', 'maglev', '
 const DAY_MS = 86_400_000
 
 /**
- * Fills in the defaults, checked.
- * @param randomId names the process if the options don't.
+ * Validates the options and fills in defaults.
+ * @param randomId the id of this process, if the options specify none
  * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID
  */
 export function resolveClusterOptions(

@@ -79,7 +79,7 @@ export class HybridClock {
     this.#applied = this.isBeyondDrift(offset) ? offset : 0n
   }
 
-  /** Lowers the mark after the entries above it were restamped. */
+  /** Lowers the clock's high-water mark, after timestamps from a fast clock have been corrected. */
   lower(mark: bigint): void {
     if (mark < this.#last) this.#last = mark
   }

@@ -8,7 +8,7 @@ export type { AttachOptions, Pivot, PivotStatus } from './pivot.ts'
 export type { HttpAnswer, HttpClient, HttpRequest } from './protocol/http.ts'
 export type { PivotOptions } from './server/options.ts'
 
-/** Keeps keys in step with Go peers. Every node has it, since any leader may turn out to be one. */
+/** Replication with Go peers over the pivot protocol. Always loaded, because any leader may be a Go server. */
 export const pivot: Plugin = {
   options: pivotOptions,
   adjust: withNodesKey,

@@ -17,7 +17,7 @@ export interface StateOptions {
   readonly maxWatchedCharacters?: number
   /** The members to index, by glob. Default none. */
   readonly index?: Readonly<Record<string, readonly string[]>>
-  /** The members whose values no two entries may share, by glob. They are indexed too. Default none. */
+  /** Unique constraints: for each glob, the JSON fields that must be unique. Each gets an index. Default none. */
   readonly unique?: Readonly<Record<string, readonly string[]>>
   /** The most memory of all indexes together, by estimate. Default: any. */
   readonly maxIndexBytes?: number

@@ -13,7 +13,7 @@ export interface EngineRange {
   readonly to: string
   /** The most items to return; all of them by default. */
   readonly limit?: number
-  /** True goes from the last key to the first one; only stores ask for it. Default false. */
+  /** True scans in descending key order. Default false. */
   readonly reverse?: boolean
   /** True lets an engine leave the values empty. */
   readonly keysOnly?: boolean

@@ -16,7 +16,7 @@ export function itemOf(held: Held): EngineItem {
   return [heldKey(held.entry.path), packHeld(held)]
 }
 
-/** The steps that put pairs of a store into an empty engine. */
+/** Converts exported key-value pairs into the writes that load them into an empty storage engine. */
 export function stepsOf(items: readonly EngineItem[]): StoreStep[] {
   const steps: StoreStep[] = []
   for (const [key, value] of items) {

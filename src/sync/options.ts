@@ -73,7 +73,7 @@ export interface SyncOptions {
   readonly compress?: CompressMode
   /** True if links with leaders are paid by the byte; on a node without a leader, all links. Default false. */
   readonly metered?: boolean
-  /** Paths and globs that go before all others, in this order. Default: none. */
+  /** Paths and globs to replicate first, highest priority first. Default: none. */
   readonly first?: readonly string[]
   /** Peers that share keys of the store by another protocol. Default: none. */
   readonly unlinkedPeers?: UnlinkedPeers

@@ -19,7 +19,7 @@ export function viewOf({ run, version, members, owners }: Snapshot): View {
   return { run, version, members: new Map(members.map((member) => [member.id, member])), owners }
 }
 
-/** The next version. */
+/** Returns a copy of the cluster view with a change of members and slot owners applied. */
 export function advance(view: View, { version, members, left, moves }: Change): View {
   const next = new Map(view.members)
   for (const id of left) next.delete(id)

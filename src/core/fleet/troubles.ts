@@ -18,7 +18,7 @@ const LOW_BYTES = 1e9
 /** Reasons of a failed link that no further attempt will mend. */
 const NOT_LET_IN = /server response: 40[13]|SKERRY_NODE_ID_FOREIGN|the peer is not trusted/
 
-/** Finds troubles of the store and the links of the node that was asked; reports of other nodes don't carry them. */
+/** Finds storage and link problems of the queried node. Other nodes' reports lack these details. */
 export function troublesOf(status: FleetStatus) {
   return [
     ...[unready, lostWrites, lowSpace, unreadFiles].flatMap((find) => find(status) ?? []),

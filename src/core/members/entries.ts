@@ -35,7 +35,10 @@ export function versionIn(entry: Entry): Version {
   return version
 }
 
-/** @param stamp not below any stamp of the version */
+/**
+ * Builds the entry that stores the result of a field-by-field merge.
+ * @param stamp the entry's update timestamp; at least the highest timestamp in `version`
+ */
 export function mergedEntry(path: string, version: Version, stamp: bigint): Entry {
   const members = packMembers(version, stamp)
   const fits = version.members.size <= MAX_CHANGED_MEMBERS && members.length <= MAX_MEMBERS_BYTES

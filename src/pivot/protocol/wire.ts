@@ -8,7 +8,7 @@ import type { PivotKey } from './keys.ts'
 /** The protocol that Go nodes compare, as text. */
 export const PIVOT_PROTOCOL = '2.0'
 
-/** Asks a Skerry leader for entries with paths that Go nodes do not take, too. */
+/** Query parameter that asks a Skerry leader to include paths that are invalid on Go nodes. */
 export const ANY_PATH = 'paths=any'
 
 /** The prefix of every route. */

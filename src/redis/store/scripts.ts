@@ -191,7 +191,7 @@ return { 'done', unpack(reached) }
 `
 
 const verbs = {
-  /** format, node id, epoch, sequence → makes the store if there is none; the head */
+  /** Creates the store if missing, and returns its metadata. Arguments: format, node id, epoch, sequence. */
   skerryFound: `
 if redis.call('EXISTS', head) == 0 then
   redis.call('HSET', head, 'format', ARGV[1], 'nodeId', ARGV[2], 'epoch', ARGV[3], 'runs', '',

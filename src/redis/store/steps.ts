@@ -21,7 +21,7 @@ const MAX_MESSAGE_CHARACTERS = 256 * 1024
 export interface Step {
   readonly change: Change
   readonly old: Entry | undefined
-  /** True if the new version is deferred. */
+  /** True if the new version stays hidden for now, because its timestamp is in the future. */
   readonly isDeferred: boolean
   /** The replaced version, for a local write. */
   readonly replaced: Replaced | undefined

@@ -12,7 +12,7 @@ export class NoteLog<T> {
   readonly #store: NoteStore
   readonly #prefix: string
   #records = new Map<string, T>()
-  /** Keys of the records that the store may have. */
+  /** Keys of journal records that may be on disk, and so need a delete when their record is dropped. */
   readonly #stored = new Set<string>()
   readonly #unsaved = new Set<string>()
   #added = 0

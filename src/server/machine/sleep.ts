@@ -1,6 +1,6 @@
 /** Clocks of a machine, in milliseconds. */
 export interface MachineClocks {
-  /** Never set, but stands still while the machine sleeps. */
+  /** Monotonic clock: cannot be adjusted, but pauses while the machine is suspended. */
   readonly monotonicMs: () => number
   /** May be set. */
   readonly wallMs: () => number

@@ -68,7 +68,7 @@ export function encodingOf(reply: FastifyReply): string | undefined {
   return accepted === undefined ? undefined : (encodings.negotiate(accepted) ?? undefined)
 }
 
-/** Caches keep the answer apart for each way it may be encoded. */
+/** Adds `Vary: accept-encoding`, so that HTTP caches store each encoding separately. */
 function varyByEncoding(reply: FastifyReply): void {
   const others = reply.getHeader('vary')
   const names = others === undefined ? [] : [String(others)]

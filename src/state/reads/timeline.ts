@@ -112,7 +112,7 @@ export class Timeline {
     return this.#entries.length - 1 - this.#search(entry)
   }
 
-  /** Takes another version of an entry, which has the same place. */
+  /** Replaces an entry with a new version. The sort position must be unchanged. */
   replace(entry: Entry): void {
     this.#entries[this.#search(entry)] = entry
     this.#byPath.set(entry.path, entry)

@@ -12,7 +12,7 @@ const MAX_MOMENTS = 4096
 
 /** A time at which versions were written, in this run or an earlier one. */
 export interface Moment {
-  /** The first sequence number that was given then. */
+  /** Sequence number of the first write made at this time. */
   readonly seq: number
   readonly monotonicMs: number
   /** Reading of the clock that stamps are made by. */

@@ -131,7 +131,7 @@ export class Group extends Bookkeeping {
     return this.#staged.rangeDeletes
   }
 
-  /** The newest record of a path, durable or of this group. A range delete that covers it gets its tombstone here. */
+  /** Reads a path's newest record, including uncommitted writes. Stages a tombstone if a range delete covers the path. */
   held(path: string): Held | undefined {
     const staged = this.#staged.records.get(path)
     if (staged !== undefined) return staged

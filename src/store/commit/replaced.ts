@@ -55,7 +55,7 @@ function isUnacknowledged({ entry, seq, from }: Held, knowledge: Knowledge): boo
   return own && !knowledge.acknowledged(entry.path, seq)
 }
 
-/** The floor for a restamp: the highest replaced stamp that peers have. */
+/** The lower bound for correcting an entry's timestamp: that of the newest earlier version known to peers. */
 export function floorOf({ entry, replaced }: Held, knowledge: Knowledge): bigint {
   if (replaced === undefined) return 0n
   const { known, own } = replaced

@@ -154,7 +154,7 @@ function contentOf(payload: Uint8Array, crc32: Crc32): unknown {
   return unpack(value)
 }
 
-/** The record of a pair; damaged ones that were left out around it are added to those that are missing. */
+/** Decodes one key-value record of a backup. Appends to `missing` the keys that the backup skipped as damaged. */
 function readItem(pair: unknown, missing: string[]): EngineItem {
   const item = readTuple(pair, 'record')
   const [key, value, damaged] = item

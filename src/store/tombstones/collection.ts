@@ -22,7 +22,7 @@ export interface CollectionParts {
   readonly engine: Pick<StoreEngine, 'walk'>
   readonly ledger: PeerLedger
   readonly horizons: Horizons
-  /** Runs a request on the next group; it looks at these paths. */
+  /** Runs a request in the next group commit. `paths` lists the entries that the request reads. */
   submit<T>(run: (group: Group) => T, paths: readonly string[]): Promise<T>
 }
 

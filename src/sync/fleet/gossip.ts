@@ -59,7 +59,7 @@ export class Gossip {
   /** The times of the reports that each link's peer has, by node id. */
   readonly #had = new WeakMap<Link, Map<string, number>>()
   #own: { readonly body: string; readonly told: EncodedReport } | undefined
-  /** By metered link, the end of the pause after its last report. */
+  /** Rate limit for links paid by the byte: the earliest time at which each link may send its next report. */
   readonly #pausedUntilMs = new WeakMap<Link, number>()
   #madeMs = 0
   #cancel: CancelTimer = () => undefined
