@@ -3,7 +3,7 @@ import { type Entry, fingerprint, type Hash } from '../core/entry.ts'
 /** Levels below the root; each node has 16 children, so there are 16^4 = 65,536 leaves. */
 export const DIGEST_LEVELS = 4
 
-/** Children of a node, and so the hex digits of a path's hash are the way down to its leaf. */
+/** Children per hash tree node. Each hex digit of a path's hash selects one child. */
 export const DIGEST_FANOUT = 16
 
 /** Bytes of one node's digest on the link. */
@@ -30,7 +30,7 @@ export type DigestScope = 'all' | 'live'
 export class Digest {
   readonly #hash: Hash
   readonly #all = new Sums()
-  /** Kept apart, since tombstones go at their own time on each node. */
+  /** Sums without tombstones, because nodes collect tombstones at different times. */
   readonly #live = new Sums()
 
   constructor(hash: Hash) {
@@ -96,7 +96,7 @@ class Sums {
   }
 }
 
-/** The first and the last path hash below a node (the last one left out). */
+/** The range of path hashes under a tree node; `to` is exclusive. */
 export function hashRange(level: number, index: number): { from: string; to: string } {
   if (level === 0) return { from: '0', to: 'g' }
   const from = index.toString(16).padStart(level, '0')

@@ -4,9 +4,9 @@ import type { Trouble, TroubleListener } from './engine.ts'
 export interface DamageHealth {
   /** Number of records that are damaged and not replaced yet. */
   readonly count: number
-  /** Acknowledged writes that are missing, in words; undefined if this process knows of none. */
+  /** A description of lost acknowledged writes; undefined if no loss is known. */
   readonly lost: string | undefined
-  /** The first damaged records: paths of entries, and keys of others. */
+  /** Lists up to `limit` damaged records: entries by path, other records by storage key. */
   list(limit: number): readonly string[]
   /** Paths of all damaged entries. */
   paths(): readonly string[]
@@ -14,10 +14,10 @@ export interface DamageHealth {
   watch(listener: () => void): void
 }
 
-/** Data that a part of the node keeps on a disk of its own. */
+/** The name and damage report of a component that has its own database. */
 export type PartDamage = readonly [part: string, damage: DamageHealth]
 
-/** Room for data, in bytes. */
+/** Used and free storage space, in bytes. */
 export interface Space {
   readonly usedBytes: number
   readonly freeBytes: number
@@ -25,11 +25,11 @@ export interface Space {
 
 /** Health of the disk of a store. */
 export interface DiskHealth {
-  /** The system that keeps the data in the place of a disk, if any. */
+  /** Set if the data is stored in Redis instead of on a local disk. */
   readonly medium?: 'redis'
-  /** The room of that system, if it has a limit. */
+  /** Used and free memory of Redis, if it has a memory limit. */
   readonly space?: Space | undefined
-  /** The reason why it takes no writes, if there is one; the store recovers by itself. */
+  /** The reason why writes are currently rejected, if any. The store recovers automatically. */
   readonly trouble: Trouble | undefined
   /** Set while the database is reopened; resolves at the end. */
   readonly reopening: Promise<void> | undefined

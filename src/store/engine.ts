@@ -1,4 +1,4 @@
-/** One step of an atomic write: a value to put at a key, or a key to delete (`value` left out). */
+/** One operation of an atomic write: a put, or a delete if `value` is absent. */
 export interface EngineOp {
   readonly key: string
   readonly value?: Uint8Array
@@ -21,14 +21,14 @@ export interface EngineRange {
   readonly damaged?: DamageListener | undefined
 }
 
-/** The reason why an engine takes no writes. Reads go on, and it tries by itself to recover. */
+/** The reason why an engine rejects writes. Reads continue, and recovery is automatic. */
 export interface Trouble {
-  /** `full`: the disk is, and deletes are taken; `failed`: no write is. */
+  /** `full`: the disk is full, and only deletes are accepted. `failed`: all writes are rejected. */
   readonly kind: 'full' | 'failed'
   readonly why: string
 }
 
-/** Gets the engine's trouble, or undefined once it is over. */
+/** Called with the reason when the engine starts rejecting writes, and with undefined on recovery. */
 export type TroubleListener = (trouble: Trouble | undefined) => void
 
 /** Gets the key of a record with a wrong checksum. */
@@ -38,9 +38,9 @@ export type DamageListener = (key: string) => void
 export interface Loss {
   /** A description of the loss, in words. */
   readonly why: string
-  /** True if records of any age are missing too: then anything may be missing that points to others. */
+  /** True if any record may be missing, including metadata; false if only the latest writes were lost. */
   readonly isOfAnyAge: boolean
-  /** Ends it, once all is made good: until then each start finds it again. */
+  /** Marks the loss as repaired. An unrepaired loss is reported again at each start. */
   settle(): Promise<void>
 }
 
@@ -58,24 +58,23 @@ export interface Engine {
   /** The range in chunks, as it was at the moment of the call, whatever is written meanwhile. */
   scan(range: EngineRange): AsyncIterable<readonly EngineItem[]>
   /**
-   * Applies all steps or none. When the promise resolves, a power cut can't take them back; when it rejects, they are
-   * not there, and will not be.
-   * @param shown called in the very turn in which readers begin to see the steps
+   * Applies the operations atomically. On success they are durable; on rejection they never take effect.
+   * @param shown called synchronously when the write becomes visible to readers
    */
   write(ops: readonly EngineOp[], shown?: () => void): Promise<void>
-  /** Gives back the room of keys in that range that were deleted. Left out where that happens at once. */
+  /** Reclaims the space of deleted keys in the range. Absent if the engine frees space immediately. */
   compact?(range: Pick<EngineRange, 'from' | 'to'>): Promise<void>
-  /** Calls `listener` for each damaged record, before the reader gets the others. Engines without a disk leave it out. */
+  /** Calls `listener` for each damaged record, before the read returns. Absent on in-memory engines. */
   watchDamage?(listener: DamageListener): void
-  /** Calls `listener` with a loss found at the start, and after each reopening. */
+  /** Calls `listener` if data loss is found when the database is opened or reopened. */
   watchLoss?(listener: LossListener): void
-  /** The reason why it takes no writes, if there is one. */
+  /** The reason why the engine currently rejects writes, if any. */
   readonly trouble?: Trouble | undefined
   /** Calls `listener` at each change of {@link Engine.trouble}. */
   watchTrouble?(listener: TroubleListener): void
   /** Set while the engine is reopened and can't be read; resolves at the end. */
   readonly reopening?: Promise<void> | undefined
-  /** Ends it; calling it twice does nothing more. */
+  /** Closes the engine. Idempotent. */
   close(): Promise<void>
 }
 

@@ -7,8 +7,8 @@ import type { DiskHealth } from './disk-health.ts'
 import type { RangeDelete } from './range-delete.ts'
 
 /**
- * Decides from the visible entry: JSON text to write, null to delete, undefined to change nothing.
- * @param isDamaged true if something is there that the disk has damaged, so that nobody can see it
+ * Computes a write from the current entry: JSON text to store, null to delete, undefined to change nothing.
+ * @param isDamaged true if the path has a record that is corrupt and unreadable
  */
 export type Decide = (held: Entry | undefined, isDamaged?: boolean) => string | null | undefined
 
@@ -20,12 +20,12 @@ export interface Writer {
   may(verb: 'write', pattern: string): boolean
 }
 
-/** The name that a token proves of a writer; undefined without a token. */
+/** The writer's authenticated name; undefined without a token. */
 export function principalName(writer: Writer | undefined): string | undefined {
   return writer?.authenticated === true ? writer.name : undefined
 }
 
-/** The writer's name as versions keep it. */
+/** The writer's authenticated name, truncated for storage in a version. */
 export function authorName(writer: Writer | undefined): string | undefined {
   return principalName(writer)?.slice(0, MAX_AUTHOR_LENGTH)
 }
@@ -37,11 +37,11 @@ export interface Write {
   /** The path, or a function that mints one from the stamp and is called again if the path is taken. */
   readonly path: string | ((stamp: bigint) => string)
   readonly decide: Decide
-  /** Names the members that the write is about, so that it merges with changes of others. Default: it replaces all. */
+  /** Returns the JSON fields that the write changes, for a field-by-field merge. Default: the whole entry is replaced. */
   readonly edit?: ((seen: Entry) => Edit | undefined) | undefined
   /**
-   * Marks a delete by a rule. Its tombstone takes the stamp and origin of the removed version, so all nodes make the same
-   * one and any newer write beats it. It skips a path with a deferred version.
+   * Marks an automatic delete, such as expiry. The tombstone reuses the deleted version's timestamp and origin, so it
+   * is identical on all nodes and loses to any newer write. Paths with a future-dated version are skipped.
    */
   readonly inferred?: true
   /** Writes the same data under a new stamp, so that peers prefer it. History gets no new version. */
@@ -52,42 +52,45 @@ export interface Write {
 export interface Written {
   /** The newest version of the path, tombstones included; undefined if it never held anything. */
   readonly entry: Entry | undefined
-  /** False if the decision was to leave it, and nothing was written. */
+  /** False if nothing was written. */
   readonly changed: boolean
-  /** The number of that change in the feed; 0 if there never was one. */
+  /** The sequence number of the path's newest change; 0 if the path has no record. */
   readonly seq: number
 }
 
 /** A write that a client stamped by its own clock, maybe long ago while it was cut off. */
 export interface Delivery extends Pick<Write, 'edit'> {
-  /** As in {@link Write}. */
+  /** The principal that made the write. Default: this process. */
   readonly by?: Writer | undefined
   readonly path: string
   readonly stamp: bigint
   readonly decide: Decide
-  /** Decides the version for the history if the write comes too late. Default: none. */
+  /** Computes the data to record in the history if the write loses to a newer version. Default: nothing is recorded. */
   readonly lost?: Decide
-  /** For an addition: the client's earlier ones. */
+  /** For a counter increment: the receipts for this client's earlier increments. */
   readonly receipts?: Receipts | undefined
-  /** Its place in the client's outbox, which stays the same under any origin. Older clients name none. */
+  /** The write's position in the client's outbox, stable across changes of client id. Older clients omit it. */
   readonly place?: OutboxPlace | undefined
 }
 
 /** Identifies a write, or all writes of a batch. */
 export interface OutboxPlace {
-  /** The origin under which it was first delivered. */
+  /** The client id under which the write was first sent. */
   readonly outbox: string
-  /** The stamp of the unsettled write before it, or 0; and its own last stamp. */
+  /** The timestamp of the preceding unconfirmed write (or 0), and the last timestamp of this write or batch. */
   readonly span: readonly [after: bigint, last: bigint]
 }
 
-/** The result of a delivery. */
+/** The result of a write from a client's outbox. */
 export interface Delivered {
   readonly path: string
   /**
-   * `written`; `overruled`, a newer version is there; `known`, it had been delivered before; `left`, its decision
-   * was to leave things; `ahead`, its stamp is further ahead than clocks may drift, and nothing was done; `passed`,
-   * it was never taken, and its origin has delivered later ones since.
+   * - `written`: the write was applied.
+   * - `overruled`: a newer version exists.
+   * - `known`: the write is a duplicate.
+   * - `left`: `decide` chose to change nothing.
+   * - `ahead`: not applied, because the timestamp is too far in the future.
+   * - `passed`: never applied, and the same client has since delivered later writes.
    */
   readonly outcome: 'written' | 'overruled' | 'known' | 'left' | 'ahead' | 'passed'
 }
@@ -98,11 +101,11 @@ export interface Change {
   readonly entry: Entry
   readonly before: Entry | undefined
   readonly after: Entry | undefined
-  /** The node it came from by a link; empty if it was written here, `+` if it was joined here of two versions. */
+  /** The peer that sent the change; empty for a local write, `+` for a local merge of two versions. */
   readonly from: string
-  /** The range delete of which the tombstone is: readers have seen nothing there since that was made. */
+  /** The range delete that produced this tombstone. The entry has been hidden since that delete. */
   readonly range?: RangeDelete
-  /** The writer, if the write named one. It is told in this process only, and kept nowhere. */
+  /** The principal that made the write, if known. Neither stored nor replicated. */
   readonly by?: Writer | undefined
 }
 
@@ -111,45 +114,45 @@ export interface Commit {
   readonly changes: readonly Change[]
   /** The newest sequence number now durable. */
   readonly seq: number
-  /** The store has missed the single steps of these changes, so their `before` may be wrong. */
+  /** Set if the store missed intermediate versions, so `before` may be wrong in these changes. */
   readonly summarized?: true
   /** Globs that were emptied before these changes; their tombstones come in later commits. */
   readonly deleted?: readonly string[]
-  /** The store has lost changes and can't name them: any copy of its entries has to be read anew. */
+  /** Set if the store lost unknown changes. Listeners must reload any cached entries. */
   readonly rewound?: true
 }
 
-/** The entries that readers see of a glob, and the sequence number at which they see it. */
+/** The visible entries of a glob, and the sequence number of that snapshot. */
 export interface Listing {
   readonly seq: number
   readonly entries: Entry[]
 }
 
-/** A stretch of the change feed. */
+/** A page of the change feed. */
 export interface FeedPage {
   readonly changes: readonly Pick<Change, 'seq' | 'entry' | 'from'>[]
-  /** Every change up to here is in the page or older; where the next page begins. */
+  /** The last sequence number that the page covers. The next page starts after it. */
   readonly upTo: number
 }
 
 /** The part of a store for users of the data, who read, write and follow entries. */
 export interface EntryStore {
   readonly nodeId: string
-  /** Random; new whenever the store's history may have been lost or rewound. */
+  /** A random id that changes whenever the store may have lost or rolled back changes. */
   readonly epoch: string
-  /** Random; new at each start. */
+  /** A random id that changes each time the store is opened. */
   readonly run: string
   /** The newest durable sequence number. */
   readonly seq: number
-  /** False if it is gone when the process ends. */
+  /** False if the data is lost when the process ends. */
   readonly durable: boolean
-  /** True if writes take effect in the order in which they were asked for, though none is over yet. */
+  /** True if concurrent writes take effect in call order. */
   readonly keepsOrder?: boolean
   /** False while the store's backend is out of reach. */
   readonly available?: boolean
-  /** Health of its disk; left out by a store that can't tell. */
+  /** Disk health; absent if the store does not track it. */
   readonly disk?: DiskHealth
-  /** Left out by a store that has to go through all entries of a glob to put them in order. */
+  /** The index by creation time; absent if the store must scan and sort instead. */
   readonly creations?: CreationIndex
   /** The entry that readers see at the path. */
   read(path: string): Promise<Entry | undefined>
@@ -158,9 +161,8 @@ export interface EntryStore {
   /** The entries that readers see under the path, glob or `**`, in no particular order. */
   list(pattern: string): Promise<Listing>
   /**
-   * Shows what {@link EntryStore.list} would return to `visitor`, entry by entry, without holding it all in memory.
-   * Resolves to the sequence number at which readers see it.
-   * @param turns lets others have their turn between two entries; a store may ignore it
+   * Streams the result of {@link EntryStore.list} to `visitor`. Resolves to the sequence number of the snapshot.
+   * @param turns yields to the event loop between entries; a store may ignore it
    */
   visit(pattern: string, visitor: (entry: Entry) => void, turns?: Turns): Promise<number>
   /**
@@ -176,9 +178,9 @@ export interface EntryStore {
    * deliver in the order of their stamps. A repeated write is `known` and changes nothing.
    */
   deliver(origin: string, deliveries: readonly Delivery[]): Promise<Delivered[]>
-  /** Calls the listener with each commit, in order. Returns how to stop it. */
+  /** Calls the listener with each commit, in order. Returns a function that unsubscribes. */
   watch(listener: (commit: Commit) => void): () => void
-  /** The changes after `seq`, oldest first, a page of them. The older ones of a path may be missing. */
+  /** A page of the changes after `seq`, oldest first. Superseded changes of a path may be omitted. */
   changesAfter(seq: number, limit: number): Promise<FeedPage>
   /** Wall time in nanoseconds, corrected by the clocks of other nodes. */
   time(): bigint

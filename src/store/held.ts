@@ -1,27 +1,27 @@
 import type { Entry } from '../core/entry.ts'
 
 /**
- * Stamps of the versions that a local version replaced; `Group.restamp` must stay above them. For a peer's version: the
- * stamp of a newer, collected tombstone, as a floor for the next write.
+ * Timestamps of overwritten versions, which a clock correction must stay above. On a peer's version: the timestamp of
+ * a newer, garbage-collected tombstone, which the next write must exceed.
  */
 export interface Replaced {
-  /** The highest replaced stamp that peers are known to have; 0 if none. */
+  /** The highest timestamp of an overwritten version that peers are known to have; 0 if none. */
   readonly known: bigint
   /** The lowest sequence number and highest stamp of replaced local versions that no peer had acknowledged. */
   readonly own?: { readonly seq: number; readonly stamp: bigint }
 }
 
-/** In the place of a peer: the version was joined here of two others, so no peer has it yet. */
+/** Placeholder peer id for a version that this node merged from two versions, so no peer has it yet. */
 export const JOINED = '+'
 
 /** The stored record of a path. */
 export interface Held {
-  /** The newest version, tombstones included. Feed, digests and peers go by it. */
+  /** The newest version, possibly a tombstone. The change feed, digests and replication use this version. */
   readonly entry: Entry
   readonly seq: number
-  /** The peer it came from; empty if written here; or {@link JOINED}. */
+  /** The peer that sent the version; empty for a local write; {@link JOINED} for a local merge. */
   readonly from: string
-  /** The visible entry while the newest version is deferred; null if there is none. */
+  /** The entry shown while the newest version is hidden for its future timestamp; null if there is none. */
   readonly visibleEntry?: Entry | null
   readonly replaced?: Replaced | undefined
 }

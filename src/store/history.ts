@@ -1,11 +1,11 @@
 import type { Entry } from '../core/entry.ts'
 
-/** A version that is not the newest one of its path any more, or never was. */
+/** A version in a path's history: overwritten, or the loser of a conflict. */
 export interface KeptVersion {
   readonly entry: Entry
   /** `superseded`: a later version replaced it here. `overruled`: it lost to a concurrent version, maybe on arrival. */
   readonly kind: 'superseded' | 'overruled'
-  /** The time at which it entered the history, in nanoseconds of this node's clock. */
+  /** The time at which the version entered the history, in nanoseconds of this node's clock. */
   readonly keptAt: bigint
   /** The position in the path's history. */
   readonly place: number
@@ -13,17 +13,17 @@ export interface KeptVersion {
 
 /** The bounds of a page of history. */
 export interface HistoryRange {
-  /** The most versions. */
+  /** Maximum number of versions to return. */
   readonly limit: number
-  /** Only those in places before this one. Default: from the newest on. */
+  /** Returns only versions before this history position. Default: starts at the newest. */
   readonly before?: number
 }
 
-/** A stretch of the history of a path. */
+/** A page of a path's history. */
 export interface HistoryPage {
   /** The entry that readers see at the path, else the tombstone. */
   readonly current: Entry | undefined
-  /** The last one that was kept comes first. */
+  /** Earlier versions, most recently recorded first. */
   readonly versions: readonly KeptVersion[]
   /** The start of the next page, if there is one. */
   readonly next?: number
@@ -33,13 +33,13 @@ export interface HistoryPage {
 export interface Deletion {
   readonly path: string
   readonly stamp: bigint
-  /** Left out once it is collected, and only the path's history is left. */
+  /** Absent once the tombstone has been garbage-collected. */
   readonly tombstone?: Entry
 }
 
 /** The part of a store that keeps earlier versions. */
 export interface HistoryStore {
-  /** Earlier versions of a path. Left out by a store that keeps nothing of it. */
+  /** Reads earlier versions of a path. Absent if the store has no history support. */
   history?(path: string, range: HistoryRange): Promise<HistoryPage>
   /** All deletions that the store remembers, in no particular order. */
   deletions?(): AsyncIterable<readonly Deletion[]>

@@ -5,7 +5,7 @@ import type { Held } from './held.ts'
 
 // Backups and earlier releases keep everything as keys and values, with entries under `heldKey`.
 
-/** Keys of indexes: changelog, path hashes, creation, deferred versions, tombstones, and notes about some of these. */
+/** Matches the storage keys of secondary indexes and their metadata, which can be rebuilt from the entries. */
 const INDEX = /^([shiat]|mchangelog$|mcreations$)/
 
 export function isIndex(key: string): boolean {

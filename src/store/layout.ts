@@ -29,7 +29,7 @@ import type { Held, Replaced } from './held.ts'
 //
 // Keys are ASCII; `escapePath` encodes other characters. Backups keep entries at `e <depth> <path>`.
 
-/** The version of this layout. A store of a higher one is refused. Data on LevelDB had the versions 1 to 3. */
+/** The version of the storage format. Stores with a higher version are refused. Versions 1 to 3 used LevelDB. */
 export const FORMAT = 4
 
 export const FORMAT_KEY = 'mformat'
@@ -40,8 +40,8 @@ export const CLOCK_KEY = 'mclock'
 const UNESCAPED = /^[ -}]*$/
 
 /**
- * The path as keys have it. Each UTF-16 unit from `~` on becomes `~` and four hex digits, so keys are in the order of
- * their paths, and begin alike where these do.
+ * Encodes a path as ASCII for storage keys, preserving order and prefixes. Each UTF-16 unit from `~` on becomes `~`
+ * and four hex digits.
  */
 export function escapePath(path: string): string {
   if (UNESCAPED.test(path)) return path
@@ -60,18 +60,18 @@ export function heldKey(path: string): string {
   return `e${depthKey(depthOf(path))}${escapePath(path)}`
 }
 
-/** The path whose record lies there; undefined for a key of another kind. */
+/** Extracts the path from an entry's storage key; undefined for other kinds of key. */
 export function pathOfHeldKey(key: string): string | undefined {
   return /^e\d/.test(key) ? unescapePath(key.slice(1 + MAX_SEGMENTS.toString().length)) : undefined
 }
 
-/** The place of an entry among those that `<parent>/*` lists, by creation. */
+/** The index key that sorts an entry among its siblings by creation time. */
 export function creationKey(path: string, created: bigint): string {
   const segment = path.lastIndexOf('/') + 1
   return `${creationPrefix(path, segment)}${stampKey(created)}${escapePath(path.slice(segment))}`
 }
 
-/** The stretch of these places that a glob with its only `*` at the end lists; both times are included. */
+/** The key range in the creation-time index for a glob `<parent>/*`. Both time bounds are inclusive. */
 export function creationRange(
   glob: string,
   { from = 0n, to, reverse = false }: CreationRange,
@@ -125,7 +125,7 @@ export function noteKey(name: string): string {
   return `n${escapePath(name)}`
 }
 
-/** The name in a key that is one letter and a name: the path of a withheld version, the key of a horizon, the name of a note. */
+/** Strips the one-letter type prefix from a storage key, and unescapes the rest. */
 export function nameInKey(key: string): string {
   return unescapePath(key.slice(1))
 }
@@ -141,14 +141,14 @@ export function prefixRange(prefix: string): EngineRange {
   return { from: prefix, to: `${prefix}\x7f` }
 }
 
-/** The stretches of records in which all matches of the pattern lie. */
+/** The range of storage keys that contains all matches of the pattern. */
 export function patternRange(pattern: string): EngineRange {
   if (pattern === EVERYTHING || isSubtree(pattern)) return { from: 'e', to: 'f' }
   const prefix = `e${depthKey(depthOf(pattern))}${escapePath(literalPrefix(pattern))}`
   return prefixRange(prefix)
 }
 
-/** Stands for the version that readers see where that is the newest one. */
+/** Stored in place of `visibleEntry` when the newest version is itself visible. */
 const NOT_DEFERRED = false
 
 export function packHeld({ entry, seq, from, visibleEntry, replaced }: Held): Uint8Array {
@@ -194,7 +194,7 @@ function depthKey(depth: number): string {
   return depth < 10 ? `0${depth}` : `${depth}`
 }
 
-/** Stamps as keys have them: in their order. */
+/** Encodes a timestamp as fixed-width hex, so that keys sort by time. */
 export function stampKey(stamp: bigint): string {
   return stamp.toString(16).padStart(STAMP_DIGITS, '0')
 }

@@ -71,9 +71,9 @@ export class LocalStore implements port.Store {
   #seq: number
 
   /**
-   * Opens the store that lies in `engine`, or makes one there, and takes the engine over.
-   * @throws SKERRY_DATA_DIR_NEWER if a newer version wrote it
-   * @throws SKERRY_CODEC_INVALID if what lies there is not a store
+   * Opens or creates the store in `engine`, and assumes ownership of the engine.
+   * @throws SKERRY_DATA_DIR_NEWER if a newer release wrote the data
+   * @throws SKERRY_CODEC_INVALID if the data is not a store
    */
   static async open(
     engine: StoreEngine,
@@ -371,7 +371,7 @@ export class LocalStore implements port.Store {
     await this.#engine.close()
   }
 
-  /** Begins a new epoch, so each link repairs its keys and brings back missing entries. */
+  /** Starts a new epoch, which forces a full comparison with each peer and so restores missing entries. */
   async #mend(loss: Loss | undefined): Promise<void> {
     this.#digests.clear()
     if (loss !== undefined) this.#records.forget()
@@ -422,7 +422,7 @@ export class LocalStore implements port.Store {
         this.#publish(group)
       })
     } catch (error) {
-      // A restamp that failed had lowered it.
+      // A failed timestamp correction may have lowered the clock's high-water mark.
       this.#clock.raise(group.mark)
       throw error
     }

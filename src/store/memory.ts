@@ -31,7 +31,7 @@ export class MemoryEngine implements StoreEngine {
   readonly durable: boolean = false
   #records = newTree<Uint8Array>()
   #paths = newTree<Held>()
-  /** The trees of the other orders. That by hash is built for its first walk. */
+  /** Secondary indexes. The index by path hash is built on first use. */
   #indexes = INDEXED.map((order) => ({ order, tree: newTree<Held>() }))
 
   get(key: string): Uint8Array | undefined {
@@ -101,7 +101,7 @@ export class MemoryEngine implements StoreEngine {
   }
 }
 
-/** The place of a version in an order; undefined if the order leaves it out. */
+/** A record's sort key in an index; undefined if the index excludes the record. */
 function keyOf(order: Order, held: Held): Key | undefined {
   const { entry, seq, visibleEntry } = held
   const seen = visible(held)

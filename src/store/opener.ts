@@ -6,7 +6,7 @@ import type { Store } from './store.ts'
 export interface StoreNode {
   /** The node's id: 1 to 64 of `A-Za-z0-9_.-`. Default: the one kept in the store, or a new random one. */
   readonly nodeId?: string
-  /** A peer's entry is deferred if its stamp is further ahead. Default 60,000 ms. */
+  /** A peer's entry stays hidden while its timestamp is more than this far in the future. Default 60,000 ms. */
   readonly maxClockDriftMs?: number
   /** The history to keep. Default none. A store without history must lack the method `history`. */
   readonly history?: HistoryPolicy
@@ -14,6 +14,6 @@ export interface StoreNode {
 
 /** Opens a store other than a directory or memory. */
 export interface StoreOpener {
-  /** Opens the store, or makes one. Whoever opens it closes it. */
+  /** Opens or creates the store. The caller must close it. */
   open(env: Env, node: StoreNode): Promise<Store>
 }

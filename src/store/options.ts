@@ -4,6 +4,6 @@ import type { StoreNode } from './opener.ts'
 export interface LocalStoreOptions extends StoreNode {
   /** Bound of the read cache, in characters of paths and data. Default 33,554,432. */
   readonly cacheCharacters?: number
-  /** The most tombstones of a delete by glob in one step; those of a larger one follow in more. Default 500. */
+  /** Maximum tombstones that a glob delete writes per commit. Default 500. */
   readonly deletesPerStep?: number
 }

@@ -4,13 +4,13 @@ import type { EngineOp } from './engine.ts'
 import { type Held, visible } from './held.ts'
 import { rangeDeleteKey } from './layout.ts'
 
-/** A delete of all that readers saw under a glob, by one record. Its tombstones are written afterwards. */
+/** A single record that deletes all visible entries under a glob. Per-entry tombstones are written afterwards. */
 export interface RangeDelete {
   readonly pattern: string
   readonly stamp: bigint
-  /** The last sequence number that it covers. */
+  /** The delete applies to records up to this sequence number. */
   readonly seq: number
-  /** The author of its tombstones. */
+  /** The author to record in the tombstones. */
   readonly by?: string | undefined
 }
 
@@ -29,7 +29,7 @@ export function deletedBy(
   return coveredBy(held, deletes)
 }
 
-/** The step that records a range delete. */
+/** The storage operation that saves a range delete. */
 export function rangeDeleteOp({ pattern, stamp, seq, by }: RangeDelete): EngineOp {
   return { key: rangeDeleteKey(stamp), value: pack([pattern, stamp, seq, by ?? null]) }
 }

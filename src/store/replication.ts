@@ -11,31 +11,31 @@ export interface Position {
 }
 
 /**
- * A pseudo key for the furthest position at which a peer was seen, merged or not. A peer without that position was rewound.
- * This checkpoint outlives the store's epoch.
+ * Reserved checkpoint key for the furthest feed position ever seen from a peer, used to detect that the peer was
+ * rolled back. This checkpoint survives a change of the local epoch.
  */
 export const HIGH_WATERMARK = ''
 
-/** The place up to which this store has merged a peer's feed, for one shared key. */
+/** The position up to which this store has merged a peer's change feed, for one replicated path or glob. */
 export interface Checkpoint {
   readonly peer: string
-  /** The key, or {@link HIGH_WATERMARK}. */
+  /** The replicated path or glob, or {@link HIGH_WATERMARK}. */
   readonly key: string
   readonly position: Position
   /** This store's epoch when the stream began. A new epoch drops the checkpoint, as merged data may be gone. */
   readonly ownEpoch: string
 }
 
-/** The place up to which a peer has acknowledged this store's feed, for one shared key and one epoch of the peer. */
+/** The position up to which a peer has acknowledged this store's change feed, per replicated key and peer epoch. */
 export interface Acknowledgement {
   readonly peer: string
   readonly key: string
   readonly epoch: string
-  /** The peer has merged all changes up to here, and its own earlier changes have arrived. */
+  /** The peer has merged all changes up to this sequence number, and the peer's own earlier changes have arrived. */
   readonly seq: number
-  /** The most that it ever acknowledged. */
+  /** The highest sequence number that the peer ever acknowledged. */
   readonly ever: number
-  /** This store's epoch at the time. After a loss the acknowledgement is void. */
+  /** This store's epoch when the acknowledgement arrived. Local data loss invalidates the acknowledgement. */
   readonly ownEpoch: string
 }
 
@@ -54,53 +54,56 @@ export type SequencedEntry = Pick<Change, 'seq' | 'entry' | 'from'>
 /** The source of merged entries, and the checkpoints that they complete. */
 export interface MergeSource {
   readonly peer: string
-  /** As in {@link Write}. */
+  /** The principal that made the writes. Default: this process. */
   readonly by?: Writer | undefined
   readonly checkpoints?: readonly Checkpoint[]
-  /** Paths that may predate a collected delete. An entry there is withheld if it is new here and not above the horizon. */
+  /**
+   * Paths whose entries may undo a garbage-collected delete. Such an entry is quarantined if this store lacks it and
+   * it is no newer than the collected tombstones.
+   */
   readonly doubted?: ReadonlySet<string>
-  /** Like `doubted`, for entries that this store once had: they are deleted under their own stamps instead. */
+  /** Paths that this store once had. An entry that may undo a collected delete is deleted again, not quarantined. */
   readonly deleted?: ReadonlySet<string>
-  /** True for entries from a repair, which releases no withheld version. */
+  /** True if the entries come from anti-entropy repair, which never lifts the quarantine of a version. */
   readonly repair?: boolean
 }
 
-/** Two versions of a path that met in a merge, one of them written here. */
+/** A conflict between a locally written version and a peer's version of the same path. */
 export interface StoredConflict {
   readonly winner: Entry
   readonly loser: Entry
-  /** The members whose values lost, where the others merged; left out if the loser lost as a whole. */
+  /** The JSON fields whose values lost; absent if the whole version lost. */
   readonly members?: readonly string[]
-  /** Set if the members prove that the winner was written unaware of the loser, whatever peers have acknowledged. */
+  /** Set if per-field metadata proves that the writes were concurrent, regardless of acknowledgements. */
   readonly isCertain?: true
-  /** The sequence number of the one written here. */
+  /** The sequence number of the locally written version. */
   readonly seq: number
 }
 
 /** The result of a merge. */
 export interface Merged {
-  /** The number of versions that changed anything here. */
+  /** The number of incoming versions that changed the store. */
   readonly changed: number
-  /** Paths of versions that readers don't see: deferred for their stamp, or withheld. */
+  /** Paths of incoming versions that stay hidden, because they are future-dated or may undo a delete. */
   readonly aside: readonly string[]
   readonly contests: readonly StoredConflict[]
   readonly beaten: readonly Beaten[]
 }
 
-/** A version that was offered, and the newer one that was held here. */
+/** An incoming version that lost, and the stored version that won. */
 export interface Beaten {
   readonly entry: Entry
   readonly by: SequencedEntry
 }
 
-/** The trace of the tombstones collected under a key path. */
+/** The garbage-collection horizon: how far tombstones have been removed under a replicated path or glob. */
 export interface Horizon {
   readonly key: string
-  /** The highest stamp ever collected, here or by a node that this one was repaired from. */
+  /** The highest timestamp of a tombstone collected by this node, or by a peer that repaired this node. */
   readonly stamp: bigint
   /**
-   * The highest collected sequence number, or the next one after adopting a peer's stamp. A peer below it may lack a
-   * delete.
+   * The highest sequence number of a collected tombstone; a peer behind it may have missed a delete. Adopting a
+   * peer's horizon sets this to the store's next sequence number.
    */
   readonly seq: number
 }
@@ -111,45 +114,45 @@ export interface Withheld {
   readonly peer: string
 }
 
-/** A path's place in the order of hashes, with its newest version. */
+/** A path's newest version, with the hash of the path. */
 export interface HashedEntry {
   readonly hash: string
   readonly entry: Entry
   readonly seq: number
-  /** As in {@link Change}. */
+  /** The peer that sent the version; empty for a local write, `+` for a local merge. */
   readonly from: string
 }
 
-/** A stretch of the entries in order of path hash. */
+/** A page of entries in order of path hash. */
 export interface HashedPage {
   readonly entries: readonly HashedEntry[]
-  /** Every entry below is in the page or before it; where the next page begins. */
+  /** The path hash at which the next page starts. */
   readonly upTo: string
 }
 
 /** Reads in the order in which entries lie in the store: by far the cheapest one. */
 export interface OrderedReads {
-  /** The entries of {@link EntryStore.list}, piece by piece, as fast as it is taken. */
+  /** Streams the entries of {@link EntryStore.list} in chunks, with backpressure. */
   stream(pattern: string): AsyncIterable<readonly Entry[]>
-  /** A page of the newest versions under a key after a mark, tombstones included. */
+  /** A page of the newest versions that match `key`, tombstones included, starting after the cursor `mark`. */
   after(key: string, mark: string): Promise<OrderedPage>
 }
 
-/** A stretch of the entries in the order of their store. */
+/** A page of entries in storage order. */
 export interface OrderedPage {
   readonly placed: readonly SequencedEntry[]
   /** The start of the next page; empty after the last one. */
   readonly mark: string
 }
 
-/** The most overruled versions that a store lists; the oldest go. */
+/** Maximum number of overwritten future-dated versions that a store lists. The oldest are dropped. */
 export const MAX_OVERRULED = 1000
 
-/** The part of a store that links need: its epochs, digests and checkpoints, and the traces of deletes. */
+/** The part of a store that replication needs: epochs, digests, checkpoints and tombstone collection. */
 export interface ReplicationStore {
   /** Epochs before this one that ended without any loss, newest first. */
   readonly formerly: readonly string[]
-  /** Left out by a store that has no cheap order of its own. */
+  /** Reads in storage order; absent if the store has no cheap scan order. */
   readonly pages?: OrderedReads
   /** The newest version at the path, tombstones and deferred versions included. */
   newest(path: string): Promise<Entry | undefined>
@@ -157,55 +160,55 @@ export interface ReplicationStore {
   placed(path: string): Promise<SequencedEntry | undefined>
   /** Merges versions from a peer, last write wins. */
   merge(entries: readonly Entry[], source: MergeSource): Promise<Merged>
-  /** The digest of a key; built on first use, then kept up to date. */
+  /** The hash tree of a replicated path or glob; built on first use, then kept up to date. */
   digest(key: string): Promise<Digest>
-  /** The entries a key covers with `from` ≤ path hash < `to`, in order of path hash; a page of them. */
+  /** A page of the entries that match `key`, with `from` ≤ path hash < `to`, in hash order. */
   hashed(key: string, from: string, to: string, limit: number): Promise<HashedPage>
   /** The checkpoint for a peer's feed, if there is one. */
   checkpoint(peer: string, key: string): Position | undefined
-  /** Keeps checkpoints that no merged entry waits for. */
+  /** Saves replication checkpoints on their own, without merging entries. */
   saveCheckpoints(checkpoints: readonly Checkpoint[]): Promise<void>
   /** The last acknowledgement of a peer. */
   acknowledged(peer: string, key: string): Acknowledgement | undefined
-  /** True if some peer, in whatever epoch, has acknowledged the change of that number at the path. */
+  /** True if any peer, in any epoch, has acknowledged the path's change with sequence number `seq`. */
   wasAcknowledged(path: string, seq: number): boolean
   /** Counts an acknowledgement for {@link ReplicationStore.wasAcknowledged} before it is saved. */
   hear(heard: AckRange): void
-  /** Keeps acknowledgements; they may lag behind, never run ahead. */
+  /** Saves peers' acknowledgements. The saved positions may lag behind the true positions, but never exceed them. */
   saveAcknowledgements(acknowledgements: readonly Acknowledgement[]): Promise<void>
-  /** True if the position is in this store's history. An unknown one of its own epochs proves a rewind. */
+  /** True if this store has reached the feed position. An unknown position in one of its own epochs proves a rollback. */
   knows(position: Position): boolean
-  /** True if the position's run is remembered. Streams resume only from such positions. */
+  /** True if the position is from a store start that is still on record. Replication resumes only from such positions. */
   remembers(position: Position): boolean
   /**
    * Begins a new epoch after a rewind, and drops all checkpoints but {@link HIGH_WATERMARK}. Changes from before this run
    * count as acknowledged.
    */
   renewEpoch(): Promise<void>
-  /** Removes tombstones that the rule lets go, a batch of them; the horizons rise in the same step. */
+  /** Removes a batch of the tombstones that the rule allows, and atomically raises the garbage-collection horizons. */
   collect(rule: CollectionRule): Promise<number>
-  /** The traces of collected tombstones. */
+  /** The garbage-collection horizons: how far tombstones have been removed, per replicated key. */
   horizons(): readonly Horizon[]
-  /** Raises horizons to those of a peer after a repair. A stamp of 0 starts tracking a key. */
+  /** Adopts a peer's garbage-collection horizons after a repair. A timestamp of 0 only starts tracking the key. */
   raiseHorizons(horizons: readonly Pick<Horizon, 'key' | 'stamp'>[]): Promise<void>
   /**
-   * Versions that an operator has to decide on, in order of path.
-   * @param after only those of later paths than this one
+   * Lists the versions quarantined for an operator's decision, in path order.
+   * @param after the path to continue after
    */
   withheld(limit: number, after?: string): Promise<Withheld[]>
-  /** The number of withheld versions. */
+  /** The number of versions quarantined because they may undo a delete. */
   readonly withheldCount: number
   /**
-   * Decides on withheld versions: `release` takes them in; `drop` deletes them everywhere, by tombstones of
-   * their own stamps. Resolves to how many there were.
+   * Resolves quarantined versions, and returns their count. `release` accepts them; `drop` deletes them on all nodes,
+   * with tombstones that reuse their timestamps.
    */
   resolveWithheld(paths: readonly string[], how: 'release' | 'drop'): Promise<number>
   /** Corrects the clock that judges drift by `offsetNs`: the leader's time minus this node's. */
   correctClock(offsetNs: bigint): void
-  /** Restamps unacknowledged local versions from a wrong clock, in their order. */
+  /** Corrects the timestamps of unacknowledged local writes made under a wrong clock, preserving their order. */
   restamp(): Promise<number>
-  /** Versions that are deferred for their stamps, soonest first. */
+  /** Versions hidden because their timestamps are in the future, soonest due first. */
   aside(limit: number): Promise<Entry[]>
-  /** The newest {@link MAX_OVERRULED} deferred versions that a later write overruled, oldest first. */
+  /** The last {@link MAX_OVERRULED} future-dated versions that were overwritten while hidden, oldest first. */
   overruled(limit: number): Promise<Entry[]>
 }

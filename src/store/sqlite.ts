@@ -9,7 +9,7 @@ import type { StoreEngine } from './store-engine.ts'
 
 /** Options for opening a data directory. */
 export interface EngineOptions {
-  /** True keeps some room on the disk, by which a full one can still take deletes. Default false. */
+  /** True reserves disk space, so that deletes still work when the disk is full. Default false. */
   readonly reserve?: boolean
   /** Gets the progress of a conversion from an earlier release. */
   readonly converting?: ConversionListener

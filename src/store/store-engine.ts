@@ -3,7 +3,7 @@ import type { CreationRange } from './creation-index.ts'
 import type { DamageListener, Engine, EngineOp } from './engine.ts'
 import type { Held } from './held.ts'
 
-/** A step that changes the version of a path. A write has at most one for each path. */
+/** An operation that sets or removes a path's record. A transaction has at most one per path. */
 export interface HeldStep {
   readonly path: string
   /** The new record; left out to remove the path. */
@@ -12,18 +12,18 @@ export interface HeldStep {
   readonly old: Held | undefined
 }
 
-/** One step of an atomic write of a store. */
+/** One operation of a store's atomic write. */
 export type StoreStep = EngineOp | HeldStep
 
 /**
- * The selection and order of a walk:
+ * The selection and order of a scan:
  *
- * - `path`: all that the pattern may match, in the order of depth and path, behind `after`; others may be among it
- * - `change`: what changed after that number of the feed, in the order of the feed
- * - `creation`: what readers see of a glob whose only `*` is its last segment, by its creation; both times are included
+ * - `path`: a superset of the pattern's matches, by depth and path, starting after `after`
+ * - `change`: changes after the sequence number `after`, in feed order
+ * - `creation`: visible entries of a glob `<parent>/*`, by creation time; both bounds are inclusive
  * - `hash`: by the hash of the path, `from` ≤ hash < `to`
- * - `deletion`: tombstones in the order of the feed, behind `after`
- * - `due`: deferred versions, soonest first
+ * - `deletion`: tombstones after the sequence number `after`, in feed order
+ * - `due`: future-dated versions, soonest first
  */
 export type Order =
   | { readonly by: 'path'; readonly pattern: string; readonly after?: string | undefined }
@@ -35,7 +35,7 @@ export type Order =
 export type Walk = Order & {
   /** The most items to return; all of them by default. */
   readonly limit?: number
-  /** Gets the `heldKey` of each damaged record that the walk skips. */
+  /** Called with the storage key of each damaged record that the scan skips. */
   readonly damaged?: DamageListener | undefined
 }
 

@@ -35,18 +35,18 @@ export {
   type Withheld,
 } from './replication.ts'
 
-/** A small durable record beside the entries, such as how far another protocol has come. */
+/** A small, durable metadata record, such as another protocol's replication cursor. */
 export interface Note {
   /** 1 to 2,048 printable ASCII characters without spaces at the ends; no peer ever sees it. */
   readonly name: string
-  /** Left out: the note is to be removed. */
+  /** Omit the value to delete the record. */
   readonly value?: Uint8Array
 }
 
 /** The size at which a page ends, in characters of paths and data. */
 export const MAX_PAGE_CHARACTERS = 256 * 1024
 
-/** A step that only the server with the links can take. */
+/** A request for the leader among the servers that share a store, since only the leader runs replication. */
 export interface LeaderRequest {
   /** The id of a node that won't come back. */
   readonly forget: string
@@ -66,20 +66,17 @@ export interface LeaderRelay {
  */
 export interface Store extends EntryStore, ReplicationStore, HistoryStore {
   /**
-   * For a store that several servers share as one node: tells whether this one is to run links and collection,
-   * at once and at each change. Returns how to stop it.
+   * For a store shared by several servers: reports whether this server is the leader, which runs replication and
+   * tombstone collection. Calls `listener` at once and on each change. Returns a function that unsubscribes.
    */
   lead?(listener: (leads: boolean) => void): () => void
-  /** Left out by a store that has one server. */
+  /** Forwards requests to the leading server; absent unless several servers share the store. */
   readonly relay?: LeaderRelay
-  /** The notes whose names begin with `prefix`, in order of their names. */
+  /** The metadata records (notes) whose names begin with `prefix`, sorted by name. */
   notes(prefix: string): Promise<Required<Note>[]>
-  /** Keeps notes, all or none; of two with one name the later counts. */
+  /** Saves metadata records atomically. If a name occurs twice, the later record wins. */
   saveNotes(notes: readonly Note[]): Promise<void>
-  /**
-   * Everything it holds at this moment, as the bytes of a backup. Left out by a store that another
-   * system keeps, which has backups of its own.
-   */
+  /** Streams a snapshot of the store as a backup. Absent if the backend, such as Redis, has its own backups. */
   backup?(): AsyncIterable<Uint8Array>
   /** Finishes pending writes and releases the disk. Later calls throw SKERRY_STORE_CLOSED. */
   close(): Promise<void>

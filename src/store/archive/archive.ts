@@ -24,7 +24,7 @@ import {
 } from './record.ts'
 import { type ArchiveParts, oldestOf, Step } from './step.ts'
 
-/** Limits of one step: versions to clear, and paths whose history ends. */
+/** Limits of one transaction: history versions to clear, and deleted paths whose history is removed. */
 const CLEAR_BATCH = 1000
 const GONE_BATCH = 100
 
@@ -45,10 +45,10 @@ export class Archive {
   readonly #parts: ArchiveParts
   readonly #ledger: PeerLedger
   readonly #policy: HistoryPolicy
-  /** False if nothing is to be kept, and nothing was kept before: then no write needs to look here. */
+  /** False if history is disabled and none is stored, so writes can skip the archive. */
   readonly active: boolean
 
-  /** @param holds true if something was kept before; it is still read and bounded if nothing more is to be kept */
+  /** @param holds true if history is already stored; that history stays readable even if recording is now disabled */
   constructor(parts: ArchiveStore, policy: HistoryPolicy, holds: boolean) {
     this.#parts = { ...parts, policy }
     this.#ledger = parts.ledger
@@ -70,7 +70,7 @@ export class Archive {
     return historyChangesOf({ old, record, unseen })
   }
 
-  /** The steps that the changes of one atomic write come to, in their order. */
+  /** Converts the history changes of one transaction into storage operations, in order. */
   ops(changes: readonly HistoryChange[]): EngineOp[] {
     if (changes.length === 0) return []
     const step = new Step(this.#parts)
@@ -109,7 +109,10 @@ export class Archive {
     return count
   }
 
-  /** Clears the history of collected paths: those deleted up to `expired`, and the oldest beyond the limit. */
+  /**
+   * Clears the history of garbage-collected paths that were deleted up to `expired`, or exceed the limit on such
+   * paths.
+   */
   async end(expired: bigint, submit: Submit): Promise<void> {
     if (!this.active) return
     for (let keys = await this.#due(expired); keys.length > 0; keys = await this.#due(expired)) {
@@ -123,7 +126,7 @@ export class Archive {
     }
   }
 
-  /** The paths of the pattern that have a history, in batches, each with few enough versions for one step. */
+  /** Lists the matching paths that have a history, in batches small enough for one transaction. */
   async *#paths(pattern: string): AsyncGenerator<string[]> {
     let batch: string[] = []
     let versions = 0
@@ -144,7 +147,7 @@ export class Archive {
     if (batch.length > 0) yield batch
   }
 
-  /** Keys of paths of which only history is left and that are to go; no more than fit into one step. */
+  /** The next batch of deleted paths whose history has expired or exceeds the limit, as storage keys. */
   async #due(expired: bigint): Promise<string[]> {
     const oldest: string[] = []
     let count = 0
@@ -156,7 +159,7 @@ export class Archive {
     return oldest.filter((key, at) => at < surplus || stampOfGone(key) <= expired)
   }
 
-  /** True if the writer of a peer's version can't have known the held one. */
+  /** True if a peer's version was written without knowledge of the stored version. */
   #isUnseen(entry: Entry, held: Held): boolean {
     // Peers of the pivot protocol acknowledge nothing.
     if (entry.origin === '' || conflictsOf(entry, held, entry).length === 0) return false
@@ -164,7 +167,7 @@ export class Archive {
   }
 }
 
-/** True if versions of a past are kept there. */
+/** True if the engine contains any version history. */
 export async function holdsHistory(engine: Pick<Engine, 'scan'>): Promise<boolean> {
   return (await allOf(engine.scan({ ...prefixRange('u'), limit: 1 }))).length > 0
 }

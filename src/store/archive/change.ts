@@ -9,18 +9,21 @@ export type HistoryChange =
       readonly path: string
       readonly entry: Entry
       readonly kind: KeptVersion['kind']
-      /** The version that replaced or beat it. */
+      /** The version that replaced or won against `entry`. */
       readonly by: Entry
-      /** Marks a version that lost on arrival. It is kept only if it is new here. */
+      /**
+       * Set if the version lost on arrival. Such a version is recorded only the first time that this node receives
+       * it.
+       */
       readonly offered?: true
     }
-  /** The tombstone of the path goes: its history is all that is left. */
+  /** The path's tombstone was garbage-collected; only the history remains. */
   | { readonly does: 'outlive'; readonly path: string; readonly tombstone: Entry }
   | { readonly does: 'clear'; readonly path: string }
-  /** The path holds something again. */
+  /** The deleted path was written again. */
   | { readonly does: 'return'; readonly path: string }
 
-/** A record that takes the place of another one. */
+/** A stored record and its replacement. */
 export interface Replacement {
   readonly old: Held
   readonly record: Held
@@ -46,7 +49,7 @@ export function historyChangesOf({ old, record, unseen }: Replacement): HistoryC
   return released ? shown : [...shown, ...leave(old.entry, 'overruled')]
 }
 
-/** True for a delete by a rule: its tombstone has the stamp and origin of the visible entry. */
+/** True for an automatic delete, such as expiry, whose tombstone reuses the deleted entry's timestamp and origin. */
 export function isInferred(record: Held, old: Held): boolean {
   const { entry } = record
   const seen = visible(old)

@@ -5,9 +5,10 @@ import { type Held, JOINED } from '../held.ts'
 import type { StoredConflict } from '../store.ts'
 
 /**
- * The conflicts between an offered version and a held one that was made here, unless one is made of the other.
- * @param winner one of the two, or both joined
- * @param nodeId given to find the lost values of this node in a version of any source
+ * Finds conflicts between an incoming version and a locally written version. A version does not conflict with its own
+ * successor.
+ * @param winner either version, or the merge of both
+ * @param nodeId if set, also finds this node's lost field values in a stored version that came from a peer
  */
 export function conflictsOf(
   offered: Entry,
@@ -26,7 +27,7 @@ export function conflictsOf(
   })
 }
 
-/** The members that lost, if one of them was set at this node and lost to a value whose writer did not know it. */
+/** The JSON fields that lost in a merge, provided that a value set on this node lost to a concurrent write. */
 function lostBy(nodeId: string, loser: Entry, winner: Entry): readonly string[] | undefined {
   if (loser.members === undefined) return undefined
   const members = lossOf(loser, winner)?.members

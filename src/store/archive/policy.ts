@@ -6,7 +6,7 @@ export interface HistoryPolicy {
   versions(path: string): number
   /** The greatest age of a kept version in nanoseconds; undefined for no limit. */
   maxAgeNs(path: string): bigint | undefined
-  /** True if entries of the path end by a rule of this node: then nothing of them outlives that. */
+  /** True if a retention rule expires entries at the path. Their history is removed with them. */
   expires(path: string): boolean
 }
 
@@ -21,8 +21,8 @@ export const NO_HISTORY: HistoryPolicy = {
 /** The most versions of one path that can be kept. */
 export const MAX_HISTORY_VERSIONS = 1000
 
-/** The most bytes that the history of one path takes, unless its newest version alone takes more. */
+/** Size limit of one path's history. The newest version is kept even if it is larger. */
 export const MAX_HISTORY_BYTES = 32 * 1024 * 1024
 
-/** The most paths of which nothing but history is left; those deleted longest ago go. */
+/** Maximum number of deleted paths that keep their history. The oldest deletes are dropped first. */
 export const MAX_GONE_PATHS = 100_000

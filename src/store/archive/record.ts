@@ -20,15 +20,15 @@ import { type Seen, SeenWrites } from './seen-writes.ts'
 
 /** The summary of a path's history. */
 export interface HistoryIndex {
-  /** The place of the oldest kept version. */
+  /** The position of the oldest version in the path's history. */
   readonly first: number
-  /** The place that the next one gets. */
+  /** The history position to assign to the next version. */
   readonly next: number
   /** The size of the kept versions. */
   readonly bytes: number
-  /** The stamp of the delete that is forgotten, if nothing is held at the path; 0 if it may hold something. */
+  /** The timestamp of the path's garbage-collected tombstone; 0 if the path may still have a record. */
   readonly gone: bigint
-  /** The writes seen at the path. */
+  /** Origins and timestamps of known writes to the path, used to skip duplicates. */
   readonly seen: readonly Seen[]
 }
 
@@ -46,7 +46,7 @@ export function goneKey(stamp: bigint, path: string): string {
   return `y${stampKey(stamp)}${escapePath(path)}`
 }
 
-/** The path in a key of one of which only history is left. */
+/** Extracts the path from the history key of a deleted path. */
 export function pathOfGone(key: string): string {
   return unescapePath(key.slice(GONE_KEY_PATH))
 }

@@ -4,7 +4,7 @@ import type { Held } from '../held.ts'
 import type { Archive } from './archive.ts'
 import type { HistoryChange } from './change.ts'
 
-/** Collects one group's changes to the history, in order. */
+/** Collects the history changes of one group commit, in order. */
 export class HistoryRecorder {
   readonly #archive: Archive | undefined
   readonly #changes: HistoryChange[] = []
@@ -14,7 +14,7 @@ export class HistoryRecorder {
     this.#archive = archive
   }
 
-  /** Number of changes. A lower one drops the changes that came last. */
+  /** Number of recorded changes. Setting a lower number rolls back the latest changes. */
   get size(): number {
     return this.#changes.length
   }
@@ -27,20 +27,20 @@ export class HistoryRecorder {
     return this.#archive?.keeps(path) === true
   }
 
-  /** The record takes the place of the old one. */
+  /** Records in the history that `record` replaces `old`. */
   replace(old: Held | undefined, record: Held): void {
     if (this.#archive === undefined || old === undefined) return
     this.#changes.push(...this.#archive.changes(old, record))
   }
 
-  /** The version lost against the one held, as soon as it was offered. */
+  /** Records an incoming version that lost to the stored version. */
   offer(entry: Entry, { entry: by }: Held): void {
     const { path } = entry
     if (!this.keeps(path)) return
     this.#changes.push({ does: 'keep', path, entry, kind: 'overruled', by, offered: true })
   }
 
-  /** The tombstone goes. */
+  /** Records that a tombstone was garbage-collected. */
   outlive(tombstone: Entry): void {
     if (this.#archive === undefined) return
     this.#changes.push({ does: 'outlive', path: tombstone.path, tombstone })
@@ -50,7 +50,7 @@ export class HistoryRecorder {
     this.#changes.push({ does: 'clear', path })
   }
 
-  /** The path holds something again. */
+  /** Records that a deleted path was written again. */
   return(path: string): void {
     this.#changes.push({ does: 'return', path })
   }

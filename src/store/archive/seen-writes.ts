@@ -4,13 +4,13 @@ import { isMergedOrigin } from '../../core/members/entries.ts'
 
 export type Seen = readonly [origin: string, stamp: bigint]
 
-/** The most writers of a path that are remembered, and the most writes of those without a name. */
+/** Limits per path: remembered origin nodes, and remembered writes without an origin. */
 const MAX_NAMED = 16
 const MAX_NAMELESS = 16
 
 /**
- * Tells whether a losing version was known here before. A node stamps in order, so its newest stamp covers all earlier
- * writes. Writes of pivot peers have no origin, and are remembered one by one.
+ * Detects losing versions that this node has received before. A node's timestamps only rise, so the newest covers all
+ * its earlier writes. Writes of pivot peers have no origin, and are remembered individually.
  */
 export class SeenWrites {
   readonly #seen: Seen[]

@@ -8,34 +8,34 @@ import { prefixRange } from '../layout.ts'
 import type { StoreEngine } from '../store-engine.ts'
 import { MAX_OVERRULED } from '../store.ts'
 
-/** The longest wait in one go: clocks may be corrected meanwhile. */
+/** Maximum timer delay, because the clock may be corrected during the wait. */
 const MAX_WAIT_MS = 3_600_000
 
-/** Wait before a failed release is repeated. */
+/** Delay before retrying a failed attempt to make future-dated versions visible. */
 const RETRY_MS = 1000
 
 /** Number of new overruled versions that triggers a trim of their list. */
 const TRIM_AFTER = 1000
 
-/** The most versions that are shown to readers in one request. */
+/** Maximum number of future-dated versions made visible in one request. */
 const RELEASE_BATCH = 1000
 
-/** Runs a request on the next group of the store; it looks at these paths. */
+/** Runs a request in the next group commit. `paths` lists the entries that the request reads. */
 type Submit = <T>(run: (group: Group) => T, paths: readonly string[]) => Promise<T>
 
-/** Watches over versions deferred for their stamps, and has each released when its time comes. */
+/** Tracks versions that are hidden because their timestamps are in the future, and makes each visible when due. */
 export class DeferredVersions {
   readonly #env: Env
   readonly #engine: Pick<StoreEngine, 'scan' | 'walk'>
   readonly #clock: HybridClock
   readonly #submit: Submit
-  /** Versions listed since the list was cut to its bound. */
+  /** Number of overruled versions added since their list was last trimmed. */
   #listed = 0
   #soonest: bigint | undefined
   #cancel: CancelTimer | undefined
   #closed = false
 
-  /** @param submit runs a request on the store's next group */
+  /** @param submit runs a request in the store's next group commit */
   constructor(
     env: Env,
     engine: Pick<StoreEngine, 'scan' | 'walk'>,
@@ -48,7 +48,7 @@ export class DeferredVersions {
     this.#submit = submit
   }
 
-  /** Schedules the versions that a committed group has deferred. */
+  /** Sets the timer for the future-dated versions in a finished commit. */
   follow(group: Group): void {
     this.#listed += group.kept('o').length
     // A list that could not be cut now is cut when it has grown again, or at the next start.
@@ -59,12 +59,12 @@ export class DeferredVersions {
     }
   }
 
-  /** Looks at the clock again, now that it was corrected. */
+  /** Recomputes the timer after a clock correction. */
   recheck(): void {
     if (this.#soonest !== undefined) this.#wait(this.#soonest)
   }
 
-  /** Releases due versions, and sets the timer for the next. */
+  /** Makes due versions visible, and sets the timer for the next future-dated version. */
   async review(): Promise<void> {
     // The walk may miss versions deferred from now on; follow() schedules those.
     this.#soonest = undefined
@@ -84,18 +84,18 @@ export class DeferredVersions {
     if (next !== undefined) this.#expect(next)
   }
 
-  /** The deferred versions, soonest first. */
+  /** The paths of hidden, future-dated versions, soonest due first. */
   async list(limit: number): Promise<string[]> {
     return (await allOf(this.#engine.walk({ by: 'due', limit }))).map(({ entry }) => entry.path)
   }
 
-  /** Versions that were deferred until a later write overruled them, oldest first. */
+  /** Future-dated versions that were overwritten before becoming visible, oldest first. */
   async overruled(limit: number): Promise<Entry[]> {
     const items = await allOf(this.#engine.scan({ ...prefixRange('o'), limit }))
     return items.map(([, value]) => readEntry(unpack(value)))
   }
 
-  /** Cuts the list of overruled versions to its bound: the oldest go. */
+  /** Trims the list of overruled versions to its limit, dropping the oldest. */
   async trim(): Promise<void> {
     this.#listed = 0
     const keys: string[] = []

@@ -16,14 +16,14 @@ export interface RestampHost {
   readonly feed: Feed
   readonly written: WriteTimes
   readonly knowledge: Pick<Knowledge, 'nodeId' | 'acknowledged'>
-  /** Begins a new history, in the step of the group. */
+  /** Starts a new store epoch as part of the given commit. */
   renew(group: Group): void
   submit<T>(run: (group: Group) => T): Promise<T>
 }
 
 /**
- * Gives unacknowledged local versions from a wrong clock the true time of their writing.
- * @returns how many versions
+ * Corrects the timestamps of local versions that were written under a wrong clock and are still unacknowledged.
+ * @returns the number of corrected versions
  */
 export async function restamp(host: RestampHost): Promise<number> {
   const { clock, feed, engine, written } = host
@@ -50,7 +50,7 @@ export async function restamp(host: RestampHost): Promise<number> {
 export function mayLower({ entry, seq, from }: Held, knowledge: RestampHost['knowledge']): boolean {
   // A lower stamp would lose to the overruled version.
   if (stampOrigin(entry) !== knowledge.nodeId || entry.overrules === true) return false
-  // Members that came back from a peer hold the stamps of others too, and nothing tells which.
+  // A merged version from a peer also contains other nodes' timestamps, which can't be told from ours.
   if (entry.members !== undefined && from !== '') return false
   return !knowledge.acknowledged(entry.path, seq)
 }
@@ -81,7 +81,7 @@ function restampOwn(host: RestampHost, { survey, wrong }: Found, group: Group): 
   return due.length
 }
 
-/** An earlier run wrote it: most likely by a clock that was as fast as it is now. Else it counts as written now. */
+/** Estimates the true timestamp of a write from before the restart, assuming that the clock was as fast as it is now. */
 function likelyStamp(stamp: bigint, clock: HybridClock): bigint | undefined {
   const likely = stamp + clock.applied
   return clock.applied < 0n && !clock.isAhead(likely) ? likely : undefined

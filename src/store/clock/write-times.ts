@@ -7,19 +7,19 @@ import { momentKey, prefixRange } from '../layout.ts'
 /** Initial uncertainty of the time of a write. */
 const STEP_MS = 1000
 
-/** The most moments that are remembered; with more, every second one goes, and fewer are taken. */
+/** Maximum number of clock samples. Above the limit, every second sample is dropped and the sampling rate halves. */
 const MAX_MOMENTS = 4096
 
-/** A time at which versions were written, in this run or an earlier one. */
+/** A clock sample taken at a write, possibly before the last restart. */
 export interface Moment {
   /** Sequence number of the first write made at this time. */
   readonly seq: number
   readonly monotonicMs: number
-  /** Reading of the clock that stamps are made by. */
+  /** Wall time in nanoseconds, from the clock that timestamps writes. */
   readonly time: bigint
 }
 
-/** Times that earlier runs noted since the machine started, oldest first. */
+/** Loads the clock samples saved since the machine booted, oldest first. */
 export async function readMoments(engine: Engine, env: Env): Promise<Moment[]> {
   const boot = env.uptime?.()?.boot
   const moments: Moment[] = []
@@ -35,8 +35,8 @@ export async function readMoments(engine: Engine, env: Env): Promise<Moment[]> {
 }
 
 /**
- * Times of local writes by the machine's uptime. Once the right time is known, they give each write its true stamp. Without
- * an uptime they cover only the present run.
+ * Records the machine's uptime at local writes, so that their timestamps can be recomputed after a clock correction.
+ * If uptime is unavailable, only writes since the process started are covered.
  */
 export class WriteTimes {
   readonly #env: Env
@@ -45,21 +45,21 @@ export class WriteTimes {
   #stepMs = STEP_MS
   #unsaved: EngineOp[] = []
 
-  /** @param earlier those of earlier runs */
+  /** @param earlier clock samples saved before the last restart */
   constructor(env: Env, clock: HybridClock, earlier: readonly Moment[]) {
     this.#env = env
     this.#clock = clock
     this.#moments = [...earlier]
   }
 
-  /** Times that have yet to be saved, for the next step. */
+  /** Returns and clears the unsaved changes to the clock samples, for the next commit. */
   takeUnsaved(): readonly EngineOp[] {
     const unsaved = this.#unsaved
     this.#unsaved = []
     return unsaved
   }
 
-  /** Versions are about to be numbered from `seq` on. */
+  /** Samples the clocks, if a sample is due, for the writes from sequence number `seq` on. */
   note(seq: number): void {
     const monotonicMs = this.#elapsedMs()
     const time = this.#clock.time()
@@ -98,8 +98,8 @@ export class WriteTimes {
   }
 
   /**
-   * The stamp that a version should have had; undefined if its stamp is as good as clocks are, or if it is not known when
-   * it was written.
+   * The corrected timestamp of a version; undefined if the error is within the allowed drift or the write time is
+   * unknown.
    */
   rightStamp(seq: number, stamp: bigint): bigint | undefined {
     const moment = this.#momentOf(seq)
@@ -111,7 +111,7 @@ export class WriteTimes {
     return right + (isByClock ? after : BigInt(seq - moment.seq))
   }
 
-  /** Forgets all times after a restamp. */
+  /** Discards all clock samples, after timestamps have been corrected. */
   clear(): void {
     this.#forget(this.#moments)
     this.#moments = []

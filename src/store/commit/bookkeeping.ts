@@ -1,33 +1,33 @@
 import type { EngineOp } from '../engine.ts'
 
-/** A group's records other than entries, and the actions that follow its commit. */
+/** The metadata writes of a group commit, and the callbacks to run after the commit. */
 export class Bookkeeping {
   readonly #ops: EngineOp[] = []
   readonly #afterwards: (() => void)[] = []
   #epoch: string
-  /** The state when the request under way began. */
+  /** Savepoint for rolling back the current request. */
   readonly #before = { ops: 0, afterwards: 0, epoch: '' }
 
   constructor(epoch: string) {
     this.#epoch = epoch
   }
 
-  /** The store's epoch, once the group is durable. */
+  /** The store's epoch after this commit. */
   get epoch(): string {
     return this.#epoch
   }
 
-  /** Begins a new history. */
+  /** Sets the new epoch that starts with this commit. */
   renew(epoch: string): void {
     this.#epoch = epoch
   }
 
-  /** Adds a step of bookkeeping to the atomic write. */
+  /** Adds a metadata write to the commit. */
   keep(op: EngineOp): void {
     this.#ops.push(op)
   }
 
-  /** The keys of bookkeeping that begin with `prefix` and are to be put. */
+  /** The metadata keys with the given prefix that this commit sets. */
   kept(prefix: string): string[] {
     return this.#ops
       .filter(({ key, value }) => value !== undefined && key.startsWith(prefix))
@@ -47,14 +47,14 @@ export class Bookkeeping {
     return this.#ops
   }
 
-  /** Begins a request, which {@link Bookkeeping.undo} can take back. */
+  /** Sets a savepoint for {@link Bookkeeping.undo}. */
   protected begin(): void {
     this.#before.ops = this.#ops.length
     this.#before.afterwards = this.#afterwards.length
     this.#before.epoch = this.#epoch
   }
 
-  /** Takes back all that the request under way has left here. */
+  /** Rolls back the current request's changes. */
   protected undo(): void {
     this.#ops.length = this.#before.ops
     this.#afterwards.length = this.#before.afterwards

@@ -21,10 +21,10 @@ import { ceilingOf } from './replaced.ts'
 
 // Makes the entries of writes that change single members.
 
-/** Tallies keep few steps in a larger record of members, so that it stays within its limit. */
+/** Above this size of per-field metadata, counters remember fewer increments, to stay within the size limit. */
 const CROWDED_BYTES = 64 * 1024
 
-/** The entry after a local write that keeps the members of the held one; undefined if it writes the entry whole. */
+/** Applies a local write to individual fields of the stored entry; undefined if the write replaces the whole entry. */
 export function editedEntry(
   held: Held | undefined,
   write: Write,
@@ -50,7 +50,7 @@ export function editedEntry(
   return successor(held, edited(version, changes, editor), stamp, context)
 }
 
-/** The version that a client's write makes under the client's stamp; or the reason why there is none. */
+/** Builds the version for a write that a client timestamped, or returns the reason why nothing is written. */
 export function deliveredEntry(
   held: Held | undefined,
   delivery: Delivery,
@@ -83,7 +83,7 @@ export function deliveredEntry(
   return successor(held, next, lastWrite(next).stamp, context)
 }
 
-/** The edit of a write; undefined if it writes the entry whole, as it does on top of a deferred version. */
+/** The fields that a write changes; undefined if the whole entry is replaced, as it is over a future-dated version. */
 function editOf({ edit }: Pick<Write, 'edit'>, { entry, visibleEntry }: Held): Edit | undefined {
   return edit && visibleEntry === undefined && isObject(entry.data) ? edit(entry) : undefined
 }
@@ -93,7 +93,7 @@ function stepsFor({ entry, seq, from }: Held, context: GroupContext): number {
   return from !== '' || context.acknowledged(entry.path, seq) ? STEPS_IN_TOUCH : STEPS_CUT_OFF
 }
 
-/** The entry for a version that takes the place of the held one, stamped `least` or above. */
+/** Builds the entry that replaces the stored record, with a timestamp of at least `least`. */
 function successor(held: Held, version: Version, least: bigint, { clock }: GroupContext): Entry {
   const floor = ceilingOf(held)
   const entry = mergedEntry(held.entry.path, version, least > floor ? least : floor + 1n)
@@ -101,7 +101,7 @@ function successor(held: Held, version: Version, least: bigint, { clock }: Group
   return clock.isAhead(stampOf(entry)) ? { ...entry, overrules: true } : entry
 }
 
-/** The entry with the stamps above `floor` corrected, the newest to `stamp`; undefined if it has no members. */
+/** Corrects the field timestamps above `floor`, setting the newest to `stamp`; undefined without per-field metadata. */
 export function restampedMembers(entry: Entry, floor: bigint, stamp: bigint): Entry | undefined {
   if (entry.members === undefined) return undefined
   const version = restampedVersion(versionIn(entry), floor, stamp)

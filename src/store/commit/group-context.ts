@@ -5,19 +5,19 @@ import type { RangeDelete } from '../range-delete.ts'
 import type { Knowledge } from './replaced.ts'
 import type { WithholdingContext } from '../withheld/withholding.ts'
 
-/** The parts of the store that a group uses. */
+/** The parts of the store that a group commit uses. */
 export interface GroupContext extends WithholdingContext, Knowledge {
   readonly epoch: string
   readonly clock: HybridClock
-  /** Names the tallies that this node adds to; see `PeerLedger.tallyScope`. */
+  /** Identifies this node's share of each distributed counter; see `PeerLedger.tallyScope`. */
   tallyScope(): string
-  /** The highest stamp ever collected under a key of the path. */
+  /** The highest timestamp that a garbage-collected tombstone of the path may have had. */
   horizon(path: string): bigint
-  /** Left out: there is no history to keep. */
+  /** The version history; absent if history is disabled. */
   readonly archive?: Archive
   /** The durable record of a path. */
   held(path: string): Held | undefined
-  /** True if there is one that the disk has damaged. */
+  /** True if the path's record is corrupt on disk. */
   isDamaged?(path: string): boolean
   /** Deletes whose tombstones are not all written yet. */
   readonly rangeDeletes?: readonly RangeDelete[]

@@ -37,7 +37,10 @@ import type { StoreStep } from '../store-engine.ts'
 import { Staging } from './staging.ts'
 import { Withholding } from '../withheld/withholding.ts'
 
-/** The writes of one sync to the disk. Each request sees the earlier ones; a request that throws leaves no trace. */
+/**
+ * A group commit: the writes that share one fsync. Each request sees earlier requests, and is rolled back if it
+ * throws.
+ */
 export class Group extends Bookkeeping {
   readonly #context: GroupContext
   /** The durable records of the paths read so far. */
@@ -45,9 +48,9 @@ export class Group extends Bookkeeping {
   readonly #staged: Staging
   readonly #withholding: Withholding
   readonly #history: HistoryRecorder
-  /** The state when the request under way began. */
+  /** Savepoint for rolling back the current request. */
   readonly #before = { withheld: 0, history: 0 }
-  /** The clock's mark when the group began. */
+  /** The hybrid clock's high-water mark when this commit began. */
   readonly mark: bigint
 
   /** @param seq the newest durable sequence number */
@@ -85,7 +88,7 @@ export class Group extends Bookkeeping {
     this.#history.size = this.#before.history
   }
 
-  /** The newest sequence number, once the group is durable. */
+  /** The store's newest sequence number after this commit. */
   get seq(): number {
     return this.#staged.seq
   }
@@ -99,7 +102,7 @@ export class Group extends Bookkeeping {
     return this.#staged.records
   }
 
-  /** Characters of paths and data that the group has taken in. */
+  /** The size of the staged paths and data, in characters. */
   get characters(): number {
     return this.#staged.characters
   }
@@ -110,23 +113,23 @@ export class Group extends Bookkeeping {
     return size + kept + this.#staged.collected.size === 0
   }
 
-  /** Tombstones that go, and that nothing has taken the place of. */
+  /** Tombstones that this commit garbage-collects, by path. */
   get collected(): ReadonlyMap<string, Held> {
     return this.#staged.collected
   }
 
-  /** The record that the group found in the place of one of {@link records}. */
+  /** The record that a changed path had before this commit. */
   replaced(path: string): Held | undefined {
     return this.#durable.get(path)
   }
 
-  /** Globs of which this group deletes all. */
+  /** The globs of the range deletes made in this commit. */
   get deleted(): string[] {
     const made = this.#staged.rangeDeletes.slice(this.#context.rangeDeletes?.length)
     return made.map(({ pattern }) => pattern)
   }
 
-  /** Range deletes whose tombstones are not all written, those of this group at the end. */
+  /** Range deletes with tombstones still to write, oldest first, including this commit's. */
   get rangeDeletes(): readonly RangeDelete[] {
     return this.#staged.rangeDeletes
   }
@@ -149,7 +152,7 @@ export class Group extends Bookkeeping {
     return this.#staged.records.get(path)
   }
 
-  /** Deletes all that readers see under the glob, by one record however much that is. */
+  /** Deletes all visible entries that match the glob, by writing a single range tombstone. */
   deleteRange(pattern: string, by?: Writer): RangeDelete {
     const range = { pattern, stamp: this.#context.clock.next(), seq: this.seq, by: authorName(by) }
     // Earlier writes of this group have no durable record that readers could skip.
@@ -188,11 +191,11 @@ export class Group extends Bookkeeping {
     return { entry, changed: true, seq: this.#staged.seq }
   }
 
-  /** Makes a local version with the stamp `next`, or a higher one if the held record demands it. */
+  /** Builds a local version with timestamp `next`, raised if necessary to win against the stored record. */
   #version(held: Held | undefined, { path, data, next, by }: Decided): Entry {
     // Peers may still have a tombstone that was collected here.
     const floor = held === undefined ? this.#horizon(path) : ceilingOf(held)
-    // Only a version stamped too far ahead can be above the clock: land on it, and be seen at once.
+    // Only a future-dated version can be above the clock. Overrule it, so that this write is visible at once.
     const overrules = floor >= next
     const stamp = overrules ? floor + 1n : next
     const hand = { stamp, origin: this.#context.nodeId, by }
@@ -200,7 +203,7 @@ export class Group extends Bookkeeping {
     return overrules ? { ...version, overrules } : version
   }
 
-  /** Deletes by a rule, under the stamp of the deleted version. */
+  /** Applies an automatic delete, such as expiry. The tombstone reuses the deleted version's timestamp. */
   #deleteByRule({ path, decide }: Write): Written {
     const at = path as string
     const held = this.held(at)
@@ -213,7 +216,7 @@ export class Group extends Bookkeeping {
     return { entry, changed: true, seq: this.#staged.seq }
   }
 
-  /** A write under a stamp of its client's: it wins if it is the newest version, and is lost if not. */
+  /** Applies a write that a client timestamped. The write takes effect only if it is the newest version. */
   deliver(delivery: Delivery, origin: string): Delivered['outcome'] {
     this.#staged.by = delivery.by
     const { path, stamp } = delivery
@@ -246,7 +249,7 @@ export class Group extends Bookkeeping {
     return 'overruled'
   }
 
-  /** Merges versions from a peer: of each path the newest one wins, or of each member. */
+  /** Merges versions from a peer. The last write wins, per path or per JSON field. */
   merge(entries: readonly Entry[], source: MergeSource): Merged {
     this.#staged.by = source.by
     const aside: string[] = []
@@ -299,7 +302,7 @@ export class Group extends Bookkeeping {
     }
   }
 
-  /** Removes the tombstone that is the path's change of that number. False if it is there no more. */
+  /** Garbage-collects the path's tombstone with sequence number `seq`. False if it was replaced or removed meanwhile. */
   collect(path: string, seq: number): boolean {
     const held = this.held(path)
     const durable = held !== undefined && !this.#staged.records.has(path)
@@ -310,8 +313,8 @@ export class Group extends Bookkeeping {
   }
 
   /**
-   * Decides on a withheld version: takes it in, or deletes it as of its own stamp. Either goes out to all,
-   * as a change of this node's.
+   * Applies an operator's decision to accept or delete a quarantined version. The result replicates as a local
+   * change.
    */
   resolve(path: string, how: 'release' | 'drop'): boolean {
     const kept = this.#context.withheld(path)
@@ -324,7 +327,7 @@ export class Group extends Bookkeeping {
     return true
   }
 
-  /** Shows readers a version that was deferred, if its time has come. */
+  /** Makes the path's future-dated version visible, if the clock has caught up with its timestamp. */
   release(path: string): void {
     const held = this.held(path)
     if (held?.visibleEntry === undefined) return
@@ -340,8 +343,8 @@ export class Group extends Bookkeeping {
   }
 
   /**
-   * Gives a version a new stamp, above all replaced versions that peers have.
-   * @param at the stamp it should have; left out: the next one
+   * Gives a version a new timestamp, above all earlier versions known to peers.
+   * @param at the desired timestamp; default: the clock's next
    */
   restamp(held: Held, at?: bigint): void {
     const { clock } = this.#context
@@ -354,7 +357,10 @@ export class Group extends Bookkeeping {
     this.#recordRestamped(clock.isAhead(floor) ? { ...entry, overrules: true } : entry, held)
   }
 
-  /** Keeps the held version above the peer's through later restamps. */
+  /**
+   * Remembers the timestamp of a peer's losing version, so that the local version still wins after a clock
+   * correction.
+   */
   #raiseFloor(entry: Entry, held: Held): void {
     const { path } = entry
     const replaced = overruling(entry, held, this.#context)
@@ -362,7 +368,7 @@ export class Group extends Bookkeeping {
     this.#staged.restate(path, { ...held, replaced })
   }
 
-  /** Raises a restamped version above its own predecessor, which a peer has sent back. */
+  /** Raises a corrected timestamp again when a peer sends back an older local write with its uncorrected timestamp. */
   #beatPredecessor(entry: Entry, held: Held): boolean {
     const { clock, nodeId } = this.#context
     if (!clock.isAhead(stampOf(entry)) || !isOutlived(entry, held, nodeId)) return false
@@ -381,7 +387,7 @@ export class Group extends Bookkeeping {
     else this.#history.return(path)
   }
 
-  /** The steps of the atomic write: of each path only its last record. */
+  /** The storage operations of this commit. Only the last record of each path is written. */
   steps(): StoreStep[] {
     const { records, collected } = this.#staged
     const steps: StoreStep[] = [...this.bookkeeping, ...this.#withholding.ops(records)]
@@ -396,7 +402,7 @@ export class Group extends Bookkeeping {
     return this.#withholding.more(this.#staged.records)
   }
 
-  /** The highest stamp of a tombstone that was collected at the path; those of this group are in no horizon yet. */
+  /** The highest timestamp that a garbage-collected tombstone of the path may have had, including this commit's. */
   #horizon(path: string): bigint {
     const horizon = this.#context.horizon(path)
     const collected = this.#staged.collected.get(path)
@@ -404,7 +410,7 @@ export class Group extends Bookkeeping {
     return stamp > horizon ? stamp : horizon
   }
 
-  /** Takes the entry as the newest version of its path, under the next sequence number. */
+  /** Stages the entry as the newest version of its path, with the next sequence number. */
   #put(entry: Entry, from: string, old: Held | undefined, visibleEntry?: Entry | null): void {
     if (old?.visibleEntry !== undefined && entry.overrules === true) {
       const key = overruledKey(stampOf(old.entry), old.entry.path)
@@ -418,7 +424,7 @@ export class Group extends Bookkeeping {
     this.#staged.record(record, old)
   }
 
-  /** Records a restamped version under a new sequence number, without history. */
+  /** Stages a version whose timestamp alone changed. It gets a new sequence number, but no history record. */
   #recordRestamped(entry: Entry, old: Held): void {
     const replaced = this.#replacing(entry, '', old)
     this.#staged.record(

@@ -5,10 +5,10 @@ import type { HybridClock } from '../../core/hlc.ts'
 import type { Held } from '../held.ts'
 import type { Written } from '../store.ts'
 
-/** The most tries to mint a free path. */
+/** Maximum attempts to generate an unused path. */
 const MAX_MINTS = 1000
 
-/** A stamp and the path made from it, such that nothing is there yet. */
+/** Generates an unused path from a fresh timestamp, and returns both. */
 export function mint(
   path: (stamp: bigint) => string,
   clock: Pick<HybridClock, 'next'>,
@@ -28,7 +28,7 @@ export interface Hand extends AuthorFields {
   readonly origin: string
 }
 
-/** A local write whose data is decided, with the next stamp of the clock. */
+/** A local write with its final data and proposed timestamp. */
 export type Decided = Pick<Entry, 'path' | 'data'> & Pick<Hand, 'by'> & { readonly next: bigint }
 
 /** The version that follows the visible entry; null data makes a tombstone. */
@@ -55,7 +55,7 @@ export function restamped(entry: Entry, stamp: bigint): Entry {
   return versionOf(path, overwritten, data, { stamp, origin, by, via })
 }
 
-/** The tombstone that deletes a version as of its own stamp: any newer one beats it. */
+/** A tombstone with the entry's own timestamp, so that any newer write wins against the delete. */
 export function tombstoneOf(entry: Entry): Entry {
   return tombstone(entry.path, stampOf(entry), entry.origin)
 }

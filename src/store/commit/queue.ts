@@ -20,9 +20,9 @@ interface Accepted {
 }
 
 export interface CommitTarget {
-  /** Starts an empty group on the durable state. */
+  /** Starts an empty group commit on top of the committed state. */
   begin(): Group
-  /** Throws to refuse the group's last request. */
+  /** Checks the request just added to the commit, and throws to reject it. */
   admit?(group: Group): void
   /** Makes the group durable, in one atomic step, and then shows it to readers and listeners. */
   commit(group: Group): Promise<void>
@@ -59,7 +59,7 @@ export class CommitQueue {
     })
   }
 
-  /** Answers requests that wait, and those that come, with the error, until {@link CommitQueue.accept}. */
+  /** Rejects queued and future requests with the error, until {@link CommitQueue.accept} is called. */
   refuse(error: SkerryError): void {
     this.#refusal = error
     for (const request of this.#waiting.splice(0)) request.reject(error)
@@ -69,7 +69,7 @@ export class CommitQueue {
     this.#refusal = undefined
   }
 
-  /** Answers those whose group is on its way with the error. The group goes on: if it arrives, it is shown. */
+  /** Rejects the requests of the commit in flight. The commit itself continues, and may still succeed. */
   abandon(error: SkerryError): void {
     for (const { request } of this.#underWay) request.reject(error)
   }
@@ -102,7 +102,7 @@ export class CommitQueue {
     for (const { request, result } of accepted) request.resolve(result as never)
   }
 
-  /** Runs the requests that wait, as many as a group may hold; those that throw are answered. */
+  /** Runs as many queued requests as fit into one commit, and rejects each request that throws. */
   #gather(group: Group): Accepted[] {
     const accepted: Accepted[] = []
     let taken = 0

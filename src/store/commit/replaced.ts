@@ -5,13 +5,13 @@ import type { Held, Replaced } from '../held.ts'
 /** The store's knowledge of its peers' acknowledgements. */
 export interface Knowledge {
   readonly nodeId: string
-  /** True if some peer has acknowledged the change of that number at the path. */
+  /** True if any peer has acknowledged the path's change with sequence number `seq`. */
   acknowledged(path: string, seq: number): boolean
 }
 
 /**
- * The stamps that a new version replaces, if any.
- * @param horizon where nothing is held, the highest stamp that a collected tombstone of the path may have had
+ * The timestamps of the versions that a new version replaces, if any.
+ * @param horizon for a path without a record, the highest timestamp that a collected tombstone may have had
  */
 export function replacing(
   { entry, from }: Pick<Held, 'entry' | 'from'>,
@@ -37,12 +37,15 @@ function lagging(entry: Entry, old: Held | undefined, horizon: bigint): Replaced
   return known > stampOf(entry) ? { known } : undefined
 }
 
-/** The stamp that whatever is written on the version must be above. */
+/** The timestamp that the next write to this record must exceed. */
 export function ceilingOf({ entry, replaced }: Held): bigint {
   return higher(stampOf(entry), replaced?.known ?? 0n)
 }
 
-/** Raises the floor of an unacknowledged version to the stamp of a beaten one; undefined if nothing changes. */
+/**
+ * Remembers a losing version's timestamp as the lower bound for later clock corrections; undefined if nothing
+ * changes.
+ */
 export function overruling(beaten: Entry, held: Held, knowledge: Knowledge): Replaced | undefined {
   const stamp = stampOf(beaten)
   if (!isUnacknowledged(held, knowledge) || stamp <= (held.replaced?.known ?? 0n)) return undefined
@@ -63,7 +66,7 @@ export function floorOf({ entry, replaced }: Held, knowledge: Knowledge): bigint
   return higher(known, own.stamp)
 }
 
-/** True for a local predecessor of the held version, stamped by a fast clock and merged by a peer unacknowledged. */
+/** True if `entry` is an older write of this node that the stored version replaced, whatever their timestamps say. */
 export function isOutlived(entry: Entry, held: Held, nodeId: string): boolean {
   const own = held.replaced?.own
   const ours = entry.origin === nodeId && stampOrigin(held.entry) === nodeId && held.from === ''

@@ -3,27 +3,27 @@ import { type Held, visible } from '../held.ts'
 import type { RangeDelete } from '../range-delete.ts'
 import type { Change, Writer } from '../store.ts'
 
-/** An entry with merged members is slow to make, so it counts so many times and ends its group early. */
+/** Size multiplier for entries merged field by field. They are slow to build, so fewer should fit into one commit. */
 const MERGED_WEIGHT = 128
 
-/** The entries of a group before they are durable. */
+/** The uncommitted entries of a group commit. */
 export class Staging {
   /** The last record of each path that changed. */
   readonly records = new Map<string, Held>()
-  /** Tombstones that are durable and are to go, and that nothing has taken the place of. */
+  /** Stored tombstones that this commit garbage-collects, by path. */
   readonly collected = new Map<string, Held>()
   readonly changes: Change[] = []
-  /** Range deletes whose tombstones are not all written, those of this group at the end. */
+  /** Range deletes with tombstones still to write, oldest first, including this commit's. */
   rangeDeletes: readonly RangeDelete[]
   /** The newest sequence number. */
   seq: number
-  /** Characters of paths and data that were taken in. */
+  /** The size of the staged paths and data, in characters. */
   characters = 0
-  /** The writer of the changes that come now, if the write names one. */
+  /** The principal of the current write, if known. */
   by: Writer | undefined
-  /** The state when the request under way began. */
+  /** Savepoint for rolling back the current request. */
   #before: { seq: number; characters: number; changes: number; ranges: readonly RangeDelete[] }
-  /** Records that this request replaced, the first change first. */
+  /** Undo log of the current request, oldest change first. */
   #replaced: [staged: Map<string, Held>, path: string, before: Held | undefined][] = []
 
   constructor(seq: number, rangeDeletes: readonly RangeDelete[]) {
@@ -32,7 +32,7 @@ export class Staging {
     this.#before = { seq, characters: 0, changes: 0, ranges: rangeDeletes }
   }
 
-  /** Takes a record as the newest one of its path, in the place of `old`. */
+  /** Stages a record as the newest of its path, replacing `old`. */
   record(held: Held, old: Held | undefined): void {
     const { entry, seq, from } = held
     const { path } = entry
@@ -50,12 +50,12 @@ export class Staging {
     this.#set(this.records, path, held)
   }
 
-  /** Takes a durable tombstone as one that is to go. */
+  /** Stages the removal of a stored tombstone. */
   collect(held: Held): void {
     this.#set(this.collected, held.entry.path, held)
   }
 
-  /** Begins a request, which {@link Staging.undo} can take back. */
+  /** Sets a savepoint for {@link Staging.undo}. */
   begin(): void {
     const before = this.#before
     before.seq = this.seq
@@ -66,7 +66,7 @@ export class Staging {
     if (this.#replaced.length > 0) this.#replaced = []
   }
 
-  /** Takes back all that the request under way has changed. */
+  /** Rolls back the current request's changes. */
   undo(): void {
     for (const [staged, path, before] of this.#replaced.reverse()) put(staged, path, before)
     this.seq = this.#before.seq

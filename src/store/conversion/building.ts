@@ -11,10 +11,10 @@ export const BUILDING = 'restoring'
 /** The file in which earlier releases note lost writes. */
 export const LOST = 'lost'
 
-/** Old files go here if not all of them were readable. */
+/** The subdirectory that preserves the LevelDB files if they were partly unreadable. */
 const DAMAGED = 'data.damaged-leveldb'
 
-/** The file that names LevelDB's manifest. With the notice in it, earlier releases fail and print these words. */
+/** LevelDB's pointer to its manifest. Overwritten with an upgrade notice, which older releases print as they fail. */
 const CURRENT = 'CURRENT'
 const NOTICE = 'a newer version of Skerry wrote this directory: upgrade it\n'
 
@@ -46,14 +46,14 @@ export async function keepOutOldReleases(dir: string): Promise<void> {
   await writeFile(join(dir, CURRENT), NOTICE)
 }
 
-/** Makes the finished files of {@link BUILDING} count, by one rename that also keeps out earlier releases. */
+/** Commits the files built in {@link BUILDING}, with one atomic rename that also locks out older releases. */
 export async function commitMove(dir: string): Promise<void> {
   const building = join(dir, BUILDING)
   for (const name of [...(await readdir(building)), '', '..']) await syncPath(join(building, name))
   await rename(join(building, CURRENT), join(dir, CURRENT))
 }
 
-/** Replaces the old files by those of a committed move, if there is one. The database gets its name last. */
+/** Moves the files of a committed conversion or restore into the data directory. The database is renamed last. */
 export async function finishMove(dir: string): Promise<void> {
   const building = join(dir, BUILDING)
   const isLeft = existsSync(join(building, DATABASE)) && !existsSync(join(dir, DATABASE))
@@ -70,7 +70,7 @@ export async function finishMove(dir: string): Promise<void> {
     for (const name of [...names, DATABASE]) await rename(join(building, name), join(dir, name))
     await syncPath(dir)
   }
-  // Only an empty directory goes.
+  // This fails harmlessly unless the directory is empty.
   await rmdir(building).catch(() => undefined)
 }
 

@@ -95,7 +95,10 @@ async function copy(
   }
 }
 
-/** Carries losses over. A damaged record becomes a row with a wrong checksum, so it is reported and fetched from peers. */
+/**
+ * Records the old database's losses in the new database. A damaged record becomes a row with a wrong checksum, so it
+ * is reported and fetched from peers.
+ */
 async function recordFaults(old: OldData, file: string, isStore: boolean): Promise<void> {
   const loss = await old.loss()
   const connection = connect(file)

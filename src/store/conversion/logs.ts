@@ -2,7 +2,7 @@ import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { readMark } from '../sqlite/files.ts'
 
-/** The mark of earlier releases. LevelDB too takes a log that ends early for a whole one. */
+/** The file where older releases saved the last acknowledged sequence number, since LevelDB ignores a truncated log. */
 const MARK = 'acknowledged'
 
 const BLOCK_BYTES = 32 * 1024
@@ -13,7 +13,7 @@ const FULL = 1
 const FIRST = 2
 const LAST = 4
 
-/** The number of acknowledged steps that the logs in a directory lack at their end. */
+/** The number of acknowledged operations missing from the end of LevelDB's write-ahead logs. */
 export async function missingSteps(dir: string): Promise<number> {
   const mark = await readMark(join(dir, MARK))
   let last = 0
@@ -21,11 +21,11 @@ export async function missingSteps(dir: string): Promise<number> {
     if (!name.endsWith('.log')) continue
     last = Math.max(last, lastStep(await readFile(join(dir, name))) ?? 0)
   }
-  // A log without a step is new: all is in tables.
+  // An empty log is new: all data is in the table files.
   return last === 0 ? 0 : Math.max(0, mark - last)
 }
 
-/** The number of the last step in a log: each record begins with that of its first step, and how many it has. */
+/** The last sequence number in a LevelDB log. Each record starts with its first sequence number and operation count. */
 function lastStep(log: Buffer): number | undefined {
   let last: number | undefined
   let begun: number | undefined

@@ -11,10 +11,10 @@ import { missingSteps } from './logs.ts'
 type Level = ClassicLevel<string, Uint8Array>
 type OldLoss = Omit<Loss, 'settle'>
 
-/** Errors of damaged or shortened files. Others, such as a missing permission, may pass. */
+/** Matches errors from corrupt or truncated files. Other errors, such as a missing permission, may be temporary. */
 const DAMAGE = /^Corruption|Invalid argument/
 
-/** Keys of a log of events, of its hints and of its list of missing copies. */
+/** Key prefixes of the event log: events, hinted handoffs, and under-replicated events. */
 const EVENTS = /^(events|hint|shortfall)\//
 
 const CHUNK = 1000
@@ -28,7 +28,7 @@ export class OldData {
   readonly #level: Level
 
   /**
-   * Opens it without its damaged logs and missing files, and notes these as a loss.
+   * Opens the LevelDB database. Damaged logs and missing files are skipped and recorded as data loss.
    * @throws SKERRY_DATA_DIR_IN_USE, SKERRY_DATA_DIR_UNREADABLE, SKERRY_DATA_DIR_DAMAGED
    */
   static async open(dir: string): Promise<OldData> {
@@ -51,7 +51,7 @@ export class OldData {
   }
 
   /**
-   * Tells a store from the records of events.
+   * True if the database is an entry store, false if it is an event log.
    * @throws SKERRY_CODEC_INVALID for the LevelDB of another program
    */
   async isStore(): Promise<boolean> {
@@ -71,7 +71,7 @@ export class OldData {
     return readLoss(this.#dir)
   }
 
-  /** The whole records in the order of their keys. */
+  /** Reads the undamaged records in key order. */
   async *chunks(): AsyncGenerator<readonly EngineItem[], void> {
     for await (const records of this.#records()) {
       yield records.flatMap(([key, record]): EngineItem[] => {
@@ -115,7 +115,7 @@ export class OldData {
   }
 }
 
-/** True for a note of a store, or for one of its entries: damage may have taken the notes. */
+/** True for a store's metadata record, or for an entry, since the metadata may have been lost. */
 function isOfStore([key, value]: EngineItem): boolean {
   return /^m(format|identity|clock)$/.test(key) || (/^e\d\d/.test(key) && hasChecksum(value))
 }
@@ -163,7 +163,7 @@ async function readLoss(dir: string): Promise<OldLoss | undefined> {
   }
 }
 
-/** Notes a loss on the disk, since LevelDB finds it only once. */
+/** Saves a report of data loss to a file, since LevelDB reports the loss only once. */
 async function keepLoss(dir: string, { why, isOfAnyAge }: OldLoss): Promise<void> {
   const before = await readLoss(dir)
   if (before?.why.includes(why)) return

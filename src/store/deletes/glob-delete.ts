@@ -68,7 +68,7 @@ class Matches {
   readonly #allow: AllowDelete
   readonly #maxPaths: number
   #count = 0
-  /** Undefined once there are too many. */
+  /** The matching paths; undefined once their number exceeds the limit. */
   #paths: Set<string> | undefined = new Set()
   #refusal: { readonly error: unknown } | undefined
 

@@ -4,7 +4,7 @@ import { prefixRange, rangeDeleteKey } from '../layout.ts'
 import type { StoreEngine } from '../store-engine.ts'
 import { deletedBy, type RangeDelete, unpackRangeDelete } from '../range-delete.ts'
 
-/** The most tombstones of a delete by glob in one step: few enough that others hardly notice. */
+/** Maximum tombstones that a glob delete writes per commit, so that other writes are barely delayed. */
 export const DELETES_PER_STEP = 500
 
 /** Wait before the work goes on after a write has failed. */
@@ -15,7 +15,7 @@ export interface RangeDeletesParts {
   readonly env: Env
   readonly engine: Pick<StoreEngine, 'scan' | 'walk'>
   submit<T>(run: (group: Group) => T): Promise<T>
-  /** The number of tombstones in one step. */
+  /** The number of tombstones written per commit. */
   readonly deletesPerStep: number
 }
 
@@ -26,7 +26,7 @@ export interface RangeDeletesParts {
  */
 export class RangeDeletes {
   readonly #parts: RangeDeletesParts
-  /** Oldest first. Never changed, but replaced: a reader keeps those of the moment in which it began. */
+  /** Unfinished range deletes, oldest first. Copy-on-write, so a reader can keep the array as a snapshot. */
   #pending: readonly RangeDelete[] = []
   #working: Promise<void> | undefined
   #cancelRetry: CancelTimer | undefined
@@ -52,7 +52,7 @@ export class RangeDeletes {
     this.#work()
   }
 
-  /** Takes a range delete over, once its record is durable. */
+  /** Starts writing the tombstones of a committed range delete. */
   add(made: RangeDelete): void {
     this.#pending = [...this.#pending, made]
     this.#work()

@@ -21,7 +21,7 @@ import type { StoreEngine } from '../store-engine.ts'
 // [key, value] pairs. A third member of a pair names damaged keys nearby. The last frame has the number of pairs, so a cut
 // is noticed. A node's backup is several of these, after a frame with their names.
 
-/** The name of the only part in a backup without names. */
+/** The default section name, for a backup that contains a single database. */
 const ONLY_PART = 'store'
 
 /** The longest frame that is read: more than a thousand records of the largest usual size. */
@@ -91,7 +91,7 @@ async function* inTurn(
   }
 }
 
-/** The backups of several engines as one; each begins when the one before it is through. */
+/** Concatenates the backups of several engines into one stream. */
 export async function* joinedBackup(
   parts: readonly (readonly [name: string, bytes: AsyncIterable<Uint8Array>])[],
 ): AsyncGenerator<Uint8Array> {
@@ -99,10 +99,7 @@ export async function* joinedBackup(
   for (const [, bytes] of parts) yield* bytes
 }
 
-/**
- * Some records of a part, and keys of those that were damaged and left out. There is one such piece, with no records,
- * where a part begins.
- */
+/** A chunk of one backup section, with the keys skipped as damaged. Each section starts with an empty chunk. */
 export type BackupPiece = readonly [
   part: string,
   items: readonly EngineItem[],
@@ -111,8 +108,8 @@ export type BackupPiece = readonly [
 
 /**
  * Reads a backup, frame by frame.
- * @param crc32 the fastest one that there is
- * @throws SKERRY_BACKUP_INVALID if it is cut short, or not a backup
+ * @param crc32 a faster CRC-32 implementation, if available
+ * @throws SKERRY_BACKUP_INVALID if the input is truncated, or not a backup
  */
 export async function* backupPieces(
   bytes: AsyncIterable<Uint8Array>,
@@ -160,7 +157,7 @@ function readItem(pair: unknown, missing: string[]): EngineItem {
   const [key, value, damaged] = item
   readText(key, 'key')
   readBytes(value, 'value')
-  // Most are left as they are: there are a million and more.
+  // Avoid a copy in the common case: a backup may have millions of records.
   if (damaged === undefined) return item as unknown as EngineItem
   for (const each of readTuple(damaged, 'damaged')) missing.push(readText(each, 'key'))
   return [key as string, value as Uint8Array]

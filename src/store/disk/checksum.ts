@@ -37,7 +37,7 @@ export function checkedValue(
   if (record[1] !== TYPE) return isMarked ? undefined : record
   const value = record.subarray(HEAD_BYTES)
   const sum = ((record[2]! << 24) | (record[3]! << 16) | (record[4]! << 8) | record[5]!) >>> 0
-  // A value that is proven is whole, also if the bit that flipped is in the mark.
+  // A matching checksum proves the value intact, even if the marker byte is corrupt.
   if (crc32(value, crc32OfAscii(key) ?? 0) === sum) return value
   return isMarked ? undefined : record
 }

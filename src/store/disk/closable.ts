@@ -3,7 +3,7 @@ import type { StoreEngine } from '../store-engine.ts'
 
 export type ClosableEngine = StoreEngine & { assertOpen(): void }
 
-/** The reads and writes of an engine. After its close, all readers get SKERRY_STORE_CLOSED, also those under way. */
+/** Wraps an engine so that reads throw SKERRY_STORE_CLOSED after `close`, including scans in progress. */
 export function closable(engine: StoreEngine): ClosableEngine {
   let isClosed = false
   const open = (): StoreEngine => {

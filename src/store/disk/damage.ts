@@ -24,7 +24,7 @@ const MAX_REMEMBERED = 10_000
 export interface DamageParts {
   readonly env: Env
   readonly engine: Engine
-  /** The engine's entries; left out for events. */
+  /** Reads the store's entries; absent for an event log, which has none. */
   readonly held?: Pick<StoreEngine, 'held' | 'walk'>
   /**
    * Fetches missing data from peers.
@@ -38,7 +38,7 @@ export class Damage implements DamageHealth {
   readonly #parts: DamageParts
   readonly #keys = new Set<string>()
   readonly #listeners: (() => void)[] = []
-  /** Lost writes that are not made good yet. */
+  /** Data loss that is not yet repaired. */
   #loss: Loss | undefined
   #lost: string | undefined
   #cancelMending: CancelTimer | undefined
@@ -51,7 +51,7 @@ export class Damage implements DamageHealth {
     parts.engine.watchDamage((key) => this.#found(key))
   }
 
-  /** Repairs a loss from before the start, and watches for more. */
+  /** Repairs data loss found at startup, and watches for further loss. */
   async open(): Promise<void> {
     this.watchLoss()
     if (this.#loss !== undefined) await this.#mend()
@@ -70,7 +70,7 @@ export class Damage implements DamageHealth {
     return this.#lost
   }
 
-  /** Only records that were read count. */
+  /** The number of damaged records found so far. */
   get count(): number {
     return this.#keys.size
   }
@@ -94,7 +94,7 @@ export class Damage implements DamageHealth {
   }
 
   /**
-   * Tells a damaged record from one that is not there.
+   * Throws if a record is missing because it is damaged.
    * @throws SKERRY_ENTRY_DAMAGED
    */
   assertWhole(path: string, held: Held | undefined): void {
@@ -106,7 +106,7 @@ export class Damage implements DamageHealth {
     return this.#keys.size > 0 && this.#keys.has(heldKey(path))
   }
 
-  /** An entry that replaces a damaged one is neither withheld nor deleted as older than a delete: it was here. */
+  /** Exempts damaged paths from the check for resurrected deletes, so that a peer's copy can restore them. */
   expecting(source: MergeSource): MergeSource {
     const { doubted, deleted } = source
     if (this.#keys.size === 0 || (doubted ?? deleted) === undefined) return source
@@ -121,7 +121,7 @@ export class Damage implements DamageHealth {
     for (const path of paths) this.#keys.delete(heldKey(path))
   }
 
-  /** The damaged records are gone. */
+  /** Clears the list of damaged records. */
   forget(): void {
     this.#keys.clear()
   }
@@ -130,7 +130,7 @@ export class Damage implements DamageHealth {
   scrubLater(): void {
     if (this.#parts.engine.watchDamage === undefined || !this.#parts.engine.durable) return
     this.#cancelScrub = this.#parts.env.setTimer(SCRUB_AFTER_MS, () => {
-      // A scan that the disk ends is told by the reads of others.
+      // Ordinary reads report a disk failure, so the scrub need not.
       this.#scrub().catch(() => undefined)
     })
   }
@@ -147,7 +147,7 @@ export class Damage implements DamageHealth {
     this.#mendIn(GATHER_MS)
   }
 
-  /** The engine reports damage as it reads. */
+  /** Reads every record, which makes the engine verify checksums and report damage. */
   async #scrub(): Promise<void> {
     const { engine, held } = this.#parts
     for await (const versions of held?.walk({ by: 'path', pattern: EVERYTHING }) ?? []) {

@@ -7,10 +7,10 @@ import type { Group } from '../commit/group.ts'
 import type { DiskHealth } from '../disk-health.ts'
 import type { StoreEngine } from '../store-engine.ts'
 
-/** Time that a write under way waits for the disk to work again before it is answered. */
+/** Time that a write in flight waits for a failed disk to recover before the caller gets an error. */
 const PATIENCE_MS = 2000
 
-/** Health of the disk of a store, and the answers of the store while it fails or is full. */
+/** Tracks the health of a store's disk, and rejects writes while the disk is failing or full. */
 export class Disk implements DiskHealth {
   readonly damage: Damage
   readonly #env: Env
@@ -19,7 +19,7 @@ export class Disk implements DiskHealth {
   readonly #listeners: TroubleListener[] = []
   #reported: Trouble | undefined
   #cancelPatience: CancelTimer | undefined
-  /** True once the write under way was answered without its outcome. */
+  /** True once the write in flight was rejected with an unknown outcome. */
   #isAbandoned = false
   #onAbandoned: () => void = () => undefined
 

@@ -55,7 +55,7 @@ export async function openStore(
   return { identity, seq, mark, ...shelves }
 }
 
-/** Records without a format were not written by a store: leave them alone. */
+/** Refuses a non-empty database without a format record, since another program wrote it. */
 async function assertEmpty(engine: StoreEngine): Promise<void> {
   const found = await allOf(engine.scan({ ...prefixRange(''), limit: 1 }))
   if (found.length > 0) throw skerryError('CODEC_INVALID', 'what lies there is not a store')

@@ -4,19 +4,19 @@ import { isMergedOrigin } from '../../core/members/entries.ts'
 import type { Loss } from '../engine.ts'
 import type { StoreEngine } from '../store-engine.ts'
 
-/** The state of a store as its records show it, where its own notes may be lost. */
+/** Store metadata reconstructed from the entries, in case the metadata records were lost. */
 export interface Remains {
   /** The highest sequence number. */
   readonly seq: number
-  /** The highest stamp that its clock has followed. */
+  /** The highest timestamp among the entries, excluding hidden, future-dated versions. */
   readonly mark: bigint
-  /** Undefined if no record was written here. */
+  /** This node's id, recovered from a locally written entry; undefined if there is none. */
   readonly nodeId: string | undefined
 }
 
 /**
- * Goes through all records if the disk has lost others of any age; undefined if it has not.
- * @param isForgetful goes through them in any case
+ * Reconstructs store metadata by a full scan after corruption; undefined if no scan is needed.
+ * @param isForgetful true if metadata is missing, which forces the scan
  */
 export async function readRemains(
   engine: StoreEngine,

@@ -2,35 +2,35 @@ import { pack, readCount, readText, readTuple, unpack } from '../../core/codec.t
 import { type Env, randomId } from '../../core/env.ts'
 import type { Position } from '../store.ts'
 
-/** Number of remembered runs. */
+/** Number of store starts (runs) to remember. */
 const RUNS_KEPT = 50
 
-/** Numbers of remembered former epochs, and of runs for each. */
+/** Limits on the earlier epochs remembered, and on the store starts (runs) remembered for each. */
 const FORMER_KEPT = 10
 const FORMER_RUNS_KEPT = 10
 
 /** One start of the store. */
 interface Run {
   readonly id: string
-  /** The first sequence number that it may give out. */
+  /** The first sequence number assigned after this start of the store. */
   readonly firstSeq: number
 }
 
 /** An epoch that ended without any loss. */
 export interface FormerEpoch {
   readonly epoch: string
-  /** Its last runs and its newest sequence number; left out where that was not written down yet. */
+  /** The epoch's last store starts and final sequence number; absent in older data. */
   readonly ending?: { readonly runs: readonly Run[]; readonly seq: number } | undefined
 }
 
-/** A store's node, epoch and last runs, oldest first. */
+/** A store's node id, epoch and most recent starts (runs), oldest first. */
 export interface Identity {
   readonly nodeId: string
   readonly epoch: string
   readonly runs: readonly Run[]
   /** Epochs before this one that ended without any loss, newest first. */
   readonly formerly: readonly FormerEpoch[]
-  /** Changes up to here count as acknowledged, since their acknowledgements may be lost. */
+  /** Changes up to this sequence number count as acknowledged, since their acknowledgements may have been lost. */
   readonly acknowledgedTo: number
 }
 
@@ -44,7 +44,7 @@ export function startRun(env: Env, identity: Identity, firstSeq: number): Identi
   return { ...identity, runs }
 }
 
-/** Begins a new epoch without a loss: positions of the old one stay known. */
+/** Starts a new epoch when no data was lost. Feed positions from the old epoch are still recognised. */
 export function renewed(env: Env, identity: Identity, firstSeq: number): Identity {
   const { nodeId, epoch, acknowledgedTo } = identity
   const ending = { runs: identity.runs.slice(-FORMER_RUNS_KEPT), seq: firstSeq - 1 }
@@ -52,7 +52,7 @@ export function renewed(env: Env, identity: Identity, firstSeq: number): Identit
   return startRun(env, { ...newIdentity(env, nodeId), formerly, acknowledgedTo }, firstSeq)
 }
 
-/** Begins a new epoch after a loss: positions of the old one become unknown. */
+/** Starts a new epoch after data loss. Feed positions from the old epoch become invalid. */
 export function rewound(env: Env, identity: Identity, firstSeq: number): Identity {
   const { nodeId, runs } = identity
   const acknowledgedTo = runs.at(-1)!.firstSeq - 1
@@ -79,7 +79,7 @@ function inRuns(runs: readonly Run[], kept: number, seq: number, position: Posit
   return position.seq <= (next ? next.firstSeq - 1 : seq)
 }
 
-/** True if the position is of a run of the present epoch that is remembered. */
+/** True if the feed position belongs to the current epoch, and to a store start that is still on record. */
 export function remembersRun({ epoch, runs }: Identity, position: Position): boolean {
   return position.epoch === epoch && runs.some(({ id }) => id === position.run)
 }

@@ -20,9 +20,9 @@ interface LedgerGroup {
 export class PeerLedger {
   readonly #checkpoints = new Map<string, Position>()
   readonly #acknowledged = new Map<string, Acknowledgement>()
-  /** Acknowledgements of this run, by peer and key. They are saved only every few seconds. */
+  /** Acknowledgements received since startup, by peer and replicated key. They are saved only every few seconds. */
   readonly #recentAcks = new Map<string, AckRange>()
-  /** Changes up to here count as acknowledged. */
+  /** Changes up to this sequence number count as acknowledged. */
   #floor: number
   #checkedScope: string | undefined
 
@@ -30,7 +30,7 @@ export class PeerLedger {
     this.#floor = floor
   }
 
-  /** @param floor changes up to here count as acknowledged */
+  /** @param floor changes up to this sequence number count as acknowledged */
   static async load(engine: Pick<Engine, 'scan'>, floor: number): Promise<PeerLedger> {
     const ledger = new PeerLedger(floor)
     for await (const chunk of engine.scan(prefixRange('c'))) {
@@ -52,7 +52,7 @@ export class PeerLedger {
     return this.#acknowledged.get(acknowledgementKey(peer, key))
   }
 
-  /** True if any peer, in whatever epoch, acknowledged the change of that number at the path. */
+  /** True if any peer, in any epoch, has acknowledged the path's change with sequence number `seq`. */
   wasAcknowledged(path: string, seq: number): boolean {
     if (seq <= this.#floor) return true
     for (const { key, ever } of this.#acknowledged.values()) {
@@ -64,7 +64,7 @@ export class PeerLedger {
     return false
   }
 
-  /** Counts an acknowledgement before it is saved. */
+  /** Records a peer's acknowledgement in memory, before it is saved. */
   hear(range: AckRange): void {
     const ledgerKey = acknowledgementKey(range.peer, range.key)
     const before = this.#recentAcks.get(ledgerKey)
@@ -76,9 +76,10 @@ export class PeerLedger {
   }
 
   /**
-   * Names the tallies that this node may extend. A disk may have been set back unnoticed, and extending an old copy of a
-   * tally would undo what peers have of it. So a run has tallies of its own until it has resumed or repaired with all
-   * known peers. Their epochs are part of the name, since a peer that lost data can vouch for nothing earlier.
+   * Identifies this node's share (tally) of each distributed counter. The disk may have been rolled back unnoticed,
+   * and adding to a stale share would undo increments that peers have. So each start uses a fresh share until the
+   * node has synchronised with all known peers. The id includes their epochs, since a peer that lost data can't
+   * confirm earlier increments.
    */
   tallyScope({ epoch, run }: Omit<Position, 'seq'>): string {
     if (this.#checkedScope?.startsWith(epoch)) return this.#checkedScope
@@ -95,21 +96,21 @@ export class PeerLedger {
     this.#floor = seq
   }
 
-  /** Keeps checkpoints in the step of the group, unless a new history has begun since they were made. */
+  /** Adds checkpoints to the commit, except checkpoints made in an earlier epoch of this store. */
   keepCheckpoints(group: LedgerGroup, checkpoints: readonly Checkpoint[]): void {
     const kept = checkpoints.filter(({ ownEpoch }) => ownEpoch === group.epoch)
     for (const checkpoint of kept) group.keep(checkpointOp(checkpoint))
     group.afterwards(() => this.setCheckpoints(kept))
   }
 
-  /** Takes checkpoints over, once the ops for them are durable. */
+  /** Updates the in-memory checkpoints after their commit. */
   setCheckpoints(checkpoints: readonly Checkpoint[]): void {
     for (const { peer, key, position } of checkpoints) {
       this.#checkpoints.set(checkpointKey(peer, key), position)
     }
   }
 
-  /** Keeps acknowledgements in the step of the group. */
+  /** Adds peers' acknowledgements to the commit. */
   keepAcknowledgements(group: LedgerGroup, acknowledgements: readonly Acknowledgement[]): void {
     for (const each of acknowledgements) group.keep(this.#acknowledgementOp(each))
     group.afterwards(() => this.setAcknowledgements(acknowledgements))
@@ -126,18 +127,18 @@ export class PeerLedger {
     return { key: acknowledgementKey(peer, key), value: pack([epoch, seq, ever, ownEpoch]) }
   }
 
-  /** Keeps `ever` from falling when a peer loses data. */
+  /** Preserves the highest sequence number ever acknowledged, even if the peer has since lost data. */
   #withHighestEver(ack: Acknowledgement): Acknowledgement {
     const before = this.#acknowledged.get(acknowledgementKey(ack.peer, ack.key))
     return { ...ack, ever: Math.max(ack.seq, ack.ever, before?.ever ?? 0) }
   }
 
-  /** The keys under which the engine holds checkpoints that end with this store's epoch. */
+  /** The storage keys of the checkpoints that a new epoch of this store invalidates. */
   checkpointKeys(): string[] {
     return [...this.#checkpoints.keys()].filter(endsWithEpoch)
   }
 
-  /** Forgets the checkpoints that end with this store's epoch. */
+  /** Drops the checkpoints that a new epoch of this store invalidates. */
   clearCheckpoints(): void {
     for (const key of this.checkpointKeys()) this.#checkpoints.delete(key)
   }
@@ -162,7 +163,7 @@ function unpackAcknowledgement(ledgerKey: string, bytes: Uint8Array): Acknowledg
     epoch: readText(epoch, 'epoch'),
     seq: readCount(seq, 'sequence'),
     ever: readCount(ever, 'sequence'),
-    // Stores of before did not write it down.
+    // Older data lacks this field.
     ownEpoch: own === undefined ? '' : readText(own, 'epoch'),
   }
 }

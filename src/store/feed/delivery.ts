@@ -7,18 +7,19 @@ import type { Delivered, Delivery } from '../store.ts'
 import { includes, joined, type Span, unpackSpans } from './spans.ts'
 
 /**
- * Takes in the writes that clients stamped by clocks of their own, each once, even if its entry was deleted since.
- * Two kinds of notes are kept in the same atomic step as the writes:
+ * Applies each client-timestamped write exactly once, even if its entry was deleted since. Two kinds of deduplication
+ * record are committed with the writes:
  *
- * - The mark of an origin is its highest stamp so far. An origin delivers in order, so nothing below it is written.
- * - The spans of an outbox cover its settled writes. Refused ones leave gaps, and come again under a new origin.
+ * - The mark is a client id's highest timestamp. Clients send in order, so older writes are not applied.
+ * - Spans are the timestamp ranges of an outbox's finished writes. Refused writes leave gaps.
  *
- * A mark alone can't tell a written sale from a refused one after the answer was lost.
+ * Refused writes are retried under a new client id. After a lost response, the mark alone can't distinguish them from
+ * applied writes.
  */
 export class Deliveries {
   readonly #engine: Pick<Engine, 'get'>
   readonly #clock: HybridClock
-  /** Notes of groups that are not durable yet. */
+  /** Uncommitted deduplication records, by group commit. */
   readonly #staged = new WeakMap<Group, Map<string, Uint8Array>>()
 
   constructor(engine: Pick<Engine, 'get'>, clock: HybridClock) {
@@ -26,7 +27,7 @@ export class Deliveries {
     this.#clock = clock
   }
 
-  /** Decides the outcome of each write in the group. Writes of one call may share a stamp. */
+  /** Stages a client's writes, and returns the outcome of each. Writes of one call may share a timestamp. */
   run(group: Group, origin: string, deliveries: readonly Delivery[]): Delivered[] {
     const noted = this.#note(group, markKey(origin))
     const before = noted === undefined ? 0n : readStamp(unpack(noted), 'mark')
@@ -55,7 +56,10 @@ export class Deliveries {
     return delivered
   }
 
-  /** The spans by outbox. Earlier releases kept none, so there the mark decides for an outbox's own origin. */
+  /**
+   * Loads the timestamp ranges of finished writes, by outbox. Data from older releases has none; the client's highest
+   * timestamp is used instead.
+   */
   #spans(group: Group, origin: string, deliveries: readonly Delivery[]): Map<string, Span[]> {
     const found = new Map<string, Span[]>()
     for (const outbox of outboxesOf(deliveries)) {
@@ -77,7 +81,7 @@ export class Deliveries {
   }
 }
 
-/** The keys of the notes that {@link Deliveries.run} reads. */
+/** The storage keys of the deduplication records that {@link Deliveries.run} reads. */
 export function deliveryKeys(origin: string, deliveries: readonly Delivery[]): string[] {
   return [markKey(origin), ...outboxesOf(deliveries).map(spansKey)]
 }

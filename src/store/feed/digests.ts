@@ -5,8 +5,8 @@ import type { Group } from '../commit/group.ts'
 import type { StoreEngine } from '../store-engine.ts'
 
 /**
- * The digests of a store by key, in memory, each built by a walk on first use. Commits during the walk apply at once, since
- * sums ignore order.
+ * In-memory hash trees, one per replicated key, each built by a scan on first use. Commits during the scan apply at
+ * once, since the sums are commutative.
  */
 export class Digests {
   readonly #engine: Pick<StoreEngine, 'walk'>
@@ -34,7 +34,7 @@ export class Digests {
     this.#digests.clear()
   }
 
-  /** Follows a group that has become durable. */
+  /** Updates the digests after a commit. */
   apply(group: Group): void {
     if (this.#digests.size === 0) return
     for (const [path, { entry }] of group.collected) {

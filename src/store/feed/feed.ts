@@ -12,12 +12,12 @@ type Recent = FeedPage['changes'][number]
 export class Feed {
   readonly #env: Pick<Env, 'setTimer'>
   readonly #listeners = new Set<(commit: Commit) => void>()
-  /** The change numbered `seq` lies at `seq % RECENT_CHANGES`. */
+  /** Ring buffer of recent changes, indexed by `seq % RECENT_CHANGES`. */
   readonly #recent = new Array<Recent | undefined>(RECENT_CHANGES)
-  /** The newest remembered change of each path up to `#indexedTo`, filled when the feed is read. */
+  /** The newest buffered sequence number of each path. Updated lazily, when the feed is read. */
   readonly #newest = new Map<string, number>()
   #indexedTo: number
-  /** The oldest and the newest change remembered; none while the oldest is above the newest. */
+  /** The oldest and newest sequence numbers in the buffer, which is empty if `#first > #last`. */
   #first: number
   #last: number
   #characters = 0
@@ -30,7 +30,7 @@ export class Feed {
     this.#indexedTo = seq
   }
 
-  /** The number of the oldest change that is remembered, or of the next one. */
+  /** The oldest sequence number in the buffer; the next sequence number if the buffer is empty. */
   get oldest(): number {
     return this.#first
   }
@@ -48,13 +48,13 @@ export class Feed {
     }
   }
 
-  /** Leaves out of later pages the change of that number, which is gone from the store. */
+  /** Omits a change from future feed pages, after its record was removed from the store. */
   drop(path: string, seq: number): void {
     this.#indexNewChanges()
     if (this.#newest.get(path) === seq) this.#newest.delete(path)
   }
 
-  /** Forgets all changes: the next one to remember comes after `seq`. */
+  /** Empties the buffer of recent changes, and continues after `seq`. */
   restart(seq: number): void {
     this.#recent.fill(undefined)
     this.#newest.clear()
@@ -64,7 +64,10 @@ export class Feed {
     this.#indexedTo = seq
   }
 
-  /** A page of the changes after `seq`, if memory still has all of them; of each path its newest. */
+  /**
+   * A page of the changes after `seq`, only the newest per path; undefined if the buffer no longer reaches back that
+   * far.
+   */
   after(seq: number, limit: number): FeedPage | undefined {
     if (seq + 1 < this.#first) return undefined
     this.#indexNewChanges()
@@ -80,7 +83,7 @@ export class Feed {
     return { changes, upTo }
   }
 
-  /** A listener that throws makes no durable commit fail, and the others are told of it all the same. */
+  /** Calls a listener. An exception is rethrown later, so it affects neither the commit nor other listeners. */
   #notify(listener: (commit: Commit) => void, commit: Commit): void {
     try {
       listener(commit)

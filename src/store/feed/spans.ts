@@ -3,14 +3,14 @@ import { readStamp, readTuple, unpack } from '../../core/codec.ts'
 /** The stamps above `after`, up to and including `last`. */
 export type Span = readonly [after: bigint, last: bigint]
 
-/** A client keeps at most 10,000 refused writes, and each leaves one gap. Beyond that the oldest span goes. */
+/** Limit on timestamp ranges; the oldest is dropped. A client keeps up to 10,000 refused writes, each leaving a gap. */
 const MAX_SPANS = 10_001
 
 export function includes(spans: readonly Span[], stamp: bigint): boolean {
   return spans.some(([after, last]) => after < stamp && stamp <= last)
 }
 
-/** Adds a span to sorted ones, and joins those that touch. */
+/** Inserts a range into a sorted list, merging adjacent and overlapping ranges. */
 export function joined(spans: readonly Span[], [after, last]: Span): Span[] {
   const below = spans.filter((span) => span[1] < after)
   const above = spans.filter((span) => span[0] > last)

@@ -22,7 +22,7 @@ export class ClockCache<Value> {
     return item.value
   }
 
-  /** Takes the value in, unless it alone would fill half of the cache. */
+  /** Caches the value, unless it is larger than half of the cache. */
   set(key: string, value: Value, size: number): void {
     const known = this.#items.get(key)
     if (size > this.#maxSize / 2) {
@@ -68,7 +68,10 @@ export class ClockCache<Value> {
     }
   }
 
-  /** The newest item takes its place: behind the hand, so that it has a whole round before it. */
+  /**
+   * Removes an item, and moves the newest item into its slot. After an eviction, the CLOCK hand visits that slot
+   * last.
+   */
   #remove(item: Item<Value>): void {
     this.#items.delete(item.key)
     this.#size -= item.size
@@ -83,8 +86,8 @@ interface Item<Value> {
   readonly key: string
   value: Value
   size: number
-  /** True if it was asked for, or replaced, since the hand was there last. */
+  /** The CLOCK reference bit: true if the item was read or replaced since the last eviction sweep passed it. */
   isUsed: boolean
-  /** Its place in the circle. */
+  /** The item's index in the circular list. */
   place: number
 }

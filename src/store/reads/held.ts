@@ -12,10 +12,10 @@ const DEFAULT_CHARACTERS = 32 * 1024 * 1024
 /** The size of a record in the cache besides its path and data. */
 const OVERHEAD = 200
 
-/** A group of this size is a bulk copy: its new records stay out of the cache. */
+/** A commit with at least this many records counts as a bulk load, and its new records are not cached. */
 const COPY_RECORDS = 512
 
-/** The durable records of a store by their paths, those that were used last from memory. */
+/** Reads committed records by path, through a cache. */
 export class HeldRecords {
   readonly #engine: ClosableEngine
   readonly #ranges: Pick<RangeDeletes, 'pending' | 'settle'>
@@ -32,7 +32,7 @@ export class HeldRecords {
     this.#cache = new ClockCache(characters)
   }
 
-  /** The record as it lies there, deleted by a range delete or not. */
+  /** The stored record, ignoring pending range deletes. */
   get(path: string): Held | undefined {
     this.#engine.assertOpen()
     const cached = this.#cache.get(path)
@@ -47,7 +47,7 @@ export class HeldRecords {
     return this.isDeleted(path) ? undefined : visible(this.get(path))
   }
 
-  /** True if a range delete covers it, so that its tombstone is still to be written. */
+  /** True if a pending range delete covers the path, whose tombstone is not written yet. */
   isDeleted(path: string): boolean {
     const { pending } = this.#ranges
     return pending.length > 0 && deletedBy(this.get(path), pending) !== undefined
@@ -59,7 +59,7 @@ export class HeldRecords {
     return this.get(path)
   }
 
-  /** Follows a group that has become durable. */
+  /** Updates the cache after a commit. */
   follow(group: Pick<Group, 'records' | 'collected' | 'replaced'>): void {
     const { records, collected } = group
     const isCopy = records.size >= COPY_RECORDS

@@ -74,7 +74,7 @@ export class Pages implements OrderedReads, CreationIndex {
     }
   }
 
-  /** A page of the newest versions under a key. The mark is a path. */
+  /** A page of the newest versions that match `key`, starting after the path `mark`. */
   async after(key: string, mark: string): Promise<OrderedPage> {
     const placed: Held[] = []
     let characters = 0
@@ -112,7 +112,7 @@ export class Pages implements OrderedReads, CreationIndex {
     return { changes, upTo: newest }
   }
 
-  /** The entries a key covers with `from` ≤ path hash < `to`. */
+  /** A page of the entries that match `key`, with `from` ≤ path hash < `to`. */
   async hashed(key: string, from: string, to: string, limit: number): Promise<HashedPage> {
     const entries: HashedEntry[] = []
     let characters = 0
@@ -136,7 +136,7 @@ export class Pages implements OrderedReads, CreationIndex {
   }
 }
 
-/** The notes whose names begin with `prefix`. */
+/** Reads the metadata records (notes) whose names begin with `prefix`. */
 export async function readNotes(
   engine: Pick<Engine, 'scan'>,
   prefix: string,
@@ -145,7 +145,7 @@ export async function readNotes(
   return items.map(([key, value]) => ({ name: layout.nameInKey(key), value }))
 }
 
-/** Writes notes in the step of the group; one without a value goes. */
+/** Adds metadata records (notes) to the commit. A note without a value is deleted. */
 export function keepNotes(group: Pick<Group, 'keep'>, notes: readonly Note[]): void {
   for (const { name, ...note } of notes) group.keep({ key: layout.noteKey(name), ...note })
 }

@@ -11,7 +11,7 @@ import { HELD, heldOf, valueOf } from './rows.ts'
 import { DATABASE, PAGE_BYTES, parentOf } from './schema.ts'
 import type { WriterThread } from './writer.ts'
 
-/** The inspection waits for the start of the node, and pauses for writes after each batch of rows. */
+/** Pacing of the index check: the delay after startup, rows per batch, and the pause between batches. */
 const INSPECTION = { delayMs: 2000, rows: 1000, pauseMs: 10 }
 
 /** For each index: its table, and the lookup that has to find the row `v` of that table. */
@@ -25,7 +25,7 @@ const LOOKUPS = [
   ['records', 'records INDEXED BY keys WHERE key = v.key'],
 ] as const
 
-/** Looks up each row that was there at the start: a damaged index hides entries without any error. */
+/** Verifies that the indexes find every row present at startup. A damaged index hides entries without any error. */
 export async function inspectIndexes(writer: WriterThread, signal: AbortSignal): Promise<void> {
   const ends = await Promise.all(
     LOOKUPS.map(([table]) => writer.call('get', `SELECT max(id) FROM ${table}`)),
@@ -53,7 +53,7 @@ export async function assertPresent(dir: string): Promise<void> {
   throw skerryError('DATA_DIR_DAMAGED', dir, `the file '${DATABASE}' is ${state}`)
 }
 
-/** True if the database is shorter than its header says. Beside a log that is no fault. */
+/** True if the database file is shorter than its header says, and no write-ahead log can hold the missing pages. */
 export function isCutShort(dir: string): boolean {
   const path = join(dir, DATABASE)
   if (sizeOfFile(`${path}-wal`) > 0) return false

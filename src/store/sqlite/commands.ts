@@ -7,10 +7,10 @@ import { createdOf, deferredRow, recordSum, versionRow } from './rows.ts'
 import { LIST_NEW } from './schema.ts'
 import type { Command } from './writer.ts'
 
-/** Rows of one statement: a call of the driver costs as much as a row. */
+/** Rows per SQL statement. Batching pays because a driver call costs as much as writing a row. */
 const STATEMENT_ROWS = 32
 
-/** Outdated rows of the feed that trigger a sweep. It looks at twice as many, and so overtakes new rows. */
+/** Number of outdated feed rows that triggers a cleanup. The cleanup scans twice as many, to outpace new rows. */
 const SWEEP_ROWS = 256
 
 // SQLite rewrites the index of each column that an update sets, so most overwrites leave out `created`.
@@ -22,7 +22,7 @@ const PUT = upserts('records', "NULL, ?, coalesce(?, x''), ?", 'key', 'value, su
 
 const AT_PATH = 'FROM versions WHERE depth = ? AND path = ?'
 
-/** Turns the steps of writes into SQL. */
+/** Translates storage operations into SQL statements. */
 export class Commands {
   /** Ids only rise while a database is open; the index by hash relies on that. */
   #lastId: number
@@ -67,7 +67,7 @@ export class Commands {
     return [...CREATE(created), ...OVERWRITE(overwritten), ...PUT(put), ...rest]
   }
 
-  /** Removes outdated rows from the next stretch of the feed, if that is due. */
+  /** The statements that delete the next batch of outdated change feed rows, if a cleanup is due. */
   sweep(connection: Connection): Command[] {
     if (this.#outdated < SWEEP_ROWS) return []
     const from = connection.number('SELECT swept FROM progress')

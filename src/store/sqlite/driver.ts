@@ -34,7 +34,10 @@ interface Driver {
 /** The place from which packages are resolved, also by the writer's thread. */
 export const DRIVER_URL = import.meta.url
 
-/** Loads Node's own SQLite from 22.16 on, and a package before. The writer runs it as text, so it uses no imports. */
+/**
+ * Loads `node:sqlite` on Node 22.16 or later, else an npm package. Uses no imports, because the writer thread
+ * evaluates this function's source.
+ */
 export function loadDriver(load: (name: string) => unknown): Driver {
   const { process } = globalThis
   const warn = process.emitWarning.bind(process)
@@ -58,8 +61,8 @@ export function openDatabase(path: string, readOnly = false): Database {
 }
 
 /**
- * Opens a database on the main thread, attached under the name `data`. The package closes a main database only once its
- * statements are garbage; until then its files and locks would linger. It closes a detached one at once.
+ * Opens a database on the main thread, attached as `data`. The npm driver keeps a main database's files and locks
+ * until its statements are garbage-collected, but closes a detached database at once.
  */
 export function connect(path: string, readOnly = false): Connection {
   const settings = `PRAGMA busy_timeout = 5000; PRAGMA fullfsync = ON; PRAGMA temp_store = MEMORY;
@@ -73,7 +76,7 @@ export function createDatabase(path: string): void {
   new Connection(openDatabase(path), `${SETTINGS} ${FOUNDATION} BEGIN; ${TABLES} COMMIT`).close()
 }
 
-/** A connection with a cache of prepared statements. The writer runs this class as text too. */
+/** A connection with a cache of prepared statements. The writer thread also evaluates this class's source. */
 export class Connection {
   readonly database: Database
   readonly #statements = new Map<string, Statement>()

@@ -10,7 +10,7 @@ import { heldOf, valueOf } from './rows.ts'
 import { type Chunks, Cursor } from './snapshots.ts'
 import { rowsBy, SELECT } from './walks.ts'
 
-/** A chunk ends early at so many characters and bytes. */
+/** Size limit of a chunk of scan results, in characters and bytes. */
 const CHUNK_SIZE = 256 * 1024
 
 const AT_PATH = `${SELECT} WHERE depth = ? AND path = ?`

@@ -8,7 +8,7 @@ const READ_ERRORS = [266, 522, 8458]
 /** A code of our own: the writer has ended, or its log was removed. */
 export const MUST_REOPEN = -1
 
-/** The package gives some errors of reads no code. */
+/** Recognises corruption by message, because the npm driver omits the code on some read errors. */
 const DAMAGE = /^(disk I\/O error|database disk image is malformed|file is not a database)/
 const DAMAGED_SCHEMA = /^(no such (table|column)|malformed database schema|unsupported file format)/
 

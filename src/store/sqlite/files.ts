@@ -33,13 +33,13 @@ export function lockDirectory(dir: string): () => void {
   }
 }
 
-/** The text of a mark: a number and its checksum, always of the same length. */
+/** Formats the count of acknowledged writes for its file: fixed width, with a checksum. */
 export function markText(writes: number): string {
   const digits = String(writes).padStart(16, '0')
   return `${digits} ${crc32(digits).toString(16).padStart(8, '0')}\n`
 }
 
-/** The number in a mark; 0 if the file is missing or damaged. */
+/** Reads the count of acknowledged writes from its file; 0 if the file is missing or damaged. */
 export async function readMark(file: string): Promise<number> {
   const text = await readFile(file, 'latin1').catch(() => '')
   const writes = Number(text.slice(0, 16))
@@ -81,7 +81,7 @@ export function makePrivateFile(path: string): void {
   }
 }
 
-/** Gives a file of root to the owner of its directory, so a service can open it after `sudo skerry …`. */
+/** Under root, changes a file's owner to the directory's owner, so a service can open it after `sudo skerry …`. */
 function giveToOwner(path: string): void {
   if (process.geteuid?.() !== 0) return
   const { uid, gid } = statSync(dirname(path))

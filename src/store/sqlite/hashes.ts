@@ -11,12 +11,15 @@ type HashOrder = Extract<Order, { by: 'hash' }>
  * a random page. Each walk first adds the rows that are new since the last one.
  */
 export class HashIndex {
-  /** Ids of rows, for each leaf of the digests. Removed rows stay listed. */
+  /** Row ids for each leaf of the hash tree. Ids of deleted rows are not removed. */
   readonly #leaves = new Map<number, number[]>()
   #lastId = 0
   size = 0;
 
-  /** The rows in a range of hashes, in their order. Undefined asks for a pause. */
+  /**
+   * Yields the rows in a range of path hashes, in hash order. An undefined item asks the caller to let other tasks
+   * run.
+   */
   *rows(connection: Connection, { hash, from, to }: HashOrder): Generator<Row | undefined, void> {
     const added = connection.rows(
       'SELECT id, path FROM versions WHERE id > ? ORDER BY id',
@@ -48,7 +51,7 @@ export class HashIndex {
   }
 }
 
-/** The leaf of a hash or bound. A bound may end in a character above all digits, such as `a3g`. */
+/** The hash tree leaf for a hash or range bound. A bound may end in a non-hex character, as in `a3g`. */
 function leafOf(bound: string): number {
   const [digits] = /^[0-9a-f]*/.exec(bound.slice(0, DIGEST_LEVELS))!
   return parseInt(digits.padEnd(DIGEST_LEVELS, digits === bound ? '0' : 'f'), 16)

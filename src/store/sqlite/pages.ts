@@ -8,7 +8,7 @@ import { PAGE_BYTES } from './schema.ts'
 const LOG_HEAD_BYTES = 32
 const FRAME_HEAD_BYTES = 24
 
-/** The kind of a page that has rows of a table. */
+/** SQLite's page type for a table leaf. */
 const LEAF = 13
 
 /** The type of a free page in SQLite's pointer map. */
@@ -16,15 +16,15 @@ const FREE = 2
 const MAP_ENTRY_BYTES = 5
 const MAPPED = Math.floor(PAGE_BYTES / MAP_ENTRY_BYTES)
 
-/** The most bytes of a row that lie on its page. */
+/** Maximum bytes of a row stored on its leaf page; the rest is on overflow pages. */
 const MOST_LOCAL = PAGE_BYTES - 35
-/** The least of them, where there are more. */
+/** Minimum bytes stored on the leaf page for a row that overflows. */
 const LEAST_LOCAL = Math.floor(((PAGE_BYTES - 12) * 32) / 255) - 23
 
-/** Bytes of whole numbers by their kind. */
+/** Integer widths in bytes, by SQLite serial type. */
 const INTEGER_BYTES = [0, 1, 2, 3, 4, 6, 8]
 
-/** The pages of a database, with those of its log in their place. */
+/** Reads raw database pages, preferring newer copies in the write-ahead log. */
 export class Pages {
   readonly #file: number
   readonly #log: number | undefined
@@ -61,7 +61,7 @@ export class Pages {
     }
   }
 
-  /** Takes the writes of the log that are whole; a row of a damaged page is found by its own checksum. */
+  /** Indexes the committed frames of the write-ahead log. Row checksums detect damaged pages later. */
   #readLog(): void {
     const head = this.#log === undefined ? undefined : read(this.#log, 0, LOG_HEAD_BYTES)
     if (head === undefined) return
@@ -83,7 +83,7 @@ export class Pages {
     return read(this.#file, (number - 1) * PAGE_BYTES, PAGE_BYTES)
   }
 
-  /** A free page may still have rows that were deleted. */
+  /** True for a page on the free list, which may still contain deleted rows. */
   #isFree(number: number): boolean {
     const map = number - ((number - 2) % (MAPPED + 1))
     return this.#page(map)?.[MAP_ENTRY_BYTES * (number - map - 1)] === FREE
@@ -120,7 +120,7 @@ function read(file: number, at: number, length: number): Buffer | undefined {
   return attempt(() => readSync(file, bytes, 0, length, at)) === length ? bytes : undefined
 }
 
-/** Damaged bytes lead anywhere. */
+/** Returns undefined if `run` throws, since parsing corrupt bytes can cause any error. */
 function attempt<Result>(run: () => Result): Result | undefined {
   try {
     return run()
@@ -152,7 +152,7 @@ function valueIn(bytes: Buffer, kind: bigint): Value {
   return BigInt.asIntN(8 * bytes.length, BigInt(`0x${bytes.toString('hex')}`))
 }
 
-/** A number of 7 bits a byte, and the place behind it; a ninth byte has 8. */
+/** Decodes a SQLite varint, and returns its value and end offset. */
 function varint(bytes: Buffer, start: number): [value: bigint, end: number] {
   let value = 0n
   for (let at = start; at < start + 8; at++) {

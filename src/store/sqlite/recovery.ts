@@ -15,10 +15,10 @@ const LONGEST_WAIT_MS = 2000
 /** Interval at which a full disk is checked. */
 const ROOM_CHECK_MS = 1000
 
-/** Room for deletes in the reserve. A full disk needs as much again to take all writes. */
+/** Disk space reserved for deletes. A full disk needs as much again before all writes are accepted. */
 const MARGIN_BYTES = 4 * MEBIBYTE
 
-/** Room for the writes that come before the reserve grows again. */
+/** Free space required beside the reserve file, for writes until the next space check. */
 const SPARE_BYTES = 2 * MEBIBYTE
 
 const FULL = 'no room is left on it'
@@ -33,7 +33,7 @@ export class RecoveringEngine {
   readonly #troubleListeners: TroubleListener[] = []
   readonly #lossListeners: LossListener[] = []
   readonly #closing = new AbortController()
-  /** Undefined if the engine keeps no reserve. */
+  /** Size of the file that reserves disk space; undefined if no space is reserved. */
   #reservedBytes: number | undefined
   #roomCheck: NodeJS.Timeout | undefined
   #lastTask: Promise<unknown> = Promise.resolve()
@@ -57,7 +57,7 @@ export class RecoveringEngine {
     this.#reportLoss(listener)
   }
 
-  /** Keeps a reserve from now on, so that a full disk still takes deletes. */
+  /** Starts reserving disk space, so that deletes still work when the disk is full. */
   keepReserve(): Promise<void> {
     this.#reservedBytes = 0
     return this.#inTurn(() => this.#keepRoom())
@@ -170,7 +170,10 @@ export class RecoveringEngine {
     for (const listener of this.#lossListeners) this.#reportLoss(listener)
   }
 
-  /** Ends a recovery, and grows the reserve with the log. So the disk counts as full before a write fails. */
+  /**
+   * Ends a recovery, and grows the reserved space with the write-ahead log, to detect a full disk before a write
+   * fails.
+   */
   async #keepRoom(): Promise<void> {
     if (this.#closed !== undefined) return
     if (this.trouble?.kind === 'failed') return this.#checkRoom(this.trouble.why)
@@ -181,7 +184,7 @@ export class RecoveringEngine {
     if (this.#reservedBytes === 0) await this.#checkRoom(FULL)
   }
 
-  /** Takes all writes if the reserve fits on the disk. Otherwise takes deletes only, and checks again. */
+  /** Accepts all writes if disk space can be reserved. Otherwise accepts only deletes, and schedules another check. */
   async #checkRoom(why: string): Promise<void> {
     if (this.#reservedBytes === undefined) return this.#report(undefined)
     clearTimeout(this.#roomCheck)

@@ -13,9 +13,9 @@ export const MEBIBYTE = 1024 * 1024
 const NO_ROOM = ['ENOSPC', 'EDQUOT', 'EFBIG']
 
 /**
- * Grows the reserve to at least `bytes`.
- * @param spare bytes that have to stay free beside it
- * @returns its size; 0 if there is no room
+ * Grows the file that reserves disk space to at least `bytes`.
+ * @param spare bytes that must remain free on the disk
+ * @returns the file's size; 0 if space is insufficient
  */
 export async function fillReserve(dir: string, bytes: number, spare = 0): Promise<number> {
   const file = join(dir, RESERVE)
@@ -33,7 +33,7 @@ export async function fillReserve(dir: string, bytes: number, spare = 0): Promis
   }
 }
 
-/** Removes the reserve. False if there is none, or its directory is out of reach. */
+/** Deletes the file that reserves disk space. False if the file is missing or inaccessible. */
 export function releaseReserve(dir: string): Promise<boolean> {
   return rm(join(dir, RESERVE)).then(
     () => true,

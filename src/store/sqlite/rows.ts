@@ -20,10 +20,10 @@ import type { Connection, Row } from './driver.ts'
 /** Columns of `versions` that {@link heldOf} reads. */
 export const HELD = 'path, created, updated, origin, data, seq, source, more, sum, id'
 
-/** Columns of `deferred` that it reads, in addition, of a version that waits. */
+/** The columns read from the table `deferred` for a future-dated version. */
 const DEFERRED = 'created, updated, origin, data, overrules, sum'
 
-/** The state of the version that readers see. */
+/** Codes for the version that is visible: the newest, none, or an older version. */
 const NEWEST = 0
 const NOTHING_SEEN = 1
 const OLDER_SEEN = 2
@@ -40,13 +40,13 @@ export function valueOf([key, value, sum]: Row): Uint8Array | undefined {
   return isWhole ? value : undefined
 }
 
-/** The column `created`: negative where nothing is visible. */
+/** The value of the column `created`, inverted to a negative number if the path has no visible entry. */
 export function createdOf({ entry, visibleEntry }: Held): bigint {
   const shown = visibleEntry === undefined ? entry : visibleEntry
   return shown === null || shown.data === null ? ~(shown?.created ?? 0n) : shown.created
 }
 
-/** The columns of `versions`. */
+/** Encodes a record as a row of the table `versions`. */
 export function versionRow(id: number, path: string, held: Held): Row {
   const { entry, seq, from, visibleEntry } = held
   const shown = visibleEntry === undefined ? entry : visibleEntry
@@ -59,7 +59,7 @@ export function versionRow(id: number, path: string, held: Held): Row {
   return [id, depthOf(path), path, created, updated, origin, seq, from, more, sum, data]
 }
 
-/** The columns of `deferred` but the id. */
+/** Encodes a future-dated version as a row of the table `deferred`, without the id. */
 export function deferredRow(entry: Entry): Row {
   const { created, updated, origin, overrules = false } = entry
   const data = wellFormed(entry.data)

@@ -9,7 +9,7 @@ import { makePrivateFile, MARK, readMark, syncPath } from './files.ts'
 import { Pages } from './pages.ts'
 import { DATABASE, LIST_NEW, LOSE } from './schema.ts'
 
-/** The new database while it is filled, and once it is complete. */
+/** File names of the replacement database: during the salvage, and once complete. */
 const UNFINISHED = 'data.new'
 const SALVAGED = 'data.salvaged'
 
@@ -45,7 +45,7 @@ export async function salvage(dir: string): Promise<void> {
   await finishSalvage(dir)
 }
 
-/** Gives a salvaged database its name, if there is one. */
+/** Renames a completed salvage file, if any, to replace the damaged database. */
 export async function finishSalvage(dir: string): Promise<void> {
   const [file, salvaged] = [join(dir, DATABASE), join(dir, SALVAGED)]
   if (!existsSync(salvaged)) return

@@ -9,7 +9,7 @@ export const PAGE_BYTES = 2048
 /** Size of the log that triggers a checkpoint. SQLite cuts the file back to it whenever the log restarts. */
 export const LOG_BYTES = 16 * 1024 * 1024
 
-/** Tells a database of a node from those of other programs: `Skry` in ASCII. */
+/** SQLite's `application_id` for Skerry databases: `Skry` in ASCII. */
 export const APPLICATION = 0x536b7279
 
 /** The settings that a new database keeps. */

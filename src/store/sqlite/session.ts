@@ -15,18 +15,18 @@ import { APPLICATION, DATABASE, LOG_BYTES, LOSE } from './schema.ts'
 import { Snapshots } from './snapshots.ts'
 import { type Command, WriterThread } from './writer.ts'
 
-/** Steps of one message to the writer, which works on them while the next are encoded. */
+/** Operations per message to the writer thread, which executes one message while the next is encoded. */
 const MESSAGE_STEPS = 128
 
-/** Sizes of the log at which cursors lose their snapshots, and at which writes wait for that. */
+/** Write-ahead log sizes at which open cursors are spilled to files, and at which writes wait for the spill. */
 const EVICTING_BYTES = 4 * LOG_BYTES
 const WAITING_BYTES = 8 * LOG_BYTES
 
-/** Free pages go back to the disk in rounds, since each round needs room in the log. */
+/** Pages freed per round of incremental vacuum. Each round needs space in the write-ahead log. */
 const SHRINK_PAGES = 500
 const SHRINK_ROUNDS = 16
 
-/** Counts a write. The constraint on NULL stops it if another process has written since the last one. */
+/** Increments the write counter. Violates NOT NULL on purpose if another process has written meanwhile. */
 const COUNT = 'UPDATE progress SET writes = iif(writes = ?, writes + 1, NULL)'
 const SUPERSEDED = 'another process writes to the data directory: stop both, and start one'
 
@@ -34,7 +34,7 @@ const SUPERSEDED = 'another process writes to the data directory: stop both, and
 export class Session {
   readonly snapshots: Snapshots
   readonly writer: WriterThread
-  /** Acknowledged writes that were missing when it was opened. */
+  /** Acknowledged writes that were missing when the database was opened. */
   readonly loss: Omit<Loss, 'settle'> | undefined
   /** The number of the last committed write. */
   writes: number
@@ -75,7 +75,7 @@ export class Session {
     this.writer = new WriterThread(dir)
   }
 
-  /** The index by hash. It starts anew once half of its rows may be gone. */
+  /** The index by path hash. Rebuilt once half of its rows may have been deleted. */
   get hashes(): HashIndex {
     if (2 * this.#commands.removed > this.#hashes.size) {
       this.#hashes = new HashIndex()
@@ -103,8 +103,8 @@ export class Session {
   }
 
   /**
-   * Tries whether writes work, and learns the outcome of a failed one. A failed commit may lie in the log and come to life
-   * after a crash, until this commit overwrites it.
+   * Makes a test commit, and determines the outcome of the failed write. Until this commit overwrites it, a failed
+   * commit may remain in the write-ahead log and be replayed after a crash.
    */
   async probe(): Promise<void> {
     if (this.#isSuperseded) throw new Error(SUPERSEDED)
@@ -125,7 +125,7 @@ export class Session {
     if (mustWait) await this.snapshots.evict()
   }
 
-  /** Gives the log and some free pages back to the disk. */
+  /** Reclaims disk space: truncates the write-ahead log, and vacuums some free pages. */
   async shrink(): Promise<void> {
     for (let round = 0; ; round++) {
       await this.writer.call('checkpoint', 'TRUNCATE')
@@ -151,7 +151,7 @@ export class Session {
   }
 }
 
-/** Makes the tables of a new database, and compares an old one with its mark. */
+/** Creates the tables of a new database, or checks an existing database for lost acknowledged writes. */
 async function prepare(dir: string) {
   const connection = connect(join(dir, DATABASE))
   try {

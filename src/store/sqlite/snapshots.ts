@@ -8,14 +8,14 @@ import { connect, type Connection } from './driver.ts'
 /** Idle connections that are kept for later readers. */
 const MAX_IDLE = 4
 
-/** Yields chunks and returns the last one. An empty chunk only lets others run. */
+/** Yields chunks, and returns the last chunk. An empty chunk only yields to the event loop. */
 export type Chunks<Item> = Generator<readonly Item[], readonly Item[]>
 
 /** The connections that read. A connection stays in its snapshot while it is pinned, by a cursor or by a write under way. */
 export class Snapshots {
   readonly file: string
   readonly cursors = new Set<Cursor<unknown>>()
-  /** Shows the last finished write. */
+  /** The connection whose snapshot includes the last finished write. */
   current: Connection
   readonly #pins = new Map<Connection, number>()
   readonly #idle: Connection[] = []
@@ -62,7 +62,7 @@ export class Snapshots {
     if (this.#pins.has(this.current)) this.current = this.#idle.pop() ?? connect(this.file, true)
   }
 
-  /** Moves all cursors out of their snapshots, which keep the log from restarting. */
+  /** Spills all open cursors to temporary files, because their snapshots keep the write-ahead log from restarting. */
   async evict(): Promise<void> {
     await Promise.all([...this.cursors].map((cursor) => cursor.spill()))
   }
@@ -74,7 +74,7 @@ export class Snapshots {
   }
 }
 
-/** Hands over the chunks of one snapshot. The first is read at once: mostly it is the only one, and needs no pin. */
+/** Iterates over one snapshot in chunks. The first chunk is read eagerly, so a short result needs no open transaction. */
 export class Cursor<Item> implements AsyncIterableIterator<readonly Item[]> {
   readonly #snapshots: Snapshots
   readonly #explain: (error: unknown) => Error
@@ -84,10 +84,10 @@ export class Cursor<Item> implements AsyncIterableIterator<readonly Item[]> {
   #error: Error | undefined
   #spilling: Promise<void> | undefined
   #file: FileHandle | undefined
-  /** The places of unread chunks in that file. */
+  /** The locations of unread chunks in the spill file. */
   #spilled: { readonly position: number; readonly length: number }[] = []
 
-  /** @param explain makes the reader's error of a failure */
+  /** @param explain converts a failure into the error thrown to the reader */
   constructor(snapshots: Snapshots, chunks: Chunks<Item>, explain: (error: unknown) => Error) {
     this.#snapshots = snapshots
     this.#chunks = chunks

@@ -13,7 +13,7 @@ export const SELECT = `SELECT ${HELD} FROM versions`
 
 const IS_DEFERRED = 'EXISTS (SELECT 1 FROM deferred WHERE deferred.id = versions.id)'
 
-/** Reads the rows of `versions` in an order, all but the one by hash. */
+/** Reads the table `versions` in the given order. Hash order is served by `HashIndex` instead. */
 export function rowsBy(
   connection: Connection,
   order: Exclude<Order, { by: 'hash' }>,
@@ -74,7 +74,10 @@ function inDepth(
   return connection.rows(`${SELECT} WHERE depth = ? AND path = ?`, depth, prefix)
 }
 
-/** Reads a range of paths. SQLite passes the rows to {@link collect}, in half the time that rows of a result take. */
+/**
+ * Reads a range of paths. Rows arrive through the SQL function {@link collect}, which is twice as fast as a result
+ * set.
+ */
 function* inBatches(connection: Connection, range: string, values: Row): Generator<Row, void> {
   if (!collecting.has(connection)) {
     connection.database.function('collect', { varargs: true, useBigIntArguments: true }, collect)

@@ -33,7 +33,7 @@ class Writer {
     this.#inodes = [paths.file, `${paths.file}-wal`].map((path) => files.statSync(path).ino)
   }
 
-  /** Adds to the transaction. Its commit reports a failure. */
+  /** Runs statements in the open transaction. Any error is reported by `commit`. */
   add(commands: readonly Command[]): void {
     if (this.#failure !== undefined) return
     try {
@@ -45,8 +45,9 @@ class Writer {
   }
 
   /**
-   * Ends the transaction with its last commands, and syncs it. The mark follows without a sync, so it is never ahead.
-   * @returns the size of the log, or the file that a next start would not find
+   * Runs the last statements and commits. The write counter file is updated afterwards, unsynced, so it is never
+   * ahead.
+   * @returns the size of the write-ahead log, or which file was moved or deleted
    */
   commit(commands: readonly Command[], mark?: string): number | 'database' | 'log' {
     this.add(commands)

@@ -8,10 +8,10 @@ import type { CollectionRule } from '../collection-rule.ts'
 import type { Horizon } from '../store.ts'
 import type { StoreEngine } from '../store-engine.ts'
 
-/** The most tombstones that one step collects. */
+/** Maximum number of tombstones collected per commit. */
 const BATCH = 1000
 
-/** A tombstone that may go. */
+/** A tombstone that is eligible for garbage collection. */
 interface Due {
   readonly path: string
   readonly seq: number
@@ -38,7 +38,7 @@ export class Collection {
     this.#parts = parts
   }
 
-  /** Collects a batch; resolves to how many went. */
+  /** Garbage-collects a batch of tombstones, and returns the number removed. */
   async run(rule: CollectionRule): Promise<number> {
     for (let after = 0; ;) {
       const due = await this.#due(after, rule)
@@ -67,7 +67,7 @@ export class Collection {
     return due
   }
 
-  /** True if all that the rule waits for, and that share the path, have acknowledged the change. */
+  /** True if every required peer that replicates the path has acknowledged the change. */
   #isAcknowledged(path: string, seq: number, { waitFor }: CollectionRule): boolean {
     return waitFor.every(({ peer, epoch, keys, takes }) => {
       const sharing = keys.filter((key) => matches(key, path))
@@ -110,7 +110,10 @@ export class Collection {
   }
 }
 
-/** Adopts a peer's horizons. Its collected deletes were never in this feed, so any earlier position may lack them. */
+/**
+ * Adopts a peer's garbage-collection horizons. The deletes that the peer collected were never in the local change
+ * feed, so followers at any earlier position may lack them.
+ */
 export function takeHorizonsOver(
   group: Group,
   horizons: Horizons,
@@ -123,7 +126,7 @@ export function takeHorizonsOver(
   raiseHorizons(group, horizons, taken)
 }
 
-/** Raises horizons in the atomic step of the group. */
+/** Raises garbage-collection horizons as part of the commit. */
 function raiseHorizons(group: Group, horizons: Horizons, to: readonly Horizon[]): void {
   const raised = to.flatMap(({ key, stamp, seq }) => horizons.raised(key, stamp, seq) ?? [])
   for (const horizon of raised) group.keep(horizonOp(horizon))

@@ -4,7 +4,7 @@ import type { Engine, EngineOp } from '../engine.ts'
 import { horizonKey, nameInKey, prefixRange } from '../layout.ts'
 import type { Horizon } from '../store.ts'
 
-/** The horizons of collected tombstones by key, in memory. */
+/** Tracks how far tombstones have been garbage-collected (the horizon) for each replicated key. */
 export class Horizons {
   readonly #horizons = new Map<string, Horizon>()
   #list: readonly Horizon[] | undefined
@@ -17,7 +17,7 @@ export class Horizons {
     return horizons
   }
 
-  /** Returns the same array until a horizon rises. */
+  /** All garbage-collection horizons. The array is reused until a horizon rises. */
   list(): readonly Horizon[] {
     return (this.#list ??= [...this.#horizons.values()])
   }
@@ -31,7 +31,7 @@ export class Horizons {
     return highest
   }
 
-  /** The horizon of a key raised to a stamp and sequence number; undefined if it is there already. */
+  /** A key's garbage-collection horizon raised to `stamp` and `seq`; undefined if it is already that high. */
   raised(key: string, stamp: bigint, seq: number): Horizon | undefined {
     const known = this.#horizons.get(key)
     if (known === undefined) return { key, stamp, seq }
@@ -43,7 +43,7 @@ export class Horizons {
     }
   }
 
-  /** Takes horizons over, once the ops for them are durable. */
+  /** Updates the in-memory garbage-collection horizons after their commit. */
   set(horizons: readonly Horizon[]): void {
     if (horizons.length > 0) this.#list = undefined
     for (const { key, stamp, seq } of horizons) {

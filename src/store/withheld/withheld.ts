@@ -35,7 +35,7 @@ export class WithheldVersions {
     return items.map(([, value]) => unpackWithheld(value))
   }
 
-  /** Follows a group that has become durable. */
+  /** Adjusts the count of withheld versions after a commit. */
   changed(by: number): void {
     this.#count += by
   }

@@ -7,25 +7,25 @@ import { withheldOp } from './withheld.ts'
 
 export interface WithholdingContext {
   readonly hash: Hash
-  /** The durable version withheld at a path. */
+  /** The stored version that is quarantined at the path, if any. */
   withheld(path: string): Withheld | undefined
   /** The number of withheld versions, if known. */
   readonly withheldCount?: number
 }
 
-/** The versions that one group withholds; of a path the newest counts. */
+/** The versions that one commit quarantines because they may undo a delete. Only the newest per path is kept. */
 export class Withholding {
   readonly #context: WithholdingContext
   readonly #horizon: (path: string) => bigint
   readonly #withheld: Withheld[] = []
 
-  /** @param horizon the highest stamp ever collected under a key of the path */
+  /** @param horizon the highest timestamp that a garbage-collected tombstone of the path may have had */
   constructor(context: WithholdingContext, horizon: (path: string) => bigint) {
     this.#context = context
     this.#horizon = horizon
   }
 
-  /** Number of versions. A lower one drops the versions that came last. */
+  /** Number of versions withheld in this commit. Setting a lower number rolls back the latest. */
   get size(): number {
     return this.#withheld.length
   }
@@ -62,8 +62,8 @@ export class Withholding {
   }
 
   /**
-   * The steps that add withheld versions, and remove superseded ones.
-   * @param records by the paths that hold something new
+   * The storage operations that add withheld versions, and remove superseded versions.
+   * @param records the records changed in this commit, by path
    */
   ops(records: ReadonlyMap<string, { readonly entry: Entry }>): EngineOp[] {
     const ops: EngineOp[] = []
@@ -95,7 +95,7 @@ export class Withholding {
     return more
   }
 
-  /** True if the held version is at least as new as the withheld one. */
+  /** True if the stored version is at least as new as the quarantined version. */
   #supersedes(held: Entry | undefined, withheld: Entry): boolean {
     return held !== undefined && compareVersions(held, withheld, this.#context.hash) >= 0
   }
