@@ -1,11 +1,4 @@
-import {
-  type Change,
-  type Engine,
-  MemoryEngine,
-  type Row,
-  type Step,
-  type TableName,
-} from './engine.ts'
+import { type Change, type Engine, MemoryEngine, type Step, type TableName } from './engine.ts'
 import { lock } from './lock.ts'
 import { type FileHandle, type Files, node } from './node.ts'
 
@@ -28,6 +21,9 @@ class DiskEngine extends MemoryEngine {
   #lines = ''
   #next: Promise<void> | undefined
   #last: Promise<unknown> = Promise.resolve()
+  /** Resolves once the transactions so far, except repeatable ones, have committed or failed. */
+  #settled: Promise<unknown> = Promise.resolve()
+  #hasFailed = false
   /** True after a failure or close; the rows in memory are then invalid. */
   isClosed = false
 
@@ -51,7 +47,8 @@ class DiskEngine extends MemoryEngine {
     if (changes.includes(undefined)) {
       await this.#files.copyFile(this.#path, `${this.#path}.damaged-${Date.now()}`)
     }
-    if (text === '' || torn !== '' || changes.includes(undefined)) await this.#rewrite()
+    if (text === '' || torn !== '' || changes.includes(undefined))
+      await this.#rewrite(this.#snapshot())
     else this.#file = await this.#files.open(this.#path, 'a', 0o600)
     this.#size = (await this.#file!.stat()).size
   }
@@ -62,7 +59,20 @@ class DiskEngine extends MemoryEngine {
     isRepeatable?: boolean,
   ): Promise<T> {
     if (this.isClosed) throw closed()
-    return super.change(names, run, isRepeatable)
+    const changed = super.change(names, run, isRepeatable)
+    if (!isRepeatable) this.#settled = this.#settled.then(() => changed).catch(() => undefined)
+    return changed
+  }
+
+  /** Waits for earlier transactions, so that no write is delivered before the disk has taken it. */
+  override read<T>(names: readonly TableName[], run: Step<T>): Promise<T> {
+    const earlier = this.#settled
+    const step: Step<T> = async (tables) => {
+      await earlier
+      if (this.#hasFailed) throw closed()
+      return run(tables)
+    }
+    return this.change(names, step, true)
   }
 
   /** Closes the file after the pending writes. */
@@ -87,6 +97,9 @@ class DiskEngine extends MemoryEngine {
     this.#lines = ''
     this.#next = undefined
     if (this.#file === undefined) throw closed()
+    const size = this.#size + new TextEncoder().encode(lines).length
+    // Take the rows now: later they include transactions that may still fail.
+    const rows = size < this.#rewriteAt ? undefined : this.#snapshot()
     try {
       await this.#file.appendFile(lines)
       await this.#file.datasync()
@@ -94,10 +107,10 @@ class DiskEngine extends MemoryEngine {
       await this.#rollBack()
       throw error
     }
-    this.#size += new TextEncoder().encode(lines).length
-    if (this.#size < this.#rewriteAt) return
+    this.#size = size
+    if (rows === undefined) return
     try {
-      await this.#rewrite()
+      await this.#rewrite(rows)
     } catch {
       // A failed compaction only leaves the log longer.
       this.#rewriteAt = 2 * this.#size
@@ -109,19 +122,28 @@ class DiskEngine extends MemoryEngine {
     const file = this.#file!
     this.#file = undefined
     this.isClosed = true
+    this.#hasFailed = true
     await file.truncate(this.#size).catch(() => undefined)
     await file.close().catch(() => undefined)
   }
 
-  async #rewrite(): Promise<void> {
+  #snapshot(): Change[] {
+    return Object.entries(this.rows).flatMap(([name, rows]) =>
+      Array.from(rows, ([key, row]): Change => [name as TableName, key, row]),
+    )
+  }
+
+  async #rewrite(rows: readonly Change[]): Promise<void> {
     const path = `${this.#path}.new`
     const file = await this.#files.open(path, 'w', 0o600)
     try {
-      for (const [name, rows] of Object.entries(this.rows) as [TableName, Map<string, Row>][]) {
-        for (const [key, row] of rows) await file.appendFile(lineOf([[name, key, row]]))
-      }
+      for (const row of rows) await file.appendFile(lineOf([row]))
       await file.datasync()
       await this.#files.rename(path, this.#path)
+    } catch (error) {
+      // The partial copy may hold the last free space of the disk.
+      await this.#files.unlink(path)
+      throw error
     } finally {
       await file.close()
     }

@@ -14,7 +14,9 @@ const MAX_SOCKET_PATH = 100
  * @throws if another process has the lock
  */
 export async function lock(path: string): Promise<() => Promise<void>> {
-  const name = `${node('node:zlib').crc32(path).toString(16)}.lock`
+  // Links and mounts give a directory several paths. Only the pipes of Windows lie outside it.
+  const file = isWindows ? path : node('node:path').basename(path)
+  const name = `${node('node:zlib').crc32(file).toString(16)}.lock`
   const beside = node('node:path').join(node('node:path').dirname(path), name)
   const near = node('node:path').relative('', beside)
   const socket = isWindows

@@ -34,6 +34,7 @@ interface Builtins {
     connect(path: string): Listening
   }
   'node:path': {
+    readonly basename: (path: string) => string
     readonly dirname: (path: string) => string
     readonly join: (...parts: string[]) => string
     readonly relative: (from: string, to: string) => string

@@ -269,7 +269,8 @@ export class Offline {
   async #leave(opened: Opened, choice?: Choice): Promise<Opened> {
     const { name, storage, outbox, keeper } = opened
     const choose = choice ?? (await this.#device).placed
-    const busy = (await storage.outgoing()).writes.length > 0
+    // Fall back to the writes last seen, since a failed switch would stop the client for good.
+    const busy = (await storage.outgoing().catch(() => outbox)).writes.length > 0
     const places = await this.#updatePlaces((before, resident) =>
       choose(before, resident, { name, busy }),
     )

@@ -1,7 +1,8 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { appendFile, open, readdir, readFile, writeFile } from 'node:fs/promises'
+import { appendFile, open, readdir, readFile, symlink, writeFile } from 'node:fs/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { storageOf } from '../../src/client/device.ts'
 import { Cutter } from '../browser/cutter.ts'
 import { scratchDir } from '../cli/command.ts'
 import { runningNode } from '../server/running.ts'
@@ -101,17 +102,69 @@ test('a torn end and a damaged line of the file cost no other write', async () =
   expect((await readdir(directory)).some((left) => left.includes('.damaged-'))).toBe(true)
 })
 
+const FULL = Object.assign(new Error('no space left on device'), { code: 'ENOSPC' })
+
+async function spiedSync() {
+  const handle = await open(`${scratchDir()}/other`, 'w')
+  await handle.close()
+  const sync = vi.spyOn(Object.getPrototypeOf(handle) as typeof handle, 'datasync')
+  onTestFinished(() => void sync.mockRestore())
+  return sync
+}
+
+async function openOutbox() {
+  const directory = scratchDir()
+  const storage = storageOf('till', directory)
+  onTestFinished(() => storage.close())
+  await storage.open()
+  return {
+    directory,
+    sell: (stamp: bigint, data = '') =>
+      storage.append((record) => [record, { kind: 'set', path: 'sale', data, stamp }]),
+    stamps: async () => (await storage.outgoing()).writes.map(({ stamp }) => stamp),
+  }
+}
+
+/** Data that makes the log due for compaction. */
+const LARGE = 'x'.repeat(1024 * 1024)
+
+test('a delivery never sees a write that the disk then refuses', async () => {
+  const { sell, stamps } = await openOutbox()
+  const sync = await spiedSync()
+  sync.mockRejectedValueOnce(FULL)
+  expect(await Promise.allSettled([sell(1n), stamps()])).toMatchObject([
+    { reason: FULL },
+    { value: [] },
+  ])
+})
+
+test('a compaction does not keep a write that the disk then refuses', async () => {
+  const { sell, stamps } = await openOutbox()
+  let second: Promise<unknown> | undefined
+  const sync = await spiedSync()
+  sync.mockImplementationOnce(async () => void (second = sell(2n)))
+  sync.mockResolvedValueOnce().mockRejectedValueOnce(FULL)
+  await sell(1n, LARGE)
+  await expect(second).rejects.toBe(FULL)
+  expect(await stamps()).toEqual([1n])
+})
+
+test('a compaction that fills the disk gives the space back', async () => {
+  const { directory, sell, stamps } = await openOutbox()
+  const sync = await spiedSync()
+  sync.mockResolvedValueOnce().mockRejectedValueOnce(FULL)
+  await sell(1n, LARGE)
+  expect(sync).toHaveBeenCalledTimes(2)
+  expect(await readdir(directory)).not.toContain('till.log.new')
+  expect(await stamps()).toEqual([1n])
+})
+
 test('a write that the disk does not take is refused and not kept, and the next one is', async () => {
   const { cutter } = await cutLine()
   const directory = scratchDir()
   const client = connected(cutter.host, { offline: true, directory })
   await client.set('sales/1', 1)
-  const handle = await open(`${directory}/other`, 'w')
-  const files = Object.getPrototypeOf(handle) as typeof handle
-  await handle.close()
-  const full = Object.assign(new Error('no space left on device'), { code: 'ENOSPC' })
-  const sync = vi.spyOn(files, 'datasync').mockRejectedValue(full)
-  onTestFinished(() => void sync.mockRestore())
+  const sync = (await spiedSync()).mockRejectedValue(FULL)
   await expect(client.set('sales/2', 2)).rejects.toMatchObject({ code: 'SKERRY_STORAGE_FAILED' })
   sync.mockRestore()
   expect((await client.set('sales/3', 3)).outcome).toBe('pending')
@@ -160,7 +213,9 @@ test('another process can not use the directory meanwhile, and says so', async (
     await client.set('sales/2', 2).catch((error) => console.log(error.code, error.message))
     process.exit()
   `
-  const second = spawn(process.execPath, ['--input-type=module', '-', cutter.host, directory], {
+  const link = `${scratchDir()}/current`
+  await symlink(directory, link)
+  const second = spawn(process.execPath, ['--input-type=module', '-', cutter.host, link], {
     stdio: ['pipe', 'pipe', 'inherit'],
   })
   second.stdin.end(script)
