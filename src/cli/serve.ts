@@ -1,4 +1,5 @@
 import { type Command, Option as Flag } from 'commander'
+import { messageOf, skerryErrorFrom } from '../core/errors.ts'
 import { defaultText, type Option } from '../server/options/option.ts'
 import { flagOf, flags } from './options.ts'
 import { type Flags, resolveSettings } from './settings.ts'
@@ -13,6 +14,7 @@ export function addServe(program: Command): void {
   command.addOption(new Flag('--config <file>', about).helpGroup('Basics:'))
   command.action(async (given: Flags) => {
     const settings = resolveSettings(given, process.env)
+    await assertUnserved(given['config'] ?? process.env['SKERRY_CONFIG'], settings.app)
     const { serve } = await import('./serve/service.ts')
     await serve(settings)
   })
@@ -32,4 +34,13 @@ function helpOf(option: Option): string {
   const unset = defaultText(option)
   const note = unset === 'none' || unset === 'off' ? '' : ` (default: ${unset})`
   return `${sentence}${again}${note}`.replace(/\[([^\]]+)\]\([^)]+\)/g, '$1').replaceAll('`', '')
+}
+
+/** Refuses a config file in the folder of the app, since it may hold the password of Redis. */
+async function assertUnserved(config: unknown, app: string | undefined): Promise<void> {
+  if (typeof config !== 'string' || app === undefined) return
+  const { assertOutside } = await import('../server/app/folder.ts')
+  await assertOutside(app, config).catch((error: unknown) => {
+    throw skerryErrorFrom(error, 'OPTION_INVALID', 'app', app, messageOf(error))
+  })
 }

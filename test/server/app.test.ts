@@ -2,6 +2,7 @@ import { rmSync, symlinkSync, truncateSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { AppFolder } from '../../src/server/app/folder.ts'
 import { run } from '../cli/command.ts'
+import { run as runHere } from '../cli/in-process.ts'
 import { folderWith } from './app-folder.ts'
 import { runningNode } from './running.ts'
 
@@ -49,6 +50,14 @@ test('a folder that is missing, too large or holds secrets is refused at the sta
   )
   truncateSync(`${app}/main.js`, 64 * 1024 * 1024)
   await expect(runningNode({ app })).rejects.toThrow('bytes')
+})
+
+test('a folder with the config file or with exported events is refused', async () => {
+  const app = folderWith({ ...FILES, 'skerry.json': '{"memory":true,"port":0}' })
+  const { stderr } = await runHere(['serve', '--app', app, '--config', `${app}/skerry.json`])
+  expect(stderr).toContain('everybody could read')
+  const events = { retention: 'P400D', exportDirectory: `${app}/old` }
+  await expect(runningNode({ app, cluster: {}, events })).rejects.toThrow('everybody')
 })
 
 test('a folder is taken over only once it has stopped changing and is complete', async () => {

@@ -38,12 +38,18 @@ export async function appFeature({ options, env }: NodeContext): Promise<BuiltIn
     secretFile,
     peerTokenFile,
     tls,
+    events,
     logger = silent,
   } = options
   if (directory === undefined) return withoutApp
-  const secrets = [data, tokenFile, secretFile, peerTokenFile, tls?.key].flatMap(
-    (path) => path ?? [],
-  )
+  const secrets = [
+    data,
+    tokenFile,
+    secretFile,
+    peerTokenFile,
+    tls?.key,
+    events?.exportDirectory,
+  ].flatMap((path) => path ?? [])
   const folder = await AppFolder.open(directory, secrets).catch((error: unknown) => {
     throw skerryErrorFrom(error, 'OPTION_INVALID', 'app', directory, messageOf(error))
   })

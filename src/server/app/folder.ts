@@ -65,15 +65,18 @@ export class AppFolder {
 
   async #load({ paths }: FileListing): Promise<Release> {
     const root = await realpath(this.#directory)
-    for (const secret of this.#secrets) {
-      // A file that does not exist yet is judged by its name.
-      const way = relative(root, await realpath(secret).catch(() => secret))
-      if (way.split(sep)[0] !== '..' && !isAbsolute(way)) {
-        throw new Error(`everybody could read ${secret}; give the page a folder of its own`)
-      }
-    }
+    for (const secret of this.#secrets) await assertOutside(root, secret)
     const files = new Map<string, Buffer>()
     for (const path of paths) files.set(path, await readFile(join(root, path)))
     return releaseOf(files)
+  }
+}
+
+/** @throws Error if the secret file or directory lies in the folder of an app */
+export async function assertOutside(directory: string, secret: string): Promise<void> {
+  // A file that does not exist yet is judged by its name.
+  const way = relative(await realpath(directory), await realpath(secret).catch(() => secret))
+  if (way.split(sep)[0] !== '..' && !isAbsolute(way)) {
+    throw new Error(`everybody could read ${secret}; give the page a folder of its own`)
   }
 }
