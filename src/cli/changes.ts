@@ -1,3 +1,4 @@
+import { skerryError } from '../core/errors.ts'
 import { jsonElements, jsonMembers } from '../core/json.ts'
 import { millisecondsAt } from './moment.ts'
 import { type Remote, withQuery } from './remote.ts'
@@ -7,6 +8,7 @@ export interface ChangesFlags {
   readonly origin?: string
   readonly by?: string
   readonly since?: string
+  readonly limit?: string
   readonly json?: true
 }
 
@@ -21,30 +23,39 @@ const UNIT_MS: Readonly<Record<string, number>> = {
 export async function printChanges(
   remote: Remote,
   key: string | undefined,
-  { origin, by, since, json }: ChangesFlags,
+  { origin, by, since, limit, json }: ChangesFlags,
   row: (version: string) => string[],
 ): Promise<void> {
   const from = since === undefined ? undefined : String(BigInt(timeOf(since)) * 1_000_000n)
+  const most = limitOf(limit)
   let after: string | undefined
   let count = 0
   do {
     const target = withQuery('/_skerry/changes', { key, origin, by, since: from, after })
     const answer = await (await remote.ask('GET', target)).text()
     const members = jsonMembers(answer)
-    const changes = jsonElements(members.get('changes')!)
+    const page = jsonElements(members.get('changes')!)
+    const changes = page.slice(0, most - count)
     const lines = changes.map((text) => {
       const path = JSON.parse(jsonMembers(text).get('path')!) as string
       return [path, ...row(text)].join('\t')
     })
-    if (json === true) process.stdout.write(`${answer}\n`)
-    else if (lines.length > 0) process.stdout.write(`${lines.join('\n')}\n`)
+    const cut = changes.length < page.length ? `{"changes":[${changes.join()}]}` : answer
+    const output = json === true ? cut : lines.join('\n')
+    if (output !== '') process.stdout.write(`${output}\n`)
     count += lines.length
     after = members.get('next')
-  } while (after !== undefined)
+  } while (after !== undefined && count < most)
   if (count > 0 || json === true) return
   const writer = [by, origin].filter((name) => name !== undefined).join(' at ')
   const when = since === undefined ? '' : ` since ${since}`
   process.stderr.write(`Nothing was written${writer && ` by ${writer}`}${when}.\n`)
+}
+
+function limitOf(text: string | undefined): number {
+  if (text === undefined) return Infinity
+  if (/^[1-9]\d*$/.test(text)) return Number(text)
+  throw skerryError('OPTION_INVALID', '--limit', text, 'use a whole number from 1')
 }
 
 /** Parses `24h`, `7d` or a local date such as `2026-01-31` into Unix milliseconds. */

@@ -13,7 +13,6 @@ import {
 import { table } from './table.ts'
 
 interface HistoryFlags extends RemoteFlags, ChangesFlags {
-  readonly limit?: string
   readonly before?: string
   readonly restore?: string
   readonly clear?: true
@@ -21,6 +20,13 @@ interface HistoryFlags extends RemoteFlags, ChangesFlags {
 
 /** The most characters of data that a row shows. */
 const SHOWN_CHARACTERS = 60
+
+/** Flags, each with those that it can't honour. */
+const CONFLICTS = [
+  ['clear', ['restore', 'before', 'limit', 'origin', 'by', 'since']],
+  ['restore', ['before', 'limit', 'origin', 'by', 'since']],
+  ['before', ['origin', 'by', 'since']],
+] as const
 
 export function addHistory(program: Command): void {
   addRemoteFlags(program.command('history'))
@@ -46,8 +52,10 @@ export function addHistory(program: Command): void {
 }
 
 async function history(path: string | undefined, flags: HistoryFlags): Promise<void> {
-  if (flags.clear === true && flags.restore !== undefined) {
-    throw skerryError('OPTION_INVALID', '--clear', true, 'it does not go with --restore')
+  for (const [flag, others] of CONFLICTS) {
+    const other = others.find((name) => flags[name] !== undefined)
+    if (flags[flag] === undefined || other === undefined) continue
+    throw skerryError('OPTION_INVALID', `--${flag}`, flags[flag], `it does not go with --${other}`)
   }
   const remote = new Remote(flags)
   if ((flags.origin ?? flags.by ?? flags.since) !== undefined) {

@@ -45,11 +45,17 @@ export function addRollout(program: Command): void {
 }
 
 async function applied(path: string, flags: AppliedFlags) {
+  if (flags.inUse && flags.error !== undefined) {
+    throw skerryError('OPTION_INVALID', '--in-use', true, 'it does not go with --error')
+  }
   const body = JSON.stringify({ version: flags.version, error: flags.error, inUse: flags.inUse })
   await (await new Remote(flags).ask('POST', `/_skerry/applied${targetOf(path)}`, { body })).text()
 }
 
 async function rollout(named: string | undefined, flags: RolloutFlags): Promise<void> {
+  if (flags.app && named !== undefined) {
+    throw skerryError('OPTION_INVALID', 'path', named, 'it does not go with --app')
+  }
   const path = flags.app ? APP_PATH : named
   const text = await ask(path, flags)
   const rollouts = [JSON.parse(text) as Rollout | Rollout[]].flat()

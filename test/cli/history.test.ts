@@ -69,6 +69,12 @@ test('history lists what a node wrote since a time, deletes and what was replace
     [''],
   ])
   expect(await ask('stock/*', '--since', '2020-01-01')).toHaveLength(3)
+  expect(await ask('--since', '24h', '--limit', '1')).toEqual([
+    ['stock/1', 'current', 'shop12', 'deleted'],
+    [''],
+  ])
+  const cut = await run(['history', '--url', office.url, '--since=24h', '--limit=1', '--json'])
+  expect(JSON.parse(cut.stdout)).toMatchObject({ changes: [{ path: 'stock/1' }] })
   const none = await run(['history', '--url', office.url, '--origin', 'shop21', '--since', '24h'])
   expect(none).toMatchObject({ code: 0, stderr: 'Nothing was written by shop21 since 24h.\n' })
   const wrong = await run(['history', '--url', office.url, '--since', 'soon'])
@@ -132,3 +138,19 @@ async function write(url: string, value: number): Promise<boolean> {
     throw error
   }
 }
+
+test('a flag that would have no effect is refused', async () => {
+  const { url } = await runningNode()
+  for (const line of [
+    'history a --clear --before 2',
+    'history a --clear --limit 1',
+    'history a --clear --since 1h',
+    'history a --restore 1 --by ada',
+    'history a --before 2 --origin shop',
+    'applied a --error broken --in-use',
+    'rollout a --app',
+  ]) {
+    const { code, stderr } = await run([...line.split(' '), '--url', url])
+    expect([code, stderr], line).toEqual([2, expect.stringContaining('does not go with')])
+  }
+})
