@@ -31,26 +31,9 @@ const operations: NonNullable<BuiltInFeature['operations']> = {
  * @throws SKERRY_OPTION_INVALID if the folder can't be served
  */
 export async function appFeature({ options, env }: NodeContext): Promise<BuiltInFeature> {
-  const {
-    app: directory,
-    data,
-    tokenFile,
-    secretFile,
-    peerTokenFile,
-    tls,
-    events,
-    logger = silent,
-  } = options
+  const { app: directory, logger = silent } = options
   if (directory === undefined) return withoutApp
-  const secrets = [
-    data,
-    tokenFile,
-    secretFile,
-    peerTokenFile,
-    tls?.key,
-    events?.exportDirectory,
-  ].flatMap((path) => path ?? [])
-  const folder = await AppFolder.open(directory, secrets).catch((error: unknown) => {
+  const folder = await AppFolder.open(directory, secretsOf(options)).catch((error: unknown) => {
     throw skerryErrorFrom(error, 'OPTION_INVALID', 'app', directory, messageOf(error))
   })
   const status = () => ({ version: folder.release.version, problem: folder.problem })
@@ -78,6 +61,12 @@ export async function appFeature({ options, env }: NodeContext): Promise<BuiltIn
       watch: (listener) => void (changed = listener),
     },
   }
+}
+
+function secretsOf(options: NodeContext['options']): string[] {
+  const { data, tokenFile, secretFile, peerTokenFile, tls, events } = options
+  const paths = [data, tokenFile, secretFile, peerTokenFile, tls?.key, events?.exportDirectory]
+  return paths.filter((path) => path !== undefined)
 }
 
 /** Makes browsers drop an app that this address served before. */
