@@ -3,7 +3,7 @@ import { skerryError } from '../core/errors.ts'
 const SEVERAL = /^(rediss?)\+(sentinel|cluster):\/\/([^/?]*@)?([^/?]+)(.*)$/
 const SENTINEL_REST = /^\/([\w.-]+)(\/\d+)?(\?sentinel-auth)?$/
 
-/** The options that an address of several nodes stands for. */
+/** The connection options parsed from a Sentinel or Redis Cluster URL. */
 interface SeveralNodes {
   /** A plain address with the scheme, credentials and database. */
   readonly url: string

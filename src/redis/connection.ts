@@ -17,14 +17,14 @@ export interface RedisOptions {
   database?: number
   /** True, or options of Node's TLS such as `ca`. */
   tls?: boolean | ConnectionOptions
-  /** Redis Cluster: some of its nodes, `host:port`. */
+  /** Seed nodes of a Redis Cluster, as `host:port`. */
   cluster?: readonly string[]
-  /** Sentinel: some of them, `host:port`, and the name of the master they watch. */
+  /** Redis Sentinel: the sentinels' addresses as `host:port`, and the name of their master. */
   sentinel?: {
     readonly name: string
     readonly nodes: readonly string[]
     readonly password?: string
-    /** TLS towards the sentinels themselves; default as `tls` has it. */
+    /** TLS for connections to the sentinels. Default: the outer `tls` option. */
     readonly tls?: boolean | ConnectionOptions
   }
   /** Timeout of a connection attempt or a command, in milliseconds; default 5,000. */
@@ -90,8 +90,8 @@ export function newClient(given: RedisOptions): Client {
 }
 
 /**
- * Connects, trying again until the deadline.
- * @param closed ends it before; ioredis tells nobody if it is closed between two attempts
+ * Connects, retrying until the timeout.
+ * @param closed aborts the wait; ioredis emits no event if closed between two attempts
  * @throws an error with the latest reason
  */
 export async function connect(

@@ -4,8 +4,8 @@ import { skerryError } from '../../core/errors.ts'
 import type { Client } from '../connection.ts'
 
 /**
- * Asks whether Redis throws keys without an expiry away when its memory is full.
- * @returns one fault at most; none if the user may not ask
+ * Checks whether Redis evicts keys without an expiry when its memory is full.
+ * @returns at most one error; none if `CONFIG GET` is forbidden
  */
 export async function evictionFaults(client: Client): Promise<Error[]> {
   const nodes = client instanceof Cluster ? client.nodes('master') : [client]

@@ -30,7 +30,7 @@ import type { ScriptName } from './scripts.ts'
 const PIPELINE = 1_000
 /** Members of a set in one command, so that none blocks the server for long. */
 const SET_BATCH = 1_000
-/** Fields in one step of a scan. */
+/** Hash fields requested per `HSCAN` call. */
 const SCAN_BATCH = 1_000
 
 /** A registry on Redis or Valkey; `docs/internals/redis.md` describes its keys. */
@@ -296,7 +296,7 @@ export class RedisRegistry implements Registry {
     return sum
   }
 
-  /** Tells the workers of other processes that keys came or went. */
+  /** Increments the counter by which other processes' workers detect added or removed keys. */
   async #countChange(changed: number): Promise<number> {
     if (changed > 0) {
       await this.#try(() => this.#client.hincrby(this.#key('head'), 'keyChanges', 1))

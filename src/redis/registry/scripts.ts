@@ -1,6 +1,6 @@
 /**
- * The verbs of the registry that must be one step, as scripts. They do what `RegistryState` does in memory;
- * one suite of tests runs over both. None loops over members or keys of the whole cluster.
+ * Lua scripts for the registry's atomic operations. They mirror `RegistryState`, and share its test suite. No script
+ * iterates over all members or keys.
  */
 
 /** The keys every script gets, in this order. */
@@ -15,8 +15,8 @@ export const SCRIPT_KEYS = [
 ] as const
 
 /**
- * Starts a recovery if Redis has restarted, failed over, been emptied or evicted a key: sessions and rights are
- * dropped. `life` changes whenever data was lost.
+ * Lua that precedes every script. If Redis has restarted, failed over, been emptied or evicted a key, it starts a
+ * recovery, dropping worker sessions and slot leases. The id `life` changes whenever data was lost.
  */
 const PRELUDE = `
 local head, members, table_, log, sessions, rights, checkpoints = unpack(KEYS)
@@ -60,20 +60,27 @@ end
 `
 
 const verbs = {
-  /** slots, which an emptied registry has lost → run, version, recovering, monitor, term, beat, life, keyChanges */
+  /**
+   * Reads the registry's metadata. Argument: the slot count, which is stored again if Redis was emptied.
+   * Returns run, version, recovering, monitor, term, beat, life, keyChanges.
+   */
   skerryHead: `
 redis.call('HSETNX', head, 'slots', ARGV[1])
 local leads = { field('monitor'), field('term'), field('beat') }
 return { run, field('version'), field('recovering'), leads[1], leads[2], leads[3], life, field('keyChanges') }
 `,
 
-  /** slots → the number of slots agreed on */
+  /** Stores the given slot count unless one is set, and returns the stored count. */
   skerryOpen: `
 redis.call('HSETNX', head, 'slots', ARGV[1])
 return field('slots')
 `,
 
-  /** base, term or '', table or '', log record, count of left, left…, then pairs of id and row */
+  /**
+   * Commits a change of members and slot owners by compare-and-set.
+   * Arguments: base version, term or '', slot table or '', log record, number of removed members, their ids, then
+   * pairs of member id and row.
+   */
   skerryCommit: `
 if recovering and field('fresh') ~= '1' then return 'recovering' end
 if ARGV[2] ~= '' and number('term') ~= tonumber(ARGV[2]) then return 'deposed' end
@@ -92,7 +99,10 @@ redis.call('XADD', log, 'MAXLEN', '~', '1000', version .. '-1', 'change', ARGV[4
 return 'done'
 `,
 
-  /** run, version, slots, table, then pairs of id and row */
+  /**
+   * Restores members and slot owners from a newer snapshot during a recovery.
+   * Arguments: run id, version, slot count, slot table, then pairs of member id and row.
+   */
   skerryRestore: `
 if not recovering or ARGV[1] ~= run or tonumber(ARGV[2]) <= number('version') then return 0 end
 if field('fresh') == '1' and number('version') > 0 then return 0 end
@@ -104,7 +114,10 @@ notePopulated()
 return 1
 `,
 
-  /** monitor, and the leadership it saw: monitor, term, beat → the new term, or 0 */
+  /**
+   * Claims leadership by compare-and-set. Returns the new term, or 0.
+   * Arguments: the candidate's id, then the leader id, term and heartbeat count that it last saw.
+   */
   skerryCampaign: `
 local same = field('monitor') == ARGV[2] and number('term') == tonumber(ARGV[3])
 if not same or number('beat') ~= tonumber(ARGV[4]) then return 0 end
@@ -113,33 +126,33 @@ redis.call('HSET', head, 'monitor', ARGV[1], 'term', whole(term), 'beat', '0')
 return term
 `,
 
-  /** term → 1 if it still leads */
+  /** Records the leader's heartbeat. Argument: term. Returns 1 if the caller still leads. */
   skerryLead: `
 if number('term') ~= tonumber(ARGV[1]) or field('monitor') == '' then return 0 end
 redis.call('HINCRBY', head, 'beat', 1)
 return 1
 `,
 
-  /** term */
+  /** Resigns leadership. Argument: term. */
   skerryResign: `
 if number('term') == tonumber(ARGV[1]) then redis.call('HSET', head, 'monitor', '') end
 return 1
 `,
 
-  /** term, run */
+  /** Ends the registry's recovery, so that slots can be claimed again. Arguments: term, run id. */
   skerryEndRecovery: `
 if number('term') ~= tonumber(ARGV[1]) or run ~= ARGV[2] then return 0 end
 redis.call('HSET', head, 'recovering', '', 'fresh', '')
 return 1
 `,
 
-  /** session, worker */
+  /** Opens a worker's session. Arguments: session id, worker id. */
   skerryOpenSession: `
 redis.call('HSET', sessions, ARGV[1], '0 ' .. ARGV[2])
 return 1
 `,
 
-  /** session */
+  /** Records a worker's heartbeat. Argument: session id. */
   skerryBeatSession: `
 local held = redis.call('HGET', sessions, ARGV[1])
 if not held then return recovering and 'recovering' or 'unknown' end
@@ -148,7 +161,7 @@ redis.call('HSET', sessions, ARGV[1], whole(tonumber(beat) + 1) .. ' ' .. worker
 return 'held'
 `,
 
-  /** term, session, beat → 1 if it ended */
+  /** Ends a session if its heartbeat count is unchanged, and returns 1 if so. Arguments: term, session id, count. */
   skerryFence: `
 if number('term') ~= tonumber(ARGV[1]) then return 0 end
 local held = redis.call('HGET', sessions, ARGV[2])
@@ -156,7 +169,10 @@ if not held or string.match(held, '^%d+') ~= ARGV[3] then return 0 end
 return redis.call('HDEL', sessions, ARGV[2])
 `,
 
-  /** session, version, slots… → pairs of slot and epoch, or why not */
+  /**
+   * Claims slots for a worker. Returns pairs of slot and fencing epoch, or the reason for refusal.
+   * Arguments: session id, slot table version, slots.
+   */
   skerryClaim: `
 if redis.call('HEXISTS', sessions, ARGV[1]) == 0 then return 'unknown' end
 if recovering then return 'recovering' end
@@ -185,7 +201,7 @@ end
 return granted
 `,
 
-  /** session, version, slots… → 1 if the table is still the same */
+  /** Releases a worker's slots; returns 0 if the slot table has changed. Arguments: session id, version, slots. */
   skerryRelease: `
 if tonumber(ARGV[2]) < number('tableVersion') then return 0 end
 for at = 3, #ARGV do
@@ -197,7 +213,10 @@ end
 return 1
 `,
 
-  /** session, worker, pairs of slot and epoch → the slots still held, or why not */
+  /**
+   * Re-registers a worker's slots during a recovery. Returns the slots still held, or 'closed'.
+   * Arguments: session id, worker id, then pairs of slot and fencing epoch.
+   */
   skerryReassert: `
 if not recovering then return 'closed' end
 redis.call('HSETNX', sessions, ARGV[1], '0 ' .. ARGV[2])
@@ -216,7 +235,10 @@ redis.call('HSET', head, 'epoch', whole(highest))
 return kept
 `,
 
-  /** session, slot, epoch, key, text → 'done', or why not */
+  /**
+   * Saves a job's checkpoint if the session holds the slot. Returns 'done', or the reason for refusal.
+   * Arguments: session id, slot, fencing epoch, key, JSON text.
+   */
   skerrySaveCheckpoint: `
 if redis.call('HEXISTS', sessions, ARGV[1]) == 0 then return 'unknown' end
 if redis.call('HGET', rights, ARGV[2]) ~= ARGV[1] .. ' ' .. ARGV[3] then return 'moved' end
@@ -227,7 +249,7 @@ return 'done'
 
 export type ScriptName = keyof typeof verbs
 
-/** Every script by name, complete. */
+/** The full Lua source of each script, by name. */
 export const scripts: ReadonlyMap<ScriptName, string> = new Map(
   Object.entries(verbs).map(([name, body]) => [name as ScriptName, PRELUDE + body]),
 )

@@ -15,18 +15,18 @@ const MAX_CHANGES = 20_000
 /** The most attempts of a request that conflicts with other servers. */
 const MAX_TRIES = 64
 
-/** One atomic step of the store. */
+/** One atomic operation on the store. */
 export interface Work<T> {
-  /** The paths it looks at, as far as they are known before it has run. */
+  /** The paths that the operation is known to read, for prefetching. */
   readonly paths: readonly string[]
   readonly run: (group: Group) => T
-  /** True if only the server that holds the lease may do it. */
+  /** True if only the server that holds the lease may run the operation. */
   readonly fenced?: boolean
   /** Replaces provisional sequence numbers in the result by the committed ones. */
   numbered?(result: T, renumber: (seq: number) => number): T
 }
 
-/** Work that waits for its answer. */
+/** A queued store operation, with the callbacks that settle its promise. */
 export interface Request {
   readonly work: Work<unknown>
   readonly resolve: (result: never) => void
@@ -36,16 +36,16 @@ export interface Request {
   tries: number
 }
 
-/** A request whose work ran. */
+/** A request that ran successfully and awaits the commit. */
 export interface Accepted {
   readonly request: Request
   readonly result: unknown
-  /** The range of this request among the group's changes. */
+  /** The index range of this request's changes within the commit. */
   readonly from: number
   readonly to: number
 }
 
-/** Requests that ran on one group, to be committed together. */
+/** One attempt at an optimistic commit of several requests. */
 export interface Attempt {
   readonly group: Group
   readonly accepted: readonly Accepted[]
@@ -53,13 +53,13 @@ export interface Attempt {
   readonly checks: ReadonlyMap<string, Held | undefined>
   readonly provisional: number
   readonly remains: number
-  /** Requests postponed to the next group. */
+  /** Requests postponed to the next commit. */
   readonly later: readonly Request[]
 }
 
 export interface Basis {
   readonly clock: HybridClock
-  /** Stamps that Redis has set aside, if the first ones were too low. */
+  /** Timestamps reserved in Redis, after the first attempt's timestamps were too low. */
   readonly grant: Grant | undefined
   readonly context: Omit<GroupContext, 'held' | 'clock'>
   /** The newest sequence number that this server knows. */
@@ -69,7 +69,7 @@ export interface Basis {
   known(path: string): Held | undefined
 }
 
-/** Runs the requests on a new group, as many as it may hold; those that throw are answered. */
+/** Runs as many requests as fit into a new group commit, and rejects each request that throws. */
 export function attempt(requests: readonly Request[], basis: Basis): Attempt {
   const { provisional, remains } = basis
   const clock = new GroupClock(basis.clock, basis.grant)
@@ -129,7 +129,10 @@ function newestOf(requests: readonly Request[]): ReadonlyMap<string, Held | unde
   return newest
 }
 
-/** Picks the later of two records of a path. A released version keeps its sequence number. */
+/**
+ * Picks the later of two records of a path. At equal sequence numbers, a visible version is later than a hidden
+ * version.
+ */
 function newer(a: Held | undefined, b: Held | undefined): Held | undefined {
   if (a === undefined || b === undefined) return a ?? b
   if (a.seq !== b.seq) return a.seq > b.seq ? a : b

@@ -1,17 +1,17 @@
 import { HybridClock } from '../../core/hlc.ts'
 
-/** A range of stamps reserved for one group by the commit script. */
+/** A range of timestamps that Redis reserved for one commit. */
 export interface Grant {
   readonly first: bigint
   readonly count: number
 }
 
-/** A request needs more stamps than were granted; it is run again with the next group. */
+/** Thrown when a request runs out of reserved timestamps. The request is retried in the next commit. */
 export class StampsSpent extends Error {}
 
 /**
- * The clock of one group. The first attempt uses this server's clock. If another server has stamped higher, the
- * group runs again with reserved stamps.
+ * Issues the timestamps of one commit. The first attempt uses this server's clock. If another server has issued a
+ * higher timestamp, the commit is retried with timestamps reserved in Redis.
  */
 export class GroupClock extends HybridClock {
   readonly #clock: HybridClock
@@ -26,7 +26,7 @@ export class GroupClock extends HybridClock {
     this.#grant = grant
   }
 
-  /** The lowest stamp minted, if it still has to be compared with the mark. */
+  /** The lowest timestamp issued, to check against the high-water mark in Redis; undefined for reserved timestamps. */
   get first(): bigint | undefined {
     return this.#grant === undefined ? this.#first : undefined
   }

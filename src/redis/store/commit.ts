@@ -10,31 +10,31 @@ import { stampDigits } from './head.ts'
 export interface Commit {
   readonly hash: Hash
   readonly group: Group
-  /** The records that its decisions rest on. */
+  /** The read set: the commit fails if any of these records has changed. */
   readonly checks: ReadonlyMap<string, Held | undefined>
-  /** The newest sequence number when the group began, as this server believed. */
+  /** The newest sequence number known to this server when the commit began. */
   readonly provisional: number
   /** The highest sequence number that this server has seen: a lower one in Redis proves a rewind. */
   readonly seen: number
-  /** The term of the lease if only its holder may do this, else empty. */
+  /** The lease term if the commit requires the lease, else empty. */
   readonly term: string
   readonly server: string
-  /** The revision of GC horizons and withheld versions that the group relied on. */
+  /** The revision of the garbage-collection metadata that this commit read. */
   readonly remains: number
-  /** The lowest stamp of the group, if it has to be above the mark. */
+  /** The commit's lowest timestamp, if it must exceed the high-water mark in Redis. */
   readonly first: bigint | undefined
-  /** Number of stamps to reserve if `first` is too low. */
+  /** Number of timestamps to reserve for a retry, if the commit's timestamps are too low. */
   readonly stamps: number
   readonly mark: bigint
   readonly channel: string
   readonly commit: number
-  /** The changes for other servers. */
+  /** The encoded changes to publish to other servers. */
   readonly message: Buffer
 }
 
 type Argument = string | number | Buffer
 
-/** Counts the records that the group writes or removes. */
+/** Counts the records that the commit writes or removes. */
 export function countChanges(group: Group): number {
   return group.records.size + group.collected.size
 }
@@ -74,7 +74,7 @@ export function commitArguments(commit: Commit): Argument[] {
   ]
 }
 
-/** The group's steps but those of records and feed, which the script numbers itself. */
+/** Encodes the commit's metadata and index writes as script arguments. */
 function bookkeeping({ group, provisional, hash }: Commit): Argument[] {
   const ops: Argument[] = []
   const steps = group.steps().flatMap((step) => (isHeldStep(step) ? indexOps(step, hash) : step))

@@ -29,7 +29,7 @@ const MAX_QUEUED = 100_000
 /** The most requests that one script commits. */
 const MAX_GROUP = 1024
 
-/** Stamps granted beyond what the first attempt took. */
+/** Extra timestamps to reserve for a retry, beyond the number that the first attempt used. */
 const SPARE_STAMPS = 16
 
 /** Size of the record cache, in characters of paths and data. */
@@ -44,20 +44,20 @@ export interface CommitHost {
   seq(): number
   /** The term of the lease that this server holds. */
   term(): string | undefined
-  /** The known revision of GC horizons and withheld versions. */
+  /** The cached revision of the garbage-collection metadata. */
   remains(): number
-  /** Reloads these after Redis has shown another revision. */
+  /** Reloads the garbage-collection metadata, after Redis has reported another revision. */
   remainsTurned(): Promise<void>
-  /** The context of a group, without records and clock. */
+  /** The context for a new group commit, without records and clock. */
   context(): Omit<GroupContext, 'held' | 'clock'>
   committed(group: Group, reached: CommitNotice, remains: number): void
-  /** The store's epoch is not the one that this server knows, or Redis has lost something. */
+  /** Called when the store's epoch in Redis has changed, or Redis has lost writes. */
   turned(): Promise<void>
 }
 
 /**
- * Commits in groups, optimistically: decisions are taken here on records that were read, and the script takes them
- * only if nobody changed those in between. While one group is on its way, the records for the next are read.
+ * Optimistic group commit. Writes are computed locally from prefetched records, and a Lua script applies them only if
+ * those records are unchanged. The next commit's records are fetched while a commit is in flight.
  */
 export class Committer {
   readonly #keyspace: Keyspace
@@ -68,7 +68,7 @@ export class Committer {
   #draining: Promise<void> | undefined
   #unfinished = 0
   #commits = 0
-  /** The commit in flight, and its notice if that came before the answer. */
+  /** The commit in flight, and its pub/sub notification if that arrived before the reply. */
   #sent: { readonly commit: number; heard?: { from: Point; to: Point } } = { commit: 0 }
   #closed = false
   #finished: () => void = () => undefined
@@ -80,10 +80,10 @@ export class Committer {
   }
 
   /**
-   * Does the work as part of a group; resolves once Redis has it.
-   * @throws SKERRY_STORE_CLOSED, SKERRY_STORE_BUSY, SKERRY_REDIS_UNAVAILABLE, SKERRY_REDIS_FULL if it was not done
-   * @throws SKERRY_WRITE_UNCERTAIN if the answer did not come
-   * @throws SKERRY_WRITE_FAILED, SKERRY_WRITE_CONTENDED, SKERRY_LEASE_LOST, or what the work throws
+   * Runs the operation in a group commit, and resolves once Redis has stored the result.
+   * @throws SKERRY_STORE_CLOSED, SKERRY_STORE_BUSY, SKERRY_REDIS_UNAVAILABLE, SKERRY_REDIS_FULL if not applied
+   * @throws SKERRY_WRITE_UNCERTAIN if Redis did not reply
+   * @throws SKERRY_WRITE_FAILED, SKERRY_WRITE_CONTENDED, SKERRY_LEASE_LOST, or what the operation throws
    */
   async submit<T>(work: Work<T>): Promise<T> {
     if (this.#closed) throw skerryError('STORE_CLOSED')
@@ -122,7 +122,7 @@ export class Committer {
     this.#cache = new ClockCache(CACHE_CHARACTERS)
   }
 
-  /** Takes the notice of an own commit; false if that commit is no longer in flight. */
+  /** Handles the pub/sub notification of this server's commit; false if the commit is no longer in flight. */
   heard(commit: number, at: { from: Point; to: Point }): boolean {
     if (commit !== this.#sent.commit) return false
     this.#sent.heard = at
@@ -185,7 +185,7 @@ export class Committer {
     return tried
   }
 
-  /** Sends a group. After a failure, rejects its requests and returns undefined. */
+  /** Sends a commit to Redis. On failure, rejects the commit's requests and returns undefined. */
   async #send({ group, accepted, clock, checks, provisional, remains }: Attempt) {
     const sent = (this.#sent = { commit: ++this.#commits })
     const { server } = this.#host

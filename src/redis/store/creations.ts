@@ -5,20 +5,20 @@ import { creationKey, creationRange, escapePath } from '../../store/layout.ts'
 import { creationKeys } from './indexes.ts'
 import { afterKey, type Keyspace, parseHeld } from './keyspace.ts'
 
-/** Entries of one script if the reader expects no certain number. */
+/** Default number of entries read per script call. */
 const PAGE_ITEMS = 1000
 
-/** Bounds of one script, and so of the entries that are read in one moment. */
+/** Limits of one script call, and so of one consistent page of entries. */
 const MAX_ITEMS = 16_384
 const PAGE_BYTES = 16 * 1024 * 1024
 
-/** Reads globs `a/*` in the order of creation, so that a page costs its own length. */
+/** Reads globs like `a/*` from an index by creation time, so that a page needs no full scan. */
 export class RedisCreations implements CreationIndex {
   readonly #keyspace: Keyspace
   readonly #isWritable: () => boolean
   #completing: Promise<void> | undefined
 
-  /** @param isWritable false while missing keys could not be added */
+  /** @param isWritable false while Redis rejects writes, so the index can't be backfilled */
   constructor(keyspace: Keyspace, isWritable: () => boolean) {
     this.#keyspace = keyspace
     this.#isWritable = isWritable
@@ -48,7 +48,7 @@ export class RedisCreations implements CreationIndex {
     }
   }
 
-  /** Adds the keys of all changes so far that servers of earlier releases have made. */
+  /** Backfills the index with changes written by servers of older releases. */
   async #complete(): Promise<void> {
     for (let goal = Infinity; ;) {
       const { indexedTo = 0, seq = 0 } = (await this.#keyspace.head()) ?? {}

@@ -9,20 +9,20 @@ import type { Step } from './steps.ts'
 /** The most restarts of a digest's build after gaps in the feed. */
 const MAX_BUILDS = 10
 
-/** A stretch of keys, up to `to`, as read at a point of the feed. */
+/** A scanned key range that ends at `to`, with the feed position at the time of the scan. */
 interface Stretch {
   readonly to: string
   readonly seq: number
   readonly released: number
 }
 
-/** A digest that is kept, or still built. */
+/** A cached hash tree, possibly still being built. */
 class KeptDigest {
   readonly digest: Digest
   readonly ready: Promise<Digest>
   /** Key ranges read so far; dropped once the feed has passed them. */
   stretches: Stretch[] = []
-  /** Steps that came since the page under way was asked for. */
+  /** Changes received while the current page is being fetched. */
   waiting: Step[] = []
   building = true
 
@@ -33,8 +33,8 @@ class KeptDigest {
 }
 
 /**
- * The digests of a store on Redis, one a key: built in memory on first use, page by page, while others
- * write, then kept by the feed. Each page is of one moment, and its number says which steps it has already.
+ * In-memory hash trees, one per replicated key. Each is built page by page on first use, then updated from the change
+ * feed. A page's sequence number shows which concurrent changes it already includes.
  */
 export class RedisDigests {
   readonly #keyspace: Keyspace
@@ -59,7 +59,7 @@ export class RedisDigests {
     }
   }
 
-  /** Takes a step over, in the order of the feed. */
+  /** Applies a change to the digests. Call in feed order. */
   apply(step: Step): void {
     if (step.release) return
     for (const [key, kept] of this.#digests) {
@@ -71,7 +71,7 @@ export class RedisDigests {
     }
   }
 
-  /** The feed has come to the point. */
+  /** Drops the records of scanned ranges, once the change feed has caught up with them. */
   reached(point: Point): void {
     for (const kept of this.#digests.values()) {
       const passed = ({ seq, released }: Stretch) => seq <= point.seq && released <= point.released
@@ -114,7 +114,7 @@ function follow(kept: KeptDigest, step: Step): void {
   else kept.waiting.push(step)
 }
 
-/** Applies a step to the digest, unless its page was read after the step. */
+/** Applies a change to the digest, unless the scan already included the change. */
 function apply({ digest, stretches }: KeptDigest, { change, old }: Step): void {
   const key = heldKey(change.entry.path)
   const stretch = stretches.find(({ to }) => key < to)

@@ -9,17 +9,17 @@ import type { ResolvedRedisOptions } from './options.ts'
 import { RELAYED } from './relay.ts'
 import { type Step, unpackSteps } from './steps.ts'
 
-/** Time for which a commit waits for a missing predecessor. */
+/** Time that an out-of-order commit notification waits for its predecessor. */
 const GAP_MS = 50
 
-/** The most commits that wait for one before them; beyond, the feed is read. */
+/** Maximum number of buffered out-of-order commits. Beyond the limit, changes are read from Redis instead. */
 const MAX_WAITING = 1000
 
-/** A commit as published by the script. */
+/** The pub/sub notification of a commit. */
 export interface CommitNotice {
   readonly from: Point
   readonly to: Point
-  /** Undefined if the message could not carry them. */
+  /** The commit's changes; undefined if the notification did not include them. */
   readonly steps: readonly Step[] | undefined
   /** Runs just before listeners get the commit. */
   readonly afterwards?: () => void
@@ -27,25 +27,25 @@ export interface CommitNotice {
 
 export interface FollowerHost {
   readonly env: Env
-  /** This server's id. Its own commits come by the script's answer. */
+  /** This server's id, to recognise notifications of its own commits. */
   readonly server: string
-  /** The epoch whose numbers this server follows. */
+  /** The store epoch known to this server. */
   epoch(): string
-  /** The record of a path that this server still knows, if it does. */
+  /** The cached record of a path, if any. */
   known(path: string): Held | undefined
-  /** Called for each step, in order. */
+  /** Called for each change, in order. */
   seen(step: Step): void
-  /** All steps up to the point are seen. */
+  /** Called once all changes up to this feed position have been delivered. */
   reached(point: Point): void
-  /** Steps were missed, up to the point that is now reached. */
+  /** Called when the follower has skipped ahead without delivering each change. */
   missed(): void
-  /** Takes the notice of an own commit, which may come before its answer or without one. */
+  /** Called with the notification of this server's own commit. The script's reply may arrive later, or never. */
   heardOwn(commit: number, reached: Omit<CommitNotice, 'steps'>): void
-  /** The epoch or the lease has changed. */
+  /** Called when the store's epoch or the lease has changed. */
   turned(what: 'epoch' | 'lease'): void
-  /** Takes a message for the relay. */
+  /** Called with a request to the leading server, or with the reply to such a request. */
   relayed(text: string): Promise<void>
-  /** Takes a failed read; the next beat retries it. */
+  /** Called when a background read fails. The next heartbeat retries the read. */
   failed(error: unknown): void
 }
 
@@ -77,7 +77,7 @@ export class Follower {
     )
   }
 
-  /** Starts following after this point. */
+  /** Starts following commits after the given feed position. */
   async open(at: Point): Promise<void> {
     this.#restart(at)
     await connect(this.#subscriber, this.#timeoutMs)
@@ -131,19 +131,19 @@ export class Follower {
     return this.#reading
   }
 
-  /** Catches up in the background. */
+  /** Reads missed changes from Redis in the background. */
   catchUpSoon(): void {
     if (!this.#closed) this.catchUp().catch((error: unknown) => this.#host.failed(error))
   }
 
-  /** Continues from another point after a change of epoch. */
+  /** Continues from another feed position after a change of epoch. */
   restartAt(at: Point): void {
     this.#waiting.clear()
     this.#restart(at)
     this.#host.missed()
   }
 
-  /** Has listeners read their entries anew. */
+  /** Notifies listeners that data was lost and cached entries must be reloaded. */
   publishRewind(): void {
     this.#feed.publish({ changes: [], seq: this.seq, rewound: true })
   }
@@ -262,7 +262,7 @@ export class Follower {
     }
   }
 
-  /** Reads the versions released since the point. Reading one twice does no harm. */
+  /** Reads the future-dated versions that became visible since the feed position. Duplicates are harmless. */
   async #released({ released }: Point): Promise<Held[]> {
     const paths = await this.#keyspace.releasedAfter(released)
     const records = await this.#keyspace.heldMany(paths)

@@ -2,18 +2,18 @@ import { skerryError } from '../../core/errors.ts'
 import { FORMAT } from './layout.ts'
 import type { Identity } from '../../store/epochs/identity.ts'
 
-/** The lease on links and tombstone collection. */
+/** The lease that lets one server run replication and tombstone collection. */
 export interface Lease {
-  /** The server; empty if nobody. */
+  /** The id of the server that holds the lease; empty if the lease is free. */
   readonly holder: string
   readonly term: string
   readonly beat: string
 }
 
-/** A position in the order of commits and releases. */
+/** A position in the change feed of a store on Redis. */
 export interface Point {
   readonly seq: number
-  /** Deferred versions that were shown to readers; they keep their sequence numbers. */
+  /** Counts updates that get no new sequence number, such as a future-dated version becoming visible. */
   readonly released: number
 }
 
@@ -24,10 +24,10 @@ export interface Rewind {
 }
 
 export interface Memory {
-  /** True if it refuses writes for lack of memory. */
+  /** True if Redis refuses writes for lack of memory. */
   readonly isFull: boolean
   readonly usedBytes: number
-  /** 0 without a limit. */
+  /** Redis's `maxmemory`; 0 for no limit. */
   readonly maxBytes: number
 }
 
@@ -39,19 +39,19 @@ export interface Head extends Point {
   /** The latest epochs, the newest last. */
   readonly rewinds: readonly Rewind[]
   readonly lease: Lease
-  /** The revision of GC horizons and withheld versions. */
+  /** The revision of the garbage-collection metadata: horizons and withheld versions. */
   readonly remains: number
-  /** False if another Redis, or the same one restarted, holds the data since the epoch began. */
+  /** False if Redis has restarted or failed over since the epoch began. */
   readonly sameRedis: boolean
-  /** Changes up to this number are in the index by creation. */
+  /** The creation-time index includes all changes up to this sequence number. */
   readonly indexedTo: number
-  /** Only a beat reads it. */
+  /** Redis's memory use. Only the heartbeat script reports it. */
   readonly memory: Memory | undefined
 }
 
 /**
- * Parses the head from a script's answer; undefined if there is no store.
- * @throws SKERRY_DATA_DIR_NEWER if a newer version wrote it
+ * Parses the store's metadata from a script's reply; undefined if there is no store.
+ * @throws SKERRY_DATA_DIR_NEWER if a newer release wrote the store
  */
 export function parseHead(told: readonly (string | null)[]): Head | undefined {
   const [format, nodeId, epoch, runs, seq, released] = told
@@ -92,7 +92,7 @@ function parseRuns(text: string): Identity['runs'] {
     })
 }
 
-/** Epochs that ended without loss, as Redis keeps them: `epoch=seq=run:first,run:first` each, or the epoch alone. */
+/** Serialises earlier epochs for Redis, each as `epoch=seq=run:first,run:first` or the epoch id alone. */
 export function formerText(formerly: Identity['formerly']): string {
   return formerly
     .map(({ epoch, ending }) => {
@@ -117,7 +117,7 @@ function parseFormer(text: string): Identity['formerly'] {
     })
 }
 
-/** A stamp as scripts compare it: 19 digits. */
+/** Formats a timestamp as 19 digits, for comparison in Lua. */
 export function stampDigits(stamp: bigint): string {
   return stamp.toString().padStart(19, '0')
 }

@@ -17,7 +17,7 @@ export class RedisHealth implements DiskHealth {
   #trouble: Trouble | undefined
   #refusedAtMs = -Infinity
 
-  /** @param holdMs time for which a refused write counts: near the limit, a small beat still fits */
+  /** @param holdMs time to keep reporting "full" after a refused write, since small heartbeats may still succeed */
   constructor(env: Env, holdMs: number) {
     this.#env = env
     this.#holdMs = holdMs
@@ -31,7 +31,7 @@ export class RedisHealth implements DiskHealth {
     this.#listeners.push(listener)
   }
 
-  /** Takes the figures of a beat that found the store in order otherwise. */
+  /** Updates health from the memory figures of a successful heartbeat. */
   noteMemory({ isFull, usedBytes, maxBytes }: Memory): void {
     const freeBytes = Math.max(0, maxBytes - usedBytes)
     this.space = maxBytes === 0 ? undefined : { usedBytes, freeBytes }

@@ -21,7 +21,7 @@ const LOST_PAGE = 1000
 interface Renewal {
   /** The epoch that ends. */
   readonly before: string
-  /** The term of the lease if only its holder may do this, else empty. */
+  /** The lease term if the operation requires the lease, else empty. */
   readonly term: string
   readonly mark?: bigint | undefined
   readonly next: Identity
@@ -34,7 +34,7 @@ export interface HistoryHost {
   readonly follower: Follower
   /** Checks the durability settings of Redis again. */
   checkDurability(): Promise<void>
-  /** Redis has lost the changes after this number. Called before `renewed`. */
+  /** Called when Redis has lost the changes after sequence number `to`, before the new epoch is announced. */
   rewound(to: number): void
   /** Called at a new epoch with the entries that Redis has lost; `own` if this server began it. */
   renewed(head: Head, lost: readonly Entry[], own: boolean): void
@@ -84,12 +84,12 @@ export class History {
     return this.#identity.nodeId
   }
 
-  /** Changes up to here count as acknowledged. */
+  /** Changes up to this sequence number count as acknowledged. */
   get acknowledgedTo(): number {
     return this.#identity.acknowledgedTo
   }
 
-  /** See `Store.formerly`. */
+  /** Earlier epochs that ended without data loss, newest first. */
   get formerly(): readonly string[] {
     return this.#identity.formerly.map(({ epoch }) => epoch)
   }
@@ -98,12 +98,12 @@ export class History {
     return this.#identity.epoch
   }
 
-  /** The run of this server; it is one of the store's once the lease is won. */
+  /** The id of this server's run (period of operation). The store records the id once this server wins the lease. */
   get run(): string {
     return this.#run
   }
 
-  /** The lease was won under `run`. */
+  /** Adopts the new run id and store identity after winning the lease. */
   began(run: string, { identity }: Head): void {
     this.#run = run
     this.#identity = identity
@@ -117,7 +117,7 @@ export class History {
     return remembersRun(this.#identity, position)
   }
 
-  /** True if the head fits what this server has seen. */
+  /** True if the metadata in Redis shows no restart, lost writes or new epoch. */
   fits(head: Head | undefined): boolean {
     if (head === undefined || !head.sameRedis || head.seq < this.#host.follower.seq) return false
     return head.identity.epoch === this.epoch
@@ -130,8 +130,8 @@ export class History {
   }
 
   /**
-   * Begins a new history.
-   * @param mark what the clock's mark is to be, if it is to be another
+   * Starts a new epoch.
+   * @param mark a new high-water mark for the clock, if it must change
    * @throws SKERRY_LEASE_LOST
    */
   async renew(term: string, mark?: bigint): Promise<void> {
@@ -210,10 +210,7 @@ export class History {
   }
 }
 
-/**
- * Returns the last sequence number of `epoch` that has survived all later epochs. These may have reused higher
- * numbers for other changes.
- */
+/** The last sequence number of `epoch` that survived all later rollbacks. Higher numbers may have been reused. */
 function leftSince(rewinds: readonly Rewind[], epoch: string): number {
   const at = rewinds.findIndex((rewind) => rewind.epoch === epoch)
   return Math.min(...rewinds.slice(at + 1).map(({ to }) => to))

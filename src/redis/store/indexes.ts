@@ -24,13 +24,16 @@ export function indexOps({ path, held, old }: HeldStep, hash: Hash): EngineOp[] 
   return ops
 }
 
-/** The places of a record by creation. A deferred version has one too: an earlier release shows it without adding it. */
+/**
+ * A record's keys in the creation-time index. A hidden, future-dated version is indexed too, because servers of older
+ * releases make it visible without indexing it.
+ */
 export function creationKeys({ entry, visibleEntry }: Held): string[] {
   const listed = [...(entry.data === null ? [] : [entry]), ...(visibleEntry ? [visibleEntry] : [])]
   return listed.map(({ created }) => creationKey(entry.path, created))
 }
 
-/** The keys that point to a record: by creation, as a tombstone, and as a deferred version. */
+/** A record's keys in the indexes of creation times, tombstones and future-dated versions. */
 function keysOf(held: Held): Required<EngineOp>[] {
   const { entry, seq, visibleEntry } = held
   const { path, data } = entry

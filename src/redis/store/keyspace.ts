@@ -22,10 +22,10 @@ const HASHED_AT = hashKey('0'.repeat(16), 'a').length
 
 type Argument = string | number | Buffer
 
-/** A page of keys with their values, and the point at which it was read. */
+/** A page of keys and values, with the feed position at the time of the read. */
 export interface KeyPage extends Point {
   readonly items: readonly (readonly [key: string, value: Buffer])[]
-  /** True if nothing comes after it. */
+  /** True for the last page. */
   readonly last: boolean
 }
 
@@ -33,7 +33,7 @@ export interface KeyPage extends Point {
 export interface ChangePage extends Point {
   readonly changes: readonly Held[]
   readonly last: boolean
-  /** The epoch whose numbers these are. */
+  /** The store epoch that the page's sequence numbers belong to. */
   readonly epoch: string
 }
 
@@ -74,7 +74,7 @@ export class Keyspace {
     }
   }
 
-  /** Calls back when the connection is there again, and when it, or a command on it, fails. */
+  /** Registers callbacks for a reconnect, and for a failed connection or command. */
   follow(events: { readonly back: () => void; readonly failed: () => void }): void {
     this.#failed = events.failed
     this.#client.on('ready', events.back)
@@ -90,7 +90,7 @@ export class Keyspace {
     return parseHead((await this.script('skerryHead', [])) as (string | null)[])
   }
 
-  /** Renews the lease if this server holds it, and reads the head. */
+  /** Heartbeat: renews the lease if this server holds it, and reads the store's metadata. */
   async beat(server: string, term: string): Promise<Head | undefined> {
     return parseHead((await this.script('skerryBeat', [server, term])) as (string | null)[])
   }
@@ -138,7 +138,7 @@ export class Keyspace {
     return { ...point, changes }
   }
 
-  /** The paths released after that many releases, as far as they are still known. */
+  /** The paths updated without a new sequence number since the counter value `released`. Redis keeps only the latest. */
   async releasedAfter(released: number): Promise<string[]> {
     const range = [`(${released}`, '+inf'] as const
     const found = this.try(() => this.#client.zrangebyscore(this.#key('released'), ...range))
@@ -158,7 +158,7 @@ export class Keyspace {
     }
   }
 
-  /** Deferred versions, soonest first, or tombstones in the order of the feed: as they are when their page is read. */
+  /** Scans future-dated versions by due time, or tombstones in feed order. Pages do not share a snapshot. */
   async *walk(walk: Walk): AsyncGenerator<readonly Held[]> {
     const { by, limit = Infinity } = walk
     if (by !== 'due' && by !== 'deletion') throw new TypeError(`no walk by ${by}`)
@@ -177,7 +177,7 @@ export class Keyspace {
     return this.#run(name, given)
   }
 
-  /** A script whose answer holds bytes. */
+  /** Runs a script, and returns the reply as buffers. */
   async binaryScript(name: ScriptName, given: readonly Argument[]): Promise<Buffer[]> {
     return (await this.#run(`${name}Buffer`, given)) as Buffer[]
   }
@@ -222,7 +222,7 @@ export function isRefusal(error: unknown): boolean {
   return cause instanceof Error && cause.name === 'ReplyError'
 }
 
-/** A record as it lies in Redis: its sequence number in decimal, a space, and what `packHeld` wrote. */
+/** Decodes a stored record: a decimal sequence number, a space, and the output of `packHeld`. */
 export function parseHeld(value: Buffer): Held {
   const space = value.indexOf(' ')
   const seq = Number(value.toString('latin1', 0, space))

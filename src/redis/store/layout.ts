@@ -20,7 +20,7 @@ export function hashAndPath(key: string): { hash: string; path: string } {
   return { hash: key.slice(1, HASH_KEY_PATH), path: unescapePath(key.slice(HASH_KEY_PATH)) }
 }
 
-/** The stretch of the index by hash with `from` ≤ path hash < `to`. */
+/** The key range of the path hash index for `from` ≤ hash < `to`. */
 export function hashRange(from: string, to: string): EngineRange {
   return { from: `h${from}`, to: `h${to}`, keysOnly: true }
 }
@@ -33,7 +33,7 @@ export function afterHash(hash: string): string {
 /** Offset of the path in a key of the index by hash. */
 const HASH_KEY_PATH = 17
 
-/** Splits a key of a deferred version. */
+/** Extracts timestamp and path from the index key of a future-dated version. */
 export function stampAndPath(key: string): { stamp: bigint; path: string } {
   return {
     stamp: BigInt(`0x${key.slice(1, ASIDE_KEY_PATH)}`),

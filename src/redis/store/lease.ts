@@ -1,27 +1,27 @@
 import type { Head, Lease as Seen } from './head.ts'
 import type { Keyspace } from './keyspace.ts'
 
-/** Beats per lease. */
+/** Heartbeats per lease period. */
 const BEATS = 3
 
 export interface LeaseHost {
   readonly server: string
-  /** An id for the run that begins if the lease is won. */
+  /** Generates the id for this server's next period as lease holder. */
   newRun(): string
-  /** The head as it was read with each beat. */
+  /** Called with the store's metadata after each heartbeat. */
   beaten(head: Head | undefined): Promise<void>
-  /** The lease was won: gets ready to use it. */
+  /** Called after winning the lease, to load the state that the holder needs. */
   won(run: string): Promise<void>
-  /** From now on the lease may be used. */
+  /** Called once the lease may be used. */
   ready(): void
   lost(): void
   failed(error: unknown): void
 }
 
 /**
- * Elects the server that runs links and tombstone collection. The holder raises a counter, and counts its lease
- * from the sending of each beat. Another server takes over after seeing the same count for a whole lease. So no
- * wall clock matters, and the term fences each script.
+ * Elects the server that runs replication and tombstone collection. Each heartbeat of the holder increments a
+ * counter, and extends the lease from the time of sending. Another server takes over after seeing the same count for
+ * a whole lease period. No wall clock is involved, and the term serves as fencing token.
  */
 export class Lease {
   readonly #keyspace: Keyspace
@@ -46,18 +46,18 @@ export class Lease {
     return this.#term
   }
 
-  /** True once this server is ready to use it. */
+  /** True once this server holds the lease and is ready to use it. */
   get holds(): boolean {
     return this.#holds
   }
 
-  /** Takes the lease if nobody has it, and keeps looking from now on. */
+  /** Acquires the lease if it is free, and starts the heartbeats. */
   async open(head: Head): Promise<void> {
     if (head.lease.holder === '') await this.#campaign(head.lease)
     this.#schedule()
   }
 
-  /** Beats now. */
+  /** Runs a heartbeat immediately. */
   look(): Promise<void> {
     this.#looking ??= this.#look().finally(() => (this.#looking = undefined))
     return this.#looking
@@ -102,7 +102,7 @@ export class Lease {
     } else if (lease.holder === '' || this.#isSilent(lease)) await this.#campaign(lease)
   }
 
-  /** True if the holder's count has stood still for a whole lease. */
+  /** True if the holder's heartbeat counter has not changed for a whole lease period. */
   #isSilent(lease: Seen): boolean {
     const known = this.#seen?.lease
     const same =

@@ -12,7 +12,7 @@ import {
 } from '../../store/store.ts'
 import { afterKey, type KeyPage, type Keyspace, parseHeld } from './keyspace.ts'
 
-/** A list is begun anew so many times because deferred versions were released meanwhile. */
+/** Maximum attempts at a consistent listing. An update that bypasses the change feed forces a retry. */
 const MAX_ATTEMPTS = 16
 
 /**
@@ -71,7 +71,7 @@ function seenOf(found: ReadonlyMap<string, Held>, seq: number): Listing {
   return { seq, entries }
 }
 
-/** The entries that a key covers with `from` ≤ path hash < `to`, in order of path hash; a page of them. */
+/** A page of the entries that match `key`, with `from` ≤ path hash < `to`, in hash order. */
 export async function hashedPage(
   keyspace: Keyspace,
   key: string,

@@ -5,14 +5,14 @@ import type { RedisOptions } from '../connection.ts'
 export interface RedisStoreOptions extends Omit<RedisOptions, 'url'> {
   /** Name of the store; servers that give the same name are one node. Default `default`. */
   readonly name?: string
-  /** Prefix of its keys. Default `skerry`. */
+  /** Prefix of the store's Redis keys. Default `skerry`. */
   readonly prefix?: string
   /**
-   * `full`: refuse a Redis that may lose what it acknowledged when its power is cut. `relaxed`: take it; the
-   * status of the node then says that it is not durable. Default `full`.
+   * `full` refuses a Redis that may lose acknowledged writes in a power cut. `relaxed` accepts such a Redis, and
+   * reports the node as not durable. Default `full`.
    */
   readonly durability?: 'full' | 'relaxed'
-  /** Time for which a silent server keeps the links, in milliseconds. Default 5,000. */
+  /** Time before another server takes over replication from an unresponsive server, in milliseconds. Default 5,000. */
   readonly leaseMs?: number
 }
 
@@ -30,7 +30,10 @@ const NAME = /^[A-Za-z0-9_.:-]{1,200}$/
 const DEFAULT_TIMEOUT_MS = 5_000
 const DEFAULT_LEASE_MS = 5_000
 
-/** @throws SKERRY_OPTION_INVALID; the connection refuses what it doesn't know */
+/**
+ * Validates the options and fills in defaults. Unknown options are rejected later, by the connection.
+ * @throws SKERRY_OPTION_INVALID
+ */
 export function resolveRedisOptions(url: string, options: RedisStoreOptions): ResolvedRedisOptions {
   const { name = 'default', prefix = 'skerry', durability = 'full', ...rest } = options
   const { leaseMs = DEFAULT_LEASE_MS, ...connection } = rest

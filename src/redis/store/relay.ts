@@ -3,7 +3,7 @@ import { SkerryError, skerryError } from '../../core/errors.ts'
 import type { LeaderRelay, LeaderRequest } from '../../store/store.ts'
 import type { Keyspace } from './keyspace.ts'
 
-/** First line of a message. Servers of earlier releases read its first word only, and then look at the lease. */
+/** Header line of a relayed message. Older releases read only the first word, and harmlessly recheck the lease. */
 export const RELAYED = 'lease relayed'
 
 /** A request, or the answer to the request with the same id. */
@@ -42,7 +42,7 @@ export class RedisRelay implements LeaderRelay {
     }
   }
 
-  /** Takes a message of any server, this one included. */
+  /** Handles a relayed request or reply from any server, including this server. */
   async receive(text: string): Promise<void> {
     const { id, request, failure } = JSON.parse(text) as Relayed
     if (request === undefined) return this.#pending.get(id)?.(failure)

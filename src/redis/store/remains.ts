@@ -11,8 +11,8 @@ import type { Keyspace } from './keyspace.ts'
 const MAX_READS = 64
 
 /**
- * Caches GC horizons and withheld versions. Redis numbers their revisions, and refuses a commit that relies on an
- * older one.
+ * Caches the garbage-collection metadata: horizons and withheld versions. Redis keeps a revision number for this
+ * data, and refuses a commit based on a stale revision.
  */
 export class Remains {
   readonly #keyspace: Keyspace
@@ -46,7 +46,10 @@ export class Remains {
     this.#version = -1
   }
 
-  /** @throws SKERRY_STORE_BUSY if it changes all the time */
+  /**
+   * Loads a consistent revision from Redis.
+   * @throws SKERRY_STORE_BUSY if the data changes during every attempt
+   */
   async load(): Promise<void> {
     let version = await this.#number()
     for (let read = 0; read < MAX_READS; read++) {
@@ -69,7 +72,7 @@ export class Remains {
     throw skerryError('STORE_BUSY')
   }
 
-  /** Applies an own group that relied on revision `version`. */
+  /** Updates the cache after this server's own commit, which was based on revision `version`. */
   apply(group: Group, version: number): void {
     const ops = group.steps().flatMap((step) => {
       return !isHeldStep(step) && /^[wz]/.test(step.key) ? step : []

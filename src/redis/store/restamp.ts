@@ -14,14 +14,14 @@ export interface RestampHost {
   readonly clock: HybridClock
   watch(listener: (commit: Commit) => void): () => void
   readonly knowledge: Pick<Knowledge, 'nodeId' | 'acknowledged'>
-  /** Begins a new history with this mark of the clock. */
+  /** Starts a new store epoch, and sets the clock's high-water mark. */
   renew(mark: bigint): Promise<void>
   submit(work: Work<number>): Promise<number>
 }
 
 /**
- * Restamps, in order, this node's unacknowledged versions that are stamped too far ahead.
- * @returns how many versions
+ * Gives new timestamps, in order, to this node's unacknowledged versions that are dated too far in the future.
+ * @returns the number of corrected versions
  */
 export async function restamp(host: RestampHost): Promise<number> {
   const { clock, keyspace } = host

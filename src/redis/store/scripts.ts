@@ -1,12 +1,12 @@
 /**
- * The steps of a store on Redis that must be atomic, as scripts. None loops over the whole store: only over what
- * it is given, a page, or the checkpoints.
+ * Lua scripts for the store's atomic operations. No script iterates over the whole store, only over its arguments,
+ * one page, or the checkpoints.
  */
 
 /** The keys every script gets, in this order. */
 export const SCRIPT_KEYS = ['head', 'entries', 'index', 'data', 'feed', 'released'] as const
 
-/** The most released paths that are remembered for servers which missed their messages. */
+/** Length of the log of updates that bypass the change feed, kept for servers that missed a notification. */
 const RELEASED_KEPT = 10_000
 
 /**
@@ -32,14 +32,15 @@ end
 `
 
 /**
- * The longest gap between beats, in seconds, for trusting `master_replid2`. By default Redis keeps that id for an
- * hour.
+ * The longest gap between heartbeats, in seconds, for trusting `master_replid2`. By default Redis keeps that id for
+ * an hour.
  */
 const MAX_ABSENCE_S = 60
 
 /**
- * A restart or a failover gives Redis another `master_replid`, and may have lost writes. So does the first replica,
- * and with it each backup by `redis-cli --rdb`, which loses nothing: then the process is the same, and has no former id.
+ * Lua that detects a restart or failover, and so possible data loss, by a changed `master_replid`. Attaching the
+ * first replica or running `redis-cli --rdb` also changes the id, harmlessly: the process is the same, and
+ * `master_replid2` is unset.
  */
 const SAME_REDIS = `
 local function sameRedis()
@@ -50,7 +51,7 @@ local function sameRedis()
 end
 `
 
-/** A full Redis refuses a script at its first write, unless that one needs no memory: then all further ones pass. */
+/** A no-op write that lets a script run on a full Redis, which checks memory only at a script's first write. */
 const EVEN_IF_FULL = `redis.call('HDEL', head, '')`
 
 const PRELUDE = `
@@ -67,7 +68,7 @@ local function redisNow()
 end
 ${SAME_REDIS}`
 
-/** The head as scripts tell it; `parseHead` reads it. */
+/** Lua function that returns the store's metadata, in the form that `parseHead` reads. */
 const HEAD = `
 local function tellHead()
   local told = redis.call('HMGET', head, 'format', 'nodeId', 'epoch', 'runs', 'seq', 'released',
@@ -201,18 +202,19 @@ end
 return tellHead()
 `,
 
-  /** → the head */
+  /** Returns the store's metadata. */
   skerryHead: `
 return tellHead()
 `,
 
-  /** the arguments from `commit.ts` → the outcome for `outcome.ts` */
+  /** Commits writes if their read set is unchanged. `commit.ts` builds the arguments; `outcome.ts` parses the reply. */
   skerryCommit: COMMIT,
 
   /**
-   * old epoch, new epoch, new run, the highest sequence known, term or '', server, channel, mark or '',
-   * epochs that ended without loss, up to where all counts as acknowledged ('': all there is) → 1 if done:
-   * a new history begins, with no checkpoint of any peer but how far each was seen. Its numbers go on above all that was seen.
+   * Starts a new epoch by compare-and-set, and returns 1 on success. Drops peers' checkpoints except their high
+   * watermarks. Sequence numbers continue above the highest known.
+   * Arguments: old epoch, new epoch, run id, highest known sequence number, term or '', server id, channel, clock
+   * high-water mark or '', earlier lossless epochs, last sequence number counted as acknowledged ('' for all).
    */
   skerryRenew: `
 local known, epoch, run, seen, term, me, channel, mark, formerly, acknowledged = unpack(ARGV)
@@ -236,7 +238,10 @@ redis.call('PUBLISH', channel, 'epoch\\n')
 return 1
 `,
 
-  /** server, the lease it saw: holder, term, beat; run, channel → its term, or 0 */
+  /**
+   * Acquires the lease by compare-and-set. Returns the new term, or 0.
+   * Arguments: server id; the holder, term and heartbeat count last seen; the new run id.
+   */
   skerryCampaign: `
 local me, holder, term, beat, run = unpack(ARGV)
 if field('holder') ~= holder or field('term') ~= term or field('beat') ~= beat then return '0' end
@@ -247,7 +252,7 @@ redis.call('HSET', head, 'holder', me, 'term', won, 'beat', '0',
 return won
 `,
 
-  /** server, term → the head with the memory of Redis; raises the beat if the server holds the lease */
+  /** Renews the lease if the server holds it. Returns store metadata and memory use. Arguments: server id, term. */
   skerryBeat: `
 local probe = field('format') ~= '' and redis.pcall('HSETNX', head, 'format', '')
 local refusal = type(probe) == 'table' and probe.err
@@ -263,7 +268,7 @@ told[19] = info('memory', 'maxmemory')
 return told
 `,
 
-  /** server, term, channel */
+  /** Releases the lease, and notifies other servers. Arguments: server id, term, channel. */
   skerryResign: `
 if field('holder') == ARGV[1] and field('term') == ARGV[2] then
   ${EVEN_IF_FULL}
@@ -274,9 +279,10 @@ return 1
 `,
 
   /**
-   * from, to (left out), the most keys, the most bytes, where paths begin in keys of records and of hashes
-   * → sequence, releases, 1 if there is no more, epoch; then pairs of key and value,
-   * which is the record where the key names a path
+   * Reads a page of a key range.
+   * Arguments: from, to (exclusive), key limit, byte limit, offsets of the path in entry keys and in hash keys.
+   * Returns `seq`, `released`, 1 for the last page, the epoch, then key-value pairs. For entry keys and hash keys,
+   * the value is the path's record.
    */
   skerryPage: `
 local most, bytes = tonumber(ARGV[3]), tonumber(ARGV[4])
@@ -306,8 +312,9 @@ return page
 `,
 
   /**
-   * from, to (left out), 1 for backwards, the most keys, the most bytes, the parent path, where segments begin in keys
-   * → 1 if there is no more; then pairs of key and record
+   * Reads a page of the creation-time index. Returns 1 for the last page, then pairs of key and record.
+   * Arguments: from, to (exclusive), 1 for descending order, key limit, byte limit, parent path, offset of the last
+   * path segment in keys.
    */
   skerryCreations: `
 local from, to, most, bytes = '[' .. ARGV[1], '(' .. ARGV[2], tonumber(ARGV[4]), tonumber(ARGV[5])
@@ -325,7 +332,10 @@ if #keys < most then page[1] = '1' end
 return page
 `,
 
-  /** epoch, old and new `indexedTo`, then triples of path, sequence and key: adds the keys of records that are unchanged */
+  /**
+   * Backfills the creation-time index, skipping records that changed meanwhile.
+   * Arguments: epoch, old and new `indexedTo`, then triples of path, sequence number and index key.
+   */
   skerryIndex: `
 if field('epoch') ~= ARGV[1] or ARGV[1] == '' or number('indexedTo') ~= tonumber(ARGV[2]) then return 0 end
 for at = 4, #ARGV, 3 do
@@ -337,7 +347,10 @@ redis.call('HSET', head, 'indexedTo', ARGV[3])
 return 1
 `,
 
-  /** from (left out), to, the most changes, the most bytes → as skerryPage, with pairs of path and record */
+  /**
+   * Reads a page of the change feed. Replies like `skerryPage`, with pairs of path and record.
+   * Arguments: from (exclusive), to, change limit, byte limit.
+   */
   skerryChanges: `
 local most, bytes = tonumber(ARGV[3]), tonumber(ARGV[4])
 local paths = redis.call('ZRANGEBYSCORE', feed, '(' .. ARGV[1], ARGV[2], 'LIMIT', 0, most)
@@ -359,7 +372,7 @@ return page
 
 export type ScriptName = keyof typeof verbs
 
-/** Every script by name, complete. */
+/** The full Lua source of each script, by name. */
 export const scripts: ReadonlyMap<ScriptName, string> = new Map(
   Object.entries(verbs).map(([name, body]) => [
     name as ScriptName,

@@ -30,7 +30,7 @@ export interface Opened {
 
 /** Wires committer, follower, history and lease of one server. All servers of a store together are one node. */
 export class NodeServer {
-  /** Random; tells the servers of one node apart. */
+  /** A random id that distinguishes the servers sharing a store. */
   readonly id: string
   readonly keyspace: Keyspace
   readonly clock: HybridClock
@@ -49,13 +49,13 @@ export class NodeServer {
   #deferred: DeferredVersions
   #durable: boolean
   #available = true
-  /** The sequence number at the last beat. A follower still below it has missed a message. */
+  /** Redis's sequence number at the last heartbeat. If this server is still behind it, a notification was missed. */
   #seqAtLastBeat = 0
   /** Entries that Redis has lost, to be written again. */
   #lost: readonly Entry[] = []
   /** True while listeners may hold entries that Redis has lost. */
   #isRewound = false
-  /** True if another server may have imported versions that wait for their time. */
+  /** True if another server may have written future-dated versions, which need a timer to become visible. */
   #mayHaveDeferred = false
   #closing: Promise<void> | undefined
 
@@ -102,7 +102,7 @@ export class NodeServer {
     return this.#deferred
   }
 
-  /** See `Store.lead`. */
+  /** Reports whether this server holds the lease, at once and on each change. Returns a function that unsubscribes. */
   lead(listener: (leads: boolean) => void): () => void {
     this.#leadListeners.add(listener)
     listener(this.lease.holds)
@@ -143,7 +143,7 @@ export class NodeServer {
     return new DeferredVersions(this.#env, this.keyspace, this.clock, submit)
   }
 
-  /** Looks at Redis at once; failing that, the next beat does. */
+  /** Runs a heartbeat immediately. After a failure, the next scheduled heartbeat retries. */
   #look(): void {
     if (this.#closing !== undefined) return
     this.lease.look().catch(() => (this.#available = false))

@@ -23,18 +23,18 @@ export interface Step {
   readonly old: Entry | undefined
   /** True if the new version stays hidden for now, because its timestamp is in the future. */
   readonly isDeferred: boolean
-  /** The replaced version, for a local write. */
+  /** For a local write: the timestamps of the overwritten versions. */
   readonly replaced: Replaced | undefined
-  /** A version that was deferred is shown now; it keeps its number. */
+  /** True if a future-dated version became visible. Its sequence number is unchanged. */
   readonly release: boolean
-  /** A tombstone is gone; nothing has taken its place. */
+  /** True if the change is the garbage collection of a tombstone. */
   readonly collected: boolean
 }
 
 /**
- * Returns a group's steps with their committed sequence numbers.
- * @param provisional the newest number when the group began, as this server believed
- * @param seq the same, as Redis knew it
+ * Returns a commit's changes with their final sequence numbers.
+ * @param provisional the sequence number that this server assumed before the commit
+ * @param seq the actual sequence number in Redis before the commit
  */
 export function stepsOf(group: Group, provisional: number, seq: number): Step[] {
   const newest = new Map<string, Entry | undefined>()
@@ -54,7 +54,7 @@ export function stepsOf(group: Group, provisional: number, seq: number): Step[] 
   return [...gone, ...done]
 }
 
-/** The steps for other servers, counted from the commit's beginning; nothing if they are too large. */
+/** Encodes a commit's changes for other servers, with relative sequence numbers; empty if they are too large. */
 export function packSteps(group: Group, provisional: number): Buffer {
   if (group.characters > MAX_MESSAGE_CHARACTERS) return Buffer.alloc(0)
   return pack(stepsOf(group, provisional, 0).map(packStep)) as Buffer
@@ -92,7 +92,7 @@ export function unpackSteps(bytes: Buffer, seq: number): Step[] {
   })
 }
 
-/** The record that a step leaves behind. */
+/** The path's stored record after a change. */
 export function heldAfter({ change, isDeferred, replaced }: Step): Held {
   const { entry, seq, from, before } = change
   const held = { entry, seq, from, ...(replaced && { replaced }) }

@@ -120,7 +120,7 @@ export class RedisStore implements port.Store {
     return listing(this.#server.keyspace, pattern)
   }
 
-  /** Loads the whole listing first, since only that is of one moment. */
+  /** Loads the whole listing before visiting it, because only the complete listing is a consistent snapshot. */
   async visit(pattern: string, visitor: (entry: Entry) => void, turns?: Turns): Promise<number> {
     const { seq, entries } = await this.list(pattern)
     if (turns === undefined) entries.forEach(visitor)
