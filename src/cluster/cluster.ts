@@ -24,10 +24,7 @@ export interface ClusterParts {
   readonly registry: Registry
   readonly prober: Prober
   readonly options: ResolvedClusterOptions
-  /**
-   * Makes the error for calls before the first connection. Set by an owner that retries; workers can be made
-   * meanwhile.
-   */
+  /** Creates the error for calls made before the first connection. If set, workers can be created before connecting. */
   readonly waiting?: (() => Error) | undefined
 }
 
@@ -35,10 +32,10 @@ export interface ClusterParts {
 const LOOKS_PER_LEASE = 10
 
 /**
- * Members that are watched, and work dealt out among them. Make one with `createCluster`.
+ * Monitors members' health, and distributes work among them. Create a cluster with `createCluster`.
  *
- * All processes that use the same registry and name are one cluster: they see the same members, the
- * same owners and the same events.
+ * All processes that use the same registry and name are one cluster: they see the same members, the same owners and
+ * the same events.
  */
 export class Cluster extends EventStream<ClusterEvent> {
   readonly #parts: ClusterParts
@@ -188,8 +185,8 @@ export class Cluster extends EventStream<ClusterEvent> {
   }
 
   /**
-   * Adds keys to the work. Each belongs to exactly one member from then on.
-   * @returns how many were new
+   * Adds work keys. Each key is assigned to exactly one member.
+   * @returns the number of new keys
    * @throws SKERRY_WORK_KEY_INVALID
    */
   async distribute(keys: Iterable<string>): Promise<number> {
@@ -200,8 +197,8 @@ export class Cluster extends EventStream<ClusterEvent> {
   }
 
   /**
-   * Takes keys out of the work.
-   * @returns how many were there
+   * Removes work keys.
+   * @returns the number of keys removed
    * @throws SKERRY_WORK_KEY_INVALID
    */
   async release(keys: Iterable<string>): Promise<number> {
@@ -256,7 +253,7 @@ export class Cluster extends EventStream<ClusterEvent> {
   }
 
   /**
-   * Probes a member now. What it finds changes nothing else.
+   * Runs a health check now, without changing the member's status.
    * @throws SKERRY_MEMBER_UNKNOWN
    */
   async pingNode(id: string): Promise<ProbeResult> {
@@ -266,7 +263,7 @@ export class Cluster extends EventStream<ClusterEvent> {
   }
 
   /**
-   * Forgets the misses of a member; suspect or dead, it is alive until it misses again.
+   * Resets a member's count of failed health checks, and marks the member alive.
    * @throws SKERRY_MEMBER_UNKNOWN
    */
   async resetNodeFailures(id: string): Promise<void> {
@@ -293,7 +290,7 @@ export class Cluster extends EventStream<ClusterEvent> {
     return worker
   }
 
-  /** The share of every member and what this process does, for operators. */
+  /** The cluster's leader, and its members with their slot counts. */
   status(): ClusterStatus {
     return statusOf(this.#parts.options.id, this.#replica.view, this.#replica.head)
   }
@@ -328,7 +325,7 @@ export class Cluster extends EventStream<ClusterEvent> {
     await this.#replica.change(draft)
   }
 
-  /** Returns an incarnation above all earlier ones of this id. The clock covers members that have left. */
+  /** An incarnation number above all earlier numbers of the member. Using the clock also covers members that left. */
   #nextIncarnation(incarnation: number): number {
     return Math.max(incarnation, this.#nowMs)
   }
@@ -338,8 +335,8 @@ export class Cluster extends EventStream<ClusterEvent> {
   }
 
   /**
-   * Spreads few keys by their number, and tells all workers that keys came or went. After a recovery of the registry, the
-   * leader spreads them.
+   * Rebalances by key count while keys are few, and notifies all workers that keys changed. If the registry is
+   * recovering, the leader rebalances afterwards.
    */
   async #spreadKeys(): Promise<void> {
     try {
@@ -407,7 +404,7 @@ export class Cluster extends EventStream<ClusterEvent> {
     await new Promise<void>((resolve) => void this.#parts.env.setTimer(delayMs, resolve))
   }
 
-  /** @throws SKERRY_CLUSTER_CLOSED if it was destroyed while it started */
+  /** @throws SKERRY_CLUSTER_CLOSED if the cluster was destroyed during startup */
   #assertNotDestroyed(): void {
     if (this.#state === 'destroyed') throw skerryError('CLUSTER_CLOSED')
   }

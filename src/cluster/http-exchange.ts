@@ -19,11 +19,11 @@ export interface Exchange {
   readonly headers?: Readonly<Record<string, string>> | undefined
   /** Keeps connections for the next request. */
   readonly agents?: Agents | undefined
-  /** Certificates for TLS; by default none is shown, and those that Node trusts are accepted. */
+  /** TLS certificates. Default: no client certificate, and Node's trusted authorities. */
   readonly tls?: SecureContextOptions | undefined
   /** Default: every address may be called. */
   readonly reach?: Reach | undefined
-  /** The whole exchange must be over by then, in milliseconds. */
+  /** Timeout of the whole request and response, in milliseconds. */
   readonly timeoutMs: number
   /** Most bytes of an answer; more end the exchange with an error. */
   readonly maxBytes: number

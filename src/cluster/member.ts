@@ -14,35 +14,32 @@ export interface MemberInput {
   port: number
   /** Path of the health check; default `/`. */
   path?: string
-  /** Default none. */
+  /** The member's availability zone. Default none. */
   zone?: string
-  /** Default none. */
+  /** The member's region. Default none. */
   region?: string
   /** Share of the work in proportion to the others' weights; 0, for none, to 1,000; default 1. */
   weight?: number
-  /** Anything JSON can carry; kept and handed back. */
+  /** Application metadata: any JSON value, stored and returned with the member. */
   meta?: unknown
 }
 
 /** A member as all processes of the cluster see it. */
 export interface Member extends Readonly<Required<MemberInput>> {
   readonly status: MemberStatus
-  /** False while its health check answers 503: it lives, but takes no work. */
+  /** False while the member's health check returns 503: alive, but not accepting work. */
   readonly ready: boolean
-  /** True while its work is being moved away. */
+  /** True while the member's work is being moved to other members. */
   readonly draining: boolean
-  /** Misses in a row. */
+  /** The number of consecutive failed health checks. */
   readonly failures: number
   /** Grows with each join and reset, so that results of earlier health checks are ignored. */
   readonly incarnation: number
-  /**
-   * Set while its process restarts: it keeps its slots for so long, in milliseconds, unless it joins
-   * before. 0 or missing: it does not restart.
-   */
+  /** The time for which a restarting member keeps its slots, in milliseconds. 0 or absent unless restarting. */
   readonly restartGraceMs?: number
-  /** True once it has a worker. */
+  /** True once the member runs a worker. */
   readonly hasWorker?: boolean
-  /** True from when its process said that it stops until it is back. */
+  /** True from a graceful shutdown until the member returns. */
   readonly stopped?: boolean
   /**
    * Time of the stop or the first failed check, in milliseconds since 1970. Set only while the member is away, and
@@ -51,7 +48,10 @@ export interface Member extends Readonly<Required<MemberInput>> {
   readonly awaySinceMs?: number
 }
 
-/** The member as a health check found it. @param nowMs the wall clock */
+/**
+ * Returns the member updated with the result of a health check.
+ * @param nowMs the wall clock
+ */
 export function withHealth(
   { stopped = false, awaySinceMs, ...member }: Member,
   { status, ready, failures }: Pick<Member, 'status' | 'ready' | 'failures'>,
@@ -70,7 +70,7 @@ export function workforceOf(members: Iterable<Member>): Member[] {
   return (working.length > 0 ? working : living).filter(isReady)
 }
 
-/** True while its process is expected back, and not asked for its health. */
+/** True during a member's restart grace period, when health checks are suspended. */
 export function isRestarting({ restartGraceMs = 0 }: Member): boolean {
   return restartGraceMs > 0
 }
@@ -102,8 +102,8 @@ export function assertFieldsKnown(input: unknown): asserts input is object {
 }
 
 /**
- * Fills in the defaults, checked.
- * @throws SKERRY_MEMBER_INVALID naming the field that is wrong
+ * Validates a joining member, and fills in defaults.
+ * @throws SKERRY_MEMBER_INVALID naming the invalid field
  */
 export function newMember(input: MemberInput, incarnation: number): Member {
   const { id, address, port, path = '/', zone = '', region = '', weight = 1, meta = null } = input
@@ -174,7 +174,7 @@ function assertAddress(address: unknown): void {
   throw skerryError('MEMBER_INVALID', 'address', address, why)
 }
 
-/** Ids, paths and zones travel with every beat. */
+/** Length limit of ids, paths and zones, to keep heartbeat traffic small. */
 const TEXT_MAX = 1_024
 
 function assertText(field: string, value: unknown): void {
@@ -201,7 +201,7 @@ function rooted(path: string): string {
   return path.startsWith('/') ? path : `/${path}`
 }
 
-/** No half of a surrogate pair: such a string has no UTF-8 form of its own. */
+/** True if the text has no lone surrogate, which UTF-8 can't encode. */
 export function isWellFormed(text: string): boolean {
   return !/\p{Surrogate}/u.test(text)
 }

@@ -7,32 +7,29 @@ import type { RingAlgorithm } from './ring/create.ts'
 export interface ClusterOptions {
   /** Clusters with different names share nothing; default `my-cluster`. */
   name?: string
-  /** Begins every key in Redis; default `skerry`. */
+  /** Prefix of all Redis keys; default `skerry`. */
   prefix?: string
-  /** Names this process among the monitors; default random. */
+  /** This process's id in leader elections; default random. */
   id?: string
-  /** Whether this process may lead the watch over the members; default true. */
+  /** Whether this process may be elected to run the members' health checks; default true. */
   monitor?: boolean
   /** Time between two probes of one member, in milliseconds; default 30,000. */
   heartbeatIntervalMs?: number
   /** Time until an unanswered probe is a miss, in milliseconds; default 5,000. */
   heartbeatTimeoutMs?: number
-  /** Probes that are being opened at one time; default 16. */
+  /** Maximum number of concurrent probes, not counting probes that hang; default 16. */
   heartbeatConcurrency?: number
   /** Consecutive misses until a member is dead; default 3. */
   heartbeatMaxFailures?: number
-  /**
-   * Time for which a silent leader or worker keeps its right, in milliseconds. A new leader takes over
-   * within two leases. Default 10,000.
-   */
+  /** Lease period of leaders and workers, in milliseconds. A new leader takes over within two periods. Default 10,000. */
   leaseMs?: number
-  /** Decides which node a slot belongs to; default `slots`, which moves least. */
+  /** The algorithm that assigns slots to nodes; default `slots`, which moves the fewest. */
   ring?: RingAlgorithm
   /** Points of a node on the circle of `ketama` and `crc32`; default 160. */
   virtualNodes?: number
-  /** Keys are grouped into so many slots; at least 20 a member. Fixed for good; default 4,096. */
+  /** Number of hash slots for keys; use at least 20 per member. Can't be changed later; default 4,096. */
   slots?: number
-  /** Slots move between staying members only beyond this share of the mean; default 1.05. */
+  /** Tolerated ratio of a member's slots to its fair share, before existing members are rebalanced; default 1.05. */
   balanceFactor?: number
   /** Slots a worker hands over at one time; default 64. */
   moveConcurrency?: number

@@ -5,12 +5,12 @@ import type { View } from './view/view.ts'
 /** The health of a member. */
 export interface NodeHealth {
   readonly status: MemberStatus
-  /** False while its health check answers 503. */
+  /** False while the member's health check returns 503. */
   readonly ready: boolean
   readonly draining: boolean
-  /** Misses in a row. */
+  /** The number of consecutive failed health checks. */
   readonly failures: number
-  /** See {@link Member}. */
+  /** True from a graceful shutdown until the member returns. */
   readonly stopped?: boolean
   readonly awaySinceMs?: number
 }
@@ -23,7 +23,7 @@ export interface ClusterStatus {
   readonly leader: string
   readonly term: number
   readonly version: number
-  /** The registry restarted: for one lease, no new rights are given. */
+  /** True for one lease period after the registry restarts, while workers can't claim slots. */
   readonly recovering: boolean
   readonly members: readonly (Member & { readonly slots: number })[]
 }
@@ -48,7 +48,7 @@ export function statusOf(id: string, view: View, head: Head | undefined): Cluste
   }
 }
 
-/** All members by id. */
+/** All members, sorted by id. */
 export function sorted({ members }: View): Member[] {
   return [...members.values()].sort((a, b) => (a.id < b.id ? -1 : 1))
 }

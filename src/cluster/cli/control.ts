@@ -11,17 +11,17 @@ export interface Ownership {
   readonly nodes: readonly string[]
 }
 
-/** A member as the command line gives it. */
+/** A joining member, as specified on the command line. */
 type Joining = { [Field in keyof MemberInput]: MemberInput[Field] | undefined }
 
 /** The operations of the commands, answered by a node or by the registry. */
 export interface ClusterControl {
   members(): Promise<readonly MemberRow[]>
-  /** @param member undefined: the node asked, again */
+  /** Adds a member. Without `member`, the contacted node itself rejoins. */
   join(member?: Joining): Promise<{ readonly id: string }>
-  /** @returns who left */
+  /** Removes a member, and returns its id. */
   leave(id: string | undefined): Promise<string>
-  /** @returns who has no work any more */
+  /** Moves all work off a member, and returns its id. */
   drain(id: string | undefined): Promise<string>
   owner(key: string, count: number): Promise<Ownership>
   keys(id: string): Promise<readonly string[]>
@@ -31,7 +31,7 @@ export interface ClusterControl {
 
 const CLUSTER = '/_skerry/cluster'
 
-/** Asks a node of the cluster. */
+/** Runs cluster commands through a node's HTTP API. */
 export function nodeControl(flags: RemoteFlags): ClusterControl {
   const remote = new Remote(flags)
   const get = async <T>(target: string, query: Readonly<Record<string, string>> = {}): Promise<T> =>

@@ -2,7 +2,7 @@ import { type Cluster, type MemberInput, createCluster } from '../../cluster.ts'
 import { skerryError } from '../../core/errors.ts'
 import type { ClusterControl } from './control.ts'
 
-/** Asks the registry itself: it works while no node does. */
+/** Runs cluster commands directly against the registry, which works even if all members are down. */
 export async function registryControl(
   registry: string,
   { name, slots }: { readonly name?: string; readonly slots?: number },

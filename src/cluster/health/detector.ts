@@ -6,7 +6,7 @@ export interface DetectorOptions {
   readonly intervalMs: number
   /** Time until an unanswered probe counts as a miss. */
   readonly timeoutMs: number
-  /** Probes that are being opened at one time. */
+  /** Maximum number of concurrent probes, not counting probes that hang. */
   readonly concurrency: number
   /** Consecutive misses until a member is dead. */
   readonly maxFailures: number
@@ -17,7 +17,7 @@ export type ProbeOutcome = 'alive' | 'unready' | 'missed'
 
 /** An action that the detector asks for. */
 export type DetectorEffect =
-  /** Probe the member; report with `answered`, the outcome `missed` at the latest by timeout. */
+  /** Probe the member, and pass the result to `answered`. A timeout must be reported as `missed`. */
   | { readonly kind: 'probe'; readonly id: string; readonly incarnation: number }
   /** Ask the other monitors whether they can reach the member; report with `vouched`. */
   | { readonly kind: 'ask'; readonly id: string; readonly incarnation: number }
@@ -39,7 +39,7 @@ const BROAD_SHARE = 0.75
 const BROAD_MEMBERS_MIN = 4
 /** A hanging probe stops counting against the concurrency after this share of its timeout. */
 const LANE_SHARE = 0.1
-/** Share of the timeout in which other monitors may vouch for a member with a silent worker. */
+/** Fraction of the timeout to wait for other monitors' probes, if the member's worker has also stopped heartbeating. */
 const SILENT_SHARE = 0.3
 /** A timer that fires later than this share of the timeout shows a stall of this process. */
 const LATE_SHARE = 0.25
@@ -72,7 +72,7 @@ export class Detector {
     return this.#score
   }
 
-  /** Takes the current members of the registry. */
+  /** Updates the set of monitored members. */
   watch(members: Iterable<Member>, now: number): void {
     const gone = new Set(this.#targets.keys())
     for (const member of members) {
@@ -104,7 +104,7 @@ export class Detector {
     return this.#take()
   }
 
-  /** A probe of this member has ended. */
+  /** Records the result of a probe, and returns the resulting actions. */
   answered(id: string, incarnation: number, outcome: ProbeOutcome, now: number): DetectorEffect[] {
     const target = this.#targets.get(id)
     const sentAt = target?.sentAt
@@ -130,8 +130,8 @@ export class Detector {
   }
 
   /**
-   * Takes the ids of members whose worker gives no sign of life. Each is probed at once, and one miss
-   * is enough. All others are judged by their probes alone.
+   * Records the members whose workers have stopped heartbeating. Each is probed at once, and a single failed probe
+   * suffices to declare it dead.
    */
   listened(silent: ReadonlySet<string>, now: number): void {
     for (const target of this.#targets.values()) {
@@ -146,7 +146,7 @@ export class Detector {
     }
   }
 
-  /** This process stood still for `lagMs`: misses of probes then in flight prove nothing. */
+  /** Records an event loop stall of `lagMs`. After a long stall, failures of the probes in flight are ignored. */
   lagged(lagMs: number): void {
     if (lagMs < this.#options.timeoutMs * LATE_SHARE) return
     this.#lagged = true
@@ -208,7 +208,7 @@ export class Detector {
     this.#effects.push({ kind: 'health', id, incarnation, status, ready, failures })
   }
 
-  /** Once per interval, as Lifeguard: a bad round raises the score, a good one lowers it. */
+  /** Updates this monitor's own health score (Lifeguard) once per interval. Stalls or widespread failures raise it. */
   #endRound(now: number): void {
     this.#roundEndsAt ??= now + this.#options.intervalMs
     if (now < this.#roundEndsAt) return
@@ -245,7 +245,7 @@ export class Detector {
   }
 }
 
-/** The record of one member. */
+/** The failure detector's state for one member. */
 interface Target {
   readonly id: string
   readonly incarnation: number
@@ -256,12 +256,12 @@ interface Target {
   probeAt: number
   /** Start of the probe in flight. */
   sentAt: number | undefined
-  /** A miss of the probe in flight proves nothing. */
+  /** True if this process stalled during the current probe, so a failure is ignored. */
   tainted: boolean
-  /** Time at which other monitors were asked. */
+  /** The time at which other monitors were asked to probe the member. */
   askedAt: number | undefined
   vouched: boolean
-  /** Its worker gives no sign of life. */
+  /** True if the member's worker has stopped sending heartbeats. */
   silent: boolean
   /** Time at which the death is announced, unless the member answers or a monitor vouches for it. */
   deadAt: number | undefined

@@ -7,7 +7,7 @@ import type { ProbeOutcome } from './detector.ts'
 import type { Reach } from '../http-exchange.ts'
 import type { Prober, ProbeResult } from './prober.ts'
 
-/** A member's answer is only its status; no more than this is read of its body. */
+/** Maximum bytes read from a health check's response body. Only the status code matters. */
 const BODY_BYTES_MAX = 65_536
 
 /** Options of health checks. */
@@ -20,8 +20,8 @@ export interface ProbeOptions {
    */
   readonly tls?: SecureContextOptions
   /**
-   * Sends the request instead, through a proxy for instance. It gets `headers`, but not `tls`. The status of its
-   * answer counts; an error, or no answer within `heartbeatTimeoutMs`, is a miss.
+   * A custom request function, for instance to use a proxy. Receives `headers`, but not `tls`. An error, or no
+   * response within `heartbeatTimeoutMs`, counts as a failed check.
    */
   readonly fetch?: ProbeFetch
 }
@@ -37,7 +37,7 @@ export type ProbeFetch = (
 
 /** Parts that a node adds to the options of its probes. */
 export interface ProbeSurroundings {
-  /** Certificates, unless the options have some; by default none is shown, and those that Node trusts are accepted. */
+  /** Fallback TLS certificates. Default: no client certificate, and Node's trusted authorities. */
   readonly tls?: (() => SecureContextOptions) | undefined
   /** Limits the addresses that may be probed; by default there is no limit. */
   readonly reachFor?: (url: string) => Reach | undefined
@@ -138,7 +138,7 @@ function outcomeOf(status: number): ProbeOutcome {
   return status === 503 ? 'unready' : 'missed'
 }
 
-/** Values are secrets, so no error shows them. */
+/** Validates HTTP headers. Errors omit the values, which may be secrets. */
 function checkedHeaders(headers: Readonly<Record<string, string>>): Record<string, string> {
   for (const [name, value] of Object.entries(headers)) {
     try {

@@ -25,16 +25,16 @@ export interface MonitorParts {
   readonly onError: (error: unknown) => void
 }
 
-/** Polls of the registry per lease. A lost process that both led and worked is noticed two polls late. */
+/** Registry polls per lease period. The loss of a process that was both leader and worker is noticed two polls late. */
 const POLLS_PER_LEASE = 15
-/** A worker is silent after this share of its lease: it missed two beats. */
+/** Fraction of the lease period after which a worker counts as unresponsive: two missed heartbeats. */
 const SILENT_SHARE = 0.5
 /**
  * Share of the lease after which a silent leader is replaced. An early takeover is safe, since the term fences the
  * old leader.
  */
 const TAKEOVER_SHARE = 0.5
-/** A member whose worker is gone for so many leases has none any more. */
+/** Number of lease periods without a worker session after which a member's `hasWorker` is cleared. */
 const ABSENT_LEASES = 3
 /** Factor on the wait for a lease to end, since clocks run at slightly different rates. */
 export const LEASE_MARGIN = 1.25
@@ -46,10 +46,9 @@ const TICK_MAX_MS = 100
 const OPINIONS_MAX = 64
 
 /**
- * Watches the members. Of all monitors of a cluster one leads: it alone probes, fences silent
- * workers and ends recoveries; the others follow, answer its questions, and take over when its lease
- * ends. Whatever a leader does carries its term, so one that was deposed without noticing can do no
- * harm.
+ * Monitors members' health. The elected leader probes members, fences unresponsive workers and ends registry
+ * recoveries. Other monitors double-check suspects on request, and take over when the leader's lease ends. Each
+ * action of a leader carries its term, so a deposed leader can do no harm.
  */
 export class Monitor {
   readonly id: string
@@ -106,7 +105,7 @@ export class Monitor {
     }
   }
 
-  /** A registry that lost the latest term gives it out again, so two can lead with the same one. */
+  /** True if another monitor now leads. Compares ids too, since a registry that lost data may reissue a term. */
   #isSucceeded({ term }: LeaderTerm, { leadership }: Head): boolean {
     return leadership.term >= term && leadership.monitor !== this.id
   }
@@ -176,7 +175,7 @@ class LeaderTerm {
   readonly #absences = new StallTimer()
   readonly #workforce: Workforce
   readonly #health = new Map<string, Health & { incarnation: number }>()
-  /** Members whose worker gives no sign of life. */
+  /** Members whose workers have stopped sending heartbeats. */
   #silent = new Set<string>()
   #orphans = false
   #cancelTick: CancelTimer = () => {}
@@ -216,7 +215,7 @@ class LeaderTerm {
     await this.#report()
   }
 
-  /** Members that did not return in time give their slots to the others. */
+  /** Reassigns the slots of members whose restart grace period has expired. */
   async #endGraces(): Promise<void> {
     const now = this.#parts.env.monotonicMs()
     const restarting = [...this.#parts.replica.view.members.values()].filter(isRestarting)
@@ -256,7 +255,7 @@ class LeaderTerm {
   }
 
   /**
-   * Ends the sessions of workers that are silent for longer than a lease, and has their members checked before.
+   * Triggers health checks for workers that miss heartbeats, and ends their sessions once the lease expires.
    * @returns the members that have a worker
    */
   async #fenceSilent(): Promise<ReadonlySet<string>> {
@@ -398,15 +397,15 @@ class StallTimer {
   }
 
   /**
-   * Milliseconds since the latest beat of each session was first seen; forgets all others.
-   * @param now read after the sessions, so that no beat is taken for older than it is
+   * Returns the milliseconds since each session's heartbeat count last changed, and stops tracking other sessions.
+   * @param now must be read after the sessions, so that no heartbeat's age is overestimated
    */
   watch(sessions: readonly Session[], now: number): number[] {
     this.keep(sessions.map(({ session }) => session))
     return sessions.map(({ session, beat }) => this.since(session, `${beat}`, now))
   }
 
-  /** Forgets all other names. */
+  /** Stops tracking all counters except `names`. */
   keep(names: readonly string[]): void {
     const kept = new Set(names)
     for (const name of this.#seen.keys()) if (!kept.has(name)) this.#seen.delete(name)

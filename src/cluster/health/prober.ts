@@ -6,7 +6,7 @@ export interface ProbeResult {
   readonly status?: number
   /** Milliseconds until the answer or the failure. */
   readonly tookMs: number
-  /** The reason for a miss. */
+  /** The reason why the probe failed. */
   readonly reason?: string
 }
 

@@ -2,7 +2,7 @@ import type { KeeperReply } from './messages.ts'
 
 export interface Electorate {
   readonly voters: number
-  /** Votes that win. */
+  /** The number of votes needed to win. */
   readonly needed: number
 }
 
@@ -16,7 +16,7 @@ export class Ballot {
   #granted = 1
   #refused = 0
 
-  /** @param silentMs of the candidate */
+  /** @param silentMs the time since the candidate last heard from a leader */
   constructor(electorate: Electorate, silentMs: number) {
     this.#electorate = electorate
     this.#silentMs = silentMs
@@ -24,7 +24,7 @@ export class Ballot {
     this.#decide()
   }
 
-  /** @param reply nothing if there was no answer */
+  /** Counts a vote. An undefined reply means that the voter did not answer. */
   count(reply: KeeperReply | undefined): void {
     if (reply?.isGranted) {
       this.#granted++

@@ -25,7 +25,7 @@ interface Follower {
   readonly id: string
   /** The position in the follower's last reply. */
   position?: Position
-  /** The latest confirmation round that the follower has answered. */
+  /** The latest round of leadership confirmation that the follower has acknowledged. */
   confirmed: number
   heardAt: number
   isAsked: boolean
@@ -39,7 +39,7 @@ interface Waiting {
   readonly reject: (error: Error) => void
 }
 
-/** The other keepers as their leader sees them. */
+/** The Raft leader's replication state for its followers. */
 export class Followers {
   readonly #parts: FollowersParts
   #followers: Follower[] = []
@@ -81,12 +81,12 @@ export class Followers {
     this.#replicateAll()
   }
 
-  /** Resolves once more than half of all keepers have everything up to a position of this term. */
+  /** Resolves once a majority has replicated the log up to this position of the current term. */
   have({ term, index }: Position): Promise<void> {
     return this.#until(({ position }) => position?.term === term && position.index >= index)
   }
 
-  /** Resolves once more than half have followed since this call. */
+  /** Resolves once a majority has confirmed this node's leadership since the call. */
   confirm(): Promise<void> {
     const round = ++this.#round
     const confirmed = this.#until((follower) => follower.confirmed >= round)
@@ -101,7 +101,7 @@ export class Followers {
     })
   }
 
-  /** The leader itself always counts. */
+  /** True if the leader and the followers that satisfy `isDone` form a majority. */
   #isMajority(isDone: (follower: Follower) => boolean): boolean {
     return (this.#followers.filter(isDone).length + 1) * 2 > this.#parts.peers.length + 1
   }

@@ -5,13 +5,13 @@ import { registryPath, type RemoteOptions } from '../registry/remote.ts'
 import type { KeeperMessage, KeeperReply } from './messages.ts'
 import { readKeeperReply } from './wire.ts'
 
-/** A keeper that is silent for longer is asked again. */
+/** Timeout of a Raft message, after which it is retried. */
 const TIMEOUT_MS = 800
 /** Timeout for a snapshot of the whole registry. */
 const REPLACE_TIMEOUT_MS = 30_000
 const REPLY_BYTES_MAX = 65_536
 
-/** Sends a message to the keeper at `url`. */
+/** Sends a Raft message to the node at `url`. */
 export async function askKeeper(
   { url, name, headers, tls }: RemoteOptions,
   message: KeeperMessage,

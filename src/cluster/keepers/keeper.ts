@@ -6,34 +6,34 @@ import { comparePositions } from './messages.ts'
 import type { KeeperMessage, KeeperReply, KeptChange, Position } from './messages.ts'
 import type { Row } from '../registry/embedded.ts'
 
-/** The part of a keeper that outlives its process. */
+/** A Raft node's persistent state. */
 export interface KeeperRecord {
   readonly term: number
-  /** The keeper that got the vote of this term, if any. */
+  /** The candidate that this node voted for in the current term; empty if none. */
   readonly vote: string
   readonly position: Position
 }
 
-/** Keeps record and rows. Each write is one atomic step, and durable when it resolves. */
+/** Storage for the Raft state and the registry's rows. Each write is atomic, and durable when it resolves. */
 export interface KeeperStore {
   read(): Promise<KeeperRecord>
   rows(): Promise<readonly Row[]>
   write(record: KeeperRecord, rows?: readonly Row[]): Promise<void>
-  /** Writes these rows in the place of all others. */
+  /** Replaces all stored rows with a snapshot. */
   replace(record: KeeperRecord, rows: readonly Row[]): Promise<void>
 }
 
 export interface KeeperParts {
   readonly env: Env
   readonly id: string
-  /** The other keepers. */
+  /** The ids of the other Raft nodes. */
   readonly peers: readonly string[]
   readonly store: KeeperStore
-  /** Rejects if there is no answer in time. */
+  /** Sends a Raft message to a peer. Rejects on timeout. */
   ask(peer: string, message: KeeperMessage): Promise<KeeperReply>
   /**
-   * Called when this keeper has won an election.
-   * @param silentMs for at least so long, no earlier leader can have answered anybody
+   * Called when this node has won an election.
+   * @param silentMs a lower bound on the time since an earlier leader could last serve a request
    */
   elected(term: number, silentMs: number): void
   deposed(): void
@@ -45,12 +45,12 @@ export const ELECTION_MAX_MS = 2_000
 const HEARTBEAT_MS = 250
 
 /**
- * One of several nodes that keep a registry together. It is Raft (Ongaro and Ousterhout, "In Search of an Understandable
- * Consensus Algorithm", 2014), with a trial before each election. One keeper leads; a change counts once more than half
- * of all have it on their disks, and an answer once more than half still follow.
+ * One of the nodes that replicate a registry, using Raft with pre-vote (Ongaro and Ousterhout, "In Search of an
+ * Understandable Consensus Algorithm", 2014). A change commits once a majority has it on disk. A reply is valid once
+ * a majority has confirmed the leader.
  *
- * Its log is compacted after each entry: what a keeper stores is the state at a {@link Position}. One that lacks more than
- * the latest changes gets everything.
+ * The log is compacted after each entry, so a node stores only the state at a {@link Position}. A follower that is
+ * too far behind receives a snapshot.
  */
 export class Keeper {
   readonly #parts: KeeperParts
@@ -60,7 +60,7 @@ export class Keeper {
   #leader = ''
   /** Time of the last message from a leader, or of the start. */
   #heardAt: number
-  /** The leader has said that it stops. */
+  /** True if the leader has announced its shutdown. */
   #hasLeaderResigned = false
   #cancelTimer: CancelTimer = () => {}
   #isClosed = false
@@ -92,7 +92,7 @@ export class Keeper {
     this.#resetElectionTimer()
   }
 
-  /** Stops, and has the others elect a leader at once if it was this one. */
+  /** Stops this node. A leader resigns first, so that the others elect a successor at once. */
   async close(): Promise<void> {
     this.#isClosed = true
     this.#cancelTimer()
@@ -107,8 +107,8 @@ export class Keeper {
   }
 
   /**
-   * Makes a change as the leader of `term`. Resolves once more than half of the keepers have it.
-   * @throws SKERRY_REGISTRY_UNAVAILABLE if it leads no more; the change may then last or not
+   * Replicates a change as the leader of `term`. Resolves once a majority has stored the change.
+   * @throws SKERRY_REGISTRY_UNAVAILABLE if leadership was lost; the change may or may not persist
    */
   async write(term: number, rows: readonly Row[]): Promise<void> {
     const position = await this.#inTurn(async () => {
@@ -124,7 +124,7 @@ export class Keeper {
   }
 
   /**
-   * Resolves once more than half of the keepers have followed the leader of `term` since this call.
+   * Resolves once a majority has confirmed, since the call, that this node is the leader of `term`.
    * @throws SKERRY_REGISTRY_UNAVAILABLE
    */
   async confirm(term: number): Promise<void> {
@@ -133,7 +133,7 @@ export class Keeper {
     this.#assertLeads(term)
   }
 
-  /** Answers another keeper. */
+  /** Handles a Raft message from a peer. */
   receive(message: KeeperMessage): Promise<KeeperReply> {
     const heardAt = elapsedMs(this.#parts.env)
     return this.#inTurn(async () => {
@@ -271,7 +271,10 @@ export class Keeper {
     if (silentMs !== undefined) await this.#inTurn(async () => this.#lead(term, silentMs))
   }
 
-  /** @returns for how long no majority can have followed a leader; nothing without enough votes */
+  /**
+   * Runs a vote or pre-vote.
+   * @returns the shortest time since a voter heard from a leader; undefined if the vote is lost
+   */
   #requestVotes(term: number, isTrial: boolean): Promise<number | undefined> {
     const { id, peers } = this.#parts
     const { position } = this.#record

@@ -6,14 +6,14 @@ export interface Position {
   readonly index: number
 }
 
-/** Rows that lead from one position to the next. */
+/** A Raft log entry: the rows changed between two log positions. */
 export interface KeptChange {
   readonly after: Position
   readonly position: Position
   readonly rows: readonly Row[]
 }
 
-/** A message between keepers, with the term of its sender. */
+/** A Raft message, with the sender's term. */
 export type KeeperMessage =
   /** Asks for a vote. A trial is Raft's pre-vote, and changes no term. */
   | {
@@ -41,7 +41,7 @@ export type KeeperMessage =
   /** The leader is about to stop. */
   | { readonly type: 'resign'; readonly term: number; readonly from: string }
 
-/** The answer to each message. */
+/** The reply to any Raft message. */
 export interface KeeperReply {
   /** The receiver's term; higher than that of the message if the sender was deposed. */
   readonly term: number

@@ -23,9 +23,8 @@ export interface KeptRegistryParts {
 }
 
 /**
- * One keeper's part of a replicated registry. The leader holds the registry in memory and answers all calls. A
- * change is durable on a majority before it is answered, and a majority confirms the leader after each answer. So
- * a deposed leader grants no right.
+ * One node of a Raft-replicated registry. The leader serves all calls from memory. Before it replies, changes are
+ * durable on a majority, and a majority has confirmed its leadership. So a deposed leader can't grant a slot.
  */
 export class KeptRegistry extends RegistryProxy {
   readonly #parts: KeptRegistryParts
@@ -33,7 +32,7 @@ export class KeptRegistry extends RegistryProxy {
   readonly #listeners = new NoticeListeners()
   #leaderTerm: { readonly term: number; readonly registry: EmbeddedRegistry } | undefined
 
-  /** @param KeeperClass a broken one, for tests */
+  /** @param KeeperClass lets tests substitute a faulty Raft implementation */
   constructor(parts: KeptRegistryParts, KeeperClass = Keeper) {
     super()
     this.#parts = parts

@@ -4,10 +4,10 @@ import type { KeeperRecord, KeeperStore } from './keeper.ts'
 const RECORD = 'cluster/keeper'
 
 const UNUSED: KeeperRecord = { term: 0, vote: '', position: { term: 0, index: 0 } }
-/** The record of a registry that one node has kept alone. It wins elections against empty keepers. */
+/** Initial Raft state for data from a single-node registry. Its log position wins elections against empty nodes. */
 const ALONE: KeeperRecord = { term: 0, vote: '', position: { term: 0, index: 1 } }
 
-/** A keeper's disk: the rows of the registry, with term, vote and position. */
+/** A Raft node's storage: the registry's rows, with term, vote and log position. */
 export class RowStore implements KeeperStore {
   readonly store: RegistryStore
 

@@ -9,19 +9,19 @@ type Verb<V extends StateVerb> = (...given: Given<V>) => Promise<Result<V>>
 
 /** Time limit for finding the leader. */
 const SEARCH_MS = 4_000
-/** Time without an answer after which the other keepers are asked for a new leader. */
+/** Time without a reply from the leader before searching for a new leader. */
 const DOUBT_MS = 500
-/** Pause between two questions to one keeper. */
+/** Pause between two polls of a node during the search for the leader. */
 const PAUSE_MS = 200
 
-/** A connection to the keeper that leads. */
+/** A connection to the Raft leader. */
 interface Lead {
   readonly registry: Registry
   /** Rejected once another leader is found, so that pending calls are sent there. */
   readonly lasting: Pledge<never>
 }
 
-/** A registry that several nodes keep together: each verb goes to the one that leads. */
+/** Client of a Raft-replicated registry. Sends each call to the current leader. */
 export class SeveralRegistry extends RegistryProxy {
   readonly #env: Env
   readonly #makes: readonly (() => Registry)[]
@@ -31,7 +31,7 @@ export class SeveralRegistry extends RegistryProxy {
   #slots = 0
   #isClosed = false
 
-  /** @param makes a connection to each keeper */
+  /** @param makes a connection factory for each registry node */
   constructor(env: Env, makes: readonly (() => Registry)[]) {
     super()
     this.#env = env
@@ -88,7 +88,7 @@ export class SeveralRegistry extends RegistryProxy {
     }
   }
 
-  /** Finds the keeper that leads, in the place of one that fails. Calls at the same time share a search. */
+  /** Searches for the leader after the connection `lost` has failed. Concurrent calls share one search. */
   #find(lost: Lead | undefined): Promise<void> {
     if (this.#lead !== lost) return Promise.resolve()
     this.#search ??= this.#askAll().finally(() => (this.#search = undefined))
@@ -127,7 +127,7 @@ export class SeveralRegistry extends RegistryProxy {
   }
 }
 
-/** True if another keeper would fail with the same error. */
+/** True if retrying on another registry node would fail with the same error. */
 function isLasting(error: unknown): boolean {
   return error instanceof SkerryError && error.code === 'SKERRY_CLUSTER_MISMATCH'
 }

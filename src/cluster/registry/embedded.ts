@@ -22,11 +22,11 @@ export const TABLE = 'cluster/table'
 const MEMBERS = 'cluster/members'
 const KEYS = 'cluster/keys'
 const CHECKPOINTS = 'cluster/checkpoints'
-/** The folders of all records besides the table. */
+/** The store paths of all registry records except the slot table. */
 export const KEPT_FOLDERS: readonly string[] = [MEMBERS, KEYS, CHECKPOINTS]
-/** Paths in one atomic write of keys. */
+/** Maximum number of slots whose key sets are saved in one atomic write. */
 const WRITES_MAX = 500
-/** Epochs set aside in one write, so that none is used twice even if the clock goes back. */
+/** Fencing epochs reserved per disk write, so that none is reused even if the clock goes back. */
 const EPOCHS_RESERVED = 3_600_000
 
 /** The part of a store that a registry uses. */
@@ -38,20 +38,20 @@ export type Row = readonly [path: string, text: string | null]
 
 /** Options of a registry in this process. */
 export interface EmbeddedOptions {
-  /** Opens the store for its data. Without one, the data ends with the process. */
+  /** Opens the store that persists the registry. Default: in memory only. */
   readonly openStore?: (() => Promise<RegistryStore>) | undefined
-  /** Writes to that store, in one atomic step that is durable when it resolves. Default: its own `write`. */
+  /** Persists rows atomically and durably. Default: the store's own `write`. */
   readonly write?: ((rows: readonly Row[]) => Promise<void>) | undefined
   /**
-   * Other processes take part, by way of this one. Their workers may hold rights from before a
-   * restart of this process, so nothing is granted until a lease has passed. Default false.
+   * True if other processes use this registry. Their workers may still hold slots after this process restarts, so no
+   * slot is granted for one lease period. Default false.
    */
   readonly shared?: boolean
 }
 
 /**
- * A registry inside this process: no other server is needed. With a store it outlives the process;
- * what a verb changed is durable when it resolves.
+ * A registry inside this process, needing no other server. With a store, each change is durable when its call
+ * resolves.
  */
 export class EmbeddedRegistry extends RegistryProxy {
   readonly #env: Env
@@ -112,7 +112,7 @@ export class EmbeddedRegistry extends RegistryProxy {
     return this.#store?.backup?.()
   }
 
-  /** Damage on its disk; undefined without a store. */
+  /** Corruption found in the registry's store; undefined without a store. */
   get damage(): DamageHealth | undefined {
     return this.#store?.disk?.damage
   }
@@ -137,7 +137,7 @@ export class EmbeddedRegistry extends RegistryProxy {
     })
   }
 
-  /** Restores members and table, if this registry can have lost them. */
+  /** Restores members and slot owners from a snapshot, if this registry may have lost them. */
   override async restore(snapshot: Snapshot): Promise<void> {
     await this.#inTurn(async () => {
       const before = this.#state.data
@@ -244,7 +244,7 @@ export class EmbeddedRegistry extends RegistryProxy {
     return changed
   }
 
-  /** A released key takes its checkpoint along. */
+  /** The row deletes for the checkpoints of removed work keys. */
   #dropCheckpoints(
     part: readonly (readonly [slot: number, names: readonly string[]])[],
     after: KeyChange,
@@ -316,8 +316,9 @@ export class EmbeddedRegistry extends RegistryProxy {
 }
 
 /**
- * Makes a registry from a backup safe to open, though rights were granted since. Moves its epochs `aheadMs` ahead
- * and has it recover first: no right is granted for a lease, and processes restore newer members and tables.
+ * Makes a registry restored from a backup safe, although slots were granted after the backup. Advances the fencing
+ * epochs by `aheadMs`, and forces a recovery: no slot is granted for one lease period, and running processes write
+ * back newer members and slot owners.
  */
 export async function supersedeEpochs(store: Store, env: Env, aheadMs: number): Promise<void> {
   const nowMs = Number(env.now() / NS_PER_MS)
@@ -336,10 +337,10 @@ type KeyChange = (held: ReadonlySet<string>, names: readonly string[]) => Readon
 interface TableRecord {
   readonly version: number
   readonly tableVersion: number
-  /** No epoch up to this one is used again. */
+  /** The highest reserved fencing epoch. After a restart, only higher epochs are issued. */
   readonly epoch: number
   readonly slots: number
-  /** Missing in data of version 0.1. */
+  /** An id that changes whenever the registry's data was lost. Absent in data of version 0.1. */
   readonly life?: string
   readonly owners: string
   /** Set by a restore from a backup, until the next change. */

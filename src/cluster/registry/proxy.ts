@@ -10,14 +10,14 @@ import type {
   Snapshot,
 } from './registry.ts'
 
-/** The verbs that only read or change data. */
+/** The registry methods that only read or change data. */
 export type StateVerb = Exclude<keyof Registry, 'open' | 'close' | 'publish' | 'subscribe'>
 export type Given<V extends keyof Registry> = Parameters<Required<Registry>[V]>
 export type Result<V extends keyof Registry> = Awaited<ReturnType<Required<Registry>[V]>>
 
 /**
- * A registry that hands its verbs on, to a state in memory or to another process. A subclass says in `call` how,
- * and overrides the verbs that need more.
+ * Base class that forwards registry methods to `call`. Subclasses implement `call` on in-memory state or over the
+ * network, and override methods that need more.
  */
 export abstract class RegistryProxy implements Required<Registry> {
   protected abstract call<V extends StateVerb>(verb: V, ...given: Given<V>): Promise<Result<V>>

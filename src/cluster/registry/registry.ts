@@ -25,73 +25,73 @@ export interface Registry extends Partial<Checkpoints> {
 
   head(): Promise<Head>
   read(): Promise<Snapshot>
-  /** The changes after `version` of `run`, in order; undefined if they are no longer all there. */
+  /** The changes after `version`, in order; undefined if the log was trimmed or the registry's `run` id has changed. */
   changesAfter(run: string, version: number): Promise<Change[] | undefined>
   commit(proposal: Proposal): Promise<CommitAnswer>
   /** Writes back what a recovering registry lost. Does nothing unless `snapshot` is newer. */
   restore(snapshot: Snapshot): Promise<void>
 
-  /** Adds work; what is there already stays. @returns how many keys are new */
+  /** Adds work keys, grouped by slot. @returns the number of new keys */
   addKeys(keys: ReadonlyMap<number, readonly string[]>): Promise<number>
-  /** @returns how many keys were there */
+  /** Removes work keys. @returns the number of keys removed */
   removeKeys(keys: ReadonlyMap<number, readonly string[]>): Promise<number>
   /** The keys of some slots, by slot; a slot without keys may be missing. */
   keysIn(slots: readonly number[]): Promise<Map<number, string[]>>
 
-  /** Takes over from a leader whose term and beat stood still. @returns the new term if it did */
+  /** Claims leadership if the leader's term and heartbeat count still equal `seen`. @returns the new term on success */
   campaign(monitor: string, seen: Leadership): Promise<number | undefined>
-  /** The leader's sign of life. @returns false if somebody else leads by now */
+  /** Records the leader's heartbeat. @returns false if the caller no longer leads */
   lead(term: number): Promise<boolean>
   resign(term: number): Promise<void>
-  /** Ends the recovery, once all earlier rights are reasserted or expired. */
+  /** Ends the recovery after a restart. Call once all earlier slot leases have been re-registered or have expired. */
   endRecovery(term: number, run: string): Promise<void>
 
   openSession(session: string, worker: string): Promise<void>
-  /** The worker's sign of life; its lease counts from when it *sent* this. */
+  /** Records a worker's heartbeat. The lease runs from the time that the heartbeat was sent. */
   beatSession(session: string): Promise<SessionAnswer>
   sessions(): Promise<Session[]>
-  /** Ends a session whose beat stood still for a lease. @returns whether it did */
+  /** Ends a session whose heartbeat count has not changed for a lease period. @returns true if the session was ended */
   fence(term: number, session: Session): Promise<boolean>
   closeSession(session: string): Promise<void>
   /**
-   * The right to slots that the session's worker found assigned to it in the table of `version`.
-   * Slots that somebody else still holds are left out of the answer.
+   * Claims slots that the slot table at `version` assigns to the session's worker. Slots still held by another
+   * session are not granted.
    */
   claim(session: string, version: number, slots: readonly number[]): Promise<ClaimAnswer>
   /**
-   * Gives rights back, if the table is still that of `version`; what the session doesn't hold is left
-   * alone. @returns false if the table has changed
+   * Releases the session's slots, if the slot table is unchanged since `version`. Ignores slots of other sessions.
+   * @returns false if the table has changed
    */
   release(session: string, version: number, slots: readonly number[]): Promise<boolean>
   /**
-   * Holds rights through a recovery. The higher epoch wins.
-   * @returns the slots that are still held, or `closed` after the end of the recovery
+   * Re-registers a worker's slots while the registry recovers from a restart. The higher fencing epoch wins.
+   * @returns the slots that are still held, or `closed` if the recovery has ended
    */
   reassert(session: Omit<Session, 'beat'>, rights: readonly Right[]): Promise<number[] | 'closed'>
 
   /** The session that holds each slot. Not read in one atomic step, so only for status. */
   rights(): Promise<Map<number, string>>
 
-  /** Tells all processes of the cluster, at most once each; may be lost. */
+  /** Broadcasts a notice to all processes of the cluster, with at-most-once delivery. */
   publish(notice: Notice): Promise<void>
   subscribe(listener: (notice: Notice) => void): () => void
 }
 
 /** The progress of jobs, by key. Optional for a custom registry. */
 export interface Checkpoints {
-  /** JSON text; undefined if there is none. */
+  /** Reads a job's checkpoint as JSON text; undefined if there is none. */
   checkpoint(key: string): Promise<string | undefined>
-  /** Keeps the checkpoint of a key for a session that holds its slot with this epoch. */
+  /** Saves a job's checkpoint, provided that the session holds the slot with this fencing epoch. */
   saveCheckpoint(session: string, right: Right, checkpoint: Checkpoint): Promise<CheckpointAnswer>
 }
 
 export interface Checkpoint {
   readonly key: string
-  /** JSON. */
+  /** The checkpoint's value as JSON text. */
   readonly text: string
 }
 
-/** `moved`: the session does not hold the slot. `unknown`: see {@link SessionAnswer}. */
+/** `moved`: the session does not hold the slot. `unknown`: the session was fenced, closed, or lost in a restart. */
 export type CheckpointAnswer = 'done' | 'moved' | 'unknown'
 
 /** The fields that every process polls. */
@@ -101,17 +101,17 @@ export interface Head {
   /** Grows by one with every change of members or table. */
   readonly version: number
   readonly recovering: boolean
-  /** Set while it recovers without having lost any member or slot: it takes changes, but grants nothing new. */
+  /** Set during a recovery that lost no members or slot owners. Changes are accepted, but slots can't be claimed. */
   readonly isWhole?: boolean
   /** Changes whenever the registry lost everything. Missing from nodes of version 0.1. */
   readonly life?: string
-  /** Differs after each change of the keys. Missing from nodes of version 0.1. */
+  /** A token that changes whenever work keys are added or removed. Absent on nodes of version 0.1. */
   readonly keysStamp?: string
   readonly leadership: Leadership
 }
 
 export interface Leadership {
-  /** Empty after the leader resigned, and before the first one. */
+  /** The leader's id; empty while there is no leader. */
   readonly monitor: string
   /** The fencing epoch of leadership: grows with every change of leader. */
   readonly term: number
@@ -139,7 +139,7 @@ export interface Change {
 }
 
 export interface Proposal extends Omit<Change, 'version'> {
-  /** The version this was computed from. */
+  /** The registry version that the proposal is based on. */
   readonly base: number
   /** The term of the leader, for changes that only the leader may make. */
   readonly term?: number
@@ -150,7 +150,7 @@ export interface Proposal extends Omit<Change, 'version'> {
 /** `stale`: the version is no longer `base`. `deposed`: the term is over. */
 export type CommitAnswer = 'done' | 'stale' | 'deposed' | 'recovering'
 
-/** `unknown`: fenced, closed, or lost in a restart. */
+/** The reply to a heartbeat. `unknown` means that the session was fenced, closed, or lost in a restart. */
 export type SessionAnswer = 'held' | 'unknown' | 'recovering'
 
 export interface Session {
@@ -159,7 +159,7 @@ export interface Session {
   readonly beat: number
 }
 
-/** A slot, and the epoch it is held with: higher than that of any holder before. */
+/** A worker's lease on a slot. The epoch is a fencing token, higher than that of any earlier holder. */
 export interface Right {
   readonly slot: number
   readonly epoch: number

@@ -20,16 +20,16 @@ export interface RemoteOptions {
   readonly timeoutMs?: number | undefined
   /** Headers for a request, for instance its signature. */
   readonly headers?: ((request: SignedRequest) => Readonly<Record<string, string>>) | undefined
-  /** Certificates for TLS; by default none is shown, and those that Node trusts are accepted. */
+  /** TLS certificates. Default: no client certificate, and Node's trusted authorities. */
   readonly tls?: (() => SecureContextOptions) | undefined
 }
 
-/** The route for the verbs of a registry. */
+/** The HTTP route for registry calls. */
 export const REGISTRY_PATH = '/_skerry/cluster/registry'
 
 const TIMEOUT_MS = 5_000
 const REPLY_BYTES_MAX = 64 * 1024 * 1024
-/** Keys in one request, and slots whose keys are asked for in one. */
+/** Batch sizes per request: keys to add or remove, and slots to list. */
 const KEYS_BATCH = 20_000
 const SLOTS_BATCH = 512
 /** The server sends something more often than this, so a silent stream is broken. */
@@ -38,7 +38,7 @@ const RECONNECT_MS = 500
 /** The longest line of notices, in characters. */
 const LINE_MAX = 65_536
 
-/** A registry that another Skerry server keeps: each verb is a request to it. */
+/** HTTP client of a registry hosted by another Skerry server. */
 export class RemoteRegistry extends RegistryProxy {
   readonly #options: RemoteOptions
   readonly #agents = new Agents()
@@ -206,7 +206,7 @@ function pathOf(path: string, name: string): string {
   return `${path}?name=${encodeURIComponent(name)}`
 }
 
-/** Keys in requests of a bounded size. */
+/** Splits keys into batches of bounded size, one per request. */
 function* parts(keys: ReadonlyMap<number, readonly string[]>): Generator<Map<number, string[]>> {
   let part = new Map<number, string[]>()
   let size = 0

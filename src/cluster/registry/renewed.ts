@@ -6,8 +6,8 @@ import type { Notice, Registry } from './registry.ts'
 type Verb<V extends StateVerb> = (...given: Given<V>) => Promise<Result<V>>
 
 /**
- * A registry that can be opened again after that failed. Connections are made anew for each attempt, since those of a
- * failed one are closed for good.
+ * Wraps a registry client so that `open` can be retried. Each attempt creates a new client, since a failed client
+ * stays closed.
  */
 export class RenewedRegistry extends RegistryProxy {
   readonly #make: () => Registry

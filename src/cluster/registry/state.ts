@@ -34,19 +34,22 @@ export interface RegistryData {
   epoch: number
 }
 
-/** The verbs of a registry, each answered at once. */
+/** Synchronous versions of the registry's methods. */
 export type StateVerbs = { readonly [V in StateVerb]: (...given: Given<V>) => Result<V> }
 
 /**
- * A registry in memory: each method is one verb of {@link Registry}, one atomic step. The embedded
- * registry and the simulator's are made of it; the scripts on Redis do the same.
+ * The registry's state machine, in memory. Each method is one atomic {@link Registry} operation. The embedded
+ * registry and the simulator use this class; the Redis scripts mirror it.
  */
 export class RegistryState implements StateVerbs {
   run: string
   data: RegistryData
   readonly #nowMs: () => number
   #recovering: boolean
-  /** True while a recovery takes changes: it began empty, or lost nothing but sessions and rights. */
+  /**
+   * True if commits are accepted during recovery, because the registry started empty or lost only sessions and
+   * leases.
+   */
   #writable = false
   readonly #isWhole: boolean
   /** The version at the start. */
@@ -57,10 +60,9 @@ export class RegistryState implements StateVerbs {
   readonly #rights = new Map<number, { session: string; epoch: number }>()
 
   /**
-   * @param nowMs the wall clock; epochs are at least this, so that they grow even if the registry
-   * lost the latest ones.
-   * @param recovering whether somebody outside this process may hold rights from an earlier run; `whole` if that is all
-   * that `data` may lack.
+   * @param nowMs the wall clock; a lower bound for fencing epochs, so they keep rising after data loss
+   * @param recovering whether other processes may still hold slots from before a restart; `whole` if `data` is
+   * otherwise complete
    */
   constructor(
     run: string,

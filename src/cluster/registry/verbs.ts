@@ -16,9 +16,8 @@ import { formatTable, parseTable } from '../ring/table.ts'
 import type { SlotMove } from '../ring/table.ts'
 
 /**
- * The verbs of a registry that travel between nodes, as JSON: `[verb, ...arguments]`, answered by
- * `[result]`. Maps become arrays of pairs, tables the compact text that registries store, and an
- * undefined result `[]`.
+ * The registry methods that other nodes can call. A request is the JSON `[method, ...arguments]`; the reply is
+ * `[result]`, or `[]` for undefined. Maps are sent as arrays of pairs, and slot tables as compact text.
  */
 export type RegistryVerb = Exclude<keyof Registry, 'close' | 'subscribe'>
 
@@ -30,7 +29,7 @@ type ReadEach<Parts extends readonly unknown[]> = { readonly [At in keyof Parts]
 /** The longest list in a request: no table has more slots. */
 const LIST_MAX = 1_000_000
 
-/** Reads the arguments of each verb. */
+/** Argument parsers for each registry method. */
 const given: { readonly [V in RegistryVerb]: ReadEach<Given<V>> } = {
   open: [count],
   head: [],
@@ -59,14 +58,14 @@ const given: { readonly [V in RegistryVerb]: ReadEach<Given<V>> } = {
   publish: [readNotice],
 }
 
-/** Reads the results that are more than JSON. */
+/** Parsers for the results that are not plain JSON values. */
 const results: { readonly [V in RegistryVerb]?: Read<Result<V>> } = {
   read: readSnapshot,
   keysIn: readKeys,
   rights: (pairs) => new Map(pairs as [number, string][]),
 }
 
-/** A verb for another node, as text. */
+/** Serialises a registry call for another node. */
 export function requestText(verb: RegistryVerb, parts: readonly unknown[]): string {
   return JSON.stringify([verb, ...parts.map(asJson)])
 }
@@ -78,9 +77,9 @@ export function readResult<V extends RegistryVerb>(verb: V, answer: readonly Jso
 }
 
 /**
- * Carries out a verb that came from another node.
- * @returns what to answer
- * @throws SKERRY_REQUEST_INVALID if it is no verb of a registry, or one with wrong arguments
+ * Executes a registry call from another node.
+ * @returns the response body
+ * @throws SKERRY_REQUEST_INVALID for an unknown method or invalid arguments
  */
 export async function perform(registry: Registry, request: Json): Promise<Json[]> {
   const [verb, ...parts] = list(request, (part) => part)
@@ -98,7 +97,7 @@ export async function perform(registry: Registry, request: Json): Promise<Json[]
   return result === undefined ? [] : [asJson(result)]
 }
 
-/** An argument or a result as it travels. */
+/** Converts an argument or result to its JSON wire form. */
 function asJson(value: unknown): Json {
   if (value instanceof Map) return [...value]
   if (typeof value !== 'object' || value === null || !('owners' in value)) return value

@@ -3,15 +3,15 @@ import type { RingOptions } from './create.ts'
 import { rebalanceUsed } from './table.ts'
 import type { Share } from './table.ts'
 
-/** Computes a table for some members from the one they had. */
+/** Computes new slot owners from the current owners and the members' weights. */
 export type SlotAssigner = (
   owners: readonly string[],
   shares: readonly Share[],
 ) => Promise<readonly string[]>
 
 /**
- * The assigner for the options of a cluster.
- * @param usedSlots finds the slots to deal out by their number, in ascending order
+ * Creates the slot assigner for a cluster's options.
+ * @param usedSlots lists the non-empty slots to spread evenly, in ascending order
  */
 export function slotAssignerFor(
   { algorithm, virtualNodes, balanceFactor }: AssignerOptions,

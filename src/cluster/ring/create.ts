@@ -15,7 +15,7 @@ export interface RingOptions {
   virtualNodes?: number
   /** Size of the table of `slots`; give it at least 20 a node; default 16,384. */
   slots?: number
-  /** `slots` moves slots between staying nodes only beyond this share of the mean; default 1.05. */
+  /** Tolerated ratio of a node's slots to its fair share, before `slots` rebalances existing nodes; default 1.05. */
   balanceFactor?: number
 }
 

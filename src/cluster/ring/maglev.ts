@@ -52,7 +52,7 @@ export class MaglevRing extends NodeRing {
   }
 }
 
-/** One node's way through the table: a permutation of all its places. */
+/** A node's Maglev preference list: a permutation of all table positions. */
 class Walk {
   readonly share: number
   taken = 0
@@ -66,7 +66,7 @@ class Walk {
     this.#skip = (avalanche(hash ^ 0x9e3779b9) % (TABLE_SIZE - 1)) + 1
   }
 
-  /** The next place on the way that is still free. */
+  /** The node's next preferred table position that is still free. */
   next(owners: Int32Array): number {
     while (owners[this.#at] !== -1) this.#at = (this.#at + this.#skip) % TABLE_SIZE
     this.taken++

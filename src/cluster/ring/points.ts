@@ -23,7 +23,7 @@ export const crc32Rule: PointRule = {
 /** The rule of libketama (Richard Jones, last.fm): four points from each MD5 of `"<id>-<i>"`. */
 export const ketamaRule: PointRule = { points: digestPoints, hash: keyPoint }
 
-/** Lookups start from the first point of the key's upper bits instead of from the middle. */
+/** Number of upper hash bits that index the ring, to narrow the binary search. */
 const INDEX_BITS = 16
 
 /**
@@ -95,11 +95,11 @@ export class PointRing extends NodeRing {
 
 interface Circle {
   readonly members: readonly RingMember[]
-  /** Sorted. */
+  /** The hash positions on the ring, in ascending order. */
   readonly points: Uint32Array
   /** The owner of each point, as a position in `members`. */
   readonly owners: Uint32Array
-  /** For each value of the upper bits: the first point that has at least these. */
+  /** For each prefix of upper hash bits: the index of the first ring point at or above that prefix. */
   readonly index: Uint32Array
 }
 

@@ -27,7 +27,7 @@ export interface Ring {
    * second one while another zone could still get its first.
    */
   getNodes(key: string, n: number): string[]
-  /** Takes a node out of the answers, or back in, without removing it. */
+  /** Excludes a node from lookups, or includes it again, without removing it. */
   setAvailable(id: string, available: boolean): void
 }
 
@@ -106,8 +106,8 @@ export abstract class NodeRing implements Ring {
 }
 
 /**
- * Takes up to `n` ids in order of preference, a round at a time: in each round a zone gives at most
- * one node. Nodes without a zone each count as a zone of their own.
+ * Picks up to `n` node ids in order of preference, at most one per zone in each round. A node without a zone counts
+ * as its own zone.
  */
 export function spread(candidates: Iterable<RingMember>, n: number): string[] {
   const chosen: string[] = []

@@ -10,9 +10,8 @@ export function slotOf(key: string, slots: number): number {
 }
 
 /**
- * A fixed number of slots and a table slot → node that changes as little as possible. The most even
- * of all rings and the cheapest to ask; its table depends on its history, so what it says is shared
- * (as the cluster does) rather than computed by everyone alone.
+ * Hashes keys to a fixed number of slots, and assigns slots to nodes with minimal movement. This ring has the best
+ * balance and fastest lookups. The assignment depends on its history, so processes must share the table.
  */
 export class SlotRing extends NodeRing {
   #owners: string[]

@@ -1,27 +1,26 @@
 import { messageOf, skerryError } from '../../core/errors.ts'
 
-/** Slots are dealt out in proportion to weight. */
+/** A node and its weight. Slots are assigned in proportion to weight. */
 export interface Share {
   readonly id: string
   readonly weight: number
 }
 
-/** In a table: a slot that nobody owns. */
+/** The owner id of an unassigned slot. */
 export const NOBODY = ''
 
-/** Rounding of floating-point quotas must not look like a gain. */
+/** Tolerance for comparing floating-point slot quotas. */
 const ROUNDING = 1e-9
 
 /**
- * Deals slots out anew with as few moves as possible: a slot whose owner stays stays with it, unless
- * somebody has too little. Slots without an owner go to whoever lacks most; a node that has none
- * yet, or less than its quota allows, takes from whoever has most; a node above
- * `quota × balanceFactor` gives. So on a join slots move only to the newcomer, on a leave only
- * from the gone one, and with at least 20 slots a node max/mean per weight is at most 1.05.
+ * Reassigns slots with as few moves as possible. Unowned slots go to the nodes furthest below quota. New or
+ * underloaded nodes take slots from the most loaded, and nodes above `quota × balanceFactor` shed the excess. So a
+ * join moves slots only to the new node, and a leave only from the departed node. With at least 20 slots per node,
+ * max/mean per weight is at most 1.05.
  *
  * The contract is that of Riak's claim (riak_core, claim-version4) and of Kafka's sticky assignor.
  *
- * @param owners slot → id; ids that are not in `nodes` count as gone.
+ * @param owners slot → id; ids that are not in `nodes` count as departed.
  * @param nodes in any order.
  * @returns a new table; `NOBODY` everywhere if there are no nodes.
  */
@@ -39,8 +38,8 @@ export function rebalance(
 }
 
 /**
- * Rebalances while few slots have keys: each node gets its share of those, and empty slots even out the totals.
- * @param used in ascending order; at most half of all slots
+ * Rebalances when few slots have keys. Non-empty slots are spread first, and empty slots even out the totals.
+ * @param used the non-empty slots in ascending order; at most half of all slots
  */
 export function rebalanceUsed(
   owners: readonly string[],
@@ -76,7 +75,7 @@ class Deal {
     for (const slot of this.#orphans) this.#give(slot, poorest(this.#hands))
   }
 
-  /** Newcomers are filled up; others only if they are short by more than the factor allows. */
+  /** Moves slots to new nodes, and to nodes further below quota than the balance factor allows. */
   feedPoor(balanceFactor: number): void {
     const poor = this.#hands.filter(
       ({ slots, quota }) =>
@@ -108,7 +107,7 @@ class Deal {
   }
 }
 
-/** The slots of one node while they are dealt out. */
+/** A node's slots and quota during a rebalance. */
 class Hand {
   readonly id: string
   readonly quota: number
@@ -136,9 +135,9 @@ function richest(hands: readonly Hand[]): Hand {
 export interface SlotMove {
   /** `NOBODY` if the slot had no owner. */
   readonly from: string
-  /** `NOBODY` if the slot is left without one. */
+  /** The new owner; `NOBODY` if the slots become unassigned. */
   readonly to: string
-  /** Sorted. */
+  /** The moved slots, in ascending order. */
   readonly slots: readonly number[]
 }
 
@@ -211,10 +210,10 @@ export function parseTable(text: string | null, slots: number): string[] {
   return owners
 }
 
-/** A table as it was read from a registry; one that can't be read has no owners. */
+/** A slot table read from the registry. If the table is corrupt, all slots are unassigned. */
 export interface KeptTable {
   readonly owners: string[]
-  /** The reasons, if it can't be read. */
+  /** The parse errors, if the table is corrupt. */
   readonly faults: readonly Error[]
 }
 

@@ -19,7 +19,7 @@ export interface KeepingParts {
   failed(error: unknown): void
 }
 
-/** This node's part in keeping the registry. */
+/** This node's replica of a Raft-replicated registry, with its store and connections. */
 export class Keeping {
   readonly registry: KeptRegistry
   readonly store: LocalStore
@@ -33,9 +33,9 @@ export class Keeping {
   }
 
   /**
-   * @param own address of this node among them
-   * @param all addresses of the nodes that keep the registry
-   * @throws SKERRY_OPTION_INVALID without a disk: a keeper that forgets its votes could help two others to lead
+   * @param own this node's address
+   * @param all the addresses of all registry nodes
+   * @throws SKERRY_OPTION_INVALID without a data directory: a node that forgets its vote could help elect two leaders
    */
   static async start(parts: KeepingParts, own: string, all: readonly string[]): Promise<Keeping> {
     const { env, options, directory, headers, tls } = parts

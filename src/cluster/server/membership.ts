@@ -38,7 +38,7 @@ export interface MembershipStatus extends Partial<ClusterStatus> {
   readonly name: string
   /** The address of the registry without its password, or `own`. */
   readonly registry: string
-  /** `joining`: it could not reach the registry yet, and goes on trying. */
+  /** `joining`: the node has not reached the registry yet, and keeps retrying. */
   readonly state: 'joining' | 'joined' | 'left'
   /** The latest error, such as the reason for a failed join. */
   readonly lastError?: string
@@ -53,7 +53,7 @@ const LOGGED = ['joined', 'suspect', 'died', 'revived', 'stopped', 'left', 'drai
 /** Events that are counted. */
 const COUNTED = [...LOGGED, 'rebalanced', 'error'] as const
 
-/** The heartbeat asks whether a node serves, not only whether it lives: 503 takes it out of the ring. */
+/** Health checks probe readiness, not just liveness. A 503 response takes the node out of the ring. */
 const HEARTBEAT_PATH = '/readyz'
 
 /**
@@ -64,7 +64,7 @@ export class Membership {
   /** Counts of events by type since the node joined. */
   readonly heard = new Map<ClusterEventType, number>(COUNTED.map((type) => [type, 0]))
   readonly #own: EmbeddedRegistry | undefined
-  /** Set if it keeps the registry together with others. */
+  /** Set if this node is a replica of a Raft-replicated registry. */
   #keeping: Keeping | undefined
   readonly #parts: MembershipParts
   readonly #cluster: Cluster
@@ -94,7 +94,7 @@ export class Membership {
     throw this.#joiningError()
   }
 
-  /** The cluster, even before the node has joined. Until then it only makes workers. */
+  /** The cluster, even before the node has joined. Before joining, only creating workers is supported. */
   get awaited(): Cluster {
     return this.#cluster
   }
@@ -131,12 +131,12 @@ export class Membership {
     throw skerryError('REGISTRY_ELSEWHERE', 'this node keeps one by itself')
   }
 
-  /** The registry this node keeps, as the bytes of a backup; nothing if another one does. */
+  /** Streams a backup of the registry; undefined if this node does not store the registry. */
   backup(): AsyncIterable<Uint8Array> | undefined {
     return this.#own?.backup() ?? this.#keeping?.store.backup()
   }
 
-  /** Damage on the disk of that registry. */
+  /** Corruption found in this node's registry store. */
   get damage(): DamageHealth | undefined {
     return this.#own?.damage ?? this.#keeping?.store.disk?.damage
   }
@@ -149,14 +149,17 @@ export class Membership {
     return this.#parts.options.cluster.name
   }
 
-  /** Begins to join; the first attempt is over when it resolves. @param url where the node listens */
+  /**
+   * Starts joining the cluster. Resolves after the first attempt, even if it failed.
+   * @param url the node's listening address
+   */
   start(url: string): Promise<void> {
     this.#url = url
     this.#attempt = this.#tryToJoin()
     return this.#attempt
   }
 
-  /** Joins anew: after it left, or was drained. */
+  /** Rejoins the cluster after this node left or was drained. */
   async rejoin(): Promise<Member> {
     return this.#join(this.cluster)
   }
@@ -210,7 +213,7 @@ export class Membership {
     this.#onJoined()
   }
 
-  /** Begins to keep the registry if this node is one of several that do. */
+  /** Starts the Raft replica, if this node's address is among several registry addresses. */
   async #startKeeper(): Promise<Keeping | undefined> {
     const { registry, cluster: options } = this.#parts.options
     if (typeof registry !== 'string') return undefined

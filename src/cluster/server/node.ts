@@ -16,7 +16,7 @@ import { clusterRoutes } from './routes.ts'
 /** A start waits this long for the node to join; the node goes on trying afterwards. */
 const JOIN_MS = 5000
 
-/** A restored registry sets its epochs a year ahead, beyond all rights granted since the backup. */
+/** A restored registry advances its fencing epochs by a year, beyond all epochs issued since the backup. */
 const EPOCHS_AHEAD_MS = 366 * 86_400_000
 
 /** @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID */
@@ -50,7 +50,7 @@ export function clusterFeature(context: NodeContext, given: ServerClusterOptions
   }
 }
 
-/** Keeps a registry from a backup from granting rights under epochs that were used since. */
+/** Prevents a registry restored from a backup from reissuing fencing epochs. */
 export async function supersedeRegistry(engine: StoreEngine): Promise<void> {
   const registry = await LocalStore.open(engine, machineEnv)
   await registry.renewEpoch()

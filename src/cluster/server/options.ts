@@ -18,7 +18,7 @@ export interface ServerClusterOptions extends Omit<ClusterOptions, 'id'> {
   readonly zone?: string
   /** The region of this node. Default none. */
   readonly region?: string
-  /** Its share of the work compared with the others; 0, for none, to 1,000. Default 1. */
+  /** This node's relative share of the work, from 0 (none) to 1,000. Default 1. */
   readonly weight?: number
   /** Anything JSON can carry; shown with the member. Default none. */
   readonly meta?: unknown
@@ -44,8 +44,8 @@ export interface ResolvedServerCluster {
 const ADVERTISED = /^((?:https?:\/\/)?(?:\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9._-]+)):(\d{1,5})$/
 
 /**
- * Checks the options and fills in the defaults.
- * @param id of the node, which is that of its member and its monitor
+ * Validates the options and fills in defaults.
+ * @param id the node's id, also used as its member id and monitor id
  * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID
  */
 export function resolveServerCluster(

@@ -13,14 +13,14 @@ import type { PeerHeaders } from '../../server/trust/credentials.ts'
 import type { PeerTls } from '../../server/access/tls.ts'
 
 export interface ClusterNames {
-  /** Begins every key in Redis. */
+  /** Prefix of all Redis keys. */
   readonly prefix: string
   readonly name: string
 }
 
 /**
- * The registry that lies elsewhere: on Redis, or with another node.
- * @param shown to another node, with each request
+ * Creates the client for a registry on Redis or on other nodes.
+ * @param shown the credentials sent with each request to another node
  * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID
  */
 export function distantRegistry(
@@ -40,7 +40,7 @@ export function distantRegistry(
   return new RedisRegistry({ url: place }, prefix, name)
 }
 
-/** Another keeper may lead when one is silent for so long. */
+/** Timeout of a call to a replicated registry. After this long, another node may have been elected leader. */
 const KEEPER_TIMEOUT_MS = 2_000
 
 /** The addresses of the nodes that keep a registry: one, or several with commas between. */

@@ -11,9 +11,12 @@ import type { Streams } from '../../server/streams.ts'
 const BODY_LIMIT_BYTES = 32 * 1024 * 1024
 
 export interface RegistryHost {
-  /** @throws what is to be answered if there is none for that cluster */
+  /**
+   * The registry that this node hosts for the named cluster.
+   * @throws the error for the HTTP response, if there is none
+   */
   registryFor(name: string): Registry
-  /** Takes the message of another node that keeps this registry. Left out where it is kept alone. */
+  /** Handles a Raft message from another registry node. Absent if the registry is not replicated. */
   receive?(name: string, message: KeeperMessage): Promise<KeeperReply>
 }
 
@@ -22,8 +25,8 @@ interface Named {
 }
 
 /**
- * The registry of this node for the other nodes of its cluster: `POST /_skerry/cluster/registry?name=`
- * carries out one verb, `GET …/registry/notices?name=` streams the notices. See `RemoteRegistry`.
+ * Serves this node's registry to other nodes. `POST /_skerry/cluster/registry?name=` executes one call, and `GET
+ * …/registry/notices?name=` streams notifications. The client is `RemoteRegistry`.
  */
 export function registryRoutes(app: FastifyInstance, host: RegistryHost, streams: Streams): void {
   app.post<Named & { Body: unknown }>(

@@ -8,9 +8,9 @@ import { registryRoutes } from './registry.ts'
 
 type Query = Readonly<Record<string, string | undefined>>
 
-/** Distinct owners of one key that can be asked for. */
+/** Maximum number of nodes that an owner lookup may request for one key. */
 const NODES_MAX = 1_000
-/** Keys of one request: `distribute` and `release`. */
+/** Body size limit of the `distribute` and `release` requests. */
 const KEYS_BODY_LIMIT_BYTES = 32 * 1024 * 1024
 
 /** Serves the routes of `docs/features/cluster.md`, as a Fastify plugin. Any node answers for the whole cluster. */
@@ -94,7 +94,10 @@ function streamEvents(membership: Membership, reply: FastifyReply, streams: Stre
   void pump(events, stream, membership.cluster.options.id)
 }
 
-/** @param own id of this node, whose own stop is told by the end of the stream */
+/**
+ * Writes cluster events to a response stream.
+ * @param own this node's id; its `stopped` event is omitted, since the stream ends instead
+ */
 async function pump(
   events: AsyncIterable<ClusterEvent>,
   stream: LiveStream,

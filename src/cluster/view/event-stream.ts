@@ -12,7 +12,7 @@ type OfType<E extends Typed, T extends E['type']> = E extends { readonly type: i
     ? E & { readonly type: T }
     : never
   : never
-/** The events by their type, as an emitter has them. */
+/** Maps each event type to its listener's arguments. */
 type ByType<E extends Typed> = { readonly [T in E['type']]: [event: OfType<E, T>] }
 
 /**
@@ -29,7 +29,7 @@ export class EventStream<E extends Typed> extends Emitter<ByType<E>> {
     this.#asError = asError
   }
 
-  /** Calls `listener` with every event of the type from now on; once for each, however often added. */
+  /** Subscribes `listener` to an event type. Adding the same listener again has no effect. */
   override on<T extends E['type']>(type: T, listener: Listener<ByType<E>[T]>): this {
     return this.listeners(type).includes(listener) ? this : super.on(type, listener)
   }

@@ -36,7 +36,7 @@ export interface ErrorEvent {
 
 export type ClusterEventType = ClusterEvent['type']
 
-/** @param error what was thrown, if it is no `Error` too */
+/** Builds an error event, wrapping a thrown value that is not an `Error`. */
 export function errorEvent(nodeId: string, error: unknown): ErrorEvent {
   const thrown = error instanceof Error ? error : new Error(String(error), { cause: error })
   return { type: 'error', nodeId, error: thrown }
@@ -82,7 +82,7 @@ function changeOfHealth(before: MemberStatus, now: MemberStatus): MemberEventTyp
   return types
 }
 
-/** True if a living member joined again with another address or place. */
+/** True if a member rejoined with a different address, zone or region. */
 function movedPlace(was: Member, is: Member): boolean {
   return (['address', 'port', 'path', 'zone', 'region'] as const).some(
     (field) => was[field] !== is[field],

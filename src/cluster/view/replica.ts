@@ -12,10 +12,10 @@ import type { Draft, View } from './view.ts'
 const ATTEMPTS_MAX = 100
 /** The longest pause between two attempts. */
 const BACKOFF_MAX_MS = 200
-/** Fraction of an attempt that a retry costs during a recovery, which takes a lease or two. */
+/** Weight of a retry against the attempt limit while the registry recovers, which takes one or two lease periods. */
 const RECOVERY_COST = 0.2
 
-/** This process's copy of members and table, kept in step with the registry. */
+/** This process's cache of the registry's members and slot owners. */
 export class Replica {
   readonly #env: Env
   readonly #registry: Registry
@@ -45,12 +45,12 @@ export class Replica {
     return this.#view
   }
 
-  /** The latest answer of the registry; undefined before the first one. */
+  /** The registry's metadata from the latest poll; undefined before the first poll. */
   get head(): Head | undefined {
     return this.#head
   }
 
-  /** Reads everything anew. Emits no events, since nothing of it happened now. */
+  /** Loads a full snapshot from the registry, without emitting membership events. */
   async load(): Promise<void> {
     this.#head = await this.#registry.head()
     const snapshot = await this.#registry.read()
@@ -59,7 +59,7 @@ export class Replica {
     this.#onView(this.#view)
   }
 
-  /** Catches up with the registry. Calls at the same time share one catching up. */
+  /** Fetches the registry's latest changes. Concurrent calls share one fetch. */
   async refresh(): Promise<Head> {
     this.#refreshing ??= this.#catchUp().finally(() => (this.#refreshing = undefined))
     return this.#refreshing
@@ -67,7 +67,7 @@ export class Replica {
 
   /**
    * Commits the change that `draft` derives from the newest view, if any. Retries after concurrent changes.
-   * @param term of the leader, for what only it may do.
+   * @param term the leader's term, for changes that only the leader may make
    * @returns false if the term is over
    * @throws SKERRY_CLUSTER_CONTENDED, SKERRY_REGISTRY_UNAVAILABLE, and what `draft` throws
    */
@@ -150,7 +150,7 @@ export class Replica {
     }
   }
 
-  /** @returns false if the registry is no longer in `run`, so that nothing of it may be believed */
+  /** Applies the registry's new changes or snapshot. Returns false if the registry restarted meanwhile. */
   async #follow(run: string): Promise<boolean> {
     const { version } = this.#view
     const same = run === this.#view.run

@@ -6,7 +6,7 @@ import { Rendezvous } from '../ring/rendezvous.ts'
 import { movesBetween, NOBODY } from '../ring/table.ts'
 import type { Share, SlotMove } from '../ring/table.ts'
 
-/** Members and table at one version: what one process knows of the cluster. Immutable. */
+/** An immutable snapshot of the cluster's members and slot owners. */
 export interface View {
   readonly run: string
   readonly version: number
@@ -36,7 +36,7 @@ export interface Draft {
   readonly left?: readonly string[]
 }
 
-/** A draft with the moves that follow from it, to be committed in one step. */
+/** A membership change and the resulting slot moves, to be committed atomically. */
 export interface Plan {
   readonly members: readonly Member[]
   readonly left: readonly string[]
@@ -81,7 +81,7 @@ function sameShares(before: readonly Share[], after: readonly Share[]): boolean 
   return after.every(({ id, weight }) => weights.get(id) === weight)
 }
 
-/** An order of all members that take work, for each slot. */
+/** Builds the rendezvous hash that ranks the working members for each slot. */
 export function rendezvousOf({ members }: View): Rendezvous {
   const candidates = workforceOf(members.values()).map(({ id, weight, zone, region }) => {
     // Zones are told apart within their region.

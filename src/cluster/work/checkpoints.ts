@@ -2,7 +2,7 @@ import { type Env, elapsedMs } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import type { Registry, Right } from '../registry/registry.ts'
 
-/** Pause between two attempts while the registry is away or has just returned. */
+/** Delay between retries while the registry is unreachable or recovering. */
 const RETRY_MS = 200
 
 export interface CheckpointsParts {
@@ -13,13 +13,13 @@ export interface CheckpointsParts {
 
 export interface CheckpointsHost {
   session(): string | undefined
-  /** True while the worker holds the right, or finishes work on it. */
+  /** True while the worker holds the slot's lease, including during a handover. */
   mayWrite(right: Right): boolean
-  /** Has the worker tell the registry at once what it holds. */
+  /** Triggers an immediate heartbeat, which re-registers the worker's slots after a registry restart. */
   look(): void
 }
 
-/** Reads and writes the checkpoints of a worker. Retries for a lease while the registry is away. */
+/** Reads and writes a worker's checkpoints. Retries for one lease period while the registry is unreachable. */
 export class WorkerCheckpoints {
   readonly #parts: CheckpointsParts
   readonly #host: CheckpointsHost
@@ -49,7 +49,7 @@ export class WorkerCheckpoints {
     if (answer === 'moved') throw skerryError('JOB_MOVED', key)
   }
 
-  /** Tries until there is an answer, for a lease at most. */
+  /** Retries a registry call until it returns a result, for at most one lease period. */
   async #withRetries<T>(step: (registry: Registry) => Promise<T | undefined>): Promise<T> {
     const { env, registry, options } = this.#parts
     if (!registry.checkpoint || !registry.saveCheckpoint) {

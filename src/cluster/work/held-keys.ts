@@ -10,7 +10,7 @@ interface Keys {
   readonly names: readonly string[]
 }
 
-/** The keys in the slots of a worker, known to it even while the registry is away. */
+/** Caches the keys in a worker's slots, so that work continues while the registry is unreachable. */
 export class HeldKeys {
   readonly #env: Env
   readonly #registry: Registry
@@ -38,7 +38,7 @@ export class HeldKeys {
   }
 
   /**
-   * Reads the keys of these slots. An emptied registry first gets the known keys back.
+   * Loads the keys of these slots. If the registry was wiped, first writes the cached keys back.
    * @throws SKERRY_REGISTRY_UNAVAILABLE
    */
   async read(slots: readonly number[]): Promise<void> {
@@ -67,7 +67,7 @@ export class HeldKeys {
     })
   }
 
-  /** Asks again if keys came or went. @returns whether it did */
+  /** Reloads the keys if the registry's key set may have changed. @returns true if they were reloaded */
   async follow({ keysStamp }: Head, slots: readonly number[]): Promise<boolean> {
     const now = elapsedMs(this.#env)
     const isCurrent =

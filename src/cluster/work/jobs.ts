@@ -3,14 +3,14 @@ import type { Env } from '../../core/env.ts'
 import { messageOf, skerryError } from '../../core/errors.ts'
 import type { Right } from '../registry/registry.ts'
 
-/** Characters of a checkpoint as JSON. */
+/** Maximum length of a checkpoint's JSON, in characters. */
 const CHECKPOINT_MAX = 65_536
 
 /** The context of a job. */
 export interface Job {
   /** Aborted once the job has to end: it moves to another worker, was released, or this worker stops. */
   readonly signal: AbortSignal
-  /** Higher than that of every earlier worker on this key. */
+  /** A fencing token, higher than that of every earlier worker on this key. */
   readonly epoch: number
   /** The progress of the job, kept across workers. */
   readonly checkpoint: JobCheckpoint
@@ -21,8 +21,8 @@ export interface JobCheckpoint {
   /** The value that was set last, or undefined. */
   get(): Promise<unknown>
   /**
-   * Keeps any value with a JSON form of up to 65,536 characters.
-   * @throws SKERRY_JOB_MOVED if this worker has no right to the key any more; nothing was written
+   * Saves a value whose JSON has at most 65,536 characters.
+   * @throws SKERRY_JOB_MOVED if this worker no longer owns the key; nothing was written
    * @throws SKERRY_CHECKPOINT_INVALID
    */
   set(value: unknown): Promise<void>

@@ -29,7 +29,7 @@ export type WorkerEvent =
       /** `moved`: another worker gets the slots once this one is done; `lost`: the lease ran out. */
       readonly reason: 'moved' | 'lost'
       readonly slots: readonly Right[]
-      /** The slots are given back when all these promises are settled. */
+      /** Delays the handover of the slots until the promise settles. */
       readonly waitUntil: (done: Promise<unknown>) => void
     }
   | ErrorEvent
@@ -37,7 +37,7 @@ export type WorkerEvent =
 export interface WorkerOptions {
   readonly slots: number
   readonly leaseMs: number
-  /** Slots in handover at one time, of one worker. */
+  /** Maximum number of slots that one worker hands over concurrently. */
   readonly moveConcurrency: number
   /** Time after which slots are given back although `waitUntil` is not settled. */
   readonly handoverTimeoutMs: number
@@ -53,20 +53,19 @@ export interface WorkerParts {
 }
 
 const BEATS_PER_LEASE = 4
-/** Time after a sleep of the machine within which a worker finds that its lease ran out. */
+/** Interval of the lease expiry check, which bounds the delay after the machine wakes from sleep. */
 const EXPIRY_LOOK_MS = 250
-/** One verb on the registry carries so many slots. */
+/** Maximum number of slots per registry call. */
 const BATCH = 256
 
 /**
- * Holds the right to work on slots, for one member. The table says what is assigned; the right
- * follows it in two phases: the old holder is told `revoked`, finishes and gives back, then the new
- * one is told `assigned`. What doesn't move is never interrupted.
+ * Holds the leases on the slots assigned to one member. A slot moves in two phases: the old worker receives
+ * `revoked`, finishes and releases the slot; then the new worker receives `assigned`. Other slots are never
+ * interrupted.
  *
- * A right ends by itself when the worker could not renew its lease, by its own monotonic clock and
- * before anybody else can get it. What takes effect outside should carry the epoch, and whoever
- * receives it refuse an epoch lower than the highest seen: that holds even against a worker that
- * stood still between the check and the effect.
+ * A lease that is not renewed expires by the worker's monotonic clock, before another worker can claim the slot. Send
+ * the epoch with external side effects as a fencing token, and have the receiver reject epochs below the highest
+ * seen. This also protects against a worker that stalls between check and effect.
  *
  * @example
  * const worker = cluster.worker('node-1')
@@ -75,14 +74,14 @@ const BATCH = 256
  * })
  */
 export class Worker extends EventStream<WorkerEvent> {
-  /** The member it works for. */
+  /** The id of the member that this worker belongs to. */
   readonly id: string
   readonly #parts: WorkerParts
   readonly #task: PeriodicTask
   readonly #held = new Map<number, number>()
-  /** Revoked, but not given back yet. */
+  /** Revoked slots whose jobs are still finishing, with their epochs. */
   readonly #leaving = new Map<number, number>()
-  /** Not held, though the registry may think so: revoked just now, or the answer to a claim was lost. */
+  /** Slots that the registry may still attribute to this worker: just revoked, or claimed without a reply. */
   readonly #strays = new Set<number>()
   readonly #workforce: Workforce
   readonly #keys: HeldKeys
@@ -109,12 +108,12 @@ export class Worker extends EventStream<WorkerEvent> {
     this.#task = new PeriodicTask(parts.env, periodMs, () => this.#step())
   }
 
-  /** Whether it was told to stop. */
+  /** True once `stop` has been called. */
   get stopped(): boolean {
     return this.#stopping
   }
 
-  /** Whether it works, or is about to. */
+  /** True while the worker has a registry session and is not stopping. */
   get started(): boolean {
     return this.#session !== undefined && !this.#stopping
   }
@@ -128,9 +127,9 @@ export class Worker extends EventStream<WorkerEvent> {
   }
 
   /**
-   * Calls `work` for each key that this worker has the right to, now or later, and aborts its signal when the key has to
-   * go. The key moves once the function has returned. One that fails is called again after a pause; one that returns
-   * before is not. Starts the worker too, and resolves then.
+   * Calls `work` for each key that this worker owns, now or later, and aborts its signal when the key is revoked. The
+   * key moves once `work` has returned. A call that throws is retried after a pause; a call that returns early is
+   * not. Also starts the worker, and resolves once it has started.
    *
    * @example
    * await cluster.worker('node-1').run(async (feed, { signal }) => {
@@ -154,7 +153,7 @@ export class Worker extends EventStream<WorkerEvent> {
     this.#jobs.look()
   }
 
-  /** Gives everything back, once jobs and the listeners of `revoked` are done. */
+  /** Releases all slots, once jobs and `revoked` listeners have finished. */
   async stop(): Promise<void> {
     this.#stopping = true
     // Keeps renewing the lease, since finishing jobs still need their rights.
@@ -172,14 +171,14 @@ export class Worker extends EventStream<WorkerEvent> {
   }
 
   /**
-   * The epoch to work on `key` with; undefined if this worker has no right to it at this moment. No
-   * round trip: ask before each effect.
+   * The fencing token for `key`; undefined if this worker does not own the key now. Needs no round trip, so call it
+   * before each side effect.
    */
   epochOf(key: string): number | undefined {
     return this.epochOfSlot(slotOf(key, this.#parts.options.slots))
   }
 
-  /** The same for a slot. */
+  /** The fencing token for a slot; undefined if this worker does not hold the slot now. */
   epochOfSlot(slot: number): number | undefined {
     return this.#isValid() ? this.#held.get(slot) : undefined
   }
@@ -191,8 +190,8 @@ export class Worker extends EventStream<WorkerEvent> {
   }
 
   /**
-   * The keys this worker may work on now, each with its epoch; new ones are found here. While the registry is away, these
-   * are the keys that were there last.
+   * Fetches the keys that this worker owns, each with its fencing epoch. Returns the cached keys while the registry
+   * is unreachable.
    */
   async keys(): Promise<Map<string, number>> {
     await this.#keys.renew(this.rights().map(({ slot }) => slot))
@@ -207,7 +206,7 @@ export class Worker extends EventStream<WorkerEvent> {
     return found
   }
 
-  /** Checks the table for changes now. */
+  /** Checks for changed slot assignments immediately. */
   look(): void {
     if (this.#session !== undefined) void this.#task.wake()
   }
@@ -357,7 +356,7 @@ export class Worker extends EventStream<WorkerEvent> {
     })
   }
 
-  /** Reasserts the held rights after the registry has lost its sessions. */
+  /** Re-registers this worker's slots after the registry has lost its sessions. */
   async #reassert(sentAt: number): Promise<void> {
     const { registry } = this.#parts
     const session = this.#session
@@ -389,7 +388,7 @@ export class Worker extends EventStream<WorkerEvent> {
     this.#watchExpiry()
   }
 
-  /** Looks often: timers stand still while the machine sleeps, and others take over meanwhile. */
+  /** Polls for lease expiry. A single long timer would pause while the machine sleeps and other workers take over. */
   #watchExpiry(): void {
     const { env } = this.#parts
     this.#cancelExpiry()
@@ -402,13 +401,13 @@ export class Worker extends EventStream<WorkerEvent> {
     })
   }
 
-  /** Drops all rights; the next beat opens a new session. */
+  /** Expires the lease on all slots. The next heartbeat opens a new session. */
   #expire(): void {
     this.#validUntil = 0
     void this.#task.wake()
   }
 
-  /** True while it holds this right, or finishes work on it. */
+  /** True while this worker holds the slot with this epoch, including during a handover. */
   #mayFinish({ slot, epoch }: Right): boolean {
     return this.#isValid() && (this.#held.get(slot) ?? this.#leaving.get(slot)) === epoch
   }

@@ -4,7 +4,7 @@ import type { Session } from '../registry/registry.ts'
 import type { Replica } from '../view/replica.ts'
 import type { Draft, View } from '../view/view.ts'
 
-/** Ids of the members whose workers gave a sign of life in these sessions. */
+/** The ids of the members that own these worker sessions. */
 export function workersOf(sessions: readonly Session[]): Set<string> {
   return new Set(sessions.map(({ worker }) => worker))
 }
@@ -24,9 +24,10 @@ export class Workforce {
   }
 
   /**
-   * @param working ids of members that have a worker
-   * @param gone ids of those that have none any more
-   * @param term of the leader, if it notes this
+   * Updates members' `hasWorker` flags in the registry.
+   * @param working members that have a worker
+   * @param gone members that no longer have a worker
+   * @param term the leader's term, if the caller is the leader
    */
   async note(
     working: ReadonlySet<string>,

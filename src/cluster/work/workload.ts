@@ -5,7 +5,7 @@ import { slotOf } from '../ring/slots.ts'
 
 /** Keys in one call to the registry. */
 const KEYS_BATCH = 100_000
-/** Keys are few while there are at least so many slots for each. */
+/** Work is balanced by non-empty slots only while there are at least this many slots per key. */
 const SLOTS_PER_KEY = 4
 /** Slots sampled first, to detect a large number of keys cheaply. */
 const SAMPLE = 16
@@ -22,7 +22,7 @@ export class Workload {
   }
 
   /**
-   * @returns how many were new
+   * @returns the number of new keys
    * @throws SKERRY_WORK_KEY_INVALID before anything is added
    */
   add(keys: Iterable<string>): Promise<number> {
@@ -30,8 +30,8 @@ export class Workload {
   }
 
   /**
-   * @returns how many were there
-   * @throws SKERRY_WORK_KEY_INVALID before anything is taken out
+   * @returns the number of keys removed
+   * @throws SKERRY_WORK_KEY_INVALID before anything is removed
    */
   remove(keys: Iterable<string>): Promise<number> {
     return this.#inBatches(keys, (batch) => this.#registry.removeKeys(batch))
@@ -47,7 +47,7 @@ export class Workload {
     return [...keys.values()].flat()
   }
 
-  /** The slots that have keys, in ascending order, while keys are few; none once there are many. */
+  /** The non-empty slots in ascending order; an empty list once there are enough keys for hashing to balance them. */
   async usedSlots(): Promise<number[]> {
     const used: number[] = []
     let keys = 0
