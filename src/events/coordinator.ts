@@ -36,12 +36,10 @@ import type { PutRequest, PutResult } from './put/write.ts'
 export type PutCallback = (error?: SkerryError, result?: PutResult) => void
 
 /**
- * Places replicas of immutable events on peers, counts who has them, and sees to it that each
- * event ends on as many nodes as it should. Made by `createCoordinator`.
+ * Replicates immutable events to peers, and maintains their replication factor. Created by `createCoordinator`.
  *
- * A put is acknowledged by the set of nodes that have the event, whatever the order of their
- * answers. A replica that fails or stays silent is replaced by another peer, and a copy is kept
- * for the one that missed it.
+ * A put is acknowledged once enough distinct nodes have the event, in any order. If a peer fails or times out,
+ * another peer substitutes for it, and a hint is stored for later handoff.
  */
 export class Coordinator extends Emitter<CoordinatorEvents> {
   readonly #options: ResolvedOptions
@@ -62,8 +60,8 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   #state: 'opening' | 'open' | 'closed' = 'opening'
 
   /**
-   * @param storage where the local copies go: anything with alldata's `put`, or a store that can
-   *   be read back, which `get`, `scan` and `repair` need
+   * @param storage stores the local replicas: any object with alldata's `put`, or a readable store, which `get`,
+   * `scan` and `repair` require
    */
   constructor(storage: EventStorage | ReplicaStore, options: CoordinatorOptions) {
     super(options.env)
@@ -122,7 +120,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   }
 
   /**
-   * Makes a peer known, or updates its address and place.
+   * Adds a peer, or updates its address, zone and region.
    * @throws SKERRY_EVENTS_PEER_INVALID
    */
   addPeer(peer: Peer, location?: PeerLocation): void {
@@ -147,19 +145,19 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   }
 
   /**
-   * Says which weight the peers know this node by, so that all choose the same nodes in a repair.
+   * Sets this node's placement weight. It must match the peers' view, so that all nodes pick the same repair targets.
    * @throws SKERRY_EVENTS_PEER_INVALID
    */
   setWeight(weight: number): void {
     this.#places.weight = weight
   }
 
-  /** Set it to false until the peers are known: reads then say that they could miss events. */
+  /** Set to false while the peer list is incomplete, so that reads report that they could miss events. */
   set knowsPeers(known: boolean) {
     this.#peers.isComplete = known
   }
 
-  /** Says that a known peer is down (it gets hints instead of replicas), or up again. */
+  /** Marks a peer as up or down. Writes for a peer that is down are stored as hints. */
   setAvailable(id: string, available: boolean): void {
     if (!this.#peers.setAvailable(id, available)) return
     if (available) this.#welcome(id)
@@ -285,9 +283,9 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   }
 
   /**
-   * Hands each event to `handler` once, late ones included, one after the other. A consumer of the same
-   * name goes on after a restart where this one stopped.
-   * @throws SKERRY_OPTION_INVALID if one of this name runs already
+   * Passes each event to `handler` once, sequentially, including late arrivals. After a restart, a consumer with the
+   * same name resumes from its saved position.
+   * @throws SKERRY_OPTION_INVALID if a consumer with this name is already running
    * @example
    * const consumer = server.events.consume('billing', async ({ key, event }) => bill(key, event))
    */
@@ -315,7 +313,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     }
   }
 
-  /** Verdicts since the start, by level. */
+  /** Counts of put outcomes since startup, by commit level. */
   get puts(): ReadonlyMap<CommitLevel, PutCounts> {
     return this.#puts.counts
   }
@@ -335,7 +333,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     }
   }
 
-  /** Fulfilled once no put is on its way and no work of the background is under way. */
+  /** Resolves once no put or background task is in progress. */
   async settled(): Promise<void> {
     await this.#opening
     while (this.#puts.size > 0 || this.#antiEntropy.isBusy) {
@@ -344,7 +342,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     }
   }
 
-  /** Refuses new puts, waits for those on their way, and stops. Hints stay for the next run. */
+  /** Refuses new puts, waits for puts in flight, and stops. Stored hints survive a restart. */
   async close(): Promise<void> {
     this.#state = 'closed'
     await this.#consumers.close()
@@ -402,7 +400,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     return commitLevel === 'ALL' ? replicationFactor : 1
   }
 
-  /** Every known node, best first for the key. */
+  /** All known nodes, in order of preference as replicas of the key. */
   #rankedNodes(key: string): readonly string[] {
     const { replicationFactor, replicationStrategy } = this.#options
     const { list } = this.#peers

@@ -3,7 +3,7 @@ const DAY_MS = 24 * HOUR_MS
 
 const DURATION = /^P(?:([1-9]\d{0,4})(D|W)|T([1-9]\d{0,5})H)$/
 
-/** Milliseconds of a duration such as `P400D`, `P52W` or `PT36H`, or nothing if it is none. */
+/** Parses a duration such as `P400D`, `P52W` or `PT36H` into milliseconds; undefined if invalid. */
 export function durationMs(text: unknown): number | undefined {
   const match = typeof text === 'string' ? DURATION.exec(text) : null
   if (!match) return undefined

@@ -12,7 +12,7 @@ export interface EventMember {
   readonly region: string
   readonly weight: number
   readonly status: 'alive' | 'suspect' | 'dead'
-  /** True while its process stopped in order. */
+  /** True from a graceful shutdown until the member returns. */
   readonly stopped?: boolean
 }
 
@@ -32,7 +32,7 @@ export function followMembers(
   coordinator: Coordinator,
   self: string,
 ): (members: readonly EventMember[]) => void {
-  /** Each peer as it was added. */
+  /** Each peer's last registered address and location as JSON, to detect changes. */
   const known = new Map<string, string>()
   let own: EventMember | undefined
   return (members) => {

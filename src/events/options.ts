@@ -23,28 +23,28 @@ export interface CoordinatorOptions {
   /** A put that is undecided after so many milliseconds ends as a timeout; default 5,000. */
   readonly putTimeoutMs?: number | undefined
   /**
-   * A replica that has not answered after so many milliseconds is given up and replaced, though a
-   * late answer still counts; default 1,000, at most `putTimeoutMs`. Reads wait as long.
+   * Timeout for a replica's reply, in milliseconds, after which a substitute node is tried. A late reply still
+   * counts. Also applies to reads. Default 1,000, at most `putTimeoutMs`.
    */
   readonly replicaTimeoutMs?: number | undefined
-  /** Most puts on their way at a time; above it puts are refused; default 100,000. */
+  /** Maximum number of puts in flight; further puts are refused. Default 100,000. */
   readonly maxInFlight?: number | undefined
-  /** Most hints kept at a time; above it events are only listed; default 100,000. */
+  /** Maximum number of stored hints; further missed events are only recorded as under-replicated. Default 100,000. */
   readonly maxHints?: number | undefined
-  /** Most events on the list of under-replicated ones; above it puts are refused; default 1,000,000. */
+  /** Maximum number of under-replicated events; at the limit, puts are refused. Default 1,000,000. */
   readonly maxUnderReplicated?: number | undefined
-  /** A hint older than this is dropped and its event listed, in milliseconds; default 3 hours. */
+  /** Lifetime of a hint in milliseconds, after which its event is recorded as under-replicated. Default 3 hours. */
   readonly hintWindowMs?: number | undefined
   /** Hints handed over per second and peer; default 2,000. */
   readonly hintsPerSecond?: number | undefined
   /**
-   * Pause before hints and listed events are tried again, in milliseconds; default 10,000. It
-   * doubles, up to 32 times, while nothing gets better.
+   * Delay before retrying hints and under-replicated events, in milliseconds; default 10,000. Without progress, the
+   * delay doubles, up to a factor of 32.
    */
   readonly retryIntervalMs?: number | undefined
-  /** Pause between two full sweeps, in milliseconds; default 0: only those asked for. */
+  /** Interval between full anti-entropy repairs, in milliseconds. Default 0: only on request. */
   readonly sweepIntervalMs?: number | undefined
-  /** Rows a page of `scan` and of a sweep asks of each node; default 500. */
+  /** Rows fetched from each node per page of a scan or repair; default 500. */
   readonly pageRows?: number | undefined
   /**
    * Age from which events are dropped, such as `P400D`, `P52W` or `PT36H`; default: never. Intervals
@@ -56,13 +56,13 @@ export interface CoordinatorOptions {
    * returned promise is fulfilled. May be called again for the same one after a restart.
    */
   readonly beforeDrop?: ((interval: Interval) => unknown) | undefined
-  /** Member of events by which they can be read, such as `vehicle`: the same as for the event log. */
+  /** The JSON field that events can be filtered by, such as `vehicle`. Must match the event log's option. */
   readonly subject?: string | undefined
   /** Keeps hints and the list of under-replicated events; default: in memory. */
   readonly engine?: Engine | undefined
-  /** Carries events to peers and back. Without it, listeners of `_put` do, and nothing is read. */
+  /** Sends events to peers and reads them back. Default: `_put` listeners send events, and reads are unavailable. */
   readonly transport?: PeerTransport | undefined
-  /** Time and chance; `createCoordinator` takes those of the machine. */
+  /** Clocks, timers and randomness. `createCoordinator` supplies the system's. */
   readonly env: Env
 }
 

@@ -6,7 +6,7 @@ import type { CoordinatorStatus } from './status.ts'
 
 export type { ServerEventsOptions } from './server/options.ts'
 
-/** Has a node keep events with the other members of its cluster. The code is loaded only if the option is set. */
+/** Adds a replicated event log to a node. The code is loaded only if the option is set. */
 export const events: Plugin = {
   options: eventOptions,
   adjust: (options) => (options.events ? { ...options, cluster: options.cluster ?? {} } : options),
@@ -35,7 +35,7 @@ declare module '../server/feature.ts' {
 
 declare module '../server/health/health.ts' {
   interface NodeStatus {
-    /** The state of the events that this node puts, if it keeps any. */
+    /** The status of the event coordinator, if events are enabled. */
     readonly events?: CoordinatorStatus
   }
 }

@@ -9,11 +9,11 @@ import type { RetentionStatus } from './retention/retention.ts'
 export interface CoordinatorEvents {
   /** A replica is to be carried to a peer: call back, or return a promise. */
   _put: [peer: Peer, key: string, event: unknown, callback: Answer]
-  /** An event has fewer replicas than it should have, and is listed. */
+  /** An event was recorded as having too few replicas. */
   underReplicated: [event: UnderReplicated]
   /** Nodes hold different contents under one key. */
   conflict: [key: string, nodes: readonly string[]]
-  /** A peer that had been away took the copies kept for it. */
+  /** Hinted events were delivered to a peer that had been unavailable. */
   handedOff: [peer: string, events: number]
   /** Work in the background failed; it is tried again. */
   error: [error: unknown]
@@ -25,16 +25,16 @@ export interface CoordinatorStatus {
   readonly inFlight: number
   readonly hints: number
   readonly underReplicated: number
-  /** Verdicts since the start. */
+  /** Counts of put outcomes since startup. */
   readonly puts: PutCounts
-  /** Counts of sweeps since the start, those of `repair` and its own. */
+  /** Counts of anti-entropy repairs since startup, both requested and automatic. */
   readonly repair: RepairCounts
-  /** Kept copies handed over to nodes that were back, since the start. */
+  /** The number of hints delivered since startup. */
   readonly handedOff: number
   /** Different contents found under one key, since the start. */
   readonly conflicts: number
   /** Failures of work in the background since the start. */
   readonly errors: number
-  /** The extent of this node's log; left out by a storage that drops nothing. */
+  /** The log's retention status; absent if the storage never drops events. */
   readonly log?: RetentionStatus | undefined
 }

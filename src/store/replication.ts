@@ -58,13 +58,13 @@ export interface MergeSource {
   readonly by?: Writer | undefined
   readonly checkpoints?: readonly Checkpoint[]
   /**
-   * Paths whose entries may undo a garbage-collected delete. Such an entry is quarantined if this store lacks it and
+   * Paths whose entries may undo a garbage-collected delete. Such an entry is withheld if this store lacks it and
    * it is no newer than the collected tombstones.
    */
   readonly doubted?: ReadonlySet<string>
-  /** Paths that this store once had. An entry that may undo a collected delete is deleted again, not quarantined. */
+  /** Paths that this store once had. An entry that may undo a collected delete is deleted again, not withheld. */
   readonly deleted?: ReadonlySet<string>
-  /** True if the entries come from anti-entropy repair, which never lifts the quarantine of a version. */
+  /** True if the entries come from anti-entropy repair, which never releases a withheld version. */
   readonly repair?: boolean
 }
 
@@ -192,14 +192,14 @@ export interface ReplicationStore {
   /** Adopts a peer's garbage-collection horizons after a repair. A timestamp of 0 only starts tracking the key. */
   raiseHorizons(horizons: readonly Pick<Horizon, 'key' | 'stamp'>[]): Promise<void>
   /**
-   * Lists the versions quarantined for an operator's decision, in path order.
+   * Lists the versions withheld for an operator's decision, in path order.
    * @param after the path to continue after
    */
   withheld(limit: number, after?: string): Promise<Withheld[]>
-  /** The number of versions quarantined because they may undo a delete. */
+  /** The number of versions withheld because they may undo a delete. */
   readonly withheldCount: number
   /**
-   * Resolves quarantined versions, and returns their count. `release` accepts them; `drop` deletes them on all nodes,
+   * Resolves withheld versions, and returns their count. `release` accepts them; `drop` deletes them on all nodes,
    * with tombstones that reuse their timestamps.
    */
   resolveWithheld(paths: readonly string[], how: 'release' | 'drop'): Promise<number>

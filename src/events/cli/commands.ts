@@ -104,13 +104,13 @@ async function intervals(flags: EventFlags): Promise<void> {
   for (const line of table(rows)) await print(line)
 }
 
-/** `20130927T0052`: intervals begin and end with a minute. */
+/** Length of a key's prefix up to the minute, such as `20130927T0052`. */
 const MINUTE = 13
 
-/** Lines that go to the file in one piece. */
+/** Number of lines per write to the export file. */
 const BATCH = 1_000
 
-/** The file appears under its name once it is whole. */
+/** Exports events to a file, which gets its final name only when complete. */
 async function exportTo(file: string, flags: RangeFlags): Promise<void> {
   const progress = new EventProgress(flags)
   let events = 0

@@ -9,13 +9,13 @@ export class EventProgress {
   readonly #endMs: number
   #startMs: number | undefined
 
-  /** @param range first key and key before which the walk stops, as far as they are given. */
+  /** @param range the scan's optional key bounds; `to` is exclusive */
   constructor({ from, to }: { readonly from?: string; readonly to?: string }) {
     this.#startMs = from === undefined ? undefined : keyTimeMs(from)
     this.#endMs = (to === undefined ? undefined : keyTimeMs(to)) ?? Date.now()
   }
 
-  /** @param key the last one seen */
+  /** Updates the progress bar from the event count and the last key scanned. */
   update(events: number, key: string): void {
     const atMs = keyTimeMs(key)
     if (atMs === undefined) return

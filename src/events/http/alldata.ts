@@ -78,7 +78,7 @@ abstract class AlldataHttpServer<
     })
   }
 
-  /** Begins to listen; a port that is taken is an `error` event of Node's own kind. */
+  /** Starts listening. If the port is in use, emits Node's error as an `error` event. */
   listen(callback?: () => void): this {
     this.#server.once('error', (error) => this.failed(error))
     this.#server.listen(this.#port, this.#hostname, callback)
@@ -90,15 +90,12 @@ abstract class AlldataHttpServer<
     this.#server.closeIdleConnections()
   }
 
-  /** The port in use, once it listens. */
+  /** The bound port, once the server is listening. */
   get port(): number {
     return (this.#server.address() as AddressInfo).port
   }
 
-  /**
-   * Handles a posted body.
-   * @throws if it makes no sense
-   */
+  /** Handles a posted body. @throws if the body is invalid */
   protected abstract accept(body: unknown, callback: Answer): void
 
   protected abstract failed(error: Error): void

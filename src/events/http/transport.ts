@@ -18,18 +18,18 @@ export interface HttpTransportOptions {
   readonly timeoutMs?: number | undefined
   /** Headers for a request, for instance its signature. */
   readonly headers?: ((request: SignedRequest) => Readonly<Record<string, string>>) | undefined
-  /** Certificates for TLS; by default none is shown, and those that Node trusts are accepted. */
+  /** TLS certificates. Default: no client certificate, and Node's trusted authorities. */
   readonly tls?: (() => SecureContextOptions) | undefined
   /** Default: peers may have any address. */
   readonly reach?: Reach | undefined
 }
 
-/** Replicas that one request carries at most, and their characters. */
+/** Limits of one request: number of replicas, and their total characters. */
 const MAX_BATCH = 256
 const MAX_BATCH_CHARACTERS = 1 << 20
-/** Requests to one peer at a time; replicas that come meanwhile go together in the next one. */
+/** Maximum concurrent requests per peer. Further replicas are batched into the next request. */
 const MAX_REQUESTS = 2
-/** Replicas that wait for one peer at most. */
+/** Maximum number of replicas queued for one peer. */
 const MAX_QUEUED = 20_000
 const MAX_REPLY_BYTES = 64 * 1024 * 1024
 
@@ -41,7 +41,7 @@ interface Waiting {
   reject(error: unknown): void
 }
 
-/** Carries replicas between Skerry nodes over HTTP, many at a time where many wait. */
+/** Sends replicas between Skerry nodes over HTTP, batching queued replicas. */
 export class HttpTransport implements PeerTransport {
   readonly #options: Required<Omit<HttpTransportOptions, 'tls' | 'reach'>>
   readonly #tls: HttpTransportOptions['tls']
@@ -135,7 +135,7 @@ export class HttpTransport implements PeerTransport {
     }
   }
 
-  /** @returns the code of each answer, `null` for success */
+  /** Sends a batch of replicas. Returns an error code for each, or `null` for success. */
   async #post(base: string, replicas: readonly Replica[]): Promise<readonly unknown[]> {
     const rows = replicas.map(({ key, text, onBehalfOf }) =>
       onBehalfOf === undefined ? [key, text] : [key, text, onBehalfOf],
@@ -191,7 +191,7 @@ function readPage(value: unknown): ReplicaPage {
   return { rows, more, log: isLogExtent(log) ? log : undefined }
 }
 
-/** Nodes of 0.1.0 send none. */
+/** Validates the retention bounds in a peer's reply. Nodes of version 0.1.0 omit them. */
 function isLogExtent(value: unknown): value is LogExtent {
   const { start, droppable } = (value ?? {}) as Readonly<Record<keyof LogExtent, unknown>>
   return typeof start === 'string' && typeof droppable === 'string'

@@ -12,12 +12,12 @@ const LENGTHS_MS: Readonly<Record<IntervalLength, number>> = {
   PT5M: 300_000,
 }
 
-/** Whether a value names a length that a log can have. */
+/** True if the value is a supported interval length. */
 export function isIntervalLength(value: unknown): value is IntervalLength {
   return typeof value === 'string' && Object.hasOwn(LENGTHS_MS, value)
 }
 
-/** One consolidation interval: the keys from `from` to before `below`. */
+/** One time partition of the event log: the keys from `from` (inclusive) to `below` (exclusive). */
 export interface Interval {
   readonly from: string
   readonly below: string
@@ -34,7 +34,7 @@ export interface Interval {
  */
 export class IntervalCalendar {
   readonly #lengthMs: number
-  /** The last answer of {@link openAt}, and the start of the interval that was the current one. */
+  /** Cached result of {@link openAt}, with the start time of the interval for which it is valid. */
   #open: { readonly current: number; readonly keys: Interval } | undefined
 
   constructor(length: IntervalLength) {

@@ -1,13 +1,13 @@
 import { NS_PER_MS, type Env } from '../../core/env.ts'
 import { hashOf } from '../peers/peers.ts'
 
-/** Makes keys for events, each above the one before. */
+/** Generates strictly increasing event keys. */
 export type KeyGenerator = () => string
 
-/** Options of a generator; they tell its keys from those of others. */
+/** Options of a key generator. The process and node ids keep different generators' keys distinct. */
 export interface KeyGeneratorOptions {
   readonly env: Pick<Env, 'now'>
-  /** Id of the process on its node. Two at a time must differ by no multiple of a million. */
+  /** The process id. Concurrent processes on a node need ids that differ modulo 1,000,000. */
   readonly process: number
   /** Name of the node; processes of one node must name it alike. */
   readonly node: string
@@ -51,7 +51,7 @@ const SECOND = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)$/
 /** Caches the last parsed second, which most keys of a batch share. */
 let last: { readonly second: string; readonly ms: number | undefined } = { second: '', ms: 0 }
 
-/** The milliseconds since the epoch that a key names, or nothing if it is no such key. */
+/** The time in an event key, in milliseconds since the epoch; undefined for an invalid key. */
 export function keyTimeMs(key: string): number | undefined {
   if (!KEY.test(key)) return undefined
   const second = key.slice(0, 15)

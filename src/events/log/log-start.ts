@@ -1,14 +1,14 @@
 import type { RecordChange, Records } from './records.ts'
 
-/** The record with the start of the log; the interval of the first event may begin earlier. */
+/** The storage key of the log's retention cutoff. */
 const START = 'start/at'
 
-/** Events that one step of a drop deletes. */
+/** Number of expired events deleted per write. */
 const BATCH = 1_000
 
 /**
- * The start of a log. It only moves forwards, and is durable before the first event below it is
- * deleted: an event that was dropped can't come back, and a drop that was cut off goes on.
+ * The retention cutoff of a log. The cutoff only advances, and is saved before events below it are deleted. So a
+ * dropped event can't return, and an interrupted deletion resumes.
  */
 export class LogStart {
   readonly #records: Records
@@ -19,8 +19,8 @@ export class LogStart {
   #isClean = false
 
   /**
-   * @param prefix of the records of events
-   * @param besides what goes along with an event
+   * @param prefix the storage key prefix of events
+   * @param besides returns the index deletes that accompany the deletion of an event
    */
   constructor(
     records: Records,

@@ -34,7 +34,7 @@ export interface EventLogOptions {
    * coordinator's `putTimeoutMs` and the difference of the clocks.
    */
   readonly closeGraceMs?: number | undefined
-  /** Member of each event that names its subject, such as `vehicle`. Default: events can't be read by subject. */
+  /** The JSON field to index as each event's subject, such as `vehicle`. Default: no subject index. */
   readonly subject?: string | undefined
 }
 
@@ -63,9 +63,8 @@ const CLOSED = 'closed/upto'
 const PAGE_CHARACTERS = 1 << 20
 
 /**
- * The events of one node, in the order of their keys and divided into consolidation intervals:
- * the storage to hand to `createCoordinator`. The current and the previous interval take events;
- * a closed one is read-only but for replicas of events that were accepted while it was open.
+ * A node's events in key order, partitioned into time intervals; the storage for `createCoordinator`. The current and
+ * previous intervals accept new events. A closed interval accepts only replicas of events written while it was open.
  */
 export class EventLog extends Emitter<EventLogEvents> implements EventStorage, DroppingStore {
   readonly #env: Env
@@ -266,7 +265,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
     if (key < this.start) throw skerryError('EVENTS_EXPIRED', key)
   }
 
-  /** @returns nothing if it is on the disk already */
+  /** Validates and stores a replica. Returns undefined if the replica is already durable. */
   #write({ key, text }: StoredReplica, below: string): Promise<void> | undefined {
     this.#assertKey(key)
     if (key >= below) throw skerryError('EVENTS_KEY_OUT_OF_WINDOW', key, keyAt(0), below)
@@ -279,8 +278,8 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
   }
 
   /**
-   * Checks for a conflict, also with an event that is not durable yet.
-   * @returns whether the event is there, or on its way
+   * Throws if the key has a different event, stored or pending.
+   * @returns true if the same event is already stored or pending
    */
   #assertSame(key: string, text: string): boolean {
     if (key > this.#newest) return false
@@ -339,8 +338,8 @@ export async function openEventLog(engine: Engine, options: EventLogOptions): Pr
   return log
 }
 
-/** A character above every one in a key. */
+/** An upper bound that sorts after every event key. */
 const LAST = '~'
 
-/** The wall clock may be set while a timer runs, so it is looked at again before long. */
+/** Maximum timer delay, because the wall clock may be adjusted during the wait. */
 const MAX_WAIT_MS = 60_000

@@ -7,13 +7,13 @@ export interface RecordChange {
   readonly value?: string | undefined
 }
 
-/** Bounds of a walk, first key inclusive, last key exclusive. */
+/** Bounds of a scan: `from` is inclusive, `below` exclusive. */
 export interface RecordRange {
   readonly from: string
   readonly below: string
   /** Most records that one answer may hold. */
   readonly limit: number
-  /** True goes from the last record to the first one. Default false. */
+  /** True scans in descending key order. Default false. */
   readonly reverse?: boolean
 }
 
@@ -32,9 +32,8 @@ interface Group {
 const MAX_GROUP = 1_000
 
 /**
- * Text records on an engine, behind event log, hints and the list of under-replicated events.
- * Keys are printable ASCII. Changes that come while others are on their way to the disk wait and
- * go together: one sync for all of them.
+ * A text key-value layer with group commit, used for the event log, hints and under-replicated events. Keys are
+ * printable ASCII.
  */
 export class Records {
   readonly #engine: Engine
@@ -50,13 +49,13 @@ export class Records {
     this.#prefix = prefix
   }
 
-  /** The record as it was made durable. */
+  /** Reads a record's committed value. */
   get(key: string): string | undefined {
     const value = this.#engine.get(this.#prefix + key)
     return value && readText(unpack(value), 'record')
   }
 
-  /** The record as it will be once everything on its way is durable. */
+  /** Reads a record's value, including uncommitted writes. */
   latest(key: string): string | undefined {
     const staged = this.#staged.get(key)
     return staged ? staged.value : this.get(key)
@@ -97,7 +96,7 @@ export class Records {
     return group.done
   }
 
-  /** Gives the room of deleted records back to the disk, where the engine can. */
+  /** Reclaims the disk space of deleted records, if the engine supports compaction. */
   async compact({ from, below }: Omit<RecordRange, 'limit' | 'reverse'>): Promise<void> {
     await this.#engine.compact?.({ from: this.#prefix + from, to: this.#prefix + below })
   }
@@ -111,7 +110,7 @@ export class Records {
     return { ops, changes: [], done, start }
   }
 
-  /** Writes the groups in order. A failure rejects the promise of its group. */
+  /** Commits the queued batches in order. A failure rejects only that batch's promise. */
   async #flush(): Promise<void> {
     this.#isWriting = true
     await Promise.resolve()

@@ -1,14 +1,14 @@
 import { type RecordChange, type Records, segment, under } from './records.ts'
 
 const BY_SUBJECT = 'subject/by/'
-/** The record that names the indexed member. */
+/** The storage key that records which JSON field is indexed. */
 const MEMBER = 'subject/of'
-/** Characters of a subject; events of longer ones have none. */
+/** Maximum subject length. An event with a longer subject is not indexed. */
 export const SUBJECT_MAX = 256
-/** Events that are read or written in one step while the index is made anew. */
+/** Batch size for rebuilding the subject index. */
 const BATCH = 1_000
 
-/** The subject of an event: its member of that name, if this is a text or a number. */
+/** An event's subject: the value of the JSON field `member`, if it is a string or number. */
 export function subjectOf(text: string, member: string): string | undefined {
   const event = JSON.parse(text) as unknown
   if (typeof event !== 'object' || event === null || !Object.hasOwn(event, member)) return undefined
@@ -18,7 +18,7 @@ export function subjectOf(text: string, member: string): string | undefined {
   return isSound ? subject : undefined
 }
 
-/** The keys of the events in a log by their subject, so that the history of one costs its own length only. */
+/** A secondary index of event keys by subject, so that reading one subject needs no full scan. */
 export class SubjectIndex {
   readonly #records: Records
   readonly #member: string
@@ -28,7 +28,10 @@ export class SubjectIndex {
     this.#member = member
   }
 
-  /** Makes the index anew unless it is of this member. @param events prefix of the records of events */
+  /**
+   * Rebuilds the index if the indexed field has changed.
+   * @param events the storage key prefix of events
+   */
   async open(events: string): Promise<void> {
     if (this.#records.get(MEMBER) === this.#member) return
     await this.#records.write([{ key: MEMBER }])

@@ -9,16 +9,16 @@ export type LocalNode = {
   readonly available: true
 }
 
-/** A node that a replica is sent to; without `peer` it is this one. */
+/** The target of a replica write: a peer, or the local node. */
 export type WriteNode = PlacedPeer | LocalNode
 
 /**
- * The answer of a node. `down`: it was never asked. `conflict`: it holds another event under that
+ * The outcome of a replica write. `down`: the node was not contacted. `conflict`: it has a different event at the
  * key.
  */
 export type Outcome = 'pending' | 'ok' | 'failed' | 'conflict' | 'silent' | 'down'
 
-/** Takes the answers of nodes. */
+/** Receives the nodes' replies to replica writes. */
 export interface AttemptHost {
   take(attempt: Attempt, error: unknown): void
 }
@@ -29,7 +29,7 @@ export interface AttemptHost {
  */
 export class Attempt {
   readonly node: WriteNode
-  /** The attempt at the intended node; differs from this one only for a substitute. */
+  /** For a write to a substitute node: the failed attempt that it replaces. Otherwise this attempt itself. */
   readonly original: Attempt
   readonly startedMs: number
   outcome: Outcome = 'pending'
@@ -37,7 +37,7 @@ export class Attempt {
   isFilled = false
   readonly #host: AttemptHost
 
-  /** @param original left out, if the replica is meant for `node` */
+  /** @param original the attempt being replaced, if `node` is a substitute */
   constructor(host: AttemptHost, node: WriteNode, startedMs: number, original?: Attempt) {
     this.#host = host
     this.node = node
@@ -45,7 +45,7 @@ export class Attempt {
     this.original = original ?? this
   }
 
-  /** The node this one stands in for, if it is a substitute. */
+  /** The id of the intended node, if this attempt writes to a substitute. */
   get onBehalfOf(): string | undefined {
     return this.original === this ? undefined : this.original.node.id
   }
@@ -61,7 +61,7 @@ export class Attempt {
     return isGivenUp && !this.isSubstitute
   }
 
-  /** Takes the node's answer: an error, or nothing for success. May be called twice. */
+  /** Records the node's reply: an error, or undefined for success. May be called twice. */
   answer(error?: unknown): void {
     this.#host.take(this, error)
   }

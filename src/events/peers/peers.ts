@@ -16,21 +16,21 @@ export interface PeerLocation {
   readonly zone?: string | undefined
   /** Another region. */
   readonly region?: string | undefined
-  /** The zone of that other region, by which repair tells its zones apart. */
+  /** The peer's zone within its remote region, used to place repaired replicas. */
   readonly zoneInRegion?: string | undefined
   /** Share of the replicas compared with its neighbours; default 1. */
   readonly weight?: number | undefined
 }
 
-/** A known node with its place, as placement and commit tracking see it. */
+/** A peer with its zone, region, weight and availability. */
 export interface PlacedPeer {
   readonly id: string
   readonly peer: Peer
-  /** `undefined`: this node's own zone, or another region. */
+  /** The peer's zone; undefined if the peer is in this node's zone, or in another region. */
   readonly zone: string | undefined
-  /** `undefined`: this node's own region. */
+  /** The peer's region; undefined if it is this node's region. */
   readonly region: string | undefined
-  /** `undefined`: unknown, or this node's own region. */
+  /** The peer's zone within a remote region; undefined if unknown, or if the peer is in this node's region. */
   readonly zoneInRegion: string | undefined
   readonly weight: number
   /** False while the node is known to be down: it gets hints instead of replicas. */
@@ -66,8 +66,8 @@ export class PeerBook {
   }
 
   /**
-   * Adds a peer, or updates its address and place; a peer named again is available again.
-   * @returns whether the peer was unknown
+   * Adds a peer or updates its address and location, and marks the peer available.
+   * @returns true if the peer is new
    * @throws SKERRY_EVENTS_PEER_INVALID
    */
   add(peer: Peer, location: PeerLocation = {}): boolean {

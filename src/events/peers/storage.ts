@@ -1,23 +1,23 @@
 import { skerryError } from '../../core/errors.ts'
 import { equalJson } from '../../core/json.ts'
 
-/** Answers an operation: nothing for success, anything else for failure. */
+/** A completion callback, called with an error on failure and with no argument on success. */
 export type Answer = (error?: unknown) => void
 
-/** Takes the answer to a replica: an error, or nothing for success. May be called twice. */
+/** Receives the result of a replica write: an error, or undefined for success. May be called twice. */
 export interface Recipient {
   answer(error?: unknown): void
 }
 
 /**
- * The storage alldata's coordinator takes: stores an event and calls back, or returns a promise.
- * It may keep and change the event it is given, which is a copy of its own.
+ * The alldata-compatible storage interface: `put` calls back or returns a promise. The storage receives its own copy
+ * of the event, and may modify it.
  */
 export interface EventStorage {
   put(key: string, event: unknown, callback: Answer): unknown
 }
 
-/** A walk over stored events in key order. */
+/** The parameters of a scan over stored events, in key order. */
 export interface ReplicaRange {
   /** First key, inclusive. */
   readonly from: string
@@ -27,18 +27,18 @@ export interface ReplicaRange {
   readonly limit: number
   /** Rows carry the SHA-256 of the event instead of the event. */
   readonly digests?: boolean | undefined
-  /** Only events of this subject. A node that has no index of them answers with all. */
+  /** Filters by subject. A node without a subject index ignores the filter. */
   readonly subject?: string | undefined
 }
 
 /** The key of an event with its JSON text, or with the digest of that text. */
 export type ReplicaRow = readonly [key: string, value: string]
 
-/** The start of a node's log and its limit, exchanged so that all nodes drop the same events. */
+/** The retention bounds of a node's log, exchanged so that all nodes drop the same events. */
 export interface LogExtent {
-  /** The lowest key that an event can have here; those below were dropped. */
+  /** The retention cutoff: this node has dropped all events with lower keys. */
   readonly start: string
-  /** The node agrees that events with lower keys are dropped. */
+  /** The node agrees to drop all events below this key. */
   readonly droppable: string
 }
 
@@ -46,7 +46,7 @@ export interface LogExtent {
 export interface ReplicaPage {
   readonly rows: readonly ReplicaRow[]
   readonly more: boolean
-  /** Left out by nodes that never drop events. */
+  /** The node's retention bounds; absent if the node never drops events. */
   readonly log?: LogExtent | undefined
 }
 
@@ -82,15 +82,18 @@ export interface ReplicaStore {
 export interface DroppingStore extends ReplicaStore {
   /** The lowest key that an event can have; empty while nothing was dropped. */
   readonly start: string
-  /** The lowest key that an event has, if there is any event. */
+  /** The key of the oldest stored event, if any. */
   readonly oldest: string | undefined
-  /** Announces with each further page that this node agrees to drop lower keys. */
+  /** Agrees to drop events below this key. Peers learn the key from later scan replies. */
   agreeToDrop(droppable: string): void
-  /** The highest start with which a log keeps everything from a moment on, and all open intervals. */
+  /** The highest retention cutoff that keeps all events since `timeMs`, and all open intervals. */
   startFor(timeMs: number): string
   /** The interval that a key belongs to. */
   intervalOf(key: string): { readonly from: string; readonly below: string }
-  /** Drops the intervals below a key for good, and goes on with a drop that was cut off. @returns the number of deleted events */
+  /**
+   * Permanently deletes the intervals below a key. Also resumes an interrupted deletion.
+   * @returns the number of deleted events
+   */
   dropBefore(start: string): Promise<number>
 }
 
@@ -105,11 +108,8 @@ export function isReplicaStore(storage: EventStorage | ReplicaStore): storage is
 }
 
 /**
- * Calls a function that answers by callback or by promise. One that declares the callback is
- * held to it (an async function may return long before its callback is called), unless its
- * promise is rejected.
- *
- * @param declared number of parameters in front of the callback
+ * Calls a function that completes by callback or by promise. A rejected promise always counts as failure.
+ * @param byCallback true if only the callback signals success, since an async function may return earlier
  */
 export function answerOf(
   call: (callback: Answer) => unknown,

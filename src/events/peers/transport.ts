@@ -18,8 +18,8 @@ export interface PeerTransport {
   /** Fulfilled once the peer has the event durably. Rejected with SKERRY_EVENTS_CONFLICT if it holds another one under that key. */
   put(peer: Peer, replica: Replica): Promise<void>
   /**
-   * Carries many replicas in one piece. Left out by a transport that can't.
-   * @returns an answer for each, in their order: nothing for success, else its error
+   * Sends a batch of replicas. Absent if the transport can't batch.
+   * @returns a result for each replica, in order: an error, or undefined for success
    */
   putMany?(peer: Peer, replicas: readonly Replica[]): Promise<readonly unknown[]>
   /** The event's JSON text, if the peer has it. */

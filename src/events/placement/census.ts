@@ -1,11 +1,11 @@
 /** The nodes that have an event, lack it, or did not answer. */
 export interface ReplicaCensus {
   readonly replicationFactor: number
-  /** Nodes that have it. */
+  /** Nodes that have the event. */
   readonly holders: readonly string[]
-  /** Nodes that answered without having it, those that should have it first. */
+  /** Nodes that lack the event, in order of preference as replicas. */
   readonly lacking: readonly string[]
-  /** Nodes that did not answer: they may have it. */
+  /** Nodes that did not answer, and so may have the event. */
   readonly unknown: readonly string[]
 }
 
@@ -13,9 +13,9 @@ export interface ReplicaCensus {
 export interface RepairPlan {
   /** Nodes to copy the event to. */
   readonly copies: readonly string[]
-  /** Nodes that take the place of one that fails to take its copy. */
+  /** Fallback nodes, in case a copy fails. */
   readonly spares: readonly string[]
-  /** Replicas that will certainly be missing even so. */
+  /** The number of replicas still missing after the planned copies. */
   readonly missing: number
   /** Replicas that may be there, on nodes that did not answer. */
   readonly unconfirmed: number
@@ -39,19 +39,19 @@ export function planRepair(
 
 /** Chooses, one after the other, the nodes that get a copy of an event. */
 export interface CopyRule {
-  /** Number of copies that these holders lack. */
+  /** The number of further replicas needed, given the nodes that have the event. */
   missing(holders: readonly string[]): number
-  /** The candidate that the next copy belongs on; none if no copy on one of them would help. */
+  /** The best candidate node for the next replica; undefined if no candidate would help. */
   next(holders: readonly string[], candidates: readonly string[]): string | undefined
 }
 
-/** The rule that knows no places: as many copies as the factor says, in the order of the candidates. */
+/** A placement rule that ignores zones and regions: picks candidates in order, up to the replication factor. */
 function inOrder(replicationFactor: number): CopyRule {
   const missing = (holders: readonly string[]) => Math.max(0, replicationFactor - holders.length)
   return { missing, next: (_holders, [first]) => first }
 }
 
-/** Adds candidates to the holders until nothing is missing. @returns those that were added */
+/** Adds candidate nodes to `holders` until no replica is missing. @returns the added nodes */
 function choose(rule: CopyRule, holders: string[], candidates: readonly string[], useful: boolean) {
   const chosen: string[] = []
   for (let missing = rule.missing(holders); missing > 0; missing = rule.missing(holders)) {
@@ -65,13 +65,13 @@ function choose(rule: CopyRule, holders: string[], candidates: readonly string[]
   return chosen
 }
 
-/** The result of a sweep. */
+/** The result of an anti-entropy repair. */
 export interface RepairReport {
   /** Distinct events seen. */
   readonly events: number
   /** Copies made. */
   readonly copied: number
-  /** Events still without all their replicas; they are listed with the reason. */
+  /** The number of events that remain under-replicated. */
   readonly missing: number
   /** Events whose remaining replicas may be on nodes that did not answer. */
   readonly unconfirmed: number

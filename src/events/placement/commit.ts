@@ -72,7 +72,7 @@ function inRegion(region: string | undefined, intended: IntendedNodes): Requirem
   return { needed: quorum(intended.filter(covers).length), covers }
 }
 
-/** `pending` as long as both other verdicts are possible. */
+/** The result of a put: `pending` while the put can still succeed or fail. */
 export type Verdict = 'pending' | 'acknowledged' | 'failed'
 
 /** The progress of one requirement. */
@@ -88,9 +88,8 @@ function counterOf(requirement: Requirement): Counter {
 }
 
 /**
- * Counts which nodes have an event and which never will, and says what that means. The verdict
- * depends on the sets alone, never on the order in which they grew: an acknowledgement needs
- * enough distinct nodes, a failure needs too few candidates that are still open.
+ * Counts acknowledgements and failures to decide a put, regardless of their order. A put succeeds with enough
+ * distinct nodes, and fails once too few candidates remain.
  *
  * After Cassandra's AbstractWriteResponseHandler, with substitutes counted as candidates.
  */
@@ -103,7 +102,7 @@ export class CommitTracker {
     for (const node of candidates) this.joined(node)
   }
 
-  /** Another node may yet hold a replica. */
+  /** Adds a candidate node that may still acknowledge the put. */
   joined(node: ReplicaNode): void {
     for (const counter of this.#counters) {
       if (counter.requirement.covers(node)) counter.open++

@@ -113,7 +113,7 @@ function inOtherRegion(peer: PlacedPeer): boolean {
 /** The place of a peer, as seen from this node. */
 type Kind = 'own zone' | 'other zone' | 'other region'
 
-/** The substitutes for each kind, nearest first: a copy meant for elsewhere stays elsewhere if it can. */
+/** Preferred substitute locations for a failed replica. A remote replica stays remote if possible. */
 const STAND_INS: Readonly<Record<Kind, readonly Kind[]>> = {
   'own zone': ['own zone', 'other zone', 'other region'],
   'other zone': ['other zone', 'other region', 'own zone'],

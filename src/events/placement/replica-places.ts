@@ -2,9 +2,9 @@ import { assertWeight, hashOf, type PeerBook, type PlacedPeer } from '../peers/p
 import { rank, type ReplicationStrategy } from './placement.ts'
 import type { CopyRule } from './census.ts'
 
-/** Number and places of an event's copies. */
+/** The replication factor and placement strategy. */
 interface CopyOptions {
-  /** This node. */
+  /** This node's id. */
   readonly id: string
   readonly replicationFactor: number
   readonly replicationStrategy: ReplicationStrategy
@@ -19,36 +19,35 @@ interface Site {
   readonly zone: string
 }
 
-/** Copies that belong in a group of places, and the number of places that they are spread over. */
+/** A number of replicas, and the number of distinct zones or regions that they span. */
 interface Share {
   readonly copies: number
   readonly places: number
 }
 
-/** The copies that the strategy wants beside the one at a given place. */
+/** The replicas that the strategy requires, relative to the location of the first replica. */
 interface Wanted {
   readonly otherZones: Share
   readonly otherRegions: Share
   readonly ownZone: number
 }
 
-/** Copies that a set of holders lacks. */
+/** The replicas that an event is missing. */
 interface Shortfall {
-  /** Copies to make, because there are too few or because a place has none. */
+  /** The number of copies needed to satisfy both the replication factor and the zone and region rules. */
   readonly missing: number
   /** Missing copies that belong in another zone or region. */
   readonly elsewhere: number
-  /** Copies that the own zone lacks; these alone cause no repair. */
+  /** Replicas missing from the originating zone. These alone trigger no repair. */
   readonly nearby: number
 }
 
-/** Most sets of holders that are remembered. */
+/** Size limit of the cache of missing-replica counts. */
 const MAX_SETS = 10_000
 
 /**
- * Tells whether the copies of an event are where the replication strategy wants them, and where the
- * next one belongs. It doesn't matter which node took the event: its copies are right if they are
- * right as seen from one of them. So all nodes come to the same answer.
+ * Checks an event's replicas against the replication strategy, and picks the node for the next replica. A placement
+ * is valid if it is valid with any replica as the origin, so all nodes reach the same result.
  */
 export class ReplicaPlaces {
   readonly #options: CopyOptions
@@ -57,7 +56,7 @@ export class ReplicaPlaces {
   #list: readonly PlacedPeer[] | undefined
   #sites: ReadonlyMap<string, Site> = new Map()
   readonly #wanted = new Map<string, Wanted>()
-  /** Missing copies by set of holders: a sweep meets the same few sets again and again. */
+  /** Caches the missing-replica count per set of nodes, since a repair sees the same few sets repeatedly. */
   readonly #missing = new Map<string, number>()
 
   constructor(options: CopyOptions, peers: PeerBook) {
@@ -65,7 +64,7 @@ export class ReplicaPlaces {
     this.#peers = peers
   }
 
-  /** The share of the replicas that this node takes, as its peers know it. */
+  /** This node's placement weight, which must match the peers' view. */
   set weight(weight: number) {
     assertWeight(weight)
     this.#weight = weight
@@ -77,7 +76,7 @@ export class ReplicaPlaces {
     return [...this.#known().keys()]
   }
 
-  /** Number of copies that an event lacks, for their number or for their places. */
+  /** The number of copies that an event needs to satisfy the replication factor and the zone and region rules. */
   missing(holders: readonly string[]): number {
     const { replicationFactor, replicationStrategy } = this.#options
     const { otherZoneReplicas, otherRegionReplicas } = replicationStrategy
@@ -126,7 +125,7 @@ export class ReplicaPlaces {
     return isTooFew || helps ? best.id : undefined
   }
 
-  /** Returns the smallest shortfall over all possible origins. */
+  /** The missing replicas, assuming the most favourable of the nodes where the event may have originated. */
   #shortfall(holders: readonly string[], origins: readonly string[]): Shortfall {
     const tooFew = Math.max(0, this.#options.replicationFactor - holders.length)
     const sites = this.#known()
@@ -150,7 +149,7 @@ export class ReplicaPlaces {
     return { missing, elsewhere, nearby: Math.max(0, ownZone - near) }
   }
 
-  /** As `place` chooses them for a put: other zones, other regions, and the own zone for the rest. */
+  /** The replicas that a put at `origin` would place in other zones, other regions and its own zone. */
   #wantedFrom(origin: Site): Wanted {
     const place = JSON.stringify([origin.region, origin.zone])
     const known = this.#wanted.get(place)

@@ -10,8 +10,8 @@ import type { PutRequest } from './write.ts'
 const BATCH_EVENTS_MAX = 10_000
 
 /**
- * The most characters of all events of a batch, and the most bytes of a request with one. As replicas,
- * they are a request to a peer, which takes 32 MiB and gets quotes escaped.
+ * Size limit of a batch: characters of its events, and bytes of its request. Leaves room for JSON escaping within the
+ * 32 MiB limit of a request to a peer.
  */
 export const BATCH_CHARACTERS_MAX = 8 * 1024 * 1024
 
@@ -36,15 +36,18 @@ export interface BatchHost {
   readonly replicaTimeoutMs: number
   /** Carries replicas to a node. @returns an answer for each: nothing for success */
   sendMany(id: string, replicas: readonly Replica[]): Promise<readonly unknown[]>
-  /** Continues with one event as a single put. Some nodes may have it, so it must not fail as unwritten. */
+  /**
+   * Retries one event as a single put. Some nodes may already have the event, so it must not be reported as
+   * unwritten.
+   */
   goOn(request: PutRequest): void
   /** Counts events that have reached all their nodes. */
   completed(events: number): void
 }
 
 /**
- * Sends events with the same nodes to each node in one request. Refused or unanswered events fall back to single
- * puts, with their hints, substitutes and verdicts.
+ * Sends events that share the same replica nodes in one request per node. Refused or unanswered events fall back to
+ * single puts, which handle hints and substitutes.
  */
 export class Batch {
   readonly #host: BatchHost

@@ -13,7 +13,7 @@ import { place } from '../placement/placement.ts'
 export interface Plan {
   /** The nodes that are meant to have the event: this one first. */
   readonly intended: readonly [local: LocalNode, ...peers: WriteNode[]]
-  /** The nodes that replace them if they fail, best first. */
+  /** Substitutes for replica nodes that fail, best first. */
   readonly spares: readonly PlacedPeer[]
   readonly requirements: readonly Requirement[]
   readonly replicationFactor: number
@@ -26,7 +26,7 @@ export class Planner {
   readonly #options: ResolvedOptions
   readonly #peers: PeerBook
   readonly #local: LocalNode
-  /** Plans that hold for every key, by level, as long as the peers are these. */
+  /** Cached key-independent plans by commit level; cleared when the peers change. */
   readonly #plans = new Map<CommitLevel, Plan>()
   #planned: readonly PlacedPeer[] = []
 

@@ -14,7 +14,7 @@ import { Write, type PutRequest, type WriteHost } from './write.ts'
 /** The outcomes of a put. */
 export type PutOutcome = 'acknowledged' | 'failed' | 'timeout' | 'unavailable'
 
-/** Verdicts since the start. */
+/** Counts of put outcomes since startup. */
 export type PutCounts = Readonly<Record<PutOutcome, number>>
 
 export interface PutsHost {
@@ -28,15 +28,15 @@ export interface PutsHost {
   readonly conflict: (key: string, nodes: readonly string[]) => void
 }
 
-/** Admits puts, watches their deadlines and counts their verdicts. */
+/** Admits puts, enforces their deadlines and counts their outcomes. */
 export class Puts implements WriteHost {
   readonly #host: PutsHost
   readonly #planner: Planner
-  /** Pending writes, by the next timeout of their silent nodes. */
+  /** Pending writes, ordered by their next replica timeout. */
   readonly #writes: Deadlines<Write>
   readonly #deadlines: Deadlines<Write>
   readonly #idle: (() => void)[] = []
-  /** Events of batches that were not put singly. */
+  /** The number of events in flight as part of a batch. */
   #inBatches = 0
   readonly #counts = new Map<CommitLevel, Record<PutOutcome, number>>(
     COMMIT_LEVELS.map((level) => [level, noPuts()]),
@@ -57,12 +57,12 @@ export class Puts implements WriteHost {
     return this.#writes.size + this.#inBatches
   }
 
-  /** Verdicts since the start, by level. */
+  /** Counts of put outcomes since startup, by commit level. */
   get counts(): ReadonlyMap<CommitLevel, PutCounts> {
     return this.#counts
   }
 
-  /** Verdicts since the start, all levels together. */
+  /** Counts of put outcomes since startup, over all commit levels. */
   get total(): PutCounts {
     const total = noPuts()
     for (const counts of this.#counts.values()) {
@@ -71,7 +71,7 @@ export class Puts implements WriteHost {
     return total
   }
 
-  /** Checks a put and starts it, at once or when the storage has been asked. */
+  /** Validates a put and starts it. Waits first if the storage's check is asynchronous. */
   begin(request: PutRequest): void {
     const checked = this.#check(request, this.size)
     if (checked) checked.then(() => this.#start(request)).catch(request.reject)
@@ -79,8 +79,8 @@ export class Puts implements WriteHost {
   }
 
   /**
-   * Starts many puts. Those with the same nodes go to each of them in one piece, if all of these are up.
-   * The first event under a key comes first.
+   * Starts many puts. Events with the same replica nodes are batched if all those nodes are up. Of events with the
+   * same key, the first is started first.
    */
   beginMany(requests: readonly PutRequest[]): void {
     const batches = new Map<string, { readonly plan: Plan; readonly requests: PutRequest[] }>()
@@ -103,12 +103,12 @@ export class Puts implements WriteHost {
     for (const request of single) this.#beginSingly(request)
   }
 
-  /** A peer joined, or came back. */
+  /** Offers a new or recovered peer to pending writes as a substitute. */
   join(peer: PlacedPeer): void {
     for (const write of this.#writes.items) write.join(peer)
   }
 
-  /** A peer was dropped, or is down. */
+  /** Stops pending writes from using a removed or failed peer as a substitute. */
   leave(id: string): void {
     for (const write of this.#writes.items) write.leave(id)
   }
@@ -159,7 +159,10 @@ export class Puts implements WriteHost {
     this.#wakeIfIdle()
   }
 
-  /** @param size number of puts on their way before this one */
+  /**
+   * Validates a put, and rejects it under overload.
+   * @param size the number of puts already in flight
+   */
   #check({ level, replica: { key, text } }: PutRequest, size: number): void | Promise<void> {
     const { store, options, antiEntropy } = this.#host
     if (typeof key !== 'string' || key === '') throw skerryError('EVENTS_KEY_INVALID', String(key))
@@ -235,7 +238,7 @@ export class Puts implements WriteHost {
     write.patience = this.#writes.add(write, write.startedMs)
   }
 
-  /** Gives up the silent nodes of a write. The first call also starts the rest of the put's timeout. */
+  /** Times out the replicas that have not answered a write. The first call also schedules the put's overall deadline. */
   #giveUp(write: Write): void {
     const nowMs = this.nowMs()
     write.deadline ??= this.#deadlines.add(write, nowMs)

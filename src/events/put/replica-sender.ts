@@ -61,7 +61,7 @@ export class ReplicaSender {
     }
   }
 
-  /** True if storage and transport take many replicas in one piece. */
+  /** True if both storage and transport support batch writes. */
   get takesMany(): boolean {
     const storage = this.#storage
     if (!isReplicaStore(storage) || storage.writeReplicas === undefined) return false

@@ -29,16 +29,16 @@ export class PutError extends SkerryError {
 
 export interface WriteHost {
   nowMs(): number
-  /** Carries the event to the node; must answer the attempt, now or later, and may do so twice. */
+  /** Sends the event to a node. Must report the result through `attempt.answer`; a second report is allowed. */
   send(write: Write, attempt: Attempt): void
-  /** An intended node failed or is silent: a copy is to be kept for it. */
+  /** Called when an intended node fails or times out, to store a hint for that node. */
   missed(write: Write, node: WriteNode): void
-  /** A node that had been given up has the event after all. */
+  /** Called when a node acknowledges the event after its timeout. */
   late(write: Write, node: WriteNode): void
-  /** A node holds something else under this key. */
+  /** Called when a node has a different event under the same key. */
   conflict(write: Write, node: WriteNode): void
   decided(write: Write, verdict: 'acknowledged' | 'failed' | 'timeout'): void
-  /** Every node has answered or was given up. */
+  /** Called once every node has answered or timed out. */
   finished(write: Write): void
 }
 
@@ -58,15 +58,14 @@ export interface PutRequest {
 }
 
 /**
- * One put on its way to its replicas, until each of them has answered or was given up.
+ * One put in flight, until each replica has answered or timed out.
  *
- * Answers only enter a queue, which is worked off in a loop: however many peers fail in the very
- * call that asks them, the stack stays flat and no answer overtakes another.
+ * Replies are queued and processed in a loop, so synchronous failures neither deepen the stack nor reorder replies.
  */
 export class Write {
   readonly request: PutRequest
   readonly startedMs: number
-  /** Deadlines for silent nodes, and for the put itself. */
+  /** The next replica timeout (`patience`), and the put's overall deadline. */
   patience: Deadline<Write> | undefined
   deadline: Deadline<Write> | undefined
   readonly #host: WriteHost
@@ -75,7 +74,7 @@ export class Write {
   readonly #attempts: Attempt[]
   /** Peers that nothing was sent to yet, best first. */
   readonly #untried: PlacedPeer[]
-  /** Original attempts for which no substitute is left. */
+  /** Failed replica writes for which no substitute node is available. */
   #vacant: Attempt[] | undefined
   #answers: GivenAnswer[] | undefined
   #firstError: unknown
@@ -131,7 +130,7 @@ export class Write {
     return new Map(this.#attempts.map(({ node, outcome }) => [node.id, outcome]))
   }
 
-  /** Whether every node has answered or was given up, and the verdict is known. */
+  /** True once every node has answered or timed out, and the put's result is known. */
   get isFinished(): boolean {
     return this.#finished
   }
@@ -146,7 +145,7 @@ export class Write {
     return this.#acked >= this.#plan.replicationFactor
   }
 
-  /** A peer joined, or came back: it may stand in for one that fails. */
+  /** Adds a new or recovered peer as a possible substitute for a failed replica. */
   join(peer: PlacedPeer): void {
     if (this.#finished) return
     if (this.#attempts.some(({ node }) => node.id === peer.id)) return
@@ -162,7 +161,7 @@ export class Write {
     this.#work()
   }
 
-  /** A peer was dropped, or is down: it is not asked any more. */
+  /** Removes a dropped or failed peer from the possible substitutes. */
   leave(id: string): void {
     const at = this.#untried.findIndex((peer) => peer.id === id)
     if (at === -1) return
@@ -170,7 +169,7 @@ export class Write {
     this.#work()
   }
 
-  /** Gives up the nodes that were asked before `beforeMs`. */
+  /** Times out the pending replica writes that started by `beforeMs`. */
   giveUp(beforeMs: number): void {
     this.#working = true
     for (const attempt of [...this.#attempts]) {
@@ -187,7 +186,7 @@ export class Write {
     this.giveUp(Infinity)
   }
 
-  /** Takes the answer of a node. One that comes while others are handled waits for its turn. */
+  /** Handles a node's reply. Re-entrant calls are queued. */
   take(attempt: Attempt, error: unknown): void {
     if (this.#working) {
       this.#queue(attempt, error)
@@ -234,7 +233,7 @@ export class Write {
     else this.#failed(attempt, error)
   }
 
-  /** Counts a node once, whatever it said before it was given up. */
+  /** Counts a node's acknowledgement once, even if it arrives after the timeout. */
   #ok(attempt: Attempt): void {
     const { outcome, node } = attempt
     if (outcome !== 'pending' && outcome !== 'silent') return
@@ -288,8 +287,8 @@ export class Write {
   }
 
   /**
-   * Whether an answer may yet come. After a conflict none may, though there are peers left: a node
-   * that holds another event is not replaced.
+   * True if a node that timed out may still reply. Untried peers don't count, since a node with a conflicting event
+   * gets no substitute.
    */
   get #isAwaited(): boolean {
     return this.#attempts.some(({ outcome }) => outcome === 'silent')

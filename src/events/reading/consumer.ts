@@ -5,16 +5,16 @@ import { keyAt, wallMs } from '../log/key.ts'
 import { type Records, segment, under } from '../log/records.ts'
 import type { ScanOptions, StoredEvent, StoredText } from './reader.ts'
 
-/** Handles one event. The next one comes once it has returned; if it fails, the same one comes again. */
+/** Handles one event. Events are delivered sequentially, and an event is redelivered if the handler fails. */
 export type EventHandler = (event: StoredEvent) => unknown
 
 /** Options of a consumer. */
 export interface ConsumeOptions {
-  /** First key, inclusive, when the name is new; default: all events there are. */
+  /** The first key, inclusive, for a consumer without a saved position. Default: the oldest event. */
   readonly from?: string | undefined
-  /** Pause between two looks for new events, in milliseconds; default 1,000. */
+  /** Polling interval for new events, in milliseconds; default 1,000. */
   readonly pollMs?: number | undefined
-  /** Pause between two looks for late events, in milliseconds; default 600,000. */
+  /** Interval between scans for late events, in milliseconds; default 600,000. */
   readonly lateMs?: number | undefined
 }
 
@@ -23,7 +23,7 @@ export interface ConsumerHost {
   /** Keeps the keys of handled events. */
   readonly records: Records
   scan(options: ScanOptions): AsyncIterable<readonly StoredText[]>
-  /** Keys below it belong to closed intervals: no event is put there any more. */
+  /** The key below which all intervals are closed to new events. */
   closedUpTo(): string
   failed(error: unknown): void
 }
@@ -32,7 +32,7 @@ export interface ConsumerHost {
 const OVERLAP_MS = 10_000
 /** Pause between two scans for late events while a node is out of reach. */
 const INCOMPLETE_MS = 60_000
-/** Notes that are deleted in one step. */
+/** Number of handled-event records deleted per write. */
 const BATCH = 1_000
 
 /**
@@ -48,7 +48,7 @@ export class Consumer {
   readonly #handledPrefix: string
   /** Resolves once the consumer has stopped. */
   readonly ended: Promise<void>
-  /** All events below it were handled. */
+  /** The consumer's saved position: all events with lower keys have been handled. */
   #from: string
   #recent = ''
   #lateScanAt = -Infinity
@@ -107,7 +107,7 @@ export class Consumer {
     if (isWhole && upTo > this.#from && !this.#isClosed) await this.#advance(upTo)
   }
 
-  /** @returns whether all nodes told what they have */
+  /** Handles all unhandled events after the saved position. Returns true if every node was reachable. */
   async #handleFromAll(): Promise<boolean> {
     const from = this.#from
     try {
@@ -172,7 +172,10 @@ export class Consumers {
     this.#host = host
   }
 
-  /** @throws SKERRY_OPTION_INVALID also if one of this name runs already */
+  /**
+   * Starts a consumer.
+   * @throws SKERRY_OPTION_INVALID if the name is invalid or already in use
+   */
   begin(name: string, handler: EventHandler, options: ConsumeOptions): Consumer {
     if (this.#running.has(name)) {
       throw skerryError('OPTION_INVALID', 'name', name, 'a consumer of this name runs already')

@@ -42,7 +42,7 @@ export async function exportEvents(
 }
 
 /**
- * The same for events that are lines of NDJSON already, as a node's `GET /_skerry/events` sends them.
+ * Like {@link exportEvents}, for events already serialised as NDJSON, as from `GET /_skerry/events`.
  * @param batches lines without their line breaks, in key order
  */
 export async function exportLines(
@@ -87,7 +87,7 @@ async function isStream(file: string): Promise<boolean> {
   return found !== undefined && !found.isFile() && !found.isDirectory()
 }
 
-/** Has the new name of a file outlast a power cut. Windows can't do that, and needs no help. */
+/** Fsyncs a directory, so that a rename survives a power cut. Errors are ignored, since Windows can't do this. */
 async function syncDirectory(directory: string): Promise<void> {
   const opened = await open(directory).catch(() => undefined)
   await opened?.sync().catch(() => undefined)

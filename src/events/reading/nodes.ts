@@ -5,13 +5,13 @@ import type { ReplicaPage, ReplicaRange, ReplicaStore } from '../peers/storage.t
 import type { PeerTransport, Replica } from '../peers/transport.ts'
 import type { WalkSource } from './walk.ts'
 
-/** The nodes that a walk can ask, and those it can't. */
+/** The nodes available for a scan, and the ids of the nodes that are down. */
 export interface ReachableNodes {
   readonly sources: readonly WalkSource[]
   readonly down: readonly string[]
 }
 
-/** This node and its peers as places to read from and to copy to, all with the same deadline. */
+/** Uniform read and write access to the replicas on this node and its peers, with a timeout for peers. */
 export class Nodes {
   readonly #options: ResolvedOptions
   readonly #store: ReplicaStore
@@ -56,7 +56,7 @@ export class Nodes {
     }
   }
 
-  /** The first row of a peer: it brings the extent of the peer's log. */
+  /** Fetches a one-row page from a peer, to learn the retention bounds included in every page. */
   first(peer: PlacedPeer): Promise<ReplicaPage> {
     return this.#from(peer).range({ from: '', limit: 1, digests: true })
   }

@@ -21,14 +21,13 @@ export interface StoredText {
 
 /** Options of a scan. */
 export interface ScanOptions {
-  /** First key, inclusive; default: the first one there is. */
+  /** First key, inclusive. Default: the oldest event. */
   readonly from?: string | undefined
   /** Key before which to stop; default: none. */
   readonly to?: string | undefined
   /**
-   * Nodes that may be out of reach. One more ends the scan with an error, as it could miss events.
-   * Default: one less than the copies an acknowledgement stands for, so that nothing that was
-   * acknowledged is missed.
+   * Maximum number of unreachable nodes before the scan fails. Default: one less than the replicas that the commit
+   * level guarantees, so that no acknowledged event is missed.
    */
   readonly maxUnreachable?: number | undefined
   /** Only events of this subject; for nodes with the option `subject`. */
@@ -53,9 +52,9 @@ interface Census {
 interface Inquiry {
   readonly key: string
   readonly replicationFactor: number
-  /** Every node, those that should have the event first. */
+  /** All node ids, starting with the event's intended replicas. */
   readonly ids: readonly string[]
-  /** Gets the first text, as early as it is there. */
+  /** Called with the event's JSON text as soon as a node returns it. */
   readonly found: (text: string) => void
 }
 
@@ -81,7 +80,7 @@ async function askAround(nodes: Nodes, inquiry: Inquiry): Promise<Census> {
   }
 }
 
-/** Without text: the node doesn't have it; `null`: it did not answer. */
+/** A node's reply to a read. `text` is undefined if the node lacks the event, and null if the node did not answer. */
 type Answered = { readonly id: string; readonly text: string | undefined | null }
 
 function ask(nodes: Nodes, ids: readonly string[], inquiry: Inquiry): Promise<Answered[]> {
@@ -102,15 +101,15 @@ export interface ReaderHost {
   readonly nodes: Nodes
   readonly replicationFactor: number
   readonly pageRows: number
-  /** Member of events that names their subject. */
+  /** The JSON field that holds an event's subject. */
   readonly subject: string | undefined
   /** The least number of copies of an acknowledged event. */
   readonly leastCopies: number
-  /** Every known node, best first for the key. */
+  /** All known nodes, in order of preference as replicas of the key. */
   readonly rankedNodes: (key: string) => readonly string[]
   readonly places: ReplicaPlaces
   readonly conflict: ReportConflict
-  /** Puts an event on the list of under-replicated ones. */
+  /** Records an event as under-replicated. */
   list(key: string, holders: readonly string[], reason: string): Promise<void>
 }
 
@@ -171,7 +170,7 @@ export class Reader {
     }
   }
 
-  /** Nodes without an index answer with events of other subjects too. */
+  /** Builds a filter by subject, since nodes without an index also return other subjects' events. */
   #filterBy(subject: string | undefined): (event: StoredText) => boolean {
     const { subject: member } = this.#host
     if (subject === undefined) return () => true
@@ -185,12 +184,12 @@ export class Reader {
   }
 }
 
-/** A node that has dropped the event does not lack it. */
+/** True if a repair write failed. A refusal because the event has expired is not a failure. */
 function isFailure(made: PromiseSettledResult<void> | undefined): boolean {
   return made?.status === 'rejected' && !isExpired(made.reason)
 }
 
-/** Returns the holders' text. In a conflict, every reader picks the same one. */
+/** The event's JSON text. If replicas conflict, reports the conflict and picks a text deterministically. */
 function agreedText({ key, holders }: WalkedRow, conflict: ReportConflict): string {
   const [first, ...others] = holders as readonly [Held, ...Held[]]
   if (others.every(({ value }) => value === first.value)) return first.value

@@ -9,16 +9,13 @@ export interface TailSource {
 
 export interface TailOptions {
   readonly env: Env
-  /** First key, inclusive; default: the first there can be from now on. */
+  /** First key, inclusive. Default: the key for the current time. */
   readonly from?: string | undefined
-  /** See `ScanOptions`. */
+  /** Maximum number of unreachable nodes before a poll fails; see `ScanOptions`. */
   readonly maxUnreachable?: number | undefined
-  /** Pause between two looks, milliseconds; default 1,000. */
+  /** Polling interval in milliseconds; default 1,000. */
   readonly pollMs?: number | undefined
-  /**
-   * Events are still seen that arrive so many milliseconds after the time in their key; default
-   * 10,000, twice what a put may take.
-   */
+  /** Look-back window for events that arrive late, in milliseconds. Default 10,000, twice the default put timeout. */
   readonly overlapMs?: number | undefined
   /** Called when a poll fails, for instance while too many nodes are down. The poll is repeated. */
   readonly failed?: ((error: unknown) => void) | undefined
@@ -68,7 +65,7 @@ export class Tail {
     }
   }
 
-  /** Ends it, also while it waits. */
+  /** Stops following events, interrupting any wait between polls. */
   close(): void {
     this.#closed = true
     this.#cancel()

@@ -12,14 +12,14 @@ export interface Held {
   readonly value: string
 }
 
-/** A key with all its holders. */
+/** An event key, with the nodes that have the event. */
 export interface WalkedRow {
   readonly key: string
   readonly holders: readonly Held[]
 }
 
 export interface WalkOptions extends ReplicaRange {
-  /** Called once for a node that can't be walked (any further); may throw to end the walk. */
+  /** Called once for each node that fails during the scan. May throw to abort the scan. */
   unreachable(id: string, error: unknown): void
 }
 
@@ -27,10 +27,8 @@ export interface WalkOptions extends ReplicaRange {
 const PAGE_ATTEMPTS = 2
 
 /**
- * Walks over the events of all sources at once: every key once, in order, with its holders. Events
- * that one of them has dropped are left out, though others still have them. At most two pages of
- * each source are in memory. Yields in batches, since a promise for every single row would cost more
- * than the row.
+ * Merges the events of all nodes in key order, yielding each key once with the nodes that have it. Skips events below
+ * any node's retention cutoff. Buffers at most two pages per node. Yields batches, to avoid a promise per row.
  */
 export async function* walk(
   sources: readonly WalkSource[],
@@ -70,10 +68,10 @@ function mergePages(cursors: readonly Cursor[]): WalkedRow[] {
   }
 }
 
-/** The place of one source in the walk. */
+/** One node's position in a merged scan. */
 class Cursor {
   readonly id: string
-  /** The start of the source's log, as its last page tells it. */
+  /** The node's retention cutoff, as reported with its latest page. */
   start = ''
   readonly #source: WalkSource
   readonly #options: WalkOptions
@@ -90,7 +88,7 @@ class Cursor {
     this.#from = options.from
   }
 
-  /** The key at hand; none while a page is missing, and none at the end. */
+  /** The current key; undefined if the next page is not loaded, or the scan has ended. */
   get key(): string | undefined {
     return this.#rows[this.#at]?.[0]
   }

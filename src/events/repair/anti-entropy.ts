@@ -14,15 +14,15 @@ import { Sweep, type RepairOptions } from './sweep.ts'
 
 export interface AntiEntropyHost {
   readonly options: ResolvedOptions
-  /** Reading and copying; absent where storage or transport can only write. */
+  /** Access to all nodes' replicas; absent if the storage or transport is write-only. */
   readonly nodes: Nodes | undefined
   readonly places: ReplicaPlaces
-  /** True if an event was dropped because of its age, here or elsewhere. */
+  /** True if retention has dropped the event on any node. */
   isDropped(key: string): boolean
   isKnown(id: string): boolean
   /** Whether a node is known and not down. */
   isAvailable(id: string): boolean
-  /** Carries a kept copy to a node. */
+  /** Sends a missing replica to a node. */
   deliver(target: string, key: string, text: string): Promise<void>
   readonly conflict: (key: string, nodes: readonly string[]) => void
   listed(event: UnderReplicated): void
@@ -30,11 +30,11 @@ export interface AntiEntropyHost {
   failed(error: unknown): void
 }
 
-/** Counts of sweeps since the start. */
+/** Anti-entropy repair counters since startup. */
 export interface RepairCounts {
-  /** Finished sweeps, over all events or over some. */
+  /** The number of finished repair scans, full or partial. */
   readonly sweeps: number
-  /** Copies that they made. */
+  /** The number of replicas created by repair scans. */
   readonly copied: number
 }
 
@@ -91,7 +91,7 @@ export class AntiEntropy {
     this.#cancelSweep?.()
   }
 
-  /** Whether work is under way, as opposed to waiting for its time. */
+  /** True while a background task is running. Scheduled tasks don't count. */
   get isBusy(): boolean {
     return this.#tasks.size > 0
   }
@@ -108,7 +108,7 @@ export class AntiEntropy {
     void task.then(() => this.#tasks.delete(task))
   }
 
-  /** Keeps a copy for a node that missed it; where there is no room, the event is only listed. */
+  /** Stores a hint for a node that missed an event. At the hint limit, records the event as under-replicated instead. */
   keep(target: string, key: string, text: string): void {
     this.later(async () => {
       if (!this.#host.isKnown(target)) await this.list(key, [], `${target} was dropped`, text)
@@ -119,7 +119,7 @@ export class AntiEntropy {
     })
   }
 
-  /** A node that had missed an event has it after all. */
+  /** Removes the hint for a node that acknowledged the event after its timeout. */
   late(target: string, key: string, holders: readonly string[]): void {
     this.later(async () => {
       await this.hints.remove(target, [key])
@@ -127,7 +127,7 @@ export class AntiEntropy {
     })
   }
 
-  /** Puts an event on the list of under-replicated ones, or takes it off when nothing is missing. */
+  /** Records an event as under-replicated, or clears the record if no replica is missing. */
   async list(key: string, found: readonly string[], why: string, text?: string): Promise<void> {
     if (this.#host.isDropped(key)) {
       await this.underReplicated.remove(key)
@@ -150,7 +150,7 @@ export class AntiEntropy {
     this.#scheduleRetry()
   }
 
-  /** Events with lower keys were dropped because of their age: they lack nothing any more. */
+  /** Removes the hints and under-replication records of events below the retention cutoff. */
   async forgetBefore(start: string): Promise<void> {
     await Promise.all([this.hints.removeBefore(start), this.underReplicated.removeBefore(start)])
   }
@@ -173,8 +173,8 @@ export class AntiEntropy {
   }
 
   /**
-   * Brings events up to their number of replicas.
-   * @param shared true if all nodes do this now, so that one of them takes care of each event
+   * Restores events to their replication factor.
+   * @param shared true if all nodes repair concurrently, so that each event is left to a single node
    */
   async repair(options: RepairOptions, shared: boolean): Promise<RepairReport> {
     const { nodes, places, conflict } = this.#host
@@ -202,7 +202,7 @@ export class AntiEntropy {
     return { sweeps: this.#sweeps, copied: this.#copied }
   }
 
-  /** Lists an event with the holders that a sweep found, in place of those known before. */
+  /** Replaces an under-replicated event's known replicas with the replicas found by a repair scan. */
   async #relist(key: string, holders: readonly string[], reason: string): Promise<void> {
     if (this.underReplicated.has(key) && this.#host.places.missing(holders) > 0) {
       await this.underReplicated.remove(key)
@@ -241,7 +241,7 @@ export class AntiEntropy {
     }
   }
 
-  /** Schedules the next retry if anything is open. Pauses grow while nothing succeeds. */
+  /** Schedules a retry if hints or under-replicated events remain. Backs off while there is no progress. */
   #scheduleRetry(): void {
     const isIdle = this.hints.total === 0 && this.underReplicated.size === 0
     if (this.#cancelRetry || this.#isClosed || isIdle) return
@@ -268,8 +268,8 @@ export class AntiEntropy {
   }
 
   /**
-   * Completes the events on the list, by a sweep over their range or from the texts kept there. Waits
-   * for hints first, since these are handed over at a limited rate.
+   * Repairs under-replicated events, by scanning their key range or from their saved texts. Waits for the
+   * rate-limited hinted handoff first.
    */
   async #completeListed(): Promise<void> {
     await this.#handoff.settled()

@@ -8,15 +8,15 @@ export interface HandoffHost {
   readonly hints: Hints
   readonly hintWindowMs: number
   readonly hintsPerSecond: number
-  /** Carries a kept copy to the node it was kept for. */
+  /** Sends a hinted event to its target node. */
   deliver(target: string, hint: Hint): Promise<void>
-  /** The node has the event now. */
+  /** Called after the target node has stored these events. */
   delivered(target: string, keys: readonly string[]): Promise<void>
-  /** The hint is older than the window. */
+  /** Called for a hint that is older than `hintWindowMs`. */
   expired(target: string, hint: Hint): Promise<void>
-  /** The node holds another event under that key. */
+  /** Called if the target node has a different event under the same key. */
   refused(target: string, hint: Hint): Promise<void>
-  /** The node has dropped the interval of the event. */
+  /** Called if the event is below the target node's retention cutoff. */
   dropped(target: string, hint: Hint): Promise<void>
   isClosed(): boolean
 }
@@ -38,7 +38,7 @@ export class Handoff {
     this.#host = host
   }
 
-  /** Hands over everything kept for `target`, until it fails. @returns how many copies it took */
+  /** Delivers the hints for `target`, stopping after a failure. @returns the number of hints delivered */
   run(target: string): Promise<number> {
     const running = this.#running.get(target)
     if (running) return running

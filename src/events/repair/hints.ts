@@ -4,9 +4,9 @@ import { segment, under, unsegment, type Records } from '../log/records.ts'
 /** A copy kept for a peer that was not there when its event was put. */
 export interface Hint {
   readonly key: string
-  /** The event's JSON text: a hint stands alone, whatever becomes of the local copy. */
+  /** The event's JSON text, so that the hint does not depend on the local replica. */
   readonly text: string
-  /** Wall-clock milliseconds at which the peer was missed. */
+  /** The hint's creation time, in wall-clock milliseconds. */
   readonly sinceMs: number
 }
 
@@ -66,7 +66,7 @@ export class Hints {
     return this.#keys.get(target)?.has(key) ?? false
   }
 
-  /** @returns false, once known, if there is no room for another hint */
+  /** Stores a hint. Resolves to false if the hint limit is reached. */
   async add(target: string, key: string, text: string): Promise<boolean> {
     if (this.has(target, key)) return true
     if (this.#total >= this.#max) return false

@@ -8,9 +8,9 @@ import { sameEvent } from '../peers/storage.ts'
 import type { UnderReplicatedEvents } from './under-replicated.ts'
 import { walk, type WalkedRow } from '../reading/walk.ts'
 
-/** The range of a sweep. */
+/** The key range and progress callback of a repair. */
 export interface RepairOptions {
-  /** First key, inclusive; default: the first one there is. */
+  /** First key, inclusive. Default: the oldest event. */
   readonly from?: string | undefined
   /** Key before which to stop; default: none. */
   readonly to?: string | undefined
@@ -25,17 +25,17 @@ export interface SweepHost {
   readonly pageRows: number
   readonly places: ReplicaPlaces
   readonly conflict: (key: string, nodes: readonly string[]) => void
-  /** Lists an event, or takes it off the list if nothing is missing. */
+  /** Records an event as under-replicated, or clears the record if no replica is missing. */
   list(key: string, holders: readonly string[], reason: string): Promise<void>
   isClosed(): boolean
 }
 
-/** Copies made at a time. */
+/** Maximum number of events repaired concurrently. */
 const PARALLEL_COPIES = 32
 
 const NOTHING_LEFT: RepairPlan = { copies: [], spares: [], missing: 0, unconfirmed: 0 }
 
-/** One walk over the replicas of all nodes that brings every event to all its nodes and places. */
+/** One anti-entropy pass: scans the replicas on all nodes, and creates the missing replicas. */
 export class Sweep {
   readonly #host: SweepHost
   readonly #unreachable = new Map<string, string>()
@@ -45,10 +45,7 @@ export class Sweep {
     this.#host = host
   }
 
-  /**
-   * @param shared leave an event to the holder that is first in line for it, because every node
-   *   sweeps by itself
-   */
+  /** @param shared true if all nodes repair concurrently, so that each event is left to a single node */
   async run(options: RepairOptions, shared: boolean): Promise<RepairReport> {
     const { nodes, pageRows } = this.#host
     const { sources, down } = nodes.all()
@@ -138,7 +135,7 @@ export class Sweep {
     throw failure
   }
 
-  /** Compares the texts, since equal events with reordered members have different digests. */
+  /** True if the nodes' copies are equal as JSON. Digests can differ merely because fields are ordered differently. */
   async #agree(key: string, holders: readonly string[]): Promise<boolean> {
     const asked = await Promise.allSettled(holders.map((id) => this.#fetch(key, [id])))
     const texts = asked.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : []))
@@ -146,7 +143,7 @@ export class Sweep {
   }
 }
 
-/** Picks the holder that repairs an event, spread by key. */
+/** Picks the node that repairs an event, by rendezvous hashing over the nodes that have the event. */
 function firstInLine(key: string, holders: readonly string[]): string | undefined {
   const keyHash = hashOf(key)
   let first: string | undefined

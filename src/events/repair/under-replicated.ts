@@ -4,12 +4,12 @@ import { segment, under, unsegment, type Records } from '../log/records.ts'
 /** An event with fewer replicas than it should have. */
 export interface UnderReplicated {
   readonly key: string
-  /** Ids of the nodes known to have it. */
+  /** Ids of the nodes known to have the event. */
   readonly holders: readonly string[]
   /** Number of replicas that are missing. */
   readonly missing: number
   readonly reason: string
-  /** Wall-clock milliseconds since when it is listed. */
+  /** The time at which the event was recorded as under-replicated, in wall-clock milliseconds. */
   readonly sinceMs: number
   /** The event's JSON text, kept only where the local storage can't be read back. */
   readonly text?: string | undefined
@@ -63,7 +63,7 @@ export class UnderReplicatedEvents {
     return { ...event, sinceMs }
   }
 
-  /** Takes an event off the list. @returns whether it was on it */
+  /** Removes an event from the under-replicated list. @returns true if the event was listed */
   async remove(key: string): Promise<boolean> {
     if (!this.#keys.delete(key)) return false
     await this.#records.write([{ key: PREFIX + segment(key) }])

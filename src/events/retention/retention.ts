@@ -9,19 +9,19 @@ import { TrustedStart } from './trusted-start.ts'
 export interface RetentionHost {
   readonly options: ResolvedOptions
   readonly store: DroppingStore
-  /** Absent without a transport: then nothing is dropped while there are peers. */
+  /** Access to the peers. Absent without a transport, in which case nothing is dropped while peers exist. */
   readonly nodes: Nodes | undefined
   readonly peers: PeerBook
-  /** The first key in a range that an event of any node has. */
+  /** The lowest event key in the range, across all nodes. */
   firstKey(from: string, to: string): Promise<string | undefined>
-  /** Events with lower keys are gone for good: nobody waits for copies of them. */
+  /** Called after events below `start` were dropped, to cancel their pending replication. */
   dropped(start: string): Promise<void>
   /** Runs work in the background and reports its failure. */
   later(work: () => Promise<unknown>): void
   isClosed(): boolean
 }
 
-/** The extent of a node's events. */
+/** The retention status of a node's event log. */
 export interface RetentionStatus {
   /** Wall-clock milliseconds in the key of this node's oldest event; left out without any event. */
   readonly oldestMs?: number | undefined
@@ -31,27 +31,27 @@ export interface RetentionStatus {
   readonly waitingFor: readonly string[]
 }
 
-/** Extents of logs by the id of their node. */
+/** The peers' retention bounds, by node id. */
 type Answers = ReadonlyMap<string, LogExtent | undefined>
 
 const CHECK_INTERVAL_MS = 60_000
 
-/** Share of the retention for which an absent node holds back a drop, since it may have to export. */
+/** Fraction of the retention period by which an unreachable node delays a deletion, since it may still need to export. */
 const ABSENCE = 0.1
 
 /**
- * Drops events that are older than the retention, in whole intervals and on all nodes alike.
+ * Deletes expired events in whole intervals, consistently across nodes.
  *
- * An interval goes once all nodes agree. So a clock that is ahead deletes nothing, and a node of an
- * older version, or one that still exports, holds all back. One that is away does so for a tenth of
- * the retention; later it drops what the others have dropped.
+ * An interval is deleted only once all nodes agree, so a single fast clock deletes nothing. A node of an older
+ * release, or a node that is still exporting, blocks the deletion. An unreachable node blocks it for a tenth of the
+ * retention period, and catches up when it returns.
  */
 export class Retention {
   readonly #host: RetentionHost
   readonly #trusted: TrustedStart
-  /** Intervals below it have passed `beforeDrop`. */
+  /** The key below which the `beforeDrop` hook has finished for all intervals. */
   #released = ''
-  /** The highest log start reported by a peer. */
+  /** The highest retention cutoff reported by a peer. */
   #peerStart = ''
   #waitingFor: readonly string[] = []
   #isRunning = false
@@ -76,7 +76,7 @@ export class Retention {
     return { oldestMs, start, waitingFor: this.#waitingFor }
   }
 
-  /** Checks now, and then periodically. */
+  /** Checks for expired events now, and periodically afterwards. */
   check(): void {
     this.#isWanted = this.#isRunning
     if (this.#host.options.retentionMs === undefined || this.#isRunning) return
@@ -112,7 +112,7 @@ export class Retention {
     await this.#dropBefore(this.#agreed(extents, droppable, withoutAbsent))
   }
 
-  /** @returns the answers of the peers that gave one; those of older nodes say nothing */
+  /** Fetches the retention bounds of all reachable peers. The value is undefined for peers of older releases. */
   async #ask(): Promise<Answers> {
     const { nodes, peers } = this.#host
     const asked = peers.up.map(async (peer) => {
@@ -129,7 +129,7 @@ export class Retention {
     return extents
   }
 
-  /** The start that all agree on; empty if too few answer. */
+  /** The retention cutoff that all nodes agree on; empty unless a majority answered. */
   #agreed(extents: Answers, droppable: string, withoutAbsent: string): string {
     const { list, size } = this.#host.peers
     let agreed = droppable
@@ -145,7 +145,7 @@ export class Retention {
     return isMajority ? agreed : ''
   }
 
-  /** Has `beforeDrop` see each interval with events, in order. */
+  /** Calls the `beforeDrop` hook for each non-empty interval below `upTo`, in order. */
   async #release(upTo: string): Promise<void> {
     const { options, store } = this.#host
     if (this.#released < this.start) this.#released = this.start

@@ -3,8 +3,8 @@ import type { ResolvedOptions } from '../options.ts'
 const TRUST_MS = 3_600_000
 
 /**
- * Trusts a new log start only after the clock has demanded it for an hour, or a tenth of a shorter retention. So a
- * briefly wrong clock drops nothing.
+ * Delays a new retention cutoff by an hour, or by a tenth of the retention period if that is shorter. So a briefly
+ * wrong clock deletes nothing.
  */
 export class TrustedStart {
   readonly #options: ResolvedOptions
@@ -17,7 +17,10 @@ export class TrustedStart {
     this.#trustMs = Math.min(TRUST_MS, (options.retentionMs ?? 0) / 10)
   }
 
-  /** @param start by the clock as it stands @returns the start that can be trusted */
+  /**
+   * @param start the retention cutoff according to the current clock
+   * @returns the cutoff that has been due long enough to trust
+   */
   update(start: string): string {
     const nowMs = this.#options.env.monotonicMs()
     if (this.#seen === undefined || start < this.#seen.start) this.#seen = { start, atMs: nowMs }

@@ -13,9 +13,8 @@ export interface BatchOptions {
 }
 
 /**
- * Adds `POST /batch?level=`: many events in one request, as a JSON array or NDJSON of
- * `{"event":…}`, and `"key"` to put an event again. The answer has the keys in the order of the events,
- * and each event that was not acknowledged by its index and line.
+ * Adds `POST /batch?level=`. The body is a JSON array or NDJSON of `{"event":…}`, with an optional `"key"` for
+ * retries. The response lists all keys in order, and each unacknowledged event by index and line.
  */
 export function batchRoute(app: FastifyInstance, { coordinator, generateKey }: BatchOptions): void {
   const bodyLimit = BATCH_CHARACTERS_MAX
@@ -54,7 +53,7 @@ export function batchRoute(app: FastifyInstance, { coordinator, generateKey }: B
 interface Item {
   readonly text: string
   readonly index: number
-  /** In NDJSON, from 1 on. */
+  /** The 1-based line number, for NDJSON input. */
   readonly line?: number
 }
 

@@ -8,13 +8,13 @@ export interface EventDamageParts {
   /** The engines of the event log, and of hints and under-replicated events. */
   readonly log: Engine
   readonly hints: Engine
-  /** Runs a sweep over all nodes. */
+  /** Runs an anti-entropy repair across all nodes. */
   readonly repair: () => Promise<unknown>
 }
 
 /** Tracks damage to the stored events, and restores them from other nodes after the join. */
 export class EventDamage {
-  /** Damage, by the part of the data. */
+  /** The damage reports of the event log and of the hint store. */
   readonly found: readonly PartDamage[]
   readonly #all: readonly Damage[]
   #join: () => void = () => undefined
@@ -46,7 +46,7 @@ export class EventDamage {
     }
   }
 
-  /** The other nodes are known from now on. */
+  /** Signals that the node has joined the cluster, so repair from peers can start. */
   joined(): void {
     this.#join()
   }

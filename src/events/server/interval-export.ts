@@ -8,10 +8,7 @@ import { exportEvents } from '../../events/reading/export.ts'
 /** Date and time to the minute, at which intervals begin and end: `20260101T0000`. */
 const MINUTE = 13
 
-/**
- * Writes the events of an interval, those of all nodes, to a file of its own. A file that is there is
- * complete, so it is left as it is.
- */
+/** Exports an interval's events from all nodes to one file. Skips an existing file, which is always complete. */
 export async function exportInterval(
   coordinator: Coordinator,
   { from, below }: Interval,

@@ -4,7 +4,7 @@ import type { Engine } from '../../store/engine.ts'
 
 const LATEST = 'latest'
 
-/** The members of the cluster as this node saw them last. It starts with them while the registry is out of reach. */
+/** Persists the last known cluster members, so that the node can start while the registry is unreachable. */
 export class KnownMembers {
   readonly #records: Records
   #kept: string | undefined

@@ -42,7 +42,7 @@ export interface EventNodeParts {
   readonly reach: Reach | undefined
   /** Directory of the node's data; undefined: in memory. */
   readonly directory: string | undefined
-  /** Another node or Redis knows the members of the cluster. Default false. */
+  /** True if the membership registry is on another node or on Redis. Default false. */
   readonly isRegistryElsewhere?: boolean
 }
 
@@ -56,7 +56,7 @@ interface Opened {
   readonly coordinator: Coordinator
 }
 
-/** The events of a server: its log, its coordinator, and peers as the cluster has them. */
+/** A server's event subsystem: the event log and its coordinator, with the cluster's members as peers. */
 export class EventNode {
   readonly coordinator: Coordinator
   readonly log: EventLog
@@ -96,7 +96,7 @@ export class EventNode {
     else coordinator.knowsPeers = !parts.isRegistryElsewhere
   }
 
-  /** From now on the peers are the members of the cluster. */
+  /** Keeps the coordinator's peers in sync with the cluster's members. */
   follow(cluster: Cluster): void {
     const { logger, options } = this.#parts
     const failed = (error: unknown) => logger.warn({ err: error }, 'events')
@@ -139,7 +139,7 @@ export class EventNode {
     ]
   }
 
-  /** Waits for the puts on their way; hints and the list are kept for the next run. */
+  /** Waits for puts in flight, and closes. Hints and under-replication records survive a restart. */
   async close(): Promise<void> {
     const { engine, hints, log, transport, coordinator } = this.#opened
     this.damage.close()

@@ -23,7 +23,7 @@ export interface ResolvedServerEvents {
   readonly exportDirectory: string | undefined
 }
 
-/** A node sweeps by default, unlike a bare coordinator. */
+/** A server's default interval between anti-entropy repairs. A standalone coordinator has none by default. */
 const SWEEP_INTERVAL_MS = 600_000
 const CLOSE_GRACE_MS = 10_000
 

@@ -21,12 +21,12 @@ export interface EventRoutesOptions {
 
 /** Rows of replicas that one page holds at most. */
 const MAX_PAGE_ROWS = 5_000
-/** The newest events that are listed, and the characters of each. */
+/** Limits of the `/latest` route: number of events, and characters shown of each. */
 const LATEST_EVENTS = 10
 const LATEST_CHARACTERS = 1000
 /** Pause between two progress lines of a repair. */
 const PROGRESS_MS = 500
-/** Bytes of one request with replicas: more than a transport puts into one. */
+/** Body size limit of a replication request; larger than any batch that a peer sends. */
 const REPLICAS_BODY_LIMIT = 32 * 1024 * 1024
 
 /**
@@ -139,7 +139,7 @@ function replicaRoutes(app: FastifyInstance, { log }: EventRoutesOptions): void 
   })
 }
 
-/** The number of nodes that may be out of reach, as a request names it. */
+/** Parses the query parameter `maxUnreachable`. */
 export function unreachableOf(text: string | undefined): number | undefined {
   if (text === undefined || /^\d{1,9}$/.test(text)) return text === undefined ? text : Number(text)
   throw skerryError('REQUEST_INVALID', "'maxUnreachable' must be a whole number")
@@ -192,7 +192,7 @@ function parseJson(text: unknown): unknown {
   }
 }
 
-/** JSON text on one line: a line break can only stand between its tokens. */
+/** Validates JSON text, and replaces its line breaks, which can only occur between tokens. */
 function jsonLine(text: unknown): string {
   if (typeof text !== 'string') throw skerryError('JSON_INVALID', 'a body is expected')
   assertJson(text)

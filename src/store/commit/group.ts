@@ -313,7 +313,7 @@ export class Group extends Bookkeeping {
   }
 
   /**
-   * Applies an operator's decision to accept or delete a quarantined version. The result replicates as a local
+   * Applies an operator's decision to accept or delete a withheld version. The result replicates as a local
    * change.
    */
   resolve(path: string, how: 'release' | 'drop'): boolean {

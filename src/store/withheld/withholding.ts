@@ -7,13 +7,13 @@ import { withheldOp } from './withheld.ts'
 
 export interface WithholdingContext {
   readonly hash: Hash
-  /** The stored version that is quarantined at the path, if any. */
+  /** The stored version that is withheld at the path, if any. */
   withheld(path: string): Withheld | undefined
   /** The number of withheld versions, if known. */
   readonly withheldCount?: number
 }
 
-/** The versions that one commit quarantines because they may undo a delete. Only the newest per path is kept. */
+/** The versions that one commit withholds because they may undo a delete. Only the newest per path is kept. */
 export class Withholding {
   readonly #context: WithholdingContext
   readonly #horizon: (path: string) => bigint
@@ -95,7 +95,7 @@ export class Withholding {
     return more
   }
 
-  /** True if the stored version is at least as new as the quarantined version. */
+  /** True if the stored version is at least as new as the withheld version. */
   #supersedes(held: Entry | undefined, withheld: Entry): boolean {
     return held !== undefined && compareVersions(held, withheld, this.#context.hash) >= 0
   }
