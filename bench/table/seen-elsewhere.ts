@@ -58,8 +58,8 @@ async function nats(): Promise<Pair> {
     write: (value) => writer!.put('live/one', value),
     next: () => values.next(),
     stop: async () => {
-      await writer!.close()
-      await reader!.close()
+      writer!.close()
+      reader!.close()
       await servers.stop()
     },
   }

@@ -129,6 +129,8 @@ test(
     await peer.run()
     expect(await oursAt(ours, 'users/k0')).toBeUndefined()
     for (const gate of gates) await gate.heal()
+    // Reading all paths from the peer in each poll would leave it no time to deliver.
+    await expect.poll(() => oursAt(ours, 'users/k299'), LIMIT).toBeDefined()
     await bothHold(pair, values)
   },
   TEST_LIMIT_MS,

@@ -297,8 +297,8 @@ describe('what readers may not see', () => {
 })
 
 test.each([
-  [[]],
-  ['docs/*=5'],
+  [[5]],
+  ['docs/*'],
   [{ 'docs/*': -1 }],
   [{ 'docs/*': 1001 }],
   [{ 'docs/*': 1.5 }],

@@ -97,7 +97,7 @@ class Crowd {
       [4, () => this.#stall()],
       [6, () => this.#drain()],
       [8, () => Promise.resolve()],
-      [4, () => Promise.all(this.#pending)],
+      [4, () => this.#inTurns(Promise.all(this.#pending))],
       [2, () => this.#env.advance(random.below(40_000))],
     ]
     let draw = random.below(kinds.reduce((sum, [weight]) => sum + weight, 0))
@@ -108,7 +108,7 @@ class Crowd {
 
   /** Waits until nothing is under way; then everybody must hold what the server has. */
   async settle(): Promise<void> {
-    await Promise.all(this.#pending.splice(0))
+    await this.#inTurns(Promise.all(this.#pending.splice(0)))
     // Who was given up as stuck comes back later, like all others who left.
     const stuck = this.#members.filter(({ watcher }) => watcher.reason === 'stuck')
     this.#members = this.#members.filter((member) => !stuck.includes(member))
@@ -118,10 +118,16 @@ class Crowd {
       if (watcher.bufferedBytes > 0 && watcher.version !== undefined) this.tally.collapsed++
       watcher.bufferedBytes = 0
       subscription.drained()
-      if (watcher.version === undefined) await watcher.frames(1)
+      if (watcher.version === undefined) await this.#inTurns(watcher.frames(1))
       expect(watcher.reason).toBeUndefined()
       expect(watcher.copy, `${pattern}, SKERRY_SEED=${SEED}`).toEqual(await this.#truth(pattern))
     }
+  }
+
+  /** Fires due timers while it waits: a read yields by a timer if the clock moves during it. */
+  async #inTurns(work: Promise<unknown>): Promise<void> {
+    const pump = setInterval(() => this.#env.advance(0))
+    await work.finally(() => clearInterval(pump))
   }
 
   async #truth(pattern: string): Promise<unknown> {

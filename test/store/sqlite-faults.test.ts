@@ -15,15 +15,15 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import type { Entry } from '../../src/core/entry.ts'
-import type { Loss, Trouble } from '../../src/store/engine.ts'
+import type { Trouble } from '../../src/store/engine.ts'
 import { heldKey } from '../../src/store/layout.ts'
 import { checkSqlite } from '../../src/store/sqlite/check.ts'
 import { openDatabase } from '../../src/store/sqlite/driver.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
-import type { StoreEngine } from '../../src/store/store-engine.ts'
 import { distinctText, edit, flipAt } from '../faults/files.ts'
 import { smallDisk } from '../faults/small-disk.ts'
 import { directory } from '../server/directory.ts'
+import { opened, pathsIn, flipAll } from './sqlite-faults.ts'
 
 const COUNT = 600
 
@@ -63,38 +63,6 @@ async function copy(): Promise<{ dir: string; file: string }> {
   const dir = join(await directory(), 'data')
   await cp(made, dir, { recursive: true })
   return { dir, file: join(dir, 'data.sqlite') }
-}
-
-interface Opened {
-  readonly engine: StoreEngine
-  readonly damaged: string[]
-  readonly losses: Loss[]
-}
-
-async function opened(dir: string, reserve = false): Promise<Opened> {
-  const engine = await openEngine(dir, { reserve })
-  onTestFinished(() => engine.close())
-  const damaged: string[] = []
-  const losses: Loss[] = []
-  engine.watchDamage!((key) => damaged.push(key))
-  engine.watchLoss!((loss) => losses.push(loss))
-  return { engine, damaged, losses }
-}
-
-async function pathsIn(engine: StoreEngine): Promise<string[]> {
-  const paths: string[] = []
-  for await (const chunk of engine.walk({ by: 'path', pattern: '**' })) {
-    for (const { entry } of chunk) paths.push(entry.path)
-  }
-  return paths
-}
-
-/** Turns a bit of the text, also where SQLite has left it behind. */
-async function flipAll(file: string, text: string): Promise<void> {
-  await edit(file, (bytes) => {
-    for (let at = bytes.indexOf(text); at !== -1; at = bytes.indexOf(text, at)) flipAt(bytes, at)
-    return bytes
-  })
 }
 
 const code = (name: string) => expect.objectContaining({ code: `SKERRY_${name}` }) as Error

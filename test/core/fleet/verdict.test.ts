@@ -275,6 +275,13 @@ const table: readonly [what: string, given: FleetStatus, says: readonly string[]
     ],
   ],
   [
+    'an index that is too large',
+    status([report('office', [])], {
+      indexes: [{ pattern: 'a/*', state: 'too-large', duplicateCount: 0, duplicates: [] }],
+    }),
+    ['later index:  The index of a/* is out of use: it does not fit into memory. [See why]'],
+  ],
+  [
     'events that lack copies',
     status([report('office', [])], { events: { underReplicated: 1 } }),
     ['later events:  1 event has fewer copies than it should. [Copy them now]'],
