@@ -7,6 +7,7 @@ import type { CopyKeeper } from './keeper.ts'
 import type { Outbox, OutboxUser } from './outbox.ts'
 import type { Overlay } from './overlay.ts'
 import type { Places, Resident } from './places.ts'
+import { after } from './platform.ts'
 import type { Storage } from './storage.ts'
 import type { Subject } from './subject.ts'
 import { keyOf } from './token-key.ts'
@@ -31,6 +32,9 @@ export interface OfflineUser extends Omit<OutboxUser, 'changed'> {
 
 /** The report that a node assumes on a new connection. */
 const NONE_REFUSED = '{"count":0,"path":"","code":""}'
+
+/** Pause before the next try to open a storage. */
+const REOPEN_MS = 1000
 
 /** Picks the next storage, as `last`. `before` is the current one, `busy` if it has pending writes. */
 type Choice = (
@@ -58,13 +62,14 @@ export class Offline {
   #identified!: () => void
   /** True while a temporary storage is in use instead of the principal's own. */
   #isTemporary = false
+  #cancelReopen: (() => void) | undefined
 
   constructor(user: OfflineUser) {
     this.#user = user
-    this.#opening = new Promise<void>((resolve) => (this.#identified = resolve)).then(() =>
-      this.#open(),
+    this.#opening = new Promise<void>((resolve) => (this.#identified = resolve)).then(async () =>
+      this.#use(await this.#open()),
     )
-    this.#opening.catch((error: unknown) => this.#failed(error))
+    void this.#reopenOnFailure(this.#opening)
   }
 
   /**
@@ -226,14 +231,16 @@ export class Offline {
   /** @param erase true to remove all that is kept for the principal */
   async close(erase = false): Promise<void> {
     this.#closed = true
+    this.#cancelReopen?.()
     try {
       const { storage, outbox, keeper } = this.#opened ?? (await this.#opening)
       keeper.flush()
       outbox.close()
       if (erase) await storage.erase()
-      for (const each of this.#storages.values()) each.close()
     } catch (error) {
       if (erase) throw storageError(error)
+    } finally {
+      for (const each of this.#storages.values()) each.close()
     }
   }
 
@@ -247,14 +254,39 @@ export class Offline {
   async #open(): Promise<Opened> {
     const { placed } = await this.#device
     const places = await this.#updatePlaces(placed)
-    return this.#use(await this.#enter(places['last']!))
+    return this.#enter(places['last']!)
+  }
+
+  async #reopenOnFailure(opening: Promise<Opened>): Promise<void> {
+    this.#cancelReopen?.()
+    try {
+      await opening
+    } catch (error) {
+      this.#failed(error)
+      if (this.#closed || this.#opening !== opening) return
+      this.#cancelReopen = after(REOPEN_MS, () => void this.#reopen())
+    }
+  }
+
+  /** Opens the token's storage, then reconnects to get the principal and the node's time again. */
+  async #reopen(): Promise<void> {
+    this.lost()
+    await this.#switchStorage()
+    if (this.#opened !== undefined && !this.#closed) this.#user.reconnect()
   }
 
   /** Switches storage: by default to the token's, or to an unused one. */
   async #switchStorage(choose?: Choice): Promise<void> {
-    const before = this.#opening
+    const before = this.#opening.catch(() => undefined)
     this.#opened = undefined
-    const now = (this.#opening = before.then((opened) => this.#leave(opened, choose)))
+    const now = (this.#opening = before.then(async (current) => {
+      const opened = current ?? (await this.#open())
+      return this.#leave(opened, choose).catch((error: unknown) => {
+        opened.outbox.close()
+        throw error
+      })
+    }))
+    void this.#reopenOnFailure(now)
     try {
       const opened = await now
       // Skip this if another switch has begun.
@@ -269,8 +301,7 @@ export class Offline {
   async #leave(opened: Opened, choice?: Choice): Promise<Opened> {
     const { name, storage, outbox, keeper } = opened
     const choose = choice ?? (await this.#device).placed
-    // Fall back to the writes last seen, since a failed switch would stop the client for good.
-    const busy = (await storage.outgoing().catch(() => outbox)).writes.length > 0
+    const busy = (await storage.outgoing()).writes.length > 0
     const places = await this.#updatePlaces((before, resident) =>
       choose(before, resident, { name, busy }),
     )

@@ -87,7 +87,10 @@ export class Outbox {
   static async open(storage: Storage, user: OutboxUser): Promise<Outbox> {
     await storage.open()
     const outbox = new Outbox(storage, user)
-    await outbox.refresh()
+    await outbox.refresh().catch((error: unknown) => {
+      outbox.close()
+      throw error
+    })
     return outbox
   }
 
@@ -305,6 +308,8 @@ export class Outbox {
   }
 
   async #rounds(): Promise<void> {
+    const failures = this.#failures
+    const sent = new Set<string>()
     for (;;) {
       // Read whole, and once for many deliveries: whatever is written meanwhile, by any page, has later stamps.
       const outgoing = await this.#storage.outgoing()
@@ -319,6 +324,13 @@ export class Outbox {
         continue
       }
       for (const { client, writes, texts } of deliveriesOf(outgoing)) {
+        // A full disk undoes settlements without an error, since they don't wait for the sync.
+        const id = `${client} ${writes[0]!.stamp}`
+        if (sent.has(id)) {
+          this.#failures = failures
+          throw new Error('delivered writes could not be removed from the outbox')
+        }
+        sent.add(id)
         const kept = receiptsMember(await this.#storage.receipts(writes, client))
         if (!this.#online) return
         const results = await this.#send(client, texts, kept)
