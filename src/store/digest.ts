@@ -37,13 +37,12 @@ export class Digest {
     this.#hash = hash
   }
 
-  /** @param pathHashed the hash of its path, where that is known already */
-  add(entry: Entry, pathHashed = pathHash(entry.path, this.#hash)): void {
-    this.#change(entry, pathHashed, 1)
+  add(entry: Entry): void {
+    this.#change(entry, 1)
   }
 
   remove(entry: Entry): void {
-    this.#change(entry, pathHash(entry.path, this.#hash), -1)
+    this.#change(entry, -1)
   }
 
   /** The number of entries below the node. */
@@ -71,8 +70,8 @@ export class Digest {
     return scope === 'all' ? this.#all : this.#live
   }
 
-  #change(entry: Entry, pathHashed: string, sign: 1 | -1): void {
-    const leaf = parseInt(pathHashed.slice(0, DIGEST_LEVELS), 16)
+  #change(entry: Entry, sign: 1 | -1): void {
+    const leaf = parseInt(pathHash(entry.path, this.#hash).slice(0, DIGEST_LEVELS), 16)
     const print = fingerprint(entry, this.#hash)
     const high = sign * parseInt(print.slice(0, 8), 16)
     const low = sign * parseInt(print.slice(8, 16), 16)

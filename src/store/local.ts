@@ -8,13 +8,13 @@ import { NO_HISTORY } from './archive/policy.ts'
 import { DeferredVersions } from './clock/deferred.ts'
 import { backupBytes } from './disk/backup.ts'
 import { closable, type ClosableEngine } from './disk/closable.ts'
-import { CommitQueue } from './commit/queue.ts'
+import { CommitQueue, type Submit } from './commit/queue.ts'
 import { Deliveries } from './feed/delivery.ts'
 import type { Digest } from './digest.ts'
 import { Digests } from './feed/digests.ts'
 import type { Loss } from './engine.ts'
 import { Feed } from './feed/feed.ts'
-import { type AllowDelete, GlobDeletes } from './deletes/glob-delete.ts'
+import { type AllowDelete, deleteGlob } from './deletes/glob-delete.ts'
 import { Group } from './commit/group.ts'
 import { HeldRecords } from './reads/held.ts'
 import {
@@ -33,14 +33,14 @@ import { type Opened, openStore } from './disk/opening.ts'
 import { Disk } from './disk/disk.ts'
 import { deletionsIn } from './archive/deletions.ts'
 import { keepNotes, Pages, readNotes } from './reads/pages.ts'
-import { DELETES_PER_STEP, RangeDeletes } from './deletes/range-deletes.ts'
+import { RangeDeletes } from './deletes/range-deletes.ts'
 import type { Knowledge } from './commit/replaced.ts'
 import { restamp } from './clock/restamp.ts'
 import { WriteTimes } from './clock/write-times.ts'
 import type { CollectionRule } from './collection-rule.ts'
 import * as port from './store.ts'
 import type { StoreEngine } from './store-engine.ts'
-import type { LocalStoreOptions } from './options.ts'
+import type { LocalStoreOptions } from './opener.ts'
 import type { WithheldVersions } from './withheld/withheld.ts'
 
 /** A store on an engine that one process owns: in memory or embedded on the disk. */
@@ -66,7 +66,7 @@ export class LocalStore implements port.Store {
   readonly #archive: Archive
   readonly creations: Pages
   readonly #knowledge: Knowledge
-  readonly #globDeletes: GlobDeletes
+  readonly #submit: Submit = (run) => this.#queue.submit(run)
   #identity: Identity
   #seq: number
 
@@ -85,7 +85,7 @@ export class LocalStore implements port.Store {
       const store = new LocalStore(engine, env, options, opened)
       await store.#ranges.load()
       // Sequence numbers may repeat, so a new epoch begins.
-      if (opened.isForgetful) await store.#queue.submit((group) => store.#renew(group, rewound))
+      if (opened.isForgetful) await store.renewEpoch()
       await store.disk.damage.open()
       await store.#deferred.review()
       await store.#deferred.trim()
@@ -113,14 +113,9 @@ export class LocalStore implements port.Store {
     this.#writeTimes = new WriteTimes(env, this.#clock, opened.moments)
     this.#digests = new Digests(this.#engine, env.hash)
     this.#deliveries = new Deliveries(this.#engine, this.#clock)
-    const submit = <T>(run: (group: Group) => T): Promise<T> => this.#queue.submit(run)
-    const { deletesPerStep = DELETES_PER_STEP } = options
-    const parts = { env, engine: this.#engine, feed: this.#feed, submit, deletesPerStep }
-    this.#ranges = new RangeDeletes(parts)
-    const ranges = this.#ranges
-    this.#records = new HeldRecords(this.#engine, ranges, options.cacheCharacters)
-    this.pages = new Pages(this.#engine, env.hash, this.#records, ranges)
-    this.#globDeletes = new GlobDeletes({ ...parts, ranges, pages: this.pages })
+    this.#ranges = new RangeDeletes(env, this.#engine, this.#submit, options.deletesPerStep)
+    this.#records = new HeldRecords(this.#engine, this.#ranges, options.cacheCharacters)
+    this.pages = new Pages(this.#engine, env.hash, this.#records, this.#ranges)
     this.creations = this.pages
     this.#queue = new CommitQueue({
       begin: () => this.#begin(),
@@ -128,7 +123,7 @@ export class LocalStore implements port.Store {
       admit: (group) => this.disk.admit(group),
     })
     this.disk = new Disk(env, engine, this.#queue, (loss) => this.#mend(loss))
-    this.#deferred = new DeferredVersions(env, this.#engine, this.#clock, submit)
+    this.#deferred = new DeferredVersions(env, this.#engine, this.#clock, this.#submit)
     const { ledger, horizons } = opened
     const archived = { engine: this.#engine, ledger, time: () => this.#clock.time() }
     this.#archive = new Archive(archived, options.history ?? NO_HISTORY, opened.archived)
@@ -136,7 +131,12 @@ export class LocalStore implements port.Store {
       nodeId: opened.identity.nodeId,
       acknowledged: (path, seq) => ledger.wasAcknowledged(path, seq),
     }
-    this.#collection = new Collection({ engine: this.#engine, ledger, horizons, submit })
+    this.#collection = new Collection({
+      engine: this.#engine,
+      ledger,
+      horizons,
+      submit: this.#submit,
+    })
   }
 
   get nodeId(): string {
@@ -199,19 +199,20 @@ export class LocalStore implements port.Store {
   }
 
   write(writes: readonly port.Write[]): Promise<port.Written[]> {
-    return this.#queue.submit((group) => writes.map((write) => group.write(write)))
+    return this.#submit((group) => writes.map((write) => group.write(write)))
   }
 
   deleteAll(glob: string, allow: AllowDelete, by?: port.Writer): Promise<number> {
-    return this.#globDeletes.run(glob, allow, by)
+    const parts = { feed: this.#feed, pages: this.pages, ranges: this.#ranges }
+    return deleteGlob({ ...parts, submit: this.#submit }, glob, allow, by)
   }
 
   deliver(origin: string, deliveries: readonly port.Delivery[]): Promise<port.Delivered[]> {
-    return this.#queue.submit((group) => this.#deliveries.run(group, origin, deliveries))
+    return this.#submit((group) => this.#deliveries.run(group, origin, deliveries))
   }
 
   merge(entries: readonly Entry[], source: port.MergeSource): Promise<port.Merged> {
-    return this.#queue.submit((group) => {
+    return this.#submit((group) => {
       // Reading finds damage.
       for (const path of source.deleted ?? []) group.held(path)
       const expected = this.disk.damage.expecting(source)
@@ -248,7 +249,7 @@ export class LocalStore implements port.Store {
   }
 
   saveCheckpoints(checkpoints: readonly port.Checkpoint[]): Promise<void> {
-    return this.#queue.submit((group) => this.#ledger.keepCheckpoints(group, checkpoints))
+    return this.#submit((group) => this.#ledger.keepCheckpoints(group, checkpoints))
   }
 
   acknowledged(peer: string, key: string): port.Acknowledgement | undefined {
@@ -264,7 +265,7 @@ export class LocalStore implements port.Store {
   }
 
   saveAcknowledgements(acknowledgements: readonly port.Acknowledgement[]): Promise<void> {
-    return this.#queue.submit((group) => this.#ledger.keepAcknowledgements(group, acknowledgements))
+    return this.#submit((group) => this.#ledger.keepAcknowledgements(group, acknowledgements))
   }
 
   async notes(prefix: string): Promise<Required<port.Note>[]> {
@@ -272,7 +273,7 @@ export class LocalStore implements port.Store {
   }
 
   saveNotes(notes: readonly port.Note[]): Promise<void> {
-    return this.#queue.submit((group) => keepNotes(group, notes))
+    return this.#submit((group) => keepNotes(group, notes))
   }
 
   knows(position: port.Position): boolean {
@@ -284,12 +285,12 @@ export class LocalStore implements port.Store {
   }
 
   renewEpoch(): Promise<void> {
-    return this.#queue.submit((group) => this.#renew(group, rewound))
+    return this.#submit((group) => this.#renew(group, rewound))
   }
 
   async collect(rule: CollectionRule): Promise<number> {
     const collected = await this.#collection.run(rule)
-    await this.#archive.end(rule.expired, (run) => this.#queue.submit(run))
+    await this.#archive.end(rule.expired, this.#submit)
     return collected
   }
 
@@ -298,7 +299,7 @@ export class LocalStore implements port.Store {
   }
 
   raiseHorizons(horizons: readonly Pick<port.Horizon, 'key' | 'stamp'>[]): Promise<void> {
-    return this.#queue.submit((group) => {
+    return this.#submit((group) => {
       takeHorizonsOver(group, this.#horizons, horizons)
       for (const { stamp } of horizons) this.#clock.observe(stamp)
     })
@@ -313,7 +314,7 @@ export class LocalStore implements port.Store {
   }
 
   resolveWithheld(paths: readonly string[], how: 'release' | 'drop'): Promise<number> {
-    return this.#queue.submit((group) => paths.filter((path) => group.resolve(path, how)).length)
+    return this.#submit((group) => paths.filter((path) => group.resolve(path, how)).length)
   }
 
   time(): bigint {
@@ -334,7 +335,7 @@ export class LocalStore implements port.Store {
       written: this.#writeTimes,
       knowledge: this.#knowledge,
       renew: (group) => this.#renew(group, renewed),
-      submit: (run) => this.#queue.submit(run),
+      submit: this.#submit,
     })
   }
 
@@ -357,7 +358,7 @@ export class LocalStore implements port.Store {
 
   async clearHistory(pattern: string): Promise<number> {
     await this.#ranges.settled()
-    return this.#archive.clear(pattern, (run) => this.#queue.submit(run))
+    return this.#archive.clear(pattern, this.#submit)
   }
 
   backup(): AsyncIterable<Uint8Array> {
@@ -375,7 +376,7 @@ export class LocalStore implements port.Store {
   async #mend(loss: Loss | undefined): Promise<void> {
     this.#digests.clear()
     if (loss !== undefined) this.#records.forget()
-    await this.#queue.submit((group) => this.#renew(group, loss === undefined ? renewed : rewound))
+    await this.#submit((group) => this.#renew(group, loss === undefined ? renewed : rewound))
     this.#feed.publish({ changes: [], seq: this.#seq, ...(loss && { rewound: true }) })
   }
 

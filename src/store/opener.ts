@@ -12,6 +12,14 @@ export interface StoreNode {
   readonly history?: HistoryPolicy
 }
 
+/** The further settings of a store in a directory or in memory. */
+export interface LocalStoreOptions extends StoreNode {
+  /** Bound of the read cache, in characters of paths and data. Default 33,554,432. */
+  readonly cacheCharacters?: number
+  /** Maximum tombstones that a glob delete writes per commit. Default 500. */
+  readonly deletesPerStep?: number
+}
+
 /** Opens a store other than a directory or memory. */
 export interface StoreOpener {
   /** Opens or creates the store. The caller must close it. */

@@ -115,12 +115,8 @@ export interface Withheld {
 }
 
 /** A path's newest version, with the hash of the path. */
-export interface HashedEntry {
+export interface HashedEntry extends SequencedEntry {
   readonly hash: string
-  readonly entry: Entry
-  readonly seq: number
-  /** The peer that sent the version; empty for a local write, `+` for a local merge. */
-  readonly from: string
 }
 
 /** A page of entries in order of path hash. */

@@ -13,16 +13,8 @@ import {
 } from '../store.ts'
 import { isInferred, type HistoryChange, historyChangesOf } from './change.ts'
 import { type HistoryPolicy, MAX_GONE_PATHS } from './policy.ts'
-import {
-  EMPTY_INDEX,
-  keptKey,
-  pathOfGone,
-  indexKey,
-  stampOfGone,
-  unpackKept,
-  unpackIndex,
-} from './record.ts'
-import { type ArchiveParts, oldestOf, Step } from './step.ts'
+import { keptKey, pathOfGone, indexKey, stampOfGone, unpackKept, unpackIndex } from './record.ts'
+import { type ArchiveParts, oldestOf, readIndex, Step } from './step.ts'
 
 /** Limits of one transaction: history versions to clear, and deleted paths whose history is removed. */
 const CLEAR_BATCH = 1000
@@ -44,7 +36,6 @@ type Submit = (run: (group: ArchiveGroup) => void) => Promise<void>
 export class Archive {
   readonly #parts: ArchiveParts
   readonly #ledger: PeerLedger
-  readonly #policy: HistoryPolicy
   /** False if history is disabled and none is stored, so writes can skip the archive. */
   readonly active: boolean
 
@@ -52,22 +43,22 @@ export class Archive {
   constructor(parts: ArchiveStore, policy: HistoryPolicy, holds: boolean) {
     this.#parts = { ...parts, policy }
     this.#ledger = parts.ledger
-    this.#policy = policy
     this.active = holds || policy.keepsSome
   }
 
   /** True if versions of the path are to be kept. */
   keeps(path: string): boolean {
-    return this.#policy.versions(path) > 0
+    return this.#parts.policy.versions(path) > 0
   }
 
   /** The history changes for a replaced record. */
   changes(old: Held, record: Held): HistoryChange[] {
     const { path } = record.entry
-    if (isInferred(record, old) && this.#policy.expires(path)) return [{ does: 'clear', path }]
+    if (isInferred(record, old) && this.#parts.policy.expires(path))
+      return [{ does: 'clear', path }]
     if (!this.keeps(path)) return []
     const unseen = record.from !== '' && this.#isUnseen(record.entry, old)
-    return historyChangesOf({ old, record, unseen })
+    return historyChangesOf(old, record, unseen)
   }
 
   /** Converts the history changes of one transaction into storage operations, in order. */
@@ -81,8 +72,7 @@ export class Archive {
   /** A page of a path's history, newest first, with its current version. */
   page(path: string, held: Held | undefined, { limit, before = Infinity }: HistoryRange) {
     const versions: KeptVersion[] = []
-    const packed = this.#parts.engine.get(indexKey(path))
-    const { first, next } = packed === undefined ? EMPTY_INDEX : unpackIndex(packed)
+    const { first, next } = readIndex(this.#parts.engine, path)
     const oldest = oldestOf(this.#parts, path)
     let place = Math.min(next, before)
     let characters = 0
@@ -116,9 +106,8 @@ export class Archive {
   async end(expired: bigint, submit: Submit): Promise<void> {
     if (!this.active) return
     for (let keys = await this.#due(expired); keys.length > 0; keys = await this.#due(expired)) {
-      const due = keys
       await submit((group) => {
-        for (const key of due) {
+        for (const key of keys) {
           group.keep({ key })
           group.endHistory(pathOfGone(key))
         }

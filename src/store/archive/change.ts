@@ -23,16 +23,11 @@ export type HistoryChange =
   /** The deleted path was written again. */
   | { readonly does: 'return'; readonly path: string }
 
-/** A stored record and its replacement. */
-export interface Replacement {
-  readonly old: Held
-  readonly record: Held
-  /** True if the new version's writer can't have known the old one. */
-  readonly unseen: boolean
-}
-
-/** The versions that a replacement moves into the history, oldest first. */
-export function historyChangesOf({ old, record, unseen }: Replacement): HistoryChange[] {
+/**
+ * The versions that move into the history when `record` replaces `old`, oldest first.
+ * @param unseen true if the new version's writer can't have known the old one
+ */
+export function historyChangesOf(old: Held, record: Held, unseen: boolean): HistoryChange[] {
   const { entry: by } = record
   const { path } = by
   const leave = (entry: Entry | null, kind: KeptVersion['kind']): HistoryChange[] =>

@@ -13,10 +13,10 @@ const MAX_NAMELESS = 16
  * its earlier writes. Writes of pivot peers have no origin, and are remembered individually.
  */
 export class SeenWrites {
-  readonly #seen: Seen[]
+  readonly seen: Seen[]
 
   constructor(seen: readonly Seen[]) {
-    this.#seen = [...seen]
+    this.seen = [...seen]
   }
 
   /** @throws SKERRY_CODEC_INVALID */
@@ -27,13 +27,9 @@ export class SeenWrites {
     })
   }
 
-  get seen(): readonly Seen[] {
-    return this.#seen
-  }
-
   knows(entry: Entry): boolean {
     const stamp = stampOf(entry)
-    return this.#seen.some(([origin, last]) => {
+    return this.seen.some(([origin, last]) => {
       if (origin !== entry.origin) return false
       return origin === '' ? last === stamp : last >= stamp
     })
@@ -44,17 +40,17 @@ export class SeenWrites {
     if (this.knows(entry)) return
     const { origin } = entry
     if (origin !== '') {
-      const at = this.#seen.findIndex(([other]) => other === origin)
-      if (at !== -1) this.#seen.splice(at, 1)
+      const at = this.seen.findIndex(([other]) => other === origin)
+      if (at !== -1) this.seen.splice(at, 1)
     }
-    this.#seen.push([origin, stampOf(entry)])
+    this.seen.push([origin, stampOf(entry)])
     this.#forget(isNameless, MAX_NAMELESS)
     this.#forget((each) => !isNameless(each), MAX_NAMED)
   }
 
   #forget(kind: (origin: string) => boolean, most: number): void {
-    const own = this.#seen.filter(([origin]) => kind(origin))
-    if (own.length > most) this.#seen.splice(this.#seen.indexOf(own[0]!), 1)
+    const own = this.seen.filter(([origin]) => kind(origin))
+    if (own.length > most) this.seen.splice(this.seen.indexOf(own[0]!), 1)
   }
 }
 

@@ -31,6 +31,11 @@ export function oldestOf(parts: ArchiveParts, path: string): bigint {
   return maxAge === undefined ? 0n : parts.time() - maxAge
 }
 
+export function readIndex(engine: Pick<Engine, 'get'>, path: string): HistoryIndex {
+  const packed = engine.get(indexKey(path))
+  return packed === undefined ? EMPTY_INDEX : unpackIndex(packed)
+}
+
 /** Applies the history changes of one atomic write, in order. */
 export class Step {
   readonly #parts: ArchiveParts
@@ -130,10 +135,7 @@ export class Step {
   }
 
   #index(path: string): HistoryIndex {
-    const staged = this.#indexes.get(path)
-    if (staged !== undefined) return staged
-    const packed = this.#parts.engine.get(indexKey(path))
-    return packed === undefined ? EMPTY_INDEX : unpackIndex(packed)
+    return this.#indexes.get(path) ?? readIndex(this.#parts.engine, path)
   }
 
   #set(path: string, index: HistoryIndex): void {

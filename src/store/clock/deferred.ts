@@ -35,7 +35,6 @@ export class DeferredVersions {
   #cancel: CancelTimer | undefined
   #closed = false
 
-  /** @param submit runs a request in the store's next group commit */
   constructor(
     env: Env,
     engine: Pick<StoreEngine, 'scan' | 'walk'>,
@@ -54,8 +53,7 @@ export class DeferredVersions {
     // A list that could not be cut now is cut when it has grown again, or at the next start.
     if (this.#listed >= TRIM_AFTER) this.trim().catch(() => undefined)
     for (const { entry, visibleEntry } of group.records.values()) {
-      if (visibleEntry === undefined) continue
-      this.#expect(stampOf(entry))
+      if (visibleEntry !== undefined) this.#expect(stampOf(entry))
     }
   }
 

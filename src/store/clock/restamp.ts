@@ -5,20 +5,21 @@ import { stampOrigin } from '../../core/members/entries.ts'
 import { DriftSurvey } from './drift.ts'
 import type { Feed } from '../feed/feed.ts'
 import type { Group } from '../commit/group.ts'
+import type { Submit } from '../commit/queue.ts'
 import type { Held } from '../held.ts'
 import type { StoreEngine } from '../store-engine.ts'
 import type { Knowledge } from '../commit/replaced.ts'
 import type { WriteTimes } from './write-times.ts'
 
-export interface RestampHost {
+interface RestampHost {
   readonly engine: Pick<StoreEngine, 'walk'>
   readonly clock: HybridClock
   readonly feed: Feed
   readonly written: WriteTimes
-  readonly knowledge: Pick<Knowledge, 'nodeId' | 'acknowledged'>
+  readonly knowledge: Knowledge
   /** Starts a new store epoch as part of the given commit. */
   renew(group: Group): void
-  submit<T>(run: (group: Group) => T): Promise<T>
+  readonly submit: Submit
 }
 
 /**
@@ -39,7 +40,7 @@ export async function restamp(host: RestampHost): Promise<number> {
     for await (const chunk of engine.walk({ by: 'path', pattern: EVERYTHING })) chunk.forEach(note)
     return await host.submit((group) => {
       for (const held of group.records.values()) note(held)
-      return restampOwn(host, { survey, wrong }, group)
+      return restampOwn(host, survey, wrong, group)
     })
   } finally {
     stop()
@@ -47,7 +48,7 @@ export async function restamp(host: RestampHost): Promise<number> {
 }
 
 /** True for a local version that no peer has acknowledged. */
-export function mayLower({ entry, seq, from }: Held, knowledge: RestampHost['knowledge']): boolean {
+export function mayLower({ entry, seq, from }: Held, knowledge: Knowledge): boolean {
   // A lower stamp would lose to the overruled version.
   if (stampOrigin(entry) !== knowledge.nodeId || entry.overrules === true) return false
   // A merged version from a peer also contains other nodes' timestamps, which can't be told from ours.
@@ -55,13 +56,8 @@ export function mayLower({ entry, seq, from }: Held, knowledge: RestampHost['kno
   return !knowledge.acknowledged(entry.path, seq)
 }
 
-interface Found {
-  readonly survey: DriftSurvey
-  /** Paths with a version that was written by a wrong clock. */
-  readonly wrong: ReadonlySet<string>
-}
-
-function restampOwn(host: RestampHost, { survey, wrong }: Found, group: Group): number {
+/** @param wrong paths with a version that was written by a wrong clock */
+function restampOwn(host: RestampHost, survey: DriftSurvey, wrong: Set<string>, group: Group) {
   const { clock, knowledge, written } = host
   const due: { held: Held; stamp: bigint | undefined }[] = []
   for (const path of new Set([...survey.ahead, ...wrong])) {

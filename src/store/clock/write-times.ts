@@ -43,7 +43,7 @@ export class WriteTimes {
   readonly #clock: HybridClock
   #moments: Moment[]
   #stepMs = STEP_MS
-  #unsaved: EngineOp[] = []
+  readonly #unsaved: EngineOp[] = []
 
   /** @param earlier clock samples saved before the last restart */
   constructor(env: Env, clock: HybridClock, earlier: readonly Moment[]) {
@@ -54,9 +54,7 @@ export class WriteTimes {
 
   /** Returns and clears the unsaved changes to the clock samples, for the next commit. */
   takeUnsaved(): readonly EngineOp[] {
-    const unsaved = this.#unsaved
-    this.#unsaved = []
-    return unsaved
+    return this.#unsaved.splice(0)
   }
 
   /** Samples the clocks, if a sample is due, for the writes from sequence number `seq` on. */

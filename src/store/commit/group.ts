@@ -48,8 +48,6 @@ export class Group extends Bookkeeping {
   readonly #staged: Staging
   readonly #withholding: Withholding
   readonly #history: HistoryRecorder
-  /** Savepoint for rolling back the current request. */
-  readonly #before = { withheld: 0, history: 0 }
   /** The hybrid clock's high-water mark when this commit began. */
   readonly mark: bigint
 
@@ -65,27 +63,19 @@ export class Group extends Bookkeeping {
 
   /** Runs one request on the group; if it throws, the group is as it was before. */
   attempt<T>(request: (group: Group) => T): T {
+    const withheld = this.#withholding.size
+    const history = this.#history.size
     this.begin()
+    this.#staged.begin()
     try {
       return request(this)
     } catch (error) {
       this.undo()
+      this.#staged.undo()
+      this.#withholding.size = withheld
+      this.#history.size = history
       throw error
     }
-  }
-
-  protected override begin(): void {
-    super.begin()
-    this.#staged.begin()
-    this.#before.withheld = this.#withholding.size
-    this.#before.history = this.#history.size
-  }
-
-  protected override undo(): void {
-    super.undo()
-    this.#staged.undo()
-    this.#withholding.size = this.#before.withheld
-    this.#history.size = this.#before.history
   }
 
   /** The store's newest sequence number after this commit. */

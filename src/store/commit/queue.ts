@@ -8,6 +8,9 @@ const MAX_QUEUED = 100_000
 const MAX_GROUP = 1024
 const MAX_GROUP_CHARACTERS = 16 * 1024 * 1024
 
+/** Runs a request in the next group commit; see {@link CommitQueue.submit}. */
+export type Submit = <T>(run: (group: Group) => T) => Promise<T>
+
 interface Request {
   readonly run: (group: Group) => unknown
   readonly resolve: (result: never) => void
@@ -23,7 +26,7 @@ export interface CommitTarget {
   /** Starts an empty group commit on top of the committed state. */
   begin(): Group
   /** Checks the request just added to the commit, and throws to reject it. */
-  admit?(group: Group): void
+  admit(group: Group): void
   /** Makes the group durable, in one atomic step, and then shows it to readers and listeners. */
   commit(group: Group): Promise<void>
 }
@@ -112,7 +115,7 @@ export class CommitQueue {
       try {
         const result = group.attempt((tried) => {
           const made = request.run(tried)
-          this.#target.admit?.(tried)
+          this.#target.admit(tried)
           return made
         })
         accepted.push({ request, result })
@@ -120,8 +123,7 @@ export class CommitQueue {
         request.reject(error)
       }
     }
-    if (taken === this.#waiting.length) this.#waiting = []
-    else this.#waiting.splice(0, taken)
+    this.#waiting.splice(0, taken)
     return accepted
   }
 }

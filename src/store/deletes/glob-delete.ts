@@ -2,57 +2,50 @@ import type { Entry } from '../../core/entry.ts'
 import { matches } from '../../core/path.ts'
 import type { Feed } from '../feed/feed.ts'
 import type { Group } from '../commit/group.ts'
+import type { Submit } from '../commit/queue.ts'
 import type { RangeDeletes } from './range-deletes.ts'
 import type { Change, Writer } from '../store.ts'
 
 /** Checks each path before anything is deleted; an error cancels the whole delete. */
 export type AllowDelete = (path: string) => void
 
-/** The parts of the store that deletes by glob use. */
-export interface GlobDeleteParts {
+interface GlobDeleteParts {
   readonly feed: Pick<Feed, 'watch'>
   readonly pages: {
     visit(glob: string, visitor: (entry: Entry) => void): Promise<void>
   }
-  readonly ranges: Pick<RangeDeletes, 'pending' | 'settled' | 'add'>
-  submit<T>(run: (group: Group) => T): Promise<T>
-  /** The most entries that get their tombstones at once; a larger delete becomes a range delete. */
-  readonly deletesPerStep: number
+  readonly ranges: RangeDeletes
+  readonly submit: Submit
 }
 
-/** Deletes all that a glob matches in one atomic step, however much that is. */
-export class GlobDeletes {
-  readonly #parts: GlobDeleteParts
-
-  constructor(parts: GlobDeleteParts) {
-    this.#parts = parts
-  }
-
-  /** Resolves to how many entries were deleted. */
-  async run(glob: string, allow: AllowDelete, by?: Writer): Promise<number> {
-    const { feed, pages, ranges, deletesPerStep } = this.#parts
-    for (;;) {
-      const isSettled = ranges.pending.length === 0
-      const found = new Matches(glob, allow, deletesPerStep)
-      const stop = feed.watch(({ changes }) => changes.forEach((change) => found.change(change)))
-      try {
-        await pages.visit(glob, ({ path }) => found.add(path))
-        const deleted = await this.#parts.submit((group) => {
-          group.changes.forEach((change) => found.change(change))
-          const { paths, count } = found.allowed()
-          if (paths !== undefined) return deleteEach(group, paths, by)
-          // One at a time, so that the tombstones that are still to be written have a bound.
-          if (!isSettled || group.rangeDeletes.length > 0) return undefined
-          const range = group.deleteRange(glob, by)
-          group.afterwards(() => ranges.add(range))
-          return count
-        })
-        if (deleted !== undefined) return deleted
-      } finally {
-        stop()
-      }
-      await ranges.settled()
+/** Deletes all matches of a glob atomically, and counts them. Above `deletesPerStep` it makes a range delete. */
+export async function deleteGlob(
+  { feed, pages, ranges, submit }: GlobDeleteParts,
+  glob: string,
+  allow: AllowDelete,
+  by?: Writer,
+): Promise<number> {
+  for (;;) {
+    const isSettled = ranges.pending.length === 0
+    const found = new Matches(glob, allow, ranges.deletesPerStep)
+    const stop = feed.watch(({ changes }) => changes.forEach((change) => found.change(change)))
+    try {
+      await pages.visit(glob, ({ path }) => found.add(path))
+      const deleted = await submit((group) => {
+        group.changes.forEach((change) => found.change(change))
+        const { paths, count } = found.allowed()
+        if (paths !== undefined) return deleteEach(group, paths, by)
+        // One at a time, so that the tombstones that are still to be written have a bound.
+        if (!isSettled || group.rangeDeletes.length > 0) return undefined
+        const range = group.deleteRange(glob, by)
+        group.afterwards(() => ranges.add(range))
+        return count
+      })
+      if (deleted !== undefined) return deleted
+    } finally {
+      stop()
     }
+    await ranges.settled()
   }
 }
 

@@ -47,8 +47,7 @@ export class Damage implements DamageHealth {
 
   constructor(parts: DamageParts) {
     this.#parts = parts
-    if (parts.engine.watchDamage === undefined) return
-    parts.engine.watchDamage((key) => this.#found(key))
+    parts.engine.watchDamage?.((key) => this.#found(key))
   }
 
   /** Repairs data loss found at startup, and watches for further loss. */
@@ -111,7 +110,7 @@ export class Damage implements DamageHealth {
     const { doubted, deleted } = source
     if (this.#keys.size === 0 || (doubted ?? deleted) === undefined) return source
     const whole = (paths: ReadonlySet<string> = new Set()): Set<string> =>
-      new Set([...paths].filter((path) => !this.#keys.has(heldKey(path))))
+      new Set([...paths].filter((path) => !this.has(path)))
     return { ...source, doubted: whole(doubted), deleted: whole(deleted) }
   }
 

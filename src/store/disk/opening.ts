@@ -51,8 +51,7 @@ export async function openStore(
   const withheld = await WithheldVersions.load(engine)
   const archived = await holdsHistory(engine)
   const moments = await readMoments(engine, env)
-  const shelves = { ledger, horizons, withheld, archived, moments, isForgetful }
-  return { identity, seq, mark, ...shelves }
+  return { identity, seq, mark, ledger, horizons, withheld, archived, moments, isForgetful }
 }
 
 /** Refuses a non-empty database without a format record, since another program wrote it. */

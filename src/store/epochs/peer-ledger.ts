@@ -1,6 +1,6 @@
 import { pack, readCount, readText, readTuple, unpack } from '../../core/codec.ts'
 import { matches } from '../../core/path.ts'
-import type { Engine, EngineOp } from '../engine.ts'
+import { allOf, type Engine, type EngineOp } from '../engine.ts'
 import { acknowledgementKey, checkpointKey, peerAndKey, prefixRange } from '../layout.ts'
 import {
   type Acknowledgement,
@@ -33,13 +33,11 @@ export class PeerLedger {
   /** @param floor changes up to this sequence number count as acknowledged */
   static async load(engine: Pick<Engine, 'scan'>, floor: number): Promise<PeerLedger> {
     const ledger = new PeerLedger(floor)
-    for await (const chunk of engine.scan(prefixRange('c'))) {
-      for (const [key, value] of chunk) ledger.#checkpoints.set(key, unpackPosition(value))
+    for (const [key, value] of await allOf(engine.scan(prefixRange('c')))) {
+      ledger.#checkpoints.set(key, unpackPosition(value))
     }
-    for await (const chunk of engine.scan(prefixRange('k'))) {
-      for (const [key, value] of chunk) {
-        ledger.#acknowledged.set(key, unpackAcknowledgement(key, value))
-      }
+    for (const [key, value] of await allOf(engine.scan(prefixRange('k')))) {
+      ledger.#acknowledged.set(key, unpackAcknowledgement(key, value))
     }
     return ledger
   }
@@ -98,33 +96,22 @@ export class PeerLedger {
 
   /** Adds checkpoints to the commit, except checkpoints made in an earlier epoch of this store. */
   keepCheckpoints(group: LedgerGroup, checkpoints: readonly Checkpoint[]): void {
-    const kept = checkpoints.filter(({ ownEpoch }) => ownEpoch === group.epoch)
-    for (const checkpoint of kept) group.keep(checkpointOp(checkpoint))
-    group.afterwards(() => this.setCheckpoints(kept))
-  }
-
-  /** Updates the in-memory checkpoints after their commit. */
-  setCheckpoints(checkpoints: readonly Checkpoint[]): void {
-    for (const { peer, key, position } of checkpoints) {
-      this.#checkpoints.set(checkpointKey(peer, key), position)
+    for (const { peer, key, position, ownEpoch } of checkpoints) {
+      if (ownEpoch !== group.epoch) continue
+      const ledgerKey = checkpointKey(peer, key)
+      group.keep({ key: ledgerKey, value: pack([position.epoch, position.run, position.seq]) })
+      group.afterwards(() => this.#checkpoints.set(ledgerKey, position))
     }
   }
 
   /** Adds peers' acknowledgements to the commit. */
   keepAcknowledgements(group: LedgerGroup, acknowledgements: readonly Acknowledgement[]): void {
-    for (const each of acknowledgements) group.keep(this.#acknowledgementOp(each))
-    group.afterwards(() => this.setAcknowledgements(acknowledgements))
-  }
-
-  setAcknowledgements(acknowledgements: readonly Acknowledgement[]): void {
     for (const ack of acknowledgements) {
-      this.#acknowledged.set(acknowledgementKey(ack.peer, ack.key), this.#withHighestEver(ack))
+      const { peer, key, epoch, seq, ever, ownEpoch } = this.#withHighestEver(ack)
+      const ledgerKey = acknowledgementKey(peer, key)
+      group.keep({ key: ledgerKey, value: pack([epoch, seq, ever, ownEpoch]) })
+      group.afterwards(() => this.#acknowledged.set(ledgerKey, this.#withHighestEver(ack)))
     }
-  }
-
-  #acknowledgementOp(ack: Acknowledgement): EngineOp {
-    const { peer, key, epoch, seq, ever, ownEpoch } = this.#withHighestEver(ack)
-    return { key: acknowledgementKey(peer, key), value: pack([epoch, seq, ever, ownEpoch]) }
   }
 
   /** Preserves the highest sequence number ever acknowledged, even if the peer has since lost data. */
@@ -147,11 +134,6 @@ export class PeerLedger {
 /** True for the key of any checkpoint but a high watermark. */
 export function endsWithEpoch(key: string): boolean {
   return peerAndKey(key)[1] !== HIGH_WATERMARK
-}
-
-export function checkpointOp({ peer, key, position }: Checkpoint): EngineOp {
-  const { epoch, run, seq } = position
-  return { key: checkpointKey(peer, key), value: pack([epoch, run, seq]) }
 }
 
 function unpackAcknowledgement(ledgerKey: string, bytes: Uint8Array): Acknowledgement {

@@ -1,5 +1,5 @@
 import type { Hash } from '../../core/entry.ts'
-import { EVERYTHING, matches } from '../../core/path.ts'
+import { matches } from '../../core/path.ts'
 import { Digest } from '../digest.ts'
 import type { Group } from '../commit/group.ts'
 import type { StoreEngine } from '../store-engine.ts'
@@ -53,7 +53,7 @@ export class Digests {
   async #build(key: string, digest: Digest): Promise<Digest> {
     for await (const chunk of this.#engine.walk({ by: 'path', pattern: key })) {
       for (const { entry } of chunk) {
-        if (key === EVERYTHING || matches(key, entry.path)) digest.add(entry)
+        if (matches(key, entry.path)) digest.add(entry)
       }
     }
     return digest

@@ -1,19 +1,18 @@
 import { sizeOf } from '../../core/entry.ts'
 import { type Env, throwLater } from '../../core/env.ts'
+import type { SequencedEntry } from '../replication.ts'
 import { type Change, type Commit, type FeedPage, MAX_PAGE_CHARACTERS } from '../store.ts'
 
 /** Bounds of the changes kept in memory for the links that are almost up to date. */
 const RECENT_CHANGES = 8192
 const RECENT_CHARACTERS = 16 * 1024 * 1024
 
-type Recent = FeedPage['changes'][number]
-
 /** Passes each commit on to its listeners, and remembers the newest changes. */
 export class Feed {
   readonly #env: Pick<Env, 'setTimer'>
   readonly #listeners = new Set<(commit: Commit) => void>()
   /** Ring buffer of recent changes, indexed by `seq % RECENT_CHANGES`. */
-  readonly #recent = new Array<Recent | undefined>(RECENT_CHANGES)
+  readonly #recent = new Array<SequencedEntry | undefined>(RECENT_CHANGES)
   /** The newest buffered sequence number of each path. Updated lazily, when the feed is read. */
   readonly #newest = new Map<string, number>()
   #indexedTo: number
@@ -71,7 +70,7 @@ export class Feed {
   after(seq: number, limit: number): FeedPage | undefined {
     if (seq + 1 < this.#first) return undefined
     this.#indexNewChanges()
-    const changes: Recent[] = []
+    const changes: SequencedEntry[] = []
     let characters = 0
     let upTo = seq
     while (upTo < this.#last && changes.length < limit && characters < MAX_PAGE_CHARACTERS) {

@@ -18,15 +18,11 @@ const COPY_RECORDS = 512
 /** Reads committed records by path, through a cache. */
 export class HeldRecords {
   readonly #engine: ClosableEngine
-  readonly #ranges: Pick<RangeDeletes, 'pending' | 'settle'>
+  readonly #ranges: RangeDeletes
   readonly #cache: ClockCache<Held>
 
   /** @param characters bound of the cache, in characters of paths and data */
-  constructor(
-    engine: ClosableEngine,
-    ranges: Pick<RangeDeletes, 'pending' | 'settle'>,
-    characters = DEFAULT_CHARACTERS,
-  ) {
+  constructor(engine: ClosableEngine, ranges: RangeDeletes, characters = DEFAULT_CHARACTERS) {
     this.#engine = engine
     this.#ranges = ranges
     this.#cache = new ClockCache(characters)

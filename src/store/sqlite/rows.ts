@@ -88,6 +88,7 @@ function moreOf({ entry, visibleEntry, replaced }: Held): Uint8Array | null {
   return pack(tuple)
 }
 
+type DeferredRow = [bigint, bigint, string, string | null, bigint]
 type HeldRow = [string, bigint, bigint, string, string | null, bigint, string, Uint8Array | null]
 
 /** Decodes the columns {@link HELD}; undefined if a checksum fails. */
@@ -117,9 +118,7 @@ export function heldOf(row: Row, connection: Connection): Held | undefined {
 
 function deferredEntry(path: string, row: Row): Entry | undefined {
   if (crc32(row.slice(0, -1).join('\n')) !== Number(row.at(-1))) return undefined
-  const [created, updated, origin, data, overrules] = row as [
-    ...[bigint, bigint, string, string | null, bigint],
-  ]
+  const [created, updated, origin, data, overrules] = row as DeferredRow
   const entry = { path, created, updated, origin, data }
   return overrules === 1n ? { ...entry, overrules: true } : entry
 }
