@@ -9,7 +9,11 @@ export type { ServerEventsOptions } from './server/options.ts'
 /** Adds a replicated event log to a node. The code is loaded only if the option is set. */
 export const events: Plugin = {
   options: eventOptions,
-  adjust: (options) => (options.events ? { ...options, cluster: options.cluster ?? {} } : options),
+  adjust(all) {
+    if (all.events === undefined) return all
+    const outputs = [...all.outputs, all.events.exportDirectory]
+    return { ...all, cluster: all.cluster ?? {}, outputs }
+  },
   async open(context) {
     const given = context.options.events
     if (given === undefined) return { name: 'events', members: withoutEvents }

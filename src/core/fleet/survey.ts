@@ -63,7 +63,7 @@ export interface FleetStatus {
       readonly lateMs?: number
     }[]
   }
-  readonly pivot: {
+  readonly pivot?: {
     readonly nodes: readonly {
       readonly address: string
       readonly healthy: boolean
@@ -345,6 +345,7 @@ const UNKNOWN = {
 
 /** Nodes and leaders of the pivot protocol. */
 function pivotNodes({ pivot }: FleetStatus, self: NodeReport): FleetNode[] {
+  if (pivot === undefined) return []
   const stateOf = (healthy: boolean): NodeState => (healthy ? 'linked' : 'away')
   return [
     ...pivot.nodes.map(({ address, healthy, lag = [] }) => ({

@@ -384,7 +384,7 @@ function undeliverableOf({ sync, pivot }: FleetStatus): number {
   const waiting = sync.links.map(
     ({ oversized, unsupportedPaths }) => (oversized?.count ?? 0) + (unsupportedPaths?.count ?? 0),
   )
-  const keys = pivot.leaders.flatMap((leader) => leader.keys)
+  const keys = pivot?.leaders.flatMap((leader) => leader.keys) ?? []
   const refused = keys.map((key) => key.undeliverable.count)
   return [...waiting, ...refused].reduce((sum, count) => sum + count, 0)
 }

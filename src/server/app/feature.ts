@@ -64,8 +64,8 @@ export async function appFeature({ options, env }: NodeContext): Promise<BuiltIn
 }
 
 function secretsOf(options: NodeContext['options']): string[] {
-  const { data, tokenFile, secretFile, peerTokenFile, tls, events } = options
-  const paths = [data, tokenFile, secretFile, peerTokenFile, tls?.key, events?.exportDirectory]
+  const { data, tokenFile, secretFile, peerTokenFile, tls, outputs } = options
+  const paths = [data, tokenFile, secretFile, peerTokenFile, tls?.key, ...outputs]
   return paths.filter((path) => path !== undefined)
 }
 

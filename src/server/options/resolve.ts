@@ -35,6 +35,8 @@ export interface AllOptions extends Completed<OptionTable> {
   readonly keys: readonly KeyOptions[]
   /** The addresses at which other nodes are told to reach this one. */
   readonly advertised: readonly (string | undefined)[]
+  /** Directories outside of `data` to which features write data. They are never served. */
+  readonly outputs: readonly (string | undefined)[]
 }
 
 /** The options as the parts of a node read them. */
@@ -57,7 +59,7 @@ export function completeOptions(table: Table, options: ServerConfig): AllOptions
   assertOneOf(['memory', 'store', 'data'], given)
   const values = Object.entries(table).map(([name, row]) => [name, given[name] ?? row.default])
   const all = Object.fromEntries(values) as Completed<OptionTable>
-  return { ...all, keys: keysOf(all), advertised: [all.advertise] }
+  return { ...all, keys: keysOf(all), advertised: [all.advertise], outputs: [] }
 }
 
 /**
