@@ -3,8 +3,9 @@ import { cpuSeconds, heldBytes } from '../lib/process.ts'
 import { startNode } from '../lib/node.ts'
 import type { DataSet, Row } from './row.ts'
 
-/** By then it has read all its records, as it does once after each start. */
+/** Time for the scrub of all records after each start: a fixed part, and a part for each entry. */
 const SETTLE_MS = 10_000
+const SETTLE_MS_PER_ENTRY = 0.015
 const MANY = 1_000_000
 /** Each link pings once in that time, all of them at the same moment. */
 const MEASURE_MS = 10_000
@@ -18,7 +19,7 @@ export async function* idle(data: DataSet): AsyncGenerator<Row> {
   const emptyBytes = heldBytes(empty.pid)
   await empty.stop()
   const followers = await startFollowers(node.url)
-  await new Promise((resolve) => setTimeout(resolve, SETTLE_MS))
+  await new Promise((resolve) => setTimeout(resolve, SETTLE_MS + entries * SETTLE_MS_PER_ENTRY))
   const cpu = cpuSeconds(node.pid)
   await new Promise((resolve) => setTimeout(resolve, MEASURE_MS))
   const share = (cpuSeconds(node.pid) - cpu) / (MEASURE_MS / 1000)
