@@ -98,7 +98,13 @@ test('in Chromium: a sale that the node has just confirmed is there when the pag
   const after = await scene.visit()
   await after.call('watch', 'box/*')
   await after.shows('box/*', ['late', 'early'])
-  await after.until({ online: false, pending: 0 })
+  // The page may have died before the sale left its outbox. It still counts once.
+  const { seq } = scene.server.store
+  scene.cutter.mend()
+  await after.page.evaluate("window.dispatchEvent(new Event('online'))")
+  await after.until({ online: true, pending: 0 })
+  await after.shows('box/*', ['late', 'early'])
+  expect(scene.server.store.seq).toBe(seq)
 })
 
 test('in Chromium: a client does not say that nothing waits before it has looked at its storage', async (context) => {

@@ -99,8 +99,10 @@ class Shell {
     const number = ++this.#commands
     const [output, done] = [`out-${number}`, `done-${number}`].map((name) => join(this.#dir, name))
     this.#bash.stdin.write(`{\n${command}} > ${output} 2>&1\ntouch ${done}\n`)
+    // A node may log before it listens.
+    const ready = command.includes(' serve ') ? / serves |"listening"/ : /./
     const isReady = () =>
-      existsSync(done!) && (!command.endsWith('&\n') || readFileSync(output!).length > 0)
+      existsSync(done!) && (!command.endsWith('&\n') || ready.test(readFileSync(output!, 'utf8')))
     await expect.poll(isReady, { timeout: PATIENCE_MS }).toBe(true)
     return readFileSync(output!, 'utf8')
   }
