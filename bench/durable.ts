@@ -1,5 +1,5 @@
 /**
- * How many durable writes a second does the store take, with 1 writer and with 64? Beside
+ * Measures durable writes a second, with 1 writer and with 64. Beside
  * it, in the same run: a raw log that appends and calls fdatasync for each group (the limit of the
  * disk), and bare SQLite with the same grouping. Rounds interleave, one process each. The CPU time of a
  * write tells more than its rate where others load the machine.

@@ -1,5 +1,5 @@
 /**
- * How fast is an article found by its barcode, and what does the index cost? In one process, on the disk.
+ * Measures a lookup by barcode and the cost of its index, in one process, on the disk.
  * `npm run bench -- find 10000 100000` takes other sizes.
  */
 import { mkdtempSync, rmSync } from 'node:fs'

@@ -1,4 +1,4 @@
-/** How fast does a new node fill up from a leader, and with how many bytes? Two processes, both disks durable. */
+/** Measures the time and bytes of a first sync. Two processes, both disks durable. */
 import { randomBytes } from 'node:crypto'
 import { inStep, startNode, untilStatus } from './lib/node.ts'
 

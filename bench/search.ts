@@ -1,4 +1,4 @@
-/** How long does a search of the dashboard take among 100,000 entries on a disk, and how long does it hold up others? */
+/** Measures a dashboard search among 100,000 entries on a disk, and its longest turn of the event loop. */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

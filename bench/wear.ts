@@ -1,4 +1,4 @@
-/** How many bytes does a node write to its disk for an entry of 200 characters? Checkpoints count too (Linux). */
+/** Measures the bytes written to disk for an entry of 200 characters. Checkpoints count too (Linux). */
 import { randomBytes, randomInt } from 'node:crypto'
 import { startNode } from './lib/node.ts'
 import { writtenBytes } from './lib/process.ts'

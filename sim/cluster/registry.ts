@@ -16,7 +16,7 @@ const CALL_TIMEOUT_MS = 400
 export interface RegistryFaults {
   /** Probability that a request or response is lost. */
   loss: number
-  /** Probability that one is delayed, perhaps beyond the timeout. */
+  /** Probability that a message is delayed, perhaps beyond the timeout. */
   slow: number
 }
 

@@ -24,7 +24,7 @@ export function open(history: Record<string, number>, opened: Opened = {}): Prom
   })
 }
 
-/** What is kept of a path, newest first, page by page. */
+/** Reads the history of a path, newest first, page by page. */
 export async function history(store: Store, path: string): Promise<KeptVersion[]> {
   let page = await store.history!(path, { limit: 3 })
   const versions = [...page.versions]
@@ -35,12 +35,12 @@ export async function history(store: Store, path: string): Promise<KeptVersion[]
   return versions
 }
 
-/** What is kept of a path, newest first: each version's data with its kind, one letter. */
+/** Reads the history of a path, newest first: each version's data with its kind, one letter. */
 export async function kept(store: Store, path: string): Promise<string[]> {
   return (await history(store, path)).map(({ entry, kind }) => `${entry.data} ${kind}`)
 }
 
-/** What lies in the engine of any history. */
+/** Lists the history records in the engine. */
 export async function leftOver(engine: Engine): Promise<string[]> {
   const keys: string[] = []
   for (const letter of ['u', 'v', 'y']) {
