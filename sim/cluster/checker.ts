@@ -3,15 +3,14 @@ import { INTERVAL_MS, MAX_FAILURES } from './fleet.ts'
 import type { World } from './world.ts'
 import type { Snapshot } from '../../src/cluster/registry/registry.ts'
 
-/** Time after a member was last unreachable in which it may still be declared dead. */
+/** A member may still be declared dead this long after it was last unreachable. */
 const DEATH_WINDOW_MS = INTERVAL_MS * MAX_FAILURES * 4
 
-/** Checks the cluster's invariants, continuously and after healing. */
 export class Checker {
   readonly violations: string[] = []
   readonly #world: World
   readonly #fleet: Fleet<RegistryPlace>
-  /** The highest epoch that anybody held each slot with, as a sink would see it. */
+  /** The highest epoch granted for each slot, as an external sink would see it. */
   readonly #epochs = new Map<number, number>()
 
   constructor(world: World, fleet: Fleet<RegistryPlace>) {
@@ -19,7 +18,7 @@ export class Checker {
     this.#fleet = fleet
   }
 
-  /** C1 No two hold a slot at one moment. C2 A later holder has a higher epoch. */
+  /** Checks C1: no slot has two holders at once; and C2: a later holder has a higher epoch. */
   watch(process: Process): void {
     process.worker?.on('assigned', ({ slots }) => {
       for (const { slot, epoch } of slots) {
@@ -45,7 +44,7 @@ export class Checker {
     }
   }
 
-  /** C3 Nobody is called dead who could be reached. C4 Deaths and returns take turns. */
+  /** Checks C4: `died` and `revived` alternate. */
   checkDeaths(): void {
     for (const { host, events } of this.#fleet.processes) {
       const dead = new Map<string, boolean>()
@@ -61,7 +60,7 @@ export class Checker {
     }
   }
 
-  /** Called for every `died` event. */
+  /** Checks C3: no reachable member is declared dead. */
   checkDeath(member: string): void {
     const impairedAt = this.#fleet.impairedAt.get(member) ?? -Infinity
     if (this.#world.now - impairedAt <= DEATH_WINDOW_MS) return
@@ -69,8 +68,8 @@ export class Checker {
   }
 
   /**
-   * Checks after healing. C5 All processes see the same. C6 Every slot is held by its assignee. C7 Every key belongs
-   * to one member. C8 Stopped members are dead, running ones alive.
+   * Checks after healing. C5: all processes have the same view. C6: every slot is held by its
+   * owner. C7: every key belongs to one member. C8: stopped members are dead, running ones alive.
    */
   async checkQuiet(keys: ReadonlySet<string>, buried: string | undefined): Promise<void> {
     const live = this.#fleet.processes.filter(({ host }) => !host.crashed)
@@ -90,10 +89,7 @@ export class Checker {
     }
   }
 
-  /**
-   * C15 An emptied registry returns: two leases later it has the members and owners that it had.
-   * @param before what it had
-   */
+  /** Checks C15: two leases after it was emptied, the registry has its members and owners back. */
   checkReturned(before: Snapshot): void {
     const found = this.#fleet.server.state.read()
     const ids = ({ members }: Snapshot): string => members.map(({ id }) => id).join(', ')
@@ -102,7 +98,7 @@ export class Checker {
     if (lost.length > 0) this.#violate(`C15 ${lost.length} slots have another owner`)
   }
 
-  /** C16 Each slot is held by somebody. */
+  /** Checks C16: every slot has a holder. */
   checkOwned(slots: number): void {
     const held = new Set<number>()
     for (const { host, worker } of this.#fleet.processes) {

@@ -25,20 +25,18 @@ const TIMING: ClusterOptions = {
 /** The registry's backend: one server, or several keepers. */
 export interface RegistryPlace {
   readonly faults: RegistryFaults
-  /** Names of processes that can't reach it. */
+  /** Names of the processes that can't reach the registry. */
   readonly cut: ReadonlySet<string>
   readonly up: boolean
   readonly state: { read(): Snapshot }
   clientFor(host: Host): Registry
 }
 
-/** One simulated process of a cluster. */
 export interface Process {
   readonly host: Host
   readonly cluster: Cluster
-  /** Undefined for a monitor. */
+  /** The process's worker; undefined for a monitor. */
   worker: Worker | undefined
-  /** The cluster events received, with their times. */
   readonly events: { at: number; event: ClusterEvent }[]
 }
 
@@ -51,16 +49,15 @@ export class Fleet<Place extends RegistryPlace = RegistryServer> {
   readonly #timing: ClusterOptions
   /** `monitor→member` pairs whose probes get lost. */
   readonly cut = new Set<string>()
-  /** Members whose health check accepts and never answers. */
+  /** Members whose health check accepts connections but never responds. */
   readonly hung = new Set<string>()
   /** Share of probes to a crashed process that are refused at once; the others time out. */
   refused = 0.5
   /** The last time at which each member could rightly be declared dead. */
   readonly impairedAt = new Map<string, number>()
-  /** Unexpected background errors. */
   readonly failures: string[] = []
 
-  /** @param timing intervals and deadlines; by default short ones, so that much happens */
+  /** @param timing intervals and timeouts; short by default, so that a run has many events */
   constructor(world: World, server: Place, slots: number, timing = TIMING) {
     this.world = world
     this.server = server
@@ -142,7 +139,7 @@ export class Fleet<Place extends RegistryPlace = RegistryServer> {
     })
   }
 
-  /** Work in flight takes a moment to come to its end. */
+  /** Simulates the time that a job needs to finish. */
   async #finishWork(host: Host): Promise<void> {
     await new Promise<void>((resolve) => host.after(this.world.between(0, 200), resolve))
   }

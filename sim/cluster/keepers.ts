@@ -17,12 +17,10 @@ import type { RegistryFaults } from './registry.ts'
 import { Host, type World } from './world.ts'
 
 const CALL_TIMEOUT_MS = 2_000
-/** Timeout of a message between keepers. */
 const MESSAGE_TIMEOUT_MS = 800
-/** Made once: a stack trace for each message took a quarter of a run. */
+/** Shared by all timeouts, since a stack trace for each took a quarter of a run. */
 const NO_ANSWER = skerryError('REGISTRY_UNAVAILABLE', 'no answer in time')
 
-/** One keeper: a process that may be gone, and a disk that stays. */
 interface KeeperProcess {
   readonly host: Host
   readonly registry: KeptRegistry
@@ -42,7 +40,7 @@ export class Keepers {
   readonly faults: RegistryFaults = { loss: 0, slow: 0 }
   /** Names of processes that are cut off from all others. */
   readonly cut = new Set<string>()
-  /** Names of keepers whose disk takes no write. */
+  /** Names of the keepers whose disk is full. */
   readonly full = new Set<string>()
   readonly failures: string[] = []
   readonly #options: KeepersOptions
@@ -92,7 +90,6 @@ export class Keepers {
     return new SeveralRegistry(host.env, makes)
   }
 
-  /** Sends something to a keeper and back. */
   exchange<T>(
     from: Host,
     to: string,
@@ -123,7 +120,7 @@ export class Keepers {
   }
 
   #isLost(from: string, to: string): boolean {
-    // Processes of one machine, whose names end alike, reach each other without the network.
+    // Processes whose names end in the same digit share a machine, and need no network.
     if (from.at(-1) === to.at(-1)) return false
     return this.cut.has(from) || this.cut.has(to) || this.world.chance(this.faults.loss)
   }
@@ -140,7 +137,6 @@ export class Keepers {
   }
 }
 
-/** One process's connection to one keeper. */
 class KeeperClient extends RegistryProxy {
   readonly #keepers: Keepers
   readonly #host: Host
@@ -188,7 +184,7 @@ class KeeperClient extends RegistryProxy {
   }
 }
 
-/** A disk on which each write is one step, and which outlives its process. */
+/** Simulates a disk: writes are atomic, and survive a crash of the process. */
 function storeOn(disk: Map<string, string>, host: Host, full: ReadonlySet<string>): RegistryStore {
   const entry = (path: string, data: string) => ({ path, data }) as Entry
   return {

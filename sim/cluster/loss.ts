@@ -11,12 +11,13 @@ const TIMING: ClusterOptions = { leaseMs: 10_000, heartbeatIntervalMs: 30_000, s
 const OWNED_WITHIN_MS = 15_000
 const START_MS = 20_000
 const TROUBLE_MS = 60_000
-/** The longest trouble, and the time in which all come back to work. */
+/** Time for the longest fault to end, and for all processes to recover. */
 const QUIET_MS = 90_000
 
 /**
- * Machines that keep the registry together, each with a worker and a monitor. First trouble that the seed chooses: they are
- * cut off, stand still and start anew, disks fill up, and messages get lost. Then quiet, and one machine is gone for good.
+ * Simulates machines that each run a keeper of the registry, a worker and a monitor. The seed
+ * chooses partitions, pauses, restarts, full disks and lost messages. After healing, one machine is
+ * lost for good.
  */
 export function runLossScenario(seed: number, broken: Broken = {}): Promise<Outcome> {
   return new Scenario(seed, broken).run()

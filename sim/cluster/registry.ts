@@ -12,7 +12,6 @@ import type { Host, World } from './world.ts'
 
 const CALL_TIMEOUT_MS = 400
 
-/** Fault rates of the network to the registry. */
 export interface RegistryFaults {
   /** Probability that a request or response is lost. */
   loss: number
@@ -20,7 +19,7 @@ export interface RegistryFaults {
   slow: number
 }
 
-/** The server side: one state, and a copy that is behind by the lag of replication. */
+/** A simulated registry server, with an asynchronous replica. */
 export class RegistryServer {
   readonly world: World
   readonly faults: RegistryFaults = { loss: 0, slow: 0 }
@@ -55,7 +54,7 @@ export class RegistryServer {
     this.#wallOffsetMs += byMs
   }
 
-  /** The server is gone; after `downMs` a copy that lags behind takes over. */
+  /** Stops the server. After `downMs`, the lagging replica takes over. */
   failOver(downMs: number): void {
     if (!this.up) return
     this.up = false
@@ -140,7 +139,7 @@ class RegistryClient extends RegistryProxy {
       if (this.#silent()) return
       world.after(this.#delayMs(), () => {
         if (this.#lost()) return
-        // The answer is a value of its own: nothing is shared between processes.
+        // Clones the reply, since processes share no memory.
         const answer = structuredClone(verb(this.#server.state))
         if (this.#lost()) return
         this.#host.after(this.#delayMs(), () => {
@@ -151,7 +150,7 @@ class RegistryClient extends RegistryProxy {
     })
   }
 
-  /** A process that is gone sends nothing any more. */
+  /** True if the request is not sent, or lost. */
   #silent(): boolean {
     return this.#host.crashed || this.#lost()
   }

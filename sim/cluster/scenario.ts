@@ -6,7 +6,7 @@ import { RegistryServer } from './registry.ts'
 import { World } from './world.ts'
 
 const TROUBLE_MS = 50_000
-/** A takeover, a recovery, a detection and a handover, one after the other. */
+/** Time for a takeover, a recovery, a detection and a handover in sequence. */
 const QUIET_MS = LEASE_MS * 5 + INTERVAL_MS * (MAX_FAILURES + 2) * 2
 const HOUR_MS = 3_600_000
 /** Every nth seed also has members that step aside. */
@@ -16,23 +16,20 @@ const EMPTIED_EVERY = 4
 /** Every nth seed has few keys. */
 const FEW_KEYS_EVERY = 3
 
-/** The result of one seed. */
 export interface Outcome {
   readonly seed: number
-  /** Empty if all went well. */
   readonly violations: readonly string[]
-  /** The same for the same seed. */
+  /** A hash of the run's events, equal for equal seeds. */
   readonly digest: string
   readonly deaths: number
   readonly failovers: number
 }
 
 /**
- * Monitors and workers under trouble that the seed chooses: processes crash, stand still and come
- * back, probes and registry are cut off, clocks step, the registry fails over to a copy that lags.
- * Then quiet.
+ * Simulates monitors and workers under faults chosen by the seed: crashes, pauses, partitions,
+ * clock jumps, and failovers of the registry to a lagging replica. Then heals all faults.
  *
- * @param StateClass a broken one, to see that the checkers notice.
+ * @param StateClass a deliberately broken class, to test the checkers
  */
 export async function runClusterScenario(
   seed: number,
@@ -63,14 +60,14 @@ class Scenario {
     this.#server = new RegistryServer(world, slots, world.between(20, 500), StateClass)
     this.#fleet = new Fleet(world, this.#server, slots)
     this.#checker = new Checker(world, this.#fleet)
-    // Few keys are spread by their number.
+    // Few keys are balanced by count instead of by hash.
     const keys = seed % FEW_KEYS_EVERY === 0 ? slots / 4 : 200
     this.#keys = new Set(Array.from({ length: keys }, (_, index) => `key-${index}`))
     this.#workers = names('w', world.integer(2, 6))
     this.#monitors = names('m', world.integer(1, 3))
     const all = Object.keys(this.#causes) as Fault[]
     const drawn = all.filter((fault) => !UNDRAWN.includes(fault) && world.chance(0.5))
-    // Not drawn, so that a seed which once showed a defect keeps its world.
+    // Derived from the seed instead of drawn, so that earlier seeds still replay the same run.
     const withAside = seed % ASIDE_EVERY === ASIDE_EVERY - 1
     const withEmptied = seed % EMPTIED_EVERY === 0
     this.#faults = [
@@ -112,7 +109,6 @@ class Scenario {
     this.#checker.checkReturned(before)
   }
 
-  /** Injectors for each kind of fault. */
   readonly #causes = {
     crashWorker: () => this.#crash(this.#world.pick(this.#workers), 'worker'),
     crashMonitor: () => this.#crash(this.#world.pick(this.#monitors), 'monitor'),
@@ -137,7 +133,8 @@ class Scenario {
     },
     stepClock: () => {
       const byMs = this.#world.between(-HOUR_MS, HOUR_MS)
-      // A registry that lost its latest epochs *and* whose clock went back could repeat them.
+      // The registry's clock only jumps forward if it can lose data: both together could repeat
+      // epochs.
       const forgets = this.#faults.some(
         (fault) => fault === 'failOver' || fault === 'emptyRegistry',
       )
@@ -148,7 +145,8 @@ class Scenario {
     failOver: () => {
       this.#failovers++
       this.#server.failOver(this.#world.between(100, 4_000))
-      // Keys acknowledged within the lag are lost with it: whoever owns them distributes again.
+      // Distributes the keys again, as an application must: those within the replica's lag are
+      // lost.
       this.#world.after(5_000, () => this.#distribute())
     },
     emptyRegistry: () => {
@@ -167,14 +165,14 @@ class Scenario {
       const name = this.#world.pick(this.#workers)
       const process = this.#fleet.named(name)
       if (process === undefined || process.host.crashed) return
-      // It may well fail in trouble; a later start joins again, and so does the healing.
+      // The drain may fail during faults. A restart or the healing rejoins the member.
       void process.cluster.drain(name).catch(() => {})
     },
     stepAside: () => {
       const name = this.#world.pick(this.#workers)
       const process = this.#fleet.named(name)
       if (process === undefined || process.host.crashed) return
-      // Its health check answers all along, so it takes work again with the next heartbeat.
+      // The health check keeps succeeding, so the member takes work again after the next probe.
       void process.cluster.stepAside(name).catch(() => {})
       if (this.#world.chance(0.5)) this.#crash(name, 'worker')
     },
@@ -184,7 +182,7 @@ class Scenario {
     this.#fleet.start(name, kind).then(
       (process) => this.#welcome(process),
       () => {
-        // The registry was out of reach just then: as any supervisor, try again.
+        // The registry was unreachable; restarts the process, as a supervisor would.
         this.#fleet.named(name)?.host.crash()
         this.#world.after(500, () => this.#start(name, kind))
       },

@@ -7,9 +7,8 @@ interface Scheduled {
   readonly run: () => void
 }
 
-/** Virtual time and chance, all from one seed. */
+/** Simulated time and randomness, determined by one seed. */
 export class World {
-  /** Milliseconds since the beginning. */
   now = 0
   readonly #queue: Scheduled[] = []
   #order = 0
@@ -59,13 +58,14 @@ export class World {
     queue[at] = item
   }
 
-  /** Lets everything happen that is due until `until`. */
+  /** Runs all callbacks that are due by `until`. */
   async run(until: number): Promise<void> {
     while (this.#queue.length > 0 && this.#queue[0]!.at <= until) {
       const next = this.#pop()
       this.now = next.at
       next.run()
-      // All promise callbacks of this event run before the next one: a tick that is queued by one of them comes after all.
+      // Drains this event's promise callbacks before the next event: a tick queued from a microtask
+      // runs after all microtasks.
       await Promise.resolve()
       await new Promise<void>((resolve) => process.nextTick(resolve))
     }
@@ -74,7 +74,7 @@ export class World {
     this.now = until
   }
 
-  /** Notes what happened; the same seed must give the same digest. */
+  /** Adds an event to the digest, which must be equal for equal seeds. */
   note(text: string): void {
     for (let at = 0; at < text.length; at++) {
       this.#digest = Math.imul(this.#digest ^ text.charCodeAt(at), 0x01000193)
@@ -108,7 +108,7 @@ function before(a: Scheduled, b: Scheduled): boolean {
   return a.at < b.at || (a.at === b.at && a.order < b.order)
 }
 
-/** One simulated process: its clocks, and whether it runs, stands still or is gone. */
+/** One simulated process: its clocks, and whether it is running, paused or crashed. */
 export class Host {
   readonly name: string
   readonly world: World
@@ -122,7 +122,7 @@ export class Host {
     this.world = world
     this.name = name
     this.#wallOffsetMs = 1_700_000_000_000 + world.between(-5_000, 5_000)
-    // No two quartzes agree: a second here is up to 1 % more or less than one there.
+    // Clocks drift: each runs up to 1 % fast or slow.
     const rate = world.between(0.99, 1.01)
     this.env = {
       now: () => BigInt(Math.floor(world.now + this.#wallOffsetMs)) * NS_PER_MS,

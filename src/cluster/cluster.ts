@@ -24,7 +24,10 @@ export interface ClusterParts {
   readonly registry: Registry
   readonly prober: Prober
   readonly options: ResolvedClusterOptions
-  /** Creates the error for calls made before the first connection. If set, workers can be created before connecting. */
+  /**
+   * Creates the error for calls before the first connection. If it is set, workers can be created
+   * before connecting.
+   */
   readonly waiting?: (() => Error) | undefined
 }
 
@@ -87,7 +90,7 @@ export class Cluster extends EventStream<ClusterEvent> {
     }
   }
 
-  /** The same as {@link start}, but after a failure it can be called again. */
+  /** Connects like {@link start}, but can be retried after a failure. */
   async connect(): Promise<void> {
     if (this.#state !== 'new') throw skerryError('CLUSTER_CLOSED')
     this.#state = 'starting'
@@ -121,8 +124,8 @@ export class Cluster extends EventStream<ClusterEvent> {
   }
 
   /**
-   * Adds a member, or updates the one with this id; it starts out alive and gets its share of slots
-   * at once.
+   * Adds a member, or updates the member with this id. It starts as alive, and gets its share of
+   * slots at once.
    * @throws SKERRY_MEMBER_INVALID naming what is wrong
    */
   async join(input: MemberInput): Promise<Member> {
@@ -139,7 +142,7 @@ export class Cluster extends EventStream<ClusterEvent> {
   }
 
   /**
-   * Removes a member. Its slots go to the others; a worker of it finishes and hands over.
+   * Removes a member. Its worker finishes, and its slots go to the other members.
    * @throws SKERRY_MEMBER_UNKNOWN
    */
   async leave(id: string): Promise<void> {
@@ -150,9 +153,11 @@ export class Cluster extends EventStream<ClusterEvent> {
   }
 
   /**
-   * Moves everything away from a member, which stays a member but takes no work until it joins
-   * again. Resolves when its worker, if any, has handed over the last slot.
-   * @throws SKERRY_MEMBER_UNKNOWN, SKERRY_DRAIN_IMPOSSIBLE if there is nobody to take over
+   * Moves all work off a member. The member takes no work until it joins again. Resolves once its
+   * worker, if any, has handed over the last slot.
+   *
+   * @throws SKERRY_MEMBER_UNKNOWN
+   * @throws SKERRY_DRAIN_IMPOSSIBLE if no other member can take over
    */
   async drain(id: string): Promise<void> {
     await this.#change((view) => {
@@ -219,16 +224,13 @@ export class Cluster extends EventStream<ClusterEvent> {
     return this.#workload.of(id, this.#replica.view.owners)
   }
 
-  /**
-   * The member that `key` is assigned to, distributed or not; undefined if there is no member. No
-   * round trip.
-   */
+  /** The owner of `key`, distributed or not; undefined without members. Needs no round trip. */
   getKeyNode(key: string): string | undefined {
     this.#assertNotWaiting()
     return this.#replica.view.owners[this.#slotOf(key)] || undefined
   }
 
-  /** Up to `n` members for `key`: its owner, then others that take work, spread over zones. */
+  /** Up to `n` members for `key`: its owner, then other working members, spread over zones. */
   getKeyNodes(key: string, n: number): string[] {
     this.#assertNotWaiting()
     const { view } = this.#replica
@@ -296,8 +298,8 @@ export class Cluster extends EventStream<ClusterEvent> {
   }
 
   /**
-   * Stops everything: workers hand over, a leader resigns, no timer or socket is left. A `start()`
-   * under way fails at once.
+   * Shuts down: workers hand over, a leader resigns, timers and sockets are closed. A pending
+   * `start()` fails at once.
    */
   async destroy(): Promise<void> {
     this.#destroying ??= this.#shutDown()
@@ -311,7 +313,7 @@ export class Cluster extends EventStream<ClusterEvent> {
     this.#endStart()
     this.#started.reject(skerryError('CLUSTER_CLOSED'))
     this.#unsubscribe()
-    // Nothing is held yet, so there is no reason to wait for the answers of a registry.
+    // Closes the registry first, to fail its pending calls: no lease is held yet.
     if (isStarting && !this.#monitor?.leads) await registry.close()
     await Promise.all([...this.#workers.values()].map((worker) => worker.stop()))
     this.#parts.prober.close()
@@ -325,7 +327,10 @@ export class Cluster extends EventStream<ClusterEvent> {
     await this.#replica.change(draft)
   }
 
-  /** An incarnation number above all earlier numbers of the member. Using the clock also covers members that left. */
+  /**
+   * Raises an incarnation to at least the wall clock, so that it also exceeds those of removed
+   * members.
+   */
   #nextIncarnation(incarnation: number): number {
     return Math.max(incarnation, this.#nowMs)
   }
@@ -335,15 +340,14 @@ export class Cluster extends EventStream<ClusterEvent> {
   }
 
   /**
-   * Rebalances by key count while keys are few, and notifies all workers that keys changed. If the registry is
-   * recovering, the leader rebalances afterwards.
+   * Rebalances by key count while keys are few, and notifies all workers. During a recovery of the
+   * registry, the leader rebalances later. Errors are only reported, since the keys are stored.
    */
   async #spreadKeys(): Promise<void> {
     try {
       await this.#replica.change(() => (isClosedTo(this.#replica.head) ? undefined : {}))
       await this.#parts.registry.publish({ type: 'changed' })
     } catch (error) {
-      // The keys are distributed all the same.
       this.#report(error)
     }
   }
@@ -404,7 +408,6 @@ export class Cluster extends EventStream<ClusterEvent> {
     await new Promise<void>((resolve) => void this.#parts.env.setTimer(delayMs, resolve))
   }
 
-  /** @throws SKERRY_CLUSTER_CLOSED if the cluster was destroyed during startup */
   #assertNotDestroyed(): void {
     if (this.#state === 'destroyed') throw skerryError('CLUSTER_CLOSED')
   }

@@ -4,32 +4,28 @@ import type { LookupFunction } from 'node:net'
 import type { SecureContextOptions } from 'node:tls'
 import { skerryError } from '../core/errors.ts'
 
-/** Decides which addresses may be called. */
+/** Restricts the addresses that may be called. */
 export interface Reach {
-  /** @throws for an IP address that may not be called; names are judged by `lookup` */
+  /** @throws for a forbidden IP address; host names are checked by `lookup` */
   assertAllowed(hostname: string): void
   readonly lookup: LookupFunction
 }
 
-/** One HTTP request to another node. */
 export interface Exchange {
   readonly url: URL
   readonly method: string
   readonly body?: string | undefined
   readonly headers?: Readonly<Record<string, string>> | undefined
-  /** Keeps connections for the next request. */
+  /** Connection pools; default Node's global agents. */
   readonly agents?: Agents | undefined
-  /** TLS certificates. Default: no client certificate, and Node's trusted authorities. */
   readonly tls?: SecureContextOptions | undefined
-  /** Default: every address may be called. */
   readonly reach?: Reach | undefined
-  /** Timeout of the whole request and response, in milliseconds. */
   readonly timeoutMs: number
-  /** Most bytes of an answer; more end the exchange with an error. */
+  /** Size limit of the response body. */
   readonly maxBytes: number
 }
 
-/** Connections that are kept open between requests. */
+/** Keep-alive connection pools. */
 export class Agents {
   readonly http = new http.Agent({ keepAlive: true })
   readonly https = new https.Agent({ keepAlive: true })
@@ -40,9 +36,7 @@ export class Agents {
   }
 }
 
-/** The parts of a request that its signature covers. */
 export interface SignedRequest {
-  /** The base address that is called. */
   readonly url: string
   readonly method: string
   readonly path: string
@@ -54,7 +48,7 @@ export interface Reply {
   readonly body: string
 }
 
-/** Carries out one exchange; rejected when there is no whole answer in time. */
+/** Sends one request. Rejects without a complete response in time. */
 export function exchange(spec: Exchange): Promise<Reply> {
   const { url, method, body, agents, reach, timeoutMs, maxBytes } = spec
   const isSecure = url.protocol === 'https:'

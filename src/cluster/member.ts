@@ -4,13 +4,13 @@ import { assertId, assertWeight } from './ring/ring.ts'
 /** The status of a member, from its health checks. */
 export type MemberStatus = 'alive' | 'suspect' | 'dead'
 
-/** A member that joins: its address, and how much work it takes. */
+/** A joining member: its address, and its share of the work. */
 export interface MemberInput {
   /** Any non-empty string, unique in the cluster. */
   id: string
-  /** Host name or IP address, with or without `http://` or `https://`; without means http. */
+  /** Host name or IP address, optionally with `http://` (the default) or `https://`. */
   address: string
-  /** 1 to 65,535. */
+  /** Port of the health check, 1 to 65,535. */
   port: number
   /** Path of the health check; default `/`. */
   path?: string
@@ -18,7 +18,7 @@ export interface MemberInput {
   zone?: string
   /** The member's region. Default none. */
   region?: string
-  /** Share of the work in proportion to the others' weights; 0, for none, to 1,000; default 1. */
+  /** Relative share of the work, from 0 (none) to 1,000; default 1. */
   weight?: number
   /** Application metadata: any JSON value, stored and returned with the member. */
   meta?: unknown
@@ -31,9 +31,12 @@ export interface Member extends Readonly<Required<MemberInput>> {
   readonly ready: boolean
   /** True while the member's work is being moved to other members. */
   readonly draining: boolean
-  /** The number of consecutive failed health checks. */
+  /** Consecutive failed health checks. */
   readonly failures: number
-  /** Grows with each join and reset, so that results of earlier health checks are ignored. */
+  /**
+   * A number that grows with each join and reset, so that results of earlier health checks are
+   * ignored.
+   */
   readonly incarnation: number
   /** The time for which a restarting member keeps its slots, in milliseconds. 0 or absent unless restarting. */
   readonly restartGraceMs?: number
@@ -49,7 +52,8 @@ export interface Member extends Readonly<Required<MemberInput>> {
 }
 
 /**
- * Returns the member updated with the result of a health check.
+ * Applies the result of a health check to a member.
+ *
  * @param nowMs the wall clock
  */
 export function withHealth(
@@ -58,7 +62,7 @@ export function withHealth(
   nowMs: number,
 ): Member {
   const found = { ...member, status, ready, failures }
-  // A stopping member still answers, with 503.
+  // A stopping member still answers with 503, which does not count as its return.
   if (status === 'alive' && (ready || !stopped)) return found
   return { ...found, awaySinceMs: awaySinceMs ?? nowMs, ...(stopped && { stopped }) }
 }
@@ -75,7 +79,7 @@ export function isRestarting({ restartGraceMs = 0 }: Member): boolean {
   return restartGraceMs > 0
 }
 
-/** True of a member that could take work, whatever its weight. */
+/** True if the member can take work, whatever its weight. */
 export function isReady(member: Member): boolean {
   return member.status !== 'dead' && member.ready && !member.draining
 }
@@ -88,8 +92,9 @@ const SHOWN = [
 const GIVEN = ['id', 'address', 'port', 'path', 'zone', 'region', 'weight', 'meta']
 
 /**
- * Refuses unknown fields, since a misspelt one would be ignored for good.
- * @throws SKERRY_MEMBER_INVALID naming the field that is unknown
+ * Refuses unknown fields, so that a typo is not silently ignored.
+ *
+ * @throws SKERRY_MEMBER_INVALID
  */
 export function assertFieldsKnown(input: unknown): asserts input is object {
   if (typeof input !== 'object' || input === null) {
@@ -121,7 +126,7 @@ export function newMember(input: MemberInput, incarnation: number): Member {
   return { ...fields, status: 'alive', ready: true, draining: false, failures: 0, incarnation }
 }
 
-/** `http(s)://address:port/path`: where the member is probed. */
+/** The URL of the member's health check: `http(s)://address:port/path`. */
 export function probeUrl({
   address,
   port,
@@ -174,7 +179,6 @@ function assertAddress(address: unknown): void {
   throw skerryError('MEMBER_INVALID', 'address', address, why)
 }
 
-/** Length limit of ids, paths and zones, to keep heartbeat traffic small. */
 const TEXT_MAX = 1_024
 
 function assertText(field: string, value: unknown): void {

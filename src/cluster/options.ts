@@ -3,9 +3,9 @@ import { assertBalanceFactor, assertCount, BALANCE_FACTOR_DEFAULT } from './ring
 import { SLOTS_MAX, VIRTUAL_NODES_MAX } from './ring/create.ts'
 import type { RingAlgorithm } from './ring/create.ts'
 
-/** Options of a cluster. All are optional, and all processes of one cluster should have the same. */
+/** Options of a cluster. All processes of one cluster should use the same values. */
 export interface ClusterOptions {
-  /** Clusters with different names share nothing; default `my-cluster`. */
+  /** The cluster's name. Clusters with different names share nothing. Default `my-cluster`. */
   name?: string
   /** Prefix of all Redis keys; default `skerry`. */
   prefix?: string
@@ -25,13 +25,13 @@ export interface ClusterOptions {
   leaseMs?: number
   /** The algorithm that assigns slots to nodes; default `slots`, which moves the fewest. */
   ring?: RingAlgorithm
-  /** Points of a node on the circle of `ketama` and `crc32`; default 160. */
+  /** Ring points per node, for `ketama` and `crc32`; default 160. */
   virtualNodes?: number
   /** Number of hash slots for keys; use at least 20 per member. Can't be changed later; default 4,096. */
   slots?: number
   /** Tolerated ratio of a member's slots to its fair share, before existing members are rebalanced; default 1.05. */
   balanceFactor?: number
-  /** Slots a worker hands over at one time; default 64. */
+  /** Limit of slots that a worker hands over concurrently; default 64. */
   moveConcurrency?: number
   /** Time after which slots are handed over with work unfinished, in milliseconds; default 30,000. */
   handoverTimeoutMs?: number

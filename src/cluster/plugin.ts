@@ -31,13 +31,15 @@ const withoutCluster = {
 declare module '../server/feature.ts' {
   interface FeatureNode {
     /**
-     * The cluster of this node; see `createCluster`. Until the node has reached the registry, workers can be made of
-     * it, and everything else fails with SKERRY_CLUSTER_JOINING.
+     * The cluster of this node; see `createCluster`. Until the node has reached the registry, only
+     * `worker` works; other calls fail with SKERRY_CLUSTER_JOINING.
+     *
      * @throws SKERRY_OPTION_INVALID if the node was made without the option `cluster`
      */
     readonly cluster: Cluster
     /**
-     * Resolves with the cluster once this node has joined it, which can take until the registry is back.
+     * Resolves with the cluster once this node has joined it. Waits while the registry is
+     * unreachable.
      * @throws SKERRY_OPTION_INVALID if the node was made without the option `cluster`
      * @throws SKERRY_CLUSTER_CLOSED if the node is closed before
      * @example

@@ -2,7 +2,6 @@ import type { Member, MemberStatus } from './member.ts'
 import type { Head } from './registry/registry.ts'
 import type { View } from './view/view.ts'
 
-/** The health of a member. */
 export interface NodeHealth {
   readonly status: MemberStatus
   /** False while the member's health check returns 503. */
@@ -15,11 +14,10 @@ export interface NodeHealth {
   readonly awaySinceMs?: number
 }
 
-/** The state of a cluster, for operators. */
 export interface ClusterStatus {
   /** The id of this process. */
   readonly id: string
-  /** The id of the monitor that leads; empty while there is none. */
+  /** The leading monitor's id; empty while there is no leader. */
   readonly leader: string
   readonly term: number
   readonly version: number
@@ -34,7 +32,6 @@ export function healthOf(member: Member): NodeHealth {
   return { status, ready, draining, failures, ...away }
 }
 
-/** @param id of this process */
 export function statusOf(id: string, view: View, head: Head | undefined): ClusterStatus {
   const slots = new Map<string, number>()
   for (const owner of view.owners) slots.set(owner, (slots.get(owner) ?? 0) + 1)
@@ -48,7 +45,6 @@ export function statusOf(id: string, view: View, head: Head | undefined): Cluste
   }
 }
 
-/** All members, sorted by id. */
 export function sorted({ members }: View): Member[] {
   return [...members.values()].sort((a, b) => (a.id < b.id ? -1 : 1))
 }

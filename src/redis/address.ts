@@ -3,16 +3,15 @@ import { skerryError } from '../core/errors.ts'
 const SEVERAL = /^(rediss?)\+(sentinel|cluster):\/\/([^/?]*@)?([^/?]+)(.*)$/
 const SENTINEL_REST = /^\/([\w.-]+)(\/\d+)?(\?sentinel-auth)?$/
 
-/** The connection options parsed from a Sentinel or Redis Cluster URL. */
 interface SeveralNodes {
-  /** A plain address with the scheme, credentials and database. */
+  /** The URL of the first node, with scheme, credentials and database. */
   readonly url: string
   readonly cluster?: readonly string[]
   readonly sentinel?: { name: string; nodes: readonly string[]; password?: string }
 }
 
 /**
- * Reads `redis+sentinel://a:26379,b:26379/master[/database]` or `redis+cluster://a:6379,b:6379`.
+ * Parses `redis+sentinel://a:26379,b:26379/master[/database]` or `redis+cluster://a:6379,b:6379`.
  * @returns undefined for any other kind of address
  * @throws SKERRY_OPTION_INVALID
  */

@@ -13,9 +13,9 @@ export interface RedisOptions {
   url?: string
   username?: string
   password?: string
-  /** Database number; not with Redis Cluster, which has only one; default 0. */
+  /** The database number; default 0. Redis Cluster has only database 0. */
   database?: number
-  /** True, or options of Node's TLS such as `ca`. */
+  /** Enables TLS: true, or Node's TLS options such as `ca`. */
   tls?: boolean | ConnectionOptions
   /** Seed nodes of a Redis Cluster, as `host:port`. */
   cluster?: readonly string[]
@@ -67,9 +67,9 @@ export function newClient(given: RedisOptions): Client {
       lazyConnect: true,
       enableOfflineQueue: false,
       clusterRetryStrategy: backoff,
-      // ioredis would send a command again whose answer got lost, though it may have been executed.
+      // Disables ioredis's resend after a lost reply, since the command may have been executed.
       retryDelayOnFailover: 0,
-      // Certificates name hosts, so with TLS a name must not become an address before it is checked.
+      // Keeps host names unresolved, since TLS checks certificates against names.
       ...(common.tls ? { dnsLookup: (host, callback) => callback(null, host) } : {}),
     })
   }
@@ -78,7 +78,7 @@ export function newClient(given: RedisOptions): Client {
     return new Redis({
       ...common,
       ...(password === undefined ? {} : { sentinelPassword: password }),
-      // Without these, ioredis takes TLS for neither the sentinels nor the master that they name.
+      // ioredis needs these to use TLS for the sentinels and for their master.
       ...(tls ? { sentinelTLS: tls === true ? {} : tls } : {}),
       enableTLSForSentinelMode: true,
       name,
@@ -123,8 +123,9 @@ export async function connect(
 }
 
 /**
- * Subscribes to a channel, and again after each reconnect. ioredis can do the latter by itself, but a connection that
- * breaks meanwhile would end the process with an unhandled rejection.
+ * Subscribes to a channel, and again after each reconnect. ioredis's own resubscription would end
+ * the process with an unhandled rejection if the connection broke meanwhile.
+ *
  * @param resubscribed called after each later subscription, since messages were missed before it
  */
 export async function subscribe(
@@ -134,7 +135,7 @@ export async function subscribe(
 ): Promise<void> {
   await client.subscribe(channel)
   client.on('ready', () => {
-    // A connection that can't subscribe is replaced, and the next one tries again.
+    // Reconnects after a failed subscription, which tries again.
     client.subscribe(channel).then(resubscribed, () => client.disconnect(true))
   })
 }
@@ -180,7 +181,7 @@ function behaviour({ timeoutMs = TIMEOUT_MS }: RedisOptions): ClientOptions {
     connectTimeout: timeoutMs,
     commandTimeout: timeoutMs,
     retryStrategy: backoff,
-    // The master has become a replica, so the new master has to be found.
+    // READONLY means that the master was demoted, so reconnect to find the new one.
     reconnectOnError: (error) => error.message.startsWith('READONLY'),
   }
 }

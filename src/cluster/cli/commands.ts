@@ -57,12 +57,11 @@ export function addCluster(program: Command): void {
   )
 }
 
-/** A command without arguments: commander hands over flags alone. */
 function act(command: (control: ClusterControl, flags: ClusterFlags) => Promise<void>) {
   return (flags: ClusterFlags) => using(flags, (control) => command(control, flags))
 }
 
-/** Wraps a command with one or two arguments before its flags. */
+/** Wraps a command. Commander passes its arguments, then the flags, then itself. */
 function actWith<F extends ClusterFlags>(
   command: (control: ClusterControl, flags: F, first?: string, second?: string) => Promise<void>,
 ) {
@@ -146,7 +145,7 @@ async function showKeys(control: ClusterControl, { json }: ClusterFlags, id: str
   for (const key of keys) await print(key)
 }
 
-/** `{ left: 'n1' }` → "n1 left". */
+/** Prints a result: `{ left: 'n1' }` → "n1 left". */
 async function tell({ json }: ClusterFlags, done: Readonly<Record<string, string>>): Promise<void> {
   const [[verb, id] = []] = Object.entries(done)
   await print(json === true ? JSON.stringify(done) : `${id} ${verb}`)

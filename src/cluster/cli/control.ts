@@ -1,7 +1,6 @@
 import type { Member, MemberInput } from '../../cluster.ts'
 import { liveLines, Remote, type RemoteFlags, withQuery } from '../../cli/remote.ts'
 
-/** A member with its share of the slots. */
 export type MemberRow = Member & { readonly slots: number }
 
 /** The owner of a key, if any, and its fallback nodes. */
@@ -11,7 +10,6 @@ export interface Ownership {
   readonly nodes: readonly string[]
 }
 
-/** A joining member, as specified on the command line. */
 type Joining = { [Field in keyof MemberInput]: MemberInput[Field] | undefined }
 
 /** The operations of the commands, answered by a node or by the registry. */
@@ -19,9 +17,7 @@ export interface ClusterControl {
   members(): Promise<readonly MemberRow[]>
   /** Adds a member. Without `member`, the contacted node itself rejoins. */
   join(member?: Joining): Promise<{ readonly id: string }>
-  /** Removes a member, and returns its id. */
   leave(id: string | undefined): Promise<string>
-  /** Moves all work off a member, and returns its id. */
   drain(id: string | undefined): Promise<string>
   owner(key: string, count: number): Promise<Ownership>
   keys(id: string): Promise<readonly string[]>
@@ -31,12 +27,11 @@ export interface ClusterControl {
 
 const CLUSTER = '/_skerry/cluster'
 
-/** Runs cluster commands through a node's HTTP API. */
 export function nodeControl(flags: RemoteFlags): ClusterControl {
   const remote = new Remote(flags)
   const get = async <T>(target: string, query: Readonly<Record<string, string>> = {}): Promise<T> =>
     JSON.parse(await (await remote.ask('GET', withQuery(`${CLUSTER}${target}`, query))).text()) as T
-  // Waits as long as a drain takes: until workers have finished their jobs.
+  // Has no timeout, since a drain waits for workers to finish their jobs.
   const post = async (target: string, body?: unknown): Promise<{ readonly id: string }> => {
     const asked = { unhurried: true, ...(body !== undefined && { body: JSON.stringify(body) }) }
     const answer = await remote.ask('POST', `${CLUSTER}${target}`, asked)

@@ -2,26 +2,22 @@ import { murmur3 } from '../ring/hash.ts'
 import type { Member, MemberStatus } from '../member.ts'
 
 export interface DetectorOptions {
-  /** Time between two probes of one member. */
   readonly intervalMs: number
-  /** Time until an unanswered probe counts as a miss. */
   readonly timeoutMs: number
-  /** Maximum number of concurrent probes, not counting probes that hang. */
+  /** Limit of concurrent probes. Probes that hang are not counted. */
   readonly concurrency: number
-  /** Consecutive misses until a member is dead. */
   readonly maxFailures: number
 }
 
-/** The result of a probe. `unready`: the member lives, but takes no work now (503). */
+/** The result of a probe. `unready`: the member answered 503, so it is alive but takes no work. */
 export type ProbeOutcome = 'alive' | 'unready' | 'missed'
 
-/** An action that the detector asks for. */
+/** An action for the detector's caller to perform. */
 export type DetectorEffect =
-  /** Probe the member, and pass the result to `answered`. A timeout must be reported as `missed`. */
+  /** Probe the member, and pass the result to `recordProbe`. A timeout counts as `missed`. */
   | { readonly kind: 'probe'; readonly id: string; readonly incarnation: number }
-  /** Ask the other monitors whether they can reach the member; report with `vouched`. */
+  /** Ask the other monitors to probe the member, and pass a success to `recordVouch`. */
   | { readonly kind: 'ask'; readonly id: string; readonly incarnation: number }
-  /** Commit the new status of the member. */
   | ({ readonly kind: 'health'; readonly id: string; readonly incarnation: number } & Health)
 
 export interface Health {
@@ -34,23 +30,23 @@ export interface Health {
 const SCORE_MAX = 7
 /** Rounds of widespread failure before this monitor blames the members instead of itself. */
 const DISBELIEF_ROUNDS = 3
-/** Failure is widespread from this share of members on, given a minimum number of them. */
+/** Failure counts as widespread once this share of the members is suspect. */
 const BROAD_SHARE = 0.75
 const BROAD_MEMBERS_MIN = 4
-/** A hanging probe stops counting against the concurrency after this share of its timeout. */
+/** Share of the timeout after which a probe hangs, and no longer counts against `concurrency`. */
 const LANE_SHARE = 0.1
-/** Fraction of the timeout to wait for other monitors' probes, if the member's worker has also stopped heartbeating. */
+/** Share of the timeout to wait for other monitors, if the member's worker is silent too. */
 const SILENT_SHARE = 0.3
-/** A timer that fires later than this share of the timeout shows a stall of this process. */
+/** Share of the timeout by which a timer must be late to show a stall of this process. */
 const LATE_SHARE = 0.25
 
 /**
- * Decides who is alive, after Lifeguard (Dadgar et al., 2018; hashicorp/memberlist) fitted to a
- * monitor that probes by HTTP: every probe has its own deadline, only consecutive misses count, a
- * second opinion is asked before a member is dead, and a monitor that is unwell itself (its event
- * loop lags, or nearly everything fails at once) stretches its probes instead of accusing.
+ * Failure detector after Lifeguard (Dadgar et al., 2018; hashicorp/memberlist), for probes over
+ * HTTP. Only consecutive misses count, and other monitors are asked before a member is declared
+ * dead. If this monitor's event loop lags, or most members fail at once, it probes less often and
+ * delays its verdicts.
  *
- * Pure: it takes `now` (monotonic milliseconds) and returns what to do.
+ * It does no IO: methods take `now` (monotonic milliseconds) and return actions.
  *
  *     alive ──miss──▶ suspect ──maxFailures misses, nobody vouches──▶ dead
  *       ▲────────────answer───────┴────────────────answer──────────────┘
@@ -67,19 +63,20 @@ export class Detector {
     this.#options = options
   }
 
-  /** Local health: 0 is well, 7 is worst. Probes come at `intervalMs × (1 + score)`. */
+  /**
+   * This monitor's own health, from 0 (best) to 7. Probes come every `intervalMs × (1 + score)`.
+   */
   get score(): number {
     return this.#score
   }
 
-  /** Updates the set of monitored members. */
   watch(members: Iterable<Member>, now: number): void {
     const gone = new Set(this.#targets.keys())
     for (const member of members) {
       gone.delete(member.id)
       const known = this.#targets.get(member.id)
       if (known?.incarnation === member.incarnation) {
-        // A rewound registry may show an older health.
+        // Reports the health again, since a registry that lost writes may show an older one.
         if (!isSameHealth(known, member)) this.#report(known)
         continue
       }
@@ -88,7 +85,7 @@ export class Detector {
     for (const id of gone) this.#targets.delete(id)
   }
 
-  /** The actions that are due. Call it many times in an interval, so that probes are spread evenly. */
+  /** Returns the due actions. Call it many times per interval, so that probes are spread evenly. */
   tick(now: number): DetectorEffect[] {
     this.#endRound(now)
     const due: Target[] = []
@@ -121,7 +118,7 @@ export class Detector {
     return this.#take()
   }
 
-  /** Counts the member as alive, since another monitor reached it. */
+  /** Records that another monitor has reached a suspect member, which prevents its death. */
   vouched(id: string, incarnation: number): void {
     const target = this.#targets.get(id)
     if (target?.incarnation !== incarnation || target.status !== 'suspect') return
@@ -130,8 +127,8 @@ export class Detector {
   }
 
   /**
-   * Records the members whose workers have stopped heartbeating. Each is probed at once, and a single failed probe
-   * suffices to declare it dead.
+   * Records the members whose workers have stopped their heartbeats. Each is probed at once, and is
+   * dead after one miss.
    */
   listened(silent: ReadonlySet<string>, now: number): void {
     for (const target of this.#targets.values()) {
@@ -158,7 +155,7 @@ export class Detector {
     const { intervalMs, maxFailures } = this.#options
     target.sentAt = now
     const stretched = intervalMs * (1 + this.#score)
-    // Keeps to its own beat, so that members stay spread over the interval, unless far behind.
+    // Keeps the member's phase, so that probes stay spread over the interval, unless far behind.
     target.probeAt = Math.max(target.probeAt + stretched, now + stretched / 2)
     this.#effects.push({ kind: 'probe', id, incarnation })
     const mayBeLast = target.failures > 0 && target.failures >= maxFailures - 1
@@ -185,7 +182,7 @@ export class Detector {
     if (target.deadAt <= now) this.#declareDead(target)
   }
 
-  /** Declares the member dead after no monitor has vouched for it. */
+  /** Declares the member dead, unless a monitor has vouched for it or this monitor is unhealthy. */
   #declareDead(target: Target): void {
     target.deadAt = undefined
     target.askedAt = undefined
@@ -245,25 +242,21 @@ export class Detector {
   }
 }
 
-/** The failure detector's state for one member. */
 interface Target {
   readonly id: string
   readonly incarnation: number
   status: MemberStatus
   ready: boolean
   failures: number
-  /** Due time of the next probe. */
   probeAt: number
-  /** Start of the probe in flight. */
   sentAt: number | undefined
   /** True if this process stalled during the current probe, so a failure is ignored. */
   tainted: boolean
-  /** The time at which other monitors were asked to probe the member. */
+  /** Time at which other monitors were asked to probe the member. */
   askedAt: number | undefined
   vouched: boolean
-  /** True if the member's worker has stopped sending heartbeats. */
   silent: boolean
-  /** Time at which the death is announced, unless the member answers or a monitor vouches for it. */
+  /** Time at which the member is declared dead, unless it answers or a monitor vouches for it. */
   deadAt: number | undefined
 }
 

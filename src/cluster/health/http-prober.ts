@@ -12,11 +12,11 @@ const BODY_BYTES_MAX = 65_536
 
 /** Options of health checks. */
 export interface ProbeOptions {
-  /** Sent to every member with each health check, such as `authorization`. */
+  /** Headers for every health check of every member, such as `authorization`. */
   readonly headers?: Readonly<Record<string, string>>
   /**
-   * For `https://` addresses: `cert` and `key` to show, and the authorities to trust as `ca`. Default: no certificate,
-   * and the authorities of Node.
+   * TLS for `https://` addresses: a client's `cert` and `key`, and trusted authorities as `ca`.
+   * Default: no client certificate, and Node's authorities.
    */
   readonly tls?: SecureContextOptions
   /**
@@ -35,9 +35,8 @@ export type ProbeFetch = (
   readonly body?: { cancel(): Promise<void> } | null
 }>
 
-/** Parts that a node adds to the options of its probes. */
 export interface ProbeSurroundings {
-  /** Fallback TLS certificates. Default: no client certificate, and Node's trusted authorities. */
+  /** Certificates to use without the option `tls`. */
   readonly tls?: (() => SecureContextOptions) | undefined
   /** Limits the addresses that may be probed; by default there is no limit. */
   readonly reachFor?: (url: string) => Reach | undefined
@@ -54,7 +53,7 @@ export class HttpProber implements Prober {
   readonly #tls: (() => SecureContextOptions) | undefined
   readonly #reachFor: (url: string) => Reach | undefined
 
-  /** @throws SKERRY_OPTION_INVALID rather than have every probe fail */
+  /** @throws SKERRY_OPTION_INVALID, SKERRY_OPTION_UNKNOWN */
   constructor(options: ProbeOptions = {}, { tls, reachFor }: ProbeSurroundings = {}) {
     if (typeof options !== 'object' || options === null) {
       throw skerryError('OPTION_INVALID', 'probe', options, 'give headers, tls or fetch')
@@ -102,7 +101,6 @@ export class HttpProber implements Prober {
     })
     const answer = this.#fetch(url, { headers: { ...this.#headers }, signal })
     const { status, body } = await Promise.race([answer, aborted])
-    // Discards the body.
     body?.cancel().catch(() => undefined)
     return status
   }

@@ -21,28 +21,30 @@ export interface MonitorParts {
   readonly replica: Replica
   readonly prober: Prober
   readonly options: MonitorOptions
-  /** Called with each failure of work in the background. */
   readonly onError: (error: unknown) => void
 }
 
-/** Registry polls per lease period. The loss of a process that was both leader and worker is noticed two polls late. */
+/**
+ * Registry polls per lease. The loss of a process with both leader and worker is noticed two polls
+ * late.
+ */
 const POLLS_PER_LEASE = 15
-/** Fraction of the lease period after which a worker counts as unresponsive: two missed heartbeats. */
+/** Share of the lease after which a worker counts as silent: two missed heartbeats. */
 const SILENT_SHARE = 0.5
 /**
  * Share of the lease after which a silent leader is replaced. An early takeover is safe, since the term fences the
  * old leader.
  */
 const TAKEOVER_SHARE = 0.5
-/** Number of lease periods without a worker session after which a member's `hasWorker` is cleared. */
+/** Leases without a worker session after which a member's `hasWorker` is cleared. */
 const ABSENT_LEASES = 3
-/** Factor on the wait for a lease to end, since clocks run at slightly different rates. */
+/** Safety factor when waiting out another process's lease, since clocks run at different rates. */
 export const LEASE_MARGIN = 1.25
-/** Ticks of the detector in one interval: probes are spread that finely. */
+/** Detector ticks per interval; probes are spread over them. */
 const TICKS_PER_INTERVAL = 200
 const TICK_MIN_MS = 5
 const TICK_MAX_MS = 100
-/** The most probes at once on behalf of the leader; further questions go unanswered. */
+/** Limit of concurrent second-opinion probes; further requests of the leader are ignored. */
 const OPINIONS_MAX = 64
 
 /**
@@ -67,7 +69,7 @@ export class Monitor {
     this.#poll = new PeriodicTask(parts.env, periodMs, () => this.#step())
   }
 
-  /** Whether this monitor leads, as far as it knows. */
+  /** True if this monitor was the leader at its last poll. */
   get leads(): boolean {
     return this.#leaderTerm !== undefined
   }
@@ -87,7 +89,7 @@ export class Monitor {
     if (office) await this.#parts.registry.resign(office.term).catch(this.#parts.onError)
   }
 
-  /** Tells the detector about new members at once rather than with the next poll. */
+  /** Passes changed members to the detector, ahead of the next poll. */
   see(view: View): void {
     this.#leaderTerm?.see(view)
   }
@@ -115,7 +117,7 @@ export class Monitor {
     const { monitor, term, beat } = leadership
     const seenMs = this.#leaders.since(monitor, `${term} ${beat}`, now)
     this.#leaders.keep([monitor])
-    // The lost leader may have had a worker too, so the silence observed so far counts against its lease.
+    // The lost leader may have had a worker too, so that worker's lease is timed from now on.
     if (seenMs > 0) {
       const sessions = await this.#parts.registry.sessions()
       this.#workers.watch(sessions, this.#parts.env.monotonicMs())
@@ -134,7 +136,7 @@ export class Monitor {
   async #hear(notice: Notice): Promise<void> {
     switch (notice.type) {
       case 'changed':
-        // The owner of the replica refreshes it; the rest can wait for the next poll.
+        // `Cluster` refreshes the replica; the monitor reacts at its next poll.
         return
       case 'ask':
         if (this.#leaderTerm === undefined) await this.#giveOpinion(notice.id, notice.incarnation)
@@ -164,7 +166,7 @@ export class Monitor {
   }
 }
 
-/** The work of the leading monitor. */
+/** The duties of the leading monitor during one term. */
 class LeaderTerm {
   readonly term: number
   readonly detector: Detector
@@ -175,7 +177,6 @@ class LeaderTerm {
   readonly #absences = new StallTimer()
   readonly #workforce: Workforce
   readonly #health = new Map<string, Health & { incarnation: number }>()
-  /** Members whose workers have stopped sending heartbeats. */
   #silent = new Set<string>()
   #orphans = false
   #cancelTick: CancelTimer = () => {}
@@ -207,7 +208,7 @@ class LeaderTerm {
   async govern(head: Head): Promise<void> {
     await this.#endRecovery(head)
     const working = await this.#fenceSilent()
-    // A registry that recovers takes no change until this leader has ended that.
+    // A registry that lost data accepts no change until its recovery has ended.
     if (head.recovering && !head.isWhole) return
     await this.#countWorkers(working)
     await this.#endGraces()
@@ -249,7 +250,7 @@ class LeaderTerm {
     const lastsMs = this.#recoveries.since('recovery', run, now)
     if (lastsMs < this.#parts.options.leaseMs * LEASE_MARGIN) return
     await this.#parts.registry.endRecovery(this.term, run)
-    // Keys that were distributed meanwhile are not spread yet.
+    // Rebalances for the keys that were distributed during the recovery.
     await this.#parts.replica.change(() => ({}), this.term)
     await this.#parts.registry.publish({ type: 'changed' })
   }
@@ -270,7 +271,7 @@ class LeaderTerm {
     this.#silent = new Set([
       ...workersOf(sessions.filter((_, index) => isSilent(index))),
       ...this.#missingFor(leaseMs * SILENT_SHARE, working),
-      // Its session may have ended meanwhile, and the silence goes on.
+      // A silent member stays silent after its session is fenced.
       ...idle.filter((id) => this.#silent.has(id)),
     ])
     for (const id of heard) this.#silent.delete(id)
@@ -284,7 +285,7 @@ class LeaderTerm {
     return working
   }
 
-  /** Lists members whose worker has had no session for at least this long. */
+  /** Lists the members with `hasWorker` but without a session for at least `leastMs`. */
   #missingFor(leastMs: number, working: ReadonlySet<string>): string[] {
     const now = this.#parts.env.monotonicMs()
     const idle = [...this.#parts.replica.view.members.values()].filter(
@@ -346,7 +347,6 @@ class LeaderTerm {
     this.#carryOut(this.detector.answered(id, incarnation, outcome, this.#parts.env.monotonicMs()))
   }
 
-  /** Commits the findings of the detector in one change. */
   async #report(): Promise<void> {
     if (this.#reporting || this.#health.size === 0 || this.#closed) return
     this.#reporting = true
@@ -369,7 +369,6 @@ class LeaderTerm {
   }
 }
 
-/** Returns updated rows for members whose health has changed. */
 function changed(
   members: ReadonlyMap<string, Member>,
   found: ReadonlyMap<string, Health & { incarnation: number }>,
@@ -384,7 +383,7 @@ function changed(
   return rows
 }
 
-/** Measures for how long counters have not changed, on the monotonic clock of this process. */
+/** Measures how long counters have been unchanged, by this process's monotonic clock. */
 class StallTimer {
   readonly #seen = new Map<string, { count: string; at: number }>()
 
@@ -405,7 +404,6 @@ class StallTimer {
     return sessions.map(({ session, beat }) => this.since(session, `${beat}`, now))
   }
 
-  /** Stops tracking all counters except `names`. */
   keep(names: readonly string[]): void {
     const kept = new Set(names)
     for (const name of this.#seen.keys()) if (!kept.has(name)) this.#seen.delete(name)

@@ -2,17 +2,16 @@ import type { ProbeOutcome } from './detector.ts'
 
 export interface ProbeResult {
   readonly outcome: ProbeOutcome
-  /** Status of the answer; undefined if there was none. */
+  /** The HTTP status of the response; undefined without a response. */
   readonly status?: number
-  /** Milliseconds until the answer or the failure. */
+  /** Milliseconds until the response or the failure. */
   readonly tookMs: number
-  /** The reason why the probe failed. */
   readonly reason?: string
 }
 
-/** Runs health checks; `http-prober.ts` does so over the network. */
+/** Runs health checks. The simulator has its own implementation. */
 export interface Prober {
-  /** Never rejects; settles within `timeoutMs`, or at once with `missed` when the prober closes. */
+  /** Resolves within `timeoutMs`, and never rejects. Closing the prober ends it with `missed`. */
   probe(url: string, timeoutMs: number): Promise<ProbeResult>
   close(): void
 }

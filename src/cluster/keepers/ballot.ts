@@ -2,7 +2,6 @@ import type { KeeperReply } from './messages.ts'
 
 export interface Electorate {
   readonly voters: number
-  /** The number of votes needed to win. */
   readonly needed: number
 }
 

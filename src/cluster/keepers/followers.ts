@@ -4,28 +4,26 @@ import { comparePositions } from './messages.ts'
 import type { KeeperMessage, KeeperReply, KeptChange, Position } from './messages.ts'
 import type { Row } from '../registry/embedded.ts'
 
-/** Changes kept for followers. A follower that lacks older ones gets a snapshot. */
+/** Length of the in-memory log. A follower that needs older changes gets a snapshot. */
 const RECENT_MAX = 200
 
 export interface FollowersParts {
   readonly env: Env
   readonly peers: readonly string[]
   readonly heartbeatMs: number
-  /** The leader steps down after this time without answers from a majority. */
+  /** The leader steps down after this time without replies from a majority. */
   readonly patienceMs: number
   ask(peer: string, message: KeeperMessage): Promise<KeeperReply>
   everything(): Promise<{ readonly position: Position; readonly rows: readonly Row[] }>
-  /** Called when a follower has seen a higher term. */
+  /** Called when a follower reports a higher term. */
   replaced(term: number): void
-  /** Called when no majority answers. */
   forsaken(): void
 }
 
 interface Follower {
   readonly id: string
-  /** The position in the follower's last reply. */
   position?: Position
-  /** The latest round of leadership confirmation that the follower has acknowledged. */
+  /** The latest round of leadership confirmation acknowledged by the follower. */
   confirmed: number
   heardAt: number
   isAsked: boolean
@@ -54,7 +52,6 @@ export class Followers {
     this.#parts = parts
   }
 
-  /** Starts replication for a new term. */
   begin(term: number, from: string): void {
     this.#term = term
     this.#from = from
@@ -66,7 +63,6 @@ export class Followers {
     this.#heartbeat()
   }
 
-  /** Stops replication, and rejects all pending waits. */
   end(): void {
     this.#cancelTimer()
     this.#followers = []
@@ -74,7 +70,7 @@ export class Followers {
     for (const { reject } of this.#waiting.splice(0)) reject(error)
   }
 
-  /** Sends a change that the leader has on its disk. */
+  /** Replicates a change that is durable on the leader. */
   tell(change: KeptChange): void {
     this.#recent.push(change)
     if (this.#recent.length > RECENT_MAX) this.#recent.shift()
@@ -124,7 +120,7 @@ export class Followers {
     for (const follower of this.#followers) void this.#replicate(follower)
   }
 
-  /** Sends to a follower, one message at a time. */
+  /** Brings a follower up to date, with one message in flight at a time. */
   async #replicate(follower: Follower): Promise<void> {
     follower.isBehind = true
     if (follower.isAsked) return
@@ -158,7 +154,6 @@ export class Followers {
     this.#settle()
   }
 
-  /** Builds a message with the missing changes, or a snapshot. */
   async #nextMessage({ position }: Follower): Promise<KeeperMessage> {
     const about = { term: this.#term, from: this.#from }
     const latest = this.#recent.at(-1)?.position

@@ -5,13 +5,12 @@ import { registryPath, type RemoteOptions } from '../registry/remote.ts'
 import type { KeeperMessage, KeeperReply } from './messages.ts'
 import { readKeeperReply } from './wire.ts'
 
-/** Timeout of a Raft message, after which it is retried. */
+/** Timeout of a Raft message. The next heartbeat retries. */
 const TIMEOUT_MS = 800
 /** Timeout for a snapshot of the whole registry. */
 const REPLACE_TIMEOUT_MS = 30_000
 const REPLY_BYTES_MAX = 65_536
 
-/** Sends a Raft message to the node at `url`. */
 export async function askKeeper(
   { url, name, headers, tls }: RemoteOptions,
   message: KeeperMessage,

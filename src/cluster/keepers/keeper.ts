@@ -6,10 +6,9 @@ import { comparePositions } from './messages.ts'
 import type { KeeperMessage, KeeperReply, KeptChange, Position } from './messages.ts'
 import type { Row } from '../registry/embedded.ts'
 
-/** A Raft node's persistent state. */
 export interface KeeperRecord {
   readonly term: number
-  /** The candidate that this node voted for in the current term; empty if none. */
+  /** The candidate voted for in this term; empty if none. */
   readonly vote: string
   readonly position: Position
 }
@@ -19,17 +18,15 @@ export interface KeeperStore {
   read(): Promise<KeeperRecord>
   rows(): Promise<readonly Row[]>
   write(record: KeeperRecord, rows?: readonly Row[]): Promise<void>
-  /** Replaces all stored rows with a snapshot. */
   replace(record: KeeperRecord, rows: readonly Row[]): Promise<void>
 }
 
 export interface KeeperParts {
   readonly env: Env
   readonly id: string
-  /** The ids of the other Raft nodes. */
   readonly peers: readonly string[]
   readonly store: KeeperStore
-  /** Sends a Raft message to a peer. Rejects on timeout. */
+  /** Sends a Raft message. Rejects on timeout. */
   ask(peer: string, message: KeeperMessage): Promise<KeeperReply>
   /**
    * Called when this node has won an election.
@@ -58,7 +55,7 @@ export class Keeper {
   #record: KeeperRecord = { term: 0, vote: '', position: { term: 0, index: 0 } }
   #role: 'following' | 'leading' = 'following'
   #leader = ''
-  /** Time of the last message from a leader, or of the start. */
+  /** Time of the last message from a leader, or of this node's start. */
   #heardAt: number
   /** True if the leader has announced its shutdown. */
   #hasLeaderResigned = false
@@ -82,7 +79,7 @@ export class Keeper {
     })
   }
 
-  /** The id of the leader, as far as it is known. */
+  /** The leader's id; empty if unknown. */
   get leader(): string {
     return this.#leader
   }
@@ -133,7 +130,6 @@ export class Keeper {
     this.#assertLeads(term)
   }
 
-  /** Handles a Raft message from a peer. */
   receive(message: KeeperMessage): Promise<KeeperReply> {
     const heardAt = elapsedMs(this.#parts.env)
     return this.#inTurn(async () => {
@@ -156,7 +152,7 @@ export class Keeper {
 
   async #vote(message: KeeperMessage & { type: 'elect' }): Promise<boolean> {
     const { term, from, position, isTrial } = message
-    // Refuses votes while the current leader is heard.
+    // Refuses votes while the leader is alive, so that a returning node can't depose it.
     const hearsLeader = this.#silentMs < ELECTION_MIN_MS && !this.#hasLeaderResigned
     if (term < this.#record.term || hearsLeader) return false
     if (!isTrial) await this.#adoptTerm(term)
@@ -204,14 +200,13 @@ export class Keeper {
     this.#record = record
   }
 
-  /** Moves to a higher term, as a follower without a vote. */
   async #adoptTerm(term: number): Promise<void> {
     if (term <= this.#record.term) return
     this.#stepDown()
     await this.#save({ ...this.#record, term, vote: '' })
   }
 
-  /** Adopts a term from a reply. If the disk refuses it, the next message of that term tries again. */
+  /** Adopts the term of a reply. If that write fails, the next message of the term retries it. */
   #adoptTermSoon(term: number): void {
     this.#inTurn(() => this.#adoptTerm(term)).catch(() => undefined)
   }
@@ -224,7 +219,7 @@ export class Keeper {
     try {
       await this.#parts.store.write(record, rows)
     } catch (error) {
-      // Heartbeats of a leader that can't write would keep the others from electing one that can.
+      // A leader that can't write must stop its heartbeats, so that another node is elected.
       this.#stepDown()
       throw error
     }
@@ -241,7 +236,7 @@ export class Keeper {
     this.#resetElectionTimer()
   }
 
-  /** Stands for election unless a leader is heard before. */
+  /** Schedules a campaign. Each message from a leader postpones it. */
   #resetElectionTimer(delayMs = this.#electionTimeoutMs()): void {
     this.#cancelTimer()
     if (this.#isClosed || this.#role === 'leading') return
@@ -260,7 +255,7 @@ export class Keeper {
     const trial = await this.#requestVotes(this.#record.term + 1, true)
     if (trial === undefined) return
     const term = await this.#inTurn(async () => {
-      // A leader was heard meanwhile.
+      // A leader appeared during the pre-vote.
       if (this.#leader !== '') return undefined
       const next = this.#record.term + 1
       await this.#save({ ...this.#record, term: next, vote: this.#parts.id })
@@ -279,7 +274,8 @@ export class Keeper {
     const { id, peers } = this.#parts
     const { position } = this.#record
     const voters = peers.length + 1
-    // An empty keeper needs all votes, since another one may hold a registry that it kept alone.
+    // An empty node needs all votes, since another node may hold the data of a single-node
+    // registry.
     const isEmpty = position.term === 0 && position.index === 0
     const needed = isEmpty ? voters : Math.floor(voters / 2) + 1
     const ballot = new Ballot({ voters, needed }, this.#silentMs)

@@ -13,7 +13,6 @@ export interface KeptChange {
   readonly rows: readonly Row[]
 }
 
-/** A Raft message, with the sender's term. */
 export type KeeperMessage =
   /** Asks for a vote. A trial is Raft's pre-vote, and changes no term. */
   | {
@@ -38,21 +37,20 @@ export type KeeperMessage =
       readonly position: Position
       readonly rows: readonly Row[]
     }
-  /** The leader is about to stop. */
+  /** Announces that the leader stops. */
   | { readonly type: 'resign'; readonly term: number; readonly from: string }
 
-/** The reply to any Raft message. */
 export interface KeeperReply {
   /** The receiver's term; higher than that of the message if the sender was deposed. */
   readonly term: number
-  /** True if the vote was granted, or the leader accepted. */
+  /** True if the vote was granted, or the sender was accepted as leader. */
   readonly isGranted: boolean
   readonly position: Position
-  /** Time since the receiver last heard a leader. */
+  /** Time since the receiver's last message from a leader. */
   readonly silentMs: number
 }
 
-/** Negative if `a` is older than `b`, 0 if they are the same. */
+/** Compares log positions: negative if `a` is older, 0 if both are equal. */
 export function comparePositions(a: Position, b: Position): number {
   return a.term - b.term || a.index - b.index
 }

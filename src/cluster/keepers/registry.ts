@@ -67,7 +67,6 @@ export class KeptRegistry extends RegistryProxy {
     await this.#answer((registry) => registry.publish(notice))
   }
 
-  /** Subscribes to notices; only the leader has any. */
   subscribe(listener: (notice: Notice) => void): () => void {
     return this.#listeners.subscribe(listener)
   }
@@ -76,7 +75,6 @@ export class KeptRegistry extends RegistryProxy {
     return this.#answer((registry) => (registry[verb] as Verb<V>).apply(registry, given))
   }
 
-  /** @throws SKERRY_REGISTRY_ELSEWHERE */
   get #leading() {
     if (this.#leaderTerm) return this.#leaderTerm
     throw skerryError('REGISTRY_ELSEWHERE', this.#keeper.leader || 'nobody leads at the moment')
@@ -101,7 +99,8 @@ export class KeptRegistry extends RegistryProxy {
     await registry.open(slots)
     await this.#keeper.confirm(term)
     this.#leaderTerm = { term, registry }
-    // Rights that an earlier leader gave have ended by then, or their holders have told this one.
+    // By then, workers have re-registered the slot leases of earlier leaders, or those have
+    // expired.
     const restMs = Math.max(0, leaseMs * LEASE_MARGIN - silentMs)
     env.setTimer(restMs, () => {
       this.#endRecovery(registry).catch((error: unknown) => this.#parts.failed(error))

@@ -7,7 +7,6 @@ const UNUSED: KeeperRecord = { term: 0, vote: '', position: { term: 0, index: 0 
 /** Initial Raft state for data from a single-node registry. Its log position wins elections against empty nodes. */
 const ALONE: KeeperRecord = { term: 0, vote: '', position: { term: 0, index: 1 } }
 
-/** A Raft node's storage: the registry's rows, with term, vote and log position. */
 export class RowStore implements KeeperStore {
   readonly store: RegistryStore
 

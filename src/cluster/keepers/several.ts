@@ -14,10 +14,9 @@ const DOUBT_MS = 500
 /** Pause between two polls of a node during the search for the leader. */
 const PAUSE_MS = 200
 
-/** A connection to the Raft leader. */
 interface Lead {
   readonly registry: Registry
-  /** Rejected once another leader is found, so that pending calls are sent there. */
+  /** Rejected once another leader is found, so that pending calls are retried there. */
   readonly lasting: Pledge<never>
 }
 
@@ -31,7 +30,7 @@ export class SeveralRegistry extends RegistryProxy {
   #slots = 0
   #isClosed = false
 
-  /** @param makes a connection factory for each registry node */
+  /** @param connectors a client factory for each registry node */
   constructor(env: Env, makes: readonly (() => Registry)[]) {
     super()
     this.#env = env
@@ -88,14 +87,16 @@ export class SeveralRegistry extends RegistryProxy {
     }
   }
 
-  /** Searches for the leader after the connection `lost` has failed. Concurrent calls share one search. */
+  /**
+   * Searches for the leader, unless `lost` was replaced already. Concurrent calls share one search.
+   */
   #find(lost: Lead | undefined): Promise<void> {
     if (this.#lead !== lost) return Promise.resolve()
     this.#search ??= this.#askAll().finally(() => (this.#search = undefined))
     return this.#search
   }
 
-  /** Polls all keepers until one accepts `open`; only the leader does. */
+  /** Polls all nodes until one accepts `open`; only the leader does. */
   async #askAll(): Promise<void> {
     const until = elapsedMs(this.#env) + SEARCH_MS
     const found = new Pledge<Registry>()

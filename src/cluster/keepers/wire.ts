@@ -2,10 +2,6 @@ import { count, fields, list, text, wrong } from '../registry/verbs.ts'
 import type { KeeperMessage, KeeperReply, KeptChange, Position } from './messages.ts'
 import type { Row } from '../registry/embedded.ts'
 
-/**
- * Parses and validates a Raft message.
- * @throws SKERRY_REQUEST_INVALID
- */
 export function readKeeperMessage(value: unknown): KeeperMessage {
   const { type, term, from, position, isTrial, changes, rows } = fields(value)
   const about = { term: count(term), from: text(from) }

@@ -17,26 +17,25 @@ import type {
 } from './registry.ts'
 import { formatTable, readKeptTable } from '../ring/table.ts'
 
-/** Paths in the store. Ids are written in hexadecimal, since a path does not take all characters. */
+/**
+ * Paths in the store. Member ids and keys are hex-encoded, since paths don't allow all characters.
+ */
 export const TABLE = 'cluster/table'
 const MEMBERS = 'cluster/members'
 const KEYS = 'cluster/keys'
 const CHECKPOINTS = 'cluster/checkpoints'
-/** The store paths of all registry records except the slot table. */
 export const KEPT_FOLDERS: readonly string[] = [MEMBERS, KEYS, CHECKPOINTS]
 /** Maximum number of slots whose key sets are saved in one atomic write. */
 const WRITES_MAX = 500
 /** Fencing epochs reserved per disk write, so that none is reused even if the clock goes back. */
 const EPOCHS_RESERVED = 3_600_000
 
-/** The part of a store that a registry uses. */
 export type RegistryStore = Pick<Store, 'newest' | 'list' | 'write' | 'close'> &
   Partial<Pick<Store, 'backup' | 'disk'>>
 
-/** A record of the registry: its path and text, or nothing to delete it. */
+/** A record of the registry. A null text deletes it. */
 export type Row = readonly [path: string, text: string | null]
 
-/** Options of a registry in this process. */
 export interface EmbeddedOptions {
   /** Opens the store that persists the registry. Default: in memory only. */
   readonly openStore?: (() => Promise<RegistryStore>) | undefined
@@ -62,7 +61,7 @@ export class EmbeddedRegistry extends RegistryProxy {
   #state: RegistryState
   #store: RegistryStore | undefined
   #epochsUntil = 0
-  /** True after a restore from a backup: other processes may know newer changes. */
+  /** True after a restore from a backup: other processes may know of newer changes. */
   #isRewound = false
   #isOpen = false
   /** Serialises changes, so that each is durable before the next is decided. */
@@ -107,12 +106,10 @@ export class EmbeddedRegistry extends RegistryProxy {
     this.#store = undefined
   }
 
-  /** All that the store holds, as the bytes of a backup; nothing without a store. */
   backup(): AsyncIterable<Uint8Array> | undefined {
     return this.#store?.backup?.()
   }
 
-  /** Corruption found in the registry's store; undefined without a store. */
   get damage(): DamageHealth | undefined {
     return this.#store?.disk?.damage
   }
@@ -272,7 +269,7 @@ export class EmbeddedRegistry extends RegistryProxy {
   }
 
   async #load(store: RegistryStore): Promise<RegistryData | undefined> {
-    // A damaged table counts as lost: members that know of one restore it.
+    // A damaged table counts as lost, so that running processes restore it.
     const text = (await store.newest(TABLE))?.data
     const { entries: rows } = await store.list(`${MEMBERS}/*`)
     const { entries: sets } = await store.list(`${KEYS}/*`)
@@ -288,7 +285,7 @@ export class EmbeddedRegistry extends RegistryProxy {
       tableVersion: table.tableVersion,
       epoch: table.epoch,
       leadership: { monitor: '', term: 0, beat: 0 },
-      // A table of version 0.1 has no `life`; the next change stores this one.
+      // Version 0.1 wrote no `life`; the next change stores this new one.
       life: table.life ?? randomId(this.#env),
       checkpoints: new Map(
         checkpoints.map(({ path, data }) => [fromHex(path.slice(CHECKPOINTS.length + 1)), data!]),
@@ -331,7 +328,6 @@ export async function supersedeEpochs(store: Store, env: Env, aheadMs: number): 
   if (text) await store.write([{ path: TABLE, decide: () => later(text) }])
 }
 
-/** The keys of a slot after a change. */
 type KeyChange = (held: ReadonlySet<string>, names: readonly string[]) => ReadonlySet<string>
 
 interface TableRecord {
@@ -340,7 +336,7 @@ interface TableRecord {
   /** The highest reserved fencing epoch. After a restart, only higher epochs are issued. */
   readonly epoch: number
   readonly slots: number
-  /** An id that changes whenever the registry's data was lost. Absent in data of version 0.1. */
+  /** See {@link Head.life}. Absent in data of version 0.1. */
   readonly life?: string
   readonly owners: string
   /** Set by a restore from a backup, until the next change. */

@@ -1,11 +1,10 @@
 import type { Notice } from './registry.ts'
 import { readNotice } from './verbs.ts'
 
-/** The listeners in this process to notices of the cluster. */
 export class NoticeListeners {
   readonly #listeners = new Set<(notice: Notice) => void>()
 
-  /** @param listener must not throw: what it throws comes out of {@link notify}. */
+  /** @param listener must not throw, since {@link notify} does not catch */
   subscribe(listener: (notice: Notice) => void): () => void {
     this.#listeners.add(listener)
     return () => void this.#listeners.delete(listener)
@@ -16,8 +15,8 @@ export class NoticeListeners {
   }
 
   /**
-   * Passes on a notice that came as text from another process. Unknown ones are ignored: the other
-   * process may have another version, and the next poll finds the change anyway.
+   * Delivers a notice from another process. Unknown notices are ignored: that process may run
+   * another version, and the next poll finds the change anyway.
    */
   receive(text: string): void {
     const notice = noticeIn(text)

@@ -10,7 +10,6 @@ import type {
   Snapshot,
 } from './registry.ts'
 
-/** The registry methods that only read or change data. */
 export type StateVerb = Exclude<keyof Registry, 'open' | 'close' | 'publish' | 'subscribe'>
 export type Given<V extends keyof Registry> = Parameters<Required<Registry>[V]>
 export type Result<V extends keyof Registry> = Awaited<ReturnType<Required<Registry>[V]>>

@@ -2,25 +2,23 @@ import type { Member } from '../member.ts'
 import type { SlotMove } from '../ring/table.ts'
 
 /**
- * The data that all processes of a cluster share: members, the table of slots, keys, the leader, and
- * the holder of each slot. Every verb is one atomic step. Embedded in this process or on Redis;
- * `registrySuite` in the tests says what both must do.
+ * The data that all processes of a cluster share: members, slot table, keys, leader and slot
+ * leases. Each method is one atomic step. `registrySuite` in the tests defines the contract.
  *
- * A verb settles within a few seconds: it rejects (SKERRY_REGISTRY_UNAVAILABLE) rather than hang, and
- * then may or may not have happened.
+ * A call settles within a few seconds. If it rejects with SKERRY_REGISTRY_UNAVAILABLE, it may or
+ * may not have taken effect.
  *
- * Nothing here reads a wall clock to end a lease: a lease is a counter that its holder raises, and
- * whoever wants to end it must have seen the same count for a whole lease on its own monotonic
- * clock. Stepping clocks can't make two holders.
+ * No lease depends on a wall clock. A lease is a counter that its holder raises. To end it, another
+ * process must see the same count for a whole lease, by its own monotonic clock.
  *
- * A registry that restarts or fails over may have lost its latest changes. It then shows a new
- * `run`, forgets all sessions and rights, and is `recovering`: processes that know more restore it,
- * workers reassert what they hold, nothing new is granted. The leader ends that after one lease.
+ * A restart or failover may lose the latest changes. The registry then reports a new `run`, drops
+ * all sessions and slot leases, and is `recovering`. Processes write newer data back, workers
+ * re-register their slots, and no slot is granted. The leader ends the recovery after one lease.
  */
 export interface Registry extends Partial<Checkpoints> {
-  /** Connects, and agrees on the number of slots. @throws SKERRY_CLUSTER_MISMATCH */
+  /** Connects, and stores or checks the number of slots. @throws SKERRY_CLUSTER_MISMATCH */
   open(slots: number): Promise<void>
-  /** Fails all pending calls, `open` included. May be called again. */
+  /** Fails all pending calls, including `open`. Is idempotent. */
   close(): Promise<void>
 
   head(): Promise<Head>
@@ -28,14 +26,14 @@ export interface Registry extends Partial<Checkpoints> {
   /** The changes after `version`, in order; undefined if the log was trimmed or the registry's `run` id has changed. */
   changesAfter(run: string, version: number): Promise<Change[] | undefined>
   commit(proposal: Proposal): Promise<CommitAnswer>
-  /** Writes back what a recovering registry lost. Does nothing unless `snapshot` is newer. */
+  /** Writes lost data back to a recovering registry. Does nothing unless `snapshot` is newer. */
   restore(snapshot: Snapshot): Promise<void>
 
   /** Adds work keys, grouped by slot. @returns the number of new keys */
   addKeys(keys: ReadonlyMap<number, readonly string[]>): Promise<number>
   /** Removes work keys. @returns the number of keys removed */
   removeKeys(keys: ReadonlyMap<number, readonly string[]>): Promise<number>
-  /** The keys of some slots, by slot; a slot without keys may be missing. */
+  /** Lists the keys of these slots. Empty slots may be left out. */
   keysIn(slots: readonly number[]): Promise<Map<number, string[]>>
 
   /** Claims leadership if the leader's term and heartbeat count still equal `seen`. @returns the new term on success */
@@ -69,7 +67,7 @@ export interface Registry extends Partial<Checkpoints> {
    */
   reassert(session: Omit<Session, 'beat'>, rights: readonly Right[]): Promise<number[] | 'closed'>
 
-  /** The session that holds each slot. Not read in one atomic step, so only for status. */
+  /** The session holding each slot. The read is not atomic, so use it only for status. */
   rights(): Promise<Map<number, string>>
 
   /** Broadcasts a notice to all processes of the cluster, with at-most-once delivery. */
@@ -79,7 +77,6 @@ export interface Registry extends Partial<Checkpoints> {
 
 /** The progress of jobs, by key. Optional for a custom registry. */
 export interface Checkpoints {
-  /** Reads a job's checkpoint as JSON text; undefined if there is none. */
   checkpoint(key: string): Promise<string | undefined>
   /** Saves a job's checkpoint, provided that the session holds the slot with this fencing epoch. */
   saveCheckpoint(session: string, right: Right, checkpoint: Checkpoint): Promise<CheckpointAnswer>
@@ -87,7 +84,6 @@ export interface Checkpoints {
 
 export interface Checkpoint {
   readonly key: string
-  /** The checkpoint's value as JSON text. */
   readonly text: string
 }
 
@@ -96,14 +92,14 @@ export type CheckpointAnswer = 'done' | 'moved' | 'unknown'
 
 /** The fields that every process polls. */
 export interface Head {
-  /** Changes whenever the registry's history could have been lost or rewound. */
+  /** An id that changes whenever the registry may have lost changes. */
   readonly run: string
-  /** Grows by one with every change of members or table. */
+  /** A counter of the changes to members and slot table. */
   readonly version: number
   readonly recovering: boolean
   /** Set during a recovery that lost no members or slot owners. Changes are accepted, but slots can't be claimed. */
   readonly isWhole?: boolean
-  /** Changes whenever the registry lost everything. Missing from nodes of version 0.1. */
+  /** An id that changes whenever the registry lost all its data. Absent on nodes of version 0.1. */
   readonly life?: string
   /** A token that changes whenever work keys are added or removed. Absent on nodes of version 0.1. */
   readonly keysStamp?: string
@@ -122,18 +118,16 @@ export interface Snapshot {
   readonly run: string
   readonly version: number
   readonly members: readonly Member[]
-  /** Slot → id, `''` for nobody. */
+  /** The owner's id for each slot; `''` if unassigned. */
   readonly owners: readonly string[]
-  /** Rows that could not be read; they are left alone. */
+  /** Errors of unreadable rows. Those rows stay untouched. */
   readonly faults: readonly Error[]
 }
 
-/** One change of members and table, as it was committed. */
+/** A committed change of members and slot table. */
 export interface Change {
   readonly version: number
-  /** New and changed members. */
   readonly members: readonly Member[]
-  /** Ids of members that left. */
   readonly left: readonly string[]
   readonly moves: readonly SlotMove[]
 }
@@ -141,9 +135,8 @@ export interface Change {
 export interface Proposal extends Omit<Change, 'version'> {
   /** The registry version that the proposal is based on. */
   readonly base: number
-  /** The term of the leader, for changes that only the leader may make. */
+  /** The leader's term, for changes that only the leader may make. */
   readonly term?: number
-  /** The whole table after the moves. */
   readonly owners: readonly string[]
 }
 
@@ -173,5 +166,5 @@ export type Notice =
   | { readonly type: 'ask'; readonly id: string; readonly incarnation: number }
   | { readonly type: 'vouch'; readonly id: string; readonly incarnation: number }
 
-/** Number of changes that a registry keeps for processes that follow it. */
+/** Number of recent changes kept, so that processes can catch up without a snapshot. */
 export const LOG_LENGTH = 1_000

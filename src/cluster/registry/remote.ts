@@ -10,21 +10,17 @@ import { type Given, type StateVerb, RegistryProxy, type Result } from './proxy.
 import type { Notice } from './registry.ts'
 import { readResult, type RegistryVerb, requestText } from './verbs.ts'
 
-/** The address of a registry that a Skerry server keeps for others. */
+/** The address of a registry hosted by another Skerry server. */
 export interface RemoteOptions {
-  /** Base address of the server, `http(s)://host:port`. */
   readonly url: string
-  /** Name of the cluster; the server refuses any but its own. */
+  /** The cluster's name; the server refuses other names. */
   readonly name: string
   /** Timeout of a call, in milliseconds; default 5,000. */
   readonly timeoutMs?: number | undefined
-  /** Headers for a request, for instance its signature. */
   readonly headers?: ((request: SignedRequest) => Readonly<Record<string, string>>) | undefined
-  /** TLS certificates. Default: no client certificate, and Node's trusted authorities. */
   readonly tls?: (() => SecureContextOptions) | undefined
 }
 
-/** The HTTP route for registry calls. */
 export const REGISTRY_PATH = '/_skerry/cluster/registry'
 
 const TIMEOUT_MS = 5_000
@@ -32,7 +28,7 @@ const REPLY_BYTES_MAX = 64 * 1024 * 1024
 /** Batch sizes per request: keys to add or remove, and slots to list. */
 const KEYS_BATCH = 20_000
 const SLOTS_BATCH = 512
-/** The server sends something more often than this, so a silent stream is broken. */
+/** Idle timeout of the notice stream. The server sends keep-alives more often. */
 const SILENCE_MAX_MS = 15_000
 const RECONNECT_MS = 500
 /** The longest line of notices, in characters. */
@@ -187,7 +183,7 @@ export class RemoteRegistry extends RegistryProxy {
   }
 }
 
-/** Errors that trying again does not solve. */
+/** Errors that are passed on unchanged, since a retry won't help. */
 const LASTING: readonly ErrorCode[] = ['SKERRY_CLUSTER_MISMATCH', 'SKERRY_REGISTRY_ELSEWHERE']
 
 function refusal(answer: unknown, status: number): Error {
@@ -197,7 +193,6 @@ function refusal(answer: unknown, status: number): Error {
   return isKnown ? new SkerryError(code as ErrorCode, status, said) : new Error(said)
 }
 
-/** The path of the registry of a cluster on the server that keeps it. */
 export function registryPath(name: string): string {
   return pathOf(REGISTRY_PATH, name)
 }

@@ -18,7 +18,7 @@ import type {
 } from './registry.ts'
 import { NOBODY } from '../ring/table.ts'
 
-/** The part of a registry that outlives the process. */
+/** The registry's persistent data. */
 export interface RegistryData {
   version: number
   /** The version of the latest change of `owners`. */
@@ -26,15 +26,13 @@ export interface RegistryData {
   members: Map<string, Member>
   owners: string[]
   keys: Map<number, Set<string>>
-  /** JSON text by key. */
   checkpoints: Map<string, string>
-  /** An id that changes whenever the data was lost. */
+  /** See {@link Head.life}. */
   life: string
   leadership: Leadership
   epoch: number
 }
 
-/** Synchronous versions of the registry's methods. */
 export type StateVerbs = { readonly [V in StateVerb]: (...given: Given<V>) => Result<V> }
 
 /**
@@ -52,7 +50,7 @@ export class RegistryState implements StateVerbs {
    */
   #writable = false
   readonly #isWhole: boolean
-  /** The version at the start. */
+  /** The data's version when this run began. */
   readonly #firstVersion: number
   #keyChanges = 0
   #log: Change[] = []
@@ -113,7 +111,7 @@ export class RegistryState implements StateVerbs {
     return behind === 0 ? [] : this.#log.slice(-behind)
   }
 
-  /** The answer that {@link commit} would give now. */
+  /** Checks a commit without applying it. */
   judge({ base, term }: Pick<Proposal, 'base' | 'term'>): CommitAnswer {
     if (this.#recovering && !this.#writable) return 'recovering'
     if (term !== undefined && term !== this.data.leadership.term) return 'deposed'
@@ -238,11 +236,11 @@ export class RegistryState implements StateVerbs {
     if (this.#recovering) return 'recovering'
     if (version < this.data.tableVersion) return 'stale'
     const granted: Right[] = []
-    // Uses one epoch for all slots: epochs ahead of the clock could repeat after a loss.
+    // Uses one epoch for all slots, since epochs ahead of the clock could repeat after data loss.
     const epoch = Math.max(this.data.epoch + 1, this.#nowMs())
     for (const slot of slots) {
       const holder = this.#rights.get(slot)?.session
-      // A right counts only while its session is open.
+      // A slot lease is valid only while its session is open.
       if (holder !== undefined && holder !== session && this.#sessions.has(holder)) continue
       this.data.epoch = epoch
       this.#rights.set(slot, { session, epoch })
@@ -268,7 +266,7 @@ export class RegistryState implements StateVerbs {
     return this.data.checkpoints.get(key)
   }
 
-  /** The answer that {@link saveCheckpoint} would give now. */
+  /** Checks a checkpoint write without applying it. */
   judgeCheckpoint(session: string, { slot, epoch }: Right): CheckpointAnswer {
     if (!this.#sessions.has(session)) return 'unknown'
     const held = this.#rights.get(slot)

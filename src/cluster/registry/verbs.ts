@@ -21,12 +21,12 @@ import type { SlotMove } from '../ring/table.ts'
  */
 export type RegistryVerb = Exclude<keyof Registry, 'close' | 'subscribe'>
 
-/** Parsed JSON of another node, not checked yet. */
+/** Parsed but unvalidated JSON from another node. */
 type Json = unknown
 type Read<T> = (part: Json) => T
 type ReadEach<Parts extends readonly unknown[]> = { readonly [At in keyof Parts]: Read<Parts[At]> }
 
-/** The longest list in a request: no table has more slots. */
+/** Length limit of lists in a request. */
 const LIST_MAX = 1_000_000
 
 /** Argument parsers for each registry method. */
@@ -65,12 +65,10 @@ const results: { readonly [V in RegistryVerb]?: Read<Result<V>> } = {
   rights: (pairs) => new Map(pairs as [number, string][]),
 }
 
-/** Serialises a registry call for another node. */
 export function requestText(verb: RegistryVerb, parts: readonly unknown[]): string {
   return JSON.stringify([verb, ...parts.map(asJson)])
 }
 
-/** The result in the answer of another node. */
 export function readResult<V extends RegistryVerb>(verb: V, answer: readonly Json[]): Result<V> {
   const read = results[verb]
   return read ? read(answer[0]) : (answer[0] as Result<V>)
@@ -127,7 +125,6 @@ function readKeys(value: Json): Map<number, string[]> {
   )
 }
 
-/** @throws SKERRY_REQUEST_INVALID */
 export function readNotice(value: Json): Notice {
   const { type, id, incarnation } = fields(value)
   if (type === 'changed') return { type }

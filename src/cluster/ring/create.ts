@@ -9,11 +9,11 @@ import { SlotRing } from './slots.ts'
 export type RingAlgorithm = 'ketama' | 'crc32' | 'maglev' | 'rendezvous' | 'slots'
 
 export interface RingOptions {
-  /** Default `slots`. */
+  /** The hashing algorithm; default `slots`. */
   algorithm?: RingAlgorithm
-  /** Points of a node of weight 1 on the circle of `ketama` and `crc32`; default 160. */
+  /** Ring points of a node of weight 1, for `ketama` and `crc32`; default 160. */
   virtualNodes?: number
-  /** Size of the table of `slots`; give it at least 20 a node; default 16,384. */
+  /** Number of slots for the algorithm `slots`; use at least 20 per node. Default 16,384. */
   slots?: number
   /** Tolerated ratio of a node's slots to its fair share, before `slots` rebalances existing nodes; default 1.05. */
   balanceFactor?: number

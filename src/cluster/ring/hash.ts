@@ -1,8 +1,8 @@
 import { crc32 as crc32OfBytes, crc32OfAscii } from '../../core/crc32.ts'
 
 /**
- * Hashes of strings as their UTF-8 bytes, so that other languages agree. Keys are mostly ASCII:
- * those are read code by code, without making bytes first.
+ * Strings are hashed as UTF-8, to agree with other languages. ASCII keys take a fast path without
+ * encoding.
  */
 
 /**
@@ -71,7 +71,7 @@ function finish(hash: number, length: number): number {
   return avalanche(hash ^ length)
 }
 
-/** The finaliser of MurmurHash3: every bit of the input changes about half of the output. */
+/** The finaliser of MurmurHash3: each input bit flips about half of the output bits. */
 export function avalanche(value: number): number {
   let hash = value
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)
@@ -79,7 +79,7 @@ export function avalanche(value: number): number {
   return (hash ^ (hash >>> 16)) >>> 0
 }
 
-/** The UTF-8 bytes of `text`; a lone surrogate becomes U+FFFD, as everywhere on the web. */
+/** Encodes text as UTF-8. A lone surrogate becomes U+FFFD, as in `TextEncoder`. */
 export function utf8(text: string): Uint8Array {
   const bytes: number[] = []
   for (const character of text) {

@@ -3,7 +3,7 @@ import { utf8 } from './hash.ts'
 
 const POINTS_PER_DIGEST = 4
 
-/** `count` points of a node by ketama's rule. */
+/** Hashes a node to `count` ring points: four from each MD5 digest. */
 export function digestPoints(id: string, count: number): number[] {
   const points: number[] = []
   for (let index = 0; points.length < count; index++) {
@@ -15,7 +15,6 @@ export function digestPoints(id: string, count: number): number[] {
   return points
 }
 
-/** The point of a key by ketama's rule: the first four bytes of its MD5. */
 export function keyPoint(key: string): number {
   return littleEndian(md5(utf8(key)), 0)
 }

@@ -2,13 +2,13 @@ import { avalanche, murmur3 } from './hash.ts'
 import { NodeRing } from './ring.ts'
 import type { RingMember } from './ring.ts'
 
-/** Table size of the paper: a prime, more than 100 times the nodes it is made for. */
+/** The paper's table size: a prime above 100 times the number of nodes. */
 const TABLE_SIZE = 65_537
 
 /**
- * Maglev hashing (Eisenbud et al., NSDI 2016; weights as in Envoy): each node fills the table along
- * its own permutation, in turns. Even to about one in a hundred, one table read a lookup; in return
- * a change of nodes also moves a few keys between nodes that stay.
+ * Maglev hashing (Eisenbud et al., NSDI 2016; weights as in Envoy). Nodes take turns filling a
+ * table, each along its own permutation. Shares are even to about 1 %, and a lookup is one table
+ * read. In return, a membership change also moves a few keys between remaining nodes.
  */
 export class MaglevRing extends NodeRing {
   #table: { members: readonly RingMember[]; owners: Int32Array } | undefined
@@ -52,7 +52,7 @@ export class MaglevRing extends NodeRing {
   }
 }
 
-/** A node's Maglev preference list: a permutation of all table positions. */
+/** A node's preference list: a permutation of all table positions. */
 class Walk {
   readonly share: number
   taken = 0

@@ -3,18 +3,13 @@ import { NodeRing } from './ring.ts'
 import type { RingMember } from './ring.ts'
 import { digestPoints, keyPoint } from './ketama.ts'
 
-/** The hashes that a ring of points uses for nodes and keys. */
+/** The hash functions of a ring. Points are unsigned 32-bit integers. */
 interface PointRule {
-  /** `count` points of a node, unsigned 32-bit. */
   points(id: string, count: number): number[]
-  /** The point of a key. */
   hash(key: string): number
 }
 
-/**
- * The Go ring's rule: point i of a node is `crc32("<id>:<i>")`, a key lies at `crc32(key)`, both
- * with the IEEE polynomial. A mixed fleet of Go and Skerry nodes agrees on every owner.
- */
+/** The hashes of pantheon's Go ring, so that Go and Skerry nodes agree on every owner. */
 export const crc32Rule: PointRule = {
   points: (id, count) => Array.from({ length: count }, (_, index) => crc32(`${id}:${index}`)),
   hash: crc32,
@@ -27,9 +22,9 @@ export const ketamaRule: PointRule = { points: digestPoints, hash: keyPoint }
 const INDEX_BITS = 16
 
 /**
- * The classic consistent hash ring (Karger et al., 1997): nodes lie on a circle at several points
- * each, a key belongs to the first point at or after its own. Two nodes with the same point: the
- * smaller id has it. A weight multiplies a node's points and touches nobody else's.
+ * The classic consistent hash ring (Karger et al., 1997). Each node has points on a circle, in
+ * proportion to its weight. A key belongs to the first point at or after its hash. Of equal points,
+ * the smaller node id wins.
  */
 export class PointRing extends NodeRing {
   readonly #rule: PointRule
@@ -65,7 +60,7 @@ export class PointRing extends NodeRing {
     this.#circle = undefined
   }
 
-  /** The index of the first point ≥ `hash`, wrapping to 0. */
+  /** Finds the index of the first point ≥ `hash`, wrapping to 0. */
   #find(hash: number): number {
     const { points, index } = this.#circle!
     const bucket = hash >>> (32 - INDEX_BITS)
@@ -95,7 +90,6 @@ export class PointRing extends NodeRing {
 
 interface Circle {
   readonly members: readonly RingMember[]
-  /** The hash positions on the ring, in ascending order. */
   readonly points: Uint32Array
   /** The owner of each point, as a position in `members`. */
   readonly owners: Uint32Array

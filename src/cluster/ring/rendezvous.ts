@@ -3,10 +3,10 @@ import { NodeRing } from './ring.ts'
 import type { RingMember } from './ring.ts'
 
 /**
- * Rendezvous hashing, highest random weight (Thaler and Ravishankar, 1996), with weights by the
- * logarithmic method (Schindelhauer and Schomaker, 2005): each node draws a score for each key, the
- * highest wins. A change of a node moves keys only to it or from it. A lookup asks every node: made
- * for up to about a hundred.
+ * Rendezvous hashing (Thaler and Ravishankar, 1996), weighted by the logarithmic method
+ * (Schindelhauer and Schomaker, 2005). The node with the highest score for a key owns it, so a
+ * change moves keys only to or from the changed node. A lookup scores every node, so use it for up
+ * to about a hundred.
  */
 export class RendezvousRing extends NodeRing {
   #rendezvous: Rendezvous | undefined
@@ -24,7 +24,6 @@ export class RendezvousRing extends NodeRing {
   }
 }
 
-/** Scores of keys for the available members. */
 export class Rendezvous {
   readonly #members: readonly RingMember[]
   readonly #seeds: Uint32Array
@@ -36,14 +35,14 @@ export class Rendezvous {
     this.#weights = Float64Array.from(this.#members, ({ weight }) => weight)
   }
 
-  /** The member with the highest score; of equal scores the smaller id. */
+  /** The member with the highest score. The smaller id wins a tie. */
   winner(hash: number): RingMember | undefined {
     let best = -1
     let [bestScore, bestDraw, bestWeight] = [-1, -1, -1]
     for (let at = 0; at < this.#seeds.length; at++) {
       const draw = this.#draw(hash, at)
       const weight = this.#weights[at]!
-      // The score grows with both, and its logarithm takes most of the time.
+      // Skips the costly logarithm where possible: the score grows with both draw and weight.
       if (draw <= bestDraw && weight <= bestWeight) continue
       const score = scoreOf(draw, weight)
       if (score <= bestScore) continue
@@ -55,7 +54,6 @@ export class Rendezvous {
     return this.#members[best]
   }
 
-  /** All members, the highest score first. */
   ranking(hash: number): RingMember[] {
     return this.#members
       .map((member, at) => ({ member, score: scoreOf(this.#draw(hash, at), member.weight) }))
@@ -69,6 +67,6 @@ export class Rendezvous {
 }
 
 function scoreOf(draw: number, weight: number): number {
-  // The draw then lies strictly between 0 and 1, so the logarithm is finite and below 0.
+  // Maps the draw into the open interval (0, 1), so that the logarithm is finite and negative.
   return -weight / Math.log((draw + 0.5) / 0x1_0000_0000)
 }

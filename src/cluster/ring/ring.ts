@@ -1,37 +1,35 @@
 import { skerryError } from '../../core/errors.ts'
 
-/** A node as a ring sees it. */
 export interface RingNode {
-  /** Any non-empty string. */
+  /** The node's id: any non-empty string. */
   id: string
-  /** Share of the keys in proportion to the others' weights; 0 for none; default 1. */
+  /** Relative share of the keys; 0 for none; default 1. */
   weight?: number
-  /** Replicas of one key go to as many zones as there are; default none. */
+  /** The node's zone. Replicas of a key are spread over zones. Default none. */
   zone?: string
 }
 
 /**
- * Says which node a key belongs to. Every implementation gives the same answers for the same nodes,
- * in whatever order they were added (for `slots`: before the first lookup; later its table depends
- * on its history, because it moves as little as possible).
+ * Maps keys to nodes. The result does not depend on the order in which nodes were added. The
+ * exception is `slots` after its first lookup: to move as few keys as possible, its table depends
+ * on its history.
  */
 export interface Ring {
-  /** Adds a node, or updates weight and zone of the one with this id. */
+  /** Adds a node, or updates its weight and zone. */
   add(node: RingNode): void
   /** Removes a node; an unknown id changes nothing. */
   remove(id: string): void
   /** The owner of `key`; undefined while no node is available. */
   getNode(key: string): string | undefined
   /**
-   * Up to `n` distinct nodes for `key`, its owner first, then spread over zones: no zone gets a
-   * second one while another zone could still get its first.
+   * Up to `n` distinct nodes for `key`, its owner first. Every zone gets one before any zone gets a
+   * second.
    */
   getNodes(key: string, n: number): string[]
   /** Excludes a node from lookups, or includes it again, without removing it. */
   setAvailable(id: string, available: boolean): void
 }
 
-/** A node of a ring with its defaults filled in. */
 export interface RingMember {
   readonly id: string
   readonly weight: number
@@ -41,13 +39,11 @@ export interface RingMember {
 
 const WEIGHT_MAX = 1_000
 
-/** @throws SKERRY_MEMBER_INVALID unless `id` is a string with something in it */
 export function assertId(id: unknown): asserts id is string {
   if (typeof id === 'string' && id !== '') return
   throw skerryError('MEMBER_INVALID', 'id', id, 'give a string that is not empty')
 }
 
-/** @throws SKERRY_MEMBER_INVALID unless `weight` is a number from 0 to 1,000 */
 export function assertWeight(weight: unknown): asserts weight is number {
   if (typeof weight === 'number' && weight >= 0 && weight <= WEIGHT_MAX) return
   throw skerryError('MEMBER_INVALID', 'weight', weight, `give a number from 0 to ${WEIGHT_MAX}`)
@@ -86,10 +82,9 @@ export abstract class NodeRing implements Ring {
     return spread(this.candidates(key), n)
   }
 
-  /** The available nodes, the owner of `key` first, then in the order they would take over. */
+  /** The available nodes: the owner of `key`, then the others in takeover order. */
   protected abstract candidates(key: string): Iterable<RingMember>
 
-  /** Drops what was computed from the members. */
   protected abstract reset(): void
 
   protected get members(): readonly RingMember[] {

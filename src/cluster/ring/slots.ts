@@ -4,7 +4,7 @@ import { Rendezvous } from './rendezvous.ts'
 import { NodeRing } from './ring.ts'
 import type { RingMember } from './ring.ts'
 
-/** The slot of a key, from 0 to `slots - 1`: the upper part of its MurmurHash3. */
+/** The slot of a key, from 0 to `slots - 1`, taken from the upper bits of its MurmurHash3. */
 export function slotOf(key: string, slots: number): number {
   return Math.floor((murmur3(key) / 0x1_0000_0000) * slots)
 }
@@ -30,7 +30,7 @@ export class SlotRing extends NodeRing {
     return this.#owners[slotOf(key, this.#owners.length)] || undefined
   }
 
-  /** The table: slot → id, `''` while there is no node. */
+  /** The owner's id for each slot; `''` while there is no node. */
   get table(): readonly string[] {
     if (this.#stale) this.#rebalance()
     return this.#owners

@@ -6,7 +6,6 @@ export interface Share {
   readonly weight: number
 }
 
-/** The owner id of an unassigned slot. */
 export const NOBODY = ''
 
 /** Tolerance for comparing floating-point slot quotas. */
@@ -49,7 +48,7 @@ export function rebalanceUsed(
   const isUsed = new Set(used)
   const unused = [...owners.keys()].filter((slot) => !isUsed.has(slot))
   const ownersOf = (slots: readonly number[]): string[] => slots.map((slot) => owners[slot]!)
-  // Nodes give away their last slots first, so the used ones stay where they were dealt.
+  // Nodes shed their last slots first, so the second pass leaves the non-empty slots in place.
   const dealt = [...rebalance(ownersOf(used), nodes, 1), ...ownersOf(unused)]
   const balanced = rebalance(dealt, nodes, balanceFactor)
   const after = [...owners]
@@ -107,7 +106,6 @@ class Deal {
   }
 }
 
-/** A node's slots and quota during a rebalance. */
 class Hand {
   readonly id: string
   readonly quota: number
@@ -131,17 +129,15 @@ function richest(hands: readonly Hand[]): Hand {
   return hands.reduce((best, hand) => (hand.excess > best.excess + ROUNDING ? hand : best))
 }
 
-/** Slots that went from one owner to another. */
 export interface SlotMove {
-  /** `NOBODY` if the slot had no owner. */
+  /** The old owner; `NOBODY` if the slots were unassigned. */
   readonly from: string
   /** The new owner; `NOBODY` if the slots become unassigned. */
   readonly to: string
-  /** The moved slots, in ascending order. */
   readonly slots: readonly number[]
 }
 
-/** The moves that lead from one table to another, one for each pair of owners. */
+/** Diffs two slot tables into one move for each pair of owners. */
 export function movesBetween(before: readonly string[], after: readonly string[]): SlotMove[] {
   const moves = new Map<string, { from: string; to: string; slots: number[] }>()
   after.forEach((to, slot) => {
@@ -155,7 +151,7 @@ export function movesBetween(before: readonly string[], after: readonly string[]
   return [...moves.values()]
 }
 
-/** Sorted slots as text: `0-40,55`. */
+/** Formats sorted slots as ranges: `0-40,55`. */
 export function formatSlots(slots: readonly number[]): string {
   const ranges: string[] = []
   for (let at = 0; at < slots.length; at++) {
@@ -167,8 +163,9 @@ export function formatSlots(slots: readonly number[]): string {
 }
 
 /**
- * Parses and validates the text of {@link formatSlots}.
- * @throws RangeError unless it is ranges that ascend, all of them below `end`
+ * Parses the text of {@link formatSlots}.
+ *
+ * @throws RangeError unless the ranges ascend and stay below `end`
  */
 export function parseSlots(text: string, end: number): number[] {
   const slots: number[] = []
@@ -182,7 +179,7 @@ export function parseSlots(text: string, end: number): number[] {
   return slots
 }
 
-/** A table as text, `[["node-1","0-40,55"]]`: compact, and one value whatever its size. */
+/** Formats a slot table as one compact text: `[["node-1","0-40,55"]]`. */
 export function formatTable(owners: readonly string[]): string {
   const slots = new Map<string, number[]>()
   owners.forEach((id, slot) => {
@@ -195,8 +192,9 @@ export function formatTable(owners: readonly string[]): string {
 }
 
 /**
- * Parses and validates the text of {@link formatTable}.
- * @throws Error if it is no table of `slots` slots, each owned by one at most
+ * Parses the text of {@link formatTable}.
+ *
+ * @throws Error if the text is malformed, or a slot is out of range or has two owners
  */
 export function parseTable(text: string | null, slots: number): string[] {
   const owners = new Array<string>(slots).fill(NOBODY)
@@ -210,14 +208,15 @@ export function parseTable(text: string | null, slots: number): string[] {
   return owners
 }
 
-/** A slot table read from the registry. If the table is corrupt, all slots are unassigned. */
 export interface KeptTable {
   readonly owners: string[]
-  /** The parse errors, if the table is corrupt. */
   readonly faults: readonly Error[]
 }
 
-/** Reads the table of a registry. A damaged one does not throw, so that the cluster can go on. */
+/**
+ * Parses a stored slot table. A damaged table yields a fault and unassigned slots, so that the
+ * cluster keeps running.
+ */
 export function readKeptTable(text: string | null, slots: number): KeptTable {
   try {
     return { owners: parseTable(text, slots), faults: [] }

@@ -25,7 +25,6 @@ export class Keeping {
   readonly store: LocalStore
   readonly #agents: Agents
 
-  /** Use {@link Keeping.start}. */
   constructor(registry: KeptRegistry, store: LocalStore, agents: Agents) {
     this.registry = registry
     this.store = store

@@ -23,17 +23,14 @@ export interface MembershipParts {
   readonly env: Env
   readonly logger: Logger
   readonly options: ResolvedServerCluster
-  /** Directory of the node's own registry; undefined: in memory. */
+  /** Directory of the node's own registry; undefined for one in memory. */
   readonly directory: string | undefined
-  /** Headers of requests to other nodes. */
   readonly headers: PeerHeaders
-  /** Certificates for calls to other nodes. */
   readonly tls: PeerTls | undefined
-  /** Limits the addresses of members; undefined: no limit. */
   readonly reach: Reach | undefined
 }
 
-/** The state of a node in its cluster. */
+/** The status of a node in its cluster. */
 export interface MembershipStatus extends Partial<ClusterStatus> {
   readonly name: string
   /** The address of the registry without its password, or `own`. */
@@ -48,12 +45,10 @@ export interface MembershipStatus extends Partial<ClusterStatus> {
 const RETRY_MIN_MS = 250
 const RETRY_MAX_MS = 10_000
 
-/** Events that are logged. */
 const LOGGED = ['joined', 'suspect', 'died', 'revived', 'stopped', 'left', 'draining'] as const
-/** Events that are counted. */
 const COUNTED = [...LOGGED, 'rebalanced', 'error'] as const
 
-/** Health checks probe readiness, not just liveness. A 503 response takes the node out of the ring. */
+/** The path of health checks. It reports readiness, so a 503 takes the node out of the ring. */
 const HEARTBEAT_PATH = '/readyz'
 
 /**
@@ -64,7 +59,6 @@ export class Membership {
   /** Counts of events by type since the node joined. */
   readonly heard = new Map<ClusterEventType, number>(COUNTED.map((type) => [type, 0]))
   readonly #own: EmbeddedRegistry | undefined
-  /** Set if this node is a replica of a Raft-replicated registry. */
   #keeping: Keeping | undefined
   readonly #parts: MembershipParts
   readonly #cluster: Cluster
@@ -88,13 +82,13 @@ export class Membership {
     this.#cluster.on('error', ({ error }) => this.#noteError(error))
   }
 
-  /** @throws SKERRY_CLUSTER_JOINING while it has not joined */
+  /** @throws SKERRY_CLUSTER_JOINING until the node has joined */
   get cluster(): Cluster {
     if (this.#hasJoined) return this.#cluster
     throw this.#joiningError()
   }
 
-  /** The cluster, even before the node has joined. Before joining, only creating workers is supported. */
+  /** The cluster, even before the node has joined. Until then, only `worker` works. */
   get awaited(): Cluster {
     return this.#cluster
   }
@@ -112,7 +106,7 @@ export class Membership {
   }
 
   /**
-   * The registry this node keeps, for nodes of the cluster `name`.
+   * The registry hosted by this node, for requests that name the cluster `name`.
    * @throws SKERRY_REGISTRY_ELSEWHERE, SKERRY_CLUSTER_MISMATCH, SKERRY_CLUSTER_JOINING
    */
   registryFor(name: string): Registry {
@@ -136,7 +130,6 @@ export class Membership {
     return this.#own?.backup() ?? this.#keeping?.store.backup()
   }
 
-  /** Corruption found in this node's registry store. */
   get damage(): DamageHealth | undefined {
     return this.#own?.damage ?? this.#keeping?.store.disk?.damage
   }
@@ -183,7 +176,7 @@ export class Membership {
     }
   }
 
-  /** Workers hand over, a leader resigns, the registry is closed. The node stays a member. */
+  /** Closes the cluster: workers hand over, and a leader resigns. The node stays a member. */
   async close(): Promise<void> {
     this.#closed = true
     this.#cancelRetry()
@@ -264,7 +257,6 @@ export class Membership {
     return url === probeUrl({ ...this.#place, path: HEARTBEAT_PATH })
   }
 
-  /** The address at which other nodes reach this one. */
   get #place(): ReturnType<typeof addressOf> {
     return addressOf(this.#parts.options.advertise ?? this.#url)
   }

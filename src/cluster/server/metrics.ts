@@ -4,7 +4,7 @@ import { isReady } from '../../cluster/member.ts'
 import type { Member } from '../../cluster/member.ts'
 import type { Membership } from './membership.ts'
 
-/** Conditions by which members are counted; each member has exactly one. */
+/** The labels of the member gauge. Each member has exactly one. */
 const CONDITIONS = ['alive', 'unready', 'draining', 'suspect', 'stopped', 'dead'] as const
 type Condition = (typeof CONDITIONS)[number]
 

@@ -13,13 +13,12 @@ import { operations } from './operations.ts'
 import { resolveServerCluster, type ServerClusterOptions } from './options.ts'
 import { clusterRoutes } from './routes.ts'
 
-/** A start waits this long for the node to join; the node goes on trying afterwards. */
+/** The node's start waits this long for the join, which then continues in the background. */
 const JOIN_MS = 5000
 
 /** A restored registry advances its fencing epochs by a year, beyond all epochs issued since the backup. */
 const EPOCHS_AHEAD_MS = 366 * 86_400_000
 
-/** @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID */
 export function clusterFeature(context: NodeContext, given: ServerClusterOptions): BuiltInFeature {
   const { env, options, store, headers, accessControl, streams } = context
   const { logger = silent, data } = options

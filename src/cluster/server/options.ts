@@ -8,8 +8,8 @@ import { assertRegistryUrl } from './registries.ts'
 /** Cluster options of a node, besides all options of `createCluster`. */
 export interface ServerClusterOptions extends Omit<ClusterOptions, 'id'> {
   /**
-   * The registry of the cluster: `http://host:port` of the node that keeps it, three or five such addresses with
-   * commas, the address of a Redis, or {@link RedisOptions}. Default: this node keeps it.
+   * The cluster's registry: `http://host:port` of its node, three or five such addresses separated
+   * by commas, a Redis URL, or {@link RedisOptions}. Default: this node hosts it.
    */
   readonly registry?: string | RedisOptions
   /** The address for other nodes: `host:port`, or `http(s)://host:port`. Default: the listening address. */
@@ -20,11 +20,11 @@ export interface ServerClusterOptions extends Omit<ClusterOptions, 'id'> {
   readonly region?: string
   /** This node's relative share of the work, from 0 (none) to 1,000. Default 1. */
   readonly weight?: number
-  /** Anything JSON can carry; shown with the member. Default none. */
+  /** Application metadata: any JSON value, shown with the member. Default none. */
   readonly meta?: unknown
   /**
-   * Options of the health checks that this node makes while it leads. Default: a plain GET, with the certificate of the
-   * node.
+   * Options of the health checks that this node runs. Default: a plain GET, with the node's
+   * certificate.
    */
   readonly probe?: ProbeOptions
 }
@@ -40,7 +40,7 @@ export interface ResolvedServerCluster {
   readonly probe: ProbeOptions | undefined
 }
 
-/** `host:port`, with a scheme before it or nothing. */
+/** Matches `host:port` with an optional scheme. */
 const ADVERTISED = /^((?:https?:\/\/)?(?:\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9._-]+)):(\d{1,5})$/
 
 /**
@@ -62,7 +62,7 @@ export function resolveServerCluster(
 }
 
 /**
- * Host and port of an advertised address.
+ * Parses an advertised address.
  * @throws SKERRY_OPTION_INVALID
  */
 export function addressOf(advertise: string): { address: string; port: number } {

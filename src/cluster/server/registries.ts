@@ -13,14 +13,14 @@ import type { PeerHeaders } from '../../server/trust/credentials.ts'
 import type { PeerTls } from '../../server/access/tls.ts'
 
 export interface ClusterNames {
-  /** Prefix of all Redis keys. */
   readonly prefix: string
   readonly name: string
 }
 
 /**
  * Creates the client for a registry on Redis or on other nodes.
- * @param shown the credentials sent with each request to another node
+ *
+ * @param credentials sent with each request to another node
  * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID
  */
 export function distantRegistry(
@@ -43,14 +43,14 @@ export function distantRegistry(
 /** Timeout of a call to a replicated registry. After this long, another node may have been elected leader. */
 const KEEPER_TIMEOUT_MS = 2_000
 
-/** The addresses of the nodes that keep a registry: one, or several with commas between. */
+/** Splits the option `registry` into the addresses of the registry's nodes. */
 export function keepersIn(place: string): string[] {
-  // Commas in the address of a Redis separate its own nodes.
+  // Commas in a Sentinel or Redis Cluster URL separate the hosts of one registry.
   if (/^rediss?\+/.test(place)) return [place]
   return place.split(',').map((url) => url.trim().replace(/\/$/, ''))
 }
 
-/** @throws SKERRY_OPTION_INVALID unless it is the address of a Redis or of a node */
+/** @throws SKERRY_OPTION_INVALID unless `url` addresses a Redis, or one or several nodes */
 export function assertRegistryUrl(url: string): void {
   const keepers = keepersIn(url)
   if (keepers.length > 1) return assertKeepers(url, keepers)
@@ -67,7 +67,7 @@ function assertKeepers(given: string, keepers: readonly string[]): void {
   throw skerryError('OPTION_INVALID', 'registry', given, why)
 }
 
-/** The registry that a node keeps itself, for all nodes of its cluster. */
+/** Creates the registry that this node hosts for its whole cluster. */
 export function ownRegistry(env: Env, directory: string | undefined): EmbeddedRegistry {
   const openStore =
     directory === undefined

@@ -7,7 +7,7 @@ import { perform } from '../../cluster/registry/verbs.ts'
 import { skerryError } from '../../core/errors.ts'
 import type { Streams } from '../../server/streams.ts'
 
-/** Fits a batch of 20,000 long keys. */
+/** Body limit that fits a batch of 20,000 long keys. */
 const BODY_LIMIT_BYTES = 32 * 1024 * 1024
 
 export interface RegistryHost {

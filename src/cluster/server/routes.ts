@@ -10,7 +10,6 @@ type Query = Readonly<Record<string, string | undefined>>
 
 /** Maximum number of nodes that an owner lookup may request for one key. */
 const NODES_MAX = 1_000
-/** Body size limit of the `distribute` and `release` requests. */
 const KEYS_BODY_LIMIT_BYTES = 32 * 1024 * 1024
 
 /** Serves the routes of `docs/features/cluster.md`, as a Fastify plugin. Any node answers for the whole cluster. */
@@ -87,7 +86,6 @@ function keyRoutes(app: FastifyInstance, membership: Membership): void {
   })
 }
 
-/** Streams all further events as NDJSON. */
 function streamEvents(membership: Membership, reply: FastifyReply, streams: Streams): void {
   const events = membership.cluster.events()
   const stream = streams.begin(reply, () => void events.return?.())
@@ -110,7 +108,7 @@ async function pump(
       await stream.drained()
     }
   } catch (error) {
-    // The reader fell too far behind, and has to start over.
+    // The client fell too far behind, and has to start over.
     stream.send(JSON.stringify({ type: 'error', nodeId: '', error: messageOf(error) }))
   } finally {
     stream.end()

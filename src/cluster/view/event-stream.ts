@@ -2,17 +2,16 @@ import { Emitter, type Listener } from '../../core/emitter.ts'
 import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 
-/** Events that wait for one slow reader, at most. */
+/** Limit of buffered events for each `for await` loop. */
 const BUFFER_MAX = 10_000
 
 type Typed = { readonly type: string }
-/** The members of the union `E` that may have the type `T`, narrowed to it. */
+/** Narrows the union `E` to the events of type `T`. */
 type OfType<E extends Typed, T extends E['type']> = E extends { readonly type: infer U }
   ? T extends U
     ? E & { readonly type: T }
     : never
   : never
-/** Maps each event type to its listener's arguments. */
 type ByType<E extends Typed> = { readonly [T in E['type']]: [event: OfType<E, T>] }
 
 /**
@@ -23,7 +22,6 @@ export class EventStream<E extends Typed> extends Emitter<ByType<E>> {
   readonly #asError: (error: unknown) => E
   readonly #readers = new Set<Reader<E>>()
 
-  /** @param asError wraps what a listener threw. */
   constructor(env: Pick<Env, 'setTimer'>, asError: (error: unknown) => E) {
     super(env)
     this.#asError = asError
@@ -35,8 +33,9 @@ export class EventStream<E extends Typed> extends Emitter<ByType<E>> {
   }
 
   /**
-   * All events from now on, until the stream ends.
-   * @throws SKERRY_EVENTS_OVERRUN while reading, if more than 10,000 wait to be read
+   * Iterates over all further events, until the stream ends.
+   *
+   * @throws SKERRY_EVENTS_OVERRUN while reading, if more than 10,000 events are unread
    */
   events(): AsyncIterableIterator<E> {
     const reader = new Reader<E>(() => this.#readers.delete(reader))
@@ -66,7 +65,6 @@ export class EventStream<E extends Typed> extends Emitter<ByType<E>> {
   }
 }
 
-/** One `for await` over the events. */
 class Reader<E> implements AsyncIterableIterator<E> {
   readonly #detach: () => void
   readonly #waiting: E[] = []

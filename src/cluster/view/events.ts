@@ -4,16 +4,15 @@ import type { View } from './view.ts'
 import { movesBetween } from '../ring/table.ts'
 import type { SlotMove } from '../ring/table.ts'
 
-/** Types of the events of a member. */
 export type MemberEventType =
   'joined' | 'suspect' | 'died' | 'revived' | 'stopped' | 'left' | 'draining'
 
 /** An event of a cluster. Every process of the cluster sees the same events in the same order. */
 export type ClusterEvent =
-  /** This process is ready; `nodeId` is its monitor's id. */
+  /** This process is ready; `nodeId` is its id. */
   | { readonly type: 'started'; readonly nodeId: string }
   | { readonly type: MemberEventType; readonly nodeId: string; readonly version: number }
-  /** Slots changed their assigned node to `nodeId`, from `from`; either may be empty. */
+  /** Slots were reassigned from `from` to `nodeId`; either may be empty. */
   | ({ readonly type: 'moved'; readonly nodeId: string; readonly version: number } & SlotMove)
   /**
    * All moves of one change. `nodeId` is the member that caused it; empty if keys were spread or a damaged table
@@ -27,7 +26,7 @@ export type ClusterEvent =
     }
   | ErrorEvent
 
-/** Work in the background failed, so there is no caller to throw to. */
+/** A failure of background work, which has no caller to throw to. */
 export interface ErrorEvent {
   readonly type: 'error'
   readonly nodeId: string
@@ -36,13 +35,12 @@ export interface ErrorEvent {
 
 export type ClusterEventType = ClusterEvent['type']
 
-/** Builds an error event, wrapping a thrown value that is not an `Error`. */
 export function errorEvent(nodeId: string, error: unknown): ErrorEvent {
   const thrown = error instanceof Error ? error : new Error(String(error), { cause: error })
   return { type: 'error', nodeId, error: thrown }
 }
 
-/** The events between two views. A pure function, so that all processes emit the same ones. */
+/** Derives the events between two views. It is pure, so that all processes emit the same events. */
 export function eventsBetween(before: View, after: View): ClusterEvent[] {
   const { version } = after
   const events: ClusterEvent[] = []

@@ -8,11 +8,10 @@ import { movesBetween } from '../ring/table.ts'
 import { advance, planFor, viewOf } from './view.ts'
 import type { Draft, View } from './view.ts'
 
-/** Attempts of one change while others change the cluster too. */
+/** Limit of attempts at one change, under contention. */
 const ATTEMPTS_MAX = 100
-/** The longest pause between two attempts. */
 const BACKOFF_MAX_MS = 200
-/** Weight of a retry against the attempt limit while the registry recovers, which takes one or two lease periods. */
+/** Fraction of an attempt that a retry costs during a recovery, which lasts up to two leases. */
 const RECOVERY_COST = 0.2
 
 /** This process's cache of the registry's members and slot owners. */
@@ -22,7 +21,7 @@ export class Replica {
   readonly #assigner: SlotAssigner
   readonly #onEvent: (event: ClusterEvent) => void
   readonly #onView: (view: View) => void
-  /** Faults of the latest snapshot; each is reported once. */
+  /** The faults of the latest snapshot, so that each is reported once. */
   #faults: ReadonlySet<string> = new Set()
   #view: View = { run: '', version: 0, members: new Map(), owners: [] }
   #head: Head | undefined
@@ -45,7 +44,6 @@ export class Replica {
     return this.#view
   }
 
-  /** The registry's metadata from the latest poll; undefined before the first poll. */
   get head(): Head | undefined {
     return this.#head
   }
@@ -73,7 +71,7 @@ export class Replica {
    */
   async change(draft: (view: View) => Draft | undefined, term?: number): Promise<boolean> {
     for (let attempts = 1; attempts <= ATTEMPTS_MAX;) {
-      // A catching up that began before this call may be too old.
+      // A refresh that began before this call may be stale, so it is followed by another.
       await this.#refreshing
       await this.refresh()
       const view = this.#view
@@ -131,7 +129,7 @@ export class Replica {
       members: [...known.members.values()],
       faults: [],
     })
-    // Members that joined the empty registry before it was restored stay, and the others return.
+    // Keeps members that joined the emptied registry, and adds the other known members.
     for (let answer = 'stale'; answer === 'stale';) {
       const found = await this.#registry.read()
       if (found.run !== run || found.version >= known.version) return

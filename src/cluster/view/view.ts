@@ -6,12 +6,10 @@ import { Rendezvous } from '../ring/rendezvous.ts'
 import { movesBetween, NOBODY } from '../ring/table.ts'
 import type { Share, SlotMove } from '../ring/table.ts'
 
-/** An immutable snapshot of the cluster's members and slot owners. */
 export interface View {
   readonly run: string
   readonly version: number
   readonly members: ReadonlyMap<string, Member>
-  /** Slot → id, `''` for nobody. */
   readonly owners: readonly string[]
 }
 
@@ -19,7 +17,6 @@ export function viewOf({ run, version, members, owners }: Snapshot): View {
   return { run, version, members: new Map(members.map((member) => [member.id, member])), owners }
 }
 
-/** Returns a copy of the cluster view with a change of members and slot owners applied. */
 export function advance(view: View, { version, members, left, moves }: Change): View {
   const next = new Map(view.members)
   for (const id of left) next.delete(id)
@@ -58,7 +55,7 @@ export async function planFor(
   const owning = new Set(view.owners)
   // Version 0.1 drops `hasWorker`, so a member without slots may have no worker.
   const shares = stays ? workforce.filter(({ id }) => owning.has(id)) : workforce
-  // If no member can take over, slots stay where they are.
+  // Slots keep their owners if no member can take over.
   const owners =
     shares.length > 0
       ? await deal(view.owners, shares)
@@ -84,7 +81,7 @@ function sameShares(before: readonly Share[], after: readonly Share[]): boolean 
 /** Builds the rendezvous hash that ranks the working members for each slot. */
 export function rendezvousOf({ members }: View): Rendezvous {
   const candidates = workforceOf(members.values()).map(({ id, weight, zone, region }) => {
-    // Zones are told apart within their region.
+    // Zones of the same name in different regions are different zones.
     const place = zone === '' && region === '' ? '' : JSON.stringify([region, zone])
     return { id, weight, zone: place, available: true }
   })

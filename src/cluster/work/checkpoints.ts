@@ -2,7 +2,6 @@ import { type Env, elapsedMs } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import type { Registry, Right } from '../registry/registry.ts'
 
-/** Delay between retries while the registry is unreachable or recovering. */
 const RETRY_MS = 200
 
 export interface CheckpointsParts {
@@ -29,14 +28,12 @@ export class WorkerCheckpoints {
     this.#host = host
   }
 
-  /** @throws SKERRY_REGISTRY_UNAVAILABLE */
   read(key: string): Promise<string | undefined> {
     return this.#withRetries(async (registry) => ({ text: await registry.checkpoint?.(key) })).then(
       ({ text }) => text,
     )
   }
 
-  /** @throws SKERRY_JOB_MOVED, SKERRY_REGISTRY_UNAVAILABLE */
   async write(key: string, right: Right, text: string): Promise<void> {
     const answer = await this.#withRetries(async (registry) => {
       const session = this.#host.session()

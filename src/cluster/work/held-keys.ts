@@ -1,11 +1,10 @@
 import { type Env, elapsedMs } from '../../core/env.ts'
 import type { Head, Registry } from '../registry/registry.ts'
 
-/** Timeout of {@link HeldKeys.renew}. */
 const RENEW_TIMEOUT_MS = 500
 
 interface Keys {
-  /** Number of the request that read these keys. */
+  /** The number of the read, so that a late reply does not replace a newer one. */
   readonly asked: number
   readonly names: readonly string[]
 }
@@ -14,7 +13,7 @@ interface Keys {
 export class HeldKeys {
   readonly #env: Env
   readonly #registry: Registry
-  /** A registry of version 0.1 does not say when keys change, so it is asked again after this time. */
+  /** The polling period for a registry of version 0.1, which has no `keysStamp`. */
   readonly #periodMs: number
   readonly #slots = new Map<number, Keys>()
   #asked = 0
@@ -32,7 +31,6 @@ export class HeldKeys {
     return this.#slots.get(slot)?.names ?? []
   }
 
-  /** Forgets the keys of slots that are no longer held. */
   forget(slots: readonly number[]): void {
     for (const slot of slots) this.#slots.delete(slot)
   }

@@ -6,9 +6,8 @@ import type { Right } from '../registry/registry.ts'
 /** Maximum length of a checkpoint's JSON, in characters. */
 const CHECKPOINT_MAX = 65_536
 
-/** The context of a job. */
 export interface Job {
-  /** Aborted once the job has to end: it moves to another worker, was released, or this worker stops. */
+  /** Aborted once the job must end: its key moves or was released, or the worker stops. */
   readonly signal: AbortSignal
   /** A fencing token, higher than that of every earlier worker on this key. */
   readonly epoch: number
@@ -18,7 +17,7 @@ export interface Job {
 
 /** A value that moves with a job from worker to worker, until the key is released. */
 export interface JobCheckpoint {
-  /** The value that was set last, or undefined. */
+  /** Reads the last saved value; undefined if there is none. */
   get(): Promise<unknown>
   /**
    * Saves a value whose JSON has at most 65,536 characters.
@@ -33,7 +32,7 @@ export type JobFunction = (key: string, job: Job) => unknown
 
 export interface JobsHost {
   readonly env: Env
-  /** Every key that may be worked on now, with its slot and epoch. */
+  /** The worker's current keys, each with its slot and epoch. */
   keys(): ReadonlyMap<string, Right>
   readCheckpoint(key: string): Promise<string | undefined>
   writeCheckpoint(key: string, right: Right, text: string): Promise<void>
@@ -46,7 +45,6 @@ interface Running {
   ended: Promise<void>
 }
 
-/** Runs one function for each key of a worker. */
 export class Jobs {
   readonly #host: JobsHost
   readonly #work: JobFunction
@@ -79,7 +77,7 @@ export class Jobs {
     this.#running.set(key, running)
     running.ended = this.#run(key, running).finally(() => {
       this.#running.delete(key)
-      // The key may have returned while the job was ending.
+      // The key may have been reassigned here while the job was ending.
       this.look()
     })
   }

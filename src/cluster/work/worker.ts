@@ -12,7 +12,7 @@ import { type JobFunction, Jobs } from './jobs.ts'
 import { WorkerCheckpoints } from './checkpoints.ts'
 import { Workforce, workersOf } from './workforce.ts'
 
-/** A slot this worker may work on from now on, and the keys in it at this moment. */
+/** A slot newly granted to this worker, with its current keys. */
 export interface Assignment extends Right {
   readonly keys: readonly string[]
 }
@@ -26,7 +26,7 @@ export type WorkerEvent =
   | {
       readonly type: 'revoked'
       readonly nodeId: string
-      /** `moved`: another worker gets the slots once this one is done; `lost`: the lease ran out. */
+      /** The reason: `moved` if another worker gets the slots next, `lost` if the lease expired. */
       readonly reason: 'moved' | 'lost'
       readonly slots: readonly Right[]
       /** Delays the handover of the slots until the promise settles. */
@@ -39,7 +39,7 @@ export interface WorkerOptions {
   readonly leaseMs: number
   /** Maximum number of slots that one worker hands over concurrently. */
   readonly moveConcurrency: number
-  /** Time after which slots are given back although `waitUntil` is not settled. */
+  /** Time after which slots are released even if `waitUntil` has not settled. */
   readonly handoverTimeoutMs: number
 }
 
@@ -48,7 +48,6 @@ export interface WorkerParts {
   readonly registry: Registry
   readonly replica: Replica
   readonly options: WorkerOptions
-  /** Resolves once the cluster has started. */
   readonly started: Promise<void>
 }
 
@@ -183,7 +182,7 @@ export class Worker extends EventStream<WorkerEvent> {
     return this.#isValid() ? this.#held.get(slot) : undefined
   }
 
-  /** Every slot this worker may work on now. */
+  /** The slots that this worker holds now, with their fencing tokens. */
   rights(): Right[] {
     if (!this.#isValid()) return []
     return Array.from(this.#held, ([slot, epoch]) => ({ slot, epoch }))
@@ -214,7 +213,7 @@ export class Worker extends EventStream<WorkerEvent> {
   async #step(): Promise<void> {
     try {
       await this.#beat()
-      // Not awaited: while others change the cluster too, it may take longer than the lease lasts.
+      // Not awaited: under contention it could outlast the lease.
       this.#enlisting ??= this.#enlist().finally(() => (this.#enlisting = undefined))
       await this.#reconcile()
     } catch (error) {
@@ -229,7 +228,7 @@ export class Worker extends EventStream<WorkerEvent> {
       await this.#closeSession()
     }
     if (this.#session === undefined && this.#stopping) return
-    // Counts the lease from before the beat is sent, so that it ends here before the leader fences it.
+    // The lease runs from the time of sending, so that it expires here before the leader fences it.
     const sentAt = elapsedMs(env)
     if (this.#session === undefined) {
       const session = randomId(env)
@@ -263,7 +262,7 @@ export class Worker extends EventStream<WorkerEvent> {
     const { owners } = replica.view
     const surplus = [...this.#held.keys()].filter((slot) => owners[slot] !== this.id)
     const room = Math.max(0, options.moveConcurrency - this.#leaving.size)
-    // Not awaited: a listener that takes its time must not keep this worker from its beat.
+    // Not awaited: a slow listener must not delay the heartbeat.
     void this.#handOver(surplus.slice(0, room))
     await this.#releaseStrays(session)
     await this.#claimMissing(session)
@@ -303,7 +302,7 @@ export class Worker extends EventStream<WorkerEvent> {
     this.look()
   }
 
-  /** Revokes and waits for the listeners; only then may slots be released. */
+  /** Revokes slots and waits for jobs and listeners; only then may the slots be released. */
   async #giveBack(slots: readonly number[], reason: 'moved' | 'lost'): Promise<void> {
     const rights: Right[] = []
     for (const slot of slots) {

@@ -4,15 +4,17 @@ import type { Session } from '../registry/registry.ts'
 import type { Replica } from '../view/replica.ts'
 import type { Draft, View } from '../view/view.ts'
 
-/** The ids of the members that own these worker sessions. */
 export function workersOf(sessions: readonly Session[]): Set<string> {
   return new Set(sessions.map(({ worker }) => worker))
 }
 
-/** Pause between two attempts if the registry drops `hasWorker`. */
+/** Pause between attempts if a registry of version 0.1 drops `hasWorker`. */
 const RETRY_MS = 60_000
 
-/** Sets `hasWorker` in the rows of members, so that all processes assign work alike. */
+/**
+ * Maintains the members' `hasWorker` flags in the registry, so that all processes assign work
+ * alike.
+ */
 export class Workforce {
   readonly #env: Pick<Env, 'monotonicMs'>
   readonly #replica: Replica
@@ -24,9 +26,8 @@ export class Workforce {
   }
 
   /**
-   * Updates members' `hasWorker` flags in the registry.
-   * @param working members that have a worker
-   * @param gone members that no longer have a worker
+   * @param working members with a worker
+   * @param gone members that have lost their worker
    * @param term the leader's term, if the caller is the leader
    */
   async note(
@@ -42,7 +43,6 @@ export class Workforce {
     const now = this.#env.monotonicMs()
     if (now < this.#retryAt || draft(this.#replica.view) === undefined) return
     await this.#replica.change(draft, term)
-    // A registry of version 0.1 drops unknown fields.
     if (noted.some((member) => this.#isLost(member))) this.#retryAt = now + RETRY_MS
   }
 

@@ -3,7 +3,6 @@ import { isWellFormed } from '../member.ts'
 import type { Registry } from '../registry/registry.ts'
 import { slotOf } from '../ring/slots.ts'
 
-/** Keys in one call to the registry. */
 const KEYS_BATCH = 100_000
 /** Work is balanced by non-empty slots only while there are at least this many slots per key. */
 const SLOTS_PER_KEY = 4
@@ -11,7 +10,7 @@ const SLOTS_PER_KEY = 4
 const SAMPLE = 16
 const SAMPLE_GROWTH = 8
 
-/** The keys that are distributed: sets by slot, in the registry. */
+/** The distributed keys, stored in the registry as one set per slot. */
 export class Workload {
   readonly #registry: Registry
   readonly #slots: number
@@ -21,23 +20,14 @@ export class Workload {
     this.#slots = slots
   }
 
-  /**
-   * @returns the number of new keys
-   * @throws SKERRY_WORK_KEY_INVALID before anything is added
-   */
   add(keys: Iterable<string>): Promise<number> {
     return this.#inBatches(keys, (batch) => this.#registry.addKeys(batch))
   }
 
-  /**
-   * @returns the number of keys removed
-   * @throws SKERRY_WORK_KEY_INVALID before anything is removed
-   */
   remove(keys: Iterable<string>): Promise<number> {
     return this.#inBatches(keys, (batch) => this.#registry.removeKeys(batch))
   }
 
-  /** The keys in the slots that are assigned to `id`. */
   async of(id: string, owners: readonly string[]): Promise<string[]> {
     const slots: number[] = []
     owners.forEach((owner, slot) => {

@@ -21,7 +21,7 @@ async function policyOf(node: Redis): Promise<string> {
     const [, policy = ''] = await node.config('GET', 'maxmemory-policy')
     return policy
   } catch (error) {
-    // Hosted servers often forbid the question, and a registry runs there all the same.
+    // Hosted servers often forbid `CONFIG GET`; the registry works without it.
     if (error instanceof Error && error.name === 'ReplyError') return ''
     throw error
   }

@@ -26,11 +26,9 @@ import { evictionFaults } from './eviction.ts'
 import { SCRIPT_KEYS, scripts } from './scripts.ts'
 import type { ScriptName } from './scripts.ts'
 
-/** Commands in one round trip. */
 const PIPELINE = 1_000
-/** Members of a set in one command, so that none blocks the server for long. */
+/** Set members per command, so that no command blocks Redis for long. */
 const SET_BATCH = 1_000
-/** Hash fields requested per `HSCAN` call. */
 const SCAN_BATCH = 1_000
 
 /** A registry on Redis or Valkey; `docs/internals/redis.md` describes its keys. */
@@ -44,11 +42,10 @@ export class RedisRegistry implements Registry {
   #slots = 0
   #settingFaults: readonly Error[] = []
 
-  /** @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID */
   constructor(options: RedisOptions, prefix: string, name: string) {
     this.#options = options
     this.#client = newClient(options)
-    // In Redis Cluster the braces keep all keys of one cluster on one node.
+    // The braces are a hash tag: Redis Cluster keeps all these keys on one shard.
     this.#base = this.#client.isCluster ? `${prefix}:{${name}}:` : `${prefix}:${name}:`
     this.#subscriber = newClient(options)
     for (const [script, lua] of scripts) {
@@ -340,7 +337,9 @@ export class RedisRegistry implements Registry {
   }
 }
 
-/** Parses records of the log; undefined if one is unreadable, which leads to a full read. */
+/**
+ * Parses log records. Returns undefined if one is unreadable, so that the caller reads a snapshot.
+ */
 function changesIn(records: readonly string[]): Change[] | undefined {
   try {
     return records.map((text) => JSON.parse(text) as Change)

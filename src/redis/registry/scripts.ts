@@ -3,7 +3,7 @@
  * iterates over all members or keys.
  */
 
-/** The keys every script gets, in this order. */
+/** The keys that every script receives, in this order. */
 export const SCRIPT_KEYS = [
   'head',
   'members',
@@ -249,7 +249,6 @@ return 'done'
 
 export type ScriptName = keyof typeof verbs
 
-/** The full Lua source of each script, by name. */
 export const scripts: ReadonlyMap<ScriptName, string> = new Map(
   Object.entries(verbs).map(([name, body]) => [name as ScriptName, PRELUDE + body]),
 )

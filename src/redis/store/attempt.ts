@@ -6,21 +6,20 @@ import type { Held } from '../../store/held.ts'
 import { type Grant, GroupClock, StampsSpent } from './clock.ts'
 import { countChanges } from './commit.ts'
 
-/** The most characters of paths and data that one script commits. */
+/** Size limit of one commit, in characters of paths and data. */
 const MAX_GROUP_CHARACTERS = 16 * 1024 * 1024
 
-/** The most paths that one call may change: all of them go into one script. */
+/** Limit of paths changed by one call, since they must fit into one script. */
 const MAX_CHANGES = 20_000
 
-/** The most attempts of a request that conflicts with other servers. */
+/** Limit of attempts for a request that conflicts with other servers. */
 const MAX_TRIES = 64
 
-/** One atomic operation on the store. */
 export interface Work<T> {
-  /** The paths that the operation is known to read, for prefetching. */
+  /** The paths to prefetch. */
   readonly paths: readonly string[]
   readonly run: (group: Group) => T
-  /** True if only the server that holds the lease may run the operation. */
+  /** True if only the lease holder may run the operation. */
   readonly fenced?: boolean
   /** Replaces provisional sequence numbers in the result by the committed ones. */
   numbered?(result: T, renumber: (seq: number) => number): T
@@ -36,7 +35,6 @@ export interface Request {
   tries: number
 }
 
-/** A request that ran successfully and awaits the commit. */
 export interface Accepted {
   readonly request: Request
   readonly result: unknown
@@ -62,10 +60,12 @@ export interface Basis {
   /** Timestamps reserved in Redis, after the first attempt's timestamps were too low. */
   readonly grant: Grant | undefined
   readonly context: Omit<GroupContext, 'held' | 'clock'>
-  /** The newest sequence number that this server knows. */
+  /**
+   * The newest sequence number known to this server. Changes are numbered from it, until Redis
+   * assigns their final numbers.
+   */
   readonly provisional: number
   readonly remains: number
-  /** Returns the cached record of a path. */
   known(path: string): Held | undefined
 }
 
@@ -119,7 +119,6 @@ function run(request: Request, group: Group): Accepted | 'later' | undefined {
   }
 }
 
-/** Returns the newest loaded record of each path. */
 function newestOf(requests: readonly Request[]): ReadonlyMap<string, Held | undefined> {
   if (requests.length === 1) return requests[0]!.loaded
   const newest = new Map<string, Held | undefined>()
@@ -130,8 +129,8 @@ function newestOf(requests: readonly Request[]): ReadonlyMap<string, Held | unde
 }
 
 /**
- * Picks the later of two records of a path. At equal sequence numbers, a visible version is later than a hidden
- * version.
+ * Picks the later of two records of a path. At equal sequence numbers, a visible version is later
+ * than a deferred one.
  */
 function newer(a: Held | undefined, b: Held | undefined): Held | undefined {
   if (a === undefined || b === undefined) return a ?? b

@@ -12,14 +12,14 @@ export interface Commit {
   readonly group: Group
   /** The read set: the commit fails if any of these records has changed. */
   readonly checks: ReadonlyMap<string, Held | undefined>
-  /** The newest sequence number known to this server when the commit began. */
+  /** The sequence number from which the commit's changes were provisionally numbered. */
   readonly provisional: number
   /** The highest sequence number that this server has seen: a lower one in Redis proves a rewind. */
   readonly seen: number
   /** The lease term if the commit requires the lease, else empty. */
   readonly term: string
   readonly server: string
-  /** The revision of the garbage-collection metadata that this commit read. */
+  /** The revision of the GC metadata that this commit read. */
   readonly remains: number
   /** The commit's lowest timestamp, if it must exceed the high-water mark in Redis. */
   readonly first: bigint | undefined
@@ -28,18 +28,15 @@ export interface Commit {
   readonly mark: bigint
   readonly channel: string
   readonly commit: number
-  /** The encoded changes to publish to other servers. */
   readonly message: Buffer
 }
 
 type Argument = string | number | Buffer
 
-/** Counts the records that the commit writes or removes. */
 export function countChanges(group: Group): number {
   return group.records.size + group.collected.size
 }
 
-/** Builds the arguments of `skerryCommit`. */
 export function commitArguments(commit: Commit): Argument[] {
   const { group, provisional, first } = commit
   const checks: Argument[] = []
@@ -81,7 +78,7 @@ function bookkeeping({ group, provisional, hash }: Commit): Argument[] {
   for (const { key, value } of steps) {
     const bytes = Buffer.from(value ?? [])
     const tombstone = key.startsWith('t') ? seqAndPath(key) : undefined
-    // Its key names a number that only the script knows.
+    // A new tombstone's key contains its sequence number, which only the script knows.
     if (tombstone !== undefined && tombstone.seq > provisional) {
       ops.push(escapePath(tombstone.path), `t${tombstone.seq - provisional}`, bytes)
     } else ops.push(key, value === undefined ? '-' : '+', bytes)

@@ -23,10 +23,10 @@ import type { CommitNotice } from './follower.ts'
 import { readOutcome } from './outcome.ts'
 import { packSteps, stepsOf } from './steps.ts'
 
-/** The most requests that are on their way to Redis; more are refused. */
+/** Limit of unfinished requests; further ones are refused. */
 const MAX_QUEUED = 100_000
 
-/** The most requests that one script commits. */
+/** Limit of requests per commit. */
 const MAX_GROUP = 1024
 
 /** Extra timestamps to reserve for a retry, beyond the number that the first attempt used. */
@@ -40,13 +40,10 @@ export interface CommitHost {
   readonly server: string
   readonly clock: HybridClock
   readonly health: RedisHealth
-  /** The newest sequence number that this server knows. */
   seq(): number
-  /** The term of the lease that this server holds. */
   term(): string | undefined
-  /** The cached revision of the garbage-collection metadata. */
   remains(): number
-  /** Reloads the garbage-collection metadata, after Redis has reported another revision. */
+  /** Reloads the GC metadata after Redis has reported another revision. */
   remainsTurned(): Promise<void>
   /** The context for a new group commit, without records and clock. */
   context(): Omit<GroupContext, 'held' | 'clock'>
@@ -101,12 +98,10 @@ export class Committer {
     }
   }
 
-  /** Returns the cached record of a path. */
   known(path: string): Held | undefined {
     return this.#cache.get(path)
   }
 
-  /** Caches a committed record. */
   note(held: Held): void {
     const { entry } = held
     this.#cache.set(entry.path, held, sizeOf(entry) + RECORD_OVERHEAD)
@@ -117,7 +112,6 @@ export class Committer {
     if (this.#cache.get(path)?.seq === seq) this.#cache.delete(path)
   }
 
-  /** Clears the cache after a change of epoch. */
   forget(): void {
     this.#cache = new ClockCache(CACHE_CHARACTERS)
   }
@@ -136,7 +130,7 @@ export class Committer {
   }
 
   async #drain(): Promise<void> {
-    // Work of the same turn shares a group.
+    // Lets requests of the same event-loop turn share a group commit.
     await Promise.resolve()
     while (this.#waiting.length > 0) await this.#commit(this.#waiting.splice(0, MAX_GROUP))
     this.#draining = undefined
@@ -150,7 +144,7 @@ export class Committer {
       grant = undefined
       const { group, accepted, clock } = tried
       if (accepted.length === 0) return
-      // Fenced work goes to Redis even without changes, to verify the lease and the withheld versions.
+      // Fenced work goes to Redis even without changes, to verify the lease and the GC revision.
       const fenced = accepted.some(({ request }) => request.work.fenced === true)
       if (group.isEmpty && !fenced) return accepted.forEach(settle)
       const outcome = await this.#send(tried)
@@ -185,7 +179,7 @@ export class Committer {
     return tried
   }
 
-  /** Sends a commit to Redis. On failure, rejects the commit's requests and returns undefined. */
+  /** Sends a commit. On failure, rejects its requests and returns undefined. */
   async #send({ group, accepted, clock, checks, provisional, remains }: Attempt) {
     const sent = (this.#sent = { commit: ++this.#commits })
     const { server } = this.#host
@@ -260,7 +254,7 @@ export class Committer {
     return rest
   }
 
-  /** Reloads the epoch or the GC horizons, and returns the requests to retry. */
+  /** Reloads the epoch or the GC metadata, and returns the requests to retry. */
   async #reload(
     requests: readonly Request[],
     what: 'turned' | 'remains',
@@ -279,7 +273,7 @@ function failureOf(error: unknown): SkerryError {
   if (!isRefusal(error)) return skerryErrorFrom(error, 'WRITE_UNCERTAIN', messageOf(error))
   const reply = messageOf((error as Error).cause)
   if (reply.startsWith('OOM')) return skerryErrorFrom(error, 'REDIS_FULL')
-  // These refusals end with the failover, so callers should retry.
+  // These errors last only during a failover, so callers should retry.
   const isPassing = /^(NOREPLICAS|READONLY|LOADING|MASTERDOWN)/.test(reply)
   return skerryErrorFrom(error, isPassing ? 'REDIS_UNAVAILABLE' : 'WRITE_FAILED', reply)
 }

@@ -5,7 +5,6 @@ import { creationKey, creationRange, escapePath } from '../../store/layout.ts'
 import { creationKeys } from './indexes.ts'
 import { afterKey, type Keyspace, parseHeld } from './keyspace.ts'
 
-/** Default number of entries read per script call. */
 const PAGE_ITEMS = 1000
 
 /** Limits of one script call, and so of one consistent page of entries. */
@@ -39,7 +38,7 @@ export class RedisCreations implements CreationIndex {
       for (let at = 0; at < pairs.length; at += 2) {
         const [key, record] = [String(pairs[at]), pairs[at + 1]!]
         const entry = record.length === 0 ? undefined : visible(parseHeld(record))
-        // A key may belong to a deferred version, or to an entry that a server of 0.1.0 has deleted.
+        // Skips keys of deferred versions, and stale keys left by deletes of a 0.1.0 server.
         if (entry !== undefined && creationKey(entry.path, entry.created) === key) yield entry
         if (range.reverse) to = key
         else from = afterKey(key)

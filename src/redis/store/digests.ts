@@ -6,7 +6,7 @@ import type { Point } from './head.ts'
 import { afterKey, type Keyspace, parseHeld } from './keyspace.ts'
 import type { Step } from './steps.ts'
 
-/** The most restarts of a digest's build after gaps in the feed. */
+/** Limit of rebuilds of a digest after gaps in the feed. */
 const MAX_BUILDS = 10
 
 /** A scanned key range that ends at `to`, with the feed position at the time of the scan. */
@@ -16,7 +16,6 @@ interface Stretch {
   readonly released: number
 }
 
-/** A cached hash tree, possibly still being built. */
 class KeptDigest {
   readonly digest: Digest
   readonly ready: Promise<Digest>
@@ -65,7 +64,7 @@ export class RedisDigests {
     for (const [key, kept] of this.#digests) {
       if (!matches(key, step.change.entry.path)) continue
       if (!step.collected) follow(kept, step)
-      // Recently read pages may or may not include this step.
+      // Rebuilds the digest, since scanned pages may or may not include this removal.
       else if (kept.building || kept.stretches.length > 0) this.#digests.delete(key)
       else kept.digest.remove(step.change.entry)
     }
@@ -79,7 +78,6 @@ export class RedisDigests {
     }
   }
 
-  /** Drops all digests after a gap in the feed. */
   reset(): void {
     this.#digests.clear()
   }
@@ -101,7 +99,7 @@ export class RedisDigests {
       const came = kept.waiting
       kept.waiting = []
       kept.building = !last
-      // Later pages will already include these steps.
+      // Applies changes within the scanned range; later pages already include the others.
       for (const step of came) if (heldKey(step.change.entry.path) < next) apply(kept, step)
       if (last) return kept.digest
     }

@@ -2,19 +2,21 @@ import { Cluster } from 'ioredis'
 import { messageOf, skerryError, SkerryError } from '../../core/errors.ts'
 import type { Client } from '../connection.ts'
 
-/** Settings with which Redis keeps acknowledged writes over a power cut. */
+/** The Redis settings that keep acknowledged writes through a power cut. */
 const REQUIRED: ReadonlyMap<string, (value: string) => boolean> = new Map([
   ['appendonly', (value: string) => value === 'yes'],
   ['appendfsync', (value: string) => value === 'always'],
   // With 'yes' nothing is synced while the log is rewritten or a snapshot is made.
   ['no-appendfsync-on-rewrite', (value: string) => value === 'no'],
-  // Any other policy for all keys throws entries away when memory is short.
+  // An `allkeys-` policy evicts entries when memory is short.
   ['maxmemory-policy', (value: string) => !value.startsWith('allkeys-')],
 ])
 
 /**
- * True if Redis makes each write durable before it answers.
- * @throws SKERRY_REDIS_NOT_DURABLE if it does not and `durability` is full, or if that can't be known
+ * Returns true if Redis makes each write durable before it replies.
+ *
+ * @throws SKERRY_REDIS_NOT_DURABLE if `durability` is `full` and the settings are unsafe or
+ * unreadable
  */
 export async function checkDurability(
   client: Client,

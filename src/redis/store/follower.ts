@@ -12,7 +12,7 @@ import { type Step, unpackSteps } from './steps.ts'
 /** Time that an out-of-order commit notification waits for its predecessor. */
 const GAP_MS = 50
 
-/** Maximum number of buffered out-of-order commits. Beyond the limit, changes are read from Redis instead. */
+/** Limit of buffered out-of-order commits. Beyond it, changes are read from the feed. */
 const MAX_WAITING = 1000
 
 /** The pub/sub notification of a commit. */
@@ -29,11 +29,9 @@ export interface FollowerHost {
   readonly env: Env
   /** This server's id, to recognise notifications of its own commits. */
   readonly server: string
-  /** The store epoch known to this server. */
   epoch(): string
-  /** The cached record of a path, if any. */
   known(path: string): Held | undefined
-  /** Called for each change, in order. */
+  /** Called for each change, in feed order. */
   seen(step: Step): void
   /** Called once all changes up to this feed position have been delivered. */
   reached(point: Point): void
@@ -50,8 +48,8 @@ export interface FollowerHost {
 }
 
 /**
- * Passes the commits of all servers to local listeners, in order and without gaps. Messages carry the changes; a
- * missing message is made up from the feed.
+ * Delivers the commits of all servers to local listeners, in order and without gaps. Pub/sub
+ * messages carry the changes; after a lost message they are read from the feed.
  */
 export class Follower {
   readonly #keyspace: Keyspace
@@ -77,7 +75,6 @@ export class Follower {
     )
   }
 
-  /** Starts following commits after the given feed position. */
   async open(at: Point): Promise<void> {
     this.#restart(at)
     await connect(this.#subscriber, this.#timeoutMs)
@@ -89,7 +86,7 @@ export class Follower {
     return this.#at.seq
   }
 
-  /** The oldest change that is still in memory. */
+  /** The sequence number of the oldest change in memory. */
   get oldest(): number {
     return this.#feed.oldest
   }
@@ -102,7 +99,7 @@ export class Follower {
     return this.#feed.watch(listener)
   }
 
-  /** A page of the changes after `seq`, if memory still has all of them. */
+  /** Reads the changes after `seq` from memory; undefined if memory no longer has them all. */
   recent(seq: number, limit: number): FeedPage | undefined {
     return this.#feed.after(seq, limit)
   }
@@ -110,7 +107,7 @@ export class Follower {
   /** Publishes a commit once all earlier ones are published. */
   take(reached: CommitNotice): void {
     const { from, to } = reached
-    // A commit of nothing but bookkeeping has no place in the order.
+    // A commit with only metadata does not advance the feed, and needs no ordering.
     if (isSame(from, to) || isWithin(to, this.#at)) return reached.afterwards?.()
     if (!isSame(from, this.#at) || this.#reading !== undefined) {
       this.#buffer(reached)
@@ -131,7 +128,6 @@ export class Follower {
     return this.#reading
   }
 
-  /** Reads missed changes from Redis in the background. */
   catchUpSoon(): void {
     if (!this.#closed) this.catchUp().catch((error: unknown) => this.#host.failed(error))
   }
@@ -173,7 +169,7 @@ export class Follower {
     const from = { seq: fromSeq!, released: fromReleased! }
     const to = { seq: seq!, released: released! }
     if (server === this.#host.server) return this.#host.heardOwn(Number(commit), { from, to })
-    // The message is of a newer epoch, or from a deposed master.
+    // The message belongs to a newer epoch, or comes from a deposed master.
     if (epoch !== this.#host.epoch()) return this.#host.turned('epoch')
     const payload = message.subarray(end + 1)
     try {
@@ -214,7 +210,7 @@ export class Follower {
   #lookForGap(): void {
     this.#gap = undefined
     const at = this.#at
-    // If this process was busy, the message may lie in its socket: that is read first.
+    // Reads the socket first: after a stall of this process, the missing message may wait there.
     setImmediate(() => {
       if (this.#waiting.size > 0 && this.#at === at) this.catchUpSoon()
       else this.#takeWaiting()
@@ -243,7 +239,8 @@ export class Follower {
       for (let seq = from.seq; ;) {
         const page = await this.#keyspace.changes(seq, Infinity)
         for (const held of page.changes) records.set(held.entry.path, held)
-        // Keeps the recent changes until the new epoch is known: they may be the only copy.
+        // Redis may have lost data. Keeps the changes in memory until the new epoch is known: they
+        // may be the only copy.
         if (page.seq < from.seq || page.epoch !== this.#host.epoch()) {
           if (this.#at === from) this.#host.turned('epoch')
           break
@@ -262,14 +259,16 @@ export class Follower {
     }
   }
 
-  /** Reads the future-dated versions that became visible since the feed position. Duplicates are harmless. */
+  /**
+   * Reads the deferred versions that became visible since the feed position. Duplicates are
+   * harmless.
+   */
   async #released({ released }: Point): Promise<Held[]> {
     const paths = await this.#keyspace.releasedAfter(released)
     const records = await this.#keyspace.heldMany(paths)
     return records.filter((held) => held !== undefined && held.visibleEntry === undefined) as Held[]
   }
 
-  /** Publishes records that were read from the feed. */
   #publishRead(records: readonly Held[], to: Point): void {
     const changes = records.map((held) => this.#changeTo(held))
     this.#restart(to)

@@ -13,33 +13,34 @@ export interface Lease {
 /** A position in the change feed of a store on Redis. */
 export interface Point {
   readonly seq: number
-  /** Counts updates that get no new sequence number, such as a future-dated version becoming visible. */
+  /**
+   * Counts updates without a new sequence number: deferred versions that became visible, and
+   * removed tombstones.
+   */
   readonly released: number
 }
 
-/** A new epoch, with the last surviving sequence number of the previous one. */
+/** An epoch, with the last surviving sequence number of the previous one. */
 export interface Rewind {
   readonly epoch: string
   readonly to: number
 }
 
 export interface Memory {
-  /** True if Redis refuses writes for lack of memory. */
   readonly isFull: boolean
   readonly usedBytes: number
   /** Redis's `maxmemory`; 0 for no limit. */
   readonly maxBytes: number
 }
 
-/** The store's metadata in Redis. */
 export interface Head extends Point {
   readonly identity: Identity
-  /** The clock's highest stamp. */
+  /** The highest timestamp issued by any server. */
   readonly mark: bigint
   /** The latest epochs, the newest last. */
   readonly rewinds: readonly Rewind[]
   readonly lease: Lease
-  /** The revision of the garbage-collection metadata: horizons and withheld versions. */
+  /** The revision of the GC metadata: GC horizons and withheld versions. */
   readonly remains: number
   /** False if Redis has restarted or failed over since the epoch began. */
   readonly sameRedis: boolean

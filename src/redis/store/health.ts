@@ -5,7 +5,7 @@ import type { Memory } from './head.ts'
 
 const FULL: Trouble = { kind: 'full', why: 'Redis has reached its maxmemory' }
 
-/** Reports a Redis that is full, unsafe or emptied in the way in which other stores report their disk. */
+/** Reports a full, unsafe or emptied Redis through the store's interface for disk health. */
 export class RedisHealth implements DiskHealth {
   readonly medium = 'redis'
   readonly reopening = undefined
@@ -55,7 +55,7 @@ export class RedisHealth implements DiskHealth {
   }
 }
 
-/** Redis loses whole changes, but damages no single record. */
+/** Reports lost writes as damage. Redis damages no single records, so the lists are empty. */
 class Loss implements DamageHealth {
   readonly count = 0
   lost: string | undefined

@@ -14,35 +14,35 @@ import type { Follower } from './follower.ts'
 import { formerText, type Head, parseHead, type Rewind, stampDigits } from './head.ts'
 import type { Keyspace } from './keyspace.ts'
 
-/** Changes per page in the search for lost entries. */
 const LOST_PAGE = 1000
 
-/** The parameters of a new epoch. */
 interface Renewal {
-  /** The epoch that ends. */
   readonly before: string
   /** The lease term if the operation requires the lease, else empty. */
   readonly term: string
   readonly mark?: bigint | undefined
   readonly next: Identity
-  /** True if all that Redis holds counts as acknowledged. */
+  /** True if all changes in Redis count as acknowledged. */
   readonly all?: boolean
 }
 
 export interface HistoryHost {
   readonly server: string
   readonly follower: Follower
-  /** Checks the durability settings of Redis again. */
   checkDurability(): Promise<void>
   /** Called when Redis has lost the changes after sequence number `to`, before the new epoch is announced. */
   rewound(to: number): void
-  /** Called at a new epoch with the entries that Redis has lost; `own` if this server began it. */
+  /**
+   * Called at a new epoch with the entries that Redis has lost. `own` is true if this server began
+   * the epoch.
+   */
   renewed(head: Head, lost: readonly Entry[], own: boolean): void
 }
 
 /**
- * Makes the store on Redis if there is none.
- * @throws SKERRY_OPTION_INVALID if it belongs to another node
+ * Reads the store's metadata, and creates the store first if there is none.
+ *
+ * @throws SKERRY_OPTION_INVALID if the store belongs to another node
  */
 export async function findOrMake(
   keyspace: Keyspace,
@@ -61,8 +61,9 @@ export async function findOrMake(
 }
 
 /**
- * Tracks the identity and epoch of the store. A lower sequence number or another Redis may mean lost writes. A new
- * epoch then begins by compare-and-set, and this server writes its recent changes again.
+ * Tracks the store's identity and epoch. A lower sequence number, a restart or a failover may mean
+ * lost writes. A new epoch then begins by compare-and-set, and this server writes its recent
+ * changes again.
  */
 export class History {
   readonly #keyspace: Keyspace
@@ -98,12 +99,11 @@ export class History {
     return this.#identity.epoch
   }
 
-  /** The id of this server's run (period of operation). The store records the id once this server wins the lease. */
+  /** The id of this server's run. The store records it once this server wins the lease. */
   get run(): string {
     return this.#run
   }
 
-  /** Adopts the new run id and store identity after winning the lease. */
   began(run: string, { identity }: Head): void {
     this.#run = run
     this.#identity = identity
@@ -123,7 +123,7 @@ export class History {
     return head.identity.epoch === this.epoch
   }
 
-  /** Adopts the epoch in Redis, after beginning a new one if writes may be lost. */
+  /** Adopts the epoch stored in Redis. Begins a new one first if writes may be lost. */
   turn(): Promise<void> {
     this.#turning ??= this.#turn().finally(() => (this.#turning = undefined))
     return this.#turning
@@ -131,13 +131,14 @@ export class History {
 
   /**
    * Starts a new epoch.
-   * @param mark a new high-water mark for the clock, if it must change
+   *
+   * @param mark a lower high-water mark for the clock, if it must change
    * @throws SKERRY_LEASE_LOST
    */
   async renew(term: string, mark?: bigint): Promise<void> {
     await this.#turning
     const before = this.epoch
-    // Only stamps are lowered: then nothing was lost.
+    // Lowering the clock loses no data, so it does not count as a rewind.
     const begin = mark === undefined ? rewound : renewed
     const next = begin(this.#env, this.#identity, this.#host.follower.seq + 1)
     const done = await this.#renew({ before, term, mark, next })
@@ -192,7 +193,7 @@ export class History {
     this.#host.renewed(head, lost, own)
   }
 
-  /** The newest versions that this server has in memory and that Redis may have lost. */
+  /** Lists the newest versions in this server's memory that Redis may have lost. */
   #lostSince(rewoundTo: number): Entry[] {
     const { follower } = this.#host
     const lost = new Map<string, Entry>()

@@ -9,7 +9,6 @@ import type { HeldStep } from '../../store/store-engine.ts'
 
 const NOTHING = new Uint8Array(0)
 
-/** Returns the index changes for replacing the record of a path. */
 export function indexOps({ path, held, old }: HeldStep, hash: Hash): EngineOp[] {
   const ops: EngineOp[] = []
   const hashed = hashKey(pathHash(path, hash), path)
@@ -25,7 +24,7 @@ export function indexOps({ path, held, old }: HeldStep, hash: Hash): EngineOp[] 
 }
 
 /**
- * A record's keys in the creation-time index. A hidden, future-dated version is indexed too, because servers of older
+ * A record's keys in the creation-time index. A deferred version is indexed too, because older
  * releases make it visible without indexing it.
  */
 export function creationKeys({ entry, visibleEntry }: Held): string[] {
@@ -33,7 +32,7 @@ export function creationKeys({ entry, visibleEntry }: Held): string[] {
   return listed.map(({ created }) => creationKey(entry.path, created))
 }
 
-/** A record's keys in the indexes of creation times, tombstones and future-dated versions. */
+/** A record's keys in the indexes of creation times, tombstones and deferred versions. */
 function keysOf(held: Held): Required<EngineOp>[] {
   const { entry, seq, visibleEntry } = held
   const { path, data } = entry

@@ -9,10 +9,9 @@ import { type Head, parseHead, type Point } from './head.ts'
 import type { ResolvedRedisOptions } from './options.ts'
 import { SCRIPT_KEYS, type ScriptName, scripts } from './scripts.ts'
 
-/** Records in one round trip. */
 const LOAD_BATCH = 1000
 
-/** The most keys or changes, and about how many bytes, that one page has. */
+/** Limits of one page. The last item may exceed the byte limit. */
 const PAGE_ITEMS = 1000
 const PAGE_BYTES = 1024 * 1024
 
@@ -25,11 +24,9 @@ type Argument = string | number | Buffer
 /** A page of keys and values, with the feed position at the time of the read. */
 export interface KeyPage extends Point {
   readonly items: readonly (readonly [key: string, value: Buffer])[]
-  /** True for the last page. */
   readonly last: boolean
 }
 
-/** A page of the feed. */
 export interface ChangePage extends Point {
   readonly changes: readonly Held[]
   readonly last: boolean
@@ -58,16 +55,15 @@ export class Keyspace {
     return `${this.base}news`
   }
 
-  /** The raw client, for settings and messages. */
   get client(): Client {
     return this.#client
   }
 
-  /** @throws SKERRY_REDIS_UNAVAILABLE */
   async connect(): Promise<void> {
     try {
       await connect(this.#client, this.#timeoutMs)
-      // Tests the right to publish, since a commit would fail only after it has written. The message is harmless.
+      // Tests the permission to publish now, since a commit would fail only after its writes. The
+      // message is harmless.
       await this.#client.publish(this.channel, 'lease\n')
     } catch (error) {
       throw skerryErrorFrom(error, 'REDIS_UNAVAILABLE', messageOf(error))
@@ -95,7 +91,6 @@ export class Keyspace {
     return parseHead((await this.script('skerryBeat', [server, term])) as (string | null)[])
   }
 
-  /** The record of a path. */
   async held(path: string): Promise<Held | undefined> {
     const value = await this.try(() =>
       this.#client.hgetBuffer(this.#key('entries'), escapePath(path)),
@@ -103,12 +98,10 @@ export class Keyspace {
     return value === null ? undefined : parseHeld(value)
   }
 
-  /** Reads the value of a bookkeeping key. */
   async data(key: string): Promise<Buffer | undefined> {
     return (await this.try(() => this.#client.hgetBuffer(this.#key('data'), key))) ?? undefined
   }
 
-  /** The records of many paths, in the order of `paths`. */
   async heldMany(paths: readonly string[]): Promise<(Held | undefined)[]> {
     const batches: Promise<(Buffer | null)[]>[] = []
     for (let at = 0; at < paths.length; at += LOAD_BATCH) {
@@ -119,7 +112,6 @@ export class Keyspace {
     return values.map((value) => (value === null ? undefined : parseHeld(value)))
   }
 
-  /** Reads a page of keys, each with its record or value. */
   async page({ from, to, limit = PAGE_ITEMS }: EngineRange): Promise<KeyPage> {
     const given = [from, to, Math.min(limit, PAGE_ITEMS), PAGE_BYTES, PATH_AT, HASHED_AT]
     const [point, flat] = readPage(await this.binaryScript('skerryPage', given))
@@ -128,7 +120,7 @@ export class Keyspace {
     return { ...point, items }
   }
 
-  /** A page of the changes after `seq` up to `upTo`, oldest first. */
+  /** Reads a page of the changes after `seq` up to `upTo`, oldest first. */
   async changes(seq: number, upTo: number, limit = PAGE_ITEMS): Promise<ChangePage> {
     const to = upTo === Infinity ? '+inf' : upTo
     const given = [seq, to, Math.min(limit, PAGE_ITEMS), PAGE_BYTES]
@@ -138,14 +130,17 @@ export class Keyspace {
     return { ...point, changes }
   }
 
-  /** The paths updated without a new sequence number since the counter value `released`. Redis keeps only the latest. */
+  /**
+   * Lists the paths updated without a new sequence number since the counter value `released`. Redis
+   * keeps only the latest 10,000.
+   */
   async releasedAfter(released: number): Promise<string[]> {
     const range = [`(${released}`, '+inf'] as const
     const found = this.try(() => this.#client.zrangebyscore(this.#key('released'), ...range))
     return (await found).map(unescapePath)
   }
 
-  /** Keys with their values, page by page: each as it was when its page was read. */
+  /** Scans keys with their values. Pages do not share a snapshot. */
   async *scan({ from, to, limit = Infinity }: EngineRange): AsyncGenerator<readonly EngineItem[]> {
     let next = from
     let left = limit
@@ -158,7 +153,10 @@ export class Keyspace {
     }
   }
 
-  /** Scans future-dated versions by due time, or tombstones in feed order. Pages do not share a snapshot. */
+  /**
+   * Scans deferred versions by due time, or tombstones in feed order. Pages do not share a
+   * snapshot.
+   */
   async *walk(walk: Walk): AsyncGenerator<readonly Held[]> {
     const { by, limit = Infinity } = walk
     if (by !== 'due' && by !== 'deletion') throw new TypeError(`no walk by ${by}`)
@@ -177,7 +175,6 @@ export class Keyspace {
     return this.#run(name, given)
   }
 
-  /** Runs a script, and returns the reply as buffers. */
   async binaryScript(name: ScriptName, given: readonly Argument[]): Promise<Buffer[]> {
     return (await this.#run(`${name}Buffer`, given)) as Buffer[]
   }
@@ -211,12 +208,12 @@ export class Keyspace {
 
 type Script = (...given: (string | readonly Argument[])[]) => Promise<unknown>
 
-/** The least key above `key`. */
+/** The smallest key above `key`. */
 export function afterKey(key: string): string {
   return `${key}\0`
 }
 
-/** True if Redis answered, but with an error: then the command has changed nothing. */
+/** True if Redis replied with an error, so the command changed nothing. */
 export function isRefusal(error: unknown): boolean {
   const cause = error instanceof SkerryError ? error.cause : error
   return cause instanceof Error && cause.name === 'ReplyError'

@@ -8,14 +8,13 @@ import { escapePath, unescapePath } from '../../store/layout.ts'
 //   a <stamp> <path>          paths whose newest version is deferred until that time
 //   t <seq> <path>            tombstones, in the order of the feed
 
-/** The version of the layout in Redis. */
+/** The version of the data layout in Redis. */
 export const FORMAT = 2
 
 export function hashKey(hash: string, path: string): string {
   return `h${hash}${escapePath(path)}`
 }
 
-/** Splits a key of the index by hash. */
 export function hashAndPath(key: string): { hash: string; path: string } {
   return { hash: key.slice(1, HASH_KEY_PATH), path: unescapePath(key.slice(HASH_KEY_PATH)) }
 }
@@ -25,15 +24,14 @@ export function hashRange(from: string, to: string): EngineRange {
   return { from: `h${from}`, to: `h${to}`, keysOnly: true }
 }
 
-/** The least text above every key of the index that begins with the hash. */
+/** An upper bound for all keys of the hash index that begin with this hash. */
 export function afterHash(hash: string): string {
   return `${hash}\x7f`
 }
 
-/** Offset of the path in a key of the index by hash. */
 const HASH_KEY_PATH = 17
 
-/** Extracts timestamp and path from the index key of a future-dated version. */
+/** Extracts timestamp and path from the index key of a deferred version. */
 export function stampAndPath(key: string): { stamp: bigint; path: string } {
   return {
     stamp: BigInt(`0x${key.slice(1, ASIDE_KEY_PATH)}`),
@@ -47,7 +45,6 @@ export function tombstoneKey(seq: number, path: string): string {
   return `t${seq.toString(16).padStart(14, '0')}${escapePath(path)}`
 }
 
-/** Splits a key of the index of tombstones. */
 export function seqAndPath(key: string): { seq: number; path: string } {
   return {
     seq: parseInt(key.slice(1, TOMBSTONE_KEY_PATH), 16),

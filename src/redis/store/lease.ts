@@ -1,18 +1,16 @@
 import type { Head, Lease as Seen } from './head.ts'
 import type { Keyspace } from './keyspace.ts'
 
-/** Heartbeats per lease period. */
 const BEATS = 3
 
 export interface LeaseHost {
   readonly server: string
-  /** Generates the id for this server's next period as lease holder. */
   newRun(): string
   /** Called with the store's metadata after each heartbeat. */
   beaten(head: Head | undefined): Promise<void>
   /** Called after winning the lease, to load the state that the holder needs. */
   won(run: string): Promise<void>
-  /** Called once the lease may be used. */
+  /** Called once `won` has finished and the lease may be used. */
   ready(): void
   lost(): void
   failed(error: unknown): void
@@ -41,7 +39,6 @@ export class Lease {
     this.#host = host
   }
 
-  /** The term, while this server holds the lease. */
   get term(): string | undefined {
     return this.#term
   }
@@ -57,13 +54,12 @@ export class Lease {
     this.#schedule()
   }
 
-  /** Runs a heartbeat immediately. */
   look(): Promise<void> {
     this.#looking ??= this.#look().finally(() => (this.#looking = undefined))
     return this.#looking
   }
 
-  /** Gives the lease up, for others to take it at once. */
+  /** Releases the lease, so that another server can take it at once. */
   async close(): Promise<void> {
     this.#closed = true
     clearTimeout(this.#beat)
@@ -74,7 +70,7 @@ export class Lease {
     this.#holds = false
     if (term === undefined) return
     const given = [this.#host.server, term, this.#keyspace.channel]
-    // If Redis can't be told, others wait for the lease to run out.
+    // If this fails, other servers wait for the lease to expire.
     await this.#keyspace.script('skerryResign', given).catch(() => undefined)
   }
 

@@ -12,12 +12,12 @@ import {
 } from '../../store/store.ts'
 import { afterKey, type KeyPage, type Keyspace, parseHeld } from './keyspace.ts'
 
-/** Maximum attempts at a consistent listing. An update that bypasses the change feed forces a retry. */
+/** Limit of attempts at a consistent listing. An update that bypasses the feed forces a retry. */
 const MAX_ATTEMPTS = 16
 
 /**
- * Lists the visible entries of a path or glob as of one moment. Reads pages while others write, then the changes
- * since the first page.
+ * Lists the visible entries of a path or glob as a consistent snapshot. Reads pages without
+ * blocking writers, then applies the changes since the first page.
  * @throws SKERRY_REDIS_UNAVAILABLE, SKERRY_STORE_BUSY
  */
 export async function listing(keyspace: Keyspace, pattern: string): Promise<Listing> {
@@ -29,7 +29,6 @@ export async function listing(keyspace: Keyspace, pattern: string): Promise<List
   throw skerryError('STORE_BUSY')
 }
 
-/** Reads the visible entry of one path, with the current sequence number. */
 async function listingOfPath(keyspace: Keyspace, path: string): Promise<Listing> {
   const key = heldKey(path)
   const { items, seq } = await keyspace.page({ from: key, to: afterKey(key) })
@@ -55,7 +54,7 @@ async function attemptListing(keyspace: Keyspace, pattern: string): Promise<List
   for (let seq = first.seq; ;) {
     const page = await keyspace.changes(seq, Infinity)
     page.changes.forEach(take)
-    // A release keeps its sequence number, so the feed does not show it.
+    // A deferred version became visible or a tombstone was removed; the feed shows neither.
     if (page.released !== first.released) return undefined
     if (page.last) return seenOf(found, page.seq)
     seq = page.changes.at(-1)!.seq
@@ -84,7 +83,7 @@ export async function hashedPage(
     for (const [indexKey, value] of chunk) {
       const { hash, path } = hashAndPath(indexKey)
       if (!matches(key, path)) continue
-      // Paths of one hash share a page: the next one begins above it.
+      // Keeps paths of one hash on one page, since the next page begins above that hash.
       const last = entries.at(-1)?.hash
       if (full && hash !== last) return { entries, upTo: afterHash(last!) }
       const { entry, seq, from } = parseHeld(value as Buffer)

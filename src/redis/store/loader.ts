@@ -1,7 +1,6 @@
 import type { Held } from '../../store/held.ts'
 import type { Keyspace } from './keyspace.ts'
 
-/** Records by path, as they were when they were read. */
 export type Records = ReadonlyMap<string, Held | undefined>
 
 /** Batches the reads of one turn into one round trip. */
@@ -14,7 +13,9 @@ export class Loader {
     this.#keyspace = keyspace
   }
 
-  /** Resolves to the records of these paths and perhaps others; in the order of the calls. */
+  /**
+   * Reads these paths together with those of other calls in the same turn. Calls resolve in order.
+   */
   load(paths: readonly string[]): Promise<Records> {
     for (const path of paths) this.#paths.add(path)
     this.#next ??= Promise.resolve().then(() => this.#read())

@@ -1,9 +1,8 @@
 import { skerryError } from '../../core/errors.ts'
 import type { RedisOptions } from '../connection.ts'
 
-/** Options of a store on Redis. */
 export interface RedisStoreOptions extends Omit<RedisOptions, 'url'> {
-  /** Name of the store; servers that give the same name are one node. Default `default`. */
+  /** The store's name; servers with the same name are one node. Default `default`. */
   readonly name?: string
   /** Prefix of the store's Redis keys. Default `skerry`. */
   readonly prefix?: string
@@ -16,7 +15,6 @@ export interface RedisStoreOptions extends Omit<RedisOptions, 'url'> {
   readonly leaseMs?: number
 }
 
-/** Options checked and completed. */
 export interface ResolvedRedisOptions {
   readonly connection: RedisOptions
   /** Prefix of all keys. Its braces keep them on one shard of a Redis Cluster. */

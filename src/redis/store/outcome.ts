@@ -3,14 +3,12 @@ import { unescapePath } from '../../store/layout.ts'
 import type { Point } from './head.ts'
 import { parseHeld } from './keyspace.ts'
 
-/** The result of the commit script. */
 export type Outcome =
   | { readonly kind: 'done'; readonly from: Point; readonly to: Point }
   | { readonly kind: 'conflict'; readonly records: Map<string, Held | undefined> }
   | { readonly kind: 'stamps'; readonly first: bigint }
   | { readonly kind: 'fenced' | 'turned' | 'remains' }
 
-/** Reads the answer of `skerryCommit`. */
 export function readOutcome(answer: readonly Buffer[]): Outcome {
   const [what, ...rest] = answer
   const kind = String(what)

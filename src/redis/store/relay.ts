@@ -6,14 +6,14 @@ import type { Keyspace } from './keyspace.ts'
 /** Header line of a relayed message. Older releases read only the first word, and harmlessly recheck the lease. */
 export const RELAYED = 'lease relayed'
 
-/** A request, or the answer to the request with the same id. */
+/** A request, or the reply to the request with the same id. */
 interface Relayed {
   readonly id: string
   readonly request?: LeaderRequest
   readonly failure?: Pick<SkerryError, 'code' | 'status' | 'message'>
 }
 
-/** Carries requests to the server that leads, over the channel of the store. */
+/** Forwards requests to the leading server over the store's pub/sub channel. */
 export class RedisRelay implements LeaderRelay {
   handler: LeaderRelay['handler']
   readonly #keyspace: Keyspace

@@ -7,11 +7,11 @@ import { isHeldStep } from '../../store/store-engine.ts'
 import { unpackWithheld } from '../../store/withheld/withheld.ts'
 import type { Keyspace } from './keyspace.ts'
 
-/** The most attempts to load a consistent revision. */
+/** Limit of attempts to load a consistent revision. */
 const MAX_READS = 64
 
 /**
- * Caches the garbage-collection metadata: horizons and withheld versions. Redis keeps a revision number for this
+ * Caches the GC metadata: GC horizons and withheld versions. Redis keeps a revision number for this
  * data, and refuses a commit based on a stale revision.
  */
 export class Remains {
@@ -41,7 +41,6 @@ export class Remains {
     return this.#withheld.get(path)
   }
 
-  /** Invalidates the cache after a change of epoch. */
   forget(): void {
     this.#version = -1
   }

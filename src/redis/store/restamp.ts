@@ -14,7 +14,6 @@ export interface RestampHost {
   readonly clock: HybridClock
   watch(listener: (commit: Commit) => void): () => void
   readonly knowledge: Pick<Knowledge, 'nodeId' | 'acknowledged'>
-  /** Starts a new store epoch, and sets the clock's high-water mark. */
   renew(mark: bigint): Promise<void>
   submit(work: Work<number>): Promise<number>
 }

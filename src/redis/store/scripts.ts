@@ -3,15 +3,15 @@
  * one page, or the checkpoints.
  */
 
-/** The keys every script gets, in this order. */
+/** The keys that every script receives, in this order. */
 export const SCRIPT_KEYS = ['head', 'entries', 'index', 'data', 'feed', 'released'] as const
 
 /** Length of the log of updates that bypass the change feed, kept for servers that missed a notification. */
 const RELEASED_KEPT = 10_000
 
 /**
- * Stamps are int64 nanoseconds: too long for Lua's numbers, so they travel as 19 digits and are split in two
- * numbers, seconds and nanoseconds, which are exact.
+ * Lua arithmetic on timestamps. Int64 nanoseconds exceed the precision of Lua's numbers, so they
+ * are passed as 19 digits and split into seconds and nanoseconds.
  */
 export const STAMPS = `
 local function split(stamp)
@@ -202,12 +202,14 @@ end
 return tellHead()
 `,
 
-  /** Returns the store's metadata. */
   skerryHead: `
 return tellHead()
 `,
 
-  /** Commits writes if their read set is unchanged. `commit.ts` builds the arguments; `outcome.ts` parses the reply. */
+  /**
+   * Commits writes if their read set is unchanged. `commit.ts` builds the arguments and parses the
+   * reply.
+   */
   skerryCommit: COMMIT,
 
   /**
@@ -372,7 +374,6 @@ return page
 
 export type ScriptName = keyof typeof verbs
 
-/** The full Lua source of each script, by name. */
 export const scripts: ReadonlyMap<ScriptName, string> = new Map(
   Object.entries(verbs).map(([name, body]) => [
     name as ScriptName,

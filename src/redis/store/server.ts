@@ -28,9 +28,10 @@ export interface Opened {
   readonly durable: boolean
 }
 
-/** Wires committer, follower, history and lease of one server. All servers of a store together are one node. */
+/**
+ * Wires committer, follower, epochs and lease of one server. All servers of a store are one node.
+ */
 export class NodeServer {
-  /** A random id that distinguishes the servers sharing a store. */
   readonly id: string
   readonly keyspace: Keyspace
   readonly clock: HybridClock
@@ -55,7 +56,10 @@ export class NodeServer {
   #lost: readonly Entry[] = []
   /** True while listeners may hold entries that Redis has lost. */
   #isRewound = false
-  /** True if another server may have written future-dated versions, which need a timer to become visible. */
+  /**
+   * True if another server may have written deferred versions, which need a timer to become
+   * visible.
+   */
   #mayHaveDeferred = false
   #closing: Promise<void> | undefined
 
@@ -79,12 +83,10 @@ export class NodeServer {
     this.#deferred = this.#newDeferred()
   }
 
-  /** True if Redis makes each write durable before it answers. */
   get durable(): boolean {
     return this.#durable
   }
 
-  /** False while Redis does not answer. */
   get available(): boolean {
     return this.#available
   }
@@ -93,7 +95,7 @@ export class NodeServer {
     return this.#closing !== undefined
   }
 
-  /** Checkpoints and acknowledgements of peers; current only at the holder of the lease. */
+  /** Checkpoints and acknowledgements of peers. Only the lease holder's copy is current. */
   get ledger(): PeerLedger {
     return this.#ledger
   }
@@ -133,7 +135,6 @@ export class NodeServer {
     this.keyspace.close()
   }
 
-  /** Commits work that needs the lease. */
   submitFenced<T>(run: (group: Group) => T, paths: readonly string[]): Promise<T> {
     return this.committer.submit({ paths, fenced: true, run })
   }
@@ -200,7 +201,7 @@ export class NodeServer {
         }
       },
       turned: () => this.#look(),
-      // The next beat reads again.
+      // The next heartbeat retries the read.
       failed: () => undefined,
     }
   }
@@ -241,7 +242,7 @@ export class NodeServer {
 
   #rewound(to: number): void {
     const { seq, oldest } = this.follower
-    // A failover that this server makes up for in full needs no operator.
+    // Reports no damage if this server can write all lost changes again.
     if (to > 0 && oldest <= to + 1) return
     this.#isRewound = true
     const loss = to === 0 ? 'was emptied' : `went back to change ${to}`
@@ -255,7 +256,7 @@ export class NodeServer {
     this.#ledger.raiseFloor(head.identity.acknowledgedTo)
     this.committer.forget()
     this.remains.forget()
-    // Another server may have lowered the mark after a wrong clock.
+    // Another server may have lowered the high-water mark after a clock ran ahead.
     if (this.clock.isAhead(this.clock.mark)) this.clock.lower(head.mark)
     const { seq, released } = this.follower.at
     const at = { seq: Math.min(seq, head.seq), released: Math.min(released, head.released) }
@@ -263,7 +264,7 @@ export class NodeServer {
     this.follower.catchUpSoon()
     this.#lost = [...this.#lost, ...lost]
     if (own || !this.lease.holds) return
-    // Links that were greeted with the old epoch start over.
+    // Restarts the links, since their handshakes named the old epoch.
     this.#announceLead(false)
     this.#announceLead(true)
   }

@@ -21,11 +21,11 @@ const MAX_MESSAGE_CHARACTERS = 256 * 1024
 export interface Step {
   readonly change: Change
   readonly old: Entry | undefined
-  /** True if the new version stays hidden for now, because its timestamp is in the future. */
+  /** True if the new version is deferred: hidden, because its timestamp is in the future. */
   readonly isDeferred: boolean
   /** For a local write: the timestamps of the overwritten versions. */
   readonly replaced: Replaced | undefined
-  /** True if a future-dated version became visible. Its sequence number is unchanged. */
+  /** True if a deferred version became visible. Its sequence number is unchanged. */
   readonly release: boolean
   /** True if the change is the garbage collection of a tombstone. */
   readonly collected: boolean

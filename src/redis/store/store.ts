@@ -23,8 +23,9 @@ import type * as port from '../../store/store.ts'
 import { unpackWithheld, withheldAfter } from '../../store/withheld/withheld.ts'
 
 /**
- * A store on Redis or Valkey. All servers that open it are one node: its id, epoch, clock and sequence lie
- * in Redis, and one of them at a time, by a fenced lease, runs links and collection.
+ * A store on Redis or Valkey. All servers that open it are one node, whose id, epoch, clock and
+ * feed are in Redis. One server at a time holds a fenced lease, and runs links and tombstone
+ * collection.
  */
 export class RedisStore implements port.Store {
   readonly disk: DiskHealth
@@ -33,9 +34,11 @@ export class RedisStore implements port.Store {
   readonly #server: NodeServer
 
   /**
-   * Opens the store, or makes one if there is none.
-   * @throws SKERRY_REDIS_UNAVAILABLE, SKERRY_REDIS_NOT_DURABLE, SKERRY_DATA_DIR_NEWER, SKERRY_OPTION_INVALID
-   * @throws SKERRY_HISTORY_UNAVAILABLE if versions of paths are to be kept
+   * Opens the store, and creates it if there is none.
+   *
+   * @throws SKERRY_REDIS_UNAVAILABLE, SKERRY_REDIS_NOT_DURABLE, SKERRY_DATA_DIR_NEWER,
+   * SKERRY_OPTION_INVALID
+   * @throws SKERRY_HISTORY_UNAVAILABLE if the option `history` keeps versions
    */
   static async open(
     options: ResolvedRedisOptions,
@@ -64,7 +67,6 @@ export class RedisStore implements port.Store {
     }
   }
 
-  /** Use {@link RedisStore.open}. */
   constructor(server: NodeServer) {
     this.#server = server
     this.disk = server.health
@@ -151,7 +153,7 @@ export class RedisStore implements port.Store {
   merge(entries: readonly Entry[], source: port.MergeSource): Promise<port.Merged> {
     return this.#server.committer.submit({
       paths: entries.map(({ path }) => path),
-      // An import comes from no peer, so it needs no links and no lease.
+      // An import comes from no peer, so it needs no lease.
       fenced: source.peer !== '',
       run: (group) => {
         const merged = group.merge(entries, source)
@@ -249,7 +251,7 @@ export class RedisStore implements port.Store {
     return new Collection({
       engine: server.keyspace,
       ledger: server.ledger,
-      // Others may change them until the group is committed.
+      // A getter, since other servers may change the horizons before the commit.
       get horizons() {
         return server.remains.horizons
       },
@@ -328,7 +330,6 @@ export class RedisStore implements port.Store {
     if (this.#server.closed) throw skerryError('STORE_CLOSED')
   }
 
-  /** @throws SKERRY_LEASE_LOST */
   #term(): string {
     const { term } = this.#server.lease
     if (term === undefined) throw skerryError('LEASE_LOST')

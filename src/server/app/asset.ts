@@ -9,10 +9,9 @@ import { contentTypeOf } from './files.ts'
 
 const COMPRESSIBLE = /^text\/|json|xml|wasm|ttf/
 
-/** Higher than for answers, since each file is compressed only once. */
+/** A higher quality than for API responses, since each file is compressed only once. */
 const BROTLI = { params: { [constants.BROTLI_PARAM_QUALITY]: 9 } }
 
-/** One file of an app, in memory. */
 export class Asset {
   /** SHA-256 in base64url. */
   readonly hash: string
@@ -26,7 +25,7 @@ export class Asset {
     this.#bytes = bytes
   }
 
-  /** Answers with the file. Under `?v=` and its hash, caches may keep it for good. */
+  /** Sends the file. A URL with `?v=<hash>` may be cached forever. */
   async send(reply: FastifyReply): Promise<FastifyReply> {
     const { raw, headers } = reply.request
     const isPinned = targetQuery(raw.url!).get('v') === this.hash

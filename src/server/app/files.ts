@@ -2,7 +2,7 @@ import { readdir, stat } from 'node:fs/promises'
 import { extname, join } from 'node:path'
 import { isReserved } from '../../core/path.ts'
 
-/** The node holds all files in memory, and each browser fetches them all. */
+/** Limits of an app: the node holds all files in memory, and each browser fetches them all. */
 const MAX_FILES = 2000
 const MAX_BYTES = 64 * 1024 * 1024
 
@@ -39,10 +39,9 @@ export function contentTypeOf(path: string): string {
   return TYPES[extname(path).toLowerCase()] ?? 'application/octet-stream'
 }
 
-/** The files of a folder at one moment. */
 export interface FileListing {
   readonly paths: readonly string[]
-  /** Differs after any change of a file. */
+  /** A text that changes whenever a file changes. */
   readonly signature: string
 }
 

@@ -14,16 +14,16 @@ export class AppFolder {
   #seen: string | undefined
   #read: string | undefined
 
-  /** Use {@link open}. */
   constructor(directory: string, secrets: readonly string[]) {
     this.#directory = directory
     this.#secrets = secrets
   }
 
   /**
-   * Takes an incomplete folder too: a shop's node must start after a copy was cut short.
-   * @param secrets files and directories that must not lie in the folder
-   * @throws Error if it can't be read, is too large or holds a secret
+   * Accepts an incomplete folder too, since a node must start after an interrupted copy.
+   *
+   * @param secrets files and directories that must not be inside the folder
+   * @throws Error if the folder is unreadable, is too large or contains a secret
    */
   static async open(directory: string, secrets: readonly string[]): Promise<AppFolder> {
     const folder = new AppFolder(directory, secrets)
@@ -38,7 +38,7 @@ export class AppFolder {
     return this.#release
   }
 
-  /** The reason why browsers don't get the folder as it is now. */
+  /** The reason why the folder's current files are not released to browsers. */
   get problem(): string | undefined {
     return this.#problem
   }
@@ -74,7 +74,7 @@ export class AppFolder {
 
 /** @throws Error if the secret file or directory lies in the folder of an app */
 export async function assertOutside(directory: string, secret: string): Promise<void> {
-  // A file that does not exist yet is judged by its name.
+  // A file that does not exist yet is checked by its unresolved path.
   const way = relative(await realpath(directory), await realpath(secret).catch(() => secret))
   if (way.split(sep)[0] !== '..' && !isAbsolute(way)) {
     throw new Error(`everybody could read ${secret}; give the page a folder of its own`)

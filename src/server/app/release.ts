@@ -5,17 +5,20 @@ import { REGISTER_PATH, REGISTER_SCRIPT, WORKER_PATH, workerScript } from './scr
 
 /** One version of an app: its files, and the service worker that keeps them in browsers. */
 export interface Release {
-  /** Equal for equal files, on every node. */
+  /** A hash of the files, equal on every node. */
   readonly version: string
   readonly assets: ReadonlyMap<string, Asset>
-  /** Names a missing file. Such a release has no service worker, so browsers keep the one before. */
+  /**
+   * Names a missing file. Such a release has no service worker, so browsers keep the previous
+   * release.
+   */
   readonly problem: string | undefined
 }
 
-/** @param files contents by path, sorted */
+/** @param files contents by path, sorted by path */
 export function releaseOf(files: ReadonlyMap<string, Buffer>): Release {
   const version = digestOf([...files].map(([path, bytes]) => [path, hash('sha256', bytes)]))
-  // A newer node may add another script to the same files.
+  // Includes the register script, since a newer node may serve another one with the same files.
   const cache = digestOf([version, REGISTER_SCRIPT])
   const assets = new Map<string, Asset>()
   const add = (path: string, bytes: Buffer) => assets.set(path, new Asset(path, bytes))
@@ -39,7 +42,9 @@ function isPage(path: string): boolean {
   return path.endsWith('.html')
 }
 
-/** The address is relative, so that it works below the path of a proxy. */
+/**
+ * The script tag for a page. Its URL is relative, so that it works behind a proxy's path prefix.
+ */
 function registerTag(page: string, cache: string): Buffer {
   const root = '../'.repeat(page.split('/').length - 1)
   return Buffer.from(`<script src="${root}${REGISTER_PATH}" data-release="${cache}"></script>\n`)
@@ -49,7 +54,9 @@ const COMMENT = /<!--.*?-->/gs
 const SCRIPT_OR_STYLE =
   /<(?:script|link)\b[^>]*?\s(?:src|href)=["']?([^"'\s>?#]+\.(?:m?js|css))["'\s>?#]/gi
 
-/** Finds the usual sign of a half-copied folder: a page without its script or style. */
+/**
+ * Detects the usual sign of a half-copied folder: a page whose script or style sheet is missing.
+ */
 function problemOf(files: ReadonlyMap<string, Buffer>): string | undefined {
   if (!files.has('index.html')) return 'index.html is missing'
   for (const [page, bytes] of files) {

@@ -3,7 +3,10 @@
 export const REGISTER_PATH = '_skerry/register.js'
 export const WORKER_PATH = '_skerry/worker.js'
 
-/** Runs in each page: installs the service worker, tells it the page's release, and looks for updates. */
+/**
+ * The script in each page. It installs the service worker, sends it the page's release, and polls
+ * for updates.
+ */
 export const REGISTER_SCRIPT = `(async ({ src, dataset: { release } }, workers) => {
   if (!workers) return console.warn('Skerry: this page opens offline only over HTTPS or on localhost')
   const url = new URL('worker.js', src)
@@ -30,9 +33,10 @@ export const REGISTER_SCRIPT = `(async ({ src, dataset: { release } }, workers) 
 `
 
 /**
- * Each release has a cache of its own. A page that starts gets the newest complete one, and is pinned to it for life.
- * A new worker only fills its cache, and the running one serves from it. Browsers swap workers once all pages are
- * closed, which a till never is; `skipWaiting` can stall the next page load in Chromium.
+ * The service worker. Each release has its own cache, and a page is pinned to the newest complete
+ * release when it loads. A new worker only fills its cache, and the running worker serves from
+ * that. Browsers swap workers only once all pages are closed, which never happens on a till; and
+ * `skipWaiting` can stall the next page load in Chromium.
  */
 const WORKER = `
 const ROOT = registration.scope
@@ -122,7 +126,6 @@ addEventListener('fetch', (event) => {
 })
 `
 
-/** The service worker of a release, with the hash of each file by its path. */
 export function workerScript(
   release: string,
   hashes: readonly (readonly [string, string])[],

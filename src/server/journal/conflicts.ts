@@ -8,16 +8,16 @@ import { NoteLog, type NoteStore } from './note-log.ts'
 
 export const MAX_CONFLICTS = 500
 
-/** Longer values are left to the history of their path. */
+/** Longer values are not logged; the path's history may have them. */
 export const MAX_VALUE_CHARACTERS = 8192
 
 const KEPT_MS = 30 * 86_400_000
 
-/** A version in a form that JSON can hold. The data is left out where it is not kept. */
+/** A version as JSON. `data` is absent for values that are too long or expire. */
 export interface LoggedVersion extends Author {
   readonly created: string
   readonly updated: string
-  /** In the form shown to readers; see `Inspector.originOf`. */
+  /** The origin as shown to readers; see `Inspector.originOf`. */
   readonly origin: string
   readonly data?: string | null
 }
@@ -27,11 +27,11 @@ export interface LoggedConflict {
   readonly path: string
   readonly winner: LoggedVersion
   readonly loser: LoggedVersion
-  /** The members whose values lost; left out if the whole version did. */
+  /** The members whose values lost; absent if the whole version lost. */
   readonly members?: readonly string[] | undefined
 }
 
-/** The latest conflicts with both their values, also of paths without a history. */
+/** The latest conflicts with both values, also for paths without a history. */
 export class ConflictLog extends NoteLog<LoggedConflict> {
   readonly #inspector: Inspector
 
@@ -61,7 +61,7 @@ export class ConflictLog extends NoteLog<LoggedConflict> {
     const { path, created, data } = entry
     const { stamp: updated, author } = writeOf(entry, member)
     const { by, via } = author
-    // A value with a time to live must not outlive it here.
+    // A value with a time to live must not outlive it in this log.
     const isKept =
       data === null || (data.length <= MAX_VALUE_CHARACTERS && !this.#inspector.expires(path))
     const origin = this.#inspector.originOf({ path, created, updated, data, origin: author.origin })

@@ -7,10 +7,12 @@ export const MAX_INCIDENTS = 5000
 /** The grace period after this node's start before an unlinked peer counts as away. */
 export const RELINK_MS = 60_000
 
-/** The longest delay in noticing a lost link. An earlier time comes from a wrong clock. */
+/**
+ * The longest delay in noticing a lost link. An outage that seems older comes from a wrong clock.
+ */
 const NOTICE_MS = 60_000
 
-/** A link that is replaced within this time was no outage. */
+/** A link that reconnects within this time counts as no outage. */
 const MIN_OUTAGE_MS = 1000
 
 /** The record that one run of the node leaves for the next. */
@@ -22,7 +24,7 @@ interface Run {
 }
 
 interface Tracked {
-  /** The log has all incidents of the node from this time on. */
+  /** The log has all incidents of the node since this time. */
   sinceMs: number
   /** The last start, by the node's own clock. */
   startedMs?: number | undefined
@@ -35,7 +37,7 @@ export class Incidents {
   readonly #log: NoteLog<Incident>
   readonly #runs: NoteLog<Run>
   #nodes = new Map<string, Tracked>()
-  /** Keys of the incidents that still last, by kind and node. */
+  /** The log keys of ongoing incidents, by kind and node. */
   readonly #open = new Map<string, string>()
   readonly #linkedInThisRun = new Set<string>()
   #startedMs = 0
@@ -98,7 +100,6 @@ export class Incidents {
     }
   }
 
-  /** @param stopped true for the last save of an orderly stop */
   async save(stopped: boolean): Promise<void> {
     this.#runs.set(LAST_RUN, { aliveMs: this.#observedMs, stopped, nodes: [...this.#nodes] })
     await Promise.all([this.#log.save(), this.#runs.save()])

@@ -12,7 +12,7 @@ import { Samples } from './samples.ts'
 
 export const SURVEY_INTERVAL_MS = 5000
 
-/** A quiet node saves this often, to spare its disk. The time of a crash is known to within that. */
+/** Save interval of a quiet node, to spare its disk. A crash is dated to within this interval. */
 export const SAVE_INTERVAL_MS = 300_000
 
 export interface JournalOptions {
@@ -21,13 +21,16 @@ export interface JournalOptions {
   readonly logger: Logger
   readonly inspector: Inspector
   readonly status: () => FleetStatus & {
-    /** Of several servers on one store, only the one that runs the links writes the journal. */
+    /**
+     * True if this server runs the links. Of several servers on one store, only that one writes the
+     * journal.
+     */
     readonly leads: boolean
     readonly events?: { readonly puts: { readonly acknowledged: number } }
   }
 }
 
-/** The recent past of the fleet as this node saw it, kept in its store: incidents, figures and conflicts. */
+/** Records incidents, figures and conflicts of the fleet as seen by this node, in its store. */
 export class Journal implements Feature {
   readonly name = 'journal'
   readonly incidents: Incidents
@@ -39,7 +42,7 @@ export class Journal implements Feature {
   #loading: Promise<unknown> | undefined
   #isRecording = false
   #isFailing = false
-  /** By the monotonic clock; undefined before the first survey. */
+  /** The next save, by the monotonic clock; undefined before the first survey. */
   #saveDueMs: number | undefined
 
   constructor(options: JournalOptions) {
@@ -76,7 +79,6 @@ export class Journal implements Feature {
     this.conflicts.note(conflict, this.nowMs)
   }
 
-  /** Brings the journal up to date in memory. */
   async refresh(): Promise<void> {
     if (!this.#isRecording) await this.#load()
     const status = this.#options.status()
@@ -103,7 +105,7 @@ export class Journal implements Feature {
     try {
       if (this.#isRecording || status().leads) await this.refresh()
       if (!this.#isRecording) return
-      // The first save waits for the second survey: a node that starts has more urgent writes.
+      // The first save waits for the second survey, since a starting node has more urgent writes.
       if (this.#saveDueMs === undefined && !isLast) this.#saveDueMs = env.monotonicMs()
       else await this.#saveIfDue(isLast)
       this.#isFailing = false
@@ -117,7 +119,7 @@ export class Journal implements Feature {
     const { env, status } = this.#options
     const hasNews = this.incidents.hasUnsaved || this.conflicts.hasUnsaved
     if (!isLast && !hasNews && env.monotonicMs() < this.#saveDueMs!) return
-    // A full disk keeps its last room for deletes.
+    // Leaves the last space of a full disk for deletes.
     if ((status().disk ?? 'ok') !== 'ok') return
     await Promise.all([this.incidents.save(isLast), this.samples.save(), this.conflicts.save()])
     this.#saveDueMs = env.monotonicMs() + SAVE_INTERVAL_MS

@@ -2,17 +2,20 @@ import { pack, readText, unpack } from '../../core/codec.ts'
 import type { Note, Store } from '../../store/store.ts'
 import { turnEnd } from '../http/turn.ts'
 
-/** Records that are read or written before other work gets a turn. */
+/** Records read or written before yielding to the event loop. */
 const RECORDS_PER_TURN = 100
 
 export type NoteStore = Pick<Store, 'notes' | 'saveNotes'>
 
-/** JSON records among the notes of a store, oldest first. All are held in memory, so a full disk loses none. */
+/**
+ * A log of JSON records, stored as notes (local metadata) of a store, oldest first. All records
+ * stay in memory, so a full disk loses none.
+ */
 export class NoteLog<T> {
   readonly #store: NoteStore
   readonly #prefix: string
   #records = new Map<string, T>()
-  /** Keys of journal records that may be on disk, and so need a delete when their record is dropped. */
+  /** The keys that may be on disk, and so need a delete when their record is dropped. */
   readonly #stored = new Set<string>()
   readonly #unsaved = new Set<string>()
   #added = 0
@@ -46,7 +49,6 @@ export class NoteLog<T> {
     this.#records = records
   }
 
-  /** Appends a record, and returns its key. */
   add(nowMs: number, record: T): string {
     const key = `${sortable(nowMs)}.${sortable(this.#added++)}`
     this.set(key, record)
@@ -64,7 +66,7 @@ export class NoteLog<T> {
     else this.#unsaved.delete(key)
   }
 
-  /** Deletes the oldest records beyond a number, and returns them. */
+  /** Deletes the oldest records beyond `most`, and returns them. */
   trim(most: number, mayGo: (record: T) => boolean = () => true): T[] {
     const deleted: T[] = []
     for (const [key, record] of this.#records) {
@@ -76,7 +78,7 @@ export class NoteLog<T> {
     return deleted
   }
 
-  /** @throws what the store throws; the next call tries again */
+  /** @throws the store's error; the next call retries */
   async save(): Promise<void> {
     const unsaved = [...this.#unsaved]
     while (unsaved.length > 0) {
@@ -98,7 +100,7 @@ export class NoteLog<T> {
   }
 }
 
-/** A whole number as a text that sorts like it. */
+/** Formats a whole number so that text order equals numeric order. */
 export function sortable(count: number): string {
   return count.toString(36).padStart(9, '0')
 }

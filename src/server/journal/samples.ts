@@ -3,12 +3,12 @@ import { type FleetNode, isBehind, type Survey } from '../../core/fleet/survey.t
 import type { Commit } from '../../store/store.ts'
 import { NoteLog, type NoteStore, sortable } from './note-log.ts'
 
-/** The most nodes sampled: this one, and the first others by name. */
+/** Limit of sampled nodes: this node, then the others by name. */
 const MAX_SAMPLED_NODES = 250
 
 /** Sums up writes, lag, disk and clock of each node, in one record for every ten minutes. */
 export class Samples extends NoteLog<Sample> {
-  /** Writes since the last survey, by the node that took them. */
+  /** Writes since the last survey, counted by the node that accepted them. */
   #writes = new Map<string, number>()
   #events = 0
   readonly #nodeId: string
@@ -20,7 +20,7 @@ export class Samples extends NoteLog<Sample> {
 
   count({ changes }: Commit): void {
     for (const { entry, from } of changes) {
-      // An offline client is an origin too: its writes count for the node that brought them.
+      // Counts the writes of an offline client for the node that delivered them.
       const node = this.#writes.has(entry.origin) ? entry.origin : from || this.#nodeId
       this.#writes.set(node, (this.#writes.get(node) ?? 0) + 1)
     }

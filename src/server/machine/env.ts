@@ -21,9 +21,8 @@ function wallNs(): bigint {
   return lastNs
 }
 
-/** The real clocks, randomness and hashing. */
 export const machineEnv: Env = {
-  // The wall clock of Node reads milliseconds; the hybrid clock counts up between two of them.
+  // Node's wall clock has millisecond resolution; the hybrid clock counts up in between.
   now: wallNs,
   monotonicMs: () => performance.now(),
   sleptMs,

@@ -1,10 +1,9 @@
-/** Clocks of a machine, in milliseconds. */
 export interface MachineClocks {
-  /** Monotonic clock: cannot be adjusted, but pauses while the machine is suspended. */
+  /** The monotonic clock: it can't be set, but pauses while the machine is suspended. */
   readonly monotonicMs: () => number
-  /** May be set. */
+  /** The wall clock, which may jump. */
   readonly wallMs: () => number
-  /** Since the machine started, sleep included; costs more than the others. */
+  /** The time since boot, including suspension. It is costlier to read than the others. */
   readonly uptimeMs: () => number
 }
 

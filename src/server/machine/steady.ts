@@ -1,9 +1,11 @@
 import { elapsedMs, type Env, NS_PER_MS } from '../../core/env.ts'
 
-/** Links measure clock offsets every 10 s. After this long without a measurement, jumps are no longer held back. */
+/**
+ * Links measure clock offsets every 10 s. After this long without a measurement, jumps take effect
+ * at once.
+ */
 const MEASURED_MS = 30_000
 
-/** A moment by both clocks. */
 interface Moment {
   readonly wallNs: bigint
   readonly elapsedMs: number
@@ -15,13 +17,12 @@ interface Moment {
  * Otherwise a write in between could be stamped in the future, and stay hidden on other nodes.
  */
 export class SteadyClock {
-  /** The machine's `Env` with the steadied wall clock. */
   readonly env: Env
   readonly #machine: Env
   readonly #limitNs: bigint
   #measured: Moment | undefined
 
-  /** @param limitMs jumps of less are followed at once */
+  /** @param limitMs smaller jumps take effect at once */
   constructor(machine: Env, limitMs: number) {
     this.#machine = machine
     this.#limitNs = BigInt(limitMs) * NS_PER_MS
@@ -42,7 +43,7 @@ export class SteadyClock {
     return jumpNs
   }
 
-  /** The jump of the wall clock since the last measurement; 0 if it is small. */
+  /** The jump of the wall clock since the last measurement; 0 if it is below the limit. */
   #jumpNs(): bigint {
     if (this.#measured === undefined) return 0n
     const { wallNs, monotonicMs } = this.#measured
@@ -50,7 +51,7 @@ export class SteadyClock {
     if (passedMs > MEASURED_MS) return 0n
     const shownNs = this.#machine.now() - wallNs
     if (!this.#isJump(shownNs - nanoseconds(passedMs))) return 0n
-    // Rule out a suspension last, since that check costs more.
+    // Rules out a suspension last, since that check costs more.
     const jumpNs = shownNs - nanoseconds(elapsedMs(this.#machine) - this.#measured.elapsedMs)
     return this.#isJump(jumpNs) ? jumpNs : 0n
   }

@@ -3,10 +3,10 @@ import { type Answer, type Operation, operations } from './operations.ts'
 import { ref, type Schema, schemas } from './schemas.ts'
 import { webSockets } from './sockets.ts'
 
-/** Errors that any route may answer with. */
+/** Error statuses that any route may return. */
 const COMMON_ERRORS = [400, 401, 403, 429, 431, 500, 503]
 
-/** The routes of an application, and the document that describes them. */
+/** Collects the routes of a server, and generates their OpenAPI document. */
 export class Routes {
   /** The descriptions of routes, by method and pattern. Features add theirs. */
   readonly operations = { ...operations }
@@ -25,7 +25,7 @@ export class Routes {
     })
     let text: string | undefined
     app.get('/openapi.json', { config: { access: 'nothing' } }, async (_request, reply) => {
-      // All routes are there by the time that anybody asks.
+      // Generated at the first request, when all routes are registered.
       text ??= JSON.stringify(this.document())
       return reply.type('application/json; charset=utf-8').send(text)
     })

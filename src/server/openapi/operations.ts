@@ -1,21 +1,18 @@
 import { listOf, ref, type Schema } from './schemas.ts'
 
-/** The schema of JSON, or the name of another content type, which is text or bytes. */
+/** A response body: a JSON Schema, or the content type of text or bytes. */
 export type Answer = Schema | string
 
-/** The OpenAPI description of one route. */
 export interface Operation {
   readonly summary: string
   /** Responses by status, apart from errors; null means no body. */
   readonly answers: Readonly<Record<number, Answer | null | readonly (Answer | null)[]>>
-  /** Statuses of errors besides those that every route has. */
+  /** Error statuses besides the common ones. */
   readonly errors?: readonly number[]
   readonly query?: readonly string[]
-  /** Request headers that the route reads. */
   readonly headers?: readonly string[]
-  /** Response headers, with their descriptions. */
   readonly tells?: Readonly<Record<string, string>>
-  /** Content types of the body. */
+  /** Content types of the request body. */
   readonly body?: readonly string[]
 }
 

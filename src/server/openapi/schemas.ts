@@ -1,7 +1,5 @@
-/** A JSON Schema. */
 export type Schema = Readonly<Record<string, unknown>>
 
-/** A schema of the document, by its name. */
 export function ref(name: keyof typeof schemas): Schema {
   return { $ref: `#/components/schemas/${name}` }
 }
@@ -13,7 +11,7 @@ export function listOf(items: Schema): Schema {
 const text = { type: 'string' }
 const whole = { type: 'integer', minimum: 0 }
 const flag = { type: 'boolean' }
-/** RFC 3339; null for never. */
+/** A time in RFC 3339; null for never. */
 const time = { type: ['string', 'null'], pattern: '^\\d{4}-\\d\\d-\\d\\dT.*Z$' }
 const lags = { type: 'array', items: { $ref: '#/components/schemas/Lag' } }
 
@@ -22,7 +20,6 @@ export function having(properties: Readonly<Record<string, Schema>>): Schema {
   return { type: 'object', required: Object.keys(properties), properties }
 }
 
-/** The schemas of responses. */
 export const schemas = {
   Error: {
     ...having({ code: { type: 'string', pattern: '^SKERRY_[A-Z_]+$' }, message: text }),

@@ -17,7 +17,7 @@ const jwt = {
 }
 const tls = { cert: file, key: file, ca: file, requestClientCertificate: toggle }
 
-/** A bound on open connections; 0 would shut everybody out. */
+/** A limit of open connections; 0 would refuse all clients. */
 const bound = whole('<number>', 1, 10_000_000)
 
 export const access = group('Access', {

@@ -47,7 +47,6 @@ export const keySource = text(
   },
 )
 
-/** Takes an IPv6 address out of the brackets that URLs put around it. */
 export function withoutBrackets(host: string): string {
   return host.replace(/^\[(.*)\]$/, '$1')
 }

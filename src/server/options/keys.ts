@@ -14,22 +14,26 @@ export interface KeyOptions {
    * protocol and not served to clients; attach the store to be notified of writes. The caller closes it.
    */
   readonly store?: Store
-  /** The leader of this key, in place of `leader`, which must be set too. Default: `leader`. */
+  /**
+   * The leader of this key, instead of the node's `leader`, which must be set too. Default:
+   * `leader`.
+   */
   readonly clusterUrl?: string
-  /** This node leads the key, though `leader` is set. Default false. */
+  /** True if this node leads the key although `leader` is set. Default false. */
   readonly local?: boolean
   /**
-   * `pull`: the key only comes from its leader, and is read-only here. `push`: it only goes there, and what is deleted
-   * there stays here. Needs a leader that is a Skerry node. Default: it goes both ways.
+   * Makes the key one-way. `pull`: it is only received from its leader, and is read-only here.
+   * `push`: it is only sent, and entries deleted on the leader stay here. The leader must be a
+   * Skerry node. Default: both ways.
    */
   readonly direction?: Direction
 }
 
 export interface ResolvedKey {
   readonly path: string
-  /** Undefined: the store of the node. */
+  /** The key's own store; undefined for the node's store. */
   readonly store: Store | undefined
-  /** The base address of its leader; undefined: this node leads. */
+  /** The base URL of the key's leader; undefined if this node leads. */
   readonly leader: string | undefined
   readonly direction: Direction | undefined
 }
@@ -45,7 +49,7 @@ const members = {
 export const key = orText(object<KeyOptions>(members, ['path']), 'path', pattern)
 
 /**
- * Works out the leader of each key.
+ * Resolves the leader of each key.
  * @throws SKERRY_OPTION_INVALID if keys contradict each other
  */
 export function resolveKeys(
@@ -78,7 +82,7 @@ function resolveKey(
   return { path, store, leader: address === undefined ? undefined : httpUrl(address), direction }
 }
 
-/** Overlapping keys must agree on store, leader and direction. */
+/** Checks that overlapping keys agree on store, leader and direction. */
 function assertApart(keys: readonly ResolvedKey[]): void {
   for (const [i, a] of keys.entries()) {
     for (const b of keys.slice(i + 1)) {
@@ -96,17 +100,15 @@ function assertApart(keys: readonly ResolvedKey[]): void {
   }
 }
 
-/** The keys that a Sync shares natively: those in the node's own store. */
+/** Lists the keys that links share: the keys in the node's own store. */
 export function nativeKeys(keys: readonly ResolvedKey[]): string[] {
   return keys.filter(({ store }) => store === undefined).map(({ path }) => path)
 }
 
-/** The directions of the keys that go one way. */
 export function directionsOf(keys: readonly ResolvedKey[]): Directions {
   return new Map(keys.flatMap(({ path, direction }) => (direction ? [[path, direction]] : [])))
 }
 
-/** The keys that come from a leader only, and are read-only here. */
 export function pulledKeys(keys: readonly ResolvedKey[]): string[] {
   return keys.filter(({ direction }) => direction === 'pull').map(({ path }) => path)
 }

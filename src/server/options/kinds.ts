@@ -5,29 +5,30 @@ import { MEMBER } from '../../core/query/key.ts'
 /** The type of an option: it is given as `In`, and the node gets it as `Out`. */
 export interface Kind<In = never, Out = unknown> {
   /**
-   * Checks a value, which may be of any type at run time. Takes its own results too.
+   * Validates a value of any run-time type. Accepts its own results too.
    * @throws SKERRY_OPTION_INVALID naming `name`
    */
   readonly read: (name: string, value: In) => Out
-  /** JSON Schema of the value in a config file. Without one, only programs can give it. */
+  /** The JSON Schema for config files. Without it, only programs can set the option. */
   readonly schema?: object
-  /** Converts the text of a flag or variable. Without it, the option has neither. */
+  /** Parses the text of a flag or environment variable. Without it, the option has neither. */
   readonly parse?: (text: string) => unknown
-  /** Stands for the value in the help, such as `<dir>`. */
+  /** The value's name in the help, such as `<dir>`. */
   readonly placeholder?: string
-  /** The flag may be given several times. */
+  /** True if the flag may be repeated. */
   readonly repeats?: true
 }
 
-/** The most elements of a list, and the most paths of a map. */
+/** Limit of elements in a list, and of paths in a map. */
 const MAX_ELEMENTS = 1024
 
-/** @throws SKERRY_OPTION_INVALID */
 export function invalid(name: string, value: unknown, why: string): never {
   throw skerryError('OPTION_INVALID', name, shown(value), why)
 }
 
-/** Leaves out the contents of objects, which may hold secrets. */
+/**
+ * Describes a value for an error message. Omits the contents of objects, which may hold secrets.
+ */
 function shown(value: unknown): unknown {
   if (typeof value === 'string') return `'${value}'`
   if (Array.isArray(value)) return 'this list'
@@ -90,7 +91,9 @@ export function oneOf<const T extends string>(placeholder: string, all: readonly
 export const file = text('<file>', 'the path of a file')
 export const directory = text('<dir>', 'the path of a directory')
 
-/** A path, a glob or `**`. Faults keep their own codes: SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED. */
+/**
+ * A path, a glob or `**`. Errors keep their own codes: SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED.
+ */
 export const pattern = text('<path>', 'a path or glob', (given) => {
   assertKey(given)
   return true
@@ -112,7 +115,7 @@ export function list<In, Out>(
   }
 }
 
-/** Values by path or glob: `{ 'docs/*': 10 }`, or as flags have them, `['docs/*=10']`. */
+/** Values by path or glob: `{ 'docs/*': 10 }`, or in the form of flags, `['docs/*=10']`. */
 export function byPath<In, Out>(
   placeholder: string,
   each: Kind<In, Out>,
@@ -157,7 +160,7 @@ function assertPath(name: string, path: string): void {
 const member = text('<member>', 'a member of the data, such as price or address.city', MEMBER)
 const members = list(member)
 
-/** Members of the data by glob: one, a list, or in a flag several with commas between them. */
+/** Member names by glob: one name, a list, or in a flag a comma-separated list. */
 export const membersByGlob = byPath<string | readonly string[], readonly string[]>(
   '<glob=member>',
   {
@@ -191,12 +194,12 @@ export function object<T extends object>(
   }
 }
 
-/** An object whose members are checked by the feature that gets it. */
+/** An object whose members are validated by its feature. */
 export function nested<T>(): Kind<T, T> {
   return { ...value<T>('an object with options', isObject), schema: { type: 'object' } }
 }
 
-/** An object, or a text that stands for its main member. */
+/** An object, or a string as shorthand for its main member. */
 export function orText<T>(
   full: Kind<T, T>,
   member: keyof T,

@@ -1,15 +1,21 @@
 import { skerryError } from '../../core/errors.ts'
 import type { Kind } from './kinds.ts'
 
-/** One option of a node. Its type, check, flag, variable, config schema and row in the manual come from this. */
+/**
+ * One option of a node. Its type, validation, flag, variable, config schema and row in the manual
+ * are derived from this.
+ */
 export interface Option {
   readonly kind: Kind
   /** The meaning, in Markdown. The help shows the first sentence. */
   readonly text: string
   readonly default?: unknown
-  /** The default in words, where its value does not explain it. */
+  /** The default in words, if its value is not self-explanatory. */
   readonly unset?: string
-  /** The name of flag and variable if it differs; files and programs take both. False: there is no flag. */
+  /**
+   * The name of flag and variable if it differs from the option's; files and programs accept both.
+   * False for no flag.
+   */
   readonly flag?: string | false
   /** The member of another option that this one sets, such as `tls.cert`. */
   readonly into?: string
@@ -19,7 +25,6 @@ export interface Option {
   readonly group?: string
 }
 
-/** Options by name. */
 export type Table = Readonly<Record<string, Option>>
 
 type Values = Record<string, unknown>
@@ -35,21 +40,18 @@ export type Given<T> = {
     In<T[N]> | SingleText<T[N]>
 }
 
-/** The options that were given, checked. */
 export type Checked<T> = { readonly [N in keyof T]?: Out<T[N]> }
 
-/** All options, with their defaults. */
 export type Completed<T> = {
   readonly [N in keyof T]: T[N] extends { default: unknown } ? Out<T[N]> : Out<T[N]> | undefined
 }
 
-/** Puts options under a heading. */
 export function group<const T extends Table>(heading: string, options: T): T {
   const rows = Object.entries(options).map(([name, row]) => [name, { ...row, group: heading }])
   return Object.fromEntries(rows) as T
 }
 
-/** Says the default of an option in Markdown. */
+/** Describes the default of an option in Markdown. */
 export function defaultText({ unset, default: value }: Option): string {
   if (typeof value === 'number') return unset === undefined ? `${value}` : `${value}, ${unset}`
   if (typeof value === 'boolean') return value ? 'on' : 'off'
@@ -57,7 +59,7 @@ export function defaultText({ unset, default: value }: Option): string {
 }
 
 /**
- * Checks each value, and returns it under the main name of its option.
+ * Validates each value, and returns it under the main name of its option.
  * @param label names an option in errors, as the user wrote it
  * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID, SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED
  */

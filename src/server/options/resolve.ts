@@ -30,18 +30,18 @@ export interface ServerOptions extends Omit<Checked<OptionTable>, 'keys' | 'lead
 /** The same options in all their spellings, those of flags included. */
 export interface ServerConfig extends Given<OptionTable> {}
 
-/** All options, each checked by itself, with their defaults. */
+/** All options with their defaults, each validated on its own. */
 export interface AllOptions extends Completed<OptionTable> {
   readonly keys: readonly KeyOptions[]
-  /** The addresses at which other nodes are told to reach this one. */
+  /** The addresses that this node advertises to other nodes. */
   readonly advertised: readonly (string | undefined)[]
   /** Directories outside of `data` to which features write data. They are never served. */
   readonly outputs: readonly (string | undefined)[]
 }
 
-/** The options as the parts of a node read them. */
+/** The options in the form that the node's components read. */
 export interface ResolvedOptions extends Omit<AllOptions, 'data' | 'keys' | 'leader'> {
-  /** Undefined: the data is in memory, or in `store`. */
+  /** The data directory; undefined if the data is in memory or in `store`. */
   readonly data: string | undefined
   /** The shared keys in the store of the node. */
   readonly keys: readonly string[]
@@ -63,7 +63,7 @@ export function completeOptions(table: Table, options: ServerConfig): AllOptions
 }
 
 /**
- * Checks the options against each other, and works out those that follow from several.
+ * Validates the options against each other, and derives combined ones.
  * @throws SKERRY_OPTION_INVALID, SKERRY_HOST_INSECURE
  */
 export function combineOptions(options: AllOptions): ResolvedOptions {
@@ -86,7 +86,7 @@ export function combineOptions(options: AllOptions): ResolvedOptions {
   })
 }
 
-/** Gathers the keys of all options that name some. Without any, everything is shared. */
+/** Collects the shared keys from all options that name keys. Without any, everything is shared. */
 function keysOf(options: Completed<OptionTable>): readonly KeyOptions[] {
   const { keys, localKey, keyLeader, pullKey, pushKey } = options
   if (!keys && !localKey && !keyLeader && !pullKey && !pushKey) return [{ path: EVERYTHING }]
@@ -109,7 +109,10 @@ function filtersOf({ filters, open, openRead }: AllOptions): Filters {
   return Object.freeze(all)
 }
 
-/** Keeps one earlier version of pulled keys, so that a version which the leader replaces is not lost. */
+/**
+ * Adds a history of one version for pulled keys, so that a version replaced by the leader is not
+ * lost.
+ */
 function historyOf(keys: readonly ResolvedKey[], { history, store }: AllOptions): HistoryCounts {
   const named = Object.keys(history)
   for (const pattern of named) {
