@@ -71,7 +71,7 @@ export class Checker {
    * Checks after healing. C5: all processes have the same view. C6: every slot is held by its
    * owner. C7: every key belongs to one member. C8: stopped members are dead, running ones alive.
    */
-  async checkQuiet(keys: ReadonlySet<string>, buried: string | undefined): Promise<void> {
+  async checkQuiet(keys: ReadonlySet<string>, lostMember: string | undefined): Promise<void> {
     const live = this.#fleet.processes.filter(({ host }) => !host.crashed)
     const views = new Set(live.map(({ cluster }) => describe(cluster)))
     if (views.size !== 1) this.#violate(`C5 ${views.size} views: ${[...views].join(' | ')}`)
@@ -79,7 +79,7 @@ export class Checker {
     const cluster = live[0]!.cluster
     const found: string[] = []
     for (const { id, status } of cluster.members()) {
-      const expected = id === buried ? 'dead' : 'alive'
+      const expected = id === lostMember ? 'dead' : 'alive'
       if (status !== expected) this.#violate(`C8 ${id} is ${status}, not ${expected}`)
       found.push(...(await cluster.getNodeKeys(id)))
     }

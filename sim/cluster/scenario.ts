@@ -49,7 +49,7 @@ class Scenario {
   readonly #keys: ReadonlySet<string>
   readonly #workers: readonly string[]
   readonly #monitors: readonly string[]
-  #buried: string | undefined
+  #lostMember: string | undefined
   #failovers = 0
 
   constructor(seed: number, StateClass: typeof RegistryState) {
@@ -93,7 +93,7 @@ class Scenario {
     this.#heal()
     await world.run(world.now + QUIET_MS)
     this.#checker.checkDeaths()
-    const judged = this.#checker.checkQuiet(this.#keys, this.#buried)
+    const judged = this.#checker.checkQuiet(this.#keys, this.#lostMember)
     await world.run(world.now + LEASE_MS)
     await judged
     if (this.#faults.includes('emptyRegistry')) await this.#emptyInQuiet()
@@ -180,7 +180,7 @@ class Scenario {
 
   #start(name: string, kind: 'monitor' | 'worker'): void {
     this.#fleet.start(name, kind).then(
-      (process) => this.#welcome(process),
+      (process) => this.#watch(process),
       () => {
         // The registry was unreachable; restarts the process, as a supervisor would.
         this.#fleet.named(name)?.host.crash()
@@ -189,7 +189,7 @@ class Scenario {
     )
   }
 
-  #welcome(process: Process): void {
+  #watch(process: Process): void {
     this.#checker.watch(process)
     process.cluster.on('died', ({ nodeId }) => this.#checker.checkDeath(nodeId))
   }
@@ -199,8 +199,8 @@ class Scenario {
     if (process === undefined || process.host.crashed) return
     process.host.crash()
     this.#world.note(`crash ${name}`)
-    const gone = kind === 'worker' && this.#buried === undefined && this.#world.chance(0.3)
-    if (gone) this.#buried = name
+    const gone = kind === 'worker' && this.#lostMember === undefined && this.#world.chance(0.3)
+    if (gone) this.#lostMember = name
     else this.#world.after(this.#world.between(200, 20_000), () => this.#start(name, kind))
   }
 

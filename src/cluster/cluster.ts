@@ -32,7 +32,7 @@ export interface ClusterParts {
 }
 
 /** Polls per lease while waiting for a drain. */
-const LOOKS_PER_LEASE = 10
+const POLLS_PER_LEASE = 10
 
 /**
  * Monitors members' health, and distributes work among them. Create a cluster with `createCluster`.
@@ -48,7 +48,7 @@ export class Cluster extends EventStream<ClusterEvent> {
   readonly #workers = new Map<string, Worker>()
   #state: 'new' | 'starting' | 'started' | 'destroyed' = 'new'
   readonly #started = new Pledge<void>()
-  #endStart: () => void = () => {}
+  #abortStart: () => void = () => {}
   #unsubscribe: () => void = () => {}
   #destroying: Promise<void> | undefined
   #rendezvous: { view: View; rendezvous: Rendezvous } | undefined
@@ -65,7 +65,7 @@ export class Cluster extends EventStream<ClusterEvent> {
       slotAssignerFor({ ...options, algorithm: options.ring }, () => this.#workload.usedSlots()),
       {
         event: (event) => this.publish(event),
-        view: (view) => this.#see(view),
+        view: (view) => this.#onView(view),
       },
     )
     this.#monitor = options.monitor ? this.#newMonitor() : undefined
@@ -95,10 +95,10 @@ export class Cluster extends EventStream<ClusterEvent> {
     if (this.#state !== 'new') throw skerryError('CLUSTER_CLOSED')
     this.#state = 'starting'
     const destroyed = new Promise<never>((_, reject) => {
-      this.#endStart = () => reject(skerryError('CLUSTER_CLOSED'))
+      this.#abortStart = () => reject(skerryError('CLUSTER_CLOSED'))
     })
     try {
-      await Promise.race([this.#begin(), destroyed])
+      await Promise.race([this.#openRegistry(), destroyed])
     } catch (error) {
       this.#failStart()
       throw error
@@ -112,13 +112,13 @@ export class Cluster extends EventStream<ClusterEvent> {
     if (this.#state === 'starting') this.#state = 'new'
   }
 
-  async #begin(): Promise<void> {
+  async #openRegistry(): Promise<void> {
     const { registry, options } = this.#parts
     await registry.open(options.slots)
     this.#assertNotDestroyed()
     await this.#replica.load()
     this.#assertNotDestroyed()
-    this.#unsubscribe = registry.subscribe((notice) => this.#hear(notice))
+    this.#unsubscribe = registry.subscribe((notice) => this.#onNotice(notice))
     await this.#monitor?.start()
     this.#assertNotDestroyed()
   }
@@ -167,7 +167,7 @@ export class Cluster extends EventStream<ClusterEvent> {
       return member.draining ? undefined : { members: [{ ...member, draining: true }] }
     })
     while (this.#state === 'started' && (await this.#holdsRights(id))) {
-      await this.#pause(this.#parts.options.leaseMs / LOOKS_PER_LEASE)
+      await this.#pause(this.#parts.options.leaseMs / POLLS_PER_LEASE)
     }
     this.#assertStarted()
   }
@@ -310,7 +310,7 @@ export class Cluster extends EventStream<ClusterEvent> {
     const { registry } = this.#parts
     const isStarting = this.#state !== 'started'
     this.#state = 'destroyed'
-    this.#endStart()
+    this.#abortStart()
     this.#started.reject(skerryError('CLUSTER_CLOSED'))
     this.#unsubscribe()
     // Closes the registry first, to fail its pending calls: no lease is held yet.
@@ -345,7 +345,7 @@ export class Cluster extends EventStream<ClusterEvent> {
    */
   async #spreadKeys(): Promise<void> {
     try {
-      await this.#replica.change(() => (isClosedTo(this.#replica.head) ? undefined : {}))
+      await this.#replica.change(() => (refusesChanges(this.#replica.head) ? undefined : {}))
       await this.#parts.registry.publish({ type: 'changed' })
     } catch (error) {
       this.#report(error)
@@ -369,12 +369,12 @@ export class Cluster extends EventStream<ClusterEvent> {
     return memberOf(this.#replica.view, id)
   }
 
-  #see(view: View): void {
-    this.#monitor?.see(view)
+  #onView(view: View): void {
+    this.#monitor?.onView(view)
     for (const worker of this.#workers.values()) worker.look()
   }
 
-  #hear(notice: Notice): void {
+  #onNotice(notice: Notice): void {
     if (notice.type !== 'changed') return
     for (const worker of this.#workers.values()) worker.look()
     this.#replica.refresh().catch((error: unknown) => this.#report(error))
@@ -427,7 +427,7 @@ export class Cluster extends EventStream<ClusterEvent> {
 }
 
 /** True while a recovering registry refuses changes. */
-function isClosedTo(head: Head | undefined): boolean {
+function refusesChanges(head: Head | undefined): boolean {
   return head?.recovering === true && !head.isWhole
 }
 

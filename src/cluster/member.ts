@@ -85,11 +85,11 @@ export function isReady(member: Member): boolean {
 }
 
 /** Read-only fields. `join` ignores them, so that a listed member can be passed back. */
-const SHOWN = [
+const READ_ONLY_FIELDS = [
   ...['status', 'ready', 'draining', 'failures', 'incarnation', 'restartGraceMs', 'hasWorker'],
   ...['stopped', 'awaySinceMs', 'slots'],
 ]
-const GIVEN = ['id', 'address', 'port', 'path', 'zone', 'region', 'weight', 'meta']
+const INPUT_FIELDS = ['id', 'address', 'port', 'path', 'zone', 'region', 'weight', 'meta']
 
 /**
  * Refuses unknown fields, so that a typo is not silently ignored.
@@ -101,8 +101,8 @@ export function assertFieldsKnown(input: unknown): asserts input is object {
     throw skerryError('MEMBER_INVALID', 'id', undefined, 'give an object with id, address and port')
   }
   for (const [field, value] of Object.entries(input)) {
-    if (GIVEN.includes(field) || SHOWN.includes(field)) continue
-    throw skerryError('MEMBER_INVALID', field, value, `there is ${GIVEN.join(', ')}`)
+    if (INPUT_FIELDS.includes(field) || READ_ONLY_FIELDS.includes(field)) continue
+    throw skerryError('MEMBER_INVALID', field, value, `there is ${INPUT_FIELDS.join(', ')}`)
   }
 }
 
@@ -147,7 +147,7 @@ export function parseMember(id: string, text: string): Member {
     const { status, ready, draining, failures, incarnation } = row
     const { restartGraceMs = 0, hasWorker = false, stopped = false, awaySinceMs = 0 } = row
     if (row.id !== id) throw skerryError('MEMBER_INVALID', 'id', row.id, 'the row has another id')
-    const sound =
+    const isValid =
       ['alive', 'suspect', 'dead'].includes(status) &&
       typeof ready === 'boolean' &&
       typeof draining === 'boolean' &&
@@ -157,7 +157,8 @@ export function parseMember(id: string, text: string): Member {
       Number.isSafeInteger(awaySinceMs) &&
       typeof hasWorker === 'boolean' &&
       typeof stopped === 'boolean'
-    if (!sound) throw skerryError('MEMBER_INVALID', 'status', status, 'a field is missing or wrong')
+    if (!isValid)
+      throw skerryError('MEMBER_INVALID', 'status', status, 'a field is missing or wrong')
     const member = { ...newMember(row, incarnation), status, ready, draining, failures }
     return {
       ...member,

@@ -37,7 +37,7 @@ class Bench {
     const end = this.now + forMs
     if (stallMs > 0) {
       this.now += stallMs
-      this.detector.lagged(stallMs)
+      this.detector.recordLag(stallMs)
     }
     for (; this.now < end; this.now += 5) {
       this.#answers.sort((a, b) => a.at - b.at)
@@ -62,13 +62,13 @@ class Bench {
       this.effects.push({ ...effect, at: this.now })
       const { id, incarnation } = effect
       if (effect.kind === 'ask' && this.vouch(id)) {
-        this.#after(20, () => this.detector.vouched(id, incarnation))
+        this.#after(20, () => this.detector.recordVouch(id, incarnation))
       }
       if (effect.kind !== 'probe') continue
       const { timeoutMs } = this.#options
       const answer = this.#behaviour(id, this.now) ?? { tookMs: timeoutMs, outcome: 'missed' }
       this.#after(answer.tookMs, () =>
-        this.#carryOut(this.detector.answered(id, incarnation, answer.outcome, this.now)),
+        this.#carryOut(this.detector.recordProbe(id, incarnation, answer.outcome, this.now)),
       )
     }
   }
@@ -158,7 +158,7 @@ describe('one member', () => {
     test('is probed at once, and dead after one miss that nobody contradicts', () => {
       const options = { ...OPTIONS, intervalMs: 60_000 }
       const bench = new Bench(members(1), killedAt(0), options)
-      bench.detector.listened(ids, 0)
+      bench.detector.recordSilence(ids, 0)
       bench.run(OPTIONS.timeoutMs)
       expect(bench.statuses('node-0')).toEqual(['suspect', 'dead'])
       expect(bench.of('ask')).toHaveLength(1)
@@ -167,15 +167,15 @@ describe('one member', () => {
     test('lives while it answers, or another monitor reaches it', () => {
       const bench = new Bench(members(1), killedAt(5_000))
       bench.vouch = () => true
-      bench.detector.listened(ids, 0)
+      bench.detector.recordSilence(ids, 0)
       expect(bench.run(5_000).statuses('node-0')).toEqual([])
       expect(new Set(bench.run(10_000).statuses('node-0'))).toEqual(new Set(['suspect']))
     })
 
     test('is judged by its probes alone once the worker is heard again', () => {
       const bench = new Bench(members(1), killedAt(2_000))
-      bench.detector.listened(ids, 0)
-      bench.run(1_000).detector.listened(none, 1_000)
+      bench.detector.recordSilence(ids, 0)
+      bench.run(1_000).detector.recordSilence(none, 1_000)
       expect(bench.run(9_000).statuses('node-0')).toEqual(['suspect', 'suspect', 'suspect', 'dead'])
     })
   })
@@ -183,7 +183,7 @@ describe('one member', () => {
   test('that joined again starts anew: answers to the earlier one are ignored', () => {
     const bench = new Bench(members(1), hung).run(1_500)
     bench.detector.watch([{ ...members(1)[0]!, incarnation: 2 }], bench.now)
-    expect(bench.detector.answered('node-0', 1, 'missed', bench.now)).toEqual([])
+    expect(bench.detector.recordProbe('node-0', 1, 'missed', bench.now)).toEqual([])
     bench.detector.watch([], bench.now)
     expect(bench.detector.tick(bench.now + 5_000)).toEqual([])
   })

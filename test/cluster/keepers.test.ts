@@ -21,7 +21,7 @@ test(
 /** Goes on answering though nobody follows it any more. */
 class StubbornKeeper extends Keeper {
   override async confirm(): Promise<void> {}
-  protected override forsaken(): void {}
+  protected override lostQuorum(): void {}
 }
 
 test.each([

@@ -37,10 +37,10 @@ export function addCluster(program: Command): void {
     .option('--weight <number>', 'its share of the work compared with others', Number)
     .action(actWith((control, flags: JoinFlags, id, address) => join(control, flags, id, address)))
   add('leave [id]', 'remove a member, by default the node asked').action(
-    actWith(async (control, flags, id) => tell(flags, { left: await control.leave(id) })),
+    actWith(async (control, flags, id) => printResult(flags, { left: await control.leave(id) })),
   )
   add('drain [id]', 'move all work away from a member, by default the node asked').action(
-    actWith(async (control, flags, id) => tell(flags, { drained: await control.drain(id) })),
+    actWith(async (control, flags, id) => printResult(flags, { drained: await control.drain(id) })),
   )
   add('owner <key>', 'show whose work a key is')
     .option('--count <number>', 'show so many nodes for it', whole, 1)
@@ -121,12 +121,12 @@ async function join(
   at: string | undefined,
 ): Promise<void> {
   if (id === undefined || at === undefined) {
-    return tell(flags, { joined: (await control.join()).id })
+    return printResult(flags, { joined: (await control.join()).id })
   }
   const [, address = at, port = ''] = /^(.*):(\d+)$/.exec(at) ?? []
   const { path = '/readyz', zone, region, weight } = flags
   const member = { id, address, port: Number(port), path, zone, region, weight }
-  await tell(flags, { joined: (await control.join(member)).id })
+  await printResult(flags, { joined: (await control.join(member)).id })
 }
 
 async function showOwner(
@@ -146,7 +146,10 @@ async function showKeys(control: ClusterControl, { json }: ClusterFlags, id: str
 }
 
 /** Prints a result: `{ left: 'n1' }` → "n1 left". */
-async function tell({ json }: ClusterFlags, done: Readonly<Record<string, string>>): Promise<void> {
+async function printResult(
+  { json }: ClusterFlags,
+  done: Readonly<Record<string, string>>,
+): Promise<void> {
   const [[verb, id] = []] = Object.entries(done)
   await print(json === true ? JSON.stringify(done) : `${id} ${verb}`)
 }

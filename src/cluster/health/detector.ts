@@ -29,12 +29,12 @@ export interface Health {
 /** Lifeguard's upper bound of the local health score. */
 const SCORE_MAX = 7
 /** Rounds of widespread failure before this monitor blames the members instead of itself. */
-const DISBELIEF_ROUNDS = 3
+const SELF_SUSPICION_ROUNDS = 3
 /** Failure counts as widespread once this share of the members is suspect. */
 const BROAD_SHARE = 0.75
 const BROAD_MEMBERS_MIN = 4
 /** Share of the timeout after which a probe hangs, and no longer counts against `concurrency`. */
-const LANE_SHARE = 0.1
+const HANGING_SHARE = 0.1
 /** Share of the timeout to wait for other monitors, if the member's worker is silent too. */
 const SILENT_SHARE = 0.3
 /** Share of the timeout by which a timer must be late to show a stall of this process. */
@@ -80,7 +80,7 @@ export class Detector {
         if (!isSameHealth(known, member)) this.#report(known)
         continue
       }
-      this.#targets.set(member.id, newPatient(member, this.#firstProbeAt(member.id, now)))
+      this.#targets.set(member.id, newTarget(member, this.#firstProbeAt(member.id, now)))
     }
     for (const id of gone) this.#targets.delete(id)
   }
@@ -89,37 +89,42 @@ export class Detector {
   tick(now: number): DetectorEffect[] {
     this.#endRound(now)
     const due: Target[] = []
-    let lanes = this.#options.concurrency
+    let freeProbes = this.#options.concurrency
     for (const target of this.#targets.values()) {
       if (target.sentAt !== undefined) {
-        if (now - target.sentAt < this.#options.timeoutMs * LANE_SHARE) lanes--
+        if (now - target.sentAt < this.#options.timeoutMs * HANGING_SHARE) freeProbes--
       } else if (target.probeAt <= now) due.push(target)
       if (target.deadAt !== undefined && target.deadAt <= now) this.#declareDead(target)
     }
     due.sort((a, b) => a.probeAt - b.probeAt)
-    for (const target of due.slice(0, Math.max(0, lanes))) this.#probe(target, now)
-    return this.#take()
+    for (const target of due.slice(0, Math.max(0, freeProbes))) this.#probe(target, now)
+    return this.#takeEffects()
   }
 
   /** Records the result of a probe, and returns the resulting actions. */
-  answered(id: string, incarnation: number, outcome: ProbeOutcome, now: number): DetectorEffect[] {
+  recordProbe(
+    id: string,
+    incarnation: number,
+    outcome: ProbeOutcome,
+    now: number,
+  ): DetectorEffect[] {
     const target = this.#targets.get(id)
     const sentAt = target?.sentAt
     if (target?.incarnation !== incarnation || sentAt === undefined) return []
     const { timeoutMs } = this.#options
     const late = now - sentAt > timeoutMs * (1 + LATE_SHARE)
-    const inconclusive = target.tainted || late
+    const inconclusive = target.stalled || late
     if (outcome === 'missed' && late) this.#lagged = true
     target.sentAt = undefined
-    target.tainted = false
+    target.stalled = false
     if (outcome !== 'missed') this.#recover(target, outcome === 'alive')
     else if (!inconclusive) this.#miss(target, now)
     else if (target.deadAt === undefined) target.askedAt = undefined
-    return this.#take()
+    return this.#takeEffects()
   }
 
   /** Records that another monitor has reached a suspect member, which prevents its death. */
-  vouched(id: string, incarnation: number): void {
+  recordVouch(id: string, incarnation: number): void {
     const target = this.#targets.get(id)
     if (target?.incarnation !== incarnation || target.status !== 'suspect') return
     if (target.askedAt === undefined && target.deadAt === undefined) return
@@ -130,7 +135,7 @@ export class Detector {
    * Records the members whose workers have stopped their heartbeats. Each is probed at once, and is
    * dead after one miss.
    */
-  listened(silent: ReadonlySet<string>, now: number): void {
+  recordSilence(silent: ReadonlySet<string>, now: number): void {
     for (const target of this.#targets.values()) {
       const isSilent = silent.has(target.id)
       if (isSilent && !target.silent) target.probeAt = now
@@ -144,10 +149,10 @@ export class Detector {
   }
 
   /** Records an event loop stall of `lagMs`. After a long stall, failures of the probes in flight are ignored. */
-  lagged(lagMs: number): void {
+  recordLag(lagMs: number): void {
     if (lagMs < this.#options.timeoutMs * LATE_SHARE) return
     this.#lagged = true
-    for (const target of this.#targets.values()) target.tainted = target.sentAt !== undefined
+    for (const target of this.#targets.values()) target.stalled = target.sentAt !== undefined
   }
 
   #probe(target: Target, now: number): void {
@@ -186,7 +191,7 @@ export class Detector {
   #declareDead(target: Target): void {
     target.deadAt = undefined
     target.askedAt = undefined
-    if (target.vouched || this.#distrustsItself()) {
+    if (target.vouched || this.#suspectsItself()) {
       target.vouched = false
       target.failures = Math.max(1, this.#options.maxFailures - 1)
       return
@@ -197,7 +202,7 @@ export class Detector {
 
   #recover(target: Target, ready: boolean): void {
     const changed = target.status !== 'alive' || target.failures > 0 || target.ready !== ready
-    Object.assign(target, { ...WELL, ready })
+    Object.assign(target, { ...HEALTHY, ready })
     if (changed) this.#report(target)
   }
 
@@ -215,8 +220,8 @@ export class Detector {
     this.#lagged = false
   }
 
-  #distrustsItself(): boolean {
-    return this.#failsBroadly() && this.#score < DISBELIEF_ROUNDS
+  #suspectsItself(): boolean {
+    return this.#failsBroadly() && this.#score < SELF_SUSPICION_ROUNDS
   }
 
   #failsBroadly(): boolean {
@@ -235,7 +240,7 @@ export class Detector {
     return now + (murmur3(id) / 0x1_0000_0000) * this.#options.intervalMs
   }
 
-  #take(): DetectorEffect[] {
+  #takeEffects(): DetectorEffect[] {
     const effects = this.#effects
     this.#effects = []
     return effects
@@ -251,7 +256,7 @@ interface Target {
   probeAt: number
   sentAt: number | undefined
   /** True if this process stalled during the current probe, so a failure is ignored. */
-  tainted: boolean
+  stalled: boolean
   /** Time at which other monitors were asked to probe the member. */
   askedAt: number | undefined
   vouched: boolean
@@ -260,7 +265,7 @@ interface Target {
   deadAt: number | undefined
 }
 
-const WELL = {
+const HEALTHY = {
   status: 'alive',
   failures: 0,
   askedAt: undefined,
@@ -273,8 +278,8 @@ export function isSameHealth(one: Health, other: Health): boolean {
   return status === other.status && ready === other.ready && failures === other.failures
 }
 
-function newPatient(member: Member, probeAt: number): Target {
+function newTarget(member: Member, probeAt: number): Target {
   const { id, incarnation, status, ready, failures } = member
-  const fresh = { ...WELL, sentAt: undefined, tainted: false, silent: false, probeAt }
+  const fresh = { ...HEALTHY, sentAt: undefined, stalled: false, silent: false, probeAt }
   return { ...fresh, id, incarnation, status, ready, failures }
 }

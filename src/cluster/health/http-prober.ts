@@ -35,7 +35,7 @@ export type ProbeFetch = (
   readonly body?: { cancel(): Promise<void> } | null
 }>
 
-export interface ProbeSurroundings {
+export interface NodeProbeOptions {
   /** Certificates to use without the option `tls`. */
   readonly tls?: (() => SecureContextOptions) | undefined
   /** Limits the addresses that may be probed; by default there is no limit. */
@@ -47,14 +47,14 @@ export interface ProbeSurroundings {
  * Each probe opens a new connection, to see that the member still accepts them.
  */
 export class HttpProber implements Prober {
-  readonly #underWay = new Set<AbortController>()
+  readonly #inFlight = new Set<AbortController>()
   readonly #headers: Record<string, string>
   readonly #fetch: ProbeOptions['fetch']
   readonly #tls: (() => SecureContextOptions) | undefined
   readonly #reachFor: (url: string) => Reach | undefined
 
   /** @throws SKERRY_OPTION_INVALID, SKERRY_OPTION_UNKNOWN */
-  constructor(options: ProbeOptions = {}, { tls, reachFor }: ProbeSurroundings = {}) {
+  constructor(options: ProbeOptions = {}, { tls, reachFor }: NodeProbeOptions = {}) {
     if (typeof options !== 'object' || options === null) {
       throw skerryError('OPTION_INVALID', 'probe', options, 'give headers, tls or fetch')
     }
@@ -72,10 +72,10 @@ export class HttpProber implements Prober {
   async probe(url: string, timeoutMs: number): Promise<ProbeResult> {
     const began = performance.now()
     const abort = new AbortController()
-    this.#underWay.add(abort)
+    this.#inFlight.add(abort)
     const timer = setTimeout(() => abort.abort(), timeoutMs)
     try {
-      const status = await this.#ask(url, abort.signal)
+      const status = await this.#request(url, abort.signal)
       return { outcome: outcomeOf(status), status, tookMs: performance.now() - began }
     } catch (error) {
       const tookMs = performance.now() - began
@@ -83,15 +83,15 @@ export class HttpProber implements Prober {
       return { outcome: 'missed', tookMs, reason }
     } finally {
       clearTimeout(timer)
-      this.#underWay.delete(abort)
+      this.#inFlight.delete(abort)
     }
   }
 
   close(): void {
-    for (const abort of this.#underWay) abort.abort()
+    for (const abort of this.#inFlight) abort.abort()
   }
 
-  async #ask(url: string, signal: AbortSignal): Promise<number> {
+  async #request(url: string, signal: AbortSignal): Promise<number> {
     const reach = this.#reachFor(url)
     reach?.assertAllowed(new URL(url).hostname)
     if (this.#fetch === undefined) return this.#get(url, signal, reach)

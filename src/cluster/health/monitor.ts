@@ -56,8 +56,8 @@ export class Monitor {
   readonly id: string
   readonly #parts: MonitorParts
   readonly #poll: PeriodicTask
-  readonly #leaders = new StallTimer()
-  readonly #workers = new StallTimer()
+  readonly #leaderBeats = new StallTimer()
+  readonly #workerBeats = new StallTimer()
   readonly #opinions = new Set<string>()
   #unsubscribe: () => void = () => {}
   #leaderTerm: LeaderTerm | undefined
@@ -76,7 +76,7 @@ export class Monitor {
 
   async start(): Promise<void> {
     this.#unsubscribe = this.#parts.registry.subscribe((notice) => {
-      this.#hear(notice).catch(this.#parts.onError)
+      this.#onNotice(notice).catch(this.#parts.onError)
     })
     await this.#poll.wake()
   }
@@ -84,56 +84,56 @@ export class Monitor {
   async stop(): Promise<void> {
     this.#unsubscribe()
     await this.#poll.stop()
-    const office = this.#leaderTerm
-    this.#leave()
-    if (office) await this.#parts.registry.resign(office.term).catch(this.#parts.onError)
+    const leaderTerm = this.#leaderTerm
+    this.#stepDown()
+    if (leaderTerm) await this.#parts.registry.resign(leaderTerm.term).catch(this.#parts.onError)
   }
 
   /** Passes changed members to the detector, ahead of the next poll. */
-  see(view: View): void {
-    this.#leaderTerm?.see(view)
+  onView(view: View): void {
+    this.#leaderTerm?.onView(view)
   }
 
   async #step(): Promise<void> {
     try {
       const head = await this.#parts.replica.refresh()
-      const office = this.#leaderTerm
-      if (office === undefined) await this.#follow(head)
-      else if (this.#isSucceeded(office, head)) this.#leave()
-      else if (await this.#parts.registry.lead(office.term)) await office.govern(head)
-      else this.#leave()
+      const leaderTerm = this.#leaderTerm
+      if (leaderTerm === undefined) await this.#follow(head)
+      else if (this.#isDeposed(leaderTerm, head)) this.#stepDown()
+      else if (await this.#parts.registry.lead(leaderTerm.term)) await leaderTerm.supervise(head)
+      else this.#stepDown()
     } catch (error) {
       this.#parts.onError(error)
     }
   }
 
   /** True if another monitor now leads. Compares ids too, since a registry that lost data may reissue a term. */
-  #isSucceeded({ term }: LeaderTerm, { leadership }: Head): boolean {
+  #isDeposed({ term }: LeaderTerm, { leadership }: Head): boolean {
     return leadership.term >= term && leadership.monitor !== this.id
   }
 
   async #follow({ leadership }: Head): Promise<void> {
     const now = this.#parts.env.monotonicMs()
     const { monitor, term, beat } = leadership
-    const seenMs = this.#leaders.since(monitor, `${term} ${beat}`, now)
-    this.#leaders.keep([monitor])
+    const silentMs = this.#leaderBeats.since(monitor, `${term} ${beat}`, now)
+    this.#leaderBeats.keep([monitor])
     // The lost leader may have had a worker too, so that worker's lease is timed from now on.
-    if (seenMs > 0) {
+    if (silentMs > 0) {
       const sessions = await this.#parts.registry.sessions()
-      this.#workers.watch(sessions, this.#parts.env.monotonicMs())
-    } else this.#workers.keep([])
-    if (monitor !== '' && seenMs < this.#parts.options.leaseMs * TAKEOVER_SHARE) return
+      this.#workerBeats.watch(sessions, this.#parts.env.monotonicMs())
+    } else this.#workerBeats.keep([])
+    if (monitor !== '' && silentMs < this.#parts.options.leaseMs * TAKEOVER_SHARE) return
     const won = await this.#parts.registry.campaign(this.id, leadership)
     if (won === undefined) return
-    this.#leaderTerm = new LeaderTerm(won, this.#workers, this.#parts)
+    this.#leaderTerm = new LeaderTerm(won, this.#workerBeats, this.#parts)
   }
 
-  #leave(): void {
+  #stepDown(): void {
     this.#leaderTerm?.close()
     this.#leaderTerm = undefined
   }
 
-  async #hear(notice: Notice): Promise<void> {
+  async #onNotice(notice: Notice): Promise<void> {
     switch (notice.type) {
       case 'changed':
         // `Cluster` refreshes the replica; the monitor reacts at its next poll.
@@ -142,7 +142,7 @@ export class Monitor {
         if (this.#leaderTerm === undefined) await this.#giveOpinion(notice.id, notice.incarnation)
         return
       case 'vouch':
-        this.#leaderTerm?.detector.vouched(notice.id, notice.incarnation)
+        this.#leaderTerm?.detector.recordVouch(notice.id, notice.incarnation)
     }
   }
 
@@ -171,25 +171,25 @@ class LeaderTerm {
   readonly term: number
   readonly detector: Detector
   readonly #parts: MonitorParts
-  readonly #workers: StallTimer
+  readonly #workerBeats: StallTimer
   readonly #recoveries = new StallTimer()
   readonly #restarts = new StallTimer()
   readonly #absences = new StallTimer()
   readonly #workforce: Workforce
-  readonly #health = new Map<string, Health & { incarnation: number }>()
+  readonly #pendingHealth = new Map<string, Health & { incarnation: number }>()
   #silent = new Set<string>()
-  #orphans = false
+  #hasOrphans = false
   #cancelTick: CancelTimer = () => {}
-  #reporting = false
+  #isCommitting = false
   #closed = false
 
   constructor(term: number, workers: StallTimer, parts: MonitorParts) {
     this.term = term
-    this.#workers = workers
+    this.#workerBeats = workers
     this.#parts = parts
     this.detector = new Detector(parts.options)
     this.#workforce = new Workforce(parts.env, parts.replica)
-    this.see(this.#parts.replica.view)
+    this.onView(this.#parts.replica.view)
     this.#tick()
   }
 
@@ -198,26 +198,26 @@ class LeaderTerm {
     this.#cancelTick()
   }
 
-  see(view: View): void {
-    this.#orphans = hasOrphans(view)
+  onView(view: View): void {
+    this.#hasOrphans = hasOrphans(view)
     const watched = [...view.members.values()].filter((member) => !isRestarting(member))
     this.detector.watch(watched, this.#parts.env.monotonicMs())
   }
 
   /** Ends expired leases and commits pending health changes, once per poll. */
-  async govern(head: Head): Promise<void> {
+  async supervise(head: Head): Promise<void> {
     await this.#endRecovery(head)
     const working = await this.#fenceSilent()
     // A registry that lost data accepts no change until its recovery has ended.
     if (head.recovering && !head.isWhole) return
-    await this.#countWorkers(working)
-    await this.#endGraces()
+    await this.#updateWorkerFlags(working)
+    await this.#expireRestartGraces()
     await this.#adoptOrphans()
-    await this.#report()
+    await this.#commitHealth()
   }
 
   /** Reassigns the slots of members whose restart grace period has expired. */
-  async #endGraces(): Promise<void> {
+  async #expireRestartGraces(): Promise<void> {
     const now = this.#parts.env.monotonicMs()
     const restarting = [...this.#parts.replica.view.members.values()].filter(isRestarting)
     this.#restarts.keep(restarting.map(({ id }) => id))
@@ -230,25 +230,25 @@ class LeaderTerm {
       const still = overdue.filter(
         ({ id, incarnation }) => members.get(id)?.incarnation === incarnation,
       )
-      const aside = still.map(({ id }) => ({
+      const expired = still.map(({ id }) => ({
         ...members.get(id)!,
         ready: false,
         restartGraceMs: 0,
       }))
-      return aside.length > 0 ? { members: aside } : undefined
+      return expired.length > 0 ? { members: expired } : undefined
     }, this.term)
   }
 
   async #adoptOrphans(): Promise<void> {
-    if (!this.#orphans) return
+    if (!this.#hasOrphans) return
     await this.#parts.replica.change((view) => (hasOrphans(view) ? {} : undefined), this.term)
   }
 
   async #endRecovery({ run, recovering }: Head): Promise<void> {
     if (!recovering) return
     const now = this.#parts.env.monotonicMs()
-    const lastsMs = this.#recoveries.since('recovery', run, now)
-    if (lastsMs < this.#parts.options.leaseMs * LEASE_MARGIN) return
+    const recoveringMs = this.#recoveries.since('recovery', run, now)
+    if (recoveringMs < this.#parts.options.leaseMs * LEASE_MARGIN) return
     await this.#parts.registry.endRecovery(this.term, run)
     // Rebalances for the keys that were distributed during the recovery.
     await this.#parts.replica.change(() => ({}), this.term)
@@ -263,9 +263,9 @@ class LeaderTerm {
     const sessions = await this.#parts.registry.sessions()
     const now = this.#parts.env.monotonicMs()
     const { leaseMs } = this.#parts.options
-    const silences = this.#workers.watch(sessions, now)
+    const silences = this.#workerBeats.watch(sessions, now)
     const isSilent = (index: number): boolean => silences[index]! >= leaseMs * SILENT_SHARE
-    const heard = workersOf(sessions.filter((_, index) => !isSilent(index)))
+    const beating = workersOf(sessions.filter((_, index) => !isSilent(index)))
     const working = workersOf(sessions)
     const idle = this.#missingFor(0, working)
     this.#silent = new Set([
@@ -274,8 +274,8 @@ class LeaderTerm {
       // A silent member stays silent after its session is fenced.
       ...idle.filter((id) => this.#silent.has(id)),
     ])
-    for (const id of heard) this.#silent.delete(id)
-    this.detector.listened(this.#silent, now)
+    for (const id of beating) this.#silent.delete(id)
+    this.detector.recordSilence(this.#silent, now)
     let fenced = 0
     for (const [index, session] of sessions.entries()) {
       if (silences[index]! < leaseMs * LEASE_MARGIN) continue
@@ -298,9 +298,9 @@ class LeaderTerm {
       .map(({ id }) => id)
   }
 
-  async #countWorkers(working: ReadonlySet<string>): Promise<void> {
+  async #updateWorkerFlags(working: ReadonlySet<string>): Promise<void> {
     const gone = this.#missingFor(this.#parts.options.leaseMs * ABSENT_LEASES, working)
-    await this.#workforce.note(working, new Set(gone), this.term)
+    await this.#workforce.update(working, new Set(gone), this.term)
   }
 
   #tick(): void {
@@ -309,22 +309,22 @@ class LeaderTerm {
     const due = this.#parts.env.monotonicMs() + periodMs
     this.#cancelTick = this.#parts.env.setTimer(periodMs, () => {
       const now = this.#parts.env.monotonicMs()
-      this.detector.lagged(now - due)
-      this.#carryOut(this.detector.tick(now))
+      this.detector.recordLag(now - due)
+      this.#perform(this.detector.tick(now))
       this.#tick()
     })
   }
 
-  #carryOut(effects: readonly DetectorEffect[]): void {
+  #perform(effects: readonly DetectorEffect[]): void {
     for (const effect of effects) {
       if (effect.kind === 'probe')
         this.#probe(effect.id, effect.incarnation).catch(this.#parts.onError)
-      else if (effect.kind === 'health') this.#health.set(effect.id, effect)
+      else if (effect.kind === 'health') this.#pendingHealth.set(effect.id, effect)
       else {
         void this.#ask(effect.id, effect.incarnation)
       }
     }
-    if (this.#health.size > 0) void this.#report().catch(this.#parts.onError)
+    if (this.#pendingHealth.size > 0) void this.#commitHealth().catch(this.#parts.onError)
   }
 
   async #ask(id: string, incarnation: number): Promise<void> {
@@ -332,7 +332,7 @@ class LeaderTerm {
       await this.#parts.registry.publish({ type: 'ask', id, incarnation })
     } catch (error) {
       // A monitor that can't ask the others may be cut off itself, so it declares no death.
-      this.detector.vouched(id, incarnation)
+      this.detector.recordVouch(id, incarnation)
       this.#parts.onError(error)
     }
   }
@@ -344,32 +344,34 @@ class LeaderTerm {
         ? { outcome: 'missed' as const }
         : await this.#parts.prober.probe(probeUrl(member), this.#parts.options.timeoutMs)
     if (this.#closed) return
-    this.#carryOut(this.detector.answered(id, incarnation, outcome, this.#parts.env.monotonicMs()))
+    this.#perform(
+      this.detector.recordProbe(id, incarnation, outcome, this.#parts.env.monotonicMs()),
+    )
   }
 
-  async #report(): Promise<void> {
-    if (this.#reporting || this.#health.size === 0 || this.#closed) return
-    this.#reporting = true
+  async #commitHealth(): Promise<void> {
+    if (this.#isCommitting || this.#pendingHealth.size === 0 || this.#closed) return
+    this.#isCommitting = true
     try {
-      while (this.#health.size > 0 && !this.#closed) {
-        const found = new Map(this.#health)
+      while (this.#pendingHealth.size > 0 && !this.#closed) {
+        const found = new Map(this.#pendingHealth)
         const nowMs = Number(this.#parts.env.now() / NS_PER_MS)
         const draft = (view: View): Draft | undefined => {
-          const members = changed(view.members, found, nowMs)
+          const members = withChangedHealth(view.members, found, nowMs)
           return members.length > 0 ? { members } : undefined
         }
         if (!(await this.#parts.replica.change(draft, this.term))) return
         for (const [id, health] of found) {
-          if (this.#health.get(id) === health) this.#health.delete(id)
+          if (this.#pendingHealth.get(id) === health) this.#pendingHealth.delete(id)
         }
       }
     } finally {
-      this.#reporting = false
+      this.#isCommitting = false
     }
   }
 }
 
-function changed(
+function withChangedHealth(
   members: ReadonlyMap<string, Member>,
   found: ReadonlyMap<string, Health & { incarnation: number }>,
   nowMs: number,

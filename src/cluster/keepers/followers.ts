@@ -1,7 +1,7 @@
 import { type CancelTimer, type Env, elapsedMs } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { comparePositions } from './messages.ts'
-import type { KeeperMessage, KeeperReply, KeptChange, Position } from './messages.ts'
+import type { KeeperMessage, KeeperReply, LogEntry, Position } from './messages.ts'
 import type { Row } from '../registry/embedded.ts'
 
 /** Length of the in-memory log. A follower that needs older changes gets a snapshot. */
@@ -12,12 +12,12 @@ export interface FollowersParts {
   readonly peers: readonly string[]
   readonly heartbeatMs: number
   /** The leader steps down after this time without replies from a majority. */
-  readonly patienceMs: number
+  readonly quorumTimeoutMs: number
   ask(peer: string, message: KeeperMessage): Promise<KeeperReply>
-  everything(): Promise<{ readonly position: Position; readonly rows: readonly Row[] }>
+  snapshot(): Promise<{ readonly position: Position; readonly rows: readonly Row[] }>
   /** Called when a follower reports a higher term. */
-  replaced(term: number): void
-  forsaken(): void
+  sawHigherTerm(term: number): void
+  lostQuorum(): void
 }
 
 interface Follower {
@@ -25,13 +25,13 @@ interface Follower {
   position?: Position
   /** The latest round of leadership confirmation acknowledged by the follower. */
   confirmed: number
-  heardAt: number
-  isAsked: boolean
+  lastContactAt: number
+  isInFlight: boolean
   /** True if another message is due after the one in flight. */
   isBehind: boolean
 }
 
-interface Waiting {
+interface Waiter {
   readonly isDone: () => boolean
   readonly resolve: () => void
   readonly reject: (error: Error) => void
@@ -41,8 +41,8 @@ interface Waiting {
 export class Followers {
   readonly #parts: FollowersParts
   #followers: Follower[] = []
-  #recent: KeptChange[] = []
-  #waiting: Waiting[] = []
+  #recent: LogEntry[] = []
+  #waiters: Waiter[] = []
   #term = 0
   #from = ''
   #round = 0
@@ -56,9 +56,9 @@ export class Followers {
     this.#term = term
     this.#from = from
     this.#recent = []
-    const heardAt = elapsedMs(this.#parts.env)
+    const lastContactAt = elapsedMs(this.#parts.env)
     this.#followers = this.#parts.peers.map((id) => {
-      return { id, confirmed: 0, heardAt, isAsked: false, isBehind: false }
+      return { id, confirmed: 0, lastContactAt, isInFlight: false, isBehind: false }
     })
     this.#heartbeat()
   }
@@ -67,18 +67,18 @@ export class Followers {
     this.#cancelTimer()
     this.#followers = []
     const error = skerryError('REGISTRY_UNAVAILABLE', 'another node leads by now')
-    for (const { reject } of this.#waiting.splice(0)) reject(error)
+    for (const { reject } of this.#waiters.splice(0)) reject(error)
   }
 
   /** Replicates a change that is durable on the leader. */
-  tell(change: KeptChange): void {
+  append(change: LogEntry): void {
     this.#recent.push(change)
     if (this.#recent.length > RECENT_MAX) this.#recent.shift()
     this.#replicateAll()
   }
 
   /** Resolves once a majority has replicated the log up to this position of the current term. */
-  have({ term, index }: Position): Promise<void> {
+  replicated({ term, index }: Position): Promise<void> {
     return this.#until(({ position }) => position?.term === term && position.index >= index)
   }
 
@@ -92,7 +92,7 @@ export class Followers {
 
   #until(isDone: (follower: Follower) => boolean): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#waiting.push({ isDone: () => this.#isMajority(isDone), resolve, reject })
+      this.#waiters.push({ isDone: () => this.#isMajority(isDone), resolve, reject })
       this.#settle()
     })
   }
@@ -103,15 +103,16 @@ export class Followers {
   }
 
   #settle(): void {
-    const done = this.#waiting.filter(({ isDone }) => isDone())
-    this.#waiting = this.#waiting.filter((waiting) => !done.includes(waiting))
+    const done = this.#waiters.filter(({ isDone }) => isDone())
+    this.#waiters = this.#waiters.filter((waiting) => !done.includes(waiting))
     for (const { resolve } of done) resolve()
   }
 
   #heartbeat(): void {
-    const { env, heartbeatMs, patienceMs } = this.#parts
-    const since = elapsedMs(env) - patienceMs
-    if (!this.#isMajority(({ heardAt }) => heardAt >= since)) return this.#parts.forsaken()
+    const { env, heartbeatMs, quorumTimeoutMs } = this.#parts
+    const since = elapsedMs(env) - quorumTimeoutMs
+    if (!this.#isMajority(({ lastContactAt }) => lastContactAt >= since))
+      return this.#parts.lostQuorum()
     this.#replicateAll()
     this.#cancelTimer = env.setTimer(heartbeatMs, () => this.#heartbeat())
   }
@@ -123,8 +124,8 @@ export class Followers {
   /** Brings a follower up to date, with one message in flight at a time. */
   async #replicate(follower: Follower): Promise<void> {
     follower.isBehind = true
-    if (follower.isAsked) return
-    follower.isAsked = true
+    if (follower.isInFlight) return
+    follower.isInFlight = true
     while (follower.isBehind && this.#followers.includes(follower)) {
       follower.isBehind = false
       const round = this.#round
@@ -139,18 +140,18 @@ export class Followers {
         break
       }
     }
-    follower.isAsked = false
+    follower.isInFlight = false
   }
 
   #takeReply(follower: Follower, round: number, reply: KeeperReply): void {
     if (!this.#followers.includes(follower)) return
-    if (reply.term > this.#term) return this.#parts.replaced(reply.term)
+    if (reply.term > this.#term) return this.#parts.sawHigherTerm(reply.term)
     follower.position = reply.position
     follower.confirmed = round
-    follower.heardAt = elapsedMs(this.#parts.env)
+    follower.lastContactAt = elapsedMs(this.#parts.env)
     const latest = this.#recent.at(-1)?.position
-    const lacks = latest !== undefined && comparePositions(reply.position, latest) !== 0
-    follower.isBehind ||= lacks
+    const isLagging = latest !== undefined && comparePositions(reply.position, latest) !== 0
+    follower.isBehind ||= isLagging
     this.#settle()
   }
 
@@ -164,6 +165,6 @@ export class Followers {
     }
     const from = this.#recent.findIndex(({ after }) => comparePositions(after, position) === 0)
     if (from >= 0) return { type: 'follow', ...about, changes: this.#recent.slice(from) }
-    return { type: 'replace', ...about, ...(await this.#parts.everything()) }
+    return { type: 'replace', ...about, ...(await this.#parts.snapshot()) }
   }
 }

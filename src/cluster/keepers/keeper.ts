@@ -3,7 +3,7 @@ import { skerryError } from '../../core/errors.ts'
 import { Ballot } from './ballot.ts'
 import { Followers } from './followers.ts'
 import { comparePositions } from './messages.ts'
-import type { KeeperMessage, KeeperReply, KeptChange, Position } from './messages.ts'
+import type { KeeperMessage, KeeperReply, LogEntry, Position } from './messages.ts'
 import type { Row } from '../registry/embedded.ts'
 
 export interface KeeperRecord {
@@ -56,7 +56,7 @@ export class Keeper {
   #role: 'following' | 'leading' = 'following'
   #leader = ''
   /** Time of the last message from a leader, or of this node's start. */
-  #heardAt: number
+  #lastContactAt: number
   /** True if the leader has announced its shutdown. */
   #hasLeaderResigned = false
   #cancelTimer: CancelTimer = () => {}
@@ -66,16 +66,16 @@ export class Keeper {
 
   constructor(parts: KeeperParts) {
     this.#parts = parts
-    this.#heardAt = elapsedMs(parts.env)
+    this.#lastContactAt = elapsedMs(parts.env)
     this.#followers = new Followers({
       env: parts.env,
       peers: parts.peers,
       heartbeatMs: HEARTBEAT_MS,
-      patienceMs: ELECTION_MAX_MS,
+      quorumTimeoutMs: ELECTION_MAX_MS,
       ask: (peer, message) => parts.ask(peer, message),
-      everything: () => this.#inTurn(async () => this.#snapshot()),
-      replaced: (term) => this.#adoptTermSoon(term),
-      forsaken: () => this.forsaken(),
+      snapshot: () => this.#inTurn(async () => this.#snapshot()),
+      sawHigherTerm: (term) => this.#adoptTermSoon(term),
+      lostQuorum: () => this.lostQuorum(),
     })
   }
 
@@ -113,11 +113,11 @@ export class Keeper {
       const { position: after } = this.#record
       const next = { term, index: after.index + 1 }
       await this.#save({ ...this.#record, position: next }, rows)
-      this.#followers.tell({ after, position: next, rows })
+      this.#followers.append({ after, position: next, rows })
       return next
     })
     this.#assertLeads(term)
-    await this.#followers.have(position)
+    await this.#followers.replicated(position)
   }
 
   /**
@@ -131,30 +131,32 @@ export class Keeper {
   }
 
   receive(message: KeeperMessage): Promise<KeeperReply> {
-    const heardAt = elapsedMs(this.#parts.env)
+    const lastContactAt = elapsedMs(this.#parts.env)
     return this.#inTurn(async () => {
       if (this.#isClosed) throw skerryError('REGISTRY_UNAVAILABLE', 'this keeper is closed')
       const isGranted =
-        message.type === 'elect' ? await this.#vote(message) : await this.#follow(message, heardAt)
+        message.type === 'elect'
+          ? await this.#vote(message)
+          : await this.#follow(message, lastContactAt)
       const { term, position } = this.#record
       return { term, isGranted, position, silentMs: this.#silentMs }
     })
   }
 
   /** Steps down, since no majority has answered recently. */
-  protected forsaken(): void {
+  protected lostQuorum(): void {
     this.#stepDown()
   }
 
   get #silentMs(): number {
-    return this.#role === 'leading' ? 0 : elapsedMs(this.#parts.env) - this.#heardAt
+    return this.#role === 'leading' ? 0 : elapsedMs(this.#parts.env) - this.#lastContactAt
   }
 
   async #vote(message: KeeperMessage & { type: 'elect' }): Promise<boolean> {
     const { term, from, position, isTrial } = message
     // Refuses votes while the leader is alive, so that a returning node can't depose it.
-    const hearsLeader = this.#silentMs < ELECTION_MIN_MS && !this.#hasLeaderResigned
-    if (term < this.#record.term || hearsLeader) return false
+    const isLeaderAlive = this.#silentMs < ELECTION_MIN_MS && !this.#hasLeaderResigned
+    if (term < this.#record.term || isLeaderAlive) return false
     if (!isTrial) await this.#adoptTerm(term)
     if (comparePositions(position, this.#record.position) < 0) return false
     if (isTrial) return true
@@ -166,7 +168,7 @@ export class Keeper {
 
   async #follow(
     message: Exclude<KeeperMessage, { type: 'elect' }>,
-    heardAt: number,
+    lastContactAt: number,
   ): Promise<boolean> {
     const { term, from } = message
     if (term < this.#record.term) return false
@@ -178,7 +180,7 @@ export class Keeper {
     }
     this.#leader = from
     this.#hasLeaderResigned = false
-    this.#heardAt = heardAt
+    this.#lastContactAt = lastContactAt
     this.#resetElectionTimer()
     if (message.type === 'replace') {
       await this.#installSnapshot(message.position, message.rows)
@@ -186,7 +188,7 @@ export class Keeper {
     return true
   }
 
-  async #append({ after, position, rows }: KeptChange): Promise<void> {
+  async #append({ after, position, rows }: LogEntry): Promise<void> {
     if (comparePositions(after, this.#record.position) !== 0) return
     await this.#save({ ...this.#record, position }, rows)
   }
@@ -231,7 +233,7 @@ export class Keeper {
     this.#followers.end()
     if (this.#role === 'following') return
     this.#role = 'following'
-    this.#heardAt = elapsedMs(this.#parts.env)
+    this.#lastContactAt = elapsedMs(this.#parts.env)
     this.#parts.deposed()
     this.#resetElectionTimer()
   }

@@ -7,7 +7,7 @@ export interface Position {
 }
 
 /** A Raft log entry: the rows changed between two log positions. */
-export interface KeptChange {
+export interface LogEntry {
   readonly after: Position
   readonly position: Position
   readonly rows: readonly Row[]
@@ -27,7 +27,7 @@ export type KeeperMessage =
       readonly type: 'follow'
       readonly term: number
       readonly from: string
-      readonly changes: readonly KeptChange[]
+      readonly changes: readonly LogEntry[]
     }
   /** A snapshot for a follower that is too far behind. */
   | {

@@ -41,7 +41,7 @@ export class KeptRegistry extends RegistryProxy {
       ...{ env, id, peers, store: rows },
       ask: (peer, message) => parts.ask(peer, message),
       elected: (term, silentMs) => {
-        this.#begin(term, silentMs).catch((error: unknown) => parts.failed(error))
+        this.#beginTerm(term, silentMs).catch((error: unknown) => parts.failed(error))
       },
       deposed: () => (this.#leaderTerm = undefined),
     })
@@ -56,7 +56,7 @@ export class KeptRegistry extends RegistryProxy {
   }
 
   async open(slots: number): Promise<void> {
-    await this.#answer((registry) => registry.open(slots))
+    await this.#serve((registry) => registry.open(slots))
   }
 
   async close(): Promise<void> {
@@ -64,7 +64,7 @@ export class KeptRegistry extends RegistryProxy {
   }
 
   async publish(notice: Notice): Promise<void> {
-    await this.#answer((registry) => registry.publish(notice))
+    await this.#serve((registry) => registry.publish(notice))
   }
 
   subscribe(listener: (notice: Notice) => void): () => void {
@@ -72,7 +72,7 @@ export class KeptRegistry extends RegistryProxy {
   }
 
   protected call<V extends StateVerb>(verb: V, ...given: Given<V>): Promise<Result<V>> {
-    return this.#answer((registry) => (registry[verb] as Verb<V>).apply(registry, given))
+    return this.#serve((registry) => (registry[verb] as Verb<V>).apply(registry, given))
   }
 
   get #leading() {
@@ -80,14 +80,14 @@ export class KeptRegistry extends RegistryProxy {
     throw skerryError('REGISTRY_ELSEWHERE', this.#keeper.leader || 'nobody leads at the moment')
   }
 
-  async #answer<T>(verb: (registry: EmbeddedRegistry) => Promise<T>): Promise<T> {
+  async #serve<T>(verb: (registry: EmbeddedRegistry) => Promise<T>): Promise<T> {
     const { term, registry } = this.#leading
     const answer = await verb(registry)
     await this.#keeper.confirm(term)
     return answer
   }
 
-  async #begin(term: number, silentMs: number): Promise<void> {
+  async #beginTerm(term: number, silentMs: number): Promise<void> {
     const { env, rows, slots, leaseMs } = this.#parts
     // Commits the changes of earlier terms by an empty change of this term.
     await this.#keeper.write(term, [])

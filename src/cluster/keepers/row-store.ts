@@ -1,11 +1,11 @@
-import { KEPT_FOLDERS, type RegistryStore, type Row, TABLE } from '../registry/embedded.ts'
+import { ROW_FOLDERS, type RegistryStore, type Row, TABLE } from '../registry/embedded.ts'
 import type { KeeperRecord, KeeperStore } from './keeper.ts'
 
 const RECORD = 'cluster/keeper'
 
-const UNUSED: KeeperRecord = { term: 0, vote: '', position: { term: 0, index: 0 } }
+const EMPTY: KeeperRecord = { term: 0, vote: '', position: { term: 0, index: 0 } }
 /** Initial Raft state for data from a single-node registry. Its log position wins elections against empty nodes. */
-const ALONE: KeeperRecord = { term: 0, vote: '', position: { term: 0, index: 1 } }
+const SINGLE_NODE: KeeperRecord = { term: 0, vote: '', position: { term: 0, index: 1 } }
 
 export class RowStore implements KeeperStore {
   readonly store: RegistryStore
@@ -17,13 +17,13 @@ export class RowStore implements KeeperStore {
   async read(): Promise<KeeperRecord> {
     const text = (await this.store.newest(RECORD))?.data
     if (text) return JSON.parse(text) as KeeperRecord
-    return (await this.store.newest(TABLE))?.data ? ALONE : UNUSED
+    return (await this.store.newest(TABLE))?.data ? SINGLE_NODE : EMPTY
   }
 
   async rows(): Promise<Row[]> {
     const table = (await this.store.newest(TABLE))?.data
     const rows: Row[] = table ? [[TABLE, table]] : []
-    for (const folder of KEPT_FOLDERS) {
+    for (const folder of ROW_FOLDERS) {
       const { entries } = await this.store.list(`${folder}/*`)
       for (const entry of entries) rows.push([entry.path, entry.data])
     }

@@ -10,31 +10,31 @@ type Verb<V extends StateVerb> = (...given: Given<V>) => Promise<Result<V>>
 /** Time limit for finding the leader. */
 const SEARCH_MS = 4_000
 /** Time without a reply from the leader before searching for a new leader. */
-const DOUBT_MS = 500
+const SILENCE_MS = 500
 /** Pause between two polls of a node during the search for the leader. */
 const PAUSE_MS = 200
 
-interface Lead {
+interface LeaderConnection {
   readonly registry: Registry
   /** Rejected once another leader is found, so that pending calls are retried there. */
-  readonly lasting: Pledge<never>
+  readonly superseded: Pledge<never>
 }
 
 /** Client of a Raft-replicated registry. Sends each call to the current leader. */
 export class SeveralRegistry extends RegistryProxy {
   readonly #env: Env
-  readonly #makes: readonly (() => Registry)[]
+  readonly #connectors: readonly (() => Registry)[]
   readonly #listeners = new NoticeListeners()
-  #lead: Lead | undefined
+  #leader: LeaderConnection | undefined
   #search: Promise<void> | undefined
   #slots = 0
   #isClosed = false
 
   /** @param connectors a client factory for each registry node */
-  constructor(env: Env, makes: readonly (() => Registry)[]) {
+  constructor(env: Env, connectors: readonly (() => Registry)[]) {
     super()
     this.#env = env
-    this.#makes = makes
+    this.#connectors = connectors
   }
 
   async open(slots: number): Promise<void> {
@@ -44,8 +44,8 @@ export class SeveralRegistry extends RegistryProxy {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    this.#lead?.lasting.reject(skerryError('CLUSTER_CLOSED'))
-    await this.#lead?.registry.close()
+    this.#leader?.superseded.reject(skerryError('CLUSTER_CLOSED'))
+    await this.#leader?.registry.close()
   }
 
   async publish(notice: Notice): Promise<void> {
@@ -65,23 +65,26 @@ export class SeveralRegistry extends RegistryProxy {
     const until = elapsedMs(this.#env) + SEARCH_MS
     for (;;) {
       if (this.#isClosed) throw skerryError('CLUSTER_CLOSED')
-      const lead = this.#lead
+      const leader = this.#leader
       try {
-        if (lead) return await this.#askLead(lead, verb)
-        await this.#find(lead)
+        if (leader) return await this.#askLeader(leader, verb)
+        await this.#findLeader(leader)
       } catch (error) {
-        if (isLasting(error) || elapsedMs(this.#env) >= until) throw error
-        if (lead && this.#lead === lead) await this.#find(lead).catch(() => undefined)
+        if (isPermanent(error) || elapsedMs(this.#env) >= until) throw error
+        if (leader && this.#leader === leader) await this.#findLeader(leader).catch(() => undefined)
       }
     }
   }
 
-  async #askLead<T>(lead: Lead, verb: (registry: Registry) => Promise<T>): Promise<T> {
-    const cancel = this.#env.setTimer(DOUBT_MS, () => {
-      this.#find(lead).catch(() => undefined)
+  async #askLeader<T>(
+    leader: LeaderConnection,
+    verb: (registry: Registry) => Promise<T>,
+  ): Promise<T> {
+    const cancel = this.#env.setTimer(SILENCE_MS, () => {
+      this.#findLeader(leader).catch(() => undefined)
     })
     try {
-      return await Promise.race([verb(lead.registry), lead.lasting.promise])
+      return await Promise.race([verb(leader.registry), leader.superseded.promise])
     } finally {
       cancel()
     }
@@ -90,19 +93,19 @@ export class SeveralRegistry extends RegistryProxy {
   /**
    * Searches for the leader, unless `lost` was replaced already. Concurrent calls share one search.
    */
-  #find(lost: Lead | undefined): Promise<void> {
-    if (this.#lead !== lost) return Promise.resolve()
-    this.#search ??= this.#askAll().finally(() => (this.#search = undefined))
+  #findLeader(lost: LeaderConnection | undefined): Promise<void> {
+    if (this.#leader !== lost) return Promise.resolve()
+    this.#search ??= this.#pollAll().finally(() => (this.#search = undefined))
     return this.#search
   }
 
   /** Polls all nodes until one accepts `open`; only the leader does. */
-  async #askAll(): Promise<void> {
+  async #pollAll(): Promise<void> {
     const until = elapsedMs(this.#env) + SEARCH_MS
     const found = new Pledge<Registry>()
     let isOver = false
     void found.promise.finally(() => (isOver = true)).catch(() => undefined)
-    const askOne = async (make: () => Registry): Promise<void> => {
+    const poll = async (make: () => Registry): Promise<void> => {
       while (!isOver && !this.#isClosed) {
         const registry = make()
         try {
@@ -111,24 +114,24 @@ export class SeveralRegistry extends RegistryProxy {
           return found.resolve(registry)
         } catch (error) {
           await registry.close()
-          if (isLasting(error) || elapsedMs(this.#env) >= until) found.reject(error as Error)
+          if (isPermanent(error) || elapsedMs(this.#env) >= until) found.reject(error as Error)
         }
         await new Promise<void>((resolve) => void this.#env.setTimer(PAUSE_MS, resolve))
       }
       found.reject(skerryError('CLUSTER_CLOSED'))
     }
-    for (const make of this.#makes) void askOne(make)
+    for (const make of this.#connectors) void poll(make)
     const registry = await found.promise
-    const lost = this.#lead
+    const lost = this.#leader
     registry.subscribe((notice) => this.#listeners.notify(notice))
-    this.#lead = { registry, lasting: new Pledge() }
-    lost?.lasting.reject(skerryError('REGISTRY_UNAVAILABLE', 'another node leads by now'))
+    this.#leader = { registry, superseded: new Pledge() }
+    lost?.superseded.reject(skerryError('REGISTRY_UNAVAILABLE', 'another node leads by now'))
     await lost?.registry.close()
     if (this.#isClosed) await registry.close()
   }
 }
 
 /** True if retrying on another registry node would fail with the same error. */
-function isLasting(error: unknown): boolean {
+function isPermanent(error: unknown): boolean {
   return error instanceof SkerryError && error.code === 'SKERRY_CLUSTER_MISMATCH'
 }

@@ -1,5 +1,5 @@
-import { count, fields, list, text, wrong } from '../registry/verbs.ts'
-import type { KeeperMessage, KeeperReply, KeptChange, Position } from './messages.ts'
+import { count, fields, list, text, invalidRequest } from '../registry/verbs.ts'
+import type { KeeperMessage, KeeperReply, LogEntry, Position } from './messages.ts'
 import type { Row } from '../registry/embedded.ts'
 
 export function readKeeperMessage(value: unknown): KeeperMessage {
@@ -15,7 +15,7 @@ export function readKeeperMessage(value: unknown): KeeperMessage {
     case 'resign':
       return { type, ...about }
     default:
-      throw wrong('the message of a keeper is expected')
+      throw invalidRequest('the message of a keeper is expected')
   }
 }
 
@@ -34,7 +34,7 @@ function readPosition(value: unknown): Position {
   return { term: count(term), index: count(index) }
 }
 
-function readChange(value: unknown): KeptChange {
+function readChange(value: unknown): LogEntry {
   const { after, position, rows } = fields(value)
   return {
     after: readPosition(after),

@@ -24,7 +24,7 @@ export const TABLE = 'cluster/table'
 const MEMBERS = 'cluster/members'
 const KEYS = 'cluster/keys'
 const CHECKPOINTS = 'cluster/checkpoints'
-export const KEPT_FOLDERS: readonly string[] = [MEMBERS, KEYS, CHECKPOINTS]
+export const ROW_FOLDERS: readonly string[] = [MEMBERS, KEYS, CHECKPOINTS]
 /** Maximum number of slots whose key sets are saved in one atomic write. */
 const WRITES_MAX = 500
 /** Fencing epochs reserved per disk write, so that none is reused even if the clock goes back. */
@@ -60,7 +60,7 @@ export class EmbeddedRegistry extends RegistryProxy {
   readonly #faults: Error[] = []
   #state: RegistryState
   #store: RegistryStore | undefined
-  #epochsUntil = 0
+  #reservedEpoch = 0
   /** True after a restore from a backup: other processes may know of newer changes. */
   #isRewound = false
   #isOpen = false
@@ -74,7 +74,7 @@ export class EmbeddedRegistry extends RegistryProxy {
     this.#newState = (state) => {
       // Only workers of other processes can hold rights from an earlier run, and only if rights were
       // ever granted.
-      const mayBeHeld = state === undefined || this.#epochsUntil > 0
+      const mayBeHeld = state === undefined || this.#reservedEpoch > 0
       const isWhole = state !== undefined && !this.#isRewound && this.#faults.length === 0
       const recovering = options.shared === true && mayBeHeld && (isWhole ? 'whole' : true)
       return new RegistryState(randomId(env), nowMs, recovering, state)
@@ -120,7 +120,7 @@ export class EmbeddedRegistry extends RegistryProxy {
 
   override async commit(proposal: Proposal): Promise<CommitAnswer> {
     return this.#inTurn(async () => {
-      const verdict = this.#state.judge(proposal)
+      const verdict = this.#state.checkCommit(proposal)
       if (verdict !== 'done') return verdict
       const { base, members, left, moves, owners } = proposal
       const version = base + 1
@@ -175,8 +175,8 @@ export class EmbeddedRegistry extends RegistryProxy {
     return this.#inTurn(async () => {
       const answer = this.#state.claim(session, version, slots)
       const { data } = this.#state
-      if (data.epoch <= this.#epochsUntil) return answer
-      this.#epochsUntil = data.epoch + EPOCHS_RESERVED
+      if (data.epoch <= this.#reservedEpoch) return answer
+      this.#reservedEpoch = data.epoch + EPOCHS_RESERVED
       await this.#save([
         set(TABLE, this.#tableRecord(data.version, data.tableVersion, data.owners)),
       ])
@@ -190,7 +190,7 @@ export class EmbeddedRegistry extends RegistryProxy {
     checkpoint: Checkpoint,
   ): Promise<CheckpointAnswer> {
     return this.#inTurn(async () => {
-      const answer = this.#state.judgeCheckpoint(session, right)
+      const answer = this.#state.checkCheckpoint(session, right)
       if (answer !== 'done') return answer
       const { key, text } = checkpoint
       await this.#save([[`${CHECKPOINTS}/${toHex(key)}`, text]])
@@ -263,7 +263,7 @@ export class EmbeddedRegistry extends RegistryProxy {
 
   #tableRecord(version: number, tableVersion: number, owners: readonly string[]): TableRecord {
     const { length } = owners
-    const epoch = this.#epochsUntil
+    const epoch = this.#reservedEpoch
     const { life } = this.#state.data
     return { version, tableVersion, epoch, life, slots: length, owners: formatTable(owners) }
   }
@@ -276,7 +276,7 @@ export class EmbeddedRegistry extends RegistryProxy {
     const { entries: checkpoints } = await store.list(`${CHECKPOINTS}/*`)
     if (text === undefined || text === null) return undefined
     const table = JSON.parse(text) as TableRecord
-    this.#epochsUntil = table.epoch
+    this.#reservedEpoch = table.epoch
     this.#isRewound = table.isRewound === true
     const kept = readKeptTable(table.owners, table.slots)
     this.#faults.push(...kept.faults)

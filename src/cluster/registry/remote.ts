@@ -67,13 +67,13 @@ export class RemoteRegistry extends RegistryProxy {
 
   override async addKeys(keys: ReadonlyMap<number, readonly string[]>): Promise<number> {
     let added = 0
-    for (const part of parts(keys)) added += await super.addKeys(part)
+    for (const part of batchesOf(keys)) added += await super.addKeys(part)
     return added
   }
 
   override async removeKeys(keys: ReadonlyMap<number, readonly string[]>): Promise<number> {
     let removed = 0
-    for (const part of parts(keys)) removed += await super.removeKeys(part)
+    for (const part of batchesOf(keys)) removed += await super.removeKeys(part)
     return removed
   }
 
@@ -119,7 +119,7 @@ export class RemoteRegistry extends RegistryProxy {
       if (reply.status === 200 && Array.isArray(answer)) return readResult(verb, answer)
       throw refusal(answer, reply.status)
     } catch (error) {
-      if (error instanceof SkerryError && LASTING.includes(error.code)) throw error
+      if (error instanceof SkerryError && PERMANENT_ERRORS.includes(error.code)) throw error
       throw skerryError('REGISTRY_UNAVAILABLE', `${url}: ${messageOf(error)}`)
     }
   }
@@ -184,13 +184,16 @@ export class RemoteRegistry extends RegistryProxy {
 }
 
 /** Errors that are passed on unchanged, since a retry won't help. */
-const LASTING: readonly ErrorCode[] = ['SKERRY_CLUSTER_MISMATCH', 'SKERRY_REGISTRY_ELSEWHERE']
+const PERMANENT_ERRORS: readonly ErrorCode[] = [
+  'SKERRY_CLUSTER_MISMATCH',
+  'SKERRY_REGISTRY_ELSEWHERE',
+]
 
 function refusal(answer: unknown, status: number): Error {
   const { code, message } = (answer ?? {}) as { code?: unknown; message?: unknown }
-  const said = typeof message === 'string' ? message : `HTTP ${status}`
+  const text = typeof message === 'string' ? message : `HTTP ${status}`
   const isKnown = typeof code === 'string' && errorCodes.has(code as ErrorCode)
-  return isKnown ? new SkerryError(code as ErrorCode, status, said) : new Error(said)
+  return isKnown ? new SkerryError(code as ErrorCode, status, text) : new Error(text)
 }
 
 export function registryPath(name: string): string {
@@ -202,7 +205,9 @@ function pathOf(path: string, name: string): string {
 }
 
 /** Splits keys into batches of bounded size, one per request. */
-function* parts(keys: ReadonlyMap<number, readonly string[]>): Generator<Map<number, string[]>> {
+function* batchesOf(
+  keys: ReadonlyMap<number, readonly string[]>,
+): Generator<Map<number, string[]>> {
   let part = new Map<number, string[]>()
   let size = 0
   for (const [slot, names] of keys) {

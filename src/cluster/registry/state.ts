@@ -112,14 +112,14 @@ export class RegistryState implements StateVerbs {
   }
 
   /** Checks a commit without applying it. */
-  judge({ base, term }: Pick<Proposal, 'base' | 'term'>): CommitAnswer {
+  checkCommit({ base, term }: Pick<Proposal, 'base' | 'term'>): CommitAnswer {
     if (this.#recovering && !this.#writable) return 'recovering'
     if (term !== undefined && term !== this.data.leadership.term) return 'deposed'
     return base === this.data.version ? 'done' : 'stale'
   }
 
   commit(proposal: Proposal): CommitAnswer {
-    const verdict = this.judge(proposal)
+    const verdict = this.checkCommit(proposal)
     if (verdict !== 'done') return verdict
     const { members, left, moves, owners } = proposal
     const version = ++this.data.version
@@ -183,8 +183,8 @@ export class RegistryState implements StateVerbs {
 
   campaign(monitor: string, seen: Leadership): number | undefined {
     const { term, beat, monitor: leader } = this.data.leadership
-    const stoodStill = term === seen.term && beat === seen.beat && leader === seen.monitor
-    if (!stoodStill) return undefined
+    const isUnchanged = term === seen.term && beat === seen.beat && leader === seen.monitor
+    if (!isUnchanged) return undefined
     this.data.leadership = { monitor, term: term + 1, beat: 0 }
     return term + 1
   }
@@ -267,14 +267,14 @@ export class RegistryState implements StateVerbs {
   }
 
   /** Checks a checkpoint write without applying it. */
-  judgeCheckpoint(session: string, { slot, epoch }: Right): CheckpointAnswer {
+  checkCheckpoint(session: string, { slot, epoch }: Right): CheckpointAnswer {
     if (!this.#sessions.has(session)) return 'unknown'
     const held = this.#rights.get(slot)
     return held?.session === session && held.epoch === epoch ? 'done' : 'moved'
   }
 
   saveCheckpoint(session: string, right: Right, { key, text }: Checkpoint): CheckpointAnswer {
-    const answer = this.judgeCheckpoint(session, right)
+    const answer = this.checkCheckpoint(session, right)
     if (answer === 'done') this.data.checkpoints.set(key, text)
     return answer
   }

@@ -30,7 +30,7 @@ type ReadEach<Parts extends readonly unknown[]> = { readonly [At in keyof Parts]
 const LIST_MAX = 1_000_000
 
 /** Argument parsers for each registry method. */
-const given: { readonly [V in RegistryVerb]: ReadEach<Given<V>> } = {
+const argumentParsers: { readonly [V in RegistryVerb]: ReadEach<Given<V>> } = {
   open: [count],
   head: [],
   read: [],
@@ -59,7 +59,7 @@ const given: { readonly [V in RegistryVerb]: ReadEach<Given<V>> } = {
 }
 
 /** Parsers for the results that are not plain JSON values. */
-const results: { readonly [V in RegistryVerb]?: Read<Result<V>> } = {
+const resultParsers: { readonly [V in RegistryVerb]?: Read<Result<V>> } = {
   read: readSnapshot,
   keysIn: readKeys,
   rights: (pairs) => new Map(pairs as [number, string][]),
@@ -70,7 +70,7 @@ export function requestText(verb: RegistryVerb, parts: readonly unknown[]): stri
 }
 
 export function readResult<V extends RegistryVerb>(verb: V, answer: readonly Json[]): Result<V> {
-  const read = results[verb]
+  const read = resultParsers[verb]
   return read ? read(answer[0]) : (answer[0] as Result<V>)
 }
 
@@ -81,13 +81,13 @@ export function readResult<V extends RegistryVerb>(verb: V, answer: readonly Jso
  */
 export async function perform(registry: Registry, request: Json): Promise<Json[]> {
   const [verb, ...parts] = list(request, (part) => part)
-  if (typeof verb !== 'string' || !Object.hasOwn(given, verb)) {
-    throw wrong(`'${String(verb)}' is no verb of a registry`)
+  if (typeof verb !== 'string' || !Object.hasOwn(argumentParsers, verb)) {
+    throw invalidRequest(`'${String(verb)}' is no verb of a registry`)
   }
-  const readers: readonly Read<unknown>[] = given[verb as RegistryVerb]
+  const readers: readonly Read<unknown>[] = argumentParsers[verb as RegistryVerb]
   const run = registry[verb as RegistryVerb] as
     ((...given: unknown[]) => Promise<unknown>) | undefined
-  if (run === undefined) throw wrong(`this registry can't do '${verb}'`)
+  if (run === undefined) throw invalidRequest(`this registry can't do '${verb}'`)
   const result = await run.apply(
     registry,
     readers.map((read, at) => read(parts[at])),
@@ -131,7 +131,7 @@ export function readNotice(value: Json): Notice {
   if (type === 'ask' || type === 'vouch') {
     return { type, id: text(id), incarnation: count(incarnation) }
   }
-  throw wrong('a notice is expected')
+  throw invalidRequest('a notice is expected')
 }
 
 function readProposal(value: Json): Proposal {
@@ -157,11 +157,11 @@ function readMove(value: Json): SlotMove {
 
 function readTable(owners: Json, slots: Json): string[] {
   const size = count(slots)
-  if (size > LIST_MAX) throw wrong(`${size} slots are too many`)
+  if (size > LIST_MAX) throw invalidRequest(`${size} slots are too many`)
   try {
     return parseTable(text(owners), size)
   } catch {
-    throw wrong('a table is expected')
+    throw invalidRequest('a table is expected')
   }
 }
 
@@ -198,24 +198,24 @@ export function fields(value: Json): Readonly<Record<string, Json>> {
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) {
     return value as Record<string, Json>
   }
-  throw wrong('an object is expected')
+  throw invalidRequest('an object is expected')
 }
 
 export function list<T>(value: Json, each: (part: Json) => T): T[] {
-  if (!Array.isArray(value) || value.length > LIST_MAX) throw wrong('an array is expected')
+  if (!Array.isArray(value) || value.length > LIST_MAX) throw invalidRequest('an array is expected')
   return value.map((part) => each(part))
 }
 
 export function text(value: Json): string {
   if (typeof value === 'string') return value
-  throw wrong('a text is expected')
+  throw invalidRequest('a text is expected')
 }
 
 export function count(value: Json): number {
   if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return value
-  throw wrong('a whole number is expected')
+  throw invalidRequest('a whole number is expected')
 }
 
-export function wrong(why: string) {
+export function invalidRequest(why: string) {
   return skerryError('REQUEST_INVALID', why)
 }

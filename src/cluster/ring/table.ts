@@ -28,12 +28,12 @@ export function rebalance(
   nodes: readonly Share[],
   balanceFactor: number,
 ): string[] {
-  const deal = new Deal(owners, nodes)
+  const rebalancing = new Rebalancing(owners, nodes)
   if (nodes.length === 0) return owners.map(() => NOBODY)
-  deal.placeOrphans()
-  deal.feedPoor(balanceFactor)
-  deal.trimRich(balanceFactor)
-  return deal.owners
+  rebalancing.placeOrphans()
+  rebalancing.fillUnderloaded(balanceFactor)
+  rebalancing.trimOverloaded(balanceFactor)
+  return rebalancing.owners
 }
 
 /**
@@ -49,64 +49,66 @@ export function rebalanceUsed(
   const unused = [...owners.keys()].filter((slot) => !isUsed.has(slot))
   const ownersOf = (slots: readonly number[]): string[] => slots.map((slot) => owners[slot]!)
   // Nodes shed their last slots first, so the second pass leaves the non-empty slots in place.
-  const dealt = [...rebalance(ownersOf(used), nodes, 1), ...ownersOf(unused)]
-  const balanced = rebalance(dealt, nodes, balanceFactor)
+  const assigned = [...rebalance(ownersOf(used), nodes, 1), ...ownersOf(unused)]
+  const balanced = rebalance(assigned, nodes, balanceFactor)
   const after = [...owners]
   for (const [at, slot] of [...used, ...unused].entries()) after[slot] = balanced[at]!
   return after
 }
 
-class Deal {
+class Rebalancing {
   readonly owners: string[]
-  readonly #hands: readonly Hand[]
+  readonly #loads: readonly NodeLoad[]
   readonly #orphans: number[] = []
 
   constructor(owners: readonly string[], nodes: readonly Share[]) {
     this.owners = [...owners]
     const sorted = [...nodes].sort((a, b) => (a.id < b.id ? -1 : 1))
     const weights = sorted.reduce((sum, { weight }) => sum + weight, 0)
-    this.#hands = sorted.map(({ id, weight }) => new Hand(id, (owners.length * weight) / weights))
-    const byId = new Map(this.#hands.map((hand) => [hand.id, hand]))
+    this.#loads = sorted.map(
+      ({ id, weight }) => new NodeLoad(id, (owners.length * weight) / weights),
+    )
+    const byId = new Map(this.#loads.map((load) => [load.id, load]))
     owners.forEach((id, slot) => (byId.get(id)?.slots ?? this.#orphans).push(slot))
   }
 
   placeOrphans(): void {
-    for (const slot of this.#orphans) this.#give(slot, poorest(this.#hands))
+    for (const slot of this.#orphans) this.#give(slot, leastLoaded(this.#loads))
   }
 
   /** Moves slots to new nodes, and to nodes further below quota than the balance factor allows. */
-  feedPoor(balanceFactor: number): void {
-    const poor = this.#hands.filter(
+  fillUnderloaded(balanceFactor: number): void {
+    const underloaded = this.#loads.filter(
       ({ slots, quota }) =>
         slots.length < Math.floor(quota + ROUNDING) &&
         (slots.length === 0 || slots.length * balanceFactor < quota),
     )
-    if (poor.length === 0) return
+    if (underloaded.length === 0) return
     for (;;) {
-      const giver = richest(this.#hands)
-      const taker = poorest(poor)
+      const giver = mostLoaded(this.#loads)
+      const taker = leastLoaded(underloaded)
       if (giver.excess - taker.excess <= 1 + ROUNDING) return
       this.#give(giver.slots.pop()!, taker)
     }
   }
 
-  trimRich(balanceFactor: number): void {
-    for (const hand of this.#hands) {
+  trimOverloaded(balanceFactor: number): void {
+    for (const load of this.#loads) {
       const bound = Math.max(
-        Math.ceil(hand.quota - ROUNDING),
-        Math.floor(hand.quota * balanceFactor),
+        Math.ceil(load.quota - ROUNDING),
+        Math.floor(load.quota * balanceFactor),
       )
-      while (hand.slots.length > bound) this.#give(hand.slots.pop()!, poorest(this.#hands))
+      while (load.slots.length > bound) this.#give(load.slots.pop()!, leastLoaded(this.#loads))
     }
   }
 
-  #give(slot: number, hand: Hand): void {
-    hand.slots.push(slot)
-    this.owners[slot] = hand.id
+  #give(slot: number, load: NodeLoad): void {
+    load.slots.push(slot)
+    this.owners[slot] = load.id
   }
 }
 
-class Hand {
+class NodeLoad {
   readonly id: string
   readonly quota: number
   readonly slots: number[] = []
@@ -121,12 +123,12 @@ class Hand {
   }
 }
 
-function poorest(hands: readonly Hand[]): Hand {
-  return hands.reduce((best, hand) => (hand.excess < best.excess - ROUNDING ? hand : best))
+function leastLoaded(loads: readonly NodeLoad[]): NodeLoad {
+  return loads.reduce((best, load) => (load.excess < best.excess - ROUNDING ? load : best))
 }
 
-function richest(hands: readonly Hand[]): Hand {
-  return hands.reduce((best, hand) => (hand.excess > best.excess + ROUNDING ? hand : best))
+function mostLoaded(loads: readonly NodeLoad[]): NodeLoad {
+  return loads.reduce((best, load) => (load.excess > best.excess + ROUNDING ? load : best))
 }
 
 export interface SlotMove {

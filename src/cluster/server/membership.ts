@@ -1,13 +1,13 @@
-import { Cluster } from '../../cluster/cluster.ts'
-import type { EmbeddedRegistry } from '../../cluster/registry/embedded.ts'
-import type { ClusterEvent, ClusterEventType } from '../../cluster/view/events.ts'
-import { HttpProber } from '../../cluster/health/http-prober.ts'
-import type { Reach } from '../../cluster/http-exchange.ts'
-import type { KeeperMessage, KeeperReply } from '../../cluster/keepers/messages.ts'
-import { type Member, probeUrl } from '../../cluster/member.ts'
-import type { Registry } from '../../cluster/registry/registry.ts'
-import { RenewedRegistry } from '../../cluster/registry/renewed.ts'
-import type { ClusterStatus } from '../../cluster/status.ts'
+import { Cluster } from '../cluster.ts'
+import type { EmbeddedRegistry } from '../registry/embedded.ts'
+import type { ClusterEvent, ClusterEventType } from '../view/events.ts'
+import { HttpProber } from '../health/http-prober.ts'
+import type { Reach } from '../http-exchange.ts'
+import type { KeeperMessage, KeeperReply } from '../keepers/messages.ts'
+import { type Member, probeUrl } from '../member.ts'
+import type { Registry } from '../registry/registry.ts'
+import { RenewedRegistry } from '../registry/renewed.ts'
+import type { ClusterStatus } from '../status.ts'
 import type { CancelTimer, Env } from '../../core/env.ts'
 import { messageOf, skerryError } from '../../core/errors.ts'
 import { Pledge } from '../../core/pledge.ts'
@@ -57,7 +57,7 @@ const HEARTBEAT_PATH = '/readyz'
  */
 export class Membership {
   /** Counts of events by type since the node joined. */
-  readonly heard = new Map<ClusterEventType, number>(COUNTED.map((type) => [type, 0]))
+  readonly eventCounts = new Map<ClusterEventType, number>(COUNTED.map((type) => [type, 0]))
   readonly #own: EmbeddedRegistry | undefined
   #keeping: Keeping | undefined
   readonly #parts: MembershipParts
@@ -89,7 +89,7 @@ export class Membership {
   }
 
   /** The cluster, even before the node has joined. Until then, only `worker` works. */
-  get awaited(): Cluster {
+  get uncheckedCluster(): Cluster {
     return this.#cluster
   }
 
@@ -112,7 +112,7 @@ export class Membership {
   registryFor(name: string): Registry {
     const { registry } = this.#parts.options
     const own = this.#own ?? this.#keeping?.registry
-    if (!own) throw skerryError('REGISTRY_ELSEWHERE', placeOf(registry))
+    if (!own) throw skerryError('REGISTRY_ELSEWHERE', describeRegistry(registry))
     if (name !== this.name) throw skerryError('CLUSTER_MISMATCH', 'the name', this.name, name)
     if (this.#own?.isOpen === false) throw skerryError('CLUSTER_JOINING', 'it is not open')
     return own
@@ -159,7 +159,7 @@ export class Membership {
 
   status(): MembershipStatus {
     const { options } = this.#parts
-    const about = { name: this.name, registry: placeOf(options.registry) }
+    const about = { name: this.name, registry: describeRegistry(options.registry) }
     const lastError = this.#lastError === undefined ? {} : { lastError: this.#lastError }
     if (!this.#hasJoined) return { ...about, state: 'joining', ...lastError }
     const status = this.#cluster.status()
@@ -211,7 +211,7 @@ export class Membership {
     const { registry, cluster: options } = this.#parts.options
     if (typeof registry !== 'string') return undefined
     const keepers = keepersIn(registry)
-    const { address, port } = this.#place
+    const { address, port } = this.#address
     const host = new URL(address.includes('://') ? address : `http://${address}`).hostname
     const own = keepers.find((url) => {
       const { hostname, port: at, protocol } = new URL(url)
@@ -228,9 +228,9 @@ export class Membership {
     this.#hasJoined = true
     this.#lastError = undefined
     logger.info({ cluster: this.name, id: this.#id }, 'joined the cluster')
-    for (const type of LOGGED) cluster.on(type, (event) => this.#tell(event))
+    for (const type of LOGGED) cluster.on(type, (event) => this.#logEvent(event))
     for (const type of COUNTED) {
-      cluster.on(type, () => this.heard.set(type, this.heard.get(type)! + 1))
+      cluster.on(type, () => this.eventCounts.set(type, this.eventCounts.get(type)! + 1))
     }
     this.#joined.resolve(cluster)
   }
@@ -254,10 +254,10 @@ export class Membership {
 
   /** True for this node's own health check, which is allowed at any address. */
   #isOwn(url: string): boolean {
-    return url === probeUrl({ ...this.#place, path: HEARTBEAT_PATH })
+    return url === probeUrl({ ...this.#address, path: HEARTBEAT_PATH })
   }
 
-  get #place(): ReturnType<typeof addressOf> {
+  get #address(): ReturnType<typeof addressOf> {
     return addressOf(this.#parts.options.advertise ?? this.#url)
   }
 
@@ -265,7 +265,7 @@ export class Membership {
     const { zone, region, weight, meta } = this.#parts.options
     return cluster.join({
       id: this.#id,
-      ...this.#place,
+      ...this.#address,
       path: HEARTBEAT_PATH,
       zone,
       region,
@@ -280,12 +280,12 @@ export class Membership {
     this.#lastError = message
   }
 
-  #tell({ type, nodeId }: ClusterEvent): void {
+  #logEvent({ type, nodeId }: ClusterEvent): void {
     this.#parts.logger.info({ type, nodeId }, 'member of the cluster')
   }
 }
 
-function placeOf(registry: ResolvedServerCluster['registry']): string {
+function describeRegistry(registry: ResolvedServerCluster['registry']): string {
   if (registry === undefined) return 'own'
   if (typeof registry === 'string') return registry.replace(/:[^:@/]*@/, ':…@')
   const { url, cluster, sentinel } = registry

@@ -1,7 +1,7 @@
 import { Counter, Gauge } from 'prom-client'
 import type { Registry } from 'prom-client'
-import { isReady } from '../../cluster/member.ts'
-import type { Member } from '../../cluster/member.ts'
+import { isReady } from '../member.ts'
+import type { Member } from '../member.ts'
 import type { Membership } from './membership.ts'
 
 /** The labels of the member gauge. Each member has exactly one. */
@@ -51,12 +51,12 @@ function memberGauge(registers: Registry[], members: () => readonly Member[]): v
 function eventCounter(registers: Registry[], membership: Membership): void {
   const counter: Counter<'type'> = new Counter({
     name: 'skerry_cluster_events_total',
-    help: 'What this node heard of its cluster since it joined.',
+    help: 'What this node eventCounts of its cluster since it joined.',
     labelNames: ['type'] as const,
     registers,
     collect: () => {
       counter.reset()
-      for (const [type, count] of membership.heard) counter.inc({ type }, count)
+      for (const [type, count] of membership.eventCounts) counter.inc({ type }, count)
     },
   })
 }

@@ -33,7 +33,7 @@ export function clusterFeature(context: NodeContext, given: ServerClusterOptions
   })
   return {
     name: 'cluster',
-    members: { cluster: membership.awaited, joined: () => membership.joined() },
+    members: { cluster: membership.uncheckedCluster, joined: () => membership.joined() },
     operations,
     setup: ({ metrics }) => clusterMetrics(metrics, membership),
     routes: (app) => void app.register(clusterRoutes(membership, streams)),

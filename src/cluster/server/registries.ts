@@ -1,9 +1,9 @@
-import { EmbeddedRegistry } from '../../cluster/registry/embedded.ts'
+import { EmbeddedRegistry } from '../registry/embedded.ts'
 import { RedisRegistry } from '../../redis/registry/registry.ts'
 import type { RedisOptions } from '../../redis/connection.ts'
-import { SeveralRegistry } from '../../cluster/keepers/several.ts'
-import type { Registry } from '../../cluster/registry/registry.ts'
-import { RemoteRegistry } from '../../cluster/registry/remote.ts'
+import { SeveralRegistry } from '../keepers/several.ts'
+import type { Registry } from '../registry/registry.ts'
+import { RemoteRegistry } from '../registry/remote.ts'
 import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { machineEnv } from '../../server/machine/env.ts'
@@ -26,17 +26,19 @@ export interface ClusterNames {
 export function distantRegistry(
   place: string | RedisOptions,
   { prefix, name }: ClusterNames,
-  shown: { readonly headers?: PeerHeaders; readonly tls?: PeerTls | undefined } = {},
+  credentials: { readonly headers?: PeerHeaders; readonly tls?: PeerTls | undefined } = {},
 ): Registry {
   if (typeof place !== 'string') return new RedisRegistry(place, prefix, name)
   assertRegistryUrl(place)
   const keepers = keepersIn(place)
   if (keepers.length > 1) {
     const timeoutMs = KEEPER_TIMEOUT_MS
-    const makes = keepers.map((url) => () => new RemoteRegistry({ url, name, timeoutMs, ...shown }))
-    return new SeveralRegistry(machineEnv, makes)
+    const connectors = keepers.map(
+      (url) => () => new RemoteRegistry({ url, name, timeoutMs, ...credentials }),
+    )
+    return new SeveralRegistry(machineEnv, connectors)
   }
-  if (/^https?:/.test(place)) return new RemoteRegistry({ url: place, name, ...shown })
+  if (/^https?:/.test(place)) return new RemoteRegistry({ url: place, name, ...credentials })
   return new RedisRegistry({ url: place }, prefix, name)
 }
 
@@ -60,9 +62,9 @@ export function assertRegistryUrl(url: string): void {
 }
 
 function assertKeepers(given: string, keepers: readonly string[]): void {
-  const isSound = keepers.every((url) => /^https?:\/\//.test(url) && URL.canParse(url))
+  const areUrls = keepers.every((url) => /^https?:\/\//.test(url) && URL.canParse(url))
   const isOdd = keepers.length % 2 === 1 && new Set(keepers).size === keepers.length
-  if (isSound && isOdd) return
+  if (areUrls && isOdd) return
   const why = 'give http(s)://host:port of three or five nodes, since more than half have to agree'
   throw skerryError('OPTION_INVALID', 'registry', given, why)
 }

@@ -1,6 +1,6 @@
 import type { FastifyInstance, FastifyReply } from 'fastify'
-import type { ClusterEvent } from '../../cluster/view/events.ts'
-import type { Member, MemberInput } from '../../cluster/member.ts'
+import type { ClusterEvent } from '../view/events.ts'
+import type { Member, MemberInput } from '../member.ts'
 import { messageOf, skerryError } from '../../core/errors.ts'
 import type { LiveStream, Streams } from '../../server/streams.ts'
 import type { Membership } from './membership.ts'

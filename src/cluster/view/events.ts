@@ -48,8 +48,8 @@ export function eventsBetween(before: View, after: View): ClusterEvent[] {
   for (const id of new Set([...before.members.keys(), ...after.members.keys()])) {
     const [was, is] = [before.members.get(id), after.members.get(id)]
     if (was === is) continue
-    if (cause === '' && worksAs(was) !== worksAs(is)) cause = id
-    for (const type of happened(was, is)) events.push({ type, nodeId: id, version })
+    if (cause === '' && shareOf(was) !== shareOf(is)) cause = id
+    for (const type of memberEvents(was, is)) events.push({ type, nodeId: id, version })
   }
   if (before.owners === after.owners) return events
   const moves = movesBetween(before.owners, after.owners)
@@ -59,7 +59,7 @@ export function eventsBetween(before: View, after: View): ClusterEvent[] {
   return events
 }
 
-function happened(was: Member | undefined, is: Member | undefined): MemberEventType[] {
+function memberEvents(was: Member | undefined, is: Member | undefined): MemberEventType[] {
   if (is === undefined) return ['left']
   const types: MemberEventType[] = []
   const [stopped, stops] = [was?.stopped === true, is.stopped === true]
@@ -68,7 +68,7 @@ function happened(was: Member | undefined, is: Member | undefined): MemberEventT
   // A planned stop emits neither `died` nor `revived`.
   if (!stopped && !stops) types.push(...changeOfHealth(was?.status ?? 'alive', is.status))
   if (is.draining && was?.draining !== true) types.push('draining')
-  if (types.length === 0 && was !== undefined && movedPlace(was, is)) types.push('joined')
+  if (types.length === 0 && was !== undefined && hasNewAddress(was, is)) types.push('joined')
   return types
 }
 
@@ -81,14 +81,14 @@ function changeOfHealth(before: MemberStatus, now: MemberStatus): MemberEventTyp
 }
 
 /** True if a member rejoined with a different address, zone or region. */
-function movedPlace(was: Member, is: Member): boolean {
+function hasNewAddress(was: Member, is: Member): boolean {
   return (['address', 'port', 'path', 'zone', 'region'] as const).some(
     (field) => was[field] !== is[field],
   )
 }
 
 /** Returns the fields that decide a member's share of the work. */
-function worksAs(member: Member | undefined): string {
+function shareOf(member: Member | undefined): string {
   if (member === undefined || !isReady(member) || member.weight === 0) return ''
   const { weight, hasWorker = false } = member
   return `${weight} ${hasWorker}`

@@ -30,12 +30,12 @@ export class Replica {
   constructor(
     env: Env,
     registry: Registry,
-    deal: SlotAssigner,
+    assigner: SlotAssigner,
     on: { event: (event: ClusterEvent) => void; view: (view: View) => void },
   ) {
     this.#env = env
     this.#registry = registry
-    this.#assigner = deal
+    this.#assigner = assigner
     this.#onEvent = on.event
     this.#onView = on.view
   }

@@ -44,7 +44,7 @@ export interface Plan {
 export async function planFor(
   view: View,
   { members = [], left = [] }: Draft,
-  deal: SlotAssigner,
+  assigner: SlotAssigner,
 ): Promise<Plan> {
   const after = advance(view, { version: view.version, members, left, moves: [] }).members
   const workforce = workforceOf(after.values())
@@ -58,7 +58,7 @@ export async function planFor(
   // Slots keep their owners if no member can take over.
   const owners =
     shares.length > 0
-      ? await deal(view.owners, shares)
+      ? await assigner(view.owners, shares)
       : view.owners.map((id) => (after.has(id) ? id : NOBODY))
   return { members, left, owners, moves: movesBetween(view.owners, owners) }
 }

@@ -5,7 +5,7 @@ const RENEW_TIMEOUT_MS = 500
 
 interface Keys {
   /** The number of the read, so that a late reply does not replace a newer one. */
-  readonly asked: number
+  readonly readNumber: number
   readonly names: readonly string[]
 }
 
@@ -16,8 +16,8 @@ export class HeldKeys {
   /** The polling period for a registry of version 0.1, which has no `keysStamp`. */
   readonly #periodMs: number
   readonly #slots = new Map<number, Keys>()
-  #asked = 0
-  #askedAt = -Infinity
+  #reads = 0
+  #readAt = -Infinity
   #stamp: string | undefined
   #life: string | undefined
 
@@ -40,7 +40,7 @@ export class HeldKeys {
    * @throws SKERRY_REGISTRY_UNAVAILABLE
    */
   async read(slots: readonly number[]): Promise<void> {
-    const asked = ++this.#asked
+    const readNumber = ++this.#reads
     const found = await this.#registry.keysIn(slots)
     const { life } = await this.#registry.head()
     const isEmptied = ![undefined, this.#life].includes(life) && this.#life !== undefined
@@ -48,8 +48,8 @@ export class HeldKeys {
     this.#life = life
     if (isEmptied) return this.read(slots)
     for (const slot of slots) {
-      if ((this.#slots.get(slot)?.asked ?? 0) > asked) continue
-      this.#slots.set(slot, { asked, names: found.get(slot) ?? [] })
+      if ((this.#slots.get(slot)?.readNumber ?? 0) > readNumber) continue
+      this.#slots.set(slot, { readNumber, names: found.get(slot) ?? [] })
     }
   }
 
@@ -69,10 +69,10 @@ export class HeldKeys {
   async follow({ keysStamp }: Head, slots: readonly number[]): Promise<boolean> {
     const now = elapsedMs(this.#env)
     const isCurrent =
-      keysStamp === undefined ? now - this.#askedAt < this.#periodMs : keysStamp === this.#stamp
+      keysStamp === undefined ? now - this.#readAt < this.#periodMs : keysStamp === this.#stamp
     if (isCurrent) return false
     await this.read(slots)
-    this.#askedAt = now
+    this.#readAt = now
     this.#stamp = keysStamp
     return true
   }

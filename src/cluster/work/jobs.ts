@@ -56,7 +56,7 @@ export class Jobs {
   }
 
   /** Starts jobs for new keys, and aborts those of lost keys. */
-  look(): void {
+  reconcile(): void {
     const keys = this.#host.keys()
     for (const [key, { right, abort }] of this.#running) {
       if (keys.get(key)?.epoch !== right.epoch) abort.abort()
@@ -78,7 +78,7 @@ export class Jobs {
     running.ended = this.#run(key, running).finally(() => {
       this.#running.delete(key)
       // The key may have been reassigned here while the job was ending.
-      this.look()
+      this.reconcile()
     })
   }
 

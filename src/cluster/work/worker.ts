@@ -53,7 +53,7 @@ export interface WorkerParts {
 
 const BEATS_PER_LEASE = 4
 /** Interval of the lease expiry check, which bounds the delay after the machine wakes from sleep. */
-const EXPIRY_LOOK_MS = 250
+const EXPIRY_POLL_MS = 250
 /** Maximum number of slots per registry call. */
 const BATCH = 256
 
@@ -81,12 +81,12 @@ export class Worker extends EventStream<WorkerEvent> {
   /** Revoked slots whose jobs are still finishing, with their epochs. */
   readonly #leaving = new Map<number, number>()
   /** Slots that the registry may still attribute to this worker: just revoked, or claimed without a reply. */
-  readonly #strays = new Set<number>()
+  readonly #unreleased = new Set<number>()
   readonly #workforce: Workforce
   readonly #keys: HeldKeys
   readonly #checkpoints: WorkerCheckpoints
   #jobs: Jobs | undefined
-  #enlisting: Promise<void> | undefined
+  #flagging: Promise<void> | undefined
   #session: string | undefined
   #validUntil = 0
   #cancelExpiry: CancelTimer = () => {}
@@ -122,7 +122,7 @@ export class Worker extends EventStream<WorkerEvent> {
     await this.#parts.started
     if (this.#stopping) throw skerryError('CLUSTER_CLOSED')
     await this.#task.wake()
-    await this.#enlisting
+    await this.#flagging
   }
 
   /**
@@ -149,7 +149,7 @@ export class Worker extends EventStream<WorkerEvent> {
       work,
     )
     await this.start()
-    this.#jobs.look()
+    this.#jobs.reconcile()
   }
 
   /** Releases all slots, once jobs and `revoked` listeners have finished. */
@@ -161,7 +161,7 @@ export class Worker extends EventStream<WorkerEvent> {
     await this.#giveBack([...this.#held.keys()], 'moved')
     this.#cancelExpiry()
     if (this.#session !== undefined) {
-      await this.#quietly(async () => {
+      await this.#reportingErrors(async () => {
         await this.#closeSession()
         await this.#parts.registry.publish({ type: 'changed' })
       })
@@ -214,7 +214,7 @@ export class Worker extends EventStream<WorkerEvent> {
     try {
       await this.#beat()
       // Not awaited: under contention it could outlast the lease.
-      this.#enlisting ??= this.#enlist().finally(() => (this.#enlisting = undefined))
+      this.#flagging ??= this.#flagWorkers().finally(() => (this.#flagging = undefined))
       await this.#reconcile()
     } catch (error) {
       this.#fail(error)
@@ -234,7 +234,7 @@ export class Worker extends EventStream<WorkerEvent> {
       const session = randomId(env)
       await registry.openSession(session, this.id)
       this.#session = session
-      this.#strays.clear()
+      this.#unreleased.clear()
       this.#extend(sentAt)
       return
     }
@@ -245,11 +245,13 @@ export class Worker extends EventStream<WorkerEvent> {
   }
 
   /** Sets `hasWorker` for this member and all others with a session. */
-  async #enlist(): Promise<void> {
+  async #flagWorkers(): Promise<void> {
     const { registry, replica } = this.#parts
     const member = replica.view.members.get(this.id)
     if (!this.started || member === undefined || member.hasWorker) return
-    await this.#quietly(async () => this.#workforce.note(workersOf(await registry.sessions())))
+    await this.#reportingErrors(async () =>
+      this.#workforce.update(workersOf(await registry.sessions())),
+    )
   }
 
   /** Claims assigned slots, and hands over all others. */
@@ -258,13 +260,13 @@ export class Worker extends EventStream<WorkerEvent> {
     const session = this.#session
     if (session === undefined || this.#stopping) return
     const head = await replica.refresh()
-    if (await this.#keys.follow(head, [...this.#held.keys()])) this.#jobs?.look()
+    if (await this.#keys.follow(head, [...this.#held.keys()])) this.#jobs?.reconcile()
     const { owners } = replica.view
     const surplus = [...this.#held.keys()].filter((slot) => owners[slot] !== this.id)
     const room = Math.max(0, options.moveConcurrency - this.#leaving.size)
     // Not awaited: a slow listener must not delay the heartbeat.
     void this.#handOver(surplus.slice(0, room))
-    await this.#releaseStrays(session)
+    await this.#releaseUnassigned(session)
     await this.#claimMissing(session)
   }
 
@@ -277,23 +279,23 @@ export class Worker extends EventStream<WorkerEvent> {
     })
     for (let at = 0; at < missing.length; at += BATCH) {
       const batch = missing.slice(at, at + BATCH)
-      for (const slot of batch) this.#strays.add(slot)
+      for (const slot of batch) this.#unreleased.add(slot)
       const answer = await registry.claim(session, version, batch)
       if (typeof answer !== 'string' && answer.granted.length > 0) {
-        await this.#take(session, answer.granted)
+        await this.#accept(session, answer.granted)
       }
-      for (const slot of batch) this.#strays.delete(slot)
+      for (const slot of batch) this.#unreleased.delete(slot)
       if (typeof answer === 'string') return
     }
   }
 
-  async #take(session: string, granted: readonly Right[]): Promise<void> {
+  async #accept(session: string, granted: readonly Right[]): Promise<void> {
     await this.#keys.read(granted.map(({ slot }) => slot))
     if (this.#session !== session || !this.#isValid()) return
     for (const { slot, epoch } of granted) this.#held.set(slot, epoch)
     const slots = granted.map((right) => ({ ...right, keys: this.#keys.of(right.slot) }))
     this.publish({ type: 'assigned', nodeId: this.id, slots })
-    this.#jobs?.look()
+    this.#jobs?.reconcile()
   }
 
   async #handOver(slots: readonly number[]): Promise<void> {
@@ -318,7 +320,7 @@ export class Worker extends EventStream<WorkerEvent> {
     this.#keys.forget(rights.map(({ slot }) => slot))
     for (const { slot } of rights) {
       this.#leaving.delete(slot)
-      if (this.#session === session) this.#strays.add(slot)
+      if (this.#session === session) this.#unreleased.add(slot)
     }
   }
 
@@ -326,12 +328,12 @@ export class Worker extends EventStream<WorkerEvent> {
    * Releases slots that the registry may still attribute to this session. Runs between claims and names the table
    * version, so a late release can't undo a newer claim.
    */
-  async #releaseStrays(session: string): Promise<void> {
+  async #releaseUnassigned(session: string): Promise<void> {
     const { registry, replica } = this.#parts
     const { owners, version } = replica.view
-    const stray = [...this.#strays].filter((slot) => owners[slot] !== this.id)
-    if (stray.length === 0 || !(await registry.release(session, version, stray))) return
-    for (const slot of stray) this.#strays.delete(slot)
+    const unassigned = [...this.#unreleased].filter((slot) => owners[slot] !== this.id)
+    if (unassigned.length === 0 || !(await registry.release(session, version, unassigned))) return
+    for (const slot of unassigned) this.#unreleased.delete(slot)
     await registry.publish({ type: 'changed' })
   }
 
@@ -392,7 +394,7 @@ export class Worker extends EventStream<WorkerEvent> {
     const { env } = this.#parts
     this.#cancelExpiry()
     const restMs = Math.max(0, this.#validUntil - elapsedMs(env))
-    this.#cancelExpiry = env.setTimer(Math.min(restMs, EXPIRY_LOOK_MS), () => {
+    this.#cancelExpiry = env.setTimer(Math.min(restMs, EXPIRY_POLL_MS), () => {
       if (this.#isValid()) return this.#watchExpiry()
       void this.#giveBack([...this.#held.keys()], 'lost').catch((error: unknown) =>
         this.#fail(error),
@@ -415,7 +417,7 @@ export class Worker extends EventStream<WorkerEvent> {
     return elapsedMs(this.#parts.env) < this.#validUntil
   }
 
-  async #quietly(step: () => Promise<void>): Promise<void> {
+  async #reportingErrors(step: () => Promise<void>): Promise<void> {
     try {
       await step()
     } catch (error) {

@@ -30,20 +30,20 @@ export class Workforce {
    * @param gone members that have lost their worker
    * @param term the leader's term, if the caller is the leader
    */
-  async note(
+  async update(
     working: ReadonlySet<string>,
     gone: ReadonlySet<string> = new Set(),
     term?: number,
   ): Promise<void> {
-    let noted: readonly Member[] = []
+    let changed: readonly Member[] = []
     const draft = (view: View): Draft | undefined => {
-      noted = renoted(view.members.values(), working, gone)
-      return noted.length > 0 ? { members: noted } : undefined
+      changed = withNewFlags(view.members.values(), working, gone)
+      return changed.length > 0 ? { members: changed } : undefined
     }
     const now = this.#env.monotonicMs()
     if (now < this.#retryAt || draft(this.#replica.view) === undefined) return
     await this.#replica.change(draft, term)
-    if (noted.some((member) => this.#isLost(member))) this.#retryAt = now + RETRY_MS
+    if (changed.some((member) => this.#isLost(member))) this.#retryAt = now + RETRY_MS
   }
 
   #isLost({ id, incarnation, hasWorker }: Member): boolean {
@@ -52,7 +52,7 @@ export class Workforce {
   }
 }
 
-function renoted(
+function withNewFlags(
   members: Iterable<Member>,
   working: ReadonlySet<string>,
   gone: ReadonlySet<string>,

@@ -3,7 +3,7 @@ import { skerryError } from '../../core/errors.ts'
 import type { GroupContext } from '../../store/commit/group-context.ts'
 import { Group } from '../../store/commit/group.ts'
 import type { Held } from '../../store/held.ts'
-import { type Grant, GroupClock, StampsSpent } from './clock.ts'
+import { type Grant, GroupClock, StampsExhausted } from './clock.ts'
 import { countChanges } from './commit.ts'
 
 /** Size limit of one commit, in characters of paths and data. */
@@ -13,7 +13,7 @@ const MAX_GROUP_CHARACTERS = 16 * 1024 * 1024
 const MAX_CHANGES = 20_000
 
 /** Limit of attempts for a request that conflicts with other servers. */
-const MAX_TRIES = 64
+const MAX_ATTEMPTS = 64
 
 export interface Work<T> {
   /** The paths to prefetch. */
@@ -22,7 +22,7 @@ export interface Work<T> {
   /** True if only the lease holder may run the operation. */
   readonly fenced?: boolean
   /** Replaces provisional sequence numbers in the result by the committed ones. */
-  numbered?(result: T, renumber: (seq: number) => number): T
+  renumbered?(result: T, renumber: (seq: number) => number): T
 }
 
 /** A queued store operation, with the callbacks that settle its promise. */
@@ -32,7 +32,7 @@ export interface Request {
   readonly reject: (error: unknown) => void
   /** Records read at submission, or after a conflict. */
   readonly loaded: Map<string, Held | undefined>
-  tries: number
+  attempts: number
 }
 
 export interface Accepted {
@@ -48,14 +48,14 @@ export interface Attempt {
   readonly group: Group
   readonly accepted: readonly Accepted[]
   readonly clock: GroupClock
-  readonly checks: ReadonlyMap<string, Held | undefined>
+  readonly readSet: ReadonlyMap<string, Held | undefined>
   readonly provisional: number
   readonly remains: number
   /** Requests postponed to the next commit. */
-  readonly later: readonly Request[]
+  readonly postponed: readonly Request[]
 }
 
-export interface Basis {
+export interface AttemptContext {
   readonly clock: HybridClock
   /** Timestamps reserved in Redis, after the first attempt's timestamps were too low. */
   readonly grant: Grant | undefined
@@ -70,37 +70,37 @@ export interface Basis {
 }
 
 /** Runs as many requests as fit into a new group commit, and rejects each request that throws. */
-export function attempt(requests: readonly Request[], basis: Basis): Attempt {
-  const { provisional, remains } = basis
-  const clock = new GroupClock(basis.clock, basis.grant)
-  const checks = new Map<string, Held | undefined>()
+export function attempt(requests: readonly Request[], context: AttemptContext): Attempt {
+  const { provisional, remains } = context
+  const clock = new GroupClock(context.clock, context.grant)
+  const readSet = new Map<string, Held | undefined>()
   const loaded = newestOf(requests)
   const held = (path: string): Held | undefined => {
-    const found = newer(loaded.get(path), basis.known(path))
-    checks.set(path, found)
+    const found = newer(loaded.get(path), context.known(path))
+    readSet.set(path, found)
     return found
   }
-  const group = new Group({ ...basis.context, clock, held }, provisional)
+  const group = new Group({ ...context.context, clock, held }, provisional)
   const accepted: Accepted[] = []
-  const later: Request[] = []
+  const postponed: Request[] = []
   for (const request of requests) {
     const full = group.characters >= MAX_GROUP_CHARACTERS || countChanges(group) >= MAX_CHANGES
-    const ran = full ? 'later' : run(request, group)
-    if (ran === 'later') later.push(request)
+    const ran = full ? 'postponed' : run(request, group)
+    if (ran === 'postponed') postponed.push(request)
     else if (ran !== undefined) accepted.push(ran)
   }
-  return { group, accepted, clock, checks, provisional, remains, later }
+  return { group, accepted, clock, readSet, provisional, remains, postponed }
 }
 
 /** Counts a failed attempt. After the last one, rejects the request and returns false. */
 export function mayTryAgain(request: Request): boolean {
-  if (++request.tries < MAX_TRIES) return true
-  request.reject(skerryError('WRITE_CONTENDED', MAX_TRIES))
+  if (++request.attempts < MAX_ATTEMPTS) return true
+  request.reject(skerryError('WRITE_CONTENDED', MAX_ATTEMPTS))
   return false
 }
 
 /** Runs a request. If it throws, rejects it and returns undefined. */
-function run(request: Request, group: Group): Accepted | 'later' | undefined {
+function run(request: Request, group: Group): Accepted | 'postponed' | undefined {
   const from = group.changes.length
   const before = countChanges(group)
   try {
@@ -113,7 +113,7 @@ function run(request: Request, group: Group): Accepted | 'later' | undefined {
     })
     return { request, result, from, to: group.changes.length }
   } catch (error) {
-    if (error instanceof StampsSpent) return mayTryAgain(request) ? 'later' : undefined
+    if (error instanceof StampsExhausted) return mayTryAgain(request) ? 'postponed' : undefined
     request.reject(error)
     return undefined
   }

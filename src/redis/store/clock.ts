@@ -7,7 +7,7 @@ export interface Grant {
 }
 
 /** Thrown when a request runs out of reserved timestamps. The request is retried in the next commit. */
-export class StampsSpent extends Error {}
+export class StampsExhausted extends Error {}
 
 /**
  * Issues the timestamps of one commit. The first attempt uses this server's clock. If another server has issued a
@@ -18,7 +18,7 @@ export class GroupClock extends HybridClock {
   readonly #grant: Grant | undefined
   #first: bigint | undefined
   #observed = 0n
-  #minted = 0
+  #issued = 0
 
   constructor(clock: HybridClock, grant: Grant | undefined) {
     super(() => clock.time(), 0n)
@@ -31,8 +31,8 @@ export class GroupClock extends HybridClock {
     return this.#grant === undefined ? this.#first : undefined
   }
 
-  get minted(): number {
-    return this.#minted
+  get issued(): number {
+    return this.#issued
   }
 
   override get mark(): bigint {
@@ -43,14 +43,14 @@ export class GroupClock extends HybridClock {
     return this.#clock.time()
   }
 
-  /** @throws StampsSpent */
+  /** @throws StampsExhausted */
   override next(): bigint {
     const grant = this.#grant
-    if (grant !== undefined && this.#minted >= grant.count) throw new StampsSpent()
-    const stamp = grant === undefined ? this.#clock.next() : grant.first + BigInt(this.#minted)
+    if (grant !== undefined && this.#issued >= grant.count) throw new StampsExhausted()
+    const stamp = grant === undefined ? this.#clock.next() : grant.first + BigInt(this.#issued)
     // Versions merged earlier in the group may be stamped above the reserved range.
-    if (stamp <= this.#observed) throw new StampsSpent()
-    this.#minted++
+    if (stamp <= this.#observed) throw new StampsExhausted()
+    this.#issued++
     this.#first ??= stamp
     return stamp
   }

@@ -11,7 +11,7 @@ export interface Commit {
   readonly hash: Hash
   readonly group: Group
   /** The read set: the commit fails if any of these records has changed. */
-  readonly checks: ReadonlyMap<string, Held | undefined>
+  readonly readSet: ReadonlyMap<string, Held | undefined>
   /** The sequence number from which the commit's changes were provisionally numbered. */
   readonly provisional: number
   /** The highest sequence number that this server has seen: a lower one in Redis proves a rewind. */
@@ -39,12 +39,13 @@ export function countChanges(group: Group): number {
 
 export function commitArguments(commit: Commit): Argument[] {
   const { group, provisional, first } = commit
-  const checks: Argument[] = []
-  const musts: Argument[] = []
-  for (const [path, held] of commit.checks) {
+  const readSet: Argument[] = []
+  const deferredChecks: Argument[] = []
+  for (const [path, held] of commit.readSet) {
     const name = escapePath(path)
-    checks.push(name, held?.seq ?? '')
-    if (held?.visibleEntry !== undefined) musts.push(deferredKey(stampOf(held.entry), path), name)
+    readSet.push(name, held?.seq ?? '')
+    if (held?.visibleEntry !== undefined)
+      deferredChecks.push(deferredKey(stampOf(held.entry), path), name)
   }
   const records: Argument[] = []
   const ops = bookkeeping(commit)
@@ -62,10 +63,10 @@ export function commitArguments(commit: Commit): Argument[] {
     ...[group.epoch, commit.seen, commit.term, commit.server, commit.remains],
     ...[first === undefined ? '' : stampDigits(first), commit.stamps, stampDigits(commit.mark)],
     ...[commit.channel, commit.commit, commit.message],
-    ...[group.seq - provisional, checks.length / 2, musts.length / 2],
+    ...[group.seq - provisional, readSet.length / 2, deferredChecks.length / 2],
     ...[records.length / 3, ops.length / 3, storesNoData ? 1 : 0],
-    ...checks,
-    ...musts,
+    ...readSet,
+    ...deferredChecks,
     ...records,
     ...ops,
   ]

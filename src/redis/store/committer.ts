@@ -44,7 +44,7 @@ export interface CommitHost {
   term(): string | undefined
   remains(): number
   /** Reloads the GC metadata after Redis has reported another revision. */
-  remainsTurned(): Promise<void>
+  reloadGcMetadata(): Promise<void>
   /** The context for a new group commit, without records and clock. */
   context(): Omit<GroupContext, 'held' | 'clock'>
   committed(group: Group, reached: CommitNotice, remains: number): void
@@ -66,7 +66,7 @@ export class Committer {
   #unfinished = 0
   #commits = 0
   /** The commit in flight, and its pub/sub notification if that arrived before the reply. */
-  #sent: { readonly commit: number; heard?: { from: Point; to: Point } } = { commit: 0 }
+  #sent: { readonly commit: number; notified?: { from: Point; to: Point } } = { commit: 0 }
   #closed = false
   #finished: () => void = () => undefined
 
@@ -90,7 +90,7 @@ export class Committer {
       const records = await this.#loader.load(work.paths)
       const loaded = new Map(work.paths.map((path) => [path, records.get(path)]))
       return await new Promise<T>((resolve, reject) => {
-        this.#waiting.push({ work, resolve, reject, loaded, tries: 0 })
+        this.#waiting.push({ work, resolve, reject, loaded, attempts: 0 })
         this.#draining ??= this.#drain()
       })
     } finally {
@@ -102,7 +102,7 @@ export class Committer {
     return this.#cache.get(path)
   }
 
-  note(held: Held): void {
+  cache(held: Held): void {
     const { entry } = held
     this.#cache.set(entry.path, held, sizeOf(entry) + RECORD_OVERHEAD)
   }
@@ -117,9 +117,9 @@ export class Committer {
   }
 
   /** Handles the pub/sub notification of this server's commit; false if the commit is no longer in flight. */
-  heard(commit: number, at: { from: Point; to: Point }): boolean {
+  notified(commit: number, at: { from: Point; to: Point }): boolean {
     if (commit !== this.#sent.commit) return false
-    this.#sent.heard = at
+    this.#sent.notified = at
     return true
   }
 
@@ -155,7 +155,7 @@ export class Committer {
         return
       }
       if (outcome.kind === 'stamps') {
-        grant = { first: outcome.first, count: clock.minted + SPARE_STAMPS }
+        grant = { first: outcome.first, count: clock.issued + SPARE_STAMPS }
       } else if (outcome.kind === 'conflict') {
         rest = this.#withoutConflicts(tried, outcome.records)
       } else if (outcome.kind === 'fenced') {
@@ -175,26 +175,26 @@ export class Committer {
       remains: this.#host.remains(),
       known: (path) => this.#cache.get(path),
     })
-    this.#waiting.unshift(...tried.later)
+    this.#waiting.unshift(...tried.postponed)
     return tried
   }
 
   /** Sends a commit. On failure, rejects its requests and returns undefined. */
-  async #send({ group, accepted, clock, checks, provisional, remains }: Attempt) {
+  async #send({ group, accepted, clock, readSet, provisional, remains }: Attempt) {
     const sent = (this.#sent = { commit: ++this.#commits })
     const { server } = this.#host
     const works = accepted.map(({ request }) => request.work)
     const given = commitArguments({
       hash: this.#host.context().hash,
       group,
-      checks,
+      readSet,
       provisional,
       seen: this.#host.seq(),
       term: works.some(({ fenced }) => fenced) ? (this.#host.term() ?? '-') : '',
       server,
       remains,
       first: clock.first,
-      stamps: clock.minted + SPARE_STAMPS,
+      stamps: clock.issued + SPARE_STAMPS,
       mark: clock.mark,
       channel: this.#keyspace.channel,
       commit: sent.commit,
@@ -203,8 +203,8 @@ export class Committer {
     try {
       return readOutcome(await this.#keyspace.binaryScript('skerryCommit', given))
     } catch (error) {
-      const { heard } = sent as { heard?: { from: Point; to: Point } }
-      if (heard !== undefined) return { kind: 'done' as const, ...heard }
+      const { notified } = sent as { notified?: { from: Point; to: Point } }
+      if (notified !== undefined) return { kind: 'done' as const, ...notified }
       const failure = failureOf(error)
       if (failure.code === 'SKERRY_REDIS_FULL') this.#host.health.noteOutOfMemory()
       for (const { request } of accepted) request.reject(failure)
@@ -223,12 +223,12 @@ export class Committer {
     for (const path of group.collected.keys()) this.#cache.delete(path)
     for (const held of group.records.values()) {
       const seq = renumber(held.seq)
-      this.note(seq === held.seq ? held : { ...held, seq })
+      this.cache(seq === held.seq ? held : { ...held, seq })
     }
     const steps = stepsOf(group, provisional, from.seq)
     this.#host.committed(group, { from, to, steps }, remains)
     for (const { request, result } of accepted) {
-      request.resolve((request.work.numbered?.(result, renumber) ?? result) as never)
+      request.resolve((request.work.renumbered?.(result, renumber) ?? result) as never)
     }
   }
 
@@ -239,18 +239,18 @@ export class Committer {
   ): Request[] {
     for (const [path, held] of records) {
       if (held === undefined) this.#cache.delete(path)
-      else this.note(held)
+      else this.cache(held)
     }
-    const later: Request[] = []
+    const postponed: Request[] = []
     const rest: Request[] = []
     for (const { request, from, to } of accepted) {
-      const minted = group.changes.slice(from, to).map(({ entry }) => entry.path)
-      const touched = [...request.work.paths, ...minted].filter((path) => records.has(path))
+      const issued = group.changes.slice(from, to).map(({ entry }) => entry.path)
+      const touched = [...request.work.paths, ...issued].filter((path) => records.has(path))
       for (const path of touched) request.loaded.set(path, records.get(path))
       if (touched.length === 0) rest.push(request)
-      else if (mayTryAgain(request)) later.push(request)
+      else if (mayTryAgain(request)) postponed.push(request)
     }
-    this.#waiting.unshift(...later)
+    this.#waiting.unshift(...postponed)
     return rest
   }
 
@@ -260,7 +260,7 @@ export class Committer {
     what: 'turned' | 'remains',
   ): Promise<readonly Request[]> {
     try {
-      await (what === 'remains' ? this.#host.remainsTurned() : this.#host.turned())
+      await (what === 'remains' ? this.#host.reloadGcMetadata() : this.#host.turned())
     } catch (error) {
       for (const { reject } of requests) reject(error)
       return []
@@ -274,8 +274,8 @@ function failureOf(error: unknown): SkerryError {
   const reply = messageOf((error as Error).cause)
   if (reply.startsWith('OOM')) return skerryErrorFrom(error, 'REDIS_FULL')
   // These errors last only during a failover, so callers should retry.
-  const isPassing = /^(NOREPLICAS|READONLY|LOADING|MASTERDOWN)/.test(reply)
-  return skerryErrorFrom(error, isPassing ? 'REDIS_UNAVAILABLE' : 'WRITE_FAILED', reply)
+  const isTransient = /^(NOREPLICAS|READONLY|LOADING|MASTERDOWN)/.test(reply)
+  return skerryErrorFrom(error, isTransient ? 'REDIS_UNAVAILABLE' : 'WRITE_FAILED', reply)
 }
 
 function settle({ request, result }: Accepted): void {

@@ -10,22 +10,22 @@ import type { Step } from './steps.ts'
 const MAX_BUILDS = 10
 
 /** A scanned key range that ends at `to`, with the feed position at the time of the scan. */
-interface Stretch {
+interface ScannedRange {
   readonly to: string
   readonly seq: number
   readonly released: number
 }
 
-class KeptDigest {
+class CachedDigest {
   readonly digest: Digest
   readonly ready: Promise<Digest>
   /** Key ranges read so far; dropped once the feed has passed them. */
-  stretches: Stretch[] = []
+  scanned: ScannedRange[] = []
   /** Changes received while the current page is being fetched. */
   waiting: Step[] = []
   building = true
 
-  constructor(hash: Hash, build: (kept: KeptDigest) => Promise<Digest>) {
+  constructor(hash: Hash, build: (cached: CachedDigest) => Promise<Digest>) {
     this.digest = new Digest(hash)
     this.ready = build(this)
   }
@@ -38,7 +38,7 @@ class KeptDigest {
 export class RedisDigests {
   readonly #keyspace: Keyspace
   readonly #hash: Hash
-  readonly #digests = new Map<string, KeptDigest>()
+  readonly #digests = new Map<string, CachedDigest>()
 
   constructor(keyspace: Keyspace, hash: Hash) {
     this.#keyspace = keyspace
@@ -47,34 +47,35 @@ export class RedisDigests {
 
   async of(key: string): Promise<Digest> {
     for (let build = 1; ; build++) {
-      let kept = this.#digests.get(key)
-      if (kept === undefined) {
-        kept = new KeptDigest(this.#hash, (made) => this.#build(key, made))
-        this.#digests.set(key, kept)
-        kept.ready.catch(() => this.#drop(key, kept!))
+      let cached = this.#digests.get(key)
+      if (cached === undefined) {
+        cached = new CachedDigest(this.#hash, (made) => this.#build(key, made))
+        this.#digests.set(key, cached)
+        cached.ready.catch(() => this.#drop(key, cached!))
       }
-      const digest = await kept.ready
-      if (this.#digests.get(key) === kept || build === MAX_BUILDS) return digest
+      const digest = await cached.ready
+      if (this.#digests.get(key) === cached || build === MAX_BUILDS) return digest
     }
   }
 
   /** Applies a change to the digests. Call in feed order. */
   apply(step: Step): void {
     if (step.release) return
-    for (const [key, kept] of this.#digests) {
+    for (const [key, cached] of this.#digests) {
       if (!matches(key, step.change.entry.path)) continue
-      if (!step.collected) follow(kept, step)
+      if (!step.collected) follow(cached, step)
       // Rebuilds the digest, since scanned pages may or may not include this removal.
-      else if (kept.building || kept.stretches.length > 0) this.#digests.delete(key)
-      else kept.digest.remove(step.change.entry)
+      else if (cached.building || cached.scanned.length > 0) this.#digests.delete(key)
+      else cached.digest.remove(step.change.entry)
     }
   }
 
   /** Drops the records of scanned ranges, once the change feed has caught up with them. */
   reached(point: Point): void {
-    for (const kept of this.#digests.values()) {
-      const passed = ({ seq, released }: Stretch) => seq <= point.seq && released <= point.released
-      if (!kept.building && kept.stretches.every(passed)) kept.stretches = []
+    for (const cached of this.#digests.values()) {
+      const passed = ({ seq, released }: ScannedRange) =>
+        seq <= point.seq && released <= point.released
+      if (!cached.building && cached.scanned.every(passed)) cached.scanned = []
     }
   }
 
@@ -82,41 +83,41 @@ export class RedisDigests {
     this.#digests.clear()
   }
 
-  #drop(key: string, kept: KeptDigest): void {
-    if (this.#digests.get(key) === kept) this.#digests.delete(key)
+  #drop(key: string, cached: CachedDigest): void {
+    if (this.#digests.get(key) === cached) this.#digests.delete(key)
   }
 
-  async #build(key: string, kept: KeptDigest): Promise<Digest> {
+  async #build(key: string, cached: CachedDigest): Promise<Digest> {
     const { from, to } = patternRange(key)
     for (let next = from; ;) {
       const { items, seq, released, last } = await this.#keyspace.page({ from: next, to })
       for (const [, value] of items) {
         const { entry } = parseHeld(value)
-        if (matches(key, entry.path)) kept.digest.add(entry)
+        if (matches(key, entry.path)) cached.digest.add(entry)
       }
       next = last ? to : afterKey(items.at(-1)![0])
-      kept.stretches.push({ to: next, seq, released })
-      const came = kept.waiting
-      kept.waiting = []
-      kept.building = !last
+      cached.scanned.push({ to: next, seq, released })
+      const arrived = cached.waiting
+      cached.waiting = []
+      cached.building = !last
       // Applies changes within the scanned range; later pages already include the others.
-      for (const step of came) if (heldKey(step.change.entry.path) < next) apply(kept, step)
-      if (last) return kept.digest
+      for (const step of arrived) if (heldKey(step.change.entry.path) < next) apply(cached, step)
+      if (last) return cached.digest
     }
   }
 }
 
-function follow(kept: KeptDigest, step: Step): void {
-  const read = kept.stretches.at(-1)?.to ?? ''
-  if (!kept.building || heldKey(step.change.entry.path) < read) apply(kept, step)
-  else kept.waiting.push(step)
+function follow(cached: CachedDigest, step: Step): void {
+  const read = cached.scanned.at(-1)?.to ?? ''
+  if (!cached.building || heldKey(step.change.entry.path) < read) apply(cached, step)
+  else cached.waiting.push(step)
 }
 
 /** Applies a change to the digest, unless the scan already included the change. */
-function apply({ digest, stretches }: KeptDigest, { change, old }: Step): void {
+function apply({ digest, scanned }: CachedDigest, { change, old }: Step): void {
   const key = heldKey(change.entry.path)
-  const stretch = stretches.find(({ to }) => key < to)
-  if (stretch !== undefined && change.seq <= stretch.seq) return
+  const range = scanned.find(({ to }) => key < to)
+  if (range !== undefined && change.seq <= range.seq) return
   if (old !== undefined) digest.remove(old)
   digest.add(change.entry)
 }

@@ -38,7 +38,7 @@ export interface FollowerHost {
   /** Called when the follower has skipped ahead without delivering each change. */
   missed(): void
   /** Called with the notification of this server's own commit. The script's reply may arrive later, or never. */
-  heardOwn(commit: number, reached: Omit<CommitNotice, 'steps'>): void
+  ownCommitNotice(commit: number, reached: Omit<CommitNotice, 'steps'>): void
   /** Called when the store's epoch or the lease has changed. */
   turned(what: 'epoch' | 'lease'): void
   /** Called with a request to the leading server, or with the reply to such a request. */
@@ -111,7 +111,7 @@ export class Follower {
     if (isSame(from, to) || isWithin(to, this.#at)) return reached.afterwards?.()
     if (!isSame(from, this.#at) || this.#reading !== undefined) {
       this.#buffer(reached)
-      this.#gap ??= setTimeout(() => this.#lookForGap(), GAP_MS).unref()
+      this.#gap ??= setTimeout(() => this.#checkGap(), GAP_MS).unref()
       return
     }
     this.#publish(reached)
@@ -168,7 +168,8 @@ export class Follower {
     const [server, commit, epoch] = parts.slice(4)
     const from = { seq: fromSeq!, released: fromReleased! }
     const to = { seq: seq!, released: released! }
-    if (server === this.#host.server) return this.#host.heardOwn(Number(commit), { from, to })
+    if (server === this.#host.server)
+      return this.#host.ownCommitNotice(Number(commit), { from, to })
     // The message belongs to a newer epoch, or comes from a deposed master.
     if (epoch !== this.#host.epoch()) return this.#host.turned('epoch')
     const payload = message.subarray(end + 1)
@@ -204,10 +205,10 @@ export class Follower {
       this.#waiting.delete(key)
       afterwards?.()
     }
-    if (this.#waiting.size > 0) this.#gap ??= setTimeout(() => this.#lookForGap(), GAP_MS).unref()
+    if (this.#waiting.size > 0) this.#gap ??= setTimeout(() => this.#checkGap(), GAP_MS).unref()
   }
 
-  #lookForGap(): void {
+  #checkGap(): void {
     this.#gap = undefined
     const at = this.#at
     // Reads the socket first: after a stall of this process, the missing message may wait there.

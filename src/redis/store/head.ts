@@ -54,10 +54,10 @@ export interface Head extends Point {
  * Parses the store's metadata from a script's reply; undefined if there is no store.
  * @throws SKERRY_DATA_DIR_NEWER if a newer release wrote the store
  */
-export function parseHead(told: readonly (string | null)[]): Head | undefined {
-  const [format, nodeId, epoch, runs, seq, released] = told
-  const [mark, rewinds, holder, term, beat, redis] = told.slice(6)
-  const [formerly, acknowledgedTo, remains, indexedTo, full, used, max] = told.slice(12)
+export function parseHead(fields: readonly (string | null)[]): Head | undefined {
+  const [format, nodeId, epoch, runs, seq, released] = fields
+  const [mark, rewinds, holder, term, beat, redis] = fields.slice(6)
+  const [formerly, acknowledgedTo, remains, indexedTo, full, used, max] = fields.slice(12)
   if (format === null || format === undefined) return undefined
   if (Number(format) > FORMAT) throw skerryError('DATA_DIR_NEWER', Number(format), FORMAT)
   return {

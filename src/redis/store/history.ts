@@ -44,7 +44,7 @@ export interface HistoryHost {
  *
  * @throws SKERRY_OPTION_INVALID if the store belongs to another node
  */
-export async function findOrMake(
+export async function findOrCreate(
   keyspace: Keyspace,
   env: Env,
   { nodeId, seq }: { readonly nodeId: string | undefined; readonly seq: number },
@@ -71,7 +71,7 @@ export class History {
   readonly #host: HistoryHost
   #identity: Identity
   #run: string
-  #turning: Promise<void> | undefined
+  #syncing: Promise<void> | undefined
 
   constructor(keyspace: Keyspace, env: Env, host: HistoryHost, identity: Identity) {
     this.#keyspace = keyspace
@@ -124,9 +124,9 @@ export class History {
   }
 
   /** Adopts the epoch stored in Redis. Begins a new one first if writes may be lost. */
-  turn(): Promise<void> {
-    this.#turning ??= this.#turn().finally(() => (this.#turning = undefined))
-    return this.#turning
+  syncEpoch(): Promise<void> {
+    this.#syncing ??= this.#syncEpoch().finally(() => (this.#syncing = undefined))
+    return this.#syncing
   }
 
   /**
@@ -136,14 +136,14 @@ export class History {
    * @throws SKERRY_LEASE_LOST
    */
   async renew(term: string, mark?: bigint): Promise<void> {
-    await this.#turning
+    await this.#syncing
     const before = this.epoch
     // Lowering the clock loses no data, so it does not count as a rewind.
     const begin = mark === undefined ? rewound : renewed
     const next = begin(this.#env, this.#identity, this.#host.follower.seq + 1)
     const done = await this.#renew({ before, term, mark, next })
     if (!done && this.epoch === before) {
-      await this.turn()
+      await this.syncEpoch()
       if (this.epoch === before) throw skerryError('LEASE_LOST')
       return
     }
@@ -151,13 +151,13 @@ export class History {
     if (head !== undefined && head.identity.epoch !== this.epoch) this.#adopt(head, true)
   }
 
-  async #turn(): Promise<void> {
+  async #syncEpoch(): Promise<void> {
     const { follower } = this.#host
     const { seq } = follower
     let head = await this.#keyspace.head()
     if (!head?.sameRedis || head.seq < seq || head.identity.epoch !== this.epoch)
       await this.#host.checkDurability()
-    head ??= await findOrMake(this.#keyspace, this.#env, { nodeId: this.nodeId, seq })
+    head ??= await findOrCreate(this.#keyspace, this.#env, { nodeId: this.nodeId, seq })
     if (!head.sameRedis || head.seq < seq) {
       const next = renewed(this.#env, head.identity, seq + 1)
       // The latest acknowledgements may be lost too, so all remaining changes count as acknowledged.
@@ -185,7 +185,7 @@ export class History {
   }
 
   #adopt(head: Head, own: boolean): void {
-    const left = leftSince(head.rewinds, this.epoch)
+    const left = lastSurvivingSeq(head.rewinds, this.epoch)
     const lost = this.#lostSince(left)
     if (left < this.#host.follower.seq) this.#host.rewound(left)
     this.#identity = head.identity
@@ -212,7 +212,7 @@ export class History {
 }
 
 /** The last sequence number of `epoch` that survived all later rollbacks. Higher numbers may have been reused. */
-function leftSince(rewinds: readonly Rewind[], epoch: string): number {
+function lastSurvivingSeq(rewinds: readonly Rewind[], epoch: string): number {
   const at = rewinds.findIndex((rewind) => rewind.epoch === epoch)
   return Math.min(...rewinds.slice(at + 1).map(({ to }) => to))
 }

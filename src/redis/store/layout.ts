@@ -34,12 +34,12 @@ const HASH_KEY_PATH = 17
 /** Extracts timestamp and path from the index key of a deferred version. */
 export function stampAndPath(key: string): { stamp: bigint; path: string } {
   return {
-    stamp: BigInt(`0x${key.slice(1, ASIDE_KEY_PATH)}`),
-    path: unescapePath(key.slice(ASIDE_KEY_PATH)),
+    stamp: BigInt(`0x${key.slice(1, DEFERRED_KEY_PATH)}`),
+    path: unescapePath(key.slice(DEFERRED_KEY_PATH)),
   }
 }
 
-const ASIDE_KEY_PATH = 17
+const DEFERRED_KEY_PATH = 17
 
 export function tombstoneKey(seq: number, path: string): string {
   return `t${seq.toString(16).padStart(14, '0')}${escapePath(path)}`

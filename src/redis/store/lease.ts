@@ -1,4 +1,4 @@
-import type { Head, Lease as Seen } from './head.ts'
+import type { Head, Lease as LeaseRecord } from './head.ts'
 import type { Keyspace } from './keyspace.ts'
 
 const BEATS = 3
@@ -27,10 +27,10 @@ export class Lease {
   readonly #leaseMs: number
   #term: string | undefined
   #holds = false
-  #seen: { readonly lease: Seen; readonly sinceMs: number } | undefined
-  #beat: NodeJS.Timeout | undefined
+  #seen: { readonly lease: LeaseRecord; readonly sinceMs: number } | undefined
+  #beatTimer: NodeJS.Timeout | undefined
   #expiry: NodeJS.Timeout | undefined
-  #looking: Promise<void> | undefined
+  #beating: Promise<void> | undefined
   #closed = false
 
   constructor(keyspace: Keyspace, leaseMs: number, host: LeaseHost) {
@@ -54,17 +54,17 @@ export class Lease {
     this.#schedule()
   }
 
-  look(): Promise<void> {
-    this.#looking ??= this.#look().finally(() => (this.#looking = undefined))
-    return this.#looking
+  beatNow(): Promise<void> {
+    this.#beating ??= this.#heartbeat().finally(() => (this.#beating = undefined))
+    return this.#beating
   }
 
   /** Releases the lease, so that another server can take it at once. */
   async close(): Promise<void> {
     this.#closed = true
-    clearTimeout(this.#beat)
+    clearTimeout(this.#beatTimer)
     clearTimeout(this.#expiry)
-    await this.#looking
+    await this.#beating
     const term = this.#term
     this.#term = undefined
     this.#holds = false
@@ -76,15 +76,15 @@ export class Lease {
 
   #schedule(): void {
     if (this.#closed) return
-    clearTimeout(this.#beat)
-    this.#beat = setTimeout(() => {
-      this.look()
+    clearTimeout(this.#beatTimer)
+    this.#beatTimer = setTimeout(() => {
+      this.beatNow()
         .catch((error: unknown) => this.#host.failed(error))
         .finally(() => this.#schedule())
     }, this.#leaseMs / BEATS).unref()
   }
 
-  async #look(): Promise<void> {
+  async #heartbeat(): Promise<void> {
     const { server } = this.#host
     const sentMs = performance.now()
     const head = await this.#keyspace.beat(server, this.#term ?? '')
@@ -99,7 +99,7 @@ export class Lease {
   }
 
   /** True if the holder's heartbeat counter has not changed for a whole lease period. */
-  #isSilent(lease: Seen): boolean {
+  #isSilent(lease: LeaseRecord): boolean {
     const known = this.#seen?.lease
     const same =
       known?.holder === lease.holder && known.term === lease.term && known.beat === lease.beat
@@ -107,7 +107,7 @@ export class Lease {
     return performance.now() - this.#seen!.sinceMs >= this.#leaseMs
   }
 
-  async #campaign({ holder, term, beat }: Seen): Promise<void> {
+  async #campaign({ holder, term, beat }: LeaseRecord): Promise<void> {
     const { server } = this.#host
     const run = this.#host.newRun()
     const sentMs = performance.now()

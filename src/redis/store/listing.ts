@@ -46,7 +46,7 @@ async function attemptListing(keyspace: Keyspace, pattern: string): Promise<List
   for (let next = from; ;) {
     const page = await keyspace.page({ from: next, to })
     for (const [, value] of page.items) take(parseHeld(value))
-    if (first === undefined && page.last) return seenOf(found, page.seq)
+    if (first === undefined && page.last) return visibleListing(found, page.seq)
     first ??= page
     if (page.last) break
     next = afterKey(page.items.at(-1)![0])
@@ -56,12 +56,12 @@ async function attemptListing(keyspace: Keyspace, pattern: string): Promise<List
     page.changes.forEach(take)
     // A deferred version became visible or a tombstone was removed; the feed shows neither.
     if (page.released !== first.released) return undefined
-    if (page.last) return seenOf(found, page.seq)
+    if (page.last) return visibleListing(found, page.seq)
     seq = page.changes.at(-1)!.seq
   }
 }
 
-function seenOf(found: ReadonlyMap<string, Held>, seq: number): Listing {
+function visibleListing(found: ReadonlyMap<string, Held>, seq: number): Listing {
   const entries = []
   for (const held of found.values()) {
     const entry = visible(held)

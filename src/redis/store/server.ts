@@ -16,7 +16,7 @@ import type { Keyspace } from './keyspace.ts'
 import { Lease } from './lease.ts'
 import type { ResolvedRedisOptions } from './options.ts'
 import { RedisRelay } from './relay.ts'
-import { Remains } from './remains.ts'
+import { GcMetadata } from './gc-metadata.ts'
 import { heldAfter, type Step } from './steps.ts'
 
 export interface Opened {
@@ -45,7 +45,7 @@ export class NodeServer {
   readonly #env: Env
   readonly #options: ResolvedRedisOptions
   readonly #leadListeners = new Set<(leads: boolean) => void>()
-  readonly remains: Remains
+  readonly gcMetadata: GcMetadata
   #ledger: PeerLedger
   #deferred: DeferredVersions
   #durable: boolean
@@ -74,7 +74,7 @@ export class NodeServer {
     const drift = maxClockDriftMs ?? DEFAULT_MAX_CLOCK_DRIFT_MS
     this.clock = new HybridClock(() => env.now(), head.mark, drift)
     this.#ledger = new PeerLedger(head.identity.acknowledgedTo)
-    this.remains = new Remains(keyspace)
+    this.gcMetadata = new GcMetadata(keyspace)
     this.digests = new RedisDigests(keyspace, env.hash)
     this.follower = new Follower(keyspace, options, this.#followerHost())
     this.history = new History(keyspace, env, this.#historyHost(), head.identity)
@@ -114,11 +114,11 @@ export class NodeServer {
   async begin(head: Head): Promise<void> {
     await this.follower.open({ seq: head.seq, released: head.released })
     this.keyspace.follow({
-      back: () => this.#look(),
+      back: () => this.#beatNow(),
       failed: () => (this.#available = false),
     })
-    if (!this.history.fits(head)) await this.history.turn()
-    await this.remains.load()
+    if (!this.history.fits(head)) await this.history.syncEpoch()
+    await this.gcMetadata.load()
     await this.lease.open(head)
   }
 
@@ -145,9 +145,9 @@ export class NodeServer {
   }
 
   /** Runs a heartbeat immediately. After a failure, the next scheduled heartbeat retries. */
-  #look(): void {
+  #beatNow(): void {
     if (this.#closing !== undefined) return
-    this.lease.look().catch(() => (this.#available = false))
+    this.lease.beatNow().catch(() => (this.#available = false))
   }
 
   #commitHost(): ConstructorParameters<typeof Committer>[1] {
@@ -162,20 +162,20 @@ export class NodeServer {
         epoch: this.history.epoch,
         hash: this.#env.hash,
         tallyScope: () => this.ledger.tallyScope(this.history),
-        horizon: (path) => this.remains.horizons.at(path),
-        withheld: (path) => this.remains.withheld(path),
+        horizon: (path) => this.gcMetadata.horizons.at(path),
+        withheld: (path) => this.gcMetadata.withheld(path),
         acknowledged: (path, seq) => this.ledger.wasAcknowledged(path, seq),
       }),
-      remains: () => this.remains.version,
-      remainsTurned: () => this.remains.load(),
+      remains: () => this.gcMetadata.version,
+      reloadGcMetadata: () => this.gcMetadata.load(),
       committed: (group, reached, remains) => this.#committed(group, reached, remains),
-      turned: () => this.history.turn(),
+      turned: () => this.history.syncEpoch(),
     }
   }
 
   #committed(group: Group, reached: CommitNotice, remains: number): void {
     const afterwards = (): void => {
-      this.remains.apply(group, remains)
+      this.gcMetadata.apply(group, remains)
       group.finish()
       if (this.lease.holds) this.#deferred.follow(group)
     }
@@ -195,12 +195,12 @@ export class NodeServer {
         this.#mayHaveDeferred = true
       },
       relayed: (text) => this.relay.receive(text),
-      heardOwn: (commit, reached) => {
-        if (!this.committer.heard(commit, reached)) {
+      ownCommitNotice: (commit, reached) => {
+        if (!this.committer.notified(commit, reached)) {
           this.follower.take({ ...reached, steps: undefined })
         }
       },
-      turned: () => this.#look(),
+      turned: () => this.#beatNow(),
       // The next heartbeat retries the read.
       failed: () => undefined,
     }
@@ -211,7 +211,7 @@ export class NodeServer {
       this.committer.collected(step.change.entry.path, step.change.seq)
     } else {
       const held = heldAfter(step)
-      this.committer.note(held)
+      this.committer.cache(held)
       this.#mayHaveDeferred ||= held.visibleEntry !== undefined
     }
     this.clock.observe(stampOf(step.change.entry))
@@ -255,7 +255,7 @@ export class NodeServer {
     this.#ledger.clearCheckpoints()
     this.#ledger.raiseFloor(head.identity.acknowledgedTo)
     this.committer.forget()
-    this.remains.forget()
+    this.gcMetadata.forget()
     // Another server may have lowered the high-water mark after a clock ran ahead.
     if (this.clock.isAhead(this.clock.mark)) this.clock.lower(head.mark)
     const { seq, released } = this.follower.at
@@ -296,10 +296,10 @@ export class NodeServer {
   }
 
   async #onBeat(head: Head | undefined): Promise<void> {
-    if (!this.history.fits(head)) await this.history.turn()
+    if (!this.history.fits(head)) await this.history.syncEpoch()
     else if (this.follower.seq < this.#seqAtLastBeat) await this.follower.catchUp()
     if (head !== undefined) this.#seqAtLastBeat = head.seq
-    if (head !== undefined && head.remains !== this.remains.version) await this.remains.load()
+    if (head !== undefined && head.remains !== this.gcMetadata.version) await this.gcMetadata.load()
     if (head?.memory) this.health.noteMemory(head.memory)
     await this.#restore()
     if (this.#isRewound) this.follower.publishRewind()
@@ -313,10 +313,10 @@ export class NodeServer {
 
   async #onLeaseWon(run: string): Promise<void> {
     const head = await this.keyspace.head()
-    if (head === undefined || !this.history.fits(head)) await this.history.turn()
+    if (head === undefined || !this.history.fits(head)) await this.history.syncEpoch()
     else this.history.began(run, head)
     await this.follower.catchUp()
-    await this.remains.load()
+    await this.gcMetadata.load()
     const floor = this.history.acknowledgedTo
     this.#ledger = await PeerLedger.load(this.keyspace, floor)
     this.#deferred = this.#newDeferred()

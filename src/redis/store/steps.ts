@@ -111,6 +111,6 @@ function packStep({ change, old, isDeferred, replaced, release, collected }: Ste
   const tuple = (of: Entry | undefined) => (of === undefined ? null : entryTuple(of))
   const oldPart = old !== undefined && old === before ? true : tuple(old)
   const replacedPart = replaced === undefined ? null : replacedTuple(replaced)
-  const told = [seq, from, entryTuple(entry), tuple(before), oldPart, replacedPart]
-  return [...told, hidden, isDeferred, release, collected]
+  const fields = [seq, from, entryTuple(entry), tuple(before), oldPart, replacedPart]
+  return [...fields, hidden, isDeferred, release, collected]
 }

@@ -12,7 +12,7 @@ import type { StoreNode } from '../../store/opener.ts'
 import type { DiskHealth } from '../../store/disk-health.ts'
 import { RedisCreations } from './creations.ts'
 import { checkDurability } from './durability.ts'
-import { findOrMake } from './history.ts'
+import { findOrCreate } from './history.ts'
 import { Keyspace } from './keyspace.ts'
 import { hashedPage, listing } from './listing.ts'
 import type { ResolvedRedisOptions } from './options.ts'
@@ -55,7 +55,7 @@ export class RedisStore implements port.Store {
     try {
       await keyspace.connect()
       const durable = await checkDurability(keyspace.client, options.durability)
-      const head = await findOrMake(keyspace, env, { nodeId, seq: 0 })
+      const head = await findOrCreate(keyspace, env, { nodeId, seq: 0 })
       server = new NodeServer({ keyspace, options, env, maxClockDriftMs, head, durable })
       await server.begin(head)
       return new RedisStore(server)
@@ -134,7 +134,7 @@ export class RedisStore implements port.Store {
     return this.#server.committer.submit({
       paths: writes.flatMap(({ path }) => (typeof path === 'string' ? [path] : [])),
       run: (group) => writes.map((write) => group.write(write)),
-      numbered: (written, renumber) =>
+      renumbered: (written, renumber) =>
         written.map((each) => ({ ...each, seq: renumber(each.seq) })),
     })
   }
@@ -160,7 +160,7 @@ export class RedisStore implements port.Store {
         this.#server.ledger.keepCheckpoints(group, source.checkpoints ?? [])
         return merged
       },
-      numbered: (merged, renumber) => ({
+      renumbered: (merged, renumber) => ({
         ...merged,
         contests: merged.contests.map((each) => ({ ...each, seq: renumber(each.seq) })),
         beaten: merged.beaten.map(({ entry, by }) => ({
@@ -253,19 +253,19 @@ export class RedisStore implements port.Store {
       ledger: server.ledger,
       // A getter, since other servers may change the horizons before the commit.
       get horizons() {
-        return server.remains.horizons
+        return server.gcMetadata.horizons
       },
       submit: (run, paths) => server.submitFenced(run, paths),
     }).run(rule)
   }
 
   horizons(): readonly port.Horizon[] {
-    return this.#server.remains.horizons.list()
+    return this.#server.gcMetadata.horizons.list()
   }
 
   raiseHorizons(horizons: readonly Pick<port.Horizon, 'key' | 'stamp'>[]): Promise<void> {
     return this.#keep((group) => {
-      takeHorizonsOver(group, this.#server.remains.horizons, horizons)
+      takeHorizonsOver(group, this.#server.gcMetadata.horizons, horizons)
       for (const { stamp } of horizons) this.#server.clock.observe(stamp)
     })
   }
@@ -279,7 +279,7 @@ export class RedisStore implements port.Store {
   }
 
   get withheldCount(): number {
-    return this.#server.remains.count
+    return this.#server.gcMetadata.count
   }
 
   resolveWithheld(paths: readonly string[], how: 'release' | 'drop'): Promise<number> {

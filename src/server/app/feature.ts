@@ -14,7 +14,7 @@ import { WORKER_PATH } from './scripts.ts'
 /** Requests for files are rewritten to this route, since `/*` serves the data and needs a token. */
 const FILES_ROUTE = '/_skerry/app/'
 
-const LOOK_INTERVAL_MS = 1000
+const POLL_INTERVAL_MS = 1000
 
 const OPEN = { config: { access: 'nothing' } } as const
 
@@ -38,12 +38,12 @@ export async function appFeature({ options, env }: NodeContext): Promise<BuiltIn
   })
   const status = () => ({ version: folder.release.version, problem: folder.problem })
   let changed = (): void => undefined
-  let told = ''
-  const looking = new PeriodicTask(env, LOOK_INTERVAL_MS, async () => {
+  let logged = ''
+  const polling = new PeriodicTask(env, POLL_INTERVAL_MS, async () => {
     await folder.look()
     const now = JSON.stringify(status())
-    if (now === told) return
-    told = now
+    if (now === logged) return
+    logged = now
     if (folder.problem) logger.warn(status(), 'browsers keep their last version of the app')
     else logger.info(status(), 'the app is at /, and the dashboard at /_skerry/dashboard/')
     changed()
@@ -53,8 +53,8 @@ export async function appFeature({ options, env }: NodeContext): Promise<BuiltIn
     operations,
     status,
     routes: (app) => appRoutes(app, folder),
-    start: () => looking.wake(),
-    stop: () => looking.stop(),
+    start: () => polling.wake(),
+    stop: () => polling.stop(),
     site: {
       version: () => folder.release.version,
       targetOf: (request) => targetOf(request, folder.release),

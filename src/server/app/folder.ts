@@ -11,8 +11,8 @@ export class AppFolder {
   #release!: Release
   #problem: string | undefined
   /** Signatures of the files at the last poll, and at the last load. */
-  #seen: string | undefined
-  #read: string | undefined
+  #polledSignature: string | undefined
+  #loadedSignature: string | undefined
 
   constructor(directory: string, secrets: readonly string[]) {
     this.#directory = directory
@@ -30,7 +30,7 @@ export class AppFolder {
     const listing = await listFiles(directory)
     folder.#release = await folder.#load(listing)
     folder.#problem = folder.#release.problem
-    folder.#seen = folder.#read = listing.signature
+    folder.#polledSignature = folder.#loadedSignature = listing.signature
     return folder
   }
 
@@ -48,17 +48,17 @@ export class AppFolder {
     try {
       const listing = await listFiles(this.#directory)
       const { signature } = listing
-      const isSettled = signature === this.#seen
-      this.#seen = signature
-      if (!isSettled || signature === this.#read) return
+      const isSettled = signature === this.#polledSignature
+      this.#polledSignature = signature
+      if (!isSettled || signature === this.#loadedSignature) return
       const release = await this.#load(listing)
       if ((await listFiles(this.#directory)).signature !== signature) return
-      this.#read = signature
+      this.#loadedSignature = signature
       this.#problem = release.problem
       if (release.problem === undefined || this.#release.problem !== undefined)
         this.#release = release
     } catch (error) {
-      this.#read = undefined
+      this.#loadedSignature = undefined
       this.#problem = messageOf(error)
     }
   }

@@ -20,9 +20,9 @@ export function sleepMeter({ monotonicMs, wallMs, uptimeMs }: MachineClocks): ()
   let sleptMs = 0
   return () => {
     const nowMs = monotonicMs()
-    const shownMs = wallMs() - nowMs
-    if (Math.abs(shownMs - gapMs) < MIN_SLEEP_MS) return sleptMs
-    gapMs = shownMs
+    const newGapMs = wallMs() - nowMs
+    if (Math.abs(newGapMs - gapMs) < MIN_SLEEP_MS) return sleptMs
+    gapMs = newGapMs
     const foundMs = uptimeMs() - nowMs - offsetMs
     if (foundMs - sleptMs >= MIN_SLEEP_MS) sleptMs = foundMs
     return sleptMs

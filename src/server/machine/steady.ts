@@ -49,10 +49,10 @@ export class SteadyClock {
     const { wallNs, monotonicMs } = this.#measured
     const passedMs = this.#machine.monotonicMs() - monotonicMs
     if (passedMs > MEASURED_MS) return 0n
-    const shownNs = this.#machine.now() - wallNs
-    if (!this.#isJump(shownNs - nanoseconds(passedMs))) return 0n
+    const wallPassedNs = this.#machine.now() - wallNs
+    if (!this.#isJump(wallPassedNs - nanoseconds(passedMs))) return 0n
     // Rules out a suspension last, since that check costs more.
-    const jumpNs = shownNs - nanoseconds(elapsedMs(this.#machine) - this.#measured.elapsedMs)
+    const jumpNs = wallPassedNs - nanoseconds(elapsedMs(this.#machine) - this.#measured.elapsedMs)
     return this.#isJump(jumpNs) ? jumpNs : 0n
   }
 

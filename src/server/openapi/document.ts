@@ -75,7 +75,15 @@ export function openapiPath(url: string): string {
 }
 
 function describe(path: string, operation: Operation): Schema {
-  const { summary, answers, errors = [], query = [], headers = [], body, tells } = operation
+  const {
+    summary,
+    answers,
+    errors = [],
+    query = [],
+    headers = [],
+    body,
+    responseHeaders,
+  } = operation
   const named = Array.from(path.matchAll(/\{(\w+)\}/g), ([, name]) => name!)
   const parameters = [
     ...named.map((name) => parameter(name, 'path')),
@@ -88,7 +96,8 @@ function describe(path: string, operation: Operation): Schema {
     const answer = status in answers ? [answers[status] ?? null].flat() : []
     responses[status] = response(errorStatuses.has(status) ? [...answer, ref('Error')] : answer)
   }
-  if (tells !== undefined) responses[200] = { ...responses[200], headers: headersOf(tells) }
+  if (responseHeaders !== undefined)
+    responses[200] = { ...responses[200], headers: headersOf(responseHeaders) }
   return {
     summary,
     ...(parameters.length > 0 && { parameters }),
@@ -101,8 +110,8 @@ function parameter(name: string, place: 'path' | 'query' | 'header'): Schema {
   return { name, in: place, required: place === 'path', schema: { type: 'string' } }
 }
 
-function headersOf(tells: Readonly<Record<string, string>>): Schema {
-  const described = Object.entries(tells).map(([name, description]) => {
+function headersOf(responseHeaders: Readonly<Record<string, string>>): Schema {
+  const described = Object.entries(responseHeaders).map(([name, description]) => {
     return [name, { description, schema: { type: 'string' } }]
   })
   return Object.fromEntries(described) as Schema

@@ -11,7 +11,7 @@ export interface Operation {
   readonly errors?: readonly number[]
   readonly query?: readonly string[]
   readonly headers?: readonly string[]
-  readonly tells?: Readonly<Record<string, string>>
+  readonly responseHeaders?: Readonly<Record<string, string>>
   /** Content types of the request body. */
   readonly body?: readonly string[]
 }
@@ -28,7 +28,7 @@ const state: Record<string, Operation> = {
     errors: [404],
     query: ['where', 'orderBy', 'order', 'limit', 'after', 'from', 'to', 'count', 'groupBy', 'sum'],
     headers: ['If-None-Match'],
-    tells: {
+    responseHeaders: {
       'Skerry-Source': 'For a glob: `index`, or `scan` if its entries were gone through.',
       Link: 'With `limit`, where the next page is: `<URL>; rel="next"`. The last has none.',
     },

@@ -57,7 +57,7 @@ export function resolveKeys(
   leader: string | undefined,
 ): readonly ResolvedKey[] {
   const all = keys.map((one) => Object.freeze(resolveKey(one, leader)))
-  assertApart(all)
+  assertOverlapsAgree(all)
   return Object.freeze(all)
 }
 
@@ -83,7 +83,7 @@ function resolveKey(
 }
 
 /** Checks that overlapping keys agree on store, leader and direction. */
-function assertApart(keys: readonly ResolvedKey[]): void {
+function assertOverlapsAgree(keys: readonly ResolvedKey[]): void {
   for (const [i, a] of keys.entries()) {
     for (const b of keys.slice(i + 1)) {
       if (intersect(a.path, b.path) === undefined) continue

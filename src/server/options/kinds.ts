@@ -23,13 +23,13 @@ export interface Kind<In = never, Out = unknown> {
 const MAX_ELEMENTS = 1024
 
 export function invalid(name: string, value: unknown, why: string): never {
-  throw skerryError('OPTION_INVALID', name, shown(value), why)
+  throw skerryError('OPTION_INVALID', name, describeValue(value), why)
 }
 
 /**
  * Describes a value for an error message. Omits the contents of objects, which may hold secrets.
  */
-function shown(value: unknown): unknown {
+function describeValue(value: unknown): unknown {
   if (typeof value === 'string') return `'${value}'`
   if (Array.isArray(value)) return 'this list'
   return isObject(value) ? 'this object' : value

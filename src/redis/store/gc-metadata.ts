@@ -14,7 +14,7 @@ const MAX_READS = 64
  * Caches the GC metadata: GC horizons and withheld versions. Redis keeps a revision number for this
  * data, and refuses a commit based on a stale revision.
  */
-export class Remains {
+export class GcMetadata {
   readonly #keyspace: Keyspace
   #version = -1
   #horizons = new Horizons()
@@ -50,14 +50,14 @@ export class Remains {
    * @throws SKERRY_STORE_BUSY if the data changes during every attempt
    */
   async load(): Promise<void> {
-    let version = await this.#number()
+    let version = await this.#readRevision()
     for (let read = 0; read < MAX_READS; read++) {
       const horizons = await Horizons.load(this.#keyspace)
       const withheld = new Map<string, Withheld>()
       for await (const chunk of this.#keyspace.scan(prefixRange('w'))) {
         for (const [key, value] of chunk) withheld.set(nameInKey(key), unpackWithheld(value))
       }
-      const after = await this.#number()
+      const after = await this.#readRevision()
       if (after === version) {
         // This server has committed a newer revision meanwhile.
         if (version < this.#version) return
@@ -86,7 +86,7 @@ export class Remains {
     }
   }
 
-  async #number(): Promise<number> {
+  async #readRevision(): Promise<number> {
     return (await this.#keyspace.head())?.remains ?? 0
   }
 }
