@@ -5,22 +5,21 @@ import type { Change, SequencedEntry } from '../store/store.ts'
 import type { PivotKey } from './protocol/keys.ts'
 import { isForGo } from './protocol/wire.ts'
 
-/** Changes read at a time when catching up with the feed. */
 const PAGE = 1000
 
-/** A stamp further in the future is not adopted as `lastEntry`, since nodes would wait for it. */
+/** Stamps further in the future than this are not adopted as `lastEntry`, since nodes would miss later changes. */
 const MAX_AHEAD_NS = 300_000_000_000n
 
-/** A `lastEntry`: for Skerry nodes, and for Go nodes. */
+/** The `lastEntry` of a key as reported to Skerry nodes (`all`) and to Go nodes (`go`). */
 export interface Last {
   readonly all: bigint
   readonly go: bigint
 }
 
 /**
- * The `lastEntry` of a key: nodes pull only when it has grown. Each visible change raises it to the change's stamp,
- * or by one if that is older, so a slow clock hides nothing. A value is saved before it is reported and never falls,
- * even after deletes, collection or a restart.
+ * Tracks the `lastEntry` of a key, the timestamp that nodes poll to detect changes. Each visible change raises it to
+ * the change's stamp, or by one if that stamp is older, so a slow clock hides nothing. The value is saved before it is
+ * reported, and never decreases.
  *
  * Go nodes get a separate value that ignores entries they can't accept; otherwise they would fetch the whole list on
  * every read.
@@ -41,7 +40,7 @@ export class Activity {
     this.#noteName = `pivot/activity/${key.path}`
   }
 
-  /** Loads the saved state and catches up with the feed. The feed must be watched already. */
+  /** Loads the saved state and catches up with the feed. The caller must already pass new changes to `note`. */
   async open(): Promise<void> {
     const { store } = this.#key
     const [note] = (await store.notes(this.#noteName)).filter(({ name }) => name === this.#noteName)
@@ -74,7 +73,7 @@ export class Activity {
 
   /**
    * Raises `lastEntry` without a change, so that diverged nodes pull again.
-   * @param above a time to exceed
+   * @param above a timestamp that the new value must exceed
    */
   bump(above = 0n): void {
     const isAhead = above > this.#key.store.time() + MAX_AHEAD_NS
@@ -83,7 +82,7 @@ export class Activity {
     this.#last = { all: later(all + 1n, least), go: later(go + 1n, least) }
   }
 
-  /** Saves and returns the values for Skerry nodes and Go nodes. */
+  /** Returns the current `lastEntry`, after saving it. */
   async lastEntry(): Promise<Last> {
     if (this.#last !== this.#saved) {
       this.#saving = this.#saving.catch(() => undefined).then(() => this.#save())

@@ -25,7 +25,6 @@ import {
 
 export interface PivotOptions {
   readonly env: Env
-  /** The durable record of pivot peers. */
   readonly peers: PivotPeers
   /** Client for calling nodes, whose registered addresses are untrusted. */
   readonly nodeHttp: HttpClient
@@ -46,19 +45,17 @@ export interface PivotOptions {
   readonly syncAtStart: boolean
   /** Retention of restorable copies of entries deleted for their absence at a leader. */
   readonly keepRemovedMs: number
-  /** Called when something in {@link Pivot.status} has changed. */
   readonly changed?: () => void
 }
 
-/** Status of replication by the pivot protocol. */
 export interface PivotStatus {
   readonly nodes: readonly NodeHealth[]
   /** Number of registered nodes beyond the limit, which are not notified. */
   readonly ignoredNodes: number
-  /** Keys with entries that Go nodes do not get because of characters in their paths, and how many. */
+  /** The number of entries hidden from Go nodes because they can't accept them, by key. */
   readonly unsupportedPaths: readonly { readonly key: string; readonly count: number }[]
   readonly leaders: readonly FollowerStatus[]
-  /** Peers for which tombstones are kept until they expire, since pivot has no acknowledgements. */
+  /** Peers for which tombstones are kept until they expire, since the pivot protocol has no acknowledgements. */
   readonly peers: readonly PivotPeer[]
 }
 
@@ -66,22 +63,21 @@ export interface ListAsked {
   readonly caller?: Caller
   /** A feed position; asks for the changes since then, if available. */
   readonly since?: string | undefined
-  /** True for nodes that take any path; others get only those that Go nodes take. */
+  /** True if the caller accepts any path. Otherwise the list has only entries that Go nodes accept. */
   readonly anyPath?: boolean
 }
 
-/** The caller that posts an entry, and the treatment of its data. */
+/** The sender of a posted entry, and the filter for its data. */
 export interface Posting {
   readonly caller?: Caller
   /** The header that names the sender. */
   readonly originator: unknown
-  /** The writer; omitted for nodes with full rights. */
+  /** The writer's identity and rights; omitted for nodes with full rights. */
   readonly by?: Writer | undefined
   /** Maps the posted JSON text to the one to store. Default: the same. */
   readonly admit?: ((path: string, data: string) => string) | undefined
 }
 
-/** Options of {@link Pivot.attach}. */
 export interface AttachOptions {
   /** Called with the path of each entry that was written, wherever the write came from. */
   readonly afterWrite?: (path: string) => void
@@ -90,8 +86,8 @@ export interface AttachOptions {
 const PRUNE_INTERVAL_MS = 3_600_000
 
 /**
- * Keeps keys in step by the HTTP protocol of Go pivot: as the leader of nodes, and as a node of leaders,
- * each key by itself.
+ * Replicates keys by the HTTP protocol of the Go library pivot. For each key, this node either leads other nodes or
+ * follows a leader.
  */
 export class Pivot {
   readonly #options: PivotOptions
@@ -103,7 +99,7 @@ export class Pivot {
   readonly #followers: readonly Follower[]
   readonly #removed: ReadonlyMap<Store, RemovedEntries>
   readonly #attached = new Map<Store, () => void>()
-  /** By key, how many entries the last list left out. */
+  /** The number of entries left out of the last list for a Go node, by key. */
   readonly #unsupported = new Map<string, number>()
   #cancelPrune: () => void = () => undefined
   #stopped = false
@@ -179,7 +175,6 @@ export class Pivot {
     else await follower?.suspend()
   }
 
-  /** Addresses of the keys' leaders. */
   get leaders(): string[] {
     return this.#followers.map(({ url }) => url)
   }
@@ -200,7 +195,7 @@ export class Pivot {
     return unwatch
   }
 
-  /** Takes a commit of a store: for stores that are watched by other means than {@link attach}. */
+  /** Handles a commit of a store that is not watched through {@link attach}. */
   syncCallback(store: Store, { changes }: Commit): void {
     for (const [key, activity] of this.#activities) {
       if (key.store === store) for (const change of changes) activity.note(change)
@@ -218,7 +213,10 @@ export class Pivot {
     for (const follower of this.#followers) follower.beforeRead(store, path)
   }
 
-  /** `GET /activity/{base}` @throws SKERRY_KEY_NOT_SHARED, SKERRY_KEY_HELD */
+  /**
+   * Serves a poll, `GET /activity/{base}`.
+   * @throws SKERRY_KEY_NOT_SHARED, SKERRY_KEY_HELD
+   */
   async activity(base: string, caller = LOCAL_CALLER): Promise<LeaderActivity> {
     const key = this.#keys.ofBase(base)
     if (await this.#leader.refuses(key, caller)) throw skerryError('KEY_HELD', key.path)
@@ -227,18 +225,18 @@ export class Pivot {
     return { lastEntry: caller.isSkerry ? all : go, place }
   }
 
-  /** The path of the key that a `GET /pivot/{…}` asks for, if there is one. */
+  /** Returns the key that a `GET /pivot/{…}` reads; undefined if it is not shared. */
   keyOf(target: string): string | undefined {
     return this.#keys.read(target)?.path
   }
 
-  /** The path of the key that a `GET /activity/{base}` asks for, if there is one. */
+  /** Returns the key that a `GET /activity/{base}` polls; undefined if it is not shared. */
   keyOfBase(base: string): string | undefined {
     return this.#keys.based(base)?.path
   }
 
   /**
-   * `GET /pivot/{…}`: JSON; undefined if a single entry is not there.
+   * Serves `GET /pivot/{…}` as JSON text; undefined if a single entry does not exist.
    * @throws SKERRY_KEY_NOT_SHARED
    */
   async read(
@@ -266,8 +264,8 @@ export class Pivot {
   }
 
   /**
-   * `POST /pivot/{path}`
-   * @throws SKERRY_KEY_NOT_SHARED, SKERRY_JSON_INVALID, SKERRY_PATH_INVALID, and what `admit` throws
+   * Serves a peer's write, `POST /pivot/{path}`.
+   * @throws SKERRY_KEY_NOT_SHARED, SKERRY_JSON_INVALID, SKERRY_PATH_INVALID, and errors of `admit`
    */
   async post(
     path: string,
@@ -285,7 +283,10 @@ export class Pivot {
     return this.#receiver.post(target, { ...entry, data, updated: stampOf(entry) + 1n })
   }
 
-  /** `DELETE /pivot/{path}/{time}` @throws SKERRY_KEY_NOT_SHARED, SKERRY_PATH_INVALID */
+  /**
+   * Serves a peer's delete, `DELETE /pivot/{path}/{time}`.
+   * @throws SKERRY_KEY_NOT_SHARED, SKERRY_PATH_INVALID
+   */
   async delete(
     path: string,
     time: bigint,
@@ -294,7 +295,7 @@ export class Pivot {
   ): Promise<void> {
     const target = this.#target(path, originator)
     await this.#receiver.delete(target, time)
-    // A Go node fetches only above the time of its own delete.
+    // A Go node pulls only if the leader's `lastEntry` is above the time of its own delete.
     if (!caller.isSkerry) this.#activities.get(target.key)!.bump(time)
   }
 
@@ -308,14 +309,16 @@ export class Pivot {
     return true
   }
 
-  /** Compares everything with all leaders, both ways. @returns false if this node follows no leader */
+  /**
+   * Runs a full comparison with all leaders, in both directions.
+   * @returns false if this node follows no leader
+   */
   async synchronize(): Promise<boolean> {
     if (this.#followers.length === 0) return false
     await Promise.all(this.#followers.map((follower) => follower.synchronize()))
     return true
   }
 
-  /** Tries once more what leaders refused. */
   retry(): void {
     for (const follower of this.#followers) follower.retry()
   }
@@ -329,7 +332,10 @@ export class Pivot {
     return found
   }
 
-  /** Brings an entry back. @throws SKERRY_NOT_FOUND, SKERRY_KEY_NOT_SHARED */
+  /**
+   * Restores an entry listed by {@link removed}.
+   * @throws SKERRY_NOT_FOUND, SKERRY_KEY_NOT_SHARED
+   */
   async restore(path: string): Promise<Entry> {
     return this.#removed.get(this.#keys.ofPath(path).store)!.restore(path)
   }
@@ -371,7 +377,7 @@ export class Pivot {
     if (this.#stopped) return
     this.#cancelPrune = this.#options.env.setTimer(PRUNE_INTERVAL_MS, () => {
       const pruned = [...this.#removed.values()].map((removed) => removed.prune())
-      // A prune that failed leaves more than it should; the next one finds it.
+      // If a prune fails, the next one catches up.
       Promise.allSettled(pruned).then(
         () => this.#prune(),
         () => undefined,

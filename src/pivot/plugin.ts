@@ -8,7 +8,6 @@ export type { AttachOptions, Pivot, PivotStatus } from './pivot.ts'
 export type { HttpAnswer, HttpClient, HttpRequest } from './protocol/http.ts'
 export type { PivotOptions } from './server/options.ts'
 
-/** Replication with Go peers over the pivot protocol. Always loaded, because any leader may be a Go server. */
 export const pivot: Plugin = {
   options: pivotOptions,
   adjust: withNodesKey,
@@ -17,7 +16,7 @@ export const pivot: Plugin = {
 
 declare module '../server/feature.ts' {
   interface FeatureNode {
-    /** Keeps keys in step with Go nodes and leaders, and attached stores with theirs. */
+    /** Replication with Go nodes and leaders, also of keys with their own store. */
     readonly pivot: Pivot
   }
 }

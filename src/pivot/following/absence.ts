@@ -1,28 +1,28 @@
 /** The state recorded at the last consistent pull from a leader. */
 export interface PullRecord {
-  /** The leader's `lastEntry` at that pull. */
+  /** The key's newest change time, as the leader reported it at that pull. */
   readonly lastEntry: bigint
   /** This store's sequence number at that pull. */
   readonly seq: number
   /** The last local sequence number acknowledged by the leader before that pull. */
   readonly cursor: number
-  /** The leader lost something since, and not all of it has been pushed again. */
+  /** True if the leader has lost entries since, and some have yet to be pushed again. */
   readonly rewound: boolean
   /** The leader's incarnation, if known; see {@link Sighting.memory}. */
   readonly memory: string | undefined
 }
 
-/** The findings of one pull. */
 export interface Sighting {
   readonly lastEntry: bigint
   /**
-   * The leader's incarnation after it listed: the process of a Go leader, or `epoch.run` of a Skerry leader.
-   * Undefined if unknown.
+   * Identifies the leader's process after it served the list, to detect restarts. For a Skerry leader it is
+   * `epoch.run`. Undefined if unknown.
    */
   readonly memory: string | undefined
-  /** Number of entries in the leader's list. */
   readonly listed: number
-  /** True if some listed entry is unchanged since the last consistent pull. */
+  /**
+   * True if some listed entry is unchanged since the last consistent pull, which shows that the leader kept its data.
+   */
   readonly hasWitness: boolean
   /** The highest stamp among acknowledged entries missing from the list; undefined if none is missing. */
   readonly missing: bigint | undefined
@@ -38,12 +38,12 @@ export interface Sighting {
 export type Verdict = 'fine' | 'deleted' | 'unproven' | 'rewound'
 
 /**
- * Decides whether a leader deleted the missing entries or lost them. Go leaders keep their state in memory by
- * default, so a restart empties them; and a new leader may have taken the address. So absence proves a delete only if
- * the list came from the same incarnation as the last pull.
+ * Decides whether a leader deleted the missing entries or lost them. A restart empties a Go leader by default, and a
+ * new leader may have taken the address. So absence proves a delete only if the same process served this list and the
+ * previous one.
  *
- * If a Go leader's process can't be identified, other proof is needed: its `lastEntry` never fell, and its list
- * either has an unchanged entry of the last pull or is empty with a `lastEntry` above everything seen.
+ * If a Go leader's process can't be identified, its `lastEntry` must not have decreased. Its list must also have an
+ * unchanged entry, or be empty with a `lastEntry` above every known stamp.
  */
 export function judgeAbsence(record: PullRecord | undefined, sighting: Sighting): Verdict {
   const { lastEntry, listed, hasWitness, missing, memory } = sighting

@@ -18,32 +18,29 @@ import type { RemovedEntries } from './removed.ts'
 const READ_PAUSE_MS = 1000
 
 /**
- * Poll interval for keys with their own store while a native link carries the other keys. The leader then has no
- * address to notify, and a poll is cheap.
+ * Poll interval for keys with their own store while a native link carries the other keys. The leader sends no
+ * notifications in that case.
  */
 const BESIDE_LINK_POLL_MS = 500
 
-/** The most undeliverable versions that a status names. */
 const MAX_NAMED = 20
 
 export interface FollowerOptions {
   readonly env: Env
   readonly http: HttpClient
-  /** The leader's base address. */
+  /** The leader's base URL. */
   readonly url: string
-  /** The keys that this leader leads. */
   readonly keys: readonly PivotKey[]
   readonly peers: PivotPeers
   readonly removedOf: (store: Store) => RemovedEntries
   readonly own: () => string | undefined
-  /** Interval of polling the leader without a notification. */
+  /** Interval between polls of the leader, in case a notification is lost. */
   readonly pollIntervalMs: number
   /** Pulls at startup, rather than at the first notification or poll. */
   readonly syncAtStart: boolean
   readonly changed: () => void
 }
 
-/** Status of one followed key. */
 export interface FollowedKey {
   readonly key: string
   readonly lastEntry: bigint | undefined
@@ -58,7 +55,6 @@ export interface FollowedKey {
   readonly undeliverable: { readonly count: number; readonly named: readonly Undeliverable[] }
 }
 
-/** Status of the replication with one leader. */
 export interface FollowerStatus {
   readonly leader: string
   /** False while a native link carries all keys. */
@@ -78,9 +74,9 @@ interface Followed {
   readonly puller: Puller
   /** True if a pull must come before the next push. */
   behind: boolean
-  /** True if the next pull must fetch a Go leader's list even with an unchanged `lastEntry`. */
+  /** True if the next pull must fetch a Go leader's list, even if the leader reports no newer change. */
   told: boolean
-  /** The leader's list from the catch-up pull, kept until the outbox is empty. */
+  /** The leader's list from the last catch-up pull, kept to skip pushing versions that the leader already has. */
   listed: ReadonlyMap<string, Entry> | undefined
 }
 
@@ -94,7 +90,6 @@ export class Follower {
   readonly url: string
   readonly #options: FollowerOptions
   readonly #all: readonly Followed[]
-  /** The keys not carried by a native link. */
   #followed: readonly Followed[]
   readonly #survey: LagSurvey
   /** The keys due for a pull, with the callers waiting for each. */
@@ -103,7 +98,7 @@ export class Follower {
   #running: Promise<void> | undefined
   #isActive = false
   #isOpen = false
-  /** True if local stamps must be checked for a fast clock before the next push. */
+  /** True if local writes must be checked for stamps from a fast clock before the next push. */
   #isClockDue = true
   #failures = 0
   #lastError: string | undefined
@@ -168,7 +163,6 @@ export class Follower {
     this.#options.changed()
   }
 
-  /** Passes the changes of a commit to the outboxes. */
   follow(store: Store, changes: readonly Change[]): void {
     const leader = peerName(this.url)
     let news = false
@@ -198,7 +192,7 @@ export class Follower {
     await Promise.all(pulled)
   }
 
-  /** Compares everything with the leader's, both ways. */
+  /** Runs a full comparison with the leader, in both directions. */
   async synchronize(): Promise<void> {
     this.#startOver()
     await this.pull()
@@ -216,7 +210,7 @@ export class Follower {
     this.#wake()
   }
 
-  /** Tries once more what the leader refused. */
+  /** Retries the versions that the leader refused. */
   retry(): void {
     for (const { outbox } of this.#followed) outbox.retry()
     this.#wake()
@@ -245,7 +239,6 @@ export class Follower {
     }
   }
 
-  /** Measures the leader's lag, unless a recent measurement exists. */
   measureLag(): Promise<void> {
     return this.#survey.measure()
   }
@@ -257,7 +250,7 @@ export class Follower {
     this.#settleWaiters(undefined)
   }
 
-  /** True while active, and after a restart until the leader's protocol is known. */
+  /** True while the pivot protocol is in use, and after a restart until the leader's protocol is known. */
   get #isFollowed(): boolean {
     return this.#isActive || this.#options.peers.has(peerName(this.url))
   }
@@ -340,7 +333,7 @@ export class Follower {
     this.#isClockDue = true
   }
 
-  /** Restamps writes made with a clock far ahead, before they are pushed. */
+  /** Gives new stamps to writes made while the clock was far ahead, before they are pushed. */
   async #restampIfDue(): Promise<void> {
     if (!this.#isClockDue) return
     this.#isClockDue = false
@@ -395,7 +388,7 @@ export class Follower {
     await followed.outbox.drain(followed.listed)
     if (!followed.outbox.isEmpty) return
     followed.listed = undefined
-    // The present list of the leader decides what counts as deleted next, and shows that lost entries are there again.
+    // Pull again, to record the leader's current list and to confirm that it has the resent entries.
     followed.told = true
     this.#want(followed)
   }
@@ -407,7 +400,6 @@ export class Follower {
     if (changed) this.#options.changed()
   }
 
-  /** Settles the promises of all callers waiting for a pull. */
   #settleWaiters(error: unknown): void {
     const wanted = this.#wanted
     this.#wanted = new Map()

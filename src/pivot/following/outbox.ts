@@ -15,21 +15,20 @@ export interface Undeliverable {
   /** HTTP status of the refusal; 0 if held back for a future stamp, 200 if the leader stored it but hides it. */
   readonly status: number
   readonly reason: string
-  /** Nanoseconds of wall time. */
+  /** Wall time of the first refusal, in nanoseconds. */
   readonly since: bigint
 }
 
 /** Result of a push: delivered, stored but hidden, or refused permanently. Transient failures are thrown. */
 export type Pushed =
-  /** `deleted`: the stamp of the leader's tombstone, if that won. */
+  /** `deleted` is the stamp of the leader's tombstone, if that beat the pushed version. */
   | { readonly status: 'delivered'; readonly deleted: bigint | undefined }
   | { readonly status: 'hidden' }
   | { readonly status: 'refused'; readonly http: number; readonly reason: string }
 
-/** The most versions that are listed as undeliverable; with more the outbox waits. */
+/** Limit on versions recorded as undeliverable. At the limit, a further refusal blocks the outbox. */
 const MAX_UNDELIVERABLE = 10_000
 
-/** Undeliverable versions retried at a time. */
 const RETRIES = 256
 
 const PAGE = 256
@@ -37,11 +36,11 @@ const PARALLEL = 8
 
 export interface OutboxHost {
   readonly env: Env
-  /** The leader's name in the feed. */
+  /** The leader's peer name, which marks the changes received from it. */
   readonly leader: string
-  /** Sends a version to the leader; rejects if that failed and is to be tried again. */
+  /** Sends a version to the leader. Rejects after a failure that is worth a retry. */
   push(key: PivotKey, entry: Entry): Promise<Pushed>
-  /** Called when the leader has taken a version and does not show it: the clock here may be ahead. */
+  /** Called when the leader stores a version but hides it, a sign that the local clock may be ahead. */
   hidden(): void
 }
 
@@ -54,7 +53,7 @@ export class Outbox {
   readonly #key: PivotKey
   readonly #notePrefix: string
   readonly #undeliverable = new Map<string, Undeliverable>()
-  /** Paths behind the cursor to push again, each with a serial number to detect requeuing. */
+  /** Paths to push again although the cursor has passed them. A serial number shows whether one was queued again. */
   readonly #retries = new Map<string, number>()
   #retrySerial = 0
   readonly #cursorNote: string
@@ -109,7 +108,7 @@ export class Outbox {
     return { entries, seconds: entries === 0 ? 0 : waitedMs / 1000 }
   }
 
-  /** Queues a change that appears behind the cursor, as a released deferred version does. */
+  /** Queues a change that the cursor has already passed, such as a deferred version that became visible. */
   note(change: SequencedEntry): void {
     if (change.seq <= Math.max(this.#cursor, this.#readUpTo)) this.pushAgain(change.entry.path)
   }
@@ -120,18 +119,17 @@ export class Outbox {
     this.#retries.set(path, ++this.#retrySerial)
   }
 
-  /** Tries everything undeliverable once more. */
+  /** Queues all undeliverable versions for another push. */
   retry(): void {
     for (const path of this.#undeliverable.keys()) this.pushAgain(path)
   }
 
-  /** True if the leader has acknowledged the version, as of the cursor at that time. */
+  /** True if the leader had acknowledged the version when the outbox was at `cursor`. */
   isAcknowledged({ seq, from, entry }: SequencedEntry, cursor: number): boolean {
     if (this.#undeliverable.get(entry.path)?.seq === seq) return false
     return from === this.#host.leader || seq <= cursor
   }
 
-  /** Retries a batch of the versions whose refusal may be temporary, round robin. */
   retryTransient(): void {
     let left = RETRIES
     for (const { path, status } of this.#undeliverable.values()) {
@@ -165,13 +163,12 @@ export class Outbox {
     const due = placed.filter((one) => one !== undefined)
     const failure = await this.#pushAll(due, listed)
     if (failure !== undefined) throw failure.error
-    // A path that was noted again meanwhile may have changed since it was read.
+    // A path that was queued again during the push may have changed, so it stays queued.
     for (const [path, noted] of again) {
       if (this.#retries.get(path) === noted) this.#retries.delete(path)
     }
   }
 
-  /** Saves the cursor if it has moved. */
   async save(): Promise<void> {
     if (this.#cursor > this.#savedCursor) await this.#saveCursor()
   }
@@ -182,7 +179,7 @@ export class Outbox {
     this.#savedCursor = seq
   }
 
-  /** Pushes in parallel. Returns the oldest failure, unless the leader refused only single paths. */
+  /** Pushes versions in parallel, and returns the oldest failure. A few isolated refusals are only recorded. */
   async #pushAll(
     due: readonly SequencedEntry[],
     listed: ReadonlyMap<string, Entry> | undefined,
@@ -222,7 +219,7 @@ export class Outbox {
     const { entry, seq } = placed
     const theirs = listed?.get(entry.path)
     if (theirs !== undefined && isSameWrite(theirs, entry)) return this.#delivered(entry.path)
-    // Go leaders answer 500 to the delete of what they lack.
+    // Skip the delete of an entry that the leader lacks: Go leaders would answer 500.
     if (listed !== undefined && theirs === undefined && entry.data === null) {
       return this.#delivered(entry.path)
     }
@@ -261,7 +258,7 @@ export class Outbox {
     const since = known?.seq === seq ? known.since : this.#host.env.now()
     const value = pack([seq, status, reason, since])
     await this.#key.store.saveNotes([{ name: this.#notePrefix + path, value }])
-    // To the end, so that others are tried again before it.
+    // Move the path to the end of the map, so that retries go round robin.
     this.#undeliverable.delete(path)
     this.#undeliverable.set(path, { ...refused, since })
   }

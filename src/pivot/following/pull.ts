@@ -16,13 +16,14 @@ export interface PullerParts {
   readonly env: Env
   readonly key: PivotKey
   readonly remote: Remote
-  /** The leader's name in the feed. */
   readonly leader: string
   readonly outbox: Outbox
   readonly removed: RemovedEntries
 }
 
-/** The reason for a pull: a local `read`; `told`, a notification or poll; or `behind`, catching up before a push. */
+/**
+ * The reason for a pull: a local `read`, a notification or poll (`notified`), or catching up before a push (`behind`).
+ */
 export type Occasion = 'read' | 'told' | 'behind'
 
 /** Fingerprint of the last full list merged. */
@@ -39,7 +40,7 @@ interface Look {
   readonly memory: string | undefined
 }
 
-/** Fetches one key from its leader, and works out what is missing there. */
+/** Pulls one key from its leader, and detects entries that the leader has deleted or lost. */
 export class Puller {
   readonly #parts: PullerParts
   readonly #noteName: string
@@ -74,17 +75,14 @@ export class Puller {
     }
   }
 
-  /** The leader's `lastEntry` at the last consistent pull. */
   get lastEntry(): bigint | undefined {
     return this.#record?.lastEntry
   }
 
-  /** True while entries that the leader lost are pushed again. */
   get isRewound(): boolean {
     return this.#record?.rewound === true
   }
 
-  /** Number of times the leader was found to have lost entries, since startup. */
   get rewinds(): number {
     return this.#rewinds
   }
@@ -94,20 +92,18 @@ export class Puller {
     return this.#refused
   }
 
-  /** Time until the next resend is due; Infinity if there is none. */
   get resendMs(): number {
     return this.#resends.waitMs
   }
 
-  /** Has the next pull compare everything, whatever was pulled before. */
+  /** Makes the next pull fetch and compare the full list. */
   startOver(): void {
     this.#fullPullsAsked++
   }
 
   /**
-   * Merges the leader's changes, if it has any. A Skerry leader sends a delta only from the same process and history,
-   * so a delta is complete even after failures. A Go leader's `lastEntry` is its highest stamp and misses late
-   * writes, so only pulls for a read rely on it.
+   * Merges the leader's changes, if it has any. A Skerry leader sends a delta where it can. A Go leader's `lastEntry`
+   * misses writes that arrive late, so only pulls for a local read trust it to skip the list.
    * @returns the leader's entries, if the full list was fetched
    */
   async pull(occasion: Occasion): Promise<ReadonlyMap<string, Entry> | undefined> {
@@ -140,12 +136,12 @@ export class Puller {
     return isNews(told) ? undefined : told.entries
   }
 
-  /** Identifies the leader's incarnation: by feed position for Skerry, by process for Go. */
+  /** Identifies the leader's current process, to detect restarts. */
   async #memoryAt(place: string | undefined): Promise<string | undefined> {
     return place === undefined ? this.#parts.remote.process() : runOf(place)
   }
 
-  /** Merges a delta. Absence from a delta implies no delete. */
+  /** Merges the changes since the last pull. Deletes are explicit here, so a missing entry means nothing. */
   async #mergeDelta(news: News, { lastEntry, cursor, memory }: Look): Promise<void> {
     const { key, leader } = this.#parts
     const { entries, deleted } = news
@@ -175,7 +171,7 @@ export class Puller {
     })
     if (verdict === 'deleted') await removed.remove(missing, leader)
     await this.#recordVerdict(verdict, look)
-    // Oldest first, so that the leader's lastEntry shows other nodes the loss until it is repaired.
+    // Resend oldest first. The leader's `lastEntry` then stays low, so other nodes still detect the loss.
     const oldestFirst = missing.sort((a, b) => (stampOf(a) < stampOf(b) ? -1 : 1))
     const lacked = verdict === 'deleted' ? [] : oldestFirst.map(({ path }) => path)
     this.#resend([...overruled, ...lacked])
@@ -203,7 +199,7 @@ export class Puller {
       if (held === undefined || !outbox.isAcknowledged(held, cursor)) continue
       const stamp = stampOf(held.entry)
       if (stamp === stampOf(listed) && (await removed.inferred(listed.path, stamp))) {
-        // The inferred delete was wrong: the entry is back unchanged. One more nanosecond beats only the tombstone.
+        // The entry is back unchanged, so deleting it was a mistake. One more nanosecond beats only that tombstone.
         await key.store.merge([{ ...listed, updated: stamp + 1n }], { peer: '' })
       } else {
         overruled.push(listed.path)

@@ -31,13 +31,12 @@ import {
 /** Peers report a missing entry by this text in a 500 response. */
 const MISSING = /\bnot found\b/i
 
-/** Client error statuses that are worth a retry. */
 const TRANSIENT = new Set([408, 425, 429])
 
 const TOO_OLD =
   'it has no /_pivot/version: its pivot is too old; those from 19 January 2026 on have protocol 2.0'
 
-/** A whole list, with the text that it came as. */
+/** A parsed full list, with its JSON text. */
 export interface ListAnswer extends Listed {
   readonly text: string
 }
@@ -65,13 +64,12 @@ export class Remote {
     return this.#read(answer, parseVersion)
   }
 
-  /** @throws SKERRY_PEER_UNREACHABLE, SKERRY_PEER_REFUSED */
   async activity({ base }: PivotKey): Promise<LeaderActivity> {
     const answer = await this.#get(`${PIVOT_ROUTE}/activity/${urlPath(base)}`, MAX_ANSWER_BYTES)
     return this.#read(answer, parseActivity)
   }
 
-  /** Identifies the running process of an ooo leader; undefined if that is not possible. */
+  /** Identifies the running process of a Go leader; undefined if that is not possible. */
   async process(): Promise<string | undefined> {
     return this.#http.processAt?.(this.url)
   }
@@ -94,8 +92,8 @@ export class Remote {
   }
 
   /**
-   * Sends a version.
-   * @throws SKERRY_PEER_UNREACHABLE, SKERRY_PEER_REFUSED if it is to be tried again
+   * Sends a version to the leader.
+   * @throws SKERRY_PEER_UNREACHABLE, SKERRY_PEER_REFUSED if a retry may succeed
    */
   async push(entry: Entry): Promise<Pushed> {
     const own = this.#own()
@@ -113,7 +111,7 @@ export class Remote {
       maxBytes: MAX_ANSWER_BYTES,
     })
     const { status, body } = answer
-    // Go leaders answer the delete of what they lack with a 500, some of them without a word.
+    // Go leaders answer the delete of a missing entry with a 500, some with an empty body.
     const isGone = isDelete && (isMissing(answer) || (status === 500 && body === ''))
     if ((status >= 200 && status < 300) || isGone) {
       if (!isDelete && body === '{"hidden":true}') return { status: 'hidden' }

@@ -8,13 +8,12 @@ import type { Change, Note, Store } from '../../store/store.ts'
 /** An entry deleted because the leader no longer listed it. */
 export interface RemovedEntry {
   readonly entry: Entry
-  /** Nanoseconds of this node's wall time. */
+  /** Wall time of the delete on this node, in nanoseconds. */
   readonly removedAt: bigint
 }
 
 const PREFIX = 'pivot/removed/'
 
-/** Notes dropped in one step. */
 const BATCH = 500
 
 /**
@@ -28,14 +27,13 @@ export class RemovedEntries {
   /** Stamps of the kept copies, by path. */
   readonly #stamps = new Map<string, bigint>()
 
-  /** @param keepMs retention time of a copy */
   constructor(store: Store, env: Env, keepMs: number) {
     this.#store = store
     this.#env = env
     this.#keepMs = keepMs
   }
 
-  /** Loads the kept copies; the store must be watched already. */
+  /** Loads the saved copies. The caller must already pass commits to `follow`. */
   async open(): Promise<void> {
     for (const { name, value } of await this.#store.notes(PREFIX)) {
       const { entry } = read(value)
@@ -53,7 +51,7 @@ export class RemovedEntries {
       this.#stamps.delete(entry.path)
       dropped.push({ name: PREFIX + entry.path })
     }
-    // Notes that can't be dropped now are found by the next prune, as long as something newer is there.
+    // If this fails, the next prune drops the copies.
     if (dropped.length > 0) this.#store.saveNotes(dropped).catch(() => undefined)
   }
 
@@ -86,7 +84,7 @@ export class RemovedEntries {
     return found
   }
 
-  /** True if the version with this stamp was deleted only for its absence at the leader. */
+  /** True if this node deleted the version only because the leader did not list it. */
   async inferred(path: string, stamp: bigint): Promise<boolean> {
     const [note] = (await this.#store.notes(PREFIX + path)).filter(
       ({ name }) => name === PREFIX + path,
@@ -112,7 +110,6 @@ export class RemovedEntries {
     return written!.entry!
   }
 
-  /** Drops expired copies. */
   async prune(): Promise<void> {
     const oldest = this.#env.now() - BigInt(this.#keepMs) * NS_PER_MS
     const dropped: Note[] = []
@@ -127,7 +124,7 @@ export class RemovedEntries {
     }
   }
 
-  /** True if the path has no newer version: only the inferred tombstone, or nothing. */
+  /** True if the path was not written again since the entry was removed. */
   async #isInEffect(entry: Entry): Promise<boolean> {
     const held = await this.#store.newest(entry.path)
     return held === undefined || (held.data === null && stampOf(held) === stampOf(entry))

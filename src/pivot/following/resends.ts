@@ -7,8 +7,8 @@ interface Resend {
 }
 
 /**
- * Paths that are pushed again because the leader took them and does not list them. The first time that is done at once,
- * then after growing pauses, since a leader may take a write and never list it.
+ * Backoff for paths that the leader acknowledged but does not list. The first resend is immediate; later ones wait
+ * longer and longer, since a leader may accept a write and never list it.
  */
 export class Resends {
   readonly #env: Env
@@ -18,7 +18,7 @@ export class Resends {
     this.#env = env
   }
 
-  /** Takes all paths that are to be pushed again; returns those whose pause is over. The others wait for a later pull. */
+  /** Replaces the set of paths to resend, and returns the paths whose backoff has expired. */
   due(paths: Iterable<string>): string[] {
     const nowMs = this.#env.monotonicMs()
     const sent = new Map<string, Resend>()
@@ -37,7 +37,7 @@ export class Resends {
     return due
   }
 
-  /** True if nothing was missing at the last look. */
+  /** True if the last pull found nothing to resend. */
   get isEmpty(): boolean {
     return this.#sent.size === 0
   }

@@ -1,10 +1,12 @@
 import type { Env } from '../../core/env.ts'
 import type { PivotKey } from '../protocol/keys.ts'
 
-/** Time limit of a hold. It can be short, since a Go node polls its leader before it starts to list. */
+/**
+ * Time limit for refusing the polls of a key. It can be short, since a Go node polls right before it serves its list.
+ */
 export const HOLD_LIMIT_MS = 5000
 
-/** Delay before nodes are notified again after a refusal outside a hold. */
+/** Delay between a one-off refusal of a poll and the notification that makes nodes poll again. */
 const REFUSED_MS = 500
 
 interface Hold {
@@ -13,9 +15,9 @@ interface Hold {
 }
 
 /**
- * Briefly refuses `/activity` requests for a key while a returning Go node is read. A Go node pulls before it serves
- * its own list, and the pull would delete the unsent entries to be rescued. After a refusal it skips the pull and
- * lists everything. Nodes are notified again when the hold ends.
+ * Briefly refuses polls (`/activity`) for a key while the leader fetches a returning Go node's entries. A Go node pulls
+ * before it serves its own list, and that pull would delete its unsent writes. After a refusal it skips the pull. Nodes
+ * are notified when the hold ends.
  */
 export class Holds {
   readonly #env: Env
@@ -23,13 +25,12 @@ export class Holds {
   readonly #held = new Map<PivotKey, Hold>()
   readonly #refused = new Set<PivotKey>()
 
-  /** @param notifyAll notifies every node to pull the key */
   constructor(env: Env, notifyAll: (key: PivotKey) => void) {
     this.#env = env
     this.#notifyAll = notifyAll
   }
 
-  /** Holds a key until the returned function is called, at most for {@link HOLD_LIMIT_MS}. */
+  /** Refuses polls for a key until the returned function is called, at most for {@link HOLD_LIMIT_MS}. */
   begin(key: PivotKey): () => void {
     const hold = this.#held.get(key) ?? { holders: 0, hasRefused: false }
     hold.holders++
@@ -45,7 +46,7 @@ export class Holds {
     return end
   }
 
-  /** True if the key is held. Records the refusal, to notify nodes later. */
+  /** True if polls for the key are being refused. Nodes are then notified when the hold ends. */
   refuses(key: PivotKey): boolean {
     const hold = this.#held.get(key)
     if (hold === undefined) return false
@@ -53,7 +54,7 @@ export class Holds {
     return true
   }
 
-  /** Schedules a notification of all nodes after a refusal outside a hold. */
+  /** Schedules a notification of all nodes after a one-off refusal of a poll. */
   refused(key: PivotKey): void {
     if (this.#refused.has(key)) return
     this.#refused.add(key)

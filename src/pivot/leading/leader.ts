@@ -15,13 +15,11 @@ import type { Registrars } from './registrars.ts'
 /** Limit on the nodes that a leader notifies; further ones are only counted. */
 export const MAX_NODES = 1024
 
-/** Limit on the nodes of one host that are read before a list is served; any of them may be the caller. */
+/** Limit on the nodes at a caller's IP address whose unsent writes are collected before the caller gets a list. */
 const MAX_READ = 8
 
-/** Changes of a commit that came from one peer. */
 interface Tally {
   readonly entries: number
-  /** The newest of their stamps. */
   readonly stamp: bigint
 }
 
@@ -32,16 +30,16 @@ export interface LeaderOptions {
   readonly peers: PivotPeers
   /** The key under which nodes register, and its store. */
   readonly nodesKey: { readonly path: string; readonly store: Store } | undefined
-  /** Limits each registered node to the rights of its registrar. Default: no limit. */
+  /** Limits each registered node to the rights of the principal that registered it. Default: no limit. */
   readonly registrars?: Registrars | undefined
-  /** Further nodes, as `host:port`. They are notified of all keys; registered nodes only of keys led here. */
+  /** Configured nodes, as `host:port`. They are notified of all keys; registered nodes only of the keys led here. */
   readonly extraNodes: readonly string[]
   /** This node's own address, if known, so that it does not notify itself. */
   readonly own: () => string | undefined
   readonly checkIntervalMs: number
-  /** Makes a key's `lastEntry` grow, above a time if one is given. */
+  /** Raises a key's `lastEntry`, so that nodes pull again. */
   readonly lift: (key: PivotKey, above?: bigint) => void
-  /** The `lastEntry` reported to Go nodes. */
+  /** Returns the key's newest change time, as reported to Go nodes. */
   readonly lastEntry: (key: PivotKey) => Promise<bigint>
   readonly changed: () => void
 }
@@ -52,9 +50,8 @@ export class Leader {
   readonly #led: readonly PivotKey[]
   readonly #holds: Holds
   readonly #nodes = new Map<string, NodePeer>()
-  /** Registered addresses by the path of their entry. */
   readonly #registered = new Map<string, string>()
-  /** Addresses whose registrars may write none of the keys: they are listed, and never called. */
+  /** Addresses registered without the right to write any key. They appear in the status, but are never contacted. */
   #barred: readonly string[] = []
   #ignored = 0
   #cancel: CancelTimer = () => undefined
@@ -66,7 +63,7 @@ export class Leader {
     this.#holds = new Holds(options.env, (key) => this.tell(key))
   }
 
-  /** Finds the nodes and begins to check them. */
+  /** Loads the registered nodes and starts their health checks. */
   async start(): Promise<void> {
     const { nodesKey } = this.#options
     const listing = await nodesKey?.store.list(nodesKey.path)
@@ -101,19 +98,18 @@ export class Leader {
     for (const [key, froms] of counts) this.#notify(key, froms)
   }
 
-  /** Notifies all nodes to pull the key, even without a change. */
   tell(key: PivotKey): void {
     this.#notify(key, new Map([['', { entries: 1, stamp: 0n }]]))
   }
 
   /**
-   * True if an `/activity` request must be refused: a returning node is being read, or the caller may need reading
-   * first.
+   * True if a poll (`/activity`) must be refused. A Go node must not pull before its unsent writes are collected, since
+   * the pull would delete them.
    */
   async refuses(key: PivotKey, { address, isSkerry }: Caller): Promise<boolean> {
     if (isSkerry) return this.#holds.refuses(key)
     const there = this.#nodesAt(address, key)
-    // Any node may be behind an address that none has registered, and a host name may stand for any address.
+    // An unregistered IP address may belong to any node, and a node's host name may resolve to any address.
     for (const node of this.#nodes.values()) {
       if (there.length === 0 || there.includes(node) || node.hasHostName) node.asked(key)
     }
@@ -142,7 +138,6 @@ export class Leader {
     return [...[...this.#nodes.values()].map(({ health }) => health), ...barred]
   }
 
-  /** Nodes beyond {@link MAX_NODES}. */
   get ignored(): number {
     return this.#ignored
   }
@@ -157,7 +152,7 @@ export class Leader {
     return [...this.#nodes.values()].filter((node) => node.isAt(address) && node.keys.includes(key))
   }
 
-  /** Reads a node's entries while the key is held; see {@link Holds}. */
+  /** Merges a Go node's unsent writes, while {@link Holds} keeps the node from pulling. */
   async #collect(address: string, key: PivotKey, isFetching: boolean): Promise<void> {
     const { http, lift } = this.#options
     const release = this.#holds.begin(key)
@@ -181,12 +176,12 @@ export class Leader {
     }
   }
 
-  /** Updates a registration; true if its address or its registrar's rights may have changed. */
+  /** Updates a registration. Returns true if the node's address or rights may have changed. */
   #register(change: Change): boolean {
     const { registrars } = this.#options
     const { path } = change.entry
     const address = change.after === undefined ? undefined : nodeAddress(change.after.data!)
-    // An equal write by another caller moves the entry to that caller's rights; a new stamp of the node's own does not.
+    // The same address written by another principal takes that principal's rights. A new stamp alone does not.
     const moved = this.#registered.get(path) !== address
     if (!moved && change.by === undefined) return false
     if (address === undefined) {

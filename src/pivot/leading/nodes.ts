@@ -10,11 +10,10 @@ import type { KeyLag } from '../../sync/peers/lag.ts'
 import type { PivotPeers } from '../protocol/peers.ts'
 import { parseVersion, PIVOT_PROTOCOL, PIVOT_ROUTE } from '../protocol/wire.ts'
 
-/** A node as its leader sees it. */
 export interface NodeHealth {
   readonly address: string
   readonly healthy: boolean
-  /** Nanoseconds of wall time; 0 before the first check. */
+  /** Wall time of the last health check, in nanoseconds; 0 before the first. */
   readonly lastCheck: bigint
   /** The node's protocol version, or `unknown`. */
   readonly protocol: string
@@ -22,11 +21,11 @@ export interface NodeHealth {
   /** The reason if the node is unhealthy or incompatible. */
   readonly reason: string
   /**
-   * Unfetched changes by key. Each change of a path counts, and `seconds` is the age of the oldest. `more` means that
-   * the lag is unknown: the node was not notified since it returned or this leader started.
+   * The changes that the node has yet to fetch, by key. `more` means that the lag is unknown, because the node was not
+   * notified since it returned or this leader started.
    */
   readonly lag: readonly KeyLag[]
-  /** Keys not exchanged with the node, because its registrar may not write them. */
+  /** Keys not exchanged with the node, because the principal that registered it may not write them. */
   readonly barredKeys: readonly string[]
 }
 
@@ -35,13 +34,10 @@ export interface NodeHost {
   readonly http: HttpClient
   /** The keys that the node is notified of. */
   readonly keys: readonly PivotKey[]
-  /** See {@link NodeHealth.barredKeys}. */
   readonly barredKeys: readonly string[]
   readonly peers: PivotPeers
   readonly checkIntervalMs: number
-  /** Called when the node's health changes. */
   changed(): void
-  /** The `lastEntry` reported to Go nodes. */
   lastEntry(key: PivotKey): Promise<bigint>
   /**
    * Merges a Go node's unsent writes of a key.
@@ -53,7 +49,7 @@ export interface NodeHost {
 /** Minimum interval between notifications of a Go node: each may make it fetch the whole list. */
 const CALL_PAUSE_MS = 200
 
-/** A node that links natively or never pulls is checked less often: by this factor, up to a maximum interval. */
+/** Factor and upper bound for the longer health check interval of nodes that link natively or never pull. */
 const REST_INTERVALS = 10
 const MAX_REST_MS = 30_000
 
@@ -61,7 +57,7 @@ const NEVER_POLLS =
   'it answers the call and never asks for news: it may lack the rights to read here, follow another leader, or have ' +
   'no way to this address'
 
-/** Clock skew that {@link NodePeer.own} allows for when it detects a write during a notification. */
+/** Clock skew allowed when deciding whether a node's write overlapped with a notification. */
 const OVERLAP_NS = 1_000_000_000n
 
 interface Pending {
@@ -73,15 +69,14 @@ interface Pending {
 const NOTHING: Pending = { entries: 0, sinceMs: 0, more: false }
 
 /**
- * One node of this leader. It is notified of changed keys, one request at a time. An unhealthy node only gets health
- * checks; once back it is notified of every key.
+ * A leader's connection to one node. The node is notified of changed keys, one request at a time. An unhealthy node
+ * only gets health checks, and is notified of every key once it is back.
  */
 export class NodePeer {
   readonly address: string
   readonly #host: NodeHost
   /** Unfetched changes by key. */
   readonly #pending = new Map<PivotKey, Pending>()
-  /** Keys queued for a notification. */
   readonly #due = new Set<PivotKey>()
   #healthy = false
   #protocol = UNKNOWN
@@ -92,19 +87,19 @@ export class NodePeer {
   #restsUntilMs = 0
   /** True once the writes that the node made while away are collected. */
   #isRead = false
-  /** True if the node's host has polled since the node was last read. */
+  /** True if a poll came from the node's host since its unsent writes were last collected. */
   #isSuspected = false
   /** Keys whose notifications the node has ignored since it last polled. */
   readonly #unasked = new Set<PivotKey>()
   /** True if the node may have polled during the current notification. */
   #hasAsked = false
-  /** The node's `lastEntry` of each key at the last check. */
+  /** The newest change time of each key, as the node reported it at the last check. */
   readonly #lastEntries = new Map<PivotKey, bigint>()
   #isPausing = false
   #introduced = false
   #lastCheck = 0n
   #reason = 'it has not been checked yet'
-  /** The key being synchronised, and its backlog at the start. */
+  /** The key of the notification in flight, and the backlog that it covers. */
   #notifying: PivotKey | undefined
   #inFlight: Pending = NOTHING
   /** Wall time of the last notification, by key. */
@@ -148,26 +143,22 @@ export class NodePeer {
     this.#pump()
   }
 
-  /** Records an `/activity` request that may come from this node. */
   asked(key: PivotKey): void {
     if (this.#notifying === key) this.#hasAsked = true
   }
 
-  /** True if the node is registered by host name rather than IP address. */
   get hasHostName(): boolean {
     return !/^(\[|[\d.]+:)/.test(this.address)
   }
 
-  /** True if the node is registered at this IP address. */
   isAt(address: string): boolean {
     const host = this.address.slice(0, this.address.lastIndexOf(':')).replace(/^\[|\]$/g, '')
     return host === address
   }
 
   /**
-   * Handles a poll from the node's host. A Go node must be read before it pulls, since it deletes entries that the
-   * leader lacks.
-   * @returns true if the node may be the caller and has not been read yet
+   * Handles a poll from the node's host.
+   * @returns true if the poll must be refused, because it may come from this node and would delete unsent writes
    */
   async hasToBeRead(): Promise<boolean> {
     if (this.#isRead || this.#stopped) return false
@@ -197,7 +188,7 @@ export class NodePeer {
     }
   }
 
-  /** Checks the node's health unless it is resting, and notifies it of missed changes. */
+  /** Checks the node's health if a check is due, and notifies it of missed changes. */
   check(): void {
     if (this.#host.env.monotonicMs() >= this.#restsUntilMs) void this.#check()
   }
@@ -206,7 +197,7 @@ export class NodePeer {
     this.#stopped = true
   }
 
-  /** Starts or joins a health check; resolves early to whether the node responds. */
+  /** Starts or joins a health check. Resolves as soon as it is known whether the node responds. */
   #check(): Promise<boolean> {
     if (this.#stopped) return Promise.resolve(false)
     this.#contact ??= new Promise((answers) => void this.#runCheck(answers))
@@ -276,7 +267,7 @@ export class NodePeer {
     const before = this.#pending.get(key) ?? { ...NOTHING, sinceMs: this.#host.env.monotonicMs() }
     this.#inFlight = before
     this.#due.delete(key)
-    // Later changes may miss this fetch, so they count anew.
+    // Changes from now on may miss this fetch, so they start a new backlog.
     this.#pending.delete(key)
     this.#hasAsked = false
     try {
@@ -291,13 +282,12 @@ export class NodePeer {
     }
   }
 
-  /** Records whether the node polled in response to a notification. */
   #recordPoll(key: PivotKey, hasAsked: boolean): void {
     const wasDeaf = this.#neverPolls
     if (hasAsked) this.#unasked.clear()
     else this.#unasked.add(key)
     if (this.#neverPolls) this.#oweAll()
-    // It may just not share this key: the next check tries the others.
+    // The node may just not share this key, so the next check notifies it of the others.
     else if (!hasAsked) for (const other of this.keys) if (other !== key) this.#count(other, 0)
     if (this.#neverPolls !== wasDeaf) this.#host.changed()
   }
@@ -341,7 +331,7 @@ export class NodePeer {
     this.#setHealth(true, '')
   }
 
-  /** Finds writes whose push failed between two checks. A Go node never repeats it, and ignores older news. */
+  /** Collects writes whose push failed since the last check. A Go node never retries a push. */
   async #collectUnsent(): Promise<void> {
     for (const key of this.keys) {
       const theirs = await activityOf(this.#host.http, this.address, key)
@@ -367,7 +357,7 @@ export class NodePeer {
     else await peers.heard(peerName(this.address), keys)
   }
 
-  /** Fetches `/version`; an empty object for any status but 200, as old peers answer. */
+  /** Fetches the node's protocol version as JSON. Old nodes lack the route, which yields an empty object. */
   async #version(): Promise<string> {
     try {
       return await this.#get(`${PIVOT_ROUTE}/version`)
@@ -398,8 +388,7 @@ export class NodePeer {
   }
 }
 
-/** The protocol of a node that names none. */
 export const UNKNOWN = 'unknown'
 
-/** An answer other than 200. */
+/** A response with a status other than 200. */
 class Refusal extends Error {}

@@ -3,13 +3,13 @@ import { covers } from '../../core/path.ts'
 import type { Change, Store } from '../../store/store.ts'
 import { peerName } from '../protocol/address.ts'
 
-/** Prefix of the store's notes with the registrars' rights. */
+/** Name prefix of the stored rights of each registration. */
 const NOTES = 'pivot/registrar/'
 
-/** Marker note: rights are being recorded. Earlier registrations keep full rights. */
+/** Name of a stored marker, set once rights are recorded. Registrations made before it keep full rights. */
 const BEGUN = 'pivot/registrars'
 
-/** Name prefix of pivot peers. Changes from authenticated peers also have a writer. */
+/** Prefix of the peer names of pivot nodes. */
 const PIVOT_PEER = peerName('')
 
 /** The keys that a node may change; undefined means all. */
@@ -17,15 +17,14 @@ type Keys = readonly string[] | undefined
 
 export interface RegistrarsOptions {
   readonly store: Store
-  /** The keys that registered nodes share. */
   readonly keys: readonly string[]
   /** Returns the keys shared with a natively linked peer. */
   readonly sharedWith: (peer: string) => readonly string[]
 }
 
 /**
- * Records the write rights of each node's registrar, as of the registration. A node may change only the keys that its
- * registrar could write.
+ * Records the write rights of the principal that registered each node. A node may change only the keys that this
+ * principal could write at the time.
  */
 export class Registrars {
   readonly #options: RegistrarsOptions
@@ -49,7 +48,7 @@ export class Registrars {
     }
     const hasBegun = (await store.notes(BEGUN)).some(({ name }) => name === BEGUN)
     const unnoted = registered.filter((path) => !this.#rights.has(path))
-    // A node that leads no key bars nobody, so it makes up for notes that a crash has lost: it may lead later.
+    // A node that leads no key restricts nobody. It restores records lost in a crash, since it may lead later.
     if (hasBegun && (this.#options.keys.length > 0 || unnoted.length === 0)) return
     const notes = unnoted.map((path) => ({ name: NOTES + path, value: pack([null]) }))
     for (const path of unnoted) this.#rights.set(path, undefined)
@@ -64,7 +63,6 @@ export class Registrars {
     this.#save({ name: NOTES + path, value: pack([keys ?? null]) })
   }
 
-  /** Drops the rights of a removed registration. */
   gone(path: string): void {
     if (this.#rights.delete(path)) this.#save({ name: NOTES + path })
   }
@@ -84,14 +82,14 @@ export class Registrars {
     return some(keys, (key) => shared.some((one) => covers(one, key)))
   }
 
-  /** Ignores a failed save: without the note, the node is listed as barred after a restart. */
+  /** Saves rights in the background. If that fails, the node has no rights after a restart, and the status says so. */
   #save(note: { name: string; value?: Uint8Array }): void {
     const { store } = this.#options
     this.#saving = this.#saving.then(() => store.saveNotes([note])).catch(() => undefined)
   }
 }
 
-/** The right to write all keys of today covers those that are added later. */
+/** Filters keys by permission. If all are allowed, returns undefined, which also covers keys added later. */
 function some(keys: readonly string[], allowed: (key: string) => boolean): Keys {
   return keys.every(allowed) ? undefined : keys.filter(allowed)
 }

@@ -5,8 +5,8 @@ const PORT = /^[1-9]\d{0,4}$/
 const MAX_PORT = 65_535
 
 /**
- * The `host:port` of a node that registered itself with this JSON data: `ip` and `port`, also written `IP` and
- * `Port`, the port above 0 as a number or as text. Undefined for any other data.
+ * Parses a node's registration into `host:port`; undefined if invalid. The JSON has `ip` and `port`, or `IP` and
+ * `Port`. The port is a number or a string.
  */
 export function nodeAddress(data: string): string | undefined {
   const value = JSON.parse(data) as unknown
@@ -25,7 +25,7 @@ function portOf(value: unknown): number | undefined {
   return port <= MAX_PORT ? port : undefined
 }
 
-/** The name of a pivot peer in feeds and notes. It can't collide with a node id. */
+/** Returns the name of a pivot peer in the store. It can't collide with a node id. */
 export function peerName(address: string): string {
   return `pivot:${address.replace(/^https?:\/\//, '')}`
 }

@@ -10,7 +10,6 @@ import {
 import type { PivotKey } from './keys.ts'
 import { isForGo, isSameWrite, parseActivity, parseList, PIVOT_ROUTE } from './wire.ts'
 
-/** Entries merged at once. */
 const BATCH = 500
 
 /**
@@ -30,12 +29,12 @@ export async function collectFrom(
     timeoutMs: EXCHANGE_LIMIT_MS,
     maxBytes: MAX_LIST_BYTES,
   })
-  // A single entry that is not there is a 500.
+  // A Go node answers 500 for a single entry that does not exist.
   const text = status !== 200 ? '[]' : key.isGlob ? body : `[${body}]`
   const { entries } = parseList(text, key)
   const outdated = await mergeNews(key, [...entries.values()], peerName(address))
   for (const lost of outdated) {
-    // A Go node takes only later times, so the winner of a tie needs one.
+    // A Go node accepts only later stamps, so the winner of a tie is written again.
     const tied = (shown?: Entry) =>
       shown && stampOf(shown) === stampOf(lost) ? shown.data : undefined
     if (tied(await key.store.read(lost.path)) === undefined) continue
@@ -49,7 +48,7 @@ export async function collectFrom(
   })
 }
 
-/** Fetches a Go node's `lastEntry`. The node pulls only if its leader reports a later one. */
+/** Fetches a Go node's newest change time of a key. The node pulls only if its leader reports a later one. */
 export async function activityOf(
   http: HttpClient,
   address: string,
@@ -62,8 +61,8 @@ export async function activityOf(
 }
 
 /**
- * Merges a peer's entries, and returns those that lost to local versions. Versions below the GC horizon are withheld,
- * since pivot peers never report which deletes they have seen.
+ * Merges a peer's entries, and returns the entries that lost to local versions. Versions below the GC horizon are
+ * withheld, since pivot peers never report which deletes they have seen.
  */
 export async function mergeNews(
   { store }: PivotKey,

@@ -1,7 +1,6 @@
-/** One request to a peer. */
 export interface HttpRequest {
   readonly method: 'GET' | 'POST' | 'DELETE'
-  /** Absolute, `http:` or `https:`. */
+  /** An absolute `http:` or `https:` URL. */
   readonly url: string
   readonly headers?: Readonly<Record<string, string>>
   readonly body?: string
@@ -11,7 +10,6 @@ export interface HttpRequest {
   readonly maxBytes: number
 }
 
-/** A peer's response, of any status. */
 export interface HttpAnswer {
   readonly status: number
   readonly body: string
@@ -19,28 +17,28 @@ export interface HttpAnswer {
 
 /** The HTTP client for calling pivot peers. It never follows redirects. */
 export interface HttpClient {
-  /** Rejects if no whole answer comes. */
+  /** Sends a request. Rejects unless a complete response arrives, whatever its status. */
   request(request: HttpRequest): Promise<HttpAnswer>
   /**
-   * Identifies the running process of the ooo server at a base address. An unchanged name proves that the server has
-   * not restarted. Undefined if unknown, as when this method is omitted.
+   * Identifies the running process of the Go server at a base URL. An unchanged name proves that the server has not
+   * restarted. Undefined if unknown, as when this method is omitted.
    */
   processAt?(url: string): Promise<string | undefined>
-  /** Aborts the requests in flight; no further ones follow. */
+  /** Aborts the requests in flight, and closes the client. */
   close(): Promise<void>
 }
 
-/** Timeout of most requests, as in pivot's own client. */
+/** Timeout of most requests, the same as in the Go library. */
 export const EXCHANGE_LIMIT_MS = 30_000
 
 /** Timeout of a notification or health check. */
 export const TRIGGER_LIMIT_MS = 5000
 
-/** The longest answer that holds a list of entries. */
+/** Size limit of a response with a list of entries. */
 export const MAX_LIST_BYTES = 256 * 1024 * 1024
 
-/** The longest answer of any other kind. */
+/** Size limit of any other response. */
 export const MAX_ANSWER_BYTES = 64 * 1024
 
-/** Says which node a write comes from, as `host:port`. */
+/** Names the node that sends a write, as `host:port`. */
 export const ORIGINATOR_HEADER = 'x-pivot-originator'

@@ -4,17 +4,16 @@ import type { Store } from '../../store/store.ts'
 
 /** A key as the pivot protocol knows it: one path, or a glob that ends in its only `*`. */
 export interface PivotKey {
-  /** `users/*` or `settings`. */
+  /** The path or glob, such as `settings` or `users/*`. */
   readonly path: string
-  /** The path without its `/*`. */
   readonly base: string
   readonly isGlob: boolean
   readonly store: Store
-  /** The HTTP address of the leader that this node follows for the key; undefined: it leads. */
+  /** The URL of the key's leader; undefined if this node leads. */
   readonly leader: string | undefined
 }
 
-/** True if the protocol can name the key: Go nodes cut the first `/*` out of it, and know no other globs. */
+/** True if the pivot protocol can express the key: Go nodes support no glob but a single trailing `/*`. */
 export function isPivotPath(path: string): boolean {
   if (!isGlob(path)) return true
   return path.endsWith('/*') && !path.slice(0, -2).includes('*')
@@ -25,7 +24,7 @@ export function pivotKey(path: string, store: Store, leader: string | undefined)
   return { path, base: glob ? path.slice(0, -2) : path, isGlob: glob, store, leader }
 }
 
-/** The keys of a node, and which of them a request is about. */
+/** Maps pivot requests to the shared keys. */
 export class PivotKeys {
   readonly all: readonly PivotKey[]
 
@@ -33,7 +32,7 @@ export class PivotKeys {
     this.all = all
   }
 
-  /** The key of an `/activity/{base}`. */
+  /** The key that a poll names by its path without `/*`. */
   ofBase(base: string): PivotKey {
     return shared(base, this.based(base))
   }
@@ -43,7 +42,7 @@ export class PivotKeys {
     return this.all.find((key) => key.base === base)
   }
 
-  /** The key whose entries a GET asks for: any index below the base of a glob asks for the list. */
+  /** The key that a GET reads. Any path directly below a glob's base means the whole list. */
   ofRead(target: string): PivotKey {
     return shared(target, this.read(target))
   }

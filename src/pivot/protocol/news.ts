@@ -5,7 +5,7 @@ import type { Change } from '../../store/store.ts'
 import type { PivotKey } from './keys.ts'
 import { type Listed, parseList, pivotJson } from './wire.ts'
 
-/** Limits of a delta; beyond either, the full list is sent. */
+/** Limits on the changes and characters of a delta; beyond either, the full list is sent. */
 export const MAX_NEWS = 10_000
 const MAX_NEWS_CHARACTERS = 16 * 1024 * 1024
 
@@ -19,14 +19,13 @@ export interface News extends Listed {
 
 /**
  * Serves deltas of a key to Skerry nodes, so that a change costs the same however long the list is. A feed position
- * (`place`) is opaque text, valid only in this process. The full list is sent if the position is foreign or too old,
+ * (`place`) is opaque text, valid only in this process. The full list is needed if the position is unknown or too old,
  * or if tombstones were collected since.
  */
 export class DeltaFeed {
   readonly #key: PivotKey
-  /** The newest change seen. */
   #seq: number
-  /** Counts changes that became visible behind the head of the feed; each invalidates earlier positions. */
+  /** Counts changes that became visible out of order, such as deferred versions. Each invalidates earlier positions. */
   #generation = 0
 
   constructor(key: PivotKey) {
@@ -34,13 +33,11 @@ export class DeltaFeed {
     this.#seq = key.store.seq
   }
 
-  /** Follows the feed of the store. */
   note({ seq }: Change): void {
     if (seq <= this.#seq) this.#generation++
     else this.#seq = seq
   }
 
-  /** The current feed position. */
   get place(): string {
     const { epoch, run, seq } = this.#key.store
     return `${epoch}.${run}.${this.#generation}.${seq}`
@@ -61,7 +58,7 @@ export class DeltaFeed {
     for (const entry of changes) {
       const shown = await store.read(entry.path)
       if (shown !== undefined) entries.push(pivotJson(shown))
-      // A deferred version may mask a delete.
+      // A deferred version may hide a delete, which only the full list would show.
       else if (entry.data !== null) return undefined
       else deleted.push(`{"index":${pathJson(lastSegment(entry.path))},"time":${stampOf(entry)}}`)
     }
@@ -89,13 +86,11 @@ export class DeltaFeed {
   }
 }
 
-/** Splits a feed position into its prefix and its sequence number. */
 function splitPlace(place: string): [stretch: string, seq: number] {
   const split = place.lastIndexOf('.')
   return [place.slice(0, split), Number(place.slice(split + 1))]
 }
 
-/** Extracts `epoch.run` from a feed position. */
 export function runOf(place: string): string {
   return place.split('.', 2).join('.')
 }

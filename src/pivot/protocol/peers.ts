@@ -13,7 +13,7 @@ export const MAX_PIVOT_PEERS = 1000
 
 const NOTES = 'pivot/peer/'
 
-/** Minimum interval between saves of a peer's last contact. */
+/** Minimum interval between saves of the time of a peer's last contact. */
 const CONTACT_NS = 3_600_000n * NS_PER_MS
 
 /** A peer that shares keys by the pivot protocol. */
@@ -40,15 +40,13 @@ export class PivotPeers implements UnlinkedPeers {
     this.#store = store
   }
 
-  /** Loads the peers from the store; does nothing after the first success. */
   readonly load = untilDone(() => this.#load())
 
-  /** The peers that currently share keys. */
   get sharing(): readonly PivotPeer[] {
     return [...this.#peers.values()].filter(({ keys }) => keys.length > 0)
   }
 
-  /** True of a key in the node's own store, which is what native links share. */
+  /** True if the key is in the node's own store, the only one that native links replicate. */
   isLinked({ store }: PivotKey): boolean {
     return store === this.#store
   }
@@ -58,7 +56,6 @@ export class PivotPeers implements UnlinkedPeers {
     return this.#peers.size > 0
   }
 
-  /** True if the peer currently shares keys. */
   has(name: string): boolean {
     return (this.#peers.get(name)?.keys.length ?? 0) > 0
   }
@@ -141,7 +138,7 @@ export class PivotPeers implements UnlinkedPeers {
     this.#peers.set(name, peer)
   }
 
-  /** Picks a dropped peer to evict if there is no room for `name`. */
+  /** Picks a dropped peer to evict if the limit leaves no room for `name`. */
   #leaving(name: string): string | undefined {
     if (this.#peers.has(name) || this.#peers.size < MAX_PIVOT_PEERS) return undefined
     return [...this.#peers.values()].find(({ keys }) => keys.length === 0)?.name

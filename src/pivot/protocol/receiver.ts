@@ -4,11 +4,10 @@ import type { PivotKey } from './keys.ts'
 import type { PivotPeers } from './peers.ts'
 import { isSameWrite } from './wire.ts'
 
-/** Destination and sender of a peer's write. */
 export interface Target {
   readonly key: PivotKey
   readonly path: string
-  /** The sender's name in the feed. */
+  /** The sender's peer name. */
   readonly from: string
   /** True if the peer is a Skerry node, which may deliver a write long after it was made. */
   readonly isSkerry?: boolean
@@ -16,9 +15,8 @@ export interface Target {
   readonly by?: Writer | undefined
 }
 
-/** The result of a POST. */
 export interface Taken {
-  /** The stamp of the path's tombstone, if that won. */
+  /** The stamp of the path's tombstone, if that beat the posted version. */
   readonly deleted?: bigint
   /** Set if the version is deferred or withheld. The sender must keep its copy. */
   readonly hidden?: true
@@ -32,7 +30,6 @@ export class Receiver {
   readonly #peers: PivotPeers
   readonly #notifyAll: (key: PivotKey) => void
 
-  /** @param notifyAll notifies every node to pull the key */
   constructor(peers: PivotPeers, notifyAll: (key: PivotKey) => void) {
     this.#peers = peers
     this.#notifyAll = notifyAll
@@ -44,7 +41,7 @@ export class Receiver {
     await this.#take(target, entry)
     const { store } = target.key
     const held = await store.newest(target.path)
-    // Nothing there: it is withheld.
+    // No version was stored, so the posted one is withheld.
     if (held === undefined) return { hidden: true }
     if (held.data === null) return { deleted: stampOf(held) }
     const isHidden = isSameWrite(held, entry) && isDeferred(held, await store.read(target.path))
@@ -65,12 +62,15 @@ export class Receiver {
       return write(target, entry.data)
     }
     if (held.data !== null || stamp <= stampOf(held)) return this.#merge(target, entry)
-    // Created anew. Peers compare `updated` only, and may still hold what came before the tombstone.
+    // The write re-creates a deleted entry. Peers compare only `updated`, and may still have the old entry.
     if (!target.isSkerry && stamp <= store.time()) return write(target, entry.data)
     await this.#merge(target, { ...entry, created: stamp, updated: stamp })
   }
 
-  /** Deletes as of `time`. A time that is not above the held stamp was inferred from absence: it is refused. */
+  /**
+   * Deletes an entry as of `time`. A delete no newer than the stored version is ignored: Go nodes send those for
+   * entries that they merely lack.
+   */
   async delete(target: Target, time: bigint): Promise<void> {
     const { store } = target.key
     const { path } = target

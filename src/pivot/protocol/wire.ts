@@ -5,13 +5,12 @@ import { isNarrow } from '../../core/path.ts'
 import { equalJson, jsonElements, jsonMembers, parseInt64 } from '../../core/json.ts'
 import type { PivotKey } from './keys.ts'
 
-/** The protocol that Go nodes compare, as text. */
+/** The protocol version, which Go nodes compare as text. */
 export const PIVOT_PROTOCOL = '2.0'
 
 /** Query parameter that asks a Skerry leader to include paths that are invalid on Go nodes. */
 export const ANY_PATH = 'paths=any'
 
-/** The prefix of every route. */
 export const PIVOT_ROUTE = '/_pivot'
 
 /** Serialises an entry for Go nodes. They compare only `updated`, so it is never less than `created`. */
@@ -21,10 +20,10 @@ export function pivotJson(entry: Entry): string {
   return entry.overrules ? `${json.slice(0, -1)},"overrules":true}` : json
 }
 
-/** Numbers that may be beyond what Go reads: the largest has 309 digits. */
+/** Matches numbers that may overflow a float64, whose maximum has 309 digits. */
 const LONG_NUMBER = /\d{309}|\de\+?\d{3}/i
 
-/** True if Go nodes can take the entry. One number out of their range makes them refuse the list that it is in. */
+/** True if Go nodes can accept the entry. A single number that overflows makes them refuse the whole list. */
 export function isForGo({ path, data }: Entry): boolean {
   if (!isNarrow(path)) return false
   return data === null || !LONG_NUMBER.test(data) || !hasInfinity(JSON.parse(data))
@@ -35,10 +34,8 @@ function hasInfinity(value: unknown): boolean {
   return typeof value === 'object' && value !== null && Object.values(value).some(hasInfinity)
 }
 
-/** A peer's parsed list. */
 export interface Listed {
   readonly entries: Map<string, Entry>
-  /** Number of entries skipped for an invalid path or data. */
   readonly refused: number
 }
 
@@ -49,7 +46,7 @@ export interface Listed {
 export function parseList(text: string, key: PivotKey): Listed {
   const entries = new Map<string, Entry>()
   let refused = 0
-  // A Go node that lists nothing says null.
+  // A Go node sends null for an empty list.
   for (const element of text.trim() === 'null' ? [] : jsonElements(text)) {
     const entry = listedEntry(element, key)
     if (entry === undefined) refused++
@@ -59,7 +56,7 @@ export function parseList(text: string, key: PivotKey): Listed {
 }
 
 /**
- * Reads one entry that lies at `path`.
+ * Parses an entry posted to `path`.
  * @throws SKERRY_JSON_INVALID, SKERRY_PATH_INVALID
  */
 export function parsePosted(text: string, path: string): Entry {
@@ -81,14 +78,13 @@ function listedEntry(text: string, { base, path, isGlob }: PivotKey): Entry | un
   }
 }
 
-/** The response of `/activity`. */
 export interface LeaderActivity {
   readonly lastEntry: bigint
   /** The feed position of a Skerry leader. */
   readonly place: string | undefined
 }
 
-/** Reads the answer of `/activity`, whatever else newer nodes add to it. */
+/** Parses the response to a poll, ignoring unknown fields. */
 export function parseActivity(text: string): LeaderActivity {
   const members = jsonMembers(text)
   const place = members.get('place')
@@ -98,15 +94,13 @@ export function parseActivity(text: string): LeaderActivity {
   }
 }
 
-/** The response of `/version`. */
 export interface PeerVersion {
   readonly protocol: string
   readonly isSkerry: boolean
-  /** True if it takes native links. */
+  /** True if the peer accepts native links. */
   readonly offersLink: boolean
 }
 
-/** Reads the answer of `/version`. */
 export function parseVersion(text: string): PeerVersion {
   const members = jsonMembers(text)
   const protocol = JSON.parse(members.get('protocol') ?? '""') as unknown

@@ -6,12 +6,11 @@ import type { PeerHeaders } from '../../server/trust/credentials.ts'
 import type { PeerTls } from '../../server/access/tls.ts'
 import { ProcessNames } from './processes.ts'
 
-/** Connect timeout, as in pivot's own client. */
+/** Connect timeout, the same as in the Go library. */
 const CONNECT_LIMIT_MS = 500
 
 const KEEP_ALIVE_MS = 90_000
 
-/** The most connections with one peer, pooled. */
 const MAX_CONNECTIONS = 10
 
 export interface PeerClientOptions {
@@ -26,7 +25,7 @@ export interface PeerClientOptions {
 /** Makes the HTTP client for peers: no redirects, no cookies, and responses of limited size. */
 export function peerClient({ networks = [], headersFor, tls }: PeerClientOptions = {}): HttpClient {
   const reach = reachOf(networks)
-  // Nodes without such peers never load the client.
+  // Created on first use, so that nodes without pivot peers never load undici.
   let agent: Promise<Agent> | undefined
   const closing = new AbortController()
   const processes = new ProcessNames({ headersFor, tls })

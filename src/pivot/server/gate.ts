@@ -14,11 +14,11 @@ export interface PivotGateOptions {
   readonly authenticator: Authenticator
   /** True if there is a cluster secret: requests must be signed with it, or bring a token. */
   readonly signed: boolean
-  /** Addresses of nodes that need neither signature nor token, as Go nodes have none. */
+  /** IP addresses that need neither signature nor token, for Go nodes, which can send neither. */
   readonly unsigned: AddressList
 }
 
-/** Applies filters to data on its way, for callers that are not known as nodes. */
+/** The data filters that apply to callers other than nodes. */
 export type Filtering = Pick<State, 'assertUnfiltered' | 'admitted' | 'assertDeletable'>
 
 /**
@@ -46,7 +46,7 @@ export class PivotGate {
   async enter(request: FastifyRequest): Promise<void> {
     const { authenticator, signed, unsigned } = this.#options
     if (request.routeOptions.config.access === 'nothing') {
-      // A caller with a token may be told more.
+      // Without access control, the caller has all rights and may see the node's id.
       if (authenticator === openAccess) request.principal = EVERYONE
       return
     }
@@ -64,7 +64,10 @@ export class PivotGate {
     request.principal = principal
   }
 
-  /** @throws SKERRY_ROUTE_CLOSED, SKERRY_NODE_UNPROVEN if filters stand between the caller and a key */
+  /**
+   * Refuses to list a key with read filters, unless the caller is a node.
+   * @throws SKERRY_ROUTE_CLOSED, SKERRY_NODE_UNPROVEN
+   */
   assertShown({ principal }: FastifyRequest, key: string): void {
     if (!isNode(principal)) this.#filters.assertUnfiltered(key)
   }
@@ -81,7 +84,7 @@ export class PivotGate {
   }
 }
 
-/** A node that brings no credentials, known by the address that it calls from. */
+/** The principal of a node without credentials, trusted for its IP address. */
 const NAMED_NODE: Principal = Object.freeze({
   name: 'a node without credentials',
   authenticated: true,

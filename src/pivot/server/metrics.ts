@@ -6,7 +6,6 @@ import type { pivotStatus } from './status.ts'
 type Status = ReturnType<typeof pivotStatus>
 type Health = ReturnType<typeof healthsOf>[number]
 
-/** Adds gauges of the nodes and leaders of the pivot protocol. */
 export function pivotMetrics(registry: Registry, status: () => Status): void {
   const gauge = (name: string, help: string, figure: (health: Health) => number) =>
     new Gauge({

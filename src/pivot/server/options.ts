@@ -7,12 +7,11 @@ import type { Checked } from '../../server/options/option.ts'
 import type { AllOptions, OptionTable, ResolvedOptions } from '../../server/options/resolve.ts'
 import type { pivotOptions } from './table.ts'
 
-/** Options of the pivot protocol. */
 export type PivotOptions = Checked<
   Pick<OptionTable, keyof typeof pivotOptions | 'advertise' | 'allowedPeerNetworks'>
 >
 
-/** The defaults of `nodeCheckIntervalMs`: Go leaders check their nodes as often. */
+/** Defaults of `nodeCheckIntervalMs`. Go leaders check their nodes at the same interval. */
 const DEFAULT_CHECK_INTERVAL_MS = 3000
 const DEFAULT_POLL_INTERVAL_MS = 30_000
 
@@ -32,7 +31,7 @@ export function resolvePivot(options: ResolvedOptions) {
 
 /**
  * Adds `nodesKey` to the shared keys.
- * @throws SKERRY_OPTION_INVALID for a key that needs the pivot protocol and has no name in it
+ * @throws SKERRY_OPTION_INVALID for a key that needs the pivot protocol but can't be expressed in it
  */
 export function withNodesKey(options: AllOptions): AllOptions {
   const { keys, nodesKey, nativeLink } = options

@@ -5,15 +5,15 @@ import type { PeerHeaders } from '../../server/trust/credentials.ts'
 
 const ANSWER_LIMIT_MS = 2000
 
-/** Nobody writes here, so an ooo server keeps the version of this path for as long as its process runs. */
+/** A path that is never written. A Go server reports the same version for it until the process ends. */
 const QUIET_PATH = '/skerry/process'
 
-/** The clock of an ooo server, for those that serve only the paths which they know. */
+/** The path of a Go server's clock, a fallback for servers that refuse unknown paths. */
 const CLOCK_PATH = '/'
 
 const VERSION = /^\{"snapshot":true,"version":"([0-9a-f]{1,16})"/
 
-/** The longest message that is read: the answer at {@link QUIET_PATH} is shorter. */
+/** Size limit of a message, enough for the response at {@link QUIET_PATH}. */
 const MAX_MESSAGE_BYTES = 64 * 1024
 
 export interface SocketCredentials {
@@ -27,8 +27,8 @@ interface Contact {
 }
 
 /**
- * Identifies the running process of an ooo server, to detect restarts. The version of an unwritten path is the time
- * of its first subscription in that process. If only the clock path is open, a random name lasts as long as the
+ * Identifies the running process of a Go server, to detect restarts. The version of an unwritten path is the time of
+ * its first subscription in that process. If only the clock path is open, a random name lasts as long as the
  * connection.
  */
 export class ProcessNames {
@@ -80,7 +80,7 @@ export class ProcessNames {
         if (!isNamed) socket.terminate()
         resolve(isNamed ? { socket, name: version ?? randomUUID() } : undefined)
       })
-      // Every failure ends in a close.
+      // The `close` event follows every error.
       socket.on('error', () => undefined)
       socket.once('close', () => {
         clearTimeout(timer)

@@ -19,7 +19,6 @@ export interface PivotRoutesOptions {
   readonly pivot: Pivot
   readonly gate: PivotGate
   readonly nodeId: string
-  /** Whether native links are taken. */
   readonly offersLink: boolean
 }
 
@@ -29,10 +28,7 @@ const TEXT_TYPE = 'text/plain; charset=utf-8'
 /** A slow pull is answered after this time and continues, since leaders wait only 5 s. */
 const PULL_ANSWER_MS = 4000
 
-/**
- * The routes below `/_pivot`, by which Go nodes and their leaders keep in step. Go nodes heed hardly more than the
- * status: 200 is fine, all else is not.
- */
+/** Adds the routes below `/_pivot`, which Go nodes and leaders call. Go nodes treat any status but 200 as failure. */
 export function pivotRoutes(options: PivotRoutesOptions) {
   return async function pivot(app: FastifyInstance): Promise<void> {
     const routes = new PivotRoutes(options)
@@ -89,13 +85,11 @@ class PivotRoutes {
     return this.#pulled(reply, this.#options.pivot.synchronize())
   }
 
-  /** The key that a GET reads, or the target itself if no key covers it. */
   keyRead(request: FastifyRequest): string {
     const target = rest(request, '/pivot/')
     return this.#options.pivot.keyOf(target) ?? target
   }
 
-  /** The key of an `/activity` request. */
   keyLookedAt(request: FastifyRequest): string {
     const base = rest(request, '/activity/')
     return this.#options.pivot.keyOfBase(base) ?? base
@@ -136,7 +130,7 @@ class PivotRoutes {
       ...{ caller: callerOf(request), originator, admit },
       by: writerIn(request),
     })
-    // Go nodes read no more than the status. Skerry nodes need not infer anything from absence.
+    // Go nodes read only the status. Skerry nodes learn from the body why their version is not listed.
     if (deleted !== undefined) return reply.type(JSON_TYPE).send(`{"deleted":${deleted}}`)
     if (hidden) return reply.type(JSON_TYPE).send('{"hidden":true}')
     return reply.send()
@@ -164,7 +158,7 @@ class PivotRoutes {
 }
 
 function callerOf({ ip, headers }: FastifyRequest): Caller {
-  // Sockets for both families show IPv4 addresses within IPv6.
+  // Dual-stack sockets report IPv4 addresses as IPv4-mapped IPv6.
   return { address: ip.replace(/^::ffff:/, ''), isSkerry: isSkerryAgent(headers['user-agent']) }
 }
 
@@ -173,7 +167,7 @@ function rest(request: FastifyRequest, prefix: string): string {
   return targetPath(request.raw.url!).slice(PIVOT_ROUTE.length - 1 + prefix.length)
 }
 
-/** The path that a DELETE names, and the time behind it. */
+/** Splits the target of a DELETE into the path and the time in its last segment. */
 function deletionOf(request: FastifyRequest): { path: string; time: string } {
   const target = rest(request, '/pivot/')
   const slash = target.lastIndexOf('/')

@@ -21,7 +21,6 @@ import { pivotStatus, StatusBoard } from './status.ts'
 
 const ONLY_PIVOT = 'it takes no native links, and is followed by the pivot protocol'
 
-/** A node's side of the pivot protocol. */
 interface Side {
   readonly pivot: Pivot
   readonly board: StatusBoard
@@ -62,7 +61,7 @@ export async function openPivot(context: NodeContext): Promise<BuiltInFeature> {
   }
 }
 
-/** @param listensAt gives the node's `host:port`, once it is known and if others can use it */
+/** @param listensAt returns the node's `host:port`; undefined before it listens, or on a wildcard address */
 async function openSide(context: NodeContext, listensAt: () => string | undefined): Promise<Side> {
   const { store, env, headers: headersFor, accessControl } = context
   const resolved = resolvePivot(context.options)
@@ -70,7 +69,7 @@ async function openSide(context: NodeContext, listensAt: () => string | undefine
   const { secrets, peerTls: tls } = accessControl
   const peers = new PivotPeers(store)
   const leaderHttp = resolved.httpClient ?? peerClient({ headersFor, tls })
-  // The board reads the protocol, so it is made later.
+  // The board needs the `Pivot`, so it is created afterwards.
   let board: StatusBoard | undefined = undefined
   const pivot = new Pivot({
     env,

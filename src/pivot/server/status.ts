@@ -22,7 +22,6 @@ function nodeHealth({ lastCheck, ...health }: Status['nodes'][number]) {
   return { ...health, lastCheck: timeText(lastCheck) }
 }
 
-/** Converts the pivot status to plain JSON values. */
 export function pivotStatus({ nodes, ignoredNodes, unsupportedPaths, leaders, peers }: Status) {
   return {
     nodes: nodes.map(nodeHealth),
@@ -48,10 +47,9 @@ export function pivotStatus({ nodes, ignoredNodes, unsupportedPaths, leaders, pe
   }
 }
 
-/** The most keys that the board names of one peer that links natively. */
+/** Limit on the lagging keys shown for one natively linked peer. */
 const MAX_SHOWN_LAGS = 100
 
-/** Summarises a natively linked peer and its lag. */
 function linkedPeer({ peer, linked, forgotten, lag }: SyncStatus['peers'][number]) {
   if (forgotten) return []
   const behind = lag.filter(({ entries, more }) => entries > 0 || more)
@@ -81,7 +79,6 @@ export class StatusBoard {
     return board
   }
 
-  /** Use {@link open}. */
   constructor(store: LocalStore, env: Env, status: () => Status) {
     this.#store = store
     this.#env = env
@@ -100,12 +97,11 @@ export class StatusBoard {
     return this.#peers().find(({ peer }) => peer === nodeId)?.keys ?? []
   }
 
-  /** Schedules an update of the published status. */
   changed(): void {
     if (this.#closed) return
     this.#due ??= this.#env.setTimer(SHOW_MS, () => {
       this.#due = undefined
-      // It fails only once the store is closed.
+      // The write fails only after the store is closed.
       this.#show().catch(() => undefined)
     })
   }
