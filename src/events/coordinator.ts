@@ -32,14 +32,13 @@ import type { CoordinatorEvents, CoordinatorStatus } from './status.ts'
 import { AntiEntropy } from './repair/anti-entropy.ts'
 import type { PutRequest, PutResult } from './put/write.ts'
 
-/** Called with the error of a put, or with its result. */
 export type PutCallback = (error?: SkerryError, result?: PutResult) => void
 
 /**
  * Replicates immutable events to peers, and maintains their replication factor. Created by `createCoordinator`.
  *
- * A put is acknowledged once enough distinct nodes have the event, in any order. If a peer fails or times out,
- * another peer substitutes for it, and a hint is stored for later handoff.
+ * A put is acknowledged once enough distinct nodes have the event. If a peer fails or times out, another peer
+ * substitutes for it, and a hint is stored for later handoff.
  */
 export class Coordinator extends Emitter<CoordinatorEvents> {
   readonly #options: ResolvedOptions
@@ -60,8 +59,8 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   #state: 'opening' | 'open' | 'closed' = 'opening'
 
   /**
-   * @param storage stores the local replicas: any object with alldata's `put`, or a readable store, which `get`,
-   * `scan` and `repair` require
+   * @param storage stores the local replicas. `put` is enough for writing; `get`, `scan` and `repair` need a
+   * `ReplicaStore`.
    */
   constructor(storage: EventStorage | ReplicaStore, options: CoordinatorOptions) {
     super(options.env)
@@ -132,8 +131,8 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   }
 
   /**
-   * Removes a peer, if known, and copies its events to others in the background. The second argument exists for
-   * alldata and is ignored.
+   * Removes a peer, if known, and re-replicates its events in the background. The second argument is ignored; it exists
+   * for compatibility with the alldata library.
    */
   dropPeer(peer: Pick<Peer, 'id'>, _location?: PeerLocation): void {
     if (!this.#peers.drop(peer.id)) return
@@ -165,14 +164,14 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   }
 
   /**
-   * Stores an event on as many nodes as the options say, and answers once the commit level is
-   * reached; the rest follows in the background.
+   * Stores an event on `replicationFactor` nodes, and resolves once the commit level is reached. The remaining replicas
+   * are written in the background.
    *
-   * @param key sortable, as `generateKey` makes it; a log takes no other
-   * @param event anything with a JSON form
-   * @throws SKERRY_EVENTS_UNAVAILABLE nothing was written: too few nodes
-   * @throws SKERRY_EVENTS_FAILED too many nodes refused; others may have it
-   * @throws SKERRY_EVENTS_TIMEOUT undecided at the deadline; it may yet be stored
+   * @param key a sortable key, as `generateKey` makes it; an event log accepts no other
+   * @param event any value with a JSON form
+   * @throws SKERRY_EVENTS_UNAVAILABLE too few nodes are up; nothing was written
+   * @throws SKERRY_EVENTS_FAILED too many nodes refused; others may have the event
+   * @throws SKERRY_EVENTS_TIMEOUT undecided at the deadline; the event may yet be stored
    * @throws SKERRY_EVENTS_CONFLICT the key is taken by another event
    */
   put(key: string, event: unknown, level?: CommitLevel): Promise<PutResult>
@@ -188,12 +187,12 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     const wanted = typeof levelOrCallback === 'function' ? undefined : levelOrCallback
     const level = wanted ?? this.#options.commitLevel
     const result = new Promise<PutResult>((resolve, reject) => {
-      // Blames the missing key if the caller passed only an event.
+      // Check the key first, so that a call with only an event reports the missing key.
       if (typeof key !== 'string') throw skerryError('EVENTS_KEY_INVALID', quoted(key))
       this.#put({ replica: { key, text: eventText(event) }, level, resolve, reject })
     })
     if (!listener) return result
-    // An error of the listener is no error of the put.
+    // An exception in the callback must not fail the put.
     void result.then(
       (put) => this.call(() => listener(undefined, put)),
       (error: SkerryError) => this.call(() => listener(error)),
@@ -201,7 +200,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     return undefined
   }
 
-  /** The same as {@link put}, for an event that is valid JSON text on one line already. */
+  /** Like {@link put}, for an event already serialised as one line of valid JSON. */
   putText(key: string, text: string, wanted?: CommitLevel): Promise<PutResult> {
     const level = wanted ?? this.#options.commitLevel
     const replica = { key, text }
@@ -225,7 +224,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     )
   }
 
-  /** The same as {@link putMany}, for events that are valid JSON texts on one line already. */
+  /** Like {@link putMany}, for events already serialised as one line of valid JSON each. */
   async putTexts(
     events: readonly StoredText[],
     level?: CommitLevel,
@@ -246,15 +245,15 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
 
   /**
    * Reads an event from its intended nodes, else from the others. Missing replicas are repaired in the background.
-   * @returns the event, or nothing if nobody has it
-   * @throws SKERRY_EVENTS_INCOMPLETE nobody who answered has it, but others did not answer
+   * @returns the event; undefined if no node has it
+   * @throws SKERRY_EVENTS_INCOMPLETE if the event was not found, but unreachable nodes may have it
    */
   async get(key: string): Promise<StoredEvent | undefined> {
     const text = await this.getText(key)
     return text === undefined ? undefined : { key, event: JSON.parse(text) }
   }
 
-  /** The same as {@link get}, as JSON text. */
+  /** Like {@link get}, but returns the event's JSON text. */
   async getText(key: string): Promise<string | undefined> {
     await this.#opening
     const reader = this.#readable('get')
@@ -276,7 +275,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     }
   }
 
-  /** The same as {@link scan}, as JSON texts and in batches. */
+  /** Like {@link scan}, but yields batches of JSON texts. */
   async *scanTexts(options: ScanOptions = {}): AsyncGenerator<readonly StoredText[], void> {
     await this.#opening
     yield* this.#readable('scan').scan(options)
@@ -295,8 +294,8 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   }
 
   /**
-   * Walks over the replicas of all nodes and copies what is missing somewhere.
-   * @throws SKERRY_EVENTS_WRITE_ONLY if storage or transport can't be read
+   * Scans the replicas on all nodes, and creates the missing ones.
+   * @throws SKERRY_EVENTS_WRITE_ONLY if the storage or transport can't be read
    */
   async repair(options: RepairOptions = {}): Promise<RepairReport> {
     await this.#opening
@@ -313,7 +312,6 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     }
   }
 
-  /** Counts of put outcomes since startup, by commit level. */
   get puts(): ReadonlyMap<CommitLevel, PutCounts> {
     return this.#puts.counts
   }
@@ -393,7 +391,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     return this.#retention !== undefined && key < this.#retention.start
   }
 
-  /** The least number of copies of an event acknowledged at the default level. */
+  /** The minimum number of replicas of an event acknowledged at the default commit level. */
   #leastCopies(): number {
     const { commitLevel, replicationFactor } = this.#options
     if (commitLevel === 'QUORUM') return quorum(replicationFactor)

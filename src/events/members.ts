@@ -4,10 +4,10 @@ import type { PeerLocation } from './peers/peers.ts'
 /** The fields of a cluster member that a coordinator uses. */
 export interface EventMember {
   readonly id: string
-  /** Host name or address, with or without a scheme; without means http. */
+  /** Host name or IP address, optionally with a scheme; default http. */
   readonly address: string
   readonly port: number
-  /** Empty where the cluster has no zones; zones are told apart within their region. */
+  /** The zone's name within its region; empty if the cluster has no zones. */
   readonly zone: string
   readonly region: string
   readonly weight: number
@@ -36,7 +36,7 @@ export function followMembers(
   const known = new Map<string, string>()
   let own: EventMember | undefined
   return (members) => {
-    // A node that left keeps its last location, to place replicas.
+    // Keep this node's last location after it has left the cluster, since placement still needs it.
     own = members.find(({ id }) => id === self) ?? own
     if (!own) return
     const standing = own

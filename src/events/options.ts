@@ -7,20 +7,19 @@ import type { Interval } from './log/interval.ts'
 import { durationMs } from './duration.ts'
 import type { PeerTransport } from './peers/transport.ts'
 
-/** Options of a coordinator; every one may be left out. */
 export interface CoordinatorOptions {
   /** Id of this node among its peers; default `local`. */
   readonly id?: string | undefined
-  /** Copies of every event, the local one included; default 1. */
+  /** Number of replicas of each event, including the local one; default 1. */
   readonly replicationFactor?: number | undefined
-  /** Commit level of puts that name none; default `QUORUM`. */
+  /** Commit level of puts that specify none; default `QUORUM`. */
   readonly commitLevel?: CommitLevel | undefined
   /**
-   * Number of copies in other zones and in other regions, both 0 by default. Further copies that
-   * `replicationFactor` asks for go to the own zone.
+   * Number of replicas in other zones and in other regions, both 0 by default. The remaining replicas stay in this
+   * node's zone.
    */
   readonly replicationStrategy?: Partial<ReplicationStrategy> | undefined
-  /** A put that is undecided after so many milliseconds ends as a timeout; default 5,000. */
+  /** Timeout of a put in milliseconds; default 5,000. */
   readonly putTimeoutMs?: number | undefined
   /**
    * Timeout for a replica's reply, in milliseconds, after which a substitute node is tried. A late reply still
@@ -35,7 +34,7 @@ export interface CoordinatorOptions {
   readonly maxUnderReplicated?: number | undefined
   /** Lifetime of a hint in milliseconds, after which its event is recorded as under-replicated. Default 3 hours. */
   readonly hintWindowMs?: number | undefined
-  /** Hints handed over per second and peer; default 2,000. */
+  /** Rate limit of hinted handoff, per second and peer; default 2,000. */
   readonly hintsPerSecond?: number | undefined
   /**
    * Delay before retrying hints and under-replicated events, in milliseconds; default 10,000. Without progress, the
@@ -47,18 +46,18 @@ export interface CoordinatorOptions {
   /** Rows fetched from each node per page of a scan or repair; default 500. */
   readonly pageRows?: number | undefined
   /**
-   * Age from which events are dropped, such as `P400D`, `P52W` or `PT36H`; default: never. Intervals
-   * go whole, and only once all nodes agree. It needs an event log.
+   * Age at which events are deleted, such as `P400D`, `P52W` or `PT36H`; default: never. Only whole intervals are
+   * deleted, and only once all nodes agree. Requires an event log.
    */
   readonly retention?: string | undefined
   /**
-   * Called before an interval is dropped, for instance to export it; the interval stays until the
-   * returned promise is fulfilled. May be called again for the same one after a restart.
+   * Called before an interval is deleted, for instance to export it. The deletion waits for the returned promise. After
+   * a restart, the same interval may be passed again.
    */
   readonly beforeDrop?: ((interval: Interval) => unknown) | undefined
   /** The JSON field that events can be filtered by, such as `vehicle`. Must match the event log's option. */
   readonly subject?: string | undefined
-  /** Keeps hints and the list of under-replicated events; default: in memory. */
+  /** Storage for hints and the list of under-replicated events; default: in memory. */
   readonly engine?: Engine | undefined
   /** Sends events to peers and reads them back. Default: `_put` listeners send events, and reads are unavailable. */
   readonly transport?: PeerTransport | undefined
@@ -66,7 +65,6 @@ export interface CoordinatorOptions {
   readonly env: Env
 }
 
-/** The options of a coordinator, complete and checked. */
 export type ResolvedOptions = Readonly<
   Required<
     Omit<
@@ -75,7 +73,7 @@ export type ResolvedOptions = Readonly<
     >
   >
 > & {
-  /** Undefined: events are kept for ever. */
+  /** Undefined if events are kept for ever. */
   readonly retentionMs: number | undefined
   readonly beforeDrop: ((interval: Interval) => unknown) | undefined
   readonly replicationStrategy: ReplicationStrategy

@@ -6,7 +6,6 @@ import type { CoordinatorStatus } from './status.ts'
 
 export type { ServerEventsOptions } from './server/options.ts'
 
-/** Adds a replicated event log to a node. The code is loaded only if the option is set. */
 export const events: Plugin = {
   options: eventOptions,
   adjust(all) {

@@ -5,21 +5,19 @@ import type { PutCounts } from './put/puts.ts'
 import type { RepairCounts } from './repair/anti-entropy.ts'
 import type { RetentionStatus } from './retention/retention.ts'
 
-/** The events a coordinator emits, with their arguments. */
 export interface CoordinatorEvents {
-  /** A replica is to be carried to a peer: call back, or return a promise. */
+  /** Asks the listener to send a replica to a peer. The listener calls back or returns a promise. */
   _put: [peer: Peer, key: string, event: unknown, callback: Answer]
   /** An event was recorded as having too few replicas. */
   underReplicated: [event: UnderReplicated]
-  /** Nodes hold different contents under one key. */
+  /** Nodes have different events under one key. */
   conflict: [key: string, nodes: readonly string[]]
   /** Hinted events were delivered to a peer that had been unavailable. */
   handedOff: [peer: string, events: number]
-  /** Work in the background failed; it is tried again. */
+  /** A background task failed, and will be retried. */
   error: [error: unknown]
 }
 
-/** The state of a coordinator. */
 export interface CoordinatorStatus {
   readonly peers: number
   readonly inFlight: number
@@ -31,9 +29,9 @@ export interface CoordinatorStatus {
   readonly repair: RepairCounts
   /** The number of hints delivered since startup. */
   readonly handedOff: number
-  /** Different contents found under one key, since the start. */
+  /** The number of times that different events were found under one key, since startup. */
   readonly conflicts: number
-  /** Failures of work in the background since the start. */
+  /** The number of failed background tasks since startup. */
   readonly errors: number
   /** The log's retention status; absent if the storage never drops events. */
   readonly log?: RetentionStatus | undefined

@@ -104,10 +104,9 @@ async function intervals(flags: EventFlags): Promise<void> {
   for (const line of table(rows)) await print(line)
 }
 
-/** Length of a key's prefix up to the minute, such as `20130927T0052`. */
+/** Length of an event key's prefix up to the minute, such as `20130927T0052`. */
 const MINUTE = 13
 
-/** Number of lines per write to the export file. */
 const BATCH = 1_000
 
 /** Exports events to a file, which gets its final name only when complete. */

@@ -3,7 +3,7 @@ import { Progress } from '../../cli/progress.ts'
 
 const FORMAT = '{bar} {percentage} % | {events} events | {duration_formatted}'
 
-/** Estimates the progress of a scan from the times in its keys. */
+/** Shows a progress bar for a scan, estimated from the times in the event keys. */
 export class EventProgress {
   readonly #progress = new Progress(FORMAT, 100, { events: 0 })
   readonly #endMs: number
@@ -15,7 +15,6 @@ export class EventProgress {
     this.#endMs = (to === undefined ? undefined : keyTimeMs(to)) ?? Date.now()
   }
 
-  /** Updates the progress bar from the event count and the last key scanned. */
   update(events: number, key: string): void {
     const atMs = keyTimeMs(key)
     if (atMs === undefined) return

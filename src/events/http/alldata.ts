@@ -5,16 +5,15 @@ import { skerryError } from '../../core/errors.ts'
 import type { Answer } from '../peers/storage.ts'
 import { exchange } from '../../cluster/http-exchange.ts'
 
-// alldata's own protocol, as its peer client and its two servers speak it: POST to any path, 201
-// for success, 405 for another method, 400 for what is not JSON, 500 for a refusal.
+// The HTTP protocol of the alldata library: POST to any path. The status is 201 for success, 405 for another method,
+// 400 for invalid JSON and 500 for a refusal.
 
-/** The address that a server listens on. */
 export interface AlldataServerOptions {
   /** Default `localhost`. */
   readonly hostname?: string | undefined
   /** Default 8080; 0 picks a free one. */
   readonly port?: number | undefined
-  /** Most bytes of a request; larger ones get 413. Default 10 MiB. */
+  /** Size limit of a request body in bytes; larger ones get 413. Default 10 MiB. */
   readonly bodyLimit?: number | undefined
 }
 
@@ -34,7 +33,7 @@ export interface AlldataClientOptions {
 const BODY_LIMIT = 10 * 1024 * 1024
 const MAX_REPLY_BYTES = 64 * 1024
 
-/** Carries replicas to alldata peer servers. */
+/** Sends replicas to peer servers that speak the protocol of the alldata library. */
 export class AlldataPeerClient {
   readonly #options: AlldataClientOptions
 
@@ -58,7 +57,6 @@ export class AlldataPeerClient {
   }
 }
 
-/** The base of both servers: passes on each body that is posted to it. */
 abstract class AlldataHttpServer<
   Events extends Record<keyof Events, unknown[]>,
 > extends EventEmitter<Events> {
@@ -90,7 +88,6 @@ abstract class AlldataHttpServer<
     this.#server.closeIdleConnections()
   }
 
-  /** The bound port, once the server is listening. */
   get port(): number {
     return (this.#server.address() as AddressInfo).port
   }
@@ -143,7 +140,7 @@ abstract class AlldataHttpServer<
   }
 }
 
-/** Takes replicas from peers: emits `_put` for `{"key": …, "event": …}`. */
+/** Receives replicas from peers, and emits `_put` for each posted `{"key": …, "event": …}`. */
 export class AlldataPeerServer extends AlldataHttpServer<{
   _put: [key: string, event: unknown, callback: Answer]
   error: [error: Error]
@@ -161,7 +158,7 @@ export class AlldataPeerServer extends AlldataHttpServer<{
   }
 }
 
-/** Takes events from clients: emits `put` for whatever JSON was posted. */
+/** Receives events from clients, and emits `put` for each posted JSON value. */
 export class AlldataServer extends AlldataHttpServer<{
   put: [event: unknown, callback: Answer]
   error: [error: Error]

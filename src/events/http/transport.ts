@@ -12,15 +12,14 @@ import {
   type SignedRequest,
 } from '../../cluster/http-exchange.ts'
 
-/** Options of a transport. Each peer needs a `url`, the base address of its node. */
 export interface HttpTransportOptions {
-  /** Default 5,000. */
+  /** Timeout of a request in milliseconds; default 5,000. */
   readonly timeoutMs?: number | undefined
   /** Headers for a request, for instance its signature. */
   readonly headers?: ((request: SignedRequest) => Readonly<Record<string, string>>) | undefined
   /** TLS certificates. Default: no client certificate, and Node's trusted authorities. */
   readonly tls?: (() => SecureContextOptions) | undefined
-  /** Default: peers may have any address. */
+  /** Restricts the addresses of peers. Default: no restriction. */
   readonly reach?: Reach | undefined
 }
 
@@ -66,7 +65,7 @@ export class HttpTransport implements PeerTransport {
     if (waiting.length >= MAX_QUEUED) throw skerryError('EVENTS_OVERLOADED', waiting.length, 0)
     return new Promise((resolve, reject) => {
       waiting.push({ replica, resolve, reject })
-      // Further replicas of the same turn go along.
+      // Wait a microtask, to batch the replicas queued in the same turn.
       if (waiting.length === 1) queueMicrotask(() => this.#flush(base))
     })
   }
@@ -96,7 +95,6 @@ export class HttpTransport implements PeerTransport {
     return readPage(JSON.parse(bodyOf(status, body)))
   }
 
-  /** Closes idle connections. */
   close(): void {
     this.#agents.destroy()
   }
@@ -180,7 +178,6 @@ function bodyOf(status: number, body: string): string {
   throw new Error(`the peer answered ${code}`)
 }
 
-/** Checks the answer of a peer. */
 function readPage(value: unknown): ReplicaPage {
   const { rows, more, log } = (value ?? {}) as Readonly<Record<keyof ReplicaPage, unknown>>
   const isRow = (row: unknown): row is ReplicaRow =>

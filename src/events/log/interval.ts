@@ -1,7 +1,7 @@
 import { skerryError } from '../../core/errors.ts'
 import { keyAt, keyTimeMs } from './key.ts'
 
-/** ISO 8601 duration of a consolidation interval. */
+/** The length of one time partition of the event log, as an ISO 8601 duration. */
 export type IntervalLength = 'P1D' | 'PT3H' | 'PT1H' | 'PT15M' | 'PT5M'
 
 const LENGTHS_MS: Readonly<Record<IntervalLength, number>> = {
@@ -12,7 +12,6 @@ const LENGTHS_MS: Readonly<Record<IntervalLength, number>> = {
   PT5M: 300_000,
 }
 
-/** True if the value is a supported interval length. */
 export function isIntervalLength(value: unknown): value is IntervalLength {
   return typeof value === 'string' && Object.hasOwn(LENGTHS_MS, value)
 }
@@ -24,13 +23,8 @@ export interface Interval {
 }
 
 /**
- * The calendar of a log: it is cut into intervals of one length, in UTC. The current and the
- * previous one take events, and so does the next one, for the sake of clocks that differ.
- *
- * ```
- *   closed | previous | current | next | too far ahead
- *                        ^ now
- * ```
+ * Partitions an event log into intervals of equal length, in UTC. The previous and current intervals accept events, and
+ * so does the next one, to allow for clock skew.
  */
 export class IntervalCalendar {
   readonly #lengthMs: number
@@ -41,7 +35,7 @@ export class IntervalCalendar {
     this.#lengthMs = LENGTHS_MS[length]
   }
 
-  /** The keys that may be put now. */
+  /** The range of keys that new events may have at this time. */
   openAt(nowMs: number): Interval {
     const current = this.#startOf(nowMs)
     if (this.#open?.current !== current) {
@@ -51,7 +45,6 @@ export class IntervalCalendar {
     return this.#open.keys
   }
 
-  /** The interval that a key belongs to. @throws SKERRY_EVENTS_KEY_INVALID */
   of(key: string): Interval {
     const timeMs = keyTimeMs(key)
     if (timeMs === undefined) throw skerryError('EVENTS_KEY_INVALID', key)
@@ -59,7 +52,6 @@ export class IntervalCalendar {
     return { from: keyAt(start), below: keyAt(start + this.#lengthMs) }
   }
 
-  /** The first key of the interval in which a moment lies. */
   startAt(timeMs: number): string {
     return keyAt(this.#startOf(timeMs))
   }

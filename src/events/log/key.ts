@@ -1,7 +1,6 @@
 import { NS_PER_MS, type Env } from '../../core/env.ts'
 import { hashOf } from '../peers/peers.ts'
 
-/** Generates strictly increasing event keys. */
 export type KeyGenerator = () => string
 
 /** Options of a key generator. The process and node ids keep different generators' keys distinct. */
@@ -9,7 +8,7 @@ export interface KeyGeneratorOptions {
   readonly env: Pick<Env, 'now'>
   /** The process id. Concurrent processes on a node need ids that differ modulo 1,000,000. */
   readonly process: number
-  /** Name of the node; processes of one node must name it alike. */
+  /** The node's name, which must be the same for all its processes. */
   readonly node: string
 }
 
@@ -17,11 +16,9 @@ const NS_PER_US = 1_000n
 const PROCESSES = 1_000_000
 
 /**
- * Makes a generator of keys in alldata's form, `YYYYMMDDThhmmsslllnnnnnnnnn` in UTC, 27
- * characters: the millisecond `lll`, then the microsecond in it (3 digits) and the process
- * (6 digits, moved by a number of the node's own, so that container after container with the
- * process id 1 doesn't make the same keys). Keys sort by time, and by process where that is the
- * same; a generator never makes one twice, even when the clock stands or goes back.
+ * Makes a generator of event keys, `YYYYMMDDThhmmsslllnnnnnnnnn` in UTC: the time to the microsecond, then six digits
+ * for the process. The process id is offset by a hash of the node's name, since containers often share the id 1. Keys
+ * sort by time and never repeat, even if the clock stops or steps back.
  *
  * @example
  * const generateKey = createKeyGenerator({ env, process: 4242, node: 'n1' })
@@ -59,7 +56,7 @@ export function keyTimeMs(key: string): number | undefined {
   return last.ms === undefined ? undefined : last.ms + Number(key.slice(15, 18))
 }
 
-/** The time of `YYYYMMDDThhmmss`, or nothing if there is no such second. */
+/** Parses `YYYYMMDDThhmmss` into milliseconds since the epoch; undefined for an invalid date or time. */
 function secondMs(second: string): number | undefined {
   const parts = SECOND.exec(second)!.slice(1).map(Number) as Parts
   const [year, month, day, hours, minutes, seconds] = parts
@@ -82,7 +79,7 @@ export function wallMs(env: Pick<Env, 'now'>): number {
 
 const MS_PER_DAY = 86_400_000
 
-/** `YYYYMMDDThhmmsslll`. */
+/** Formats a time as `YYYYMMDDThhmmsslll`. */
 function timeText(timeMs: number): string {
   const days = Math.floor(timeMs / MS_PER_DAY)
   const ms = timeMs - days * MS_PER_DAY
@@ -95,9 +92,8 @@ function timeText(timeMs: number): string {
   return `${date}T${pad(hours, 2)}${pad(minutes, 2)}${pad(seconds, 2)}${pad(ms % 1_000, 3)}`
 }
 
-// The calendar is reckoned here because a clock's own (`Date`) belongs to an adapter. Years begin
-// in March, so that the leap day is their last one. After Howard Hinnant, "chrono-Compatible
-// Low-Level Date Algorithms".
+// Dates are computed here because `Date` is not available in this layer. Years begin in March, so that the leap day
+// comes last. After Howard Hinnant, "chrono-Compatible Low-Level Date Algorithms".
 
 const DAYS_PER_ERA = 146_097
 const EPOCH_SHIFT = 719_468
@@ -116,7 +112,7 @@ function dateOf(days: number): [year: number, month: number, day: number] {
   return [yearOfEra + era * 400 + (month <= 2 ? 1 : 0), month, day]
 }
 
-/** Days since the epoch, or nothing if there is no such date. */
+/** Days since the epoch; undefined for an invalid date. */
 function daysOf(year: number, month: number, day: number): number | undefined {
   const shiftedYear = month <= 2 ? year - 1 : year
   const era = Math.floor(shiftedYear / 400)
@@ -126,7 +122,7 @@ function daysOf(year: number, month: number, day: number): number | undefined {
   return sameYear === year && sameMonth === month && sameDay === day ? days : undefined
 }
 
-/** Days of an era before its year `yearOfEra`. */
+/** Days from the start of a 400-year cycle to the start of a year in it. */
 function daysBefore(yearOfEra: number): number {
   return yearOfEra * 365 + Math.floor(yearOfEra / 4) - Math.floor(yearOfEra / 100)
 }

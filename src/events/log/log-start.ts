@@ -15,7 +15,7 @@ export class LogStart {
   readonly #prefix: string
   readonly #besides: (key: string, text: string) => RecordChange[]
   #key: string
-  /** False while events below the start may be left on the disk. */
+  /** False while events below the cutoff may be left on the disk. */
   #isClean = false
 
   /**
@@ -33,7 +33,7 @@ export class LogStart {
     this.#key = records.get(START) ?? ''
   }
 
-  /** The lowest key that an event can have; empty while nothing was dropped. */
+  /** The lowest key that an event can have; empty until the first deletion. */
   get key(): string {
     return this.#key
   }
@@ -42,7 +42,7 @@ export class LogStart {
   async moveTo(key: string): Promise<number> {
     if (key > this.#key) {
       const before = this.#key
-      // Sets the start first, so that later puts are refused and earlier ones reach the disk before it.
+      // Move the cutoff in memory first, so that later puts are refused and earlier ones reach the disk before it.
       this.#key = key
       this.#isClean = false
       try {

@@ -23,28 +23,25 @@ import {
   type StoredReplica,
 } from '../peers/storage.ts'
 
-/** Options of an event log. */
 export interface EventLogOptions {
   readonly env: Env
-  /** Length of a consolidation interval; default `P1D`. */
+  /** Length of the log's time partitions; default `P1D`. */
   readonly interval?: IntervalLength | undefined
   /**
-   * An interval is announced as closed so many milliseconds after it stopped taking events, by
-   * when the puts that were on their way have ended everywhere; default 10,000. It has to cover a
-   * coordinator's `putTimeoutMs` and the difference of the clocks.
+   * Delay between an interval's last accepted put and its `intervalClosed` event, in milliseconds; default 10,000. It
+   * must cover the coordinator's `putTimeoutMs` plus clock skew, so that puts in flight have ended.
    */
   readonly closeGraceMs?: number | undefined
   /** The JSON field to index as each event's subject, such as `vehicle`. Default: no subject index. */
   readonly subject?: string | undefined
 }
 
-/** An interval of the log with its state. */
 export interface IntervalStatus extends Interval {
   readonly state: 'open' | 'closing' | 'closed'
 }
 
 export interface EventLogEvents {
-  /** No event will be accepted any more with a key in this interval: it can be exported. */
+  /** An interval accepts no more events, and can be exported. */
   intervalClosed: [interval: Interval]
   /** Closing an interval failed; it is tried again. */
   error: [error: unknown]
@@ -59,7 +56,7 @@ interface Written {
 const EVENTS = 'log/'
 const CLOSED = 'closed/upto'
 
-/** Most characters of events in one page, which bounds what a scan holds in memory. */
+/** Limit on the characters of events in one page, to bound the memory of a scan. */
 const PAGE_CHARACTERS = 1 << 20
 
 /**
@@ -121,9 +118,8 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
   }
 
   /**
-   * Stores an event, durably by the time of the answer.
-   * @throws (or calls back with) SKERRY_EVENTS_KEY_INVALID, SKERRY_EVENTS_KEY_OUT_OF_WINDOW,
-   *   SKERRY_EVENTS_CONFLICT
+   * Stores an event durably.
+   * @throws (or calls back with) SKERRY_EVENTS_KEY_INVALID, SKERRY_EVENTS_KEY_OUT_OF_WINDOW, SKERRY_EVENTS_CONFLICT
    */
   put(key: string, event: unknown): Promise<void>
   put(key: string, event: unknown, callback: Answer): void
@@ -137,7 +133,6 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
     return undefined
   }
 
-  /** The event under a key. */
   async get(key: string): Promise<unknown> {
     const text = await this.readReplica(key)
     return text === undefined ? undefined : (JSON.parse(text) as unknown)
@@ -165,7 +160,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
         return { error }
       }
     })
-    // Replicas that go to the disk together share a promise.
+    // Replicas in the same group commit share a promise.
     const errors = new Map<Promise<void>, unknown>()
     const waiting = new Set(written.flatMap(({ done }) => done ?? []))
     await Promise.all(
@@ -231,7 +226,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
     return dropped
   }
 
-  /** Every interval in which this node has events, in order, from the key `from` on. */
+  /** Yields the intervals in which this node has events, in order, starting at the key `from`. */
   async *intervals(from = ''): AsyncGenerator<IntervalStatus, void> {
     for (;;) {
       const { rows } = await this.rangeReplicas({ from, limit: 1 })

@@ -1,7 +1,6 @@
 import { pack, readText, unpack } from '../../core/codec.ts'
 import type { Engine, EngineOp } from '../../store/engine.ts'
 
-/** One change: a record set, or (without `value`) deleted. */
 export interface RecordChange {
   readonly key: string
   readonly value?: string | undefined
@@ -11,16 +10,13 @@ export interface RecordChange {
 export interface RecordRange {
   readonly from: string
   readonly below: string
-  /** Most records that one answer may hold. */
   readonly limit: number
   /** True scans in descending key order. Default false. */
   readonly reverse?: boolean
 }
 
-/** A record as it is read back. */
 export type TextRecord = readonly [key: string, value: string]
 
-/** A group of changes that waits for the disk. */
 interface Group {
   readonly ops: EngineOp[]
   readonly changes: RecordChange[]
@@ -28,7 +24,7 @@ interface Group {
   start(): void
 }
 
-/** Most changes that one sync to the disk makes durable. */
+/** Limit on the changes in one group commit. */
 const MAX_GROUP = 1_000
 
 /**
@@ -43,7 +39,7 @@ export class Records {
   #waiting: Group[] = []
   #isWriting = false
 
-  /** @param prefix keeps these records apart from whatever else the engine holds */
+  /** @param prefix separates these records from the engine's other keys */
   constructor(engine: Engine, prefix = 'events/') {
     this.#engine = engine
     this.#prefix = prefix
@@ -61,7 +57,7 @@ export class Records {
     return staged ? staged.value : this.get(key)
   }
 
-  /** Durable records in key order. */
+  /** Reads committed records in key order. */
   async range({
     from,
     below,
@@ -79,7 +75,7 @@ export class Records {
     return found
   }
 
-  /** Applies all changes or none, in the order of the calls; durable once it is fulfilled. */
+  /** Applies changes atomically, in the order of the calls. Resolves once they are durable. */
   write(changes: readonly RecordChange[]): Promise<void> {
     let group = this.#waiting.at(-1)
     if (!group || group.ops.length >= MAX_GROUP) {
@@ -125,14 +121,14 @@ export class Records {
   }
 }
 
-/** Makes any string a segment of a record key: printable ASCII without '/', one to one. */
+/** Escapes a string for use in a record key, reversibly, as printable ASCII without '/'. */
 export function segment(part: string): string {
   return part.replace(/[^!-$&-.0-~]/g, (unit) => {
     return `%${unit.charCodeAt(0).toString(16).padStart(4, '0')}`
   })
 }
 
-/** The string that {@link segment} was made of. */
+/** Reverses {@link segment}. */
 export function unsegment(part: string): string {
   return part.replace(/%([0-9a-f]{4})/g, (_all, code: string) => {
     return String.fromCharCode(Number.parseInt(code, 16))

@@ -5,7 +5,6 @@ const BY_SUBJECT = 'subject/by/'
 const MEMBER = 'subject/of'
 /** Maximum subject length. An event with a longer subject is not indexed. */
 export const SUBJECT_MAX = 256
-/** Batch size for rebuilding the subject index. */
 const BATCH = 1_000
 
 /** An event's subject: the value of the JSON field `member`, if it is a string or number. */
@@ -52,7 +51,6 @@ export class SubjectIndex {
     return [{ key: `${folderOf(subject)}${key}`, ...(!isDropped && { value: '' }) }]
   }
 
-  /** Keys of the events of a subject, in order. */
   async keys(subject: string, from: string, below: string, limit: number): Promise<string[]> {
     const folder = folderOf(subject)
     const range = { from: folder + from, below: folder + below, limit }

@@ -1,7 +1,6 @@
 import { SkerryError } from '../../core/errors.ts'
 import type { PlacedPeer } from './peers.ts'
 
-/** This node, in the same terms as its peers. */
 export type LocalNode = {
   readonly id: string
   readonly zone: undefined
@@ -9,7 +8,6 @@ export type LocalNode = {
   readonly available: true
 }
 
-/** The target of a replica write: a peer, or the local node. */
 export type WriteNode = PlacedPeer | LocalNode
 
 /**
@@ -54,7 +52,7 @@ export class Attempt {
     return this.original !== this
   }
 
-  /** Whether the node was meant to have the event and is not known to. */
+  /** True if this is an intended node that failed, timed out or is down. */
   get isMissed(): boolean {
     const { outcome } = this
     const isGivenUp = outcome === 'failed' || outcome === 'silent' || outcome === 'down'
@@ -70,18 +68,18 @@ export class Attempt {
 /** The error of a node that is not asked, because it is known to be down. */
 export const DOWN = Symbol('down')
 
-/** The outcome that an error of a node stands for. */
+/** Maps the error of a replica write to its outcome. */
 export function outcomeOf(error: unknown): Outcome {
   if (error === DOWN) return 'down'
   return isConflict(error) ? 'conflict' : 'failed'
 }
 
-/** True if a node refused because it has dropped the interval of the event. */
+/** True if a node refused an event because it is below the node's retention cutoff. */
 export function isExpired(error: unknown): boolean {
   return error instanceof SkerryError && error.code === 'SKERRY_EVENTS_EXPIRED'
 }
 
-/** Whether a node refused because it holds another event under the same key. */
+/** True if a node refused an event because it has a different one under the same key. */
 export function isConflict(error: unknown): boolean {
   return error instanceof SkerryError && error.code === 'SKERRY_EVENTS_CONFLICT'
 }

@@ -1,28 +1,27 @@
 import { skerryError } from '../../core/errors.ts'
 
 /**
- * A node that can hold replicas. Only `id` means something to the coordinator; whatever else it
- * carries (a host name, a port) is for the transport.
+ * A node that can store replicas. The coordinator uses only `id`; other properties, such as an address, are for the
+ * transport.
  */
 export interface Peer {
-  /** Any string that is not empty; names the same node for ever. */
+  /** A non-empty string that identifies the node permanently. */
   readonly id: string
   readonly [property: string]: unknown
 }
 
 /** The zone or region of a peer, as seen from this node. */
 export interface PeerLocation {
-  /** Another zone of this node's region. Wins over `region`. Neither: this node's own zone. */
+  /** The peer's zone, if that is another zone of this node's region. Takes precedence over `region`. */
   readonly zone?: string | undefined
-  /** Another region. */
+  /** The peer's region, if that differs from this node's. */
   readonly region?: string | undefined
   /** The peer's zone within its remote region, used to place repaired replicas. */
   readonly zoneInRegion?: string | undefined
-  /** Share of the replicas compared with its neighbours; default 1. */
+  /** The peer's relative share of the replicas; default 1. */
   readonly weight?: number | undefined
 }
 
-/** A peer with its zone, region, weight and availability. */
 export interface PlacedPeer {
   readonly id: string
   readonly peer: Peer
@@ -35,7 +34,7 @@ export interface PlacedPeer {
   readonly weight: number
   /** False while the node is known to be down: it gets hints instead of replicas. */
   readonly available: boolean
-  /** Hash of the id, kept for ranking. */
+  /** Hash of the id, cached for rendezvous hashing. */
   readonly seed: number
 }
 
@@ -51,12 +50,11 @@ export class PeerBook {
     return this.#peers.size
   }
 
-  /** Every peer, in the order of first mention; the array is never changed, only replaced. */
+  /** All peers in insertion order. The array is replaced on each change, so it can serve as a cache key. */
   get list(): readonly PlacedPeer[] {
     return (this.#list ??= [...this.#peers.values()])
   }
 
-  /** The peers that are not known to be down. */
   get up(): readonly PlacedPeer[] {
     return (this.#up ??= this.list.filter(({ available }) => available))
   }
@@ -98,7 +96,7 @@ export class PeerBook {
     return dropped
   }
 
-  /** Marks a peer up or down. @returns whether that changed anything */
+  /** Marks a peer as up or down. Returns true if its state changed. */
   setAvailable(id: string, available: boolean): boolean {
     const known = this.#peers.get(id)
     if (!known || known.available === available) return false
@@ -119,7 +117,6 @@ function assertId(peer: Peer): void {
   }
 }
 
-/** @throws SKERRY_EVENTS_PEER_INVALID */
 export function assertWeight(weight: number): void {
   if (!(Number.isFinite(weight) && weight >= 0)) {
     throw skerryError('EVENTS_PEER_INVALID', `weight ${weight} is no number from 0 on`)

@@ -10,22 +10,21 @@ export interface Recipient {
 }
 
 /**
- * The alldata-compatible storage interface: `put` calls back or returns a promise. The storage receives its own copy
- * of the event, and may modify it.
+ * A write-only storage, compatible with the alldata library: `put` calls back or returns a promise. The storage
+ * receives its own copy of the event, and may modify it.
  */
 export interface EventStorage {
   put(key: string, event: unknown, callback: Answer): unknown
 }
 
-/** The parameters of a scan over stored events, in key order. */
 export interface ReplicaRange {
   /** First key, inclusive. */
   readonly from: string
-  /** Key before which to stop; without it, at the end. */
+  /** Upper bound of keys, exclusive. Default: none. */
   readonly below?: string | undefined
-  /** Most rows of one page. */
+  /** Maximum number of rows in the page. */
   readonly limit: number
-  /** Rows carry the SHA-256 of the event instead of the event. */
+  /** True to return the SHA-256 of each event instead of its text. */
   readonly digests?: boolean | undefined
   /** Filters by subject. A node without a subject index ignores the filter. */
   readonly subject?: string | undefined
@@ -42,7 +41,7 @@ export interface LogExtent {
   readonly droppable: string
 }
 
-/** Rows in key order. A page may be cut short at any row, so `more` says whether it was. */
+/** A page of rows in key order. It may have fewer rows than requested; `more` is true if others follow. */
 export interface ReplicaPage {
   readonly rows: readonly ReplicaRow[]
   readonly more: boolean
@@ -50,28 +49,26 @@ export interface ReplicaPage {
   readonly log?: LogExtent | undefined
 }
 
-/** An event as it is stored. */
 export interface StoredReplica {
   readonly key: string
-  /** The event's JSON text. */
   readonly text: string
 }
 
 /**
- * A storage that can be read back, which `get`, `scan` and repair need. Events are JSON texts:
- * nothing on the way to a disk or to a peer parses and prints them again.
+ * A readable storage, as `get`, `scan` and `repair` require. Events stay JSON texts, so that they are never parsed and
+ * serialised again.
  */
 export interface ReplicaStore {
   /**
-   * Refuses, before anything is sent anywhere, an event that may not be put here.
+   * Validates a new event before any replica is sent.
    * @throws SKERRY_EVENTS_CONFLICT, SKERRY_EVENTS_KEY_INVALID, SKERRY_EVENTS_KEY_OUT_OF_WINDOW
    */
   checkReplica(key: string, text: string): void | Promise<void>
-  /** Durable once it returns, or the promise is fulfilled. Writing the same again changes nothing. */
+  /** Stores a replica durably. Writing the same replica again changes nothing. */
   writeReplica(key: string, text: string): void | Promise<void>
   /**
-   * Writes many replicas at once. Optional.
-   * @returns an answer for each, in their order: nothing for success, else its error
+   * Stores a batch of replicas.
+   * @returns a result for each replica, in order: an error, or undefined for success
    */
   writeReplicas?(replicas: readonly StoredReplica[]): Promise<readonly unknown[]>
   readReplica(key: string): Promise<string | undefined>
@@ -80,7 +77,7 @@ export interface ReplicaStore {
 
 /** A storage that can drop its oldest events. */
 export interface DroppingStore extends ReplicaStore {
-  /** The lowest key that an event can have; empty while nothing was dropped. */
+  /** The retention cutoff: the lowest key that an event can have. Empty until the first deletion. */
   readonly start: string
   /** The key of the oldest stored event, if any. */
   readonly oldest: string | undefined
@@ -97,12 +94,10 @@ export interface DroppingStore extends ReplicaStore {
   dropBefore(start: string): Promise<number>
 }
 
-/** True if a storage can drop its oldest events. */
 export function isDroppingStore(storage: EventStorage | ReplicaStore): storage is DroppingStore {
   return 'dropBefore' in storage && typeof storage.dropBefore === 'function'
 }
 
-/** Whether a storage can be read back. */
 export function isReplicaStore(storage: EventStorage | ReplicaStore): storage is ReplicaStore {
   return 'rangeReplicas' in storage && typeof storage.rangeReplicas === 'function'
 }
@@ -137,8 +132,8 @@ function isThenable(value: unknown): value is PromiseLike<unknown> {
 }
 
 /**
- * The JSON text of an event.
- * @throws SKERRY_JSON_INVALID if it has none (undefined, a function, a cycle, a bigint)
+ * Serialises an event.
+ * @throws SKERRY_JSON_INVALID if it has no JSON form, as with undefined, a function, a cycle or a bigint
  */
 export function eventText(event: unknown): string {
   let text: string | undefined

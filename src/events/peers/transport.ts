@@ -1,21 +1,22 @@
 import type { Peer } from './peers.ts'
 import type { ReplicaPage, ReplicaRange } from './storage.ts'
 
-/** An event on its way to a peer. */
 export interface Replica {
   readonly key: string
-  /** The event's JSON text. */
   readonly text: string
-  /** The peer this copy stands in for, if the receiver is a substitute. */
+  /** The id of the intended peer, if the receiver is a substitute. */
   readonly onBehalfOf?: string | undefined
 }
 
 /**
- * Carries replicas to peers and reads them back. Every call fails, sooner or later, when the peer
- * does not answer; the coordinator's own deadlines don't wait for that.
+ * Sends replicas to peers and reads them back. A call to a silent peer must fail eventually; the coordinator applies
+ * its own, shorter timeouts.
  */
 export interface PeerTransport {
-  /** Fulfilled once the peer has the event durably. Rejected with SKERRY_EVENTS_CONFLICT if it holds another one under that key. */
+  /**
+   * Resolves once the peer has stored the event durably.
+   * @throws SKERRY_EVENTS_CONFLICT if the peer has a different event under the key
+   */
   put(peer: Peer, replica: Replica): Promise<void>
   /**
    * Sends a batch of replicas. Absent if the transport can't batch.

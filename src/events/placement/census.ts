@@ -1,7 +1,5 @@
-/** The nodes that have an event, lack it, or did not answer. */
 export interface ReplicaCensus {
   readonly replicationFactor: number
-  /** Nodes that have the event. */
   readonly holders: readonly string[]
   /** Nodes that lack the event, in order of preference as replicas. */
   readonly lacking: readonly string[]
@@ -9,15 +7,13 @@ export interface ReplicaCensus {
   readonly unknown: readonly string[]
 }
 
-/** The copies to make of an event. */
 export interface RepairPlan {
-  /** Nodes to copy the event to. */
   readonly copies: readonly string[]
   /** Fallback nodes, in case a copy fails. */
   readonly spares: readonly string[]
   /** The number of replicas still missing after the planned copies. */
   readonly missing: number
-  /** Replicas that may be there, on nodes that did not answer. */
+  /** The number of replicas assumed to be on nodes that did not answer. */
   readonly unconfirmed: number
 }
 
@@ -37,7 +33,7 @@ export function planRepair(
   return { copies, spares, missing: rule.missing(holders), unconfirmed }
 }
 
-/** Chooses, one after the other, the nodes that get a copy of an event. */
+/** A placement rule that picks the nodes for an event's missing replicas, one at a time. */
 export interface CopyRule {
   /** The number of further replicas needed, given the nodes that have the event. */
   missing(holders: readonly string[]): number
@@ -65,17 +61,15 @@ function choose(rule: CopyRule, holders: string[], candidates: readonly string[]
   return chosen
 }
 
-/** The result of an anti-entropy repair. */
 export interface RepairReport {
   /** Distinct events seen. */
   readonly events: number
-  /** Copies made. */
   readonly copied: number
   /** The number of events that remain under-replicated. */
   readonly missing: number
   /** Events whose remaining replicas may be on nodes that did not answer. */
   readonly unconfirmed: number
-  /** Events of which two nodes hold different contents. */
+  /** The number of keys under which nodes have different events. */
   readonly conflicts: number
   /** Ids of the nodes that did not answer. */
   readonly unreachable: readonly string[]

@@ -9,38 +9,38 @@ export const COMMIT_LEVELS: readonly CommitLevel[] = [
   'EACH_QUORUM',
 ]
 
-/** Whether a value names a commit level; levels are upper case, as alldata has them. */
 export function isCommitLevel(value: unknown): value is CommitLevel {
   return (COMMIT_LEVELS as readonly unknown[]).includes(value)
 }
 
-/** The majority of `count`. */
 export function quorum(count: number): number {
   return Math.floor(count / 2) + 1
 }
 
-/** The fields of a node that commit tracking uses. */
 export interface ReplicaNode {
   readonly id: string
   /** `undefined` is the coordinator's own region. */
   readonly region: string | undefined
 }
 
-/** A number of distinct nodes from a group that must have the event. */
+/** A condition of a commit level: `needed` distinct nodes of those that it `covers` must have the event. */
 export interface Requirement {
   readonly needed: number
   covers(node: ReplicaNode): boolean
 }
 
-/** The nodes that are meant to hold the replicas: the local one first. */
+/** The nodes chosen for an event's replicas, starting with the local one. */
 export type IntendedNodes = readonly [local: ReplicaNode, ...peers: ReplicaNode[]]
 
 /**
- * The requirements of `level` for a placement.
- * ONE: the local store. QUORUM: ⌊RF/2⌋+1. ALL: every one of RF. LOCAL_QUORUM: a majority of the
- * replicas placed in the own region. EACH_QUORUM: a majority in every region that got replicas.
+ * Returns the conditions for acknowledging a put at a commit level.
+ * - ONE: the local node
+ * - QUORUM: a majority of the replicas
+ * - ALL: all replicas
+ * - LOCAL_QUORUM: a majority of the replicas in this node's region
+ * - EACH_QUORUM: a majority of the replicas in each region
  *
- * @param replicationFactor RF, the local copy included
+ * @param replicationFactor the number of replicas, including the local one
  */
 export function requirements(
   level: CommitLevel,
@@ -75,11 +75,10 @@ function inRegion(region: string | undefined, intended: IntendedNodes): Requirem
 /** The result of a put: `pending` while the put can still succeed or fail. */
 export type Verdict = 'pending' | 'acknowledged' | 'failed'
 
-/** The progress of one requirement. */
 interface Counter {
   readonly requirement: Requirement
   acked: number
-  /** Nodes that may yet have the event. */
+  /** The number of nodes that may still acknowledge the event. */
   open: number
 }
 
@@ -96,20 +95,19 @@ function counterOf(requirement: Requirement): Counter {
 export class CommitTracker {
   readonly #counters: readonly Counter[]
 
-  /** @param candidates every node that may yet hold a replica, each once: intended and spares */
+  /** @param candidates the distinct nodes that may store a replica, substitutes included */
   constructor(requirements: readonly Requirement[], candidates: readonly ReplicaNode[]) {
     this.#counters = requirements.map(counterOf)
     for (const node of candidates) this.joined(node)
   }
 
-  /** Adds a candidate node that may still acknowledge the put. */
   joined(node: ReplicaNode): void {
     for (const counter of this.#counters) {
       if (counter.requirement.covers(node)) counter.open++
     }
   }
 
-  /** The node has the event. To be called once for a node, and never after {@link lost}. */
+  /** Counts a node's acknowledgement. Call either this or {@link lost}, once per node. */
   acked(node: ReplicaNode): void {
     for (const counter of this.#counters) {
       if (!counter.requirement.covers(node)) continue
@@ -118,7 +116,7 @@ export class CommitTracker {
     }
   }
 
-  /** The node refused. To be called once for a node, and never after {@link acked}. */
+  /** Counts a node's failure. Call either this or {@link acked}, once per node. */
   lost(node: ReplicaNode): void {
     for (const counter of this.#counters) {
       if (counter.requirement.covers(node)) counter.open--

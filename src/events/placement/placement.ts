@@ -15,15 +15,13 @@ export interface Placement {
 }
 
 /**
- * Chooses the peers that get a replica of `key`: other zones, other regions, own zone, and
- * whatever is left of `count` from anywhere. The same key, peers and strategy give the same
- * answer, so that a reader knows where to look first.
+ * Chooses the peers for the replicas of `key`: first in other zones, then in other regions, then in this zone, then
+ * anywhere. The choice is deterministic, so that a reader knows where to look first.
  *
- * Within a group the walk is that of Cassandra's NetworkTopologyStrategy over peers ranked by
- * weighted rendezvous hashing: no zone twice before each has been used once, no peer twice ever.
+ * Peers are ranked by weighted rendezvous hashing. As in Cassandra's NetworkTopologyStrategy, each zone is used once
+ * before any is used twice.
  *
- * @param count how many replicas are wanted besides the local one; fewer come back if there are
- *   fewer peers
+ * @param count the number of replicas besides the local one; fewer are returned if there are too few peers
  */
 export function place(
   key: string,
@@ -52,10 +50,9 @@ export function place(
   return { replicas: [...chosen], spares: ranked.filter((peer) => !chosen.has(peer)) }
 }
 
-/** The fields of a peer that ranking uses. */
 type Ranked = Pick<PlacedPeer, 'id' | 'seed' | 'weight'>
 
-/** The peers, best first for `key`; a change of weight moves keys only to or from that peer. */
+/** Sorts peers by preference for `key`. Changing a peer's weight moves keys only to or from that peer. */
 export function rank<T extends Ranked>(key: string, peers: readonly T[]): T[] {
   const ranked = [...peers]
   if (ranked.length < 2) return ranked
@@ -71,7 +68,7 @@ function score(keyHash: number, { seed, weight }: Ranked): number {
   return -weight / Math.log((mix(keyHash ^ seed) + 0.5) / 0x1_0000_0000)
 }
 
-/** `count` of the ranked peers, each zone (or region) once before any is used again. */
+/** Picks `count` of the ranked peers, using each zone or region once before any is used again. */
 export function spread(ranked: readonly PlacedPeer[], count: number): readonly PlacedPeer[] {
   if (count >= ranked.length) return ranked
   const domains = new Map<string, PlacedPeer[]>()
@@ -92,7 +89,6 @@ export function spread(ranked: readonly PlacedPeer[], count: number): readonly P
   return chosen
 }
 
-/** Returns a unique name for the zone or region of a peer. */
 function domainOf({ zone, region }: Pick<PlacedPeer, 'zone' | 'region'>): string {
   if (zone !== undefined) return `zone ${zone}`
   return region === undefined ? '' : `region ${region}`
@@ -110,7 +106,6 @@ function inOtherRegion(peer: PlacedPeer): boolean {
   return peer.region !== undefined
 }
 
-/** The place of a peer, as seen from this node. */
 type Kind = 'own zone' | 'other zone' | 'other region'
 
 /** Preferred substitute locations for a failed replica. A remote replica stays remote if possible. */

@@ -2,15 +2,13 @@ import { assertWeight, hashOf, type PeerBook, type PlacedPeer } from '../peers/p
 import { rank, type ReplicationStrategy } from './placement.ts'
 import type { CopyRule } from './census.ts'
 
-/** The replication factor and placement strategy. */
 interface CopyOptions {
-  /** This node's id. */
   readonly id: string
   readonly replicationFactor: number
   readonly replicationStrategy: ReplicationStrategy
 }
 
-/** A node with its location. An empty name means the location of this node, or an unknown zone. */
+/** A node with its location. An empty region or zone is that of this node; a remote zone may also be unknown. */
 interface Site {
   readonly id: string
   readonly seed: number
@@ -32,17 +30,15 @@ interface Wanted {
   readonly ownZone: number
 }
 
-/** The replicas that an event is missing. */
 interface Shortfall {
   /** The number of copies needed to satisfy both the replication factor and the zone and region rules. */
   readonly missing: number
   /** Missing copies that belong in another zone or region. */
   readonly elsewhere: number
-  /** Replicas missing from the originating zone. These alone trigger no repair. */
+  /** The number of replicas missing from the zone of the put. These alone trigger no repair. */
   readonly nearby: number
 }
 
-/** Size limit of the cache of missing-replica counts. */
 const MAX_SETS = 10_000
 
 /**
@@ -64,7 +60,6 @@ export class ReplicaPlaces {
     this.#peers = peers
   }
 
-  /** This node's placement weight, which must match the peers' view. */
   set weight(weight: number) {
     assertWeight(weight)
     this.#weight = weight
@@ -94,7 +89,7 @@ export class ReplicaPlaces {
     return missing
   }
 
-  /** @param holders the nodes that have the event before it is repaired */
+  /** Returns the placement rule for repairing an event that is on the nodes `holders`. */
   ruleFor(key: string, holders: readonly string[]): CopyRule {
     const origins = [...holders]
     return {
@@ -125,7 +120,7 @@ export class ReplicaPlaces {
     return isTooFew || helps ? best.id : undefined
   }
 
-  /** The missing replicas, assuming the most favourable of the nodes where the event may have originated. */
+  /** Counts the missing replicas. Any node of `origins` may have taken the put, so the best case counts. */
   #shortfall(holders: readonly string[], origins: readonly string[]): Shortfall {
     const tooFew = Math.max(0, this.#options.replicationFactor - holders.length)
     const sites = this.#known()

@@ -6,7 +6,6 @@ import { CommitTracker } from '../placement/commit.ts'
 import type { Plan } from './plan.ts'
 import type { PutRequest } from './write.ts'
 
-/** The most events of one batch. */
 const BATCH_EVENTS_MAX = 10_000
 
 /**
@@ -15,7 +14,6 @@ const BATCH_EVENTS_MAX = 10_000
  */
 export const BATCH_CHARACTERS_MAX = 8 * 1024 * 1024
 
-/** @throws SKERRY_EVENTS_BATCH_TOO_LARGE */
 export function assertBatch(events: readonly { readonly text: string }[]): void {
   assertBatchLength(events.length)
   let characters = 0
@@ -25,7 +23,6 @@ export function assertBatch(events: readonly { readonly text: string }[]): void 
   }
 }
 
-/** @throws SKERRY_EVENTS_BATCH_TOO_LARGE */
 export function assertBatchLength(events: number): void {
   if (events <= BATCH_EVENTS_MAX) return
   throw skerryError('EVENTS_BATCH_TOO_LARGE', events, BATCH_EVENTS_MAX, 'events')
@@ -34,14 +31,14 @@ export function assertBatchLength(events: number): void {
 export interface BatchHost {
   readonly env: Env
   readonly replicaTimeoutMs: number
-  /** Carries replicas to a node. @returns an answer for each: nothing for success */
+  /** Sends a batch of replicas to a node. Resolves to an error or undefined for each. */
   sendMany(id: string, replicas: readonly Replica[]): Promise<readonly unknown[]>
   /**
    * Retries one event as a single put. Some nodes may already have the event, so it must not be reported as
    * unwritten.
    */
   goOn(request: PutRequest): void
-  /** Counts events that have reached all their nodes. */
+  /** Called with the number of events that have reached all their nodes. */
   completed(events: number): void
 }
 

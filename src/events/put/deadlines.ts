@@ -1,6 +1,5 @@
 import type { CancelTimer, Env } from '../../core/env.ts'
 
-/** An item's link in the queue of deadlines. */
 export class Deadline<Item> {
   readonly item: Item
   readonly dueMs: number
@@ -38,14 +37,13 @@ export class Deadlines<Item> {
     return this.#size
   }
 
-  /** All waiting items, the earliest first. */
   get items(): Item[] {
     const items: Item[] = []
     for (let next = this.#first; next; next = next.after) items.push(next.item)
     return items
   }
 
-  /** Starts the wait of `item`; to be ended by {@link end}, unless it expires before. */
+  /** Starts the timeout of an item. Cancel it with {@link end}. */
   add(item: Item, nowMs: number): Deadline<Item> {
     const deadline = new Deadline(item, nowMs + this.#delayMs, this.#last)
     if (this.#last) this.#last.after = deadline
@@ -56,7 +54,7 @@ export class Deadlines<Item> {
     return deadline
   }
 
-  /** Ends a wait, unless it is over already. */
+  /** Cancels a timeout, unless it has expired already. */
   end(deadline: Deadline<Item>): void {
     if (!deadline.isWaiting) return
     const { before, after } = deadline
@@ -70,7 +68,6 @@ export class Deadlines<Item> {
     deadline.before = deadline.after = undefined
   }
 
-  /** Forgets every item and the timer. */
   close(): void {
     while (this.#first) this.end(this.#first)
     this.#cancel?.()

@@ -9,15 +9,15 @@ import type { ResolvedOptions } from '../options.ts'
 import type { PeerBook, PlacedPeer } from '../peers/peers.ts'
 import { place } from '../placement/placement.ts'
 
-/** The nodes for the replicas of a put, and the number that its level waits for. */
+/** The nodes for the replicas of a put, and the acknowledgements that its commit level needs. */
 export interface Plan {
-  /** The nodes that are meant to have the event: this one first. */
+  /** The nodes chosen for the replicas, starting with this one. */
   readonly intended: readonly [local: LocalNode, ...peers: WriteNode[]]
   /** Substitutes for replica nodes that fail, best first. */
   readonly spares: readonly PlacedPeer[]
   readonly requirements: readonly Requirement[]
   readonly replicationFactor: number
-  /** False if too few nodes are known or up; nothing is written then. */
+  /** False if too few nodes are known or up to reach the commit level. */
   readonly isPossible: boolean
 }
 
@@ -52,7 +52,7 @@ export class Planner {
     const intended = [this.#local, ...replicas] as const
     const needs = requirements(level, intended, replicationFactor)
     const isEnough = intended.length >= replicationFactor || level === 'ONE'
-    // When nobody is down, the intended nodes are always enough for any level.
+    // With all peers up, the intended nodes satisfy any commit level.
     const isPossible = isEnough && (up.length === size || canReach(needs, [this.#local, ...up]))
     const plan = { intended, spares, requirements: needs, replicationFactor, isPossible }
     // If every node gets a copy, the key makes no difference.

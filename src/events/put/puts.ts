@@ -11,10 +11,8 @@ import type { ReplicaStore } from '../peers/storage.ts'
 import type { AntiEntropy } from '../repair/anti-entropy.ts'
 import { Write, type PutRequest, type WriteHost } from './write.ts'
 
-/** The outcomes of a put. */
 export type PutOutcome = 'acknowledged' | 'failed' | 'timeout' | 'unavailable'
 
-/** Counts of put outcomes since startup. */
 export type PutCounts = Readonly<Record<PutOutcome, number>>
 
 export interface PutsHost {
@@ -22,7 +20,7 @@ export interface PutsHost {
   readonly peers: PeerBook
   readonly local: LocalNode
   readonly sender: ReplicaSender
-  /** Checks events before they are sent anywhere, where the storage can. */
+  /** Validates events before any replica is sent; undefined for a write-only storage. */
   readonly store: ReplicaStore | undefined
   readonly antiEntropy: AntiEntropy
   readonly conflict: (key: string, nodes: readonly string[]) => void
@@ -52,17 +50,14 @@ export class Puts implements WriteHost {
     })
   }
 
-  /** Number of puts on their way. */
   get size(): number {
     return this.#writes.size + this.#inBatches
   }
 
-  /** Counts of put outcomes since startup, by commit level. */
   get counts(): ReadonlyMap<CommitLevel, PutCounts> {
     return this.#counts
   }
 
-  /** Counts of put outcomes since startup, over all commit levels. */
   get total(): PutCounts {
     const total = noPuts()
     for (const counts of this.#counts.values()) {
@@ -113,18 +108,17 @@ export class Puts implements WriteHost {
     for (const write of this.#writes.items) write.leave(id)
   }
 
-  /** Fulfilled once no put is on its way. */
+  /** Resolves once no put is in flight. */
   async settled(): Promise<void> {
     while (this.size > 0) await new Promise<void>((resolve) => this.#idle.push(resolve))
   }
 
-  /** Cancels all deadlines. */
   close(): void {
     this.#writes.close()
     this.#deadlines.close()
   }
 
-  /** Rounds to milliseconds, since V8 allocates each fraction on the heap. */
+  /** Returns monotonic time in whole milliseconds, since V8 allocates fractional numbers on the heap. */
   nowMs(): number {
     return Math.floor(this.#host.options.env.monotonicMs())
   }
@@ -173,7 +167,7 @@ export class Puts implements WriteHost {
     return store?.checkReplica(key, text)
   }
 
-  /** Plans an event for a batch; undefined if it fails a check or lacks nodes. */
+  /** Plans the put of an event in a batch. Returns undefined if the event must be put singly. */
   #planOfMany(request: PutRequest, size: number): Plan | undefined {
     if (!this.#host.sender.takesMany) return undefined
     try {

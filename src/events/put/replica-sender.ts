@@ -12,7 +12,6 @@ import {
 } from '../peers/storage.ts'
 import type { Replica } from '../peers/transport.ts'
 
-/** A listener of the coordinator's `_put`. */
 type PutListener = Listener<[peer: Peer, key: string, event: unknown, callback: Answer]>
 
 export interface ReplicaSenderHost {
@@ -69,7 +68,7 @@ export class ReplicaSender {
     return transport?.putMany !== undefined && this.#host.listeners().length === 0
   }
 
-  /** Sends many replicas to a node, if it {@link takesMany}. @returns an answer for each: nothing for success */
+  /** Sends a batch of replicas to a node; requires {@link takesMany}. Resolves to an error or undefined for each. */
   async sendMany(id: string, replicas: readonly Replica[]): Promise<readonly unknown[]> {
     const storage = this.#storage as ReplicaStore
     if (id === this.#options.id) return storage.writeReplicas!(replicas)
@@ -78,7 +77,7 @@ export class ReplicaSender {
     return this.#options.transport!.putMany!(peer, replicas)
   }
 
-  /** Like {@link send}, with a promise and a deadline. */
+  /** Like {@link send}, but returns a promise that rejects after the replica timeout. */
   deliver(id: string, replica: Replica): Promise<void> {
     const { env, replicaTimeoutMs } = this.#options
     return new Promise((resolve, reject) => {
@@ -112,7 +111,6 @@ export class ReplicaSender {
 
 const NO_REASON = 'failed without a reason'
 
-/** Passes on the result of a synchronous or asynchronous call. */
 function settle(called: Promise<void> | void, recipient: Recipient): void {
   if (!called) {
     recipient.answer()
@@ -124,7 +122,7 @@ function settle(called: Promise<void> | void, recipient: Recipient): void {
   )
 }
 
-/** Gives each listener its own copy of the event, which it may change. */
+/** Calls a `_put` listener with its own copy of the event, which it may modify. */
 function call(listener: PutListener, peer: Peer, { key, text }: Replica, answer: Answer): void {
   const event: unknown = JSON.parse(text)
   answerOf((callback) => listener(peer, key, event, callback), listener.length > 3, answer)

@@ -7,12 +7,11 @@ import { substituteFor } from '../placement/placement.ts'
 import type { Plan } from './plan.ts'
 import type { Replica } from '../peers/transport.ts'
 
-/** The result of an acknowledged put. */
 export interface PutResult {
   readonly acknowledged: true
-  /** Ids of the nodes that have the event by now; the rest follows in the background. */
+  /** Ids of the nodes that have the event so far. The other replicas are written in the background. */
   readonly replicas: readonly string[]
-  /** Ids of the peers that failed so far and for which a copy is kept until they return. */
+  /** Ids of the peers that have failed so far. A hint is stored for each until it returns. */
   readonly hinted: readonly string[]
 }
 
@@ -47,12 +46,11 @@ interface GivenAnswer {
   readonly error: unknown
 }
 
-/** A put as it was asked for. */
 export interface PutRequest {
   /** The replica to send. It has only key and text, since custom transports get it. */
   readonly replica: Replica
   readonly level: CommitLevel
-  /** Settle the promise of the put. Exactly one is called, and neither may throw. */
+  /** Settles the put's promise. Exactly one of `resolve` and `reject` is called, and neither may throw. */
   readonly resolve: (result: PutResult) => void
   readonly reject: (error: unknown) => void
 }
@@ -65,14 +63,14 @@ export interface PutRequest {
 export class Write {
   readonly request: PutRequest
   readonly startedMs: number
-  /** The next replica timeout (`patience`), and the put's overall deadline. */
+  /** The next replica timeout, and the put's overall deadline. */
   patience: Deadline<Write> | undefined
   deadline: Deadline<Write> | undefined
   readonly #host: WriteHost
   readonly #plan: Plan
   readonly #tracker: CommitTracker
   readonly #attempts: Attempt[]
-  /** Peers that nothing was sent to yet, best first. */
+  /** Possible substitutes that have not been tried, best first. */
   readonly #untried: PlacedPeer[]
   /** Failed replica writes for which no substitute node is available. */
   #vacant: Attempt[] | undefined
@@ -119,7 +117,7 @@ export class Write {
     return ids
   }
 
-  /** Ids of the nodes that were meant to have the event and don't, as far as is known. */
+  /** Ids of the intended nodes that failed, timed out or are down. */
   get hinted(): string[] {
     const ids: string[] = []
     for (const { isMissed, node } of this.#attempts) if (isMissed) ids.push(node.id)
@@ -135,7 +133,6 @@ export class Write {
     return this.#finished
   }
 
-  /** The reasons why replicas are missing. */
   get whyShort(): string {
     const bad = [...this.outcomes].filter(([, outcome]) => outcome !== 'ok')
     return bad.map(([id, outcome]) => `${id} ${outcome}`).join(', ') || 'too few nodes'
@@ -179,7 +176,7 @@ export class Write {
     this.#work()
   }
 
-  /** Ends the put at its deadline; no further node is asked. */
+  /** Ends the put at its deadline, without trying further substitutes. */
   expire(): void {
     this.#over = true
     if (!this.#decided) this.#decide('timeout')

@@ -8,7 +8,6 @@ import type { ScanOptions, StoredEvent, StoredText } from './reader.ts'
 /** Handles one event. Events are delivered sequentially, and an event is redelivered if the handler fails. */
 export type EventHandler = (event: StoredEvent) => unknown
 
-/** Options of a consumer. */
 export interface ConsumeOptions {
   /** The first key, inclusive, for a consumer without a saved position. Default: the oldest event. */
   readonly from?: string | undefined
@@ -20,7 +19,7 @@ export interface ConsumeOptions {
 
 export interface ConsumerHost {
   readonly env: Env
-  /** Keeps the keys of handled events. */
+  /** Stores the consumers' positions and the keys of handled events. */
   readonly records: Records
   scan(options: ScanOptions): AsyncIterable<readonly StoredText[]>
   /** The key below which all intervals are closed to new events. */
@@ -32,12 +31,11 @@ export interface ConsumerHost {
 const OVERLAP_MS = 10_000
 /** Pause between two scans for late events while a node is out of reach. */
 const INCOMPLETE_MS = 60_000
-/** Number of handled-event records deleted per write. */
 const BATCH = 1_000
 
 /**
- * Hands each event of a cluster to a handler once, and resumes after a restart. Handled keys are recorded until
- * their interval is closed and all nodes have reported its events.
+ * Passes each event of a cluster to a handler once, and resumes after a restart. Handled keys are recorded until their
+ * interval is closed and has been read from all nodes.
  */
 export class Consumer {
   readonly name: string
@@ -96,7 +94,7 @@ export class Consumer {
     }
   }
 
-  /** Handles late events, and drops the records of complete intervals. */
+  /** Handles events that arrived late, and advances the saved position past intervals read from all nodes. */
   async #scanForLate(): Promise<void> {
     const { env } = this.#host
     const upTo = this.#host.closedUpTo()

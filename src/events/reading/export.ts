@@ -8,16 +8,14 @@ import { createGzip } from 'node:zlib'
 import { PRIVATE_FILE } from '../../core/mode.ts'
 import type { StoredText } from './reader.ts'
 
-/** The result of an export. */
 export interface ExportReport {
   readonly events: number
   /** SHA-256 of the lines before compression: the same whenever the same events are exported. */
   readonly sha256: string
 }
 
-/** Options of an export. */
 export interface ExportOptions {
-  /** Called now and then with the number of events written so far. */
+  /** Called after each batch with the number of events written so far. */
   readonly onProgress?: ((events: number) => void) | undefined
 }
 
@@ -67,7 +65,7 @@ export async function exportLines(
     await write(createWriteStream(file))
   } else {
     const part = `${file}.part`
-    // A leftover file would keep its permissions.
+    // Remove a leftover file, since overwriting it would keep its permissions.
     await rm(part, { force: true })
     try {
       await write(createWriteStream(part, { flush: true, mode: PRIVATE_FILE }))
@@ -94,7 +92,6 @@ async function syncDirectory(directory: string): Promise<void> {
   await opened?.close()
 }
 
-/** One event as a line of NDJSON. */
 export function eventLine({ key, text }: StoredText): string {
   return `{"key":${JSON.stringify(key)},"event":${text}}\n`
 }

@@ -5,7 +5,6 @@ import type { ReplicaPage, ReplicaRange, ReplicaStore } from '../peers/storage.t
 import type { PeerTransport, Replica } from '../peers/transport.ts'
 import type { WalkSource } from './walk.ts'
 
-/** The nodes available for a scan, and the ids of the nodes that are down. */
 export interface ReachableNodes {
   readonly sources: readonly WalkSource[]
   readonly down: readonly string[]
@@ -34,7 +33,7 @@ export class Nodes {
     return this.#options.id
   }
 
-  /** @throws SKERRY_EVENTS_INCOMPLETE while there may be nodes that are not known */
+  /** @throws SKERRY_EVENTS_INCOMPLETE while the list of peers may be incomplete */
   assertKnown(): void {
     if (this.#peers.isComplete) return
     throw skerryError('EVENTS_INCOMPLETE', 'members of the cluster, which this node has not joined')
@@ -82,7 +81,7 @@ export class Nodes {
     return placed
   }
 
-  /** Limits the wait for a peer. */
+  /** Rejects if the peer does not answer within the replica timeout. */
   #inTime<T>(answer: Promise<T>): Promise<T> {
     const { env, replicaTimeoutMs } = this.#options
     return new Promise<T>((resolve, reject) => {

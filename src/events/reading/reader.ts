@@ -7,48 +7,41 @@ import type { ReplicaPlaces } from '../placement/replica-places.ts'
 import { sameEvent } from '../peers/storage.ts'
 import { walk, type Held, type WalkedRow } from './walk.ts'
 
-/** An event as it is read back. */
 export interface StoredEvent {
   readonly key: string
   readonly event: unknown
 }
 
-/** An event as it is stored: its JSON text. */
 export interface StoredText {
   readonly key: string
   readonly text: string
 }
 
-/** Options of a scan. */
 export interface ScanOptions {
   /** First key, inclusive. Default: the oldest event. */
   readonly from?: string | undefined
-  /** Key before which to stop; default: none. */
+  /** Upper bound of keys, exclusive. Default: none. */
   readonly to?: string | undefined
   /**
    * Maximum number of unreachable nodes before the scan fails. Default: one less than the replicas that the commit
    * level guarantees, so that no acknowledged event is missed.
    */
   readonly maxUnreachable?: number | undefined
-  /** Only events of this subject; for nodes with the option `subject`. */
+  /** Returns only the events with this subject. Requires the coordinator's option `subject`. */
   readonly subject?: string | undefined
 }
 
-/** Reports nodes that hold different events under one key. */
 type ReportConflict = (key: string, nodes: readonly string[]) => void
 
-/** The answers of all nodes that were asked for one event. */
 interface Census {
   readonly text: string | undefined
   readonly holders: readonly string[]
   /** Nodes that answered without the event, in order of preference. */
   readonly lacking: readonly string[]
-  /** Nodes that did not answer. */
   readonly unknown: readonly string[]
   readonly conflict: boolean
 }
 
-/** An event to look for, and the nodes to ask. */
 interface Inquiry {
   readonly key: string
   readonly replicationFactor: number
@@ -58,7 +51,7 @@ interface Inquiry {
   readonly found: (text: string) => void
 }
 
-/** Asks the intended nodes for an event, and all others too if one of these lacks it. */
+/** Reads an event from its intended nodes, and from all other nodes if one of these lacks it. */
 async function askAround(nodes: Nodes, inquiry: Inquiry): Promise<Census> {
   const { ids, replicationFactor } = inquiry
   const down = new Set(nodes.all().down)
@@ -101,19 +94,16 @@ export interface ReaderHost {
   readonly nodes: Nodes
   readonly replicationFactor: number
   readonly pageRows: number
-  /** The JSON field that holds an event's subject. */
   readonly subject: string | undefined
-  /** The least number of copies of an acknowledged event. */
+  /** The minimum number of replicas of an acknowledged event. */
   readonly leastCopies: number
-  /** All known nodes, in order of preference as replicas of the key. */
   readonly rankedNodes: (key: string) => readonly string[]
   readonly places: ReplicaPlaces
   readonly conflict: ReportConflict
-  /** Records an event as under-replicated. */
   list(key: string, holders: readonly string[], reason: string): Promise<void>
 }
 
-/** Reads events from the nodes of the cluster, and copies them to nodes that lack them. */
+/** Reads events from the nodes of the cluster, with read repair. */
 export class Reader {
   readonly #host: ReaderHost
 
@@ -122,8 +112,8 @@ export class Reader {
   }
 
   /**
-   * Reads one event, and copies it to nodes that should have it and don't.
-   * @param found called as soon as there is an answer; copying goes on until the promise is fulfilled
+   * Reads one event, and repairs its missing replicas. Resolves after the repair.
+   * @param found called as soon as the result is known
    * @throws SKERRY_EVENTS_INCOMPLETE
    */
   async get(key: string, found: (text: string | undefined) => void): Promise<void> {
@@ -147,8 +137,8 @@ export class Reader {
   }
 
   /**
-   * The events of the whole cluster in key order, each once.
-   * @throws SKERRY_EVENTS_INCOMPLETE when more nodes are out of reach than the scan may miss
+   * Yields the events of the whole cluster in key order, without duplicates.
+   * @throws SKERRY_EVENTS_INCOMPLETE if more than `maxUnreachable` nodes are unreachable
    */
   async *scan(options: ScanOptions): AsyncGenerator<readonly StoredText[], void> {
     const { nodes, pageRows, leastCopies, conflict } = this.#host

@@ -2,7 +2,6 @@ import type { CancelTimer, Env } from '../../core/env.ts'
 import { keyAt, wallMs } from '../log/key.ts'
 import type { ScanOptions, StoredText } from './reader.ts'
 
-/** The source of a tail, such as a coordinator. */
 export interface TailSource {
   scanTexts(options: ScanOptions): AsyncIterable<readonly StoredText[]>
 }
@@ -21,7 +20,7 @@ export interface TailOptions {
   readonly failed?: ((error: unknown) => void) | undefined
 }
 
-/** The most keys remembered to leave out duplicates. */
+/** Limit on the keys remembered to skip duplicates. */
 const SEEN_MAX = 200_000
 
 /**
@@ -43,7 +42,7 @@ export class Tail {
     this.#from = options.from ?? keyAt(wallMs(options.env))
   }
 
-  /** The events, in batches; ends with {@link close}. */
+  /** Yields new events in batches until {@link close} is called. */
   async *batches(): AsyncGenerator<readonly StoredText[], void> {
     const { env, overlapMs = 10_000, maxUnreachable, failed } = this.#options
     while (!this.#closed) {

@@ -1,6 +1,5 @@
 import type { ReplicaPage, ReplicaRange, ReplicaRow } from '../peers/storage.ts'
 
-/** A node whose events can be walked over in key order. */
 export interface WalkSource {
   readonly id: string
   range(range: ReplicaRange): Promise<ReplicaPage>
@@ -12,7 +11,6 @@ export interface Held {
   readonly value: string
 }
 
-/** An event key, with the nodes that have the event. */
 export interface WalkedRow {
   readonly key: string
   readonly holders: readonly Held[]
@@ -23,7 +21,7 @@ export interface WalkOptions extends ReplicaRange {
   unreachable(id: string, error: unknown): void
 }
 
-/** Times a page is asked for before its node counts as unreachable. */
+/** Attempts to fetch a page before its node counts as unreachable. */
 const PAGE_ATTEMPTS = 2
 
 /**
@@ -47,7 +45,7 @@ export async function* walk(
   }
 }
 
-/** Takes rows off the cursors until one of them needs its next page. */
+/** Merges the loaded rows in key order until a cursor needs its next page. */
 function mergePages(cursors: readonly Cursor[]): WalkedRow[] {
   const batch: WalkedRow[] = []
   for (;;) {
@@ -107,7 +105,7 @@ class Cursor {
     return value
   }
 
-  /** Awaits the missing page, and prefetches the next one. */
+  /** Loads the next page if the current one is used up, and prefetches the one after it. */
   async fill(): Promise<void> {
     if (!this.mustFill) return
     const page = await (this.#next ?? this.#fetch())
@@ -139,7 +137,7 @@ class Cursor {
   }
 }
 
-/** Rejects a page that is unordered, or empty though more follows. */
+/** Rejects a page that is out of order or out of range, or is empty but announces more rows. */
 function assertPage({ rows, more }: ReplicaPage, { from, below }: ReplicaRange): void {
   let least = from
   for (const [key] of rows) {

@@ -20,7 +20,7 @@ export interface AntiEntropyHost {
   /** True if retention has dropped the event on any node. */
   isDropped(key: string): boolean
   isKnown(id: string): boolean
-  /** Whether a node is known and not down. */
+  /** True if a node is known and not down. */
   isAvailable(id: string): boolean
   /** Sends a missing replica to a node. */
   deliver(target: string, key: string, text: string): Promise<void>
@@ -30,7 +30,6 @@ export interface AntiEntropyHost {
   failed(error: unknown): void
 }
 
-/** Anti-entropy repair counters since startup. */
 export interface RepairCounts {
   /** The number of finished repair scans, full or partial. */
   readonly sweeps: number
@@ -38,15 +37,14 @@ export interface RepairCounts {
   readonly copied: number
 }
 
-/** The reason for giving up an old hint. */
 const TOO_LONG_AWAY = 'was away for longer than hints are kept'
 
 /** The longest pause between two retries, as a multiple of the first one. */
 const MAX_RETRY_FACTOR = 32
 
 /**
- * Brings missing replicas to their nodes after puts were answered: by handing over hints, completing
- * under-replicated events, and sweeps over all nodes. Open work is durable and retried until done.
+ * Restores missing replicas in the background: by hinted handoff, by retrying under-replicated events, and by repair
+ * scans over all nodes. Pending work is durable, and retried until it is done.
  */
 export class AntiEntropy {
   readonly hints: Hints
@@ -84,7 +82,6 @@ export class AntiEntropy {
     this.#scheduleSweep()
   }
 
-  /** Cancels scheduled retries and sweeps. */
   close(): void {
     this.#isClosed = true
     this.#cancelRetry?.()
@@ -96,7 +93,7 @@ export class AntiEntropy {
     return this.#tasks.size > 0
   }
 
-  /** Fulfilled when the work that is under way now has ended, well or badly. */
+  /** Resolves once the currently running background tasks have ended. */
   async rest(): Promise<void> {
     await Promise.allSettled(this.#tasks)
   }
@@ -162,7 +159,7 @@ export class AntiEntropy {
     if (this.underReplicated.size > 0) this.later(() => this.#completeListed())
   }
 
-  /** Drops the hints of a removed peer, and replaces the copies that it held. */
+  /** Drops the hints for a removed peer, and re-replicates the events that it stored. */
   async dismiss(target: string): Promise<void> {
     for (;;) {
       const page = await this.hints.page(target, undefined, 500)
@@ -216,7 +213,7 @@ export class AntiEntropy {
     return taken
   }
 
-  /** Gives up hints for a node that has been away, or unknown, for too long. */
+  /** Drops the expired hints for an unavailable node, and records their events as under-replicated. */
   async #expire(target: string): Promise<void> {
     const { env, hintWindowMs } = this.#host.options
     const dueMs = wallMs(env) - hintWindowMs
@@ -235,7 +232,7 @@ export class AntiEntropy {
 
   async #abandon(target: string, { key, text }: Hint, reason: string): Promise<void> {
     await this.hints.remove(target, [key])
-    // Another node may have taken the replica instead, which only a sweep can see.
+    // A substitute may have the replica, but only a repair scan can find that out.
     if (this.#host.nodes === undefined || !this.underReplicated.has(key)) {
       await this.list(key, [], `${target} ${reason}`, text)
     }
@@ -313,7 +310,7 @@ export class AntiEntropy {
     const { env, sweepIntervalMs } = this.#host.options
     if (sweepIntervalMs === 0 || this.#isClosed) return
     this.#cancelSweep = env.setTimer(sweepIntervalMs, () => {
-      // Not shared, so that it also finds events that their holder failed to repair.
+      // Every node repairs all events here, to cover those that their assigned node failed to repair.
       this.later(() => this.repair({}, false).finally(() => this.#scheduleSweep()))
     })
   }

@@ -8,7 +8,6 @@ export interface HandoffHost {
   readonly hints: Hints
   readonly hintWindowMs: number
   readonly hintsPerSecond: number
-  /** Sends a hinted event to its target node. */
   deliver(target: string, hint: Hint): Promise<void>
   /** Called after the target node has stored these events. */
   delivered(target: string, keys: readonly string[]): Promise<void>
@@ -21,12 +20,12 @@ export interface HandoffHost {
   isClosed(): boolean
 }
 
-/** Hints in one page; the rate is limited between pages. */
+/** Hints delivered per page. The rate limit is applied between pages. */
 const PAGE = 64
 
 /**
- * Hands hints over to peers that are back, page by page and at a limited rate. After an interruption,
- * at most one page is sent again, which changes nothing.
+ * Delivers hints to peers that have returned, page by page and at a limited rate. After an interruption, at most one
+ * page is sent again, which is harmless.
  *
  * After Cassandra's HintsDispatcher.
  */
@@ -47,7 +46,7 @@ export class Handoff {
     return started
   }
 
-  /** Fulfilled once nothing is being handed over. */
+  /** Resolves once no handoff is running. */
   async settled(): Promise<void> {
     while (this.#running.size > 0) await Promise.allSettled(this.#running.values())
   }

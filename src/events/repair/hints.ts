@@ -1,7 +1,7 @@
 import { NS_PER_MS, type Env } from '../../core/env.ts'
 import { segment, under, unsegment, type Records } from '../log/records.ts'
 
-/** A copy kept for a peer that was not there when its event was put. */
+/** A replica kept for a peer that missed the put of its event. */
 export interface Hint {
   readonly key: string
   /** The event's JSON text, so that the hint does not depend on the local replica. */
@@ -24,7 +24,7 @@ export class Hints {
   readonly #keys = new Map<string, Set<string>>()
   #total = 0
 
-  /** @param max most hints kept at a time, for all peers together */
+  /** @param max limit on the stored hints for all peers together */
   constructor(records: Records, env: Pick<Env, 'now'>, max: number) {
     this.#records = records
     this.#env = env
@@ -53,7 +53,6 @@ export class Hints {
     return this.#total
   }
 
-  /** The peers for which hints are kept. */
   get targets(): string[] {
     return [...this.#keys.keys()]
   }
@@ -76,7 +75,7 @@ export class Hints {
     return true
   }
 
-  /** Forgets hints that were handed over, or that nobody needs any more. */
+  /** Deletes hints that were delivered or are no longer needed. */
   async remove(target: string, keys: readonly string[]): Promise<void> {
     const held = keys.filter((key) => this.has(target, key))
     if (held.length === 0) return
@@ -84,7 +83,7 @@ export class Hints {
     await this.#records.write(held.map((key) => ({ key: recordKey(target, key) })))
   }
 
-  /** Forgets the hints of all events with lower keys. */
+  /** Deletes the hints for all events with keys below `start`. */
   async removeBefore(start: string): Promise<void> {
     for (const [target, keys] of [...this.#keys]) {
       const old = [...keys].filter((key) => key < start)
@@ -94,7 +93,7 @@ export class Hints {
     }
   }
 
-  /** The next hints for a peer, after the one with the key `after` if that is given. */
+  /** Reads a page of the hints for a peer, starting after the key `after`. */
   async page(target: string, after: string | undefined, limit: number): Promise<readonly Hint[]> {
     const prefix = prefixOf(target)
     const { below } = under(prefix)

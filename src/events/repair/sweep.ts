@@ -8,13 +8,12 @@ import { sameEvent } from '../peers/storage.ts'
 import type { UnderReplicatedEvents } from './under-replicated.ts'
 import { walk, type WalkedRow } from '../reading/walk.ts'
 
-/** The key range and progress callback of a repair. */
 export interface RepairOptions {
   /** First key, inclusive. Default: the oldest event. */
   readonly from?: string | undefined
-  /** Key before which to stop; default: none. */
+  /** Upper bound of keys, exclusive. Default: none. */
   readonly to?: string | undefined
-  /** Called now and then with the number of events seen so far and the key of the last one. */
+  /** Called after each batch with the number of events scanned so far and the last key. */
   readonly onProgress?: ((events: number, key: string) => void) | undefined
 }
 
@@ -25,12 +24,10 @@ export interface SweepHost {
   readonly pageRows: number
   readonly places: ReplicaPlaces
   readonly conflict: (key: string, nodes: readonly string[]) => void
-  /** Records an event as under-replicated, or clears the record if no replica is missing. */
   list(key: string, holders: readonly string[], reason: string): Promise<void>
   isClosed(): boolean
 }
 
-/** Maximum number of events repaired concurrently. */
 const PARALLEL_COPIES = 32
 
 const NOTHING_LEFT: RepairPlan = { copies: [], spares: [], missing: 0, unconfirmed: 0 }
@@ -91,7 +88,7 @@ export class Sweep {
     await this.#host.list(key, holders, reasons.join('; ') || this.#whyMissing(plan))
   }
 
-  /** Makes the copies; a node that fails is replaced by the next best. @returns what is left to do */
+  /** Creates an event's missing replicas, trying the next best node after a failure. Returns the remaining plan. */
   async #copy(key: string, holders: string[], reasons: string[]): Promise<RepairPlan> {
     const { places, replicationFactor } = this.#host
     const rule = places.ruleFor(key, holders)
@@ -110,7 +107,7 @@ export class Sweep {
         holders.push(target)
         this.#counts.copied++
       } catch (error) {
-        // The node has dropped the event since the walk began, and this one will too.
+        // The target's retention has dropped the event since the scan began, and this node's will too.
         if (isExpired(error)) return NOTHING_LEFT
         reasons.push(`${target}: ${messageOf(error)}`)
       }

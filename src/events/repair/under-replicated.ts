@@ -1,7 +1,6 @@
 import { NS_PER_MS, type Env } from '../../core/env.ts'
 import { segment, under, unsegment, type Records } from '../log/records.ts'
 
-/** An event with fewer replicas than it should have. */
 export interface UnderReplicated {
   readonly key: string
   /** Ids of the nodes known to have the event. */
@@ -11,13 +10,12 @@ export interface UnderReplicated {
   readonly reason: string
   /** The time at which the event was recorded as under-replicated, in wall-clock milliseconds. */
   readonly sinceMs: number
-  /** The event's JSON text, kept only where the local storage can't be read back. */
+  /** The event's JSON text, kept only if the storage or transport is write-only. */
   readonly text?: string | undefined
 }
 
 const PREFIX = 'shortfall/'
 
-/** The list of under-replicated events, durable in records. */
 export class UnderReplicatedEvents {
   readonly #records: Records
   readonly #env: Pick<Env, 'now'>
@@ -49,10 +47,6 @@ export class UnderReplicatedEvents {
     return this.#keys.has(key)
   }
 
-  /**
-   * Adds an event to the list, or updates it.
-   * @returns the entry of the list
-   */
   async set(event: Omit<UnderReplicated, 'sinceMs'>): Promise<UnderReplicated> {
     const { key, ...rest } = event
     const sinceMs = this.get(key)?.sinceMs ?? Number(this.#env.now() / NS_PER_MS)
@@ -70,7 +64,6 @@ export class UnderReplicatedEvents {
     return true
   }
 
-  /** Takes all events with lower keys off the list. */
   async removeBefore(start: string): Promise<void> {
     for (const key of [...this.#keys]) if (key < start) await this.remove(key)
   }
@@ -81,7 +74,6 @@ export class UnderReplicatedEvents {
     return value === undefined ? undefined : parse(key, value)
   }
 
-  /** The list, after the entry with the key `after` if that is given. */
   async page(after: string | undefined, limit: number): Promise<readonly UnderReplicated[]> {
     const { below } = under(PREFIX)
     const from = after === undefined ? PREFIX : `${PREFIX}${segment(after)}\0`
@@ -89,7 +81,7 @@ export class UnderReplicatedEvents {
     return records.map(([key, value]) => parse(unsegment(key.slice(PREFIX.length)), value))
   }
 
-  /** The lowest and the highest key on the list, if there is any. */
+  /** The lowest and highest listed key; undefined if the list is empty. */
   span(): { readonly first: string; readonly last: string } | undefined {
     let span: { first: string; last: string } | undefined
     for (const key of this.#keys) {

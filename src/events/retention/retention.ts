@@ -16,22 +16,19 @@ export interface RetentionHost {
   firstKey(from: string, to: string): Promise<string | undefined>
   /** Called after events below `start` were dropped, to cancel their pending replication. */
   dropped(start: string): Promise<void>
-  /** Runs work in the background and reports its failure. */
   later(work: () => Promise<unknown>): void
   isClosed(): boolean
 }
 
-/** The retention status of a node's event log. */
 export interface RetentionStatus {
-  /** Wall-clock milliseconds in the key of this node's oldest event; left out without any event. */
+  /** The time of this node's oldest event, in milliseconds since the epoch; absent if it has none. */
   readonly oldestMs?: number | undefined
-  /** Events with lower keys were dropped; empty while none was. */
+  /** The retention cutoff: events with lower keys were deleted. Empty until the first deletion. */
   readonly start: string
-  /** Ids of the nodes that hold back the next drop: away, exporting, or without a retention. */
+  /** Ids of the nodes that block the next deletion, because they are away, exporting, or have no retention set. */
   readonly waitingFor: readonly string[]
 }
 
-/** The peers' retention bounds, by node id. */
 type Answers = ReadonlyMap<string, LogExtent | undefined>
 
 const CHECK_INTERVAL_MS = 60_000
@@ -64,7 +61,7 @@ export class Retention {
     this.#trusted = new TrustedStart(host.options)
   }
 
-  /** Events with lower keys were dropped here or on another node. */
+  /** The highest retention cutoff of this node and its peers. */
   get start(): string {
     const { start } = this.#host.store
     return this.#peerStart > start ? this.#peerStart : start
@@ -103,7 +100,7 @@ export class Retention {
     const due = store.startFor(wallMs(env) - retentionMs)
     const trusted = this.#trusted.update(due)
     const extents = await this.#ask()
-    // Follows a drop that all nodes had agreed on, as soon as this node's clock confirms it.
+    // Catch up with a deletion that peers have already made, as far as this node's clock confirms it.
     await this.#dropBefore(least(due, this.#peerStart))
     await this.#release(trusted)
     const droppable = least(trusted, this.#released)
@@ -167,7 +164,7 @@ export class Retention {
 
   async #dropBefore(key: string): Promise<void> {
     const { store } = this.#host
-    // Another node may divide its log otherwise; here, whole intervals go.
+    // Round down to a whole interval, since a peer may use another interval length.
     const start = key === '' ? '' : store.intervalOf(key).from
     await store.dropBefore(start)
     if (this.start === this.#forgotten) return

@@ -49,7 +49,6 @@ export function batchRoute(app: FastifyInstance, { coordinator, generateKey }: B
   )
 }
 
-/** An item of a batch, with its position in the request. */
 interface Item {
   readonly text: string
   readonly index: number
@@ -72,7 +71,7 @@ function itemsOf(body: unknown): readonly Item[] {
 
 function readEvent({ text, index, line }: Item, generateKey: KeyGenerator): Replica {
   try {
-    // An element of a valid array is valid.
+    // The elements of an array were validated when it was split.
     const members = line === undefined ? splitMembers(text) : jsonMembers(text)
     const event = members.get('event')
     const key: unknown = JSON.parse(members.get('key') ?? 'null') ?? generateKey()

@@ -5,16 +5,13 @@ import type { PartDamage } from '../../store/disk-health.ts'
 
 export interface EventDamageParts {
   readonly env: Env
-  /** The engines of the event log, and of hints and under-replicated events. */
   readonly log: Engine
   readonly hints: Engine
-  /** Runs an anti-entropy repair across all nodes. */
   readonly repair: () => Promise<unknown>
 }
 
 /** Tracks damage to the stored events, and restores them from other nodes after the join. */
 export class EventDamage {
-  /** The damage reports of the event log and of the hint store. */
   readonly found: readonly PartDamage[]
   readonly #all: readonly Damage[]
   #join: () => void = () => undefined
@@ -30,7 +27,7 @@ export class EventDamage {
       ...{ env, engine: hints },
       mend: async () => {
         await mend()
-        // Drops the damaged hints, since the sweep has completed their events.
+        // Drop the damaged hints, since the repair has replicated their events.
         await hints.write(kept.keys.map((key) => ({ key })))
         kept.forget()
       },

@@ -5,7 +5,7 @@ import type { Coordinator } from '../../events/coordinator.ts'
 import type { Interval } from '../../events/log/interval.ts'
 import { exportEvents } from '../../events/reading/export.ts'
 
-/** Date and time to the minute, at which intervals begin and end: `20260101T0000`. */
+/** Length of an event key's prefix up to the minute, such as `20260101T0000`. */
 const MINUTE = 13
 
 /** Exports an interval's events from all nodes to one file. Skips an existing file, which is always complete. */

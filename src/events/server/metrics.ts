@@ -3,7 +3,6 @@ import type { Registry } from 'prom-client'
 import type { Coordinator } from '../../events/coordinator.ts'
 import type { CoordinatorStatus } from '../../events/status.ts'
 
-/** A number in the status of a coordinator, with its name and what it counts. */
 type StatusMetric = readonly [
   name: string,
   help: string,

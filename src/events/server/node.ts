@@ -31,25 +31,20 @@ import type { ResolvedServerEvents } from './options.ts'
 export interface EventNodeParts {
   readonly env: Env
   readonly logger: Logger
-  /** The node's id in the cluster. */
   readonly id: string
   readonly options: ResolvedServerEvents
-  /** Headers of requests to other nodes. */
   readonly headers: PeerHeaders
-  /** Certificates for calls to other nodes. */
   readonly tls: PeerTls | undefined
-  /** Limits the addresses of members; undefined: no limit. */
+  /** Restricts the addresses of cluster members; undefined for no restriction. */
   readonly reach: Reach | undefined
-  /** Directory of the node's data; undefined: in memory. */
+  /** The node's data directory; undefined to keep events in memory. */
   readonly directory: string | undefined
   /** True if the membership registry is on another node or on Redis. Default false. */
   readonly isRegistryElsewhere?: boolean
 }
 
 interface Opened {
-  /** The engine of the log. */
   readonly engine: Engine
-  /** The engine of hints and under-replicated events. */
   readonly hints: Engine
   readonly log: EventLog
   readonly transport: HttpTransport
@@ -68,7 +63,6 @@ export class EventNode {
   readonly #follow: ReturnType<typeof followMembers>
   #sweep: Promise<unknown> = Promise.resolve()
 
-  /** Use {@link openEventNode}. */
   constructor(parts: EventNodeParts, opened: Opened) {
     this.#parts = parts
     this.#opened = opened
@@ -111,7 +105,7 @@ export class EventNode {
     follow()
     this.coordinator.knowsPeers = true
     this.damage.joined()
-    // Sweeps at the start, since the disk may be new or restored from a backup.
+    // Repair at startup, since the disk may be new or restored from a backup.
     const sweeps = options.coordinator.sweepIntervalMs !== 0 && cluster.members().length > 1
     if (sweeps) this.#sweep = this.coordinator.repair().catch(failed)
   }

@@ -8,7 +8,7 @@ export interface ServerEventsOptions extends Omit<
   CoordinatorOptions,
   'id' | 'engine' | 'transport' | 'env'
 > {
-  /** Length of a consolidation interval of the log; default `P1D`. */
+  /** Length of the log's time partitions; default `P1D`. */
   readonly interval?: IntervalLength | undefined
   /** Delay before a finished interval is announced as closed, in milliseconds; default 10,000. */
   readonly closeGraceMs?: number | undefined

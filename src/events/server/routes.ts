@@ -19,7 +19,6 @@ export interface EventRoutesOptions {
   readonly generateKey: KeyGenerator
 }
 
-/** Rows of replicas that one page holds at most. */
 const MAX_PAGE_ROWS = 5_000
 /** Limits of the `/latest` route: number of events, and characters shown of each. */
 const LATEST_EVENTS = 10
@@ -139,7 +138,6 @@ function replicaRoutes(app: FastifyInstance, { log }: EventRoutesOptions): void 
   })
 }
 
-/** Parses the query parameter `maxUnreachable`. */
 export function unreachableOf(text: string | undefined): number | undefined {
   if (text === undefined || /^\d{1,9}$/.test(text)) return text === undefined ? text : Number(text)
   throw skerryError('REQUEST_INVALID', "'maxUnreachable' must be a whole number")
