@@ -7,13 +7,12 @@ import { shortMoment } from './time.ts'
 export interface AccessProps {
   /** True if this tab has a token. */
   readonly held: boolean
-  /** The node's message if it asked for a token, or for another one. */
+  /** The node's error message, if it refused the current token or requires one. */
   readonly refusal: string | undefined
-  /** Called after the token has changed. */
   readonly changed: () => void
 }
 
-/** Names the holder of the token, and lets people enter another one. */
+/** Shows the name of the token's principal, and lets the user enter or forget a token. */
 export function Access({ held, refusal, changed }: AccessProps) {
   const rights = useRights()
   const [asked, setAsked] = useState(false)
@@ -56,7 +55,7 @@ export function Access({ held, refusal, changed }: AccessProps) {
   )
 }
 
-/** The fault of a token, and the remedy. */
+/** Explains why a token is needed or was refused, and what to do next. */
 function whyOf(held: boolean, refusal = ''): readonly [what: string, next: string] {
   if (refusal === '') return ['Use a token.', 'What you may see and do goes by it.']
   if (!held) {
@@ -77,7 +76,7 @@ function whyOf(held: boolean, refusal = ''): readonly [what: string, next: strin
   ]
 }
 
-/** Takes a token, and explains the refusal of the previous one. */
+/** A form for entering a token, with the reason why the previous one was refused. */
 export function TokenForm({ held, refusal, changed }: AccessProps) {
   const [text, setText] = useState('')
   const [invalid, setInvalid] = useState(false)

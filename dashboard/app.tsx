@@ -25,10 +25,10 @@ import { Work } from './work/work.tsx'
 /** The pause between two requests for the status, while the page is visible. */
 const STATUS_INTERVAL_MS = 2000
 
-/** A visitor without the status can't see changes, so lists are read again after this many intervals. */
+/** Polls between reloads of a list, for visitors who may not read the status and so can't detect changes. */
 const BLIND_INTERVALS = 2
 
-/** The page. A new token starts a new session, so no data of the old one stays on the screen. */
+/** The root component. A new token starts a new session, so no data of the old one stays on the screen. */
 export function App() {
   const [turn, setTurn] = useState(0)
   return <SessionPage key={turn} changed={() => setTurn(turn + 1)} />
@@ -76,8 +76,8 @@ function SessionPage({ changed }: { readonly changed: () => void }) {
 }
 
 /**
- * The actions that are allowed, and the reason if none is.
- * @param refusals how often a token was asked for: it may have expired since
+ * Loads the visitor's rights, and the reason if access is refused.
+ * @param refusals the number of 401 responses so far; the first one reloads the rights, as the token may have expired
  */
 function useRightsOf(session: Session, refusals: number) {
   const { value, error } = useLoaded(() => rightsOf(session), [session, refusals > 0])
@@ -104,7 +104,7 @@ function useTitle(verdict: Verdict | undefined): void {
   }, [count, name])
 }
 
-/** The sections that the rights allow. Without the status there is only the data. */
+/** The tabs that the visitor may see. Without the right to read the status, that is only the data. */
 function tabsOf(status: Status | undefined, rights: Rights): string[] {
   if (status === undefined) return ['data']
   const own = ['fleet']
@@ -133,11 +133,10 @@ interface TabsProps {
 
 function Tabs({ tabs, tab, verdict }: TabsProps) {
   const nav = useRef<HTMLElement>(null)
-  // A phone has no room for all tabs.
+  // Scroll the current tab into view, since a phone has no room for all tabs.
   useEffect(() => {
     nav.current?.querySelector('[aria-current]')?.scrollIntoView({ block: 'nearest' })
   }, [tab, tabs.length])
-  // A single section needs no tabs.
   if (tabs.length === 1) return <div class="tabs" />
   return (
     <div class="sections">
@@ -226,7 +225,7 @@ function Tab({ tab, session, place, look, verdict }: TabProps) {
   if (look === undefined) return <p class="quiet">Asking the node…</p>
   const { status, turn } = look
   if (tab === 'data' || status === undefined) {
-    // A conflict that this node wins changes no entry.
+    // Include the conflict count, since a conflict that this node wins changes no entry.
     const change = status ? status.seq + status.sync.conflicts : Math.floor(turn / BLIND_INTERVALS)
     const withheld = status?.sync.withheld ?? 0
     return <Data {...{ session, place, change, withheld }} />

@@ -4,9 +4,8 @@ import { Failure } from './parts.tsx'
 import { type RequestError, requestErrorOf } from './session.ts'
 
 export interface AskProps {
-  /** The label of the button; with `…`, since it asks first. */
+  /** The button's label. End it with `…` to show that a confirmation follows. */
   readonly title: string
-  /** The question. */
   readonly question: ComponentChildren
   readonly yes: string
   readonly no: string
@@ -15,7 +14,7 @@ export interface AskProps {
 
 /** A button that asks for confirmation, for actions that are hard to undo. */
 export function Ask({ title, question, yes, no, act }: AskProps) {
-  // The state when the question was asked: the page may change until the answer.
+  // Capture the action when the question is asked, since the page may change before the answer.
   const [asked, setAsked] = useState<() => Promise<void>>()
   const [error, setError] = useState<RequestError>()
   const button = useRef<HTMLButtonElement>(null)

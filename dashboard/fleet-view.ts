@@ -6,13 +6,13 @@ import { hashOf, type Place } from './place.ts'
 import type { Status } from './status.ts'
 import { dayAndTime } from './time.ts'
 
-/** The fleet, for the sections that show data. It is empty without the right to see the status. */
+/** The nodes of the fleet, shared by all tabs. It is empty without the right to read the status. */
 export interface FleetView {
-  /** This node first. */
+  /** All nodes, starting with this one. */
   readonly nodes: readonly FleetNode[]
-  /** The nodes that this one has had a link of its own with. */
+  /** The nodes that are or were linked directly with this one. */
   readonly peers: readonly FleetNode[]
-  /** The leaders that this node can't reach; or all its peers, if it reaches none. */
+  /** The leaders that this node can't reach, or all absent nodes if it reaches none. */
   readonly cutOffFrom: readonly FleetNode[]
 }
 
@@ -27,7 +27,7 @@ export function useFleet(): FleetView {
 export function fleetViewOf({ sync, leads }: Status, { nodes }: Survey): FleetView {
   const peerIds = new Set(sync.peers.map(({ peer }) => peer))
   const peers = nodes.filter(({ id }) => peerIds.has(id))
-  // Another server of the same store runs the links.
+  // Another server that shares this store runs the links.
   if (!leads) return { nodes, peers: [], cutOffFrom: [] }
   const dialed = [...sync.waiting, ...sync.links].filter((link) => link.leads)
   const leaders = new Set(dialed.map(({ peer, url }) => peer ?? url))
@@ -41,14 +41,14 @@ export function awayWords({ sinceMs }: FleetNode): string {
   return sinceMs === undefined ? 'is away' : `has been away since ${dayAndTime(sinceMs)}`
 }
 
-/** The offset of a node's clock in words. It is measured over a link, so it is not known without one. */
+/** Formats a node's clock offset. The offset is measured over a link, so it is unknown without one. */
 export function clockOf({ state, clockOffsetMs }: FleetNode): string {
   return clockWords(state === 'linked' ? clockOffsetMs : undefined)
 }
 
 const LOOPBACK = /^https?:\/\/(127\.[\d.]+|localhost|\[::1\])(:\d+)?$/
 
-/** The address of a place on another node's dashboard; undefined if this browser has no way there. */
+/** The URL of a view on another node's dashboard; undefined if this browser can't reach that node. */
 export function pageOf(
   { url }: FleetNode,
   place: Partial<Place> & { tab: string },

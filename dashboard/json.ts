@@ -1,10 +1,8 @@
-/** The deepest level of indentation. */
 const MAX_INDENT = 40
 
-/** Characters that end a number or a literal. */
+/** Characters that end a JSON number or literal. */
 const MARKS = new Set('{}[],:" \t\r\n')
 
-/** JSON made readable, or the beginning of it. */
 export interface Readable {
   readonly text: string
   /** False if the text was cut. */
@@ -12,8 +10,7 @@ export interface Readable {
 }
 
 /**
- * JSON with a member or element a line. Only white space changes: a number keeps all its digits, where parsing and
- * printing again would round it.
+ * Pretty-prints JSON by changing only white space, since parsing would round long numbers.
  * @param text valid JSON
  * @param characters the length at which the result is cut
  */
@@ -43,14 +40,14 @@ export function indented(text: string, characters = Infinity): Readable {
   return { text: visible(whole ? joined : joined.slice(0, characters)), whole }
 }
 
-/** JSON without the white space between its parts. */
+/** Removes the white space between JSON tokens. */
 export function compact(text: string): string {
   const parts: string[] = []
   for (const { token } of tokensOf(text)) parts.push(token)
   return parts.join('')
 }
 
-/** The texts of the elements of an array, or of the members of an object, each with its name. */
+/** Splits a JSON array into the texts of its elements, or an object into its `"name":value` texts. */
 export function elementsOf(text: string): string[] {
   const elements: string[] = []
   let depth = 0
@@ -84,7 +81,7 @@ interface Token {
   readonly at: number
 }
 
-/** Strings, marks of structure, numbers and names; no white space. */
+/** Splits JSON into tokens, skipping white space. */
 function* tokensOf(text: string): Generator<Token> {
   for (let at = 0; at < text.length;) {
     const first = text[at]!
@@ -118,16 +115,15 @@ export function visible(text: string): string {
   return text.replace(UNSEEN, (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`)
 }
 
-/** The beginning of a JSON text, for lists. */
+/** Truncates a text, and escapes its invisible characters. */
 export function cut(text: string, characters: number): string {
   return text.length > characters ? `${visible(text.slice(0, characters))}…` : visible(text)
 }
 
-/** An entry as it stands in an answer: times and data exact to the digit. */
+/** An entry whose times and data keep all their digits. */
 export interface ExactEntry {
   readonly created: bigint
   readonly updated: bigint
-  /** The JSON text of the data. */
   readonly data: string
 }
 
@@ -135,7 +131,7 @@ const HEAD =
   /^\{"created":(\d+),"updated":(\d+),"index":"(?:[^"\\]|\\.)*","path":"(?:[^"\\]|\\.)*"$/
 const DATA = ',"data":'
 
-/** Reads an entry as nodes print it; undefined if the text is none. */
+/** Parses an entry from a node's response; undefined if the text is not an entry. */
 export function exactEntry(text: string): ExactEntry | undefined {
   const split = text.indexOf(DATA)
   const [, created, updated] = HEAD.exec(text.slice(0, Math.max(0, split))) ?? []

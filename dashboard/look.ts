@@ -32,7 +32,6 @@ export function useLook(session: Session): () => Promise<Look> {
   }, [session])
 }
 
-/** The state of the fleet, as the node knows it. */
 export function useVerdict(status: Status | undefined): Verdict | undefined {
   return useMemo(() => status && verdictOf(status, Date.now(), shortMoment), [status])
 }

@@ -2,7 +2,6 @@ import { spanOf } from '../src/core/fleet/words.ts'
 import { Facts, Panel, Pill } from './parts.tsx'
 import type { Status } from './status.ts'
 
-/** The facts of the node that serves the page. */
 export function ThisNode({ status }: { status: Status }) {
   const { id, url, version, ready, durable, leads, uptimeMs, epoch, run } = status
   return (

@@ -2,7 +2,6 @@ import type { ComponentChildren } from 'preact'
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import type { RequestError } from './session.ts'
 
-/** Shows an error with its code. */
 export function Failure({ error }: { error: RequestError }) {
   return (
     <p class="failure" role="alert">
@@ -17,7 +16,6 @@ export function Failure({ error }: { error: RequestError }) {
 
 type Tone = 'good' | 'bad' | 'warn' | 'neutral'
 
-/** A state in a word. */
 export function Pill({ tone = 'neutral', children }: { tone?: Tone; children: ComponentChildren }) {
   return <span class={`pill ${tone}`}>{children}</span>
 }

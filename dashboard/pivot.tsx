@@ -3,7 +3,7 @@ import { Panel, Pill, Table } from './parts.tsx'
 import type { PivotLeader, PivotNode, PivotStatus } from './status.ts'
 import { Lags } from './sync.tsx'
 
-/** Nodes and leaders of the pivot protocol; nothing where there are none. */
+/** Shows the nodes and leaders of the pivot protocol, if there are any. */
 export function Pivot({ pivot }: { pivot: PivotStatus }) {
   const { nodes, leaders, ignoredNodes } = pivot
   return (

@@ -1,27 +1,25 @@
 import { useEffect, useState } from 'preact/hooks'
 
-/** A place in the page. It stands behind the `#`, so it can be bookmarked and is sent to no server. */
+/** The navigation state of the page. It is kept in the URL's fragment, so it can be bookmarked and stays private. */
 export interface Place {
   readonly tab: string
-  /** The list of the data: `deleted`, `conflicts`, `differences` or `withheld`; empty for the entries. */
+  /** The list on the data tab: `deleted`, `conflicts`, `differences` or `withheld`; empty for the entries. */
   readonly show: string
   /** The peer whose differences are listed. */
   readonly node: string
   /** The first segment of the paths that are listed; empty for all. */
   readonly group: string
-  /** The text of the search box. */
   readonly filter: string
   /** The order of the entries, as `GET /?api=browse` takes it. */
   readonly sort: string
-  /** Not empty while a search is to open its result, if that is a single entry. */
+  /** Non-empty if the search should open its result, provided that is a single entry. */
   readonly jump: string
   /** The page of the list, from 1. */
   readonly page: number
-  /** The path that is open; empty for none. */
   readonly open: string
-  /** The fleet shows the hours around this time, in milliseconds since the epoch. */
+  /** The time around which the fleet's past is shown, in milliseconds since the epoch. */
   readonly at: string
-  /** The fleet shows the day before this time. */
+  /** The end of the 24 hours of the fleet's past that are shown, in milliseconds since the epoch. */
   readonly until: string
 }
 
@@ -35,7 +33,7 @@ export function placeOf(hash: string): Place {
   return { ...texts, tab, page: Number.isSafeInteger(page) && page > 0 ? page : 1 } as Place
 }
 
-/** Members that are left out have their default. */
+/** Builds the URL fragment for a navigation state, omitting defaults. */
 export function hashOf({ tab, page = 1, ...texts }: Partial<Place> & { tab: string }): string {
   const members = new URLSearchParams()
   for (const name of TEXTS) if (texts[name]) members.set(name, texts[name])
@@ -44,7 +42,7 @@ export function hashOf({ tab, page = 1, ...texts }: Partial<Place> & { tab: stri
   return `#${tab}${query === '' ? '' : `?${query}`}`
 }
 
-/** Navigates. @param replace true to replace the current step of the browser's history */
+/** Navigates within the page. With `replace`, no entry is added to the browser's history. */
 export function go(place: Place, replace = false): void {
   const hash = hashOf(place)
   if (hash === location.hash) return

@@ -6,11 +6,10 @@ const RETRY_MS = 2000
 
 /** The last loaded value, and any failure since. */
 export interface Loaded<T> {
-  /** Stays while later loads fail. */
+  /** The last value loaded; it is kept while later loads fail. */
   readonly value: T | undefined
-  /** The time of the value, in milliseconds since the epoch. */
+  /** The time at which the value was loaded, in milliseconds since the epoch. */
   readonly loadedMs: number | undefined
-  /** The error of the last load, if it failed. */
   readonly error: RequestError | undefined
   /** The time of the first failure in a row, in milliseconds since the epoch. */
   readonly failingSinceMs: number | undefined
@@ -22,8 +21,8 @@ const NOTHING = {
 }
 
 /**
- * Loads again `everyMs` after each answer, while the page is visible.
- * @param load must stay the same function as long as it loads the same thing
+ * Repeats a load `everyMs` after each response, while the page is visible.
+ * @param load must be memoised, since a new function restarts the polling
  */
 export function usePolled<T>(load: () => Promise<T>, everyMs: number): Loaded<T> {
   const [loaded, setLoaded] = useState<Loaded<T>>(NOTHING)

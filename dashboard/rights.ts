@@ -10,7 +10,7 @@ export interface RightsAnswer {
   readonly name: string
   /** The paths and globs of each verb. */
   readonly rights: Readonly<Record<Verb, readonly string[]>>
-  /** The end of the token, in milliseconds since the epoch; left out if it has none, or there is no token. */
+  /** The token's expiry in milliseconds since the epoch; absent without a token, or if it never expires. */
   readonly expiresMs?: number
 }
 

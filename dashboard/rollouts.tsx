@@ -8,7 +8,7 @@ import { shortMoment } from './time.ts'
 
 const HEADS = ['Node', 'Has applied', 'Since', 'Present version']
 
-/** The settings that nodes report on, each with the nodes that miss it. */
+/** Shows the rollouts of settings, each with the nodes that have or have not applied it. */
 export function Rollouts({ session, tick }: { session: Session; tick: number }) {
   const { value = [], error } = useLoaded(() => session.json<Rollout[]>('_skerry/rollout'), [tick])
   if (value.length === 0) return null

@@ -27,7 +27,7 @@ interface Subscription {
   readonly subscribers: number
 }
 
-/** Shows the filters and the watched paths. @param tick changes with each poll */
+/** Shows the filters and the watched paths. The paths are reloaded whenever `tick` changes. */
 export function Rules({ session, tick }: { session: Session; tick: unknown }) {
   const filters = useLoaded<readonly Filter[]>(() => session.json('?api=filters'), [session])
   const state = useLoaded<readonly Subscription[]>(

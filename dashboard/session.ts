@@ -1,19 +1,18 @@
 import { type Client, connect } from '../src/client.ts'
 
-/** The root of the node. The page has several addresses, but its script is always in `_skerry/dashboard/`. */
+/** The node's base URL. It is derived from the script's URL, since the page itself is served at several. */
 export const NODE_URL = new URL('../../', import.meta.url).href
 
-/** The key of the token in `sessionStorage`: it ends with the tab, and never stands in an address. */
+/** The token's key in `sessionStorage`, which is cleared with the tab and keeps the token out of URLs. */
 const TOKEN_ITEM = 'skerry token'
 
 const ANSWER_TIMEOUT_MS = 15_000
 
-/** Characters that a header can carry. */
+/** Matches a token that is valid in an HTTP header. */
 const TOKEN = /^[\x21-\x7e]+$/
 
-/** The failure of a request. */
 export class RequestError extends Error {
-  /** `SKERRY_…`, as the node says; `UNREACHED` without an answer. */
+  /** The node's error code, or `UNREACHED` if there was no response. */
   readonly code: string
   /** The HTTP status; 0 without an answer. */
   readonly status: number
@@ -27,11 +26,11 @@ export class RequestError extends Error {
 }
 
 export interface RequestOptions extends RequestInit {
-  /** The longest wait for its answer. Default 15 s. */
+  /** Timeout in milliseconds; default 15,000. */
   readonly timeoutMs?: number
 }
 
-/** The requests and the socket of the page, under one token or none. */
+/** Sends the page's requests and opens its WebSocket, with the visitor's token if there is one. */
 export class Session {
   readonly token: string | undefined
   #client: Client | undefined
@@ -43,7 +42,6 @@ export class Session {
     this.#unauthenticated = unauthenticated
   }
 
-  /** The live connection, made when it is first needed. */
   get client(): Client {
     const { token } = this
     this.#client ??= connect(NODE_URL, token === undefined ? {} : { token })
@@ -51,8 +49,8 @@ export class Session {
   }
 
   /**
-   * Asks the node.
-   * @param path from the root of the node, without the slash
+   * Sends a request to the node.
+   * @param path relative to the node's base URL, without a leading slash
    * @throws RequestError
    */
   async request(path: string, init: RequestOptions = {}): Promise<Response> {
@@ -65,7 +63,6 @@ export class Session {
     throw refusal
   }
 
-  /** @throws RequestError */
   async json<T>(path: string): Promise<T> {
     const response = await this.request(path, { headers: { accept: 'application/json' } })
     return (await bodyOf(response, () => response.json())) as T
@@ -76,12 +73,11 @@ export class Session {
   }
 }
 
-/** The token of this tab. */
 export function keptToken(): string | undefined {
   return sessionStorage.getItem(TOKEN_ITEM) ?? undefined
 }
 
-/** Keeps a token for this tab, or forgets it. @returns false if it has invalid characters */
+/** Stores the token for this tab, or removes it. Returns false if it has invalid characters. */
 export function keepToken(token: string | undefined): boolean {
   if (token === undefined) sessionStorage.removeItem(TOKEN_ITEM)
   else if (TOKEN.test(token)) sessionStorage.setItem(TOKEN_ITEM, token)
@@ -91,7 +87,7 @@ export function keepToken(token: string | undefined): boolean {
 
 /**
  * Encodes a path for a URL.
- * @throws RequestError for one that an address would lead elsewhere
+ * @throws RequestError if a segment is empty, `.` or `..`, which would address another resource
  */
 export function addressed(path: string): string {
   if (/(^|\/)\.{0,2}(\/|$)/.test(path)) {
@@ -116,7 +112,7 @@ async function answerOf(url: URL, { timeoutMs, ...init }: RequestOptions): Promi
   }
 }
 
-/** An answer may break off half way. */
+/** Reads a response body, and turns a broken connection or invalid JSON into a `RequestError`. */
 export async function bodyOf<T>(response: Response, read: () => Promise<T>): Promise<T> {
   try {
     return await read()
@@ -144,7 +140,7 @@ async function refusalOf(response: Response): Promise<RequestError> {
       return new RequestError(code, status, message)
     }
   } catch {
-    // It is no JSON: the status says it all.
+    // The body is not JSON, so only the status is reported.
   }
   return new RequestError(`HTTP ${status}`, status, statusText || 'The request was refused.')
 }

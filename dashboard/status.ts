@@ -3,7 +3,6 @@
 
 import type { FleetStatus } from '../src/core/fleet/survey.ts'
 
-/** The lag of a peer under one key. */
 export interface KeyLag {
   readonly key: string
   readonly entries: number
@@ -151,7 +150,7 @@ export interface EventsStatus {
   readonly errors: number
   readonly puts: Readonly<Record<string, number>>
   readonly repair: Readonly<Record<string, number>>
-  /** Nodes of 0.1.0 send none. */
+  /** The log's retention status; absent on nodes of version 0.1.0. */
   readonly log?: { readonly oldestMs?: number; readonly waitingFor: readonly string[] }
 }
 

@@ -7,7 +7,6 @@ import type { KeyLag, LinkStatus, PeerStatus, Status, SyncStatus, WaitingStatus 
 import { bytes, shortMoment } from './time.ts'
 import { Traffic } from './traffic.tsx'
 
-/** The links of the node, and data that did not get across them. */
 export function Sync({ status }: { status: Status }) {
   const { sync, refusedWrites, unshared = [] } = status
   return (
@@ -22,7 +21,7 @@ export function Sync({ status }: { status: Status }) {
   )
 }
 
-/** Entries that no other node gets. */
+/** Lists the entries outside the shared keys, which no other node receives. */
 function Unshared({ unshared }: { unshared: NonNullable<Status['unshared']> }) {
   return (
     <Panel title="Outside of the shared keys">
@@ -42,7 +41,7 @@ function Unshared({ unshared }: { unshared: NonNullable<Status['unshared']> }) {
   )
 }
 
-/** Writes that clients keep, as this node refuses them. */
+/** Lists the writes that clients keep because this node refuses them. */
 function Refused({ refused: { count, named } }: { refused: NonNullable<Status['refusedWrites']> }) {
   if (count === 0) return null
   return (
@@ -66,7 +65,7 @@ function Refused({ refused: { count, named } }: { refused: NonNullable<Status['r
 
 const HEADS = ['Node', 'State', 'Shares', 'Lacks', 'Clock', 'Sent', 'Received']
 
-/** Each node that this one knows, with its link if there is one. */
+/** Lists the known peers, each with its link if it has one. */
 function Links({ sync: { links, waiting, peers } }: { sync: SyncStatus }) {
   const strangers = links.filter(({ peer }) => peers.every((known) => known.peer !== peer))
   return (
@@ -249,7 +248,6 @@ function PeerState({ known }: { known: PeerStatus }) {
   )
 }
 
-/** Lists the keys under which a peer lags. */
 export function Lags({ lags }: { lags: readonly KeyLag[] }) {
   const behind = lags.filter(({ entries, seconds, more }) => entries > 0 || seconds > 0 || more)
   if (behind.length === 0) return <span class="quiet">nothing</span>
@@ -265,7 +263,7 @@ export function Lags({ lags }: { lags: readonly KeyLag[] }) {
   )
 }
 
-/** Changes that were not counted yet are not shown as none. */
+/** Formats a lag, distinguishing "not counted yet" from zero. */
 function lagWords(entries: number, more: boolean): string {
   if (entries === 0 && more) return 'not counted yet'
   return `${more ? 'at least ' : ''}${counted(entries, 'change')}`

@@ -8,7 +8,7 @@ export function momentMs(milliseconds: number): string {
   return `${day} ${time}.${String(date.getMilliseconds()).padStart(3, '0')}`
 }
 
-/** `13:52` of today, else `3 Dec`, with the year of another one. */
+/** Formats a time as `13:52` if it is today, else as `3 Dec`, with the year if that differs. */
 export function shortMoment(milliseconds: number): string {
   const date = new Date(milliseconds)
   const now = new Date()
@@ -17,23 +17,22 @@ export function shortMoment(milliseconds: number): string {
   return date.toLocaleDateString('en-GB', { day: 'numeric', month: 'short', ...year })
 }
 
-/** `13:52` of today, else `3 Dec 13:52`. */
+/** Formats a time as `13:52` if it is today, else as `3 Dec 13:52`. */
 export function dayAndTime(milliseconds: number): string {
   const [day, time] = [shortMoment(milliseconds), timeOfDay(milliseconds)]
   return day === time ? time : `${day} ${time}`
 }
 
-/** `13:52` */
+/** Formats a time as `13:52`. */
 export function timeOfDay(milliseconds: number): string {
   return clockTime(milliseconds).slice(0, 5)
 }
 
-/** `13:52:07` */
+/** Formats a time as `13:52:07`. */
 export function clockTime(milliseconds: number): string {
   return new Date(milliseconds).toLocaleTimeString('en-GB')
 }
 
-/** Formats a number of bytes. */
 export function bytes(count: number): string {
   if (count < 1000) return `${count} B`
   if (count < 1_000_000) return `${(count / 1000).toFixed(1)} kB`

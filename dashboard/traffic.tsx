@@ -5,7 +5,6 @@ import { bytes } from './time.ts'
 
 const HEADS = ['Node', 'Today', 'Yesterday', 'Last 31 days', 'Today by key']
 
-/** The cost of the links with each peer. */
 export function Traffic({ traffic = [] }: { traffic: SyncStatus['traffic'] }) {
   if (traffic.length === 0) return null
   return (

@@ -5,7 +5,7 @@ export interface JsonAreaProps {
   readonly label: string
   readonly rows: number
   readonly text: string
-  /** The place where the text stops being JSON. */
+  /** The first JSON syntax error, if any. */
   readonly fault: Fault | undefined
   readonly area: RefObject<HTMLTextAreaElement | null>
   readonly changed: (text: string) => void

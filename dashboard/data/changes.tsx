@@ -3,33 +3,33 @@ import { cut, visible } from '../json.ts'
 import { dayAndTime } from '../time.ts'
 import { compare } from './merge.ts'
 
-/** Changed members that are shown before somebody asks for more, and after that. */
+/** Number of changed members shown at first, and after a click on "more". */
 const FIRST_CHANGES = 6
 const MAX_CHANGES = 500
 
 const VALUE_CHARACTERS = 80
 
-/** Of two long values, so many equal characters are shown before the first difference. */
+/** Characters of common prefix shown before the first difference of two long values. */
 const CONTEXT_CHARACTERS = 16
 
 /** The author and the time of a version. */
 export interface Written {
   readonly atMs: number
-  /** The node or offline client that took the write; empty for a pivot peer. */
+  /** The node or offline client that made the write; empty for a pivot peer. */
   readonly origin: string
-  /** The holder of the token. */
+  /** The name of the principal that made the write. */
   readonly by?: string | undefined
-  /** The node that took the write of an offline client. */
+  /** The node that received the write from an offline client. */
   readonly via?: string | undefined
 }
 
 /** One of two versions that are compared. */
 export interface Side extends Written {
-  /** JSON; null for a delete, and left out if the node does not send it. */
+  /** The value as JSON; null for a delete, absent if the node does not send it. */
   readonly text?: string | null
 }
 
-/** `ada on shop3`, or `shop3`. */
+/** Formats the author of a write, such as `ada on shop3` or `shop3`. */
 export function authorOf({ origin, by, via }: Written): string {
   const node = via ?? (origin || 'a pivot peer')
   const person = by ?? (via && 'a client')
@@ -40,7 +40,7 @@ export function signatureOf(written: Written): string {
   return `${authorOf(written)}, ${dayAndTime(written.atMs)}`
 }
 
-/** A member with its two values, cut so that the place where they differ is in sight. */
+/** Lists the members that differ between two JSON texts. Long values are cut to show the first difference. */
 export function changesOf(before: string | undefined, after: string | undefined) {
   const empty = (other = '') => (other.trimStart().startsWith('{') ? '{}' : undefined)
   const [old, fresh] = [before ?? empty(after), after ?? empty(before)]
@@ -59,7 +59,7 @@ export function changesOf(before: string | undefined, after: string | undefined)
   })
 }
 
-/** `price 8.12 → 5.25`, for each member that differs between two JSON texts. */
+/** Shows each member that differs between two JSON texts, such as `price 8.12 → 5.25`. */
 export function Changes({ before, after }: { before: string; after: string }) {
   const changes = useMemo(() => changesOf(before, after), [before, after])
   const [most, setMost] = useState(FIRST_CHANGES)

@@ -1,26 +1,26 @@
 import { membersOf } from '../json.ts'
 import type { Line } from './browse.ts'
 
-/** A member that most entries of a list have, as a column beside their paths. */
+/** A table column for a JSON member that most listed entries have. */
 export interface Column {
   readonly name: string
   readonly isNumber: boolean
-  /** The longest fraction among its numbers, with the point. */
+  /** The length of the longest fractional part in the column, including the decimal point. */
   readonly fractionLength: number
   /** The text of each cell, by path. */
   readonly cells: ReadonlyMap<string, string>
 }
 
-/** The share of the entries that must have a member. */
+/** The fraction of entries that must have a member for it to get a column. */
 const MOST = 0.8
 
-/** Longer texts get no cell. */
+/** Limit on the length of a cell; longer values are left out. */
 const MAX_CELL_CHARACTERS = 48
 
 /**
- * The first members that most entries have and that tell them apart. Numbers keep their digits.
- * @param most how many columns there is room for
- * @param wanted members that get a column in any case, as the list is sorted or searched by them
+ * Picks table columns: the first members that most entries have, with differing values. Numbers keep all their digits.
+ * @param most the number of columns that fit
+ * @param wanted members that always get a column, because the list is sorted or filtered by them
  */
 export function columnsOf(
   lines: readonly Line[],
@@ -45,7 +45,7 @@ export function columnsOf(
   return found
 }
 
-/** The members of an entry; undefined if it is no object, or its text was cut. */
+/** Parses the members of an entry; undefined if it is not an object or was truncated. */
 function membersIn({ text = '', characters }: Line): ReadonlyMap<string, string> | undefined {
   return text.startsWith('{') && text.length === characters ? membersOf(text) : undefined
 }
@@ -66,7 +66,7 @@ function columnOf(
   return { name, isNumber, fractionLength, cells }
 }
 
-/** The invisible end of a number that puts its decimal point below the others. */
+/** Returns invisible padding that aligns the decimal points of a column. */
 export function paddingOf({ fractionLength }: Column, cell: string): string {
   return '.'.padEnd(fractionLength, '0').slice(fractionLengthOf(cell), fractionLength)
 }

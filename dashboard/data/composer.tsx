@@ -8,9 +8,9 @@ import { faultOf } from './fault.ts'
 
 export interface ComposerProps {
   readonly session: Session
-  /** The first text of the path: a glob or group that is shown, or nothing. */
+  /** The initial text of the path field, such as the glob or group being shown. */
   readonly path: string
-  /** Called with the path of the new entry, or undefined if there is none. */
+  /** Called with the path of the new entry, or with undefined if the form was cancelled. */
   readonly done: (path: string | undefined) => void
 }
 
@@ -32,7 +32,7 @@ export function Composer({ session, path: first, done }: ComposerProps) {
   const ask = (): void => (isChanged ? setLeaving(true) : leave())
   const save = async (): Promise<void> => {
     if (fault !== undefined) return showFault(area, fault)
-    // On a slow link, people press twice.
+    // Ignore a second click while the first is being saved.
     if (busy) return
     setBusy(true)
     setError(undefined)
@@ -84,7 +84,6 @@ export function Composer({ session, path: first, done }: ComposerProps) {
   )
 }
 
-/** Holds the path and text of a new entry, starting from its draft. */
 function useNewEntry(first: string) {
   const [{ path, text }, setEntry] = useState(() => {
     const draft = draftOf(NEW_ENTRY)

@@ -13,7 +13,7 @@ import { type ListProps, useListing } from './listing.ts'
 import { Restore } from './restore.tsx'
 import { Sides } from './sides.tsx'
 
-/** `stands` is true if the path holds this value now. */
+/** One version of a conflict. `stands` is true if it is the path's current value. */
 type Contender = Side & { readonly stands?: boolean }
 
 /** A row of `GET /?api=conflicts`. */
@@ -24,12 +24,12 @@ interface Conflict {
   readonly loser: Contender
   /** The version that the path holds now. */
   readonly current?: string
-  /** True if only some members were in conflict: the two texts have only those. */
+  /** True if only some members were in conflict. Both texts then have only those members. */
   readonly partial: boolean
   readonly restorable: boolean
 }
 
-/** The writes that were made apart, each with the value that won and the value that was overruled. */
+/** Lists the conflicts between concurrent writes, each with the winning and the overruled value. */
 export function Conflicts(props: ListProps) {
   const { session, place } = props
   const { value, error, reload } = useListing<{ conflicts: Conflict[]; total: number }>(
@@ -70,7 +70,7 @@ export function Conflicts(props: ListProps) {
   )
 }
 
-/** Writes the overruled value over the version that was listed. Members that were not in conflict stay. */
+/** Restores the overruled value, unless the entry has changed since. Members outside the conflict are kept. */
 async function restore(
   session: Session,
   { path, winner, loser, current, partial }: Conflict,

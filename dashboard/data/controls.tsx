@@ -8,7 +8,6 @@ const TYPING_MS = 250
 
 const PLAIN_INPUT = { autocapitalize: 'off', autocomplete: 'off', spellcheck: false } as const
 
-/** The search box of a list. */
 export function Search({ place, label, hint }: { place: Place; label: string; hint: string }) {
   const [text, setText] = useState(place.filter)
   const search = (jump: string): void =>
@@ -39,7 +38,7 @@ export function Search({ place, label, hint }: { place: Place; label: string; hi
   )
 }
 
-/** The search box at the top of the sections that have no list of entries. */
+/** The search box at the top of tabs other than the data tab. */
 export function QuickSearch() {
   return (
     <form
@@ -80,7 +79,7 @@ export function Pager({ total, place }: { total: number; place: Place }) {
   )
 }
 
-/** Opens an entry beside its list. */
+/** A link that opens an entry beside its list. */
 export function PathLink({
   path,
   place,
@@ -90,7 +89,7 @@ export function PathLink({
   place: Place
   words: readonly string[]
 }) {
-  // A word may reach across the first slash.
+  // Keep the path in one piece if a search word contains a slash, so that the match can be highlighted.
   const slash = words.some((word) => word.includes('/')) ? 0 : path.indexOf('/') + 1
   return (
     <a

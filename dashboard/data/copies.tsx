@@ -6,7 +6,7 @@ import type { Session } from '../session.ts'
 import { Changes, type Side } from './changes.tsx'
 import type { HeldEntry } from './held.ts'
 
-/** The most nodes that get a line of their own. */
+/** Limit on the peers listed individually. */
 const MAX_LINES = 4
 
 /** A row of `GET /?api=copies`. */
@@ -22,7 +22,7 @@ export interface CopiesProps {
   readonly entry: HeldEntry | null
 }
 
-/** Names the peers on which an entry may have another value, and why. */
+/** Lists the peers on which an entry may have a different value, with the reason. */
 export function Copies({ session, path, entry }: CopiesProps) {
   const { peers } = useFleet()
   const late = peers.filter((peer) => peer.state !== 'linked' || isBehind(peer))

@@ -13,13 +13,11 @@ import { type ListProps, useListing } from './listing.ts'
 import { Withheld } from './withheld.tsx'
 
 export interface DataProps extends ListProps {
-  /** The number of versions that wait for a decision. */
   readonly withheld: number
 }
 
-/** The data of the node: groups, the result of a search, and the open entry. */
 export function Data({ session, place, change, withheld }: DataProps) {
-  // Beside another list only the groups are needed.
+  // While another list is shown, load only the groups, without the search.
   const browsed = place.show === '' ? place : placeOf('')
   const found = useListing<Browsed>('browse', { session, place: browsed, change })
   const [composing, setComposing] = useState(false)
@@ -54,7 +52,7 @@ export function Data({ session, place, change, withheld }: DataProps) {
   )
 }
 
-/** The beginning of a new path. */
+/** Suggests the start of a new entry's path from the current search or group. */
 function beginningOf({ filter, group }: Place): string {
   return termsOf(filter).globs[0] ?? (group === '' ? '' : `${group}/`)
 }

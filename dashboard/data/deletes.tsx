@@ -12,26 +12,26 @@ import { type ListProps, useListing } from './listing.ts'
 import { Preview, type Previewed } from './preview.tsx'
 import { Restore, restoreVersion } from './restore.tsx'
 
-/** The largest page that a node gives. */
+/** The largest page size that a node allows. */
 const RESTORE_PAGE_ROWS = 100
 
-/** Restores that are under way at a time. */
+/** Number of concurrent restore requests. */
 const RESTORES_AT_ONCE = 4
 
-/** The wait after a node has asked for fewer requests, and how often a restore is tried then. */
+/** Delay after a 429 response, and the limit on attempts to restore one entry. */
 const BUSY_PAUSE_MS = 1000
 const MAX_TRIES = 60
 
 interface Deleted extends Previewed {
   readonly path: string
   readonly deletedMs: number
-  /** Empty if that is not known. */
+  /** The author of the delete; empty if unknown. */
   readonly by: string
-  /** The version that can be restored; left out if none is kept. */
+  /** The version that can be restored; absent if the history has none. */
   readonly version?: string
 }
 
-/** Entries of one group that were deleted in one moment. */
+/** Entries of one group that were deleted at almost the same time. */
 interface Burst {
   readonly group: string
   readonly fromMs: number
@@ -47,7 +47,6 @@ interface DeletedPage {
   readonly held: number
 }
 
-/** The deleted entries of all groups, to search and to restore. */
 export function Deletes(props: ListProps) {
   const { session, place } = props
   const { value, error, isCurrent, reload } = useListing<DeletedPage>('deleted', props)
@@ -134,7 +133,7 @@ function Bursts({
   )
 }
 
-/** Restores each entry of a burst, unless its path holds something again. One refusal does not stop the others. */
+/** Restores entries that were deleted together, skipping paths written since. One failure does not stop the rest. */
 async function restoreAll(
   session: Session,
   burst: Burst,
@@ -168,7 +167,7 @@ async function entriesOf(session: Session, { group, fromMs, toMs }: Burst): Prom
   }
 }
 
-/** @returns the reason if the entry is not restored */
+/** Restores one entry. Returns the reason if that fails. */
 async function tryRestore(
   session: Session,
   { path, version }: Deleted,

@@ -12,7 +12,7 @@ import { Preview } from './preview.tsx'
 interface Difference {
   readonly path: string
   readonly here: Side
-  /** The version of the time when the link ended, if the history has it. */
+  /** The version that the peer had when the link ended, if the history has it. */
   readonly there?: Side
 }
 
@@ -20,13 +20,13 @@ interface Difference {
 interface DifferencesPage {
   readonly differences: readonly Difference[]
   readonly total: number
-  /** True if the total is "at least". */
+  /** True if `total` is only a lower bound. */
   readonly more: boolean
   /** The keys that this node sends to the peer. */
   readonly keys: readonly string[]
 }
 
-/** The changes of this node that one of its peers does not have. */
+/** Lists the changes of this node that a peer lacks. */
 export function Differences({ session, place, change }: ListProps) {
   const { peers } = useFleet()
   const peer = peers.find(({ id }) => id === place.node)
@@ -70,7 +70,7 @@ function summaryOf({ total, more, keys }: DifferencesPage, { node, filter }: Pla
   return `${node} is missing ${more ? 'at least ' : ''}${changes} of this node.${shared}`
 }
 
-/** Leads to the changes that wait on the other side: this node can't know them. */
+/** Links to an unlinked peer's own dashboard, since this node can't know the changes made there. */
 function OtherHalf({ peer, filter }: { peer: FleetNode; filter: string }) {
   const { id } = peer
   const href = pageOf(peer, {

@@ -4,13 +4,12 @@ import type { HeldEntry } from './held.ts'
 /** Text that was typed and is not saved yet. */
 export interface Draft {
   readonly text: string
-  /** The data of the path when the edit began; null: none. */
+  /** The entry when the edit began; null if the path was empty. */
   readonly base: HeldEntry | null
   /** The path of a new entry. */
   readonly path?: string
 }
 
-/** The key of the draft of a new entry. */
 export const NEW_ENTRY = ''
 
 /** Drafts by path. They last until the page is closed. */
@@ -21,7 +20,7 @@ export function draftOf(path: string): Draft | undefined {
   return drafts.get(path)
 }
 
-/** @param draft undefined: nothing is left to be saved */
+/** Stores the draft of a path, or removes it if `draft` is undefined. */
 export function keepDraft(path: string, draft: Draft | undefined): void {
   const count = drafts.size
   if (draft === undefined) drafts.delete(path)
@@ -29,7 +28,7 @@ export function keepDraft(path: string, draft: Draft | undefined): void {
   if (drafts.size !== count) for (const listener of listeners) listener()
 }
 
-/** Asks before typed text is lost. @returns true if there is none, or if it may go */
+/** Discards all drafts after a confirmation. Returns false if the user keeps them. */
 export function dropDrafts(): boolean {
   // Uses the browser's dialog, as the page is about to be replaced.
   if (drafts.size > 0 && !confirm('What you typed and did not save will be lost.')) return false

@@ -14,9 +14,9 @@ import type { Version } from './versions.ts'
 export interface EditorProps {
   readonly session: Session
   readonly path: string
-  /** The present data of the path; it may change during the edit. */
+  /** The stored entry, which may change during the edit. */
   readonly entry: HeldEntry | null
-  /** The same in the history, which names its author. */
+  /** The stored entry's version in the history, which names its author. */
   readonly current: Version | undefined
   /** Called after the edit is saved or discarded. */
   readonly done: () => void
@@ -85,7 +85,6 @@ export interface LeavingProps {
   readonly stay: () => void
 }
 
-/** Asks before typed text is lost. */
 export function Leaving({ discard, stay }: LeavingProps) {
   return (
     <div class="actions" role="group" aria-label="Confirm">
@@ -104,7 +103,6 @@ function focus(element: HTMLElement | null): void {
   element?.focus()
 }
 
-/** Holds the text of an edit, starting from the draft or the entry. */
 function useEditing({ session, path, entry, done }: EditorProps) {
   const [{ text, base }, setDraft] = useState(
     () => draftOf(path) ?? { text: textOf(entry), base: entry },
@@ -136,7 +134,7 @@ function useEditing({ session, path, entry, done }: EditorProps) {
   return { text, base, type, error, busy, save, discard }
 }
 
-/** Formatted texts are cached: a large value is compared at each key press. */
+/** Caches formatted values, since the text is compared with the stored one at each key press. */
 const texts = new WeakMap<HeldEntry, string>()
 
 function textOf(entry: HeldEntry | null): string {
@@ -146,7 +144,7 @@ function textOf(entry: HeldEntry | null): string {
   return text
 }
 
-/** Sends only the changed members where it can: the others may be hidden by a filter, or changed on another node. */
+/** Saves an edit as a merge patch if possible. Other members may be hidden by a filter, or changed on another node. */
 export async function saveChanges(
   session: Session,
   path: string,
@@ -161,8 +159,8 @@ export async function saveChanges(
 
 /**
  * Writes JSON without its indentation, or pushes it to a glob.
- * @param version the version that the path must still hold; undefined: nothing
- * @returns the index of the entry
+ * @param version the version that the path must still have; undefined if it must be empty
+ * @returns the last segment of the entry's path
  * @throws RequestError
  */
 export async function write(

@@ -23,7 +23,6 @@ export interface EntryProps {
   readonly close: () => void
 }
 
-/** Shows one entry and follows its changes. */
 export function EntryPane({ session, path, close }: EntryProps) {
   const held = useHeld(session, path)
   const [editing, setEditing] = useState(() => draftOf(path) !== undefined)
@@ -66,10 +65,10 @@ export function EntryPane({ session, path, close }: EntryProps) {
   )
 }
 
-/** Follows the versions of a path. `current` is the version of the entry that is shown, once it is read. */
+/** Loads the history of a path. `current` is the version that matches the shown entry, once loaded. */
 function useHistory(session: Session, path: string, { entry, reload }: ReturnType<typeof useHeld>) {
   const [pages, setPages] = useState(1)
-  // A peer that returns may bring a version that loses: the entry stays, and its history grows.
+  // Reload when a peer returns: it may bring a losing version, which changes only the history.
   const links = useFleet().peers.map(({ state, missing }) => state === 'linked' && !missing)
   const loaded = useLoaded(
     async () => (entry === undefined ? undefined : versionsOf(session, path, pages)),
@@ -150,7 +149,7 @@ function Shown({ session, path, entry, current, edit }: ShownProps) {
   )
 }
 
-/** The author and the time of an entry. Its exact times and its version are folded. */
+/** Shows the author and time of an entry, and expands to its exact times and version. */
 function Byline({ entry, current }: { entry: HeldEntry; current: Version | undefined }) {
   const [createdMs, updatedMs] = [
     Number(entry.created / 1_000_000n),

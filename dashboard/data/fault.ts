@@ -1,15 +1,15 @@
-/** The place where a text stops being JSON, and the reason. */
+/** The position and description of a JSON syntax error. */
 export interface Fault {
-  /** From 1. */
+  /** The 1-based line number. */
   readonly line: number
-  /** From 1. */
+  /** The 1-based column number. */
   readonly column: number
-  /** The offset in the whole text, from 0. */
+  /** The 0-based offset in the text. */
   readonly at: number
   readonly says: string
 }
 
-/** The tokens that may come next, and the message if another one comes. */
+/** The error message for each kind of expected token. */
 const EXPECTED = {
   value: 'a value should stand here',
   element: 'a value or ] should stand here',
@@ -25,7 +25,7 @@ const SPACE = /[ \t\n\r]*/y
 const PLAIN = /(?:-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?|true|false|null)(?![\w.+-])/y
 const ESCAPE = /\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4})/y
 
-/** Finds the first JSON error, if any. The messages of browsers differ, and some name no place. */
+/** Finds the first JSON syntax error, if any. Browsers word their own errors differently, some without a position. */
 export function faultOf(text: string): Fault | undefined {
   try {
     JSON.parse(text)

@@ -17,7 +17,6 @@ export interface FinderProps {
   readonly compose: () => void
 }
 
-/** The search box and the entries that it finds. */
 export function Finder({ session, found, place, compose }: FinderProps) {
   const mayWrite = useRights().mayAny('write')
   const { value, error, isCurrent } = found

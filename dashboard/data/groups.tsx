@@ -9,13 +9,11 @@ import { NEW_ENTRY, useDrafts } from './drafts.ts'
 export interface GroupsProps {
   readonly browsed: Browsed | undefined
   readonly place: Place
-  /** The number of versions that wait for a decision. */
   readonly withheld: number
   /** Reopens the draft of a new entry. */
   readonly compose: () => void
 }
 
-/** The navigation of the data: groups, other lists, and drafts. */
 export function Groups({ browsed, place, withheld, compose }: GroupsProps) {
   const { groups = [], groupCount = 0, held = 0 } = browsed ?? {}
   const isAll = place.show === '' && place.group === ''
@@ -57,7 +55,6 @@ function OtherLists({ place, withheld }: Pick<GroupsProps, 'place' | 'withheld'>
   )
 }
 
-/** Links to the drafts. */
 function Unsaved({ place, compose }: Pick<GroupsProps, 'place' | 'compose'>) {
   const drafts = useDrafts()
   if (drafts.length === 0) return null

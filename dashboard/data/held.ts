@@ -2,25 +2,24 @@ import { useEffect, useState } from 'preact/hooks'
 import { type ExactEntry, exactEntry } from '../json.ts'
 import { addressed, bodyOf, RequestError, requestErrorOf, type Session } from '../session.ts'
 
-/** An entry with the version that it has at its node. */
+/** An entry with its version, as the ETag gives it. */
 export interface HeldEntry extends ExactEntry {
   readonly version: string
 }
 
-/** The state of a watched path. */
 export interface Held {
-  /** Undefined before anything is known; null where nothing is stored. */
+  /** The entry; undefined until it is loaded, and null if the path is empty. */
   readonly entry: HeldEntry | null | undefined
   /** True while changes arrive over the socket. */
   readonly live: boolean
-  /** True if the node tells its clients that it is not in step with its leader. */
+  /** True if the node reports that it is not in step with its leader. */
   readonly isBehindLeader: boolean
   readonly error: RequestError | undefined
 }
 
 const UNKNOWN: Held = { entry: undefined, live: false, isBehindLeader: false, error: undefined }
 
-/** Follows a path. The watch signals a change; a REST read then gets the exact digits and the version. */
+/** Watches a path. After each change the entry is read by REST, to get its version and exact numbers. */
 export function useHeld(session: Session, path: string): Held & { readonly reload: () => void } {
   const [held, setHeld] = useState<Held>(UNKNOWN)
   const [follower, setFollower] = useState<Follower>()
@@ -35,7 +34,7 @@ export function useHeld(session: Session, path: string): Held & { readonly reloa
   return { ...held, reload: () => follower?.read() }
 }
 
-/** The wait for the watch's first value before REST is used alone: some proxies block sockets. */
+/** Time to wait for the watch's first value before reading by REST, since some proxies block WebSockets. */
 const WATCH_TIMEOUT_MS = 2000
 
 class Follower {
@@ -111,8 +110,8 @@ class Follower {
 }
 
 /**
- * The entry at a path, or null where nothing is stored.
- * @param known the entry that was read before; the node does not send it again
+ * Reads the entry at a path; null if the path is empty.
+ * @param known the previously read entry, for a conditional request
  * @throws RequestError
  */
 export async function entryAt(

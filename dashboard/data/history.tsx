@@ -8,7 +8,7 @@ import { Restore } from './restore.tsx'
 import { Value } from './value.tsx'
 import type { Version, Versions } from './versions.ts'
 
-/** Members are previewed from so much of a value. */
+/** Characters of a value that are parsed for its preview. */
 const PREVIEW_CHARACTERS = 1000
 
 export interface HistoryProps {
@@ -18,7 +18,7 @@ export interface HistoryProps {
   readonly restore: (version: string) => Promise<void>
 }
 
-/** The versions of a path, a line each: the change, its author and its time. */
+/** Lists the versions of a path, each with its change, author and time. */
 export function History({ path, loaded: { value, error }, loadOlder, restore }: HistoryProps) {
   const { versions = [], hasOlder = false } = value ?? {}
   if (error?.code === 'SKERRY_HISTORY_UNAVAILABLE' || (!error && versions.length === 0)) return null
@@ -49,14 +49,14 @@ export function History({ path, loaded: { value, error }, loadOlder, restore }: 
   )
 }
 
-/** The version that a write changed. Its writer did not know the overruled versions of other nodes. */
+/** Finds the version that a write replaced. Other nodes' overruled versions are skipped: the writer never saw them. */
 function baseOf({ origin, kind }: Version, older: readonly Version[]): Version | undefined {
   return older.find(
     (one) => one.kind !== 'overruled' || (kind === 'overruled' && one.origin === origin),
   )
 }
 
-/** The authors of a line. A merge may bring members that another node changed before the version's own time. */
+/** Formats the authors and times of a version. A merged version may combine changes by several authors. */
 function signaturesOf(one: Version, base: Version | undefined): string {
   const fresh = [...one.memberChanges].filter(
     ([change]) => base?.memberChanges.has(change) === false,

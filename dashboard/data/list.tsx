@@ -7,7 +7,7 @@ import { type Column, columnsOf, paddingOf } from './columns.ts'
 import { PathLink } from './controls.tsx'
 import { Marked, Preview } from './preview.tsx'
 
-/** Entries with their values beside them: the members that tell them apart, else the beginning of each. */
+/** A table of entries. Common members get columns; otherwise each value is previewed. */
 export function List({ lines, place }: { lines: readonly Line[]; place: Place }) {
   const { words, conditions } = termsOf(place.filter)
   const sorted = /^-?data\.(.+)/s.exec(place.sort)?.slice(1) ?? []
@@ -41,7 +41,7 @@ export function List({ lines, place }: { lines: readonly Line[]; place: Place })
 
 interface HeadingProps {
   readonly title: string
-  /** The order after the first click; the second reverses it. */
+  /** The sort order after the first click; a second click reverses it. */
   readonly sort: string
   readonly place: Place
   readonly isNumber?: boolean

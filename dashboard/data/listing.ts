@@ -5,18 +5,18 @@ import type { Session } from '../session.ts'
 
 export const PAGE_ROWS = 50
 
-/** A list is read again only after a rest of so many times as long as it took. */
+/** Pause before a list is reloaded, as a multiple of the last load's duration. */
 const REST_FACTOR = 9
 
 export interface ListProps {
   readonly session: Session
   readonly place: Place
-  /** Changes whenever the data has changed. */
+  /** A value that changes whenever the data does, to trigger a reload. */
   readonly change: unknown
 }
 
 export interface Listing<T> extends Loaded<T> {
-  /** False while the value answers an earlier search. */
+  /** False while the loaded value still belongs to an earlier search. */
   readonly isCurrent: boolean
   readonly reload: () => void
 }
@@ -36,7 +36,7 @@ export function useListing<T>(api: string, { session, place, change }: ListProps
   }
   const { value, ...loaded } = useLoaded(() => inTurn(read), [session, search, page, asked])
   const reload = (): void => setAsked({ change: latest.current })
-  // A slow search has to end before it is repeated, or a busy node would never show one.
+  // Wait for a search to finish before repeating it, or a busy node would never show a result.
   const isAnswered =
     (value?.asked === asked && value.search === search) || loaded.error !== undefined
   const isDue = isAnswered && asked.change !== change
@@ -48,10 +48,10 @@ export function useListing<T>(api: string, { session, place, change }: ListProps
   return { ...loaded, value: value?.answer, isCurrent: value?.search === search, reload }
 }
 
-/** A read that hangs holds up the next one for this long at most. */
+/** The longest time that a hanging read delays the next one. */
 const TURN_MS = 1000
 
-/** Runs one read at a time, and skips those that a later one has replaced: each search reads the whole store. */
+/** Runs one read at a time, and skips superseded ones, since each search scans the whole store. */
 function useLatestOnly() {
   const last = useRef<Promise<unknown>>(Promise.resolve())
   return <T>(read: () => Promise<T>): Promise<T | undefined> => {

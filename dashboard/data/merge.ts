@@ -1,34 +1,33 @@
 import { compact, membersOf } from '../json.ts'
 
-/** A member that two people left in different states. */
+/** A member that differs between two concurrent edits. */
 export interface Difference {
-  /** Such as `price`, or `address.city`; empty for the whole value. */
+  /** The member's dotted name, such as `address.city`; empty for the whole value. */
   readonly name: string
-  /** JSON texts; undefined where there is none. */
+  /** The member's JSON text in each version; undefined where it is absent. */
   readonly before: string | undefined
   readonly theirs: string | undefined
   readonly mine: string | undefined
 }
 
-/** The differences between two versions that were made from the same one. */
+/** The result of a three-way comparison. */
 export interface Comparison {
   readonly differences: readonly Difference[]
-  /** Both changes in one value; undefined while a member that both changed has no choice. */
+  /** The merge of both edits; undefined while a conflicting member has no chosen side. */
   readonly both: string | undefined
 }
 
 export type Choice = 'theirs' | 'mine'
 
-/** True if both people changed the member. */
+/** True if both edits changed the member. */
 export function isContested({ before, theirs, mine }: Difference): boolean {
   return before !== theirs && before !== mine
 }
 
 /**
- * Compares two edits of a value, member by member. Lists are compared whole.
- * @param before the value that both began with; undefined: nothing
- * @param theirs JSON text, like `mine`
- * @param choices the side to keep of each contested member, by its name
+ * Compares two edits of a JSON text with their common base, member by member. Arrays are compared whole.
+ * @param before the base; undefined if the path was empty
+ * @param choices the side to keep of each conflicting member, by name
  */
 export function compare(
   before: string | undefined,
@@ -56,7 +55,7 @@ class Merging {
     this.#choices = choices
   }
 
-  /** Texts without white space, so that equal values have equal texts. */
+  /** Merges one value. The texts must be compact, so that equal values compare equal. */
   merge(name: string, before?: string, theirs?: string, mine?: string): string | undefined {
     if (theirs === mine) return theirs
     if (isObject(theirs) && isObject(mine) && (before === undefined || isObject(before))) {
@@ -89,8 +88,8 @@ class Merging {
 }
 
 /**
- * The merge patch (RFC 7396) that turns one object into another. Both texts are without white space.
- * @returns undefined if there is none: a value is no object, or a member is set to null
+ * Computes the merge patch (RFC 7396) between two compact JSON texts.
+ * @returns undefined if a value is not an object or a member is set to null, which a patch can't express
  */
 export function mergePatchOf(before: string, after: string): string | undefined {
   if (!isObject(before) || !isObject(after)) return undefined

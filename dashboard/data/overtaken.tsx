@@ -6,20 +6,17 @@ import type { HeldEntry } from './held.ts'
 import { type Choice, compare, type Difference, isContested } from './merge.ts'
 import type { Version } from './versions.ts'
 
-/** The most characters of a value in a comparison. */
 const CELL_CHARACTERS = 120
 
-/** The most differences that are listed. */
 const MAX_DIFFERENCES = 50
 
 export interface OvertakenProps {
-  /** The data at the beginning of the edit. */
+  /** The entry when the edit began. */
   readonly base: HeldEntry | null
-  /** The data that is stored now. */
   readonly entry: HeldEntry | null
-  /** The same in the history, which names its author. */
+  /** The stored entry's version in the history, which names its author. */
   readonly current: Version | undefined
-  /** The typed data; undefined while it is no JSON. */
+  /** The edited text; undefined while it is not valid JSON. */
   readonly mine: string | undefined
   readonly busy: boolean
   /** Saves a text over the stored version. */
@@ -40,7 +37,7 @@ export function Overtaken(props: OvertakenProps) {
     [base, entry, mine, choices],
   )
   const { both, differences = [] } = found ?? {}
-  // A single difference is decided by the other two buttons.
+  // A single difference needs no choice by member: the buttons for theirs and mine cover it.
   const needsChoice = differences.length > 1 && differences.some(isContested)
   return (
     <section class="overtaken" role="alert">
@@ -82,7 +79,7 @@ function headlineOf({ entry, current }: OvertakenProps): string {
 
 interface Choosing {
   readonly choices: ReadonlyMap<string, Choice>
-  /** Undefined if there is nothing to choose. */
+  /** Selects a side for a member; undefined if there is nothing to choose. */
   readonly choose: ((name: string, choice: Choice) => void) | undefined
 }
 
@@ -144,7 +141,6 @@ function Row({ difference, choices, choose }: Choosing & { difference: Differenc
   )
 }
 
-/** Changed values are set in bold. */
 function Cell({ text, before }: { text: string | undefined; before: string | undefined }) {
   const shown = <code>{text === undefined ? 'not there' : cut(text, CELL_CHARACTERS)}</code>
   return text === before ? shown : <b>{shown}</b>

@@ -3,20 +3,20 @@ import { cut, membersOf, visible } from '../json.ts'
 const MAX_MEMBERS = 3
 const VALUE_CHARACTERS = 70
 
-/** Characters of a long value that are shown before a word of the search. */
+/** Characters of a long value shown before a search match. */
 const CONTEXT_CHARACTERS = 24
 
-/** The beginning of a value, as lists get it. */
+/** A value in a list, possibly truncated. */
 export interface Previewed {
-  /** The length of the JSON text. */
+  /** The length of the complete JSON text. */
   readonly characters?: number
-  /** Its beginning, exact to the digit. */
+  /** The start of the JSON text. */
   readonly text?: string
-  /** The place in a long value where the search found it. */
+  /** The text around a search match in a long value. */
   readonly excerpt?: string
 }
 
-/** A text with the words of a search marked. */
+/** Highlights the search words in a text. */
 export function Marked({ text, words }: { text: string; words: readonly string[] }) {
   if (words.length === 0) return <>{visible(text)}</>
   const escaped = words.map((word) => word.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&'))
@@ -27,11 +27,11 @@ export function Marked({ text, words }: { text: string; words: readonly string[]
 export interface PreviewProps {
   readonly value: Previewed
   readonly words?: readonly string[]
-  /** True to leave out the members without a word. */
+  /** True to show only the members that match a search word. */
   readonly hitsOnly?: boolean
 }
 
-/** The first members of a value, and those in which a search found its words. */
+/** Shows the first members of a value, and the members that match a search word. */
 export function Preview({ value, words = [], hitsOnly = false }: PreviewProps) {
   const members = partsOf(value).filter(([name, text], at) => {
     const isHit = words.some((word) => `${name} ${text}`.toLowerCase().includes(word))
@@ -53,7 +53,7 @@ export function Preview({ value, words = [], hitsOnly = false }: PreviewProps) {
 
 function partsOf({ text = '', excerpt }: Previewed): (readonly [name: string, text: string])[] {
   if (excerpt !== undefined) return [['', `…${excerpt}…`]]
-  // A text that is cut still gives its whole members.
+  // The complete members of a truncated text can still be parsed.
   const members = text.startsWith('{') ? [...membersOf(text)] : []
   if (members.length === 0) return [['', text]]
   return members.map(([name, json]) => [

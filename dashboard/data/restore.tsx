@@ -10,7 +10,7 @@ export interface RestoreProps {
   readonly restore: () => Promise<void>
 }
 
-/** A button that writes an earlier value again, for those who may write the path. */
+/** A button that restores an earlier value. It is hidden without the right to write the path. */
 export function Restore({ path, label, restore }: RestoreProps) {
   const [error, setError] = useState<RequestError>()
   const [busy, setBusy] = useState(false)
@@ -33,8 +33,8 @@ export function Restore({ path, label, restore }: RestoreProps) {
 }
 
 /**
- * Writes a version of the history again.
- * @param current the version that the path must still hold; undefined: nothing
+ * Restores a version from the history.
+ * @param current the version that the path must still have; undefined if it must be empty
  * @throws RequestError
  */
 export async function restoreVersion(
@@ -50,7 +50,7 @@ export async function restoreVersion(
   })
 }
 
-/** The header that lets a write pass only over that version; without one, only where nothing is stored. */
+/** Returns the header for a conditional write: the path must have this version, or be empty if it is undefined. */
 export function conditionOn(version: string | undefined): Record<string, string> {
   return version === undefined ? { 'if-none-match': '*' } : { 'if-match': `"${version}"` }
 }

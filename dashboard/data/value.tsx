@@ -5,7 +5,7 @@ import { bytes } from '../time.ts'
 /** The length to which a value is cut until the user asks for all of it. */
 const SHOWN_CHARACTERS = 20_000
 
-/** JSON as text: nothing in it is ever taken for HTML. */
+/** Shows a JSON value as indented plain text. */
 export function Value({ data, label }: { data: string; label: string }) {
   const [all, setAll] = useState(false)
   const { text, whole } = useMemo(

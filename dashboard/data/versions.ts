@@ -2,24 +2,23 @@ import { elementsOf, membersOf } from '../json.ts'
 import { addressed, bodyOf, type Session } from '../session.ts'
 import type { Written } from './changes.tsx'
 
-/** Versions that are asked for at once. */
 const PAGE_VERSIONS = 20
 
-/** A version that a path holds or held. */
+/** A current or earlier version of a path. */
 export interface Version extends Written {
   readonly version: string
   /** `current`, `superseded` or `overruled`. */
   readonly kind: string
-  /** True of the write that created the entry. */
+  /** True if this write created the entry. */
   readonly isFirst: boolean
-  /** JSON, exact to the digit; null for a delete. */
+  /** The JSON text; null for a delete. */
   readonly data: string | null
-  /** The newest change of each member that is merged apart, by its JSON text. */
+  /** The author and time of each separately merged member's last change, keyed by the change's JSON text. */
   readonly memberChanges: ReadonlyMap<string, Written>
 }
 
 export interface Versions {
-  /** The current one first, then by time, newest first. */
+  /** The current version first, then the others, newest first. */
   readonly versions: readonly Version[]
   readonly hasOlder: boolean
 }

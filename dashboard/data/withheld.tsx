@@ -9,13 +9,12 @@ import { dayAndTime } from '../time.ts'
 
 const GLIMPSE_CHARACTERS = 200
 
-/** A version that may undo a delete. */
 interface WithheldVersion {
   readonly path: string
-  /** The node that brought it. */
+  /** The peer that sent the version. */
   readonly peer: string
   readonly written: bigint
-  /** Exact to the digit. */
+  /** The value as JSON text. */
   readonly data: string
 }
 
@@ -23,11 +22,10 @@ type Decide = (how: 'release' | 'drop', paths: readonly string[]) => Promise<voi
 
 export interface WithheldProps {
   readonly session: Session
-  /** Changes whenever the withheld versions do. */
+  /** A value that changes whenever the withheld versions do, to trigger a reload. */
   readonly change: unknown
 }
 
-/** Lists the withheld versions, to restore or delete them. */
 export function Withheld({ session, change }: WithheldProps) {
   const [turn, setTurn] = useState(0)
   const { value, error } = useLoaded(() => withheldOf(session), [session, change, turn])
@@ -109,7 +107,6 @@ function WithheldItem({ one, decide }: { one: WithheldVersion; decide: Decide })
   )
 }
 
-/** @throws RequestError */
 async function withheldOf(session: Session): Promise<WithheldVersion[]> {
   const response = await session.request('_skerry/withheld')
   const answer = membersOf(await bodyOf(response, () => response.text()))

@@ -4,11 +4,11 @@ import { useRights } from '../rights.ts'
 import { dayAndTime } from '../time.ts'
 import { useFleet } from '../fleet-view.ts'
 
-/** Warns in every section that the data of this node may differ from that of the others. */
+/** A banner that warns when this node is cut off, so its data may differ from that of the others. */
 export function CutOff() {
   const { cutOffFrom, peers } = useFleet()
   const mayRead = useRights().mayAny('read')
-  // The node that was reached last says since when, and lacks the changes that nobody else has.
+  // The last node reached gives the time of the cut, and lacks exactly the changes that no other node has.
   const [last] = [...cutOffFrom].sort((a, b) => (b.sinceMs ?? 0) - (a.sinceMs ?? 0))
   if (last === undefined) return null
   const { id, sinceMs, missing = 0, more } = last

@@ -16,7 +16,7 @@ export interface DetailsProps {
   readonly session: Session
 }
 
-/** The remedies and further facts of a node. On a phone it also has the hidden columns. */
+/** Shows advice and further facts about a node. On a phone it also shows the hidden columns. */
 export function Details({ node, verdict: { items, survey }, session }: DetailsProps) {
   const { id, state, sinceMs, startedMs, via, version, disk } = node
   const isSelf = id === survey.nodes[0]!.id
@@ -88,7 +88,6 @@ function running({ state, startedMs }: FleetNode, nowMs: number): string {
   return spanOf(nowMs - startedMs)
 }
 
-/** Forgets a node after confirmation. */
 function Forget({ id, session }: { id: string; session: Session }) {
   const [isDone, setDone] = useState(false)
   const forget = async (): Promise<void> => {

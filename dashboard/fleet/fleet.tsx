@@ -12,7 +12,7 @@ import { FleetMap } from './map.tsx'
 import { Icon } from './marks.tsx'
 import { Nodes } from './nodes.tsx'
 
-/** "Lately" has room beside up to this many problems. */
+/** Number of problems up to which recent incidents fit into the same panel. */
 const MAX_ITEMS_BESIDE = 3
 
 const LATELY_LINES = 6
@@ -23,7 +23,6 @@ export interface FleetProps {
   readonly verdict: Verdict
 }
 
-/** The fleet: its problems, its map, its past and its nodes. */
 export function Fleet({ session, place, verdict }: FleetProps) {
   const { items, survey } = verdict
   const lastDay = useJournal(session, '')

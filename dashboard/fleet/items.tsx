@@ -5,17 +5,14 @@ import { Failure } from '../parts.tsx'
 import { type RequestError, requestErrorOf, type Session } from '../session.ts'
 import { Icon } from './marks.tsx'
 
-/** The problems of one urgency that are listed until the user asks for all. */
 const MAX_SHOWN = 8
 
 export interface ItemsProps {
   readonly items: readonly Item[]
   readonly session: Session
-  /** Opens the details of a node. */
   readonly show: (node: string) => void
 }
 
-/** The list of problems, each with the next step. */
 export function Items(props: ItemsProps) {
   return (
     <>
@@ -62,7 +59,7 @@ function Listed({ title, urgency, items, session, show }: ListedProps) {
   )
 }
 
-/** Keeps a number on one line with its unit. */
+/** Inserts a non-breaking space between each number and its unit. */
 export function unbrokenUnits(text: string): string {
   return text.replace(/(\d) (?=[a-z%])/g, '$1\u00a0')
 }
@@ -77,7 +74,7 @@ function Action({ item, session, show }: ActionProps) {
   const { kind, node, action, urgency } = item
   const style = urgency === 'now' ? 'primary action' : 'action'
   if (kind === 'events') return <CopyEvents session={session} action={action} />
-  // Decisions on other pages are links, so that one can come back.
+  // Actions on other tabs are links, so that the browser's back button works.
   if (action === 'Decide…' || action === 'See which') {
     return (
       <a class={`button ${style}`} href={kind === 'withheld' ? '#data?show=withheld' : '#sync'}>
@@ -92,7 +89,7 @@ function Action({ item, session, show }: ActionProps) {
   )
 }
 
-/** Starts the repair of under-replicated events. */
+/** A button that starts the repair of under-replicated events. */
 export function CopyEvents({ session, action }: { session: Session; action: string }) {
   const [state, setState] = useState<string>()
   const [error, setError] = useState<RequestError>()
@@ -124,5 +121,5 @@ export function CopyEvents({ session, action }: { session: Session; action: stri
   )
 }
 
-/** A sweep reads all events of all nodes. */
+/** Timeout of a repair, which reads all events on all nodes. */
 const REPAIR_TIMEOUT_MS = 600_000

@@ -1,6 +1,6 @@
 import { depthsOf, type Shape } from './shape.ts'
 
-/** A node on the map, in pixels. */
+/** The position of a node on the map, in pixels. */
 export interface Spot {
   readonly id: string
   readonly x: number
@@ -10,13 +10,13 @@ export interface Spot {
 
 type Point = Spot
 
-/** Room beside the outermost nodes for their names. */
+/** Margin for the names of the outermost nodes, in pixels. */
 const NAME_WIDTH = 92
 
 /**
- * Places each node on the ring of its distance from the first; its angle is its share of the nodes behind it. A place
- * never changes with the state of its node.
- * @param hasNames true if there are names beside the nodes
+ * Lays out nodes as a radial tree: the radius is the depth, and each subtree gets an angle in proportion to its leaves.
+ * Positions don't depend on the state of a node.
+ * @param hasNames true to leave room for names beside the nodes
  */
 export function spotsOf(
   { parents, isMesh }: Shape,
@@ -41,12 +41,12 @@ export function spotsOf(
   return points.map((point) => ({ ...point, x: x(point.x), y: y(point.y) }))
 }
 
-/** True if all nodes stand in one line. */
+/** True if all nodes lie on one horizontal line. */
 export function isFlat(points: readonly { readonly y: number }[]): boolean {
   return points.every(({ y }) => Math.abs(y - points[0]!.y) < 1e-6)
 }
 
-/** The nodes of a mesh stand on one ring. */
+/** Lays out the nodes of a mesh on a circle. */
 function ringOf(ids: readonly string[]): Point[] {
   return ids.map((id, at) => {
     const angle = (at * 2 * Math.PI) / ids.length

@@ -10,12 +10,11 @@ const MAX_NAMED = 12
 
 export interface MapProps {
   readonly survey: Survey
-  /** The most urgent problem of each node. */
   readonly items: ReadonlyMap<string, Item>
   readonly open: (id: string) => void
 }
 
-/** A map of the links. It takes no focus: its sentence and the table say the same. */
+/** Draws the nodes and their links. The drawing takes no focus, since its caption and the table say the same. */
 export function FleetMap({ survey, items, open }: MapProps) {
   const shape = useMemo(() => shapeOf(survey), [survey])
   const box = useRef<SVGSVGElement>(null)
@@ -115,7 +114,7 @@ function Lines({ shape: { parents, isMesh }, spots, nodes, items }: LinesProps) 
   return (
     <>
       {shown
-        // A large mesh shows only the links that are down: the others would be a blot.
+        // A large mesh shows only the links that are down, to stay legible.
         .filter(({ isCut }) => isCut || !isMesh || spots.length <= MAX_NAMED)
         .sort((a, b) => Number(a.isCut) - Number(b.isCut))
         .map(({ a, b, isCut, isNow }) => (
@@ -138,7 +137,7 @@ interface NamesProps {
 
 const LINE_HEIGHT = 15
 
-/** Names stand below the middle node and the nodes of a line, else beside their nodes or in two columns. */
+/** Labels the nodes: inner nodes and chains below, outer nodes to the side. */
 function Names({ spots, shape: { parents, isMesh }, isNamed, size }: NamesProps) {
   const [first] = spots
   const flat = isFlat(spots)
@@ -176,7 +175,7 @@ function Names({ spots, shape: { parents, isMesh }, isNamed, size }: NamesProps)
           key={spot.id}
           class={spot.id === first!.id ? 'self' : ''}
           x={spot.x}
-          // In a long chain names stand below and above by turns.
+          // In a long chain, labels alternate between below and above.
           y={spot.y + (flat && spots.length > 5 && at % 2 === 1 ? -12 : 20)}
           text-anchor="middle"
         >

@@ -1,7 +1,7 @@
 import { type Group, groupOf, type Item } from '../../src/core/fleet/verdict.ts'
 import type { FleetNode } from '../../src/core/fleet/survey.ts'
 
-/** The meaning of a mark's shape; its colour shows the urgency. */
+/** The state that a node's icon shows by its shape. The colour shows the urgency. */
 export type Mark = 'ok' | 'behind' | 'look' | 'away' | 'far' | 'well'
 
 export const MARK_WORDS: Readonly<Record<Exclude<Mark, 'well'>, string>> = {
@@ -19,7 +19,7 @@ const OF_GROUP: Readonly<Record<Group, Mark>> = {
   step: 'ok',
 }
 
-/** The mark of a node, given its most urgent problem. */
+/** Chooses a node's icon from its state and its most urgent problem. */
 export function markOf(node: FleetNode, item: Item | undefined): Mark {
   return item !== undefined && node.state === 'linked' ? 'look' : OF_GROUP[groupOf(node)]
 }
@@ -36,7 +36,7 @@ export function Icon({ mark, item }: { mark: Mark; item?: Pick<Item, 'urgency'> 
   )
 }
 
-/** The shapes, once for the whole page. */
+/** Defines the SVG symbols of all icons, once per page. */
 export function Marks() {
   return (
     <svg width="0" height="0" class="unseen" aria-hidden="true">

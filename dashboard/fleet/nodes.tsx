@@ -19,9 +19,7 @@ import { Icon, markOf } from './marks.tsx'
 export interface NodesProps {
   readonly session: Session
   readonly verdict: Verdict
-  /** The most urgent problem of each node. */
   readonly ofNode: ReadonlyMap<string, Item>
-  /** Nodes with open details. */
   readonly opened: ReadonlySet<string>
   readonly toggle: (id: string) => void
 }
@@ -36,7 +34,7 @@ const GROUPS: Readonly<Record<Group | 'all', string>> = {
 
 const GROUP_RANKS: readonly Group[] = ['away', 'far', 'behind', 'step']
 
-/** The state of each node; those with problems come first. */
+/** The table of nodes, with filters. Nodes with problems come first. */
 export function Nodes(props: NodesProps) {
   const { nodes } = props.verdict.survey
   const [pick, setPick] = useState<Group | 'all'>('all')
@@ -142,7 +140,7 @@ function NodeTable(props: NodesProps & { readonly shown: readonly FleetNode[] })
   )
 }
 
-/** Orders nodes by their problems, then by state; among equals this node comes first, then the others by name. */
+/** Sorts nodes by the chosen column, then by problems and state, then with this node first, then by name. */
 function sorted(nodes: readonly FleetNode[], { items, survey }: Verdict, sorting?: Sorting) {
   const ranks = new Map<string, number>()
   for (const { node } of items) if (node && !ranks.has(node)) ranks.set(node, ranks.size)
@@ -163,7 +161,7 @@ function compare(a: string | number, b: string | number): number {
   return a < b ? -1 : a > b ? 1 : 0
 }
 
-/** Rows keep their places as long as the pointer or the focus is among them. */
+/** Keeps the order of rows while the table has the pointer or the focus. */
 function useStableOrder(rows: readonly FleetNode[], sorting: Sorting | undefined) {
   const table = useRef<HTMLTableElement>(null)
   const last = useRef({ order: [] as readonly string[], sorting })
@@ -245,7 +243,7 @@ export function roleOf(
   return roles.join(', ')
 }
 
-/** `38 %`, with a bar; `full`. */
+/** A table cell with a node's disk usage. */
 function Disk({ node: { disk, state } }: { node: FleetNode }) {
   const { used } = disk ?? {}
   if (disk?.state === 'failed') {

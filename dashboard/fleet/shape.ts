@@ -1,13 +1,12 @@
 import type { FleetNode, Survey } from '../../src/core/fleet/survey.ts'
 import { counted, countOf, listed } from '../../src/core/fleet/words.ts'
 
-/** The shape of a fleet: the same from every node. */
+/** The topology of a fleet. */
 export interface Shape {
-  /** The parent of each node in the tree; the root has none. */
+  /** The parent of each node in a spanning tree; undefined for the root. */
   readonly parents: ReadonlyMap<string, string | undefined>
   /** True if all nodes are linked with each other. */
   readonly isMesh: boolean
-  /** The shape in a sentence. */
   readonly says: string
 }
 
@@ -19,7 +18,7 @@ export function shapeOf({ nodes, links }: Survey): Shape {
   return { parents, isMesh, says }
 }
 
-/** True if all reachable nodes are linked with each other, and the others were. */
+/** True if more than two nodes are reachable, and each is linked with every other. */
 function isWhole(nodes: readonly FleetNode[], links: Survey['links']): boolean {
   const there = nodes.filter(({ state }) => state === 'linked').length
   const up = links.filter(([, , isUp]) => isUp).length
@@ -43,7 +42,7 @@ function parentsOf(nodes: readonly FleetNode[], links: Survey['links']) {
   }
   const rest = nodes.filter(({ id }) => !parents.has(id))
   for (const { id, via, replacedBy } of rest) {
-    // A replaced node takes the place of its successor.
+    // A replaced node gets the same parent as its successor.
     const parent = replacedBy === undefined ? via : (parents.get(replacedBy) ?? replacedBy)
     const isKnown = parent !== undefined && near.has(parent) && parent !== id
     parents.set(id, isKnown ? parent : first.id)

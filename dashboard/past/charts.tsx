@@ -3,7 +3,7 @@ import { hashOf } from '../place.ts'
 import { dayAndTime, timeOfDay } from '../time.ts'
 import { type Happening, wordsOf } from './happenings.ts'
 
-/** The least width of an incident on a bar, in percent: a short one has to be seen too. */
+/** Minimum width of an incident on a bar, in percent, so that short ones are visible. */
 const MIN_WIDTH = 0.6
 
 const HOUR_MS = 3_600_000
@@ -21,15 +21,15 @@ function extentOf(period: Period, fromMs: number, toMs = Infinity) {
 
 export interface BarProps {
   readonly period: Period
-  /** Nothing is known of the node before this time. */
+  /** The start of the journal's record for this node. */
   readonly sinceMs: number
   readonly incidents: readonly Incident[]
-  /** Incidents of other nodes that kept this one out of sight. */
+  /** Outages of other nodes during which this node's state was unknown. */
   readonly blind: readonly Incident[]
   readonly conflicts: readonly Happening[]
 }
 
-/** A node over time: a bar while it was linked, and a gap where it was away. The log says the same in words. */
+/** Draws a node's uptime as a bar, with a gap for each outage. */
 export function Bar({ period, sinceMs, incidents, blind, conflicts }: BarProps) {
   const around = (atMs: number): string => hashOf({ tab: 'fleet', at: String(atMs) })
   return (
@@ -65,7 +65,7 @@ export function Bar({ period, sinceMs, incidents, blind, conflicts }: BarProps) 
   )
 }
 
-/** Full hours along a period. */
+/** A time axis labelled at full hours. */
 export function Axis({ period }: { period: Period }) {
   const everyHours = period.toMs - period.fromMs > 6 * HOUR_MS ? 4 : 1
   const hours: number[] = []
@@ -90,7 +90,7 @@ export function Axis({ period }: { period: Period }) {
 
 export type Point = readonly [fromMs: number, value: number]
 
-/** A line through samples, broken where one is missing. @param top the value at its upper edge */
+/** Draws samples as a line, with a gap for each missing sample. `top` is the value at the upper edge. */
 export function Curve({
   period,
   points,

@@ -1,10 +1,9 @@
 import type { Incident, JournalPage } from '../../src/core/fleet/journal.ts'
 import { counted, listed, spanOf } from '../../src/core/fleet/words.ts'
 
-/** Conflicts that are at most so far apart share a line: a returning node brings them together. */
+/** Conflicts within this time of each other share a log line, since a returning node causes many at once. */
 const CONFLICTS_APART_MS = 60_000
 
-/** A line of the log. */
 export interface Happening {
   readonly atMs: number
   readonly kind: Incident['kind'] | 'conflicts'
@@ -55,7 +54,7 @@ function conflictLines(conflicts: JournalPage['conflicts']): Happening[] {
   })
 }
 
-/** Answers "was it quiet?" in one sentence. */
+/** Summarises the incidents and conflicts of a journal in one sentence. */
 export function tallyOf({ incidents, conflicts }: JournalPage): string {
   const count = (...kinds: Incident['kind'][]) =>
     incidents.filter(({ kind }) => kinds.includes(kind)).length

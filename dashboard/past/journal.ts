@@ -3,10 +3,13 @@ import { type Loaded, useLoaded } from '../poll.ts'
 import type { Session } from '../session.ts'
 import { useFleet } from '../fleet-view.ts'
 
-/** The journal is read again after so long, and at once when a node changes its state. */
+/** Interval between reloads of the journal. It is also reloaded when a node changes its state. */
 const REFRESH_MS = 10_000
 
-/** @param range `&from=…&to=…`; empty for the last 24 hours, undefined to read nothing */
+/**
+ * Loads the node's journal.
+ * @param range `&from=…&to=…`; empty for the last 24 hours, undefined to load nothing
+ */
 export function useJournal(
   session: Session,
   range: string | undefined,

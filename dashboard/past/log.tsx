@@ -6,10 +6,9 @@ import { useRights } from '../rights.ts'
 import { dayAndTime } from '../time.ts'
 import type { Happening } from './happenings.ts'
 
-/** The lines that a click on "more" adds. */
 const MORE_LINES = 50
 
-/** Lists happenings. Each time leads to the hours around it. */
+/** Lists incidents and conflicts. Each time links to the hours around it. */
 export function Log({ happenings, lines }: { happenings: readonly Happening[]; lines: number }) {
   const [shown, setShown] = useState(lines)
   const mayRead = useRights().mayAny('read')

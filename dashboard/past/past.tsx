@@ -10,7 +10,7 @@ import { useJournal } from './journal.ts'
 import { Log } from './log.tsx'
 import { Timeline } from './timeline.tsx'
 
-/** The time that is shown before an incident, and after it. */
+/** The time shown before and after an incident. */
 const AROUND_MS = 2 * 3_600_000
 
 const LOG_LINES = 12
@@ -28,7 +28,7 @@ export interface PastProps {
   readonly session: Session
   readonly place: Place
   readonly lastDay: Loaded<JournalPage | undefined>
-  /** True if "Lately" lists the last day already. */
+  /** True if another panel already lists the incidents of the last day. */
   readonly isListedAbove: boolean
 }
 

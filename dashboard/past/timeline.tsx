@@ -6,10 +6,10 @@ import { useFleet } from '../fleet-view.ts'
 import { Axis, Bar, Curve, type Point } from './charts.tsx'
 import type { Happening } from './happenings.ts'
 
-/** Rows that are shown before somebody asks for all. */
+/** Number of rows shown until the user asks for all. */
 const MAX_ROWS = 8
 
-/** A figure of the samples. `floor` is the least height of its curve, so that small values look small. */
+/** A sampled metric. `floor` is the minimum scale of its curve, so that small values look small. */
 interface Measure {
   readonly title: string
   readonly index: 1 | 2 | 3 | 4
@@ -28,7 +28,7 @@ function peakOf(values: readonly number[]): number {
   return values.reduce((peak, value) => (Math.abs(value) > Math.abs(peak) ? value : peak), 0)
 }
 
-/** A row for each node: its bar, and the curves of its figures. */
+/** Shows a row for each node, with its uptime and the curves of its metrics. */
 export function Timeline({
   journal,
   happenings,
@@ -82,7 +82,7 @@ export function Timeline({
   )
 }
 
-/** The outages of the nodes on the way to one, this node's own included. */
+/** Finds the outages of the nodes through which `node` is reached, including the local node. */
 function blindSpotsOf(
   node: FleetNode,
   nodes: readonly FleetNode[],

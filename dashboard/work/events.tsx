@@ -9,10 +9,8 @@ import { momentMs, shortMoment } from '../time.ts'
 import { EventCurve, LatestEvents } from './latest.tsx'
 import { useRate } from './rate.ts'
 
-/** The most under-replicated events that are shown. */
 const MAX_SHORTFALLS = 100
 
-/** An event that lacks replicas. */
 interface Shortfall {
   readonly key: string
   readonly holders: readonly string[]
@@ -25,11 +23,10 @@ export interface EventsProps {
   readonly session: Session
   readonly events: EventsStatus
   readonly members: readonly Member[]
-  /** Changes with each poll. */
+  /** A value that changes with each poll, to trigger a reload. */
   readonly tick: unknown
 }
 
-/** The state of the events that this node puts. */
 export function Events(props: EventsProps) {
   const { session, events, members, tick } = props
   const isAdmin = useRights().may('admin')
@@ -68,7 +65,6 @@ export function Events(props: EventsProps) {
   )
 }
 
-/** The regions and zones over which copies are spread. */
 function Places({ members }: { members: readonly Member[] }) {
   const places = new Map<string, Member[]>()
   for (const member of members) {
@@ -126,7 +122,7 @@ function UnderReplicated({ session, events, tick }: EventsProps) {
   )
 }
 
-/** Reads the first lines of the list, and cancels the rest. */
+/** Reads the first under-replicated events, and cancels the rest of the response. */
 async function shortfalls(session: Session): Promise<readonly Shortfall[]> {
   const response = await session.request('_skerry/events/under-replicated')
   const lines = await bodyOf(response, () => firstLines(response, MAX_SHORTFALLS))

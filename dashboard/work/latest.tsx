@@ -15,7 +15,7 @@ interface LatestEvent {
   readonly text: string
 }
 
-/** The events that this node took in over the last 24 hours. */
+/** Draws the number of events that this node received over the last 24 hours. */
 export function EventCurve({ session }: { session: Session }) {
   const { value: journal } = useJournal(session, '')
   const points = journal?.samples.map(({ fromMs, events }): Point => [fromMs, events]) ?? []

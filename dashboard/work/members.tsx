@@ -8,10 +8,9 @@ import { useRights } from '../rights.ts'
 import { type RequestError, requestErrorOf, type Session } from '../session.ts'
 import type { Member } from '../status.ts'
 
-/** The most keys of a member that are listed. */
 const MAX_KEYS = 200
 
-/** The members that are given work. Once one has a worker, those without one get none. */
+/** Filters the members that can be assigned work. If any member runs a worker, only such members qualify. */
 export function workforceOf(members: readonly Member[]): Member[] {
   const living = members.filter(({ status, weight }) => status !== 'dead' && weight > 0)
   const working = living.filter(({ hasWorker }) => hasWorker)
@@ -23,7 +22,6 @@ export interface MembersProps {
   readonly members: readonly Member[]
 }
 
-/** Lists the members with their shares of the work and their actions. */
 export function Members({ session, members }: MembersProps) {
   const [opened, setOpened] = useState<string>()
   const slots = members.reduce((sum, member) => sum + member.slots, 0)
@@ -52,9 +50,8 @@ export function Members({ session, members }: MembersProps) {
 interface RowProps {
   readonly session: Session
   readonly member: Member
-  /** The member's share of all slots. */
   readonly share: number
-  /** The share that its weight calls for. */
+  /** The share of slots that the member should have by its weight. */
   readonly fair: number
   readonly isOpen: boolean
   readonly toggle: () => void
@@ -89,7 +86,7 @@ function Row({ session, member, share, fair, isOpen, toggle }: RowProps) {
   )
 }
 
-/** The number of keys that a drained member has yet to hand over. */
+/** Shows how many keys a draining member has yet to hand over. */
 function HandingOver({ session, member }: { session: Session; member: Member }) {
   const { value } = useLoaded(() => keysOf(session, member.id), [session, member])
   if (value === undefined || value.length === 0) return <>drained</>
@@ -160,7 +157,6 @@ function Actions({ session, member }: { session: Session; member: Member }) {
   )
 }
 
-/** The work of a member. */
 function Keys({ session, id }: { session: Session; id: string }) {
   const { value, error } = useLoaded(() => keysOf(session, id), [session, id])
   const keys = value ?? []
@@ -182,7 +178,6 @@ function Keys({ session, id }: { session: Session; id: string }) {
   )
 }
 
-/** @throws RequestError */
 async function keysOf(session: Session, id: string): Promise<readonly string[]> {
   const path = `_skerry/cluster/keys?id=${encodeURIComponent(id)}`
   return (await session.json<{ keys: readonly string[] }>(path)).keys

@@ -2,10 +2,9 @@ import { useState } from 'preact/hooks'
 import { Failure } from '../parts.tsx'
 import { type RequestError, requestErrorOf, type Session } from '../session.ts'
 
-/** The members that would take over from the owner. */
+/** Number of fallback members shown after the owner. */
 const NEXT = 2
 
-/** Finds the owner of a key. */
 export function Owner({ session }: { session: Session }) {
   const [key, setKey] = useState('')
   const [found, setFound] = useState<{ key: string; nodes: readonly string[] }>()

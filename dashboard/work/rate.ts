@@ -2,7 +2,7 @@ import { useRef } from 'preact/hooks'
 
 const WINDOW_MS = 60_000
 
-/** The shortest observation that gives a rate. */
+/** Minimum observation time before a rate is shown. */
 const LEAST_MS = 4000
 
 interface Sample {
@@ -10,10 +10,7 @@ interface Sample {
   readonly count: number
 }
 
-/**
- * Growth of a count per minute, over the last minute.
- * @returns undefined until it was watched for some seconds
- */
+/** Measures a counter's growth per minute, over the last minute. Undefined for the first few seconds. */
 export function useRate(count: number): number | undefined {
   const samples = useRef<readonly Sample[]>([])
   const atMs = Date.now()

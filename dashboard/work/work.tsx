@@ -10,7 +10,6 @@ export interface WorkProps {
   readonly cluster: ClusterStatus
 }
 
-/** The members of the cluster, and their shares of the work. */
 export function Work({ session, cluster }: WorkProps) {
   const { name, state, leader, recovering, members = [], lastError } = cluster
   return (

@@ -8,7 +8,6 @@ const MINUTE_MS = 60_000
 const RETENTION_MS = 60 * MINUTE_MS
 const STEPS = 40
 
-/** A summary of one run. */
 export interface AgeingReport {
   readonly seed: number
   readonly nodes: number
@@ -19,9 +18,9 @@ export interface AgeingReport {
 }
 
 /**
- * Events that grow old, on nodes that crash, are away for long, have wrong clocks and lose messages.
- * An event inside the retention is never dropped, a dropped one never returns, and what a majority
- * had is exported before it goes.
+ * Tests the retention of events on nodes that crash, stay away, have wrong clocks and lose messages. Events within the
+ * retention period must stay, and deleted events must never return. Events stored on a majority must be exported before
+ * their deletion.
  */
 export class AgeingScenario {
   readonly #seed: number
@@ -33,7 +32,7 @@ export class AgeingScenario {
   /** Keys stored on a majority, which must be exported. */
   readonly #certain = new Set<string>()
   readonly #exported = new Set<string>()
-  /** The highest start that each node's log had. */
+  /** The highest retention cutoff seen on each node. */
   readonly #starts = new Map<string, string>()
   #faults = 0
 
@@ -64,7 +63,7 @@ export class AgeingScenario {
     return report
   }
 
-  /** Half of the nodes are no majority: alone they drop nothing. */
+  /** Checks that half of the nodes, being no majority, delete nothing on their own. */
   async #checkHalf(): Promise<void> {
     // An export would fail without the others, and so prevent the drop by itself.
     for (const node of this.#all) {
@@ -72,7 +71,7 @@ export class AgeingScenario {
       await this.#start(node, { beforeDrop: undefined })
     }
     for (const node of this.#all.slice(this.#nodes.size >> 1)) this.#crash(node)
-    // Drops that were agreed on before may still be under way.
+    // Let deletions finish that were agreed on before the crashes.
     await this.#env.advance(5 * MINUTE_MS)
     const latest = () =>
       this.#all
@@ -132,7 +131,7 @@ export class AgeingScenario {
     }
   }
 
-  /** The clock of one node is wrong by up to ten days, or right again. */
+  /** Sets one node's clock wrong by up to ten days, or corrects it. */
   #toggleClockError(): void {
     const node = this.#all.at(-1) as SimNode
     const wrongMs = Math.round((this.#env.random() - 0.5) * 20 * 24 * 60 * MINUTE_MS)
@@ -185,7 +184,7 @@ export class AgeingScenario {
     await this.#scan()
   }
 
-  /** Events that a node dropped must not come back to it, whoever still has them. */
+  /** Checks that a node's scan returns no event below its retention cutoff, even if peers still have one. */
   async #scan(): Promise<void> {
     const node = this.#all[this.#env.pick(this.#nodes.size)] as SimNode
     if (!node.running) return
@@ -195,7 +194,7 @@ export class AgeingScenario {
       for await (const [first] of coordinator.scanTexts()) return first?.key
       return undefined
     }
-    // A node that crashes meanwhile gives no answer.
+    // Time out, since a node that crashes during the scan never answers.
     const late = new Promise<undefined>((resolve) => {
       this.#env.setTimer(10_000, () => resolve(undefined))
     })

@@ -6,7 +6,10 @@ import { UnderReplicatedEvents } from '../../src/events/repair/under-replicated.
 import { AgeingScenario } from './ageing.ts'
 import { EventsScenario } from './scenario.ts'
 
-/** The first fault that one of the seeds shows: later ones are there in case a change of the product spares the first. */
+/**
+ * Returns the first violation found with these seeds. Several are tried, since a code change may alter what a seed
+ * does.
+ */
 async function firstFault(
   seeds: readonly number[],
   run: (seed: number) => Promise<unknown>,

@@ -38,7 +38,7 @@ export class VirtualEnv implements Env {
     return () => this.#timers.delete(timer)
   }
 
-  /** mulberry32 */
+  /** Returns the next number of the mulberry32 generator. */
   random(): number {
     this.#state = (this.#state + 0x6d2b79f5) >>> 0
     let mixed = Math.imul(this.#state ^ (this.#state >>> 15), this.#state | 1)
@@ -50,7 +50,6 @@ export class VirtualEnv implements Env {
     return createHash('sha256').update(text).digest('hex')
   }
 
-  /** A whole number from 0 to before `below`. */
   pick(below: number): number {
     return Math.floor(this.random() * below)
   }
@@ -72,7 +71,7 @@ export class VirtualEnv implements Env {
     this.#nowMs = untilMs
   }
 
-  /** Lets time pass until `work` is done. @throws if it takes more than an hour */
+  /** Advances time until `work` settles. @throws if that takes more than an hour */
   async pass<T>(work: Promise<T>): Promise<T> {
     let isDone = false
     const end = () => (isDone = true)

@@ -5,15 +5,15 @@ import type { VirtualEnv } from './env.ts'
 import type { Life, SimNode } from './node.ts'
 
 /**
- * A network that delays, loses and cuts. A request whose way is cut is refused at once or never
- * answered, as chance has it.
+ * A network with delays, message loss and partitions. A request across a partition is randomly either refused or never
+ * answered.
  */
 export class SimNetwork {
   /** Share of requests and responses that are lost. */
   loss = 0
   readonly #env: VirtualEnv
   readonly #nodes: ReadonlyMap<string, SimNode>
-  /** Nodes of the same group reach each other. */
+  /** The partition of each node. Only nodes in the same partition reach each other. */
   readonly #groups = new Map<string, number>()
   /** Nodes that take requests and don't answer. */
   readonly silent = new Set<string>()
@@ -35,7 +35,7 @@ export class SimNetwork {
     this.loss = 0
   }
 
-  /** The network as one life of a node uses it. */
+  /** Returns the transport for one run of a node. */
   transport(from: string, life: Life): PeerTransport {
     return {
       put: (peer: Peer, { key, text }: Replica) =>

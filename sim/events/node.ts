@@ -45,10 +45,9 @@ export class Life implements Env {
   }
 }
 
-/** A disk that outlives its node's lives; a write takes time, and a crash may cut it off. */
+/** A disk that survives restarts of its node. A write takes time, and a crash may interrupt it. */
 export class Disk {
   readonly engine = new MemoryEngine()
-  /** Whether it refuses writes. */
   isFull = false
   readonly #env: VirtualEnv
 
@@ -56,7 +55,7 @@ export class Disk {
     this.#env = env
   }
 
-  /** The disk as one life of the node sees it. */
+  /** Returns the storage engine for one run of the node. */
   mount(life: Life): Engine {
     const { engine } = this
     return {
@@ -68,7 +67,7 @@ export class Disk {
     }
   }
 
-  /** Loses everything, as a new disk in the old one's place. */
+  /** Erases everything, as if the disk were replaced. */
   async wipe(): Promise<void> {
     const keys: string[] = []
     for await (const items of this.engine.scan({ from: '', to: '\uffff' })) {
@@ -89,19 +88,17 @@ export class Disk {
   }
 }
 
-/** A node's location. */
 export interface Place {
   readonly zone: string
   readonly region: string
 }
 
-/** The place of a node, as another one sees it. */
+/** Describes a node's zone and region relative to those of another node. */
 export function locationFrom(own: Place, { zone, region }: Place): PeerLocation {
   if (region !== own.region) return { region, zoneInRegion: zone }
   return zone === own.zone ? {} : { zone }
 }
 
-/** Options of a node and of the log that it keeps. */
 export interface SimNodeOptions extends Omit<
   CoordinatorOptions,
   'env' | 'id' | 'engine' | 'transport'
@@ -116,7 +113,7 @@ export interface Running {
   readonly generateKey: KeyGenerator
 }
 
-/** A node of the simulated cluster: its disks stay, the rest comes and goes. */
+/** A simulated node. Its disks survive crashes; everything else is created anew at each start. */
 export class SimNode {
   readonly id: string
   readonly place: Place
@@ -157,7 +154,7 @@ export class SimNode {
     return this.running
   }
 
-  /** Running, or about to. */
+  /** True if the node is running or starting. */
   get isUp(): boolean {
     return this.#life?.isOver === false
   }
@@ -170,7 +167,6 @@ export class SimNode {
     this.running.coordinator.addPeer({ id: other.id }, location)
   }
 
-  /** Another node is gone for good. */
   forget(other: SimNode): void {
     this.peers.delete(other.id)
     this.running?.coordinator.dropPeer({ id: other.id })
@@ -181,13 +177,13 @@ export class SimNode {
     this.running = undefined
   }
 
-  /** The start of the log as it is on the disk: events with lower keys were dropped. */
+  /** The retention cutoff stored on the disk. */
   get logStart(): string {
     const record = this.disk.engine.get('events/start/at')
     return record === undefined ? '' : readText(unpack(record), 'record')
   }
 
-  /** Whether the event lies on the disk, whatever the node is doing. */
+  /** True if the event is on the disk, whether or not the node is running. */
   holds(key: string): boolean {
     return this.disk.engine.get(`events/log/${key}`) !== undefined
   }

@@ -2,13 +2,11 @@ import { PeerBook } from '../../src/events/peers/peers.ts'
 import { place, type ReplicationStrategy } from '../../src/events/placement/placement.ts'
 import { locationFrom, type Place } from './node.ts'
 
-/** A node with its location. */
 export interface PlacedNode {
   readonly id: string
   readonly place: Place
 }
 
-/** The rule for the copies of an event. */
 export interface Wish {
   readonly replicationFactor: number
   readonly replicationStrategy: ReplicationStrategy

@@ -2,8 +2,8 @@ import { env } from 'node:process'
 import { expect, test } from 'vitest'
 import { EventsScenario } from './scenario.ts'
 
-// A few for every change, more in `npm run test:long`: EVENTS_SEEDS=2000 npx vitest run sim/events
-// One seed again: EVENTS_FIRST_SEED=1234 EVENTS_SEEDS=1 npx vitest run sim/events
+// The default is a few seeds. For more: EVENTS_SEEDS=2000 npx vitest run sim/events. To replay one, also set
+// EVENTS_FIRST_SEED.
 
 const seeds = Number(env['EVENTS_SEEDS'] ?? 6)
 const first = Number(env['EVENTS_FIRST_SEED'] ?? 1)

@@ -7,7 +7,6 @@ import { SimNode, type Running } from './node.ts'
 import { isPlaced } from './placed.ts'
 import { promisedCopies } from './promise.ts'
 
-/** A summary of one run. */
 export interface ScenarioReport {
   readonly seed: number
   readonly nodes: number
@@ -15,11 +14,11 @@ export interface ScenarioReport {
   readonly acknowledged: number
   readonly faults: number
   readonly scans: number
-  /** Acknowledgements that promised more than one copy in a region. */
+  /** The number of acknowledgements that guaranteed more than one replica in a region. */
   readonly promises: number
-  /** Events that lacked copies while nodes were away or full. */
+  /** The number of events listed as under-replicated while nodes were away or had full disks. */
   readonly listed: number
-  /** Events that were on no disk but the one that is gone for good. */
+  /** The number of events whose only replica was on the permanently removed node. */
   readonly singleCopiesLost: number
 }
 
@@ -48,11 +47,10 @@ const REST_MS = 10_000
 const SETTLE_MS = 900_000
 
 /**
- * Events under crashes, partitions, silent peers, lost messages, joins and a drop, all from one
- * seed. Checked on the way: no acknowledgement below its level. Checked while nodes are still away or
- * full: each event is where the strategy wants it, or listed. Checked after healing: all are there,
- * on as many distinct disks as they should, hints are used up, and a scan sees each event once and
- * in order.
+ * Tests events under crashes, partitions, silent peers, lost messages, joins and one removal, all from one seed.
+ * - Always: no put is acknowledged below its commit level.
+ * - While nodes are away or full: each event is correctly placed, or listed as under-replicated.
+ * - After healing: each event has all its replicas, no hints remain, and a scan returns each event once, in order.
  */
 export class EventsScenario {
   readonly #seed: number
@@ -304,7 +302,7 @@ export class EventsScenario {
     await this.#env.advance(SETTLE_MS)
     const [node] = this.#nodes.values() as unknown as [SimNode]
     const found = await this.#env.pass(node.running!.coordinator.repair())
-    // Hints, list and sweeps of the nodes themselves must have left nothing to do.
+    // The nodes' own handoff and repair must have left nothing to do.
     if (found.copied + found.missing + found.unconfirmed > 0) this.#fail(JSON.stringify(found))
   }
 

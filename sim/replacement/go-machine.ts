@@ -8,7 +8,7 @@ import type { Http } from './http.ts'
 import type { Ledger } from './ledger.ts'
 import { LEADER, type Machine, NODES, PORT, USERS } from './machine.ts'
 
-/** A Go server on simulated hardware. It tells the ledger which of its writes it gives up. */
+/** A simulated Go server. It reports to the ledger which writes the pivot protocol allows it to lose. */
 export class GoMachine extends GoServer implements Machine {
   readonly host: string
   readonly #http: Http

@@ -4,7 +4,7 @@ import {
   ORIGINATOR_HEADER,
 } from '../../src/pivot/protocol/http.ts'
 
-/** An entry as Go peers keep it. Times fit into a bigint only. */
+/** An entry as Go peers store it, with times in nanoseconds. */
 interface GoEntry {
   created: bigint
   updated: bigint
@@ -12,43 +12,41 @@ interface GoEntry {
   data: string
 }
 
-/** The configuration of a Go server. */
 export interface GoServerOptions {
   readonly keys: readonly string[]
-  /** `host:port` of its leader; without one it leads. */
+  /** The leader's `host:port`; absent if this server leads. */
   readonly leader?: string
   /** Returns the `host:port` of the nodes that a leader notifies. */
   readonly nodes?: () => readonly string[]
 }
 
-/** A request, without the limits of its sender. */
+/** An HTTP request without its timeout and size limit. */
 export type PeerRequest = Omit<HttpRequest, 'timeoutMs' | 'maxBytes'>
 
 /**
- * A model of a Go server with pivot, faults included. It compares one `lastEntry` a key, fetches whole lists, deletes what
- * they lack, ignores failed pushes, looks for news before it answers a read, and takes any POST and DELETE whatever its
- * time. Subclasses give it a clock and a network.
+ * Models a Go server with the pivot library, including its faults. It compares one timestamp per key, fetches whole
+ * lists and deletes unlisted entries. It ignores failed pushes, pulls before each read, and accepts any write or delete
+ * whatever its time. Subclasses supply a clock and a network.
  */
 export abstract class GoServer {
   readonly entries = new Map<string, GoEntry>()
-  /** The last delete of a key: one time, gone with the next write. */
+  /** The time of each key's last delete. The next write to the key clears it. */
   readonly deletes = new Map<string, bigint>()
   readonly #options: GoServerOptions
   #last = 0n
-  /** The last of the exchanges with the leader, which take turns. */
+  /** The last queued exchange with the leader. Exchanges run one at a time. */
   #exchange: Promise<void> | undefined
 
   constructor(options: GoServerOptions) {
     this.#options = options
   }
 
-  /** Its `host:port`. */
   abstract get address(): string
 
   /** Wall time in nanoseconds. */
   protected abstract clock(): bigint
 
-  /** Rejects if no answer comes. */
+  /** Sends a request to a peer. Rejects if no response arrives. */
   protected abstract send(request: PeerRequest): Promise<HttpAnswer>
 
   async set(path: string, data: string): Promise<void> {
@@ -70,7 +68,6 @@ export abstract class GoServer {
     await this.#announce(path, now)
   }
 
-  /** The JSON text at a path. */
   data(path: string): string | undefined {
     return this.entries.get(path)?.data
   }
@@ -130,7 +127,7 @@ export abstract class GoServer {
     const listed = await this.#list(key)
     if (listed === undefined) {
       if (key.endsWith('/*')) return
-      // Any failure of a single key reads as: it is not there.
+      // A Go node treats any failure to fetch a single entry as a delete.
       this.entries.delete(key)
       this.deletes.delete(key)
       return
@@ -227,7 +224,6 @@ export abstract class GoServer {
     }
   }
 
-  /** Serves a request of a peer. */
   async answer({ method, url, headers, body = '' }: PeerRequest): Promise<HttpAnswer> {
     const { pathname: path, searchParams } = new URL(url)
     const originator = headers?.[ORIGINATOR_HEADER] ?? ''
@@ -268,7 +264,7 @@ export abstract class GoServer {
   }
 
   async #take(path: string, body: string, originator: string) {
-    // Its routes know letters and digits only.
+    // The Go routes accept only letters and digits in paths.
     if (!/^[a-zA-Z*\d/]+$/.test(path)) return { status: 404, body: '404 page not found' }
     const [, created = '', updated = '', , data = ''] = [...body.matchAll(ENTRY)][0] ?? []
     this.entries.set(path, { created: BigInt(created), updated: BigInt(updated), data })
@@ -305,7 +301,7 @@ export abstract class GoServer {
 
 const OK = { status: 200, body: '' }
 
-/** An entry in JSON; the data of these tests holds no braces in braces. */
+/** Matches an entry in JSON. The test data has no nested objects. */
 const ENTRY =
   /"created":(\d+),"updated":(\d+),"index":"([^"]*)",(?:"path":"[^"]*",)?"data":("[^"]*"|\{[^}]*\}|[^,{}]+)\}/g
 

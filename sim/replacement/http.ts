@@ -3,20 +3,19 @@ import type { Network } from '../network.ts'
 import type { Process } from '../process.ts'
 import type { PeerRequest } from './go-server.ts'
 
-/** The time after which Go and Skerry give up connecting. */
+/** The connect timeout of both Go and Skerry. */
 const CONNECT_LIMIT_MS = 500
 
-/** A server at a host name. */
 export interface HttpServer {
   readonly process: Process
   readonly answer: (request: PeerRequest, fromHost: string) => Promise<HttpAnswer>
 }
 
-/** HTTP on the simulated network. A process has the name of its host; cuts lose requests and answers alike. */
+/** HTTP over the simulated network. Processes are named after their hosts. A partition loses requests and responses. */
 export class Http {
   readonly network: Network
   readonly #servers = new Map<string, HttpServer & { readonly run: string }>()
-  /** Fails the requests that a process has yet to answer. */
+  /** The requests in flight: for each, a function that fails it, and the process that serves it. */
   readonly #unanswered = new Map<() => void, Process>()
   #runs = 0
 

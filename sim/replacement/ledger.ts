@@ -4,10 +4,10 @@ import { wallNs } from '../env.ts'
 import type { World } from '../world.ts'
 import type { Machine } from './machine.ts'
 
-/** Writes so close together may win in either order: a stamp is taken when the disk is ready. */
+/** Writes within this time of each other may win in either order, since a stamp is taken when the disk is ready. */
 const SAME_TIME_MS = 10
 
-/** A Go leader takes a delete whatever its time, so a delete also removes the writes made while it was on its way. */
+/** The longest transit time of a delete. A Go leader applies it whatever its stamp, so it removes newer writes too. */
 const DELETE_ON_ITS_WAY_MS = 1500
 
 /** A write by a client. The data of each is unique. */
@@ -16,15 +16,15 @@ export interface ClientWrite {
   readonly path: string
   readonly data: string | null
   readonly atMs: number
-  /** An entry that a Go node creates over a tombstone counts from its arrival at the leader. */
+  /** The effective time of an entry re-created by a Go node, which is its arrival at the leader. */
   createdMs?: number
-  /** A Skerry node has acknowledged or stored it. */
+  /** True if a Skerry node has acknowledged or stored the write. */
   isAtSkerry: boolean
-  /** A Go server has acknowledged it, and no rule allows its loss. */
+  /** True if a Go server has acknowledged the write, and no rule allows its loss. */
   isOwed: boolean
 }
 
-/** All writes to a fleet, and the rules for which of them may be lost: G16 and G17 of docs/internals/invariants.md. */
+/** Records all writes to a fleet, and checks which may be lost: rules G16 and G17 of docs/internals/invariants.md. */
 export class Ledger {
   readonly #world: World
   readonly #writes: ClientWrite[] = []
@@ -53,13 +53,13 @@ export class Ledger {
     if (created >= updated) write.createdMs = Number((created - wallNs(0)) / NS_PER_MS)
   }
 
-  /** Gives up a value that a client replaces or deletes at a Go server. */
+  /** Allows the loss of a value that a client replaces or deletes at a Go server. */
   replaced(data: string | undefined): void {
     const write = this.#writeOf(data)
     if (write !== undefined) write.isOwed = false
   }
 
-  /** Gives up the writes that Go servers lost among themselves, or that only the Go leader had. */
+  /** Allows the loss of writes that no Go node has when the Go leader stops. */
   goLeaderEnded(goNodes: readonly Machine[]): void {
     this.#goLeaderEndedMs = this.#world.nowMs
     for (const write of this.#writes) {
@@ -67,7 +67,7 @@ export class Ledger {
     }
   }
 
-  /** Gives up the writes of a Go node while a list was on its way: it deletes them, and their push may fail. */
+  /** Allows the loss of writes that a Go node made while fetching a list: it deletes them, and their push may fail. */
   fetched(host: string, sinceMs: number): void {
     const isFromGo = sinceMs < this.#goLeaderEndedMs
     for (const write of this.#writes) {
@@ -76,7 +76,7 @@ export class Ledger {
     }
   }
 
-  /** Fails unless the machine has each write that has to last, or a later one. */
+  /** Fails unless the machine has every write that must survive, or a later one. */
   check(machine: Machine): void {
     for (const write of this.#writes) {
       const { host, path, data, atMs, isAtSkerry, isOwed } = write

@@ -9,13 +9,13 @@ import { Ledger } from './ledger.ts'
 import { LEADER, type Machine, PORT } from './machine.ts'
 import { SkerryMachine } from './skerry-machine.ts'
 
-/** Longer than the longest pause between two dials, and between two polls. */
+/** Time allowed for convergence, longer than the longest pause between two dials or polls. */
 const SETTLE_MS = 90_000
 
-/** The time that the guide leaves a Go node without writes before it is stopped. */
+/** The time without writes that the migration guide requires before a Go node is stopped. */
 const DRAIN_MS = 10_000
 
-/** Ways to do it against the guide, so that tests see the rules fail. */
+/** Deliberate violations of the migration guide, to test that the checks notice them. */
 export type Mistake = 'wipe a node' | 'stop Go nodes unread'
 
 /** "Replacing a fleet" of docs/coming-from/pivot.md, with writes at every node, cuts and crashes. */
@@ -98,7 +98,7 @@ class Replacement {
     await this.#world.run(DRAIN_MS)
   }
 
-  /** Fails unless all machines come to hold the same, without a further read or write. */
+  /** Fails unless all machines converge without further reads or writes. */
   async #settle(): Promise<void> {
     const machines = [...this.#machines.values()]
     const differs = (path: string) => new Set(machines.map((one) => one.data(path))).size > 1
@@ -111,7 +111,7 @@ class Replacement {
     this.#world.fail('convergence', `${path}: ${held.join(', ')}`)
   }
 
-  /** Lets clients and faults act for so long, often in bursts. */
+  /** Runs random writes and faults for a time, often in bursts. */
   async #work(durationMs: number): Promise<void> {
     const world = this.#world
     const { random } = world
@@ -137,7 +137,9 @@ class Replacement {
     else if (machine instanceof GoMachine) this.#look(machine, path)
   }
 
-  /** Go nodes compare both ways at their start. Under a Go leader that deletes the entries of others: see the guide. */
+  /**
+   * Makes a Go node read or fully synchronise. Under a Go leader it only reads, since a full sync would delete entries.
+   */
   #look(machine: GoMachine, path: string): void {
     const isSafe = this.#machines.get(LEADER) instanceof SkerryMachine
     void (isSafe && this.#world.random.chance(0.5) ? machine.synchronize() : machine.read(path))

@@ -100,7 +100,7 @@ export class SkerryMachine implements Machine {
     })
   }
 
-  /** Links natively once the leader offers that, as the server does. */
+  /** Returns a transport that links natively once the leader offers that, as a real node does. */
   #transport(pivot: Pivot): Transport {
     const leader = new Remote(this.#http.client(this.#process), LEADER_URL, () => undefined)
     const links = this.#http.network.transport(this.#process)
