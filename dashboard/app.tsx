@@ -7,7 +7,7 @@ import { FleetContext, fleetViewOf, NO_FLEET, useFleet } from './fleet-view.ts'
 import { CutOff } from './fleet/cut-off.tsx'
 import { Fleet } from './fleet/fleet.tsx'
 import { Marks } from './fleet/marks.tsx'
-import { type Look, useLook, useVerdict } from './look.ts'
+import { type PolledStatus, useStatusLoader, useVerdict } from './look.ts'
 import { Pivot } from './pivot.tsx'
 import { type Place, usePlace } from './place.ts'
 import { type Loaded, useLoaded, usePolled } from './poll.ts'
@@ -26,7 +26,7 @@ import { Work } from './work/work.tsx'
 const STATUS_INTERVAL_MS = 2000
 
 /** Polls between reloads of a list, for visitors who may not read the status and so can't detect changes. */
-const BLIND_INTERVALS = 2
+const RELOAD_POLLS = 2
 
 /** The root component. A new token starts a new session, so no data of the old one stays on the screen. */
 export function App() {
@@ -38,7 +38,7 @@ function SessionPage({ changed }: { readonly changed: () => void }) {
   const [refusals, setRefusals] = useState(0)
   const session = useMemo(() => new Session(keptToken(), () => setRefusals((n) => n + 1)), [])
   useEffect(() => () => session.close(), [session])
-  const loaded = usePolled(useLook(session), STATUS_INTERVAL_MS)
+  const loaded = usePolled(useStatusLoader(session), STATUS_INTERVAL_MS)
   const place = usePlace()
   const { rights, refusal } = useRightsOf(session, refusals)
   useRecovery(loaded.error !== undefined)
@@ -182,7 +182,7 @@ function Title({ name }: { name: string | undefined }) {
   )
 }
 
-function Freshness({ loaded: { error, loadedMs } }: { loaded: Loaded<Look> }) {
+function Freshness({ loaded: { error, loadedMs } }: { loaded: Loaded<PolledStatus> }) {
   const state = useFleet().cutOffFrom.length > 0 ? 'cut off,' : 'live,'
   if (loadedMs === undefined) return <p class="fresh" />
   return (
@@ -193,7 +193,7 @@ function Freshness({ loaded: { error, loadedMs } }: { loaded: Loaded<Look> }) {
 }
 
 interface UnreachedProps {
-  readonly loaded: Loaded<Look>
+  readonly loaded: Loaded<PolledStatus>
   readonly name: string | undefined
 }
 
@@ -217,7 +217,7 @@ interface TabProps {
   readonly tab: string
   readonly session: Session
   readonly place: Place
-  readonly look: Look | undefined
+  readonly look: PolledStatus | undefined
   readonly verdict: Verdict | undefined
 }
 
@@ -226,7 +226,7 @@ function Tab({ tab, session, place, look, verdict }: TabProps) {
   const { status, turn } = look
   if (tab === 'data' || status === undefined) {
     // Include the conflict count, since a conflict that this node wins changes no entry.
-    const change = status ? status.seq + status.sync.conflicts : Math.floor(turn / BLIND_INTERVALS)
+    const change = status ? status.seq + status.sync.conflicts : Math.floor(turn / RELOAD_POLLS)
     const withheld = status?.sync.withheld ?? 0
     return <Data {...{ session, place, change, withheld }} />
   }

@@ -5,13 +5,13 @@ import type { Status } from './status.ts'
 import { shortMoment } from './time.ts'
 
 /** The result of one poll. The status is missing without the right to see it. */
-export interface Look {
+export interface PolledStatus {
   readonly status: Status | undefined
   readonly turn: number
 }
 
 /** Makes the function that polls the status. After a refusal it only checks that the node answers. */
-export function useLook(session: Session): () => Promise<Look> {
+export function useStatusLoader(session: Session): () => Promise<PolledStatus> {
   return useMemo(() => {
     let isRefused = false
     let turn = 0

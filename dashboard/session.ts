@@ -89,7 +89,7 @@ export function keepToken(token: string | undefined): boolean {
  * Encodes a path for a URL.
  * @throws RequestError if a segment is empty, `.` or `..`, which would address another resource
  */
-export function addressed(path: string): string {
+export function encodePath(path: string): string {
   if (/(^|\/)\.{0,2}(\/|$)/.test(path)) {
     throw new RequestError('PATH_INVALID', 0, `'${path}' is no path.`)
   }

@@ -14,7 +14,7 @@ export interface ComposerProps {
   readonly done: (path: string | undefined) => void
 }
 
-const BEGINNING = '{}'
+const INITIAL_TEXT = '{}'
 
 /** Writes a new entry, or pushes one to a list. */
 export function Composer({ session, path: first, done }: ComposerProps) {
@@ -87,9 +87,9 @@ export function Composer({ session, path: first, done }: ComposerProps) {
 function useNewEntry(first: string) {
   const [{ path, text }, setEntry] = useState(() => {
     const draft = draftOf(NEW_ENTRY)
-    return { path: draft?.path ?? first, text: draft?.text ?? BEGINNING }
+    return { path: draft?.path ?? first, text: draft?.text ?? INITIAL_TEXT }
   })
-  const isChanged = path !== first || text !== BEGINNING
+  const isChanged = path !== first || text !== INITIAL_TEXT
   useEffect(() => {
     keepDraft(NEW_ENTRY, isChanged ? { path, text, base: null } : undefined)
   }, [path, text])

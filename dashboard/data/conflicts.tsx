@@ -8,20 +8,20 @@ import { dayAndTime } from '../time.ts'
 import type { Side } from './changes.tsx'
 import { Pager, PathLink, Search } from './controls.tsx'
 import { saveChanges, write } from './editor.tsx'
-import { entryAt } from './held.ts'
+import { entryAt } from './watched.ts'
 import { type ListProps, useListing } from './listing.ts'
 import { Restore } from './restore.tsx'
 import { Sides } from './sides.tsx'
 
 /** One version of a conflict. `stands` is true if it is the path's current value. */
-type Contender = Side & { readonly stands?: boolean }
+type ConflictSide = Side & { readonly stands?: boolean }
 
 /** A row of `GET /?api=conflicts`. */
 interface Conflict {
   readonly atMs: number
   readonly path: string
-  readonly winner: Contender
-  readonly loser: Contender
+  readonly winner: ConflictSide
+  readonly loser: ConflictSide
   /** The version that the path holds now. */
   readonly current?: string
   /** True if only some members were in conflict. Both texts then have only those members. */

@@ -4,7 +4,7 @@ import { awayWords, pageOf, useFleet } from '../fleet-view.ts'
 import { useLoaded } from '../poll.ts'
 import type { Session } from '../session.ts'
 import { Changes, type Side } from './changes.tsx'
-import type { HeldEntry } from './held.ts'
+import type { VersionedEntry } from './watched.ts'
 
 /** Limit on the peers listed individually. */
 const MAX_LINES = 4
@@ -19,7 +19,7 @@ interface Copy {
 export interface CopiesProps {
   readonly session: Session
   readonly path: string
-  readonly entry: HeldEntry | null
+  readonly entry: VersionedEntry | null
 }
 
 /** Lists the peers on which an entry may have a different value, with the reason. */

@@ -39,7 +39,7 @@ export function Data({ session, place, change, withheld }: DataProps) {
       {place.show === '' && (
         <Finder {...{ session, found, place }} compose={() => setComposing(true)} />
       )}
-      {composing && <Composer session={session} path={beginningOf(place)} done={compose} />}
+      {composing && <Composer session={session} path={pathPrefixOf(place)} done={compose} />}
       {!composing && place.open !== '' && (
         <EntryPane
           key={place.open}
@@ -53,7 +53,7 @@ export function Data({ session, place, change, withheld }: DataProps) {
 }
 
 /** Suggests the start of a new entry's path from the current search or group. */
-function beginningOf({ filter, group }: Place): string {
+function pathPrefixOf({ filter, group }: Place): string {
   return termsOf(filter).globs[0] ?? (group === '' ? '' : `${group}/`)
 }
 

@@ -49,7 +49,7 @@ export function Differences({ session, place, change }: ListProps) {
           ))}
         </select>
       </h2>
-      {peer && peer.state !== 'linked' && <OtherHalf peer={peer} filter={place.filter} />}
+      {peer && peer.state !== 'linked' && <PeerSideLink peer={peer} filter={place.filter} />}
       <Search place={place} label="Search differences" hint="A path, prices/* or words" />
       <p class="quiet summary">{page ? summaryOf(page, place) : '…'}</p>
       {error && <Failure error={error} />}
@@ -71,7 +71,7 @@ function summaryOf({ total, more, keys }: DifferencesPage, { node, filter }: Pla
 }
 
 /** Links to an unlinked peer's own dashboard, since this node can't know the changes made there. */
-function OtherHalf({ peer, filter }: { peer: FleetNode; filter: string }) {
+function PeerSideLink({ peer, filter }: { peer: FleetNode; filter: string }) {
   const { id } = peer
   const href = pageOf(peer, {
     tab: 'data',

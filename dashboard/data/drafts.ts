@@ -1,11 +1,11 @@
 import { useEffect, useState } from 'preact/hooks'
-import type { HeldEntry } from './held.ts'
+import type { VersionedEntry } from './watched.ts'
 
 /** Text that was typed and is not saved yet. */
 export interface Draft {
   readonly text: string
   /** The entry when the edit began; null if the path was empty. */
-  readonly base: HeldEntry | null
+  readonly base: VersionedEntry | null
   /** The path of a new entry. */
   readonly path?: string
 }

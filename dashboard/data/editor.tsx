@@ -1,11 +1,11 @@
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { compact, indented } from '../json.ts'
 import { Failure } from '../parts.tsx'
-import { addressed, type RequestError, requestErrorOf, type Session } from '../session.ts'
+import { encodePath, type RequestError, requestErrorOf, type Session } from '../session.ts'
 import { JsonArea, showFault } from './area.tsx'
 import { draftOf, keepDraft } from './drafts.ts'
 import { faultOf } from './fault.ts'
-import type { HeldEntry } from './held.ts'
+import type { VersionedEntry } from './watched.ts'
 import { mergePatchOf } from './merge.ts'
 import { Overtaken } from './overtaken.tsx'
 import { conditionOn } from './restore.tsx'
@@ -15,7 +15,7 @@ export interface EditorProps {
   readonly session: Session
   readonly path: string
   /** The stored entry, which may change during the edit. */
-  readonly entry: HeldEntry | null
+  readonly entry: VersionedEntry | null
   /** The stored entry's version in the history, which names its author. */
   readonly current: Version | undefined
   /** Called after the edit is saved or discarded. */
@@ -117,7 +117,7 @@ function useEditing({ session, path, entry, done }: EditorProps) {
     keepDraft(path, undefined)
     done()
   }
-  const saveOver = async (json: string, over: HeldEntry | null): Promise<void> => {
+  const saveOver = async (json: string, over: VersionedEntry | null): Promise<void> => {
     if (busy) return
     setBusy(true)
     setError(undefined)
@@ -130,14 +130,14 @@ function useEditing({ session, path, entry, done }: EditorProps) {
       setBusy(false)
     }
   }
-  const save = (json: string, over: HeldEntry | null): void => void saveOver(json, over)
+  const save = (json: string, over: VersionedEntry | null): void => void saveOver(json, over)
   return { text, base, type, error, busy, save, discard }
 }
 
 /** Caches formatted values, since the text is compared with the stored one at each key press. */
-const texts = new WeakMap<HeldEntry, string>()
+const texts = new WeakMap<VersionedEntry, string>()
 
-function textOf(entry: HeldEntry | null): string {
+function textOf(entry: VersionedEntry | null): string {
   if (entry === null) return ''
   const text = texts.get(entry) ?? indented(entry.data).text
   texts.set(entry, text)
@@ -149,12 +149,12 @@ export async function saveChanges(
   session: Session,
   path: string,
   text: string,
-  over: Pick<HeldEntry, 'data' | 'version'> | null,
+  over: Pick<VersionedEntry, 'data' | 'version'> | null,
 ): Promise<unknown> {
   const body = over === null ? undefined : mergePatchOf(compact(over.data), compact(text))
   if (body === undefined) return write(session, path, text, over?.version)
   const headers = { 'content-type': 'application/merge-patch+json', ...conditionOn(over!.version) }
-  return session.request(addressed(path), { method: 'PATCH', headers, body })
+  return session.request(encodePath(path), { method: 'PATCH', headers, body })
 }
 
 /**
@@ -169,7 +169,7 @@ export async function write(
   text: string,
   version?: string,
 ): Promise<string> {
-  const response = await session.request(addressed(path), {
+  const response = await session.request(encodePath(path), {
     method: 'POST',
     headers: { 'content-type': 'application/json', ...conditionOn(version) },
     body: compact(text),

@@ -7,11 +7,11 @@ import { Copies } from './copies.tsx'
 import { draftOf } from './drafts.ts'
 import { Editor } from './editor.tsx'
 import { History } from './history.tsx'
-import { type Held, type HeldEntry, useHeld } from './held.ts'
+import { type WatchedEntry, type VersionedEntry, useWatchedEntry } from './watched.ts'
 import { visible } from '../json.ts'
 import { Failure, Pill } from '../parts.tsx'
 import { useRights } from '../rights.ts'
-import { addressed, type Session } from '../session.ts'
+import { encodePath, type Session } from '../session.ts'
 import { bytes, dayAndTime, momentMs } from '../time.ts'
 import { restoreVersion } from './restore.tsx'
 import { Value } from './value.tsx'
@@ -24,7 +24,7 @@ export interface EntryProps {
 }
 
 export function EntryPane({ session, path, close }: EntryProps) {
-  const held = useHeld(session, path)
+  const held = useWatchedEntry(session, path)
   const [editing, setEditing] = useState(() => draftOf(path) !== undefined)
   const pane = useRef<HTMLElement>(null)
   const { entry, error, reload } = held
@@ -66,7 +66,11 @@ export function EntryPane({ session, path, close }: EntryProps) {
 }
 
 /** Loads the history of a path. `current` is the version that matches the shown entry, once loaded. */
-function useHistory(session: Session, path: string, { entry, reload }: ReturnType<typeof useHeld>) {
+function useHistory(
+  session: Session,
+  path: string,
+  { entry, reload }: ReturnType<typeof useWatchedEntry>,
+) {
   const [pages, setPages] = useState(1)
   // Reload when a peer returns: it may bring a losing version, which changes only the history.
   const links = useFleet().peers.map(({ state, missing }) => state === 'linked' && !missing)
@@ -85,7 +89,7 @@ function useHistory(session: Session, path: string, { entry, reload }: ReturnTyp
   }
 }
 
-function Live({ held: { live, entry, isBehindLeader } }: { held: Held }) {
+function Live({ held: { live, entry, isBehindLeader } }: { held: WatchedEntry }) {
   const isCutOff = useFleet().cutOffFrom.length > 0
   if (entry === undefined) return null
   if (live && isCutOff) return <Pill tone="warn">cut off</Pill>
@@ -102,7 +106,7 @@ function Live({ held: { live, entry, isBehindLeader } }: { held: Held }) {
 interface ShownProps {
   readonly session: Session
   readonly path: string
-  readonly entry: HeldEntry | null
+  readonly entry: VersionedEntry | null
   readonly current: Version | undefined
   readonly edit: () => void
 }
@@ -150,7 +154,7 @@ function Shown({ session, path, entry, current, edit }: ShownProps) {
 }
 
 /** Shows the author and time of an entry, and expands to its exact times and version. */
-function Byline({ entry, current }: { entry: HeldEntry; current: Version | undefined }) {
+function Byline({ entry, current }: { entry: VersionedEntry; current: Version | undefined }) {
   const [createdMs, updatedMs] = [
     Number(entry.created / 1_000_000n),
     Number(entry.updated / 1_000_000n),
@@ -182,5 +186,5 @@ function Byline({ entry, current }: { entry: HeldEntry; current: Version | undef
 /** Deletes the entry only if it still has this version. @throws RequestError */
 async function remove(session: Session, path: string, version: string): Promise<void> {
   const headers = { 'if-match': `"${version}"` }
-  await session.request(addressed(path), { method: 'DELETE', headers })
+  await session.request(encodePath(path), { method: 'DELETE', headers })
 }

@@ -6,7 +6,7 @@ import type { Session } from '../session.ts'
 export const PAGE_ROWS = 50
 
 /** Pause before a list is reloaded, as a multiple of the last load's duration. */
-const REST_FACTOR = 9
+const PAUSE_FACTOR = 9
 
 export interface ListProps {
   readonly session: Session
@@ -42,20 +42,20 @@ export function useListing<T>(api: string, { session, place, change }: ListProps
   const isDue = isAnswered && asked.change !== change
   useEffect(() => {
     if (!isDue) return undefined
-    const timer = setTimeout(reload, REST_FACTOR * (value?.tookMs ?? 0))
+    const timer = setTimeout(reload, PAUSE_FACTOR * (value?.tookMs ?? 0))
     return () => clearTimeout(timer)
   }, [isDue, asked])
   return { ...loaded, value: value?.answer, isCurrent: value?.search === search, reload }
 }
 
 /** The longest time that a hanging read delays the next one. */
-const TURN_MS = 1000
+const MAX_WAIT_MS = 1000
 
 /** Runs one read at a time, and skips superseded ones, since each search scans the whole store. */
 function useLatestOnly() {
   const last = useRef<Promise<unknown>>(Promise.resolve())
   return <T>(read: () => Promise<T>): Promise<T | undefined> => {
-    const overdue = new Promise((resolve) => setTimeout(resolve, TURN_MS))
+    const overdue = new Promise((resolve) => setTimeout(resolve, MAX_WAIT_MS))
     const turn = Promise.race([Promise.allSettled([last.current]), overdue])
     const mine: Promise<T | undefined> = turn.then(() =>
       last.current === mine ? read() : undefined,

@@ -2,7 +2,7 @@ import { useMemo, useState } from 'preact/hooks'
 import { cut, visible } from '../json.ts'
 import { dayAndTime } from '../time.ts'
 import { authorOf } from './changes.tsx'
-import type { HeldEntry } from './held.ts'
+import type { VersionedEntry } from './watched.ts'
 import { type Choice, compare, type Difference, isContested } from './merge.ts'
 import type { Version } from './versions.ts'
 
@@ -12,8 +12,8 @@ const MAX_DIFFERENCES = 50
 
 export interface OvertakenProps {
   /** The entry when the edit began. */
-  readonly base: HeldEntry | null
-  readonly entry: HeldEntry | null
+  readonly base: VersionedEntry | null
+  readonly entry: VersionedEntry | null
   /** The stored entry's version in the history, which names its author. */
   readonly current: Version | undefined
   /** The edited text; undefined while it is not valid JSON. */

@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks'
 import { Failure } from '../parts.tsx'
 import { useRights } from '../rights.ts'
-import { addressed, type RequestError, requestErrorOf, type Session } from '../session.ts'
+import { encodePath, type RequestError, requestErrorOf, type Session } from '../session.ts'
 
 export interface RestoreProps {
   readonly path: string
@@ -43,7 +43,7 @@ export async function restoreVersion(
   version: string,
   current?: string,
 ): Promise<void> {
-  await session.request(`_skerry/history/${addressed(path)}`, {
+  await session.request(`_skerry/history/${encodePath(path)}`, {
     method: 'POST',
     headers: { 'content-type': 'application/json', ...conditionOn(current) },
     body: JSON.stringify({ restore: version }),

@@ -1,5 +1,5 @@
 import { elementsOf, membersOf } from '../json.ts'
-import { addressed, bodyOf, type Session } from '../session.ts'
+import { encodePath, bodyOf, type Session } from '../session.ts'
 import type { Written } from './changes.tsx'
 
 const PAGE_VERSIONS = 20
@@ -30,7 +30,7 @@ export async function versionsOf(session: Session, path: string, pages: number):
   do {
     const from = next === undefined ? '' : `&before=${next}`
     const response = await session.request(
-      `_skerry/history/${addressed(path)}?limit=${PAGE_VERSIONS}${from}`,
+      `_skerry/history/${encodePath(path)}?limit=${PAGE_VERSIONS}${from}`,
     )
     const page = membersOf(await bodyOf(response, () => response.text()))
     versions.push(...elementsOf(page.get('versions') ?? '[]').map(versionIn))

@@ -7,7 +7,7 @@ import { useLoaded } from '../poll.ts'
 import { bodyOf, type Session } from '../session.ts'
 import { dayAndTime } from '../time.ts'
 
-const GLIMPSE_CHARACTERS = 200
+const PREVIEW_CHARACTERS = 200
 
 interface WithheldVersion {
   readonly path: string
@@ -86,7 +86,7 @@ function WithheldItem({ one, decide }: { one: WithheldVersion; decide: Decide })
           written {dayAndTime(Number(written / 1_000_000n))}, brought by {peer}
         </span>
       </p>
-      <p class="glimpse">{cut(data, GLIMPSE_CHARACTERS)}</p>
+      <p class="glimpse">{cut(data, PREVIEW_CHARACTERS)}</p>
       <div class="actions">
         <Ask
           title="Restore…"

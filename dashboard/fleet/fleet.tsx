@@ -1,7 +1,7 @@
 import { useMemo, useRef, useState } from 'preact/hooks'
 import type { JournalPage } from '../../src/core/fleet/journal.ts'
 import type { Item, Verdict } from '../../src/core/fleet/verdict.ts'
-import { happeningsOf } from '../past/happenings.ts'
+import { logLinesOf } from '../past/log-lines.ts'
 import { useJournal } from '../past/journal.ts'
 import { Log } from '../past/log.tsx'
 import { Past } from '../past/past.tsx'
@@ -69,12 +69,12 @@ export function Fleet({ session, place, verdict }: FleetProps) {
 }
 
 function Lately({ journal }: { journal: JournalPage }) {
-  const happenings = happeningsOf(journal)
-  if (happenings.length === 0) return null
+  const logLines = logLinesOf(journal)
+  if (logLines.length === 0) return null
   return (
     <>
       <h3>Lately</h3>
-      <Log happenings={happenings} lines={LATELY_LINES} />
+      <Log logLines={logLines} lines={LATELY_LINES} />
     </>
   )
 }

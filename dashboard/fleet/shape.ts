@@ -12,14 +12,14 @@ export interface Shape {
 
 export function shapeOf({ nodes, links }: Survey): Shape {
   const parents = parentsOf(nodes, links)
-  const isMesh = nodes.length > 2 && isWhole(nodes, links)
+  const isMesh = nodes.length > 2 && isFullyLinked(nodes, links)
   const down = nodes.filter(({ state }) => state === 'away')
   const says = `${formOf(parents, isMesh)}${downWords(down, isMesh)}`
   return { parents, isMesh, says }
 }
 
 /** True if more than two nodes are reachable, and each is linked with every other. */
-function isWhole(nodes: readonly FleetNode[], links: Survey['links']): boolean {
+function isFullyLinked(nodes: readonly FleetNode[], links: Survey['links']): boolean {
   const there = nodes.filter(({ state }) => state === 'linked').length
   const up = links.filter(([, , isUp]) => isUp).length
   return there > 2 && up === (there * (there - 1)) / 2

@@ -1,7 +1,7 @@
 import { type Incident, type JournalPage, SAMPLE_MS } from '../../src/core/fleet/journal.ts'
 import { hashOf } from '../place.ts'
 import { dayAndTime, timeOfDay } from '../time.ts'
-import { type Happening, wordsOf } from './happenings.ts'
+import { type LogLine, wordsOf } from './log-lines.ts'
 
 /** Minimum width of an incident on a bar, in percent, so that short ones are visible. */
 const MIN_WIDTH = 0.6
@@ -26,7 +26,7 @@ export interface BarProps {
   readonly incidents: readonly Incident[]
   /** Outages of other nodes during which this node's state was unknown. */
   readonly blind: readonly Incident[]
-  readonly conflicts: readonly Happening[]
+  readonly conflicts: readonly LogLine[]
 }
 
 /** Draws a node's uptime as a bar, with a gap for each outage. */

@@ -4,18 +4,18 @@ import { visible } from '../json.ts'
 import { hashOf } from '../place.ts'
 import { useRights } from '../rights.ts'
 import { dayAndTime } from '../time.ts'
-import type { Happening } from './happenings.ts'
+import type { LogLine } from './log-lines.ts'
 
 const MORE_LINES = 50
 
 /** Lists incidents and conflicts. Each time links to the hours around it. */
-export function Log({ happenings, lines }: { happenings: readonly Happening[]; lines: number }) {
+export function Log({ logLines, lines }: { logLines: readonly LogLine[]; lines: number }) {
   const [shown, setShown] = useState(lines)
   const mayRead = useRights().mayAny('read')
   return (
     <>
       <ol class="log">
-        {happenings.slice(0, shown).map(({ atMs, kind, subject, says }) => (
+        {logLines.slice(0, shown).map(({ atMs, kind, subject, says }) => (
           <li key={`${atMs} ${kind} ${subject}`}>
             <a href={hashOf({ tab: 'fleet', at: String(atMs) })} title="Show the hours around it">
               {dayAndTime(atMs)}
@@ -33,9 +33,9 @@ export function Log({ happenings, lines }: { happenings: readonly Happening[]; l
           </li>
         ))}
       </ol>
-      {happenings.length > shown && (
+      {logLines.length > shown && (
         <button type="button" class="plain more-items" onClick={() => setShown(shown + MORE_LINES)}>
-          {countOf(happenings.length - shown)} earlier
+          {countOf(logLines.length - shown)} earlier
         </button>
       )}
     </>

@@ -5,7 +5,7 @@ import { hashOf, type Place } from '../place.ts'
 import type { Loaded } from '../poll.ts'
 import type { Session } from '../session.ts'
 import { dayAndTime } from '../time.ts'
-import { happeningsOf, tallyOf } from './happenings.ts'
+import { logLinesOf, tallyOf } from './log-lines.ts'
 import { useJournal } from './journal.ts'
 import { Log } from './log.tsx'
 import { Timeline } from './timeline.tsx'
@@ -82,10 +82,10 @@ function Tally({ journal, beginsMs }: { journal: JournalPage; beginsMs: number }
 }
 
 function Period({ journal, hasLog }: { journal: JournalPage; hasLog: boolean }) {
-  const happenings = happeningsOf(journal)
+  const logLines = logLinesOf(journal)
   return (
     <>
-      <Timeline {...{ journal, happenings }} />
+      <Timeline {...{ journal, logLines }} />
       <div class="legend" aria-hidden="true">
         {Object.entries(LEGEND).map(([name, words]) => (
           <span key={name}>
@@ -94,7 +94,7 @@ function Period({ journal, hasLog }: { journal: JournalPage; hasLog: boolean }) 
           </span>
         ))}
       </div>
-      {hasLog && <Log happenings={happenings} lines={LOG_LINES} />}
+      {hasLog && <Log logLines={logLines} lines={LOG_LINES} />}
     </>
   )
 }

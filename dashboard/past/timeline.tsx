@@ -4,7 +4,7 @@ import type { FleetNode } from '../../src/core/fleet/survey.ts'
 import { clockWords, counted, countOf } from '../../src/core/fleet/words.ts'
 import { useFleet } from '../fleet-view.ts'
 import { Axis, Bar, Curve, type Point } from './charts.tsx'
-import type { Happening } from './happenings.ts'
+import type { LogLine } from './log-lines.ts'
 
 /** Number of rows shown until the user asks for all. */
 const MAX_ROWS = 8
@@ -31,10 +31,10 @@ function peakOf(values: readonly number[]): number {
 /** Shows a row for each node, with its uptime and the curves of its metrics. */
 export function Timeline({
   journal,
-  happenings,
+  logLines,
 }: {
   journal: JournalPage
-  happenings: readonly Happening[]
+  logLines: readonly LogLine[]
 }) {
   const { nodes } = useFleet()
   const [showsAll, setShowsAll] = useState(false)
@@ -62,9 +62,9 @@ export function Timeline({
               period={journal}
               sinceMs={since.get(node.id)!}
               incidents={journal.incidents.filter((one) => one.node === node.id)}
-              blind={blindSpotsOf(node, nodes, journal.incidents)}
+              blind={upstreamOutagesOf(node, nodes, journal.incidents)}
               conflicts={
-                node === nodes[0] ? happenings.filter(({ kind }) => kind === 'conflicts') : []
+                node === nodes[0] ? logLines.filter(({ kind }) => kind === 'conflicts') : []
               }
             />
             {MEASURES.map((measure) => (
@@ -83,7 +83,7 @@ export function Timeline({
 }
 
 /** Finds the outages of the nodes through which `node` is reached, including the local node. */
-function blindSpotsOf(
+function upstreamOutagesOf(
   node: FleetNode,
   nodes: readonly FleetNode[],
   incidents: readonly Incident[],

@@ -9,9 +9,9 @@ import { momentMs, shortMoment } from '../time.ts'
 import { EventCurve, LatestEvents } from './latest.tsx'
 import { useRate } from './rate.ts'
 
-const MAX_SHORTFALLS = 100
+const MAX_LISTED = 100
 
-interface Shortfall {
+interface UnderReplicatedEvent {
   readonly key: string
   readonly holders: readonly string[]
   readonly missing: number
@@ -90,7 +90,7 @@ function Places({ members }: { members: readonly Member[] }) {
 }
 
 function UnderReplicated({ session, events, tick }: EventsProps) {
-  const { value, error } = useLoaded(() => shortfalls(session), [session, tick])
+  const { value, error } = useLoaded(() => loadUnderReplicated(session), [session, tick])
   return (
     <Panel title="Too few copies">
       <p>
@@ -113,9 +113,9 @@ function UnderReplicated({ session, events, tick }: EventsProps) {
           ))}
         </Table>
       )}
-      {events.underReplicated > MAX_SHORTFALLS && (
+      {events.underReplicated > MAX_LISTED && (
         <p class="quiet">
-          The first {MAX_SHORTFALLS} of {events.underReplicated}.
+          The first {MAX_LISTED} of {events.underReplicated}.
         </p>
       )}
     </Panel>
@@ -123,10 +123,10 @@ function UnderReplicated({ session, events, tick }: EventsProps) {
 }
 
 /** Reads the first under-replicated events, and cancels the rest of the response. */
-async function shortfalls(session: Session): Promise<readonly Shortfall[]> {
+async function loadUnderReplicated(session: Session): Promise<readonly UnderReplicatedEvent[]> {
   const response = await session.request('_skerry/events/under-replicated')
-  const lines = await bodyOf(response, () => firstLines(response, MAX_SHORTFALLS))
-  return lines.map((line) => JSON.parse(line) as Shortfall)
+  const lines = await bodyOf(response, () => firstLines(response, MAX_LISTED))
+  return lines.map((line) => JSON.parse(line) as UnderReplicatedEvent)
 }
 
 async function firstLines(response: Response, limit: number): Promise<string[]> {

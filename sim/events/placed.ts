@@ -7,28 +7,36 @@ export interface PlacedNode {
   readonly place: Place
 }
 
-export interface Wish {
+export interface PlacementRule {
   readonly replicationFactor: number
   readonly replicationStrategy: ReplicationStrategy
   readonly nodes: readonly PlacedNode[]
 }
 
 /** True if an event has enough replicas, placed as a put at one of its holders would place them. */
-export function isPlaced(key: string, holders: readonly PlacedNode[], wish: Wish): boolean {
-  const { replicationFactor, nodes } = wish
+export function isPlaced(
+  key: string,
+  holders: readonly PlacedNode[],
+  rule: PlacementRule,
+): boolean {
+  const { replicationFactor, nodes } = rule
   if (holders.length < Math.min(replicationFactor, nodes.length)) return false
-  return holders.some((taker) => isPlacedFrom(taker, { key, holders, wish }))
+  return holders.some((origin) => isPlacedFrom(origin, { key, holders, rule }))
 }
 
 function isPlacedFrom(
-  taker: PlacedNode,
-  event: { readonly key: string; readonly holders: readonly PlacedNode[]; readonly wish: Wish },
+  origin: PlacedNode,
+  event: {
+    readonly key: string
+    readonly holders: readonly PlacedNode[]
+    readonly rule: PlacementRule
+  },
 ): boolean {
-  const { key, holders, wish } = event
-  const { replicationFactor, replicationStrategy, nodes } = wish
+  const { key, holders, rule } = event
+  const { replicationFactor, replicationStrategy, nodes } = rule
   const book = new PeerBook()
   for (const { id, place: there } of nodes) {
-    if (id !== taker.id) book.add({ id }, locationFrom(taker.place, there))
+    if (id !== origin.id) book.add({ id }, locationFrom(origin.place, there))
   }
   const { replicas } = place(key, book.list, replicationFactor - 1, replicationStrategy)
   const held = holders.flatMap(({ id }) => book.get(id) ?? [])

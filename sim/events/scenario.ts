@@ -97,9 +97,9 @@ export class EventsScenario {
       if (this.#env.pick(12) === 0)
         this.#scan(this.#anyRunning()).catch((error) => this.#fail(error))
       await this.#env.advance(this.#env.random() * STEP_MS)
-      this.#assertSound()
+      this.#throwProblems()
     }
-    await this.#checkPlacesInNeed()
+    await this.#checkPlacesWhileDegraded()
     await this.#heal()
     return this.#check()
   }
@@ -118,7 +118,7 @@ export class EventsScenario {
       () => (this.#network.loss = 0.2 * this.#env.random()),
       () => this.#join(),
       () => this.#drop(),
-      () => this.#misjudge(),
+      () => this.#misreportAvailability(),
     ]
     const fault = faults[dice]
     if (!fault) return
@@ -173,7 +173,7 @@ export class EventsScenario {
   }
 
   /** Gives a coordinator a random, possibly wrong view of a node's availability. */
-  #misjudge(): void {
+  #misreportAvailability(): void {
     const { coordinator } = this.#anyRunning() ?? {}
     coordinator?.setAvailable(this.#anyNode().id, this.#env.pick(2) === 0)
   }
@@ -241,7 +241,9 @@ export class EventsScenario {
     if (!running) return
     this.#scans++
     const drops = this.#dropped.length
-    const due = this.#puts.filter(({ acknowledged, level }) => acknowledged && isMajor(level))
+    const due = this.#puts.filter(
+      ({ acknowledged, level }) => acknowledged && reachesMajority(level),
+    )
     const seen: string[] = []
     try {
       for await (const { key } of running.coordinator.scan()) seen.push(key)
@@ -265,7 +267,7 @@ export class EventsScenario {
    * Checks that after a repair each reachable event is well placed or listed as under-replicated. Crashed nodes stay
    * down and count as holders, and one disk may be full.
    */
-  async #checkPlacesInNeed(): Promise<void> {
+  async #checkPlacesWhileDegraded(): Promise<void> {
     this.#network.heal()
     const nodes = [...this.#nodes.values()]
     for (const { id, isUp } of nodes) this.#announceAvailability(id, isUp)
@@ -285,7 +287,7 @@ export class EventsScenario {
       }
     }
     if (full) full.disk.isFull = false
-    this.#assertSound()
+    this.#throwProblems()
   }
 
   #checkPlaces(key: string, holders: readonly SimNode[]): void {
@@ -325,7 +327,7 @@ export class EventsScenario {
     }
     this.#checkLoss()
     await this.#checkScan(alive[0]!)
-    this.#assertSound()
+    this.#throwProblems()
     return this.#report(singleCopiesLost)
   }
 
@@ -378,14 +380,14 @@ export class EventsScenario {
     this.#problems.push(text)
   }
 
-  #assertSound(): void {
+  #throwProblems(): void {
     if (this.#problems.length === 0) return
     const told = this.#problems.slice(0, 5).join('\n  ')
     throw new Error(`seed ${this.#seed}, ${this.#problems.length} problems:\n  ${told}`)
   }
 }
 
-function isMajor(level: CommitLevel): boolean {
+function reachesMajority(level: CommitLevel): boolean {
   return level === 'QUORUM' || level === 'ALL'
 }
 

@@ -34,7 +34,7 @@ export class GoMachine extends GoServer implements Machine {
   async write(path: string, data: string | null): Promise<void> {
     if (data === null && !this.entries.has(path)) return
     this.#ledger.replaced(this.data(path))
-    this.#ledger.record({ host: this.host, path, data, isOwed: data !== null })
+    this.#ledger.record({ host: this.host, path, data, mustSurvive: data !== null })
     await (data === null ? this.delete(path) : this.set(path, data))
   }
 

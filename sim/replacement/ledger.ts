@@ -8,7 +8,7 @@ import type { Machine } from './machine.ts'
 const SAME_TIME_MS = 10
 
 /** The longest transit time of a delete. A Go leader applies it whatever its stamp, so it removes newer writes too. */
-const DELETE_ON_ITS_WAY_MS = 1500
+const DELETE_TRANSIT_MS = 1500
 
 /** A write by a client. The data of each is unique. */
 export interface ClientWrite {
@@ -21,7 +21,7 @@ export interface ClientWrite {
   /** True if a Skerry node has acknowledged or stored the write. */
   isAtSkerry: boolean
   /** True if a Go server has acknowledged the write, and no rule allows its loss. */
-  isOwed: boolean
+  mustSurvive: boolean
 }
 
 /** Records all writes to a fleet, and checks which may be lost: rules G16 and G17 of docs/internals/invariants.md. */
@@ -56,14 +56,14 @@ export class Ledger {
   /** Allows the loss of a value that a client replaces or deletes at a Go server. */
   replaced(data: string | undefined): void {
     const write = this.#writeOf(data)
-    if (write !== undefined) write.isOwed = false
+    if (write !== undefined) write.mustSurvive = false
   }
 
   /** Allows the loss of writes that no Go node has when the Go leader stops. */
   goLeaderEnded(goNodes: readonly Machine[]): void {
     this.#goLeaderEndedMs = this.#world.nowMs
     for (const write of this.#writes) {
-      write.isOwed &&= goNodes.some((node) => node.data(write.path) === write.data)
+      write.mustSurvive &&= goNodes.some((node) => node.data(write.path) === write.data)
     }
   }
 
@@ -72,16 +72,16 @@ export class Ledger {
     const isFromGo = sinceMs < this.#goLeaderEndedMs
     for (const write of this.#writes) {
       const isInWindow = write.atMs >= sinceMs || (isFromGo && this.#goLeaderEndedMs < Infinity)
-      if (write.host === host && isInWindow) write.isOwed = false
+      if (write.host === host && isInWindow) write.mustSurvive = false
     }
   }
 
   /** Fails unless the machine has every write that must survive, or a later one. */
   check(machine: Machine): void {
     for (const write of this.#writes) {
-      const { host, path, data, atMs, isAtSkerry, isOwed } = write
+      const { host, path, data, atMs, isAtSkerry, mustSurvive } = write
       const left = machine.data(path) ?? null
-      if (!(isAtSkerry || isOwed) || this.#supersedes(left, write)) continue
+      if (!(isAtSkerry || mustSurvive) || this.#supersedes(left, write)) continue
       const rule = isAtSkerry ? 'acknowledged' : 'go-writes'
       this.#world.fail(rule, `${host} wrote ${path} = ${data} at ${atMs} ms, and ${left} is left`)
     }
@@ -93,7 +93,7 @@ export class Ledger {
 
   #supersedes(left: string | null, { path, atMs }: ClientWrite): boolean {
     const isByGoLeader = left === null && atMs < this.#goLeaderEndedMs
-    const fromMs = atMs - (isByGoLeader ? DELETE_ON_ITS_WAY_MS : SAME_TIME_MS)
+    const fromMs = atMs - (isByGoLeader ? DELETE_TRANSIT_MS : SAME_TIME_MS)
     return this.#writes.some(
       (one) => one.path === path && one.data === left && (one.createdMs ?? one.atMs) >= fromMs,
     )

@@ -134,13 +134,13 @@ class Replacement {
     }
     if (!random.chance(0.1)) void machine.write(path, random.chance(0.2) ? null : `"v${number}"`)
     else if (machine instanceof SkerryMachine) this.#startSkerry(host, machine)
-    else if (machine instanceof GoMachine) this.#look(machine, path)
+    else if (machine instanceof GoMachine) this.#readOrSynchronize(machine, path)
   }
 
   /**
    * Makes a Go node read or fully synchronise. Under a Go leader it only reads, since a full sync would delete entries.
    */
-  #look(machine: GoMachine, path: string): void {
+  #readOrSynchronize(machine: GoMachine, path: string): void {
     const isSafe = this.#machines.get(LEADER) instanceof SkerryMachine
     void (isSafe && this.#world.random.chance(0.5) ? machine.synchronize() : machine.read(path))
   }

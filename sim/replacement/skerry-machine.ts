@@ -49,7 +49,7 @@ export class SkerryMachine implements Machine {
 
   async write(path: string, data: string | null): Promise<void> {
     if (this.#store === undefined || (data === null && this.data(path) === undefined)) return
-    const write = this.#ledger.record({ host: this.host, path, data, isOwed: false })
+    const write = this.#ledger.record({ host: this.host, path, data, mustSurvive: false })
     const [written] = await this.#store.write([{ path, decide: () => data }])
     if (written?.changed) write.isAtSkerry = true
   }

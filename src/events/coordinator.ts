@@ -83,7 +83,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
       isKnown: (node) => node === id || this.#peers.get(node) !== undefined,
       isAvailable: (node) => this.#isUp(node),
       deliver: (target, key, text) => this.#sender.deliver(target, { key, text }),
-      conflict: (key, nodes) => this.#contradicted(key, nodes),
+      conflict: (key, nodes) => this.#reportConflict(key, nodes),
       listed: (event) => this.emit('underReplicated', event),
       handedOff: (target, events) => {
         this.#handedOff += events
@@ -95,7 +95,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     this.#puts = new Puts({
       ...{ options: this.#options, peers: this.#peers, local: this.#local, store: this.#store },
       ...{ sender: this.#sender, antiEntropy: this.#antiEntropy },
-      conflict: (key, ids) => this.#contradicted(key, ids),
+      conflict: (key, ids) => this.#reportConflict(key, ids),
     })
     this.#retention = this.#retentionOf(storage, nodes)
     this.#consumers = new Consumers({
@@ -127,7 +127,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
       throw skerryError('EVENTS_PEER_INVALID', `'${peer.id}' is this node itself`)
     }
     this.#peers.add(peer, location)
-    this.#welcome(peer.id)
+    this.#peerReturned(peer.id)
   }
 
   /**
@@ -137,9 +137,9 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   dropPeer(peer: Pick<Peer, 'id'>, _location?: PeerLocation): void {
     if (!this.#peers.drop(peer.id)) return
     this.#puts.leave(peer.id)
-    this.#antiEntropy.later(async () => {
+    this.#antiEntropy.runInBackground(async () => {
       await this.#opening
-      await this.#antiEntropy.dismiss(peer.id)
+      await this.#antiEntropy.peerRemoved(peer.id)
     })
   }
 
@@ -159,7 +159,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   /** Marks a peer as up or down. Writes for a peer that is down are stored as hints. */
   setAvailable(id: string, available: boolean): void {
     if (!this.#peers.setAvailable(id, available)) return
-    if (available) this.#welcome(id)
+    if (available) this.#peerReturned(id)
     else this.#puts.leave(id)
   }
 
@@ -259,7 +259,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     const reader = this.#readable('get')
     if (this.#isDropped(key)) return undefined
     return new Promise((resolve, reject) => {
-      this.#antiEntropy.later(() => reader.get(key, resolve).catch(reject))
+      this.#antiEntropy.runInBackground(() => reader.get(key, resolve).catch(reject))
     })
   }
 
@@ -336,7 +336,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     await this.#opening
     while (this.#puts.size > 0 || this.#antiEntropy.isBusy) {
       await this.#puts.settled()
-      await this.#antiEntropy.rest()
+      await this.#antiEntropy.settled()
     }
   }
 
@@ -359,10 +359,10 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   #readerOf(nodes: Nodes): Reader {
     const { replicationFactor, pageRows, subject } = this.#options
     return new Reader({
-      ...{ nodes, replicationFactor, pageRows, subject, leastCopies: this.#leastCopies() },
+      ...{ nodes, replicationFactor, pageRows, subject, minReplicas: this.#minReplicas() },
       rankedNodes: (key) => this.#rankedNodes(key),
       places: this.#places,
-      conflict: (key, ids) => this.#contradicted(key, ids),
+      conflict: (key, ids) => this.#reportConflict(key, ids),
       list: (key, holders, reason) => this.#antiEntropy.list(key, holders, reason),
     })
   }
@@ -382,7 +382,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
         return undefined
       },
       dropped: (start) => this.#antiEntropy.forgetBefore(start),
-      later: (work) => this.#antiEntropy.later(work),
+      runInBackground: (work) => this.#antiEntropy.runInBackground(work),
       isClosed: () => this.#state === 'closed',
     })
   }
@@ -392,7 +392,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   }
 
   /** The minimum number of replicas of an event acknowledged at the default commit level. */
-  #leastCopies(): number {
+  #minReplicas(): number {
     const { commitLevel, replicationFactor } = this.#options
     if (commitLevel === 'QUORUM') return quorum(replicationFactor)
     return commitLevel === 'ALL' ? replicationFactor : 1
@@ -415,17 +415,17 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     return this.#reader
   }
 
-  #welcome(id: string): void {
+  #peerReturned(id: string): void {
     const placed = this.#peers.get(id) as PlacedPeer
     this.#puts.join(placed)
-    this.#antiEntropy.later(async () => {
+    this.#antiEntropy.runInBackground(async () => {
       await this.#opening
-      this.#antiEntropy.welcome(id)
+      this.#antiEntropy.peerReturned(id)
       this.#retention?.check()
     })
   }
 
-  #contradicted(key: string, nodes: readonly string[]): void {
+  #reportConflict(key: string, nodes: readonly string[]): void {
     this.#conflicts++
     this.emit('conflict', key, nodes)
   }

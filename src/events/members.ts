@@ -39,7 +39,7 @@ export function followMembers(
     // Keep this node's last location after it has left the cluster, since placement still needs it.
     own = members.find(({ id }) => id === self) ?? own
     if (!own) return
-    const standing = own
+    const local = own
     coordinator.setWeight(own.weight)
     const others = members.filter(({ id }) => id !== self)
     for (const id of [...known.keys()]) {
@@ -49,10 +49,10 @@ export function followMembers(
     }
     for (const member of others) {
       const peer = { id: member.id, url: urlOf(member) }
-      const location = locationOf(member, standing)
-      const told = JSON.stringify([peer, location])
-      if (known.get(member.id) !== told) coordinator.addPeer(peer, location)
-      known.set(member.id, told)
+      const location = locationOf(member, local)
+      const serialised = JSON.stringify([peer, location])
+      if (known.get(member.id) !== serialised) coordinator.addPeer(peer, location)
+      known.set(member.id, serialised)
       coordinator.setAvailable(member.id, member.status !== 'dead' && !member.stopped)
     }
   }

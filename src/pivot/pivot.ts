@@ -4,15 +4,15 @@ import { skerryError } from '../core/errors.ts'
 import type { Commit, Store, Writer } from '../store/store.ts'
 import { Activity } from './activity.ts'
 import { type Caller, LOCAL_CALLER } from './protocol/caller.ts'
-import { NAMELESS, originatorName } from './protocol/address.ts'
+import { ANONYMOUS, originatorName } from './protocol/address.ts'
 import { Follower, type FollowerStatus } from './following/follower.ts'
 import type { HttpClient } from './protocol/http.ts'
 import { type PivotKey, PivotKeys } from './protocol/keys.ts'
 import { Leader } from './leading/leader.ts'
-import { DeltaFeed } from './protocol/news.ts'
+import { DeltaFeed } from './protocol/delta.ts'
 import type { NodeHealth } from './leading/nodes.ts'
 import { type PivotPeer, PivotPeers } from './protocol/peers.ts'
-import { Receiver, type Taken, type Target } from './protocol/receiver.ts'
+import { Receiver, type PostResult, type Target } from './protocol/receiver.ts'
 import { Registrars } from './leading/registrars.ts'
 import { RemovedEntries, type RemovedEntry } from './following/removed.ts'
 import {
@@ -59,7 +59,7 @@ export interface PivotStatus {
   readonly peers: readonly PivotPeer[]
 }
 
-export interface ListAsked {
+export interface ListRequest {
   readonly caller?: Caller
   /** A feed position; asks for the changes since then, if available. */
   readonly since?: string | undefined
@@ -68,7 +68,7 @@ export interface ListAsked {
 }
 
 /** The sender of a posted entry, and the filter for its data. */
-export interface Posting {
+export interface PostRequest {
   readonly caller?: Caller
   /** The header that names the sender. */
   readonly originator: unknown
@@ -119,7 +119,7 @@ export class Pivot {
       this.#activities.get(key)!.bump(above)
     this.#receiver = new Receiver(peers, (key) => {
       bumpLastEntry(key)
-      this.#leader.tell(key)
+      this.#leader.notifyAll(key)
     })
     const { nodesKey, extraNodes, sharedWith = () => [] } = options
     const led = keys.filter(({ leader }) => leader === undefined).map(({ path }) => path)
@@ -135,7 +135,7 @@ export class Pivot {
         own,
         checkIntervalMs,
         changed,
-        lift: bumpLastEntry,
+        bumpLastEntry,
         lastEntry: async (key) => (await this.#activities.get(key)!.lastEntry()).go,
       },
       peers,
@@ -242,18 +242,18 @@ export class Pivot {
   async read(
     target: string,
     originator: unknown,
-    { caller = LOCAL_CALLER, since, anyPath = false }: ListAsked = {},
+    { caller = LOCAL_CALLER, since, anyPath = false }: ListRequest = {},
   ): Promise<string | undefined> {
     const key = this.#keys.ofRead(target)
     const { isGlob, path, store } = key
     const { peers } = this.#options
     const reader = originatorName(originator)
-    await (reader === NAMELESS ? peers.read(key) : peers.heard(reader, [key]))
+    await (reader === ANONYMOUS ? peers.read(key) : peers.recordContact(reader, [key]))
     if (isGlob && since !== undefined) {
-      const news = await this.#deltas.get(key)!.since(since)
-      if (news !== undefined) return news
+      const delta = await this.#deltas.get(key)!.since(since)
+      if (delta !== undefined) return delta
     }
-    await this.#leader.readBefore(key, caller)
+    await this.#leader.collectBefore(key, caller)
     const { entries } = await store.list(path)
     if (isGlob) {
       const taken = anyPath ? entries : entries.filter(isForGo)
@@ -270,13 +270,13 @@ export class Pivot {
   async post(
     path: string,
     body: string,
-    { caller = LOCAL_CALLER, originator, admit, by }: Posting,
-  ): Promise<Taken> {
+    { caller = LOCAL_CALLER, originator, admit, by }: PostRequest,
+  ): Promise<PostResult> {
     const target = { ...this.#target(path, originator), by, isSkerry: caller.isSkerry }
     const entry = parsePosted(body, path)
     const data = admit?.(path, entry.data!) ?? entry.data
-    const held = await target.key.store.newest(path)
-    const isKnown = caller.isSkerry || (held !== undefined && isSameWrite(held, entry))
+    const stored = await target.key.store.newest(path)
+    const isKnown = caller.isSkerry || (stored !== undefined && isSameWrite(stored, entry))
     if (data === entry.data && isKnown) return this.#receiver.post(target, entry)
     // Stamp above the posted version, so that the sender pulls it. A Go node pulls only above its own newest stamp,
     // and would otherwise miss recent writes of others.

@@ -106,7 +106,7 @@ function run(prepared: ReturnType<typeof prepare>, order: readonly number[]): Ru
   answerAll(false)
   // Whoever stands in for a silent node may be silent too; no node is asked twice.
   for (let round = 0; round < prepared.behaviours.length; round++) {
-    write.giveUp(nowMs++)
+    write.timeOut(nowMs++)
     answerAll(false)
   }
   answerAll(true)

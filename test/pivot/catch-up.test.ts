@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { HttpRequest, ServerOptions } from '../../src/index.ts'
 import { peerClient } from '../../src/pivot/server/client.ts'
-import { MAX_NEWS } from '../../src/pivot/protocol/news.ts'
+import { MAX_DELTA_CHANGES } from '../../src/pivot/protocol/delta.ts'
 import { scratchDir } from '../cli/command.ts'
 import { runningNode } from '../server/running.ts'
 import { becomes, shows } from './shown.ts'
@@ -90,11 +90,14 @@ test(
   async () => {
     const { node, seen, write, cut, heal } = await pairWith(10)
     await cut()
-    await write(10, MAX_NEWS + 11)
+    await write(10, MAX_DELTA_CHANGES + 11)
     await heal()
-    await becomes(async () => (await node.store.list('rows/*')).entries.length, MAX_NEWS + 11)
+    await becomes(
+      async () => (await node.store.list('rows/*')).entries.length,
+      MAX_DELTA_CHANGES + 11,
+    )
     expect(seen.lists[0]).toBe(NEWS)
-    expect(seen.bytes).toBeGreaterThan(MAX_NEWS * padding.length)
+    expect(seen.bytes).toBeGreaterThan(MAX_DELTA_CHANGES * padding.length)
     seen.lists.length = 0
     expect((await fetch(`${node.url}/_pivot/synchronize/node`)).status).toBe(200)
     expect(seen.lists).toContain(LIST)

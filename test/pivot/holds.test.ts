@@ -38,7 +38,7 @@ async function leaderReading() {
     ...{ env, http: { request, close: () => Promise.resolve() }, keys: [users] },
     ...{ peers: new PivotPeers(store), nodesKey: undefined, extraNodes: [RETURNING, OTHER] },
     ...{ own: () => undefined, checkIntervalMs: 30_000 },
-    ...{ lift: () => undefined, lastEntry: async () => 0n, changed: () => undefined },
+    ...{ bumpLastEntry: () => undefined, lastEntry: async () => 0n, changed: () => undefined },
   })
   onTestFinished(() => leader.stop())
   await leader.start()

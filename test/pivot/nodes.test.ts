@@ -36,7 +36,7 @@ async function leaderOfOne() {
   const leader = new Leader({
     ...{ env, http, keys, peers: new PivotPeers(store), nodesKey: undefined },
     ...{ extraNodes: [NODE], own: () => undefined, checkIntervalMs: CHECK_INTERVAL_MS },
-    ...{ lift: () => undefined, lastEntry: async () => 0n, changed: () => undefined },
+    ...{ bumpLastEntry: () => undefined, lastEntry: async () => 0n, changed: () => undefined },
   })
   store.watch(({ changes }) => leader.follow(store, changes))
   onTestFinished(() => leader.stop())

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { NAMELESS, peerName } from '../../src/pivot/protocol/address.ts'
+import { ANONYMOUS, peerName } from '../../src/pivot/protocol/address.ts'
 import { pivotKey } from '../../src/pivot/protocol/keys.ts'
 import { MAX_PIVOT_PEERS, PivotPeers } from '../../src/pivot/protocol/peers.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
@@ -25,7 +25,7 @@ async function nodeWithGoPeer() {
     unlinkedPeersOf: (store) => new PivotPeers(store),
   })
   const peers = new PivotPeers(node.store)
-  await peers.heard(GO, [pivotKey('users/*', node.store, undefined)])
+  await peers.recordContact(GO, [pivotKey('users/*', node.store, undefined)])
   const known = { ...node, peers }
   await deleteAt(known, 'users/1', 'things/1')
   return known
@@ -97,29 +97,29 @@ test('a peer that is expected is not heard of: its silence counts from when it w
   env.advance(2 * 60 * MINUTE_MS)
   await peers.expect(GO, [users])
   expect(peers.sharing).toEqual([first])
-  await peers.heard(GO, [users])
+  await peers.recordContact(GO, [users])
   expect(peers.sharing[0]?.since).toBeGreaterThan(first!.since)
 })
 
 test('a key with a store of its own counts for nobody: nothing is collected there', async () => {
   const { peers } = await opened()
   const { users: elsewhere } = await opened()
-  await peers.heard(GO, [elsewhere])
+  await peers.recordContact(GO, [elsewhere])
   expect(peers.any).toBe(false)
 })
 
 test('a reader without a name is a peer only where no peer is known', async () => {
   const { peers, users, store } = await opened()
   await peers.read(users)
-  expect(peers.sharing).toMatchObject([{ name: NAMELESS, keys: ['users/*'] }])
-  await peers.drop(NAMELESS)
-  await peers.heard(GO, [users])
+  expect(peers.sharing).toMatchObject([{ name: ANONYMOUS, keys: ['users/*'] }])
+  await peers.drop(ANONYMOUS)
+  await peers.recordContact(GO, [users])
   await peers.read(users)
   await peers.read(pivotKey('settings', store, undefined))
   expect(peers.sharing.map(({ name, keys }) => [name, keys.at(-1)])).toEqual(
     expect.arrayContaining([
       [GO, 'users/*'],
-      [NAMELESS, 'settings'],
+      [ANONYMOUS, 'settings'],
     ]),
   )
 })
@@ -127,8 +127,8 @@ test('a reader without a name is a peer only where no peer is known', async () =
 test('beyond the bound, peers are known as one without a name, and none is left out', async () => {
   const { peers, users } = await opened()
   const names = Array.from({ length: MAX_PIVOT_PEERS + 50 }, (_, i) => peerName(`go${i}:1`))
-  await Promise.all(names.map((name) => peers.heard(name, [users])))
+  await Promise.all(names.map((name) => peers.recordContact(name, [users])))
   expect(peers.sharing.length).toBe(MAX_PIVOT_PEERS + 1)
-  expect(peers.has(NAMELESS)).toBe(true)
+  expect(peers.has(ANONYMOUS)).toBe(true)
   expect(peers.has(names.at(-1)!)).toBe(false)
 })

@@ -127,8 +127,8 @@ async function exportTo(file: string, flags: RangeFlags): Promise<void> {
   }
   try {
     const report = await exportLines(batches(), file)
-    const said = `${count(report.events, 'event')} in ${file}, sha256 of the lines ${report.sha256}`
-    await print(flags.json === true ? JSON.stringify({ file, ...report }) : said)
+    const summary = `${count(report.events, 'event')} in ${file}, sha256 of the lines ${report.sha256}`
+    await print(flags.json === true ? JSON.stringify({ file, ...report }) : summary)
   } catch (error) {
     throw fileFailure(file, error)
   } finally {
@@ -147,16 +147,16 @@ async function repair(flags: RangeFlags): Promise<void> {
   let report: RepairReport | undefined
   try {
     for await (const line of answerLines(new Remote(flags), 'POST', target)) {
-      const said = JSON.parse(line) as RepairLine
-      if ('report' in said) report = said.report
-      else if ('seen' in said) progress.update(said.seen, said.key)
-      else throw skerryError('NODE_UNREACHABLE', flags.url, said.message)
+      const update = JSON.parse(line) as RepairLine
+      if ('report' in update) report = update.report
+      else if ('seen' in update) progress.update(update.seen, update.key)
+      else throw skerryError('NODE_UNREACHABLE', flags.url, update.message)
     }
   } finally {
     progress.stop()
   }
   if (!report) throw skerryError('NODE_UNREACHABLE', flags.url, 'the answer broke off')
-  await tellReport(report, flags)
+  await printReport(report, flags)
   if (report.missing + report.conflicts > 0) {
     throw skerryError('EVENTS_MISSING', report.missing, report.conflicts)
   }
@@ -167,7 +167,7 @@ type RepairLine =
   | { readonly report: RepairReport }
   | { readonly code: string; readonly message: string }
 
-async function tellReport(report: RepairReport, { json }: EventFlags): Promise<void> {
+async function printReport(report: RepairReport, { json }: EventFlags): Promise<void> {
   if (json === true) return print(JSON.stringify(report))
   const { events, copied, missing, unconfirmed, conflicts, unreachable } = report
   const rows = [

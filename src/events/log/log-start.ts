@@ -13,7 +13,7 @@ const BATCH = 1_000
 export class LogStart {
   readonly #records: Records
   readonly #prefix: string
-  readonly #besides: (key: string, text: string) => RecordChange[]
+  readonly #indexChanges: (key: string, text: string) => RecordChange[]
   #key: string
   /** False while events below the cutoff may be left on the disk. */
   #isClean = false
@@ -25,11 +25,11 @@ export class LogStart {
   constructor(
     records: Records,
     prefix: string,
-    besides: (key: string, text: string) => RecordChange[] = () => [],
+    indexChanges: (key: string, text: string) => RecordChange[] = () => [],
   ) {
     this.#records = records
     this.#prefix = prefix
-    this.#besides = besides
+    this.#indexChanges = indexChanges
     this.#key = records.get(START) ?? ''
   }
 
@@ -66,7 +66,7 @@ export class LogStart {
       if (found.length === 0) break
       const gone = found.flatMap(([key, text]): RecordChange[] => [
         { key },
-        ...this.#besides(key.slice(this.#prefix.length), text),
+        ...this.#indexChanges(key.slice(this.#prefix.length), text),
       ])
       await this.#records.write(gone)
       deleted += found.length

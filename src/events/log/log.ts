@@ -268,8 +268,8 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
       return undefined
     if (this.#oldest === undefined || key < this.#oldest) this.#oldest = key
     if (key > this.#newest) this.#newest = key
-    const besides = this.#subjects?.changes(key, text) ?? []
-    return this.#records.write([{ key: EVENTS + key, value: text }, ...besides])
+    const indexChanges = this.#subjects?.changes(key, text) ?? []
+    return this.#records.write([{ key: EVENTS + key, value: text }, ...indexChanges])
   }
 
   /**

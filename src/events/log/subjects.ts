@@ -13,8 +13,8 @@ export function subjectOf(text: string, member: string): string | undefined {
   if (typeof event !== 'object' || event === null || !Object.hasOwn(event, member)) return undefined
   const value = (event as Readonly<Record<string, unknown>>)[member]
   const subject = typeof value === 'number' ? String(value) : value
-  const isSound = typeof subject === 'string' && subject.length <= SUBJECT_MAX
-  return isSound ? subject : undefined
+  const isValid = typeof subject === 'string' && subject.length <= SUBJECT_MAX
+  return isValid ? subject : undefined
 }
 
 /** A secondary index of event keys by subject, so that reading one subject needs no full scan. */

@@ -109,7 +109,7 @@ function inOtherRegion(peer: PlacedPeer): boolean {
 type Kind = 'own zone' | 'other zone' | 'other region'
 
 /** Preferred substitute locations for a failed replica. A remote replica stays remote if possible. */
-const STAND_INS: Readonly<Record<Kind, readonly Kind[]>> = {
+const SUBSTITUTE_ORDER: Readonly<Record<Kind, readonly Kind[]>> = {
   'own zone': ['own zone', 'other zone', 'other region'],
   'other zone': ['other zone', 'other region', 'own zone'],
   'other region': ['other region', 'other zone', 'own zone'],
@@ -127,7 +127,7 @@ export function substituteFor(
 ): PlacedPeer | undefined {
   const neighbour = untried.find((peer) => domainOf(peer) === domainOf(failed))
   if (neighbour !== undefined) return neighbour
-  for (const kind of STAND_INS[kindOf(failed)]) {
+  for (const kind of SUBSTITUTE_ORDER[kindOf(failed)]) {
     const peer = untried.find((one) => kindOf(one) === kind)
     if (peer !== undefined) return peer
   }

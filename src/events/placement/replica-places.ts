@@ -24,13 +24,13 @@ interface Share {
 }
 
 /** The replicas that the strategy requires, relative to the location of the first replica. */
-interface Wanted {
+interface RequiredReplicas {
   readonly otherZones: Share
   readonly otherRegions: Share
   readonly ownZone: number
 }
 
-interface Shortfall {
+interface MissingReplicas {
   /** The number of copies needed to satisfy both the replication factor and the zone and region rules. */
   readonly missing: number
   /** Missing copies that belong in another zone or region. */
@@ -51,7 +51,7 @@ export class ReplicaPlaces {
   #weight = 1
   #list: readonly PlacedPeer[] | undefined
   #sites: ReadonlyMap<string, Site> = new Map()
-  readonly #wanted = new Map<string, Wanted>()
+  readonly #required = new Map<string, RequiredReplicas>()
   /** Caches the missing-replica count per set of nodes, since a repair sees the same few sets repeatedly. */
   readonly #missing = new Map<string, number>()
 
@@ -82,7 +82,7 @@ export class ReplicaPlaces {
     const set = JSON.stringify(holders)
     let missing = this.#missing.get(set)
     if (missing === undefined) {
-      missing = this.#shortfall(holders, holders).missing
+      missing = this.#missingReplicas(holders, holders).missing
       if (this.#missing.size >= MAX_SETS) this.#missing.clear()
       this.#missing.set(set, missing)
     }
@@ -109,23 +109,23 @@ export class ReplicaPlaces {
     const { origins, held, candidates } = event
     const sites = this.#known()
     const known = candidates.flatMap((id) => sites.get(id) ?? [])
-    let best: { readonly id: string; readonly left: Shortfall } | undefined
+    let best: { readonly id: string; readonly left: MissingReplicas } | undefined
     for (const { id } of rank(key, known)) {
-      const left = this.#shortfall([...held, id], origins)
+      const left = this.#missingReplicas([...held, id], origins)
       if (!best || compare(left, best.left) < 0) best = { id, left }
     }
     if (!best) return undefined
     const isTooFew = held.length < this.#options.replicationFactor
-    const helps = best.left.missing < this.#shortfall(held, origins).missing
+    const helps = best.left.missing < this.#missingReplicas(held, origins).missing
     return isTooFew || helps ? best.id : undefined
   }
 
   /** Counts the missing replicas. Any node of `origins` may have taken the put, so the best case counts. */
-  #shortfall(holders: readonly string[], origins: readonly string[]): Shortfall {
+  #missingReplicas(holders: readonly string[], origins: readonly string[]): MissingReplicas {
     const tooFew = Math.max(0, this.#options.replicationFactor - holders.length)
     const sites = this.#known()
     const held = holders.flatMap((id) => sites.get(id) ?? [])
-    let least: Shortfall | undefined
+    let least: MissingReplicas | undefined
     for (const id of origins) {
       const origin = sites.get(id)
       const seen = origin && this.#seenFrom(origin, held, tooFew)
@@ -134,8 +134,8 @@ export class ReplicaPlaces {
     return least ?? { missing: tooFew, elsewhere: 0, nearby: 0 }
   }
 
-  #seenFrom(origin: Site, held: readonly Site[], tooFew: number): Shortfall {
-    const { otherZones, otherRegions, ownZone } = this.#wantedFrom(origin)
+  #seenFrom(origin: Site, held: readonly Site[], tooFew: number): MissingReplicas {
+    const { otherZones, otherRegions, ownZone } = this.#requiredFrom(origin)
     const near = held.filter((site) => site !== origin && isSameZone(site, origin)).length
     const elsewhere =
       lacking(otherZones, shareOf(inOtherZones(held, origin))) +
@@ -145,9 +145,9 @@ export class ReplicaPlaces {
   }
 
   /** The replicas that a put at `origin` would place in other zones, other regions and its own zone. */
-  #wantedFrom(origin: Site): Wanted {
+  #requiredFrom(origin: Site): RequiredReplicas {
     const place = JSON.stringify([origin.region, origin.zone])
-    const known = this.#wanted.get(place)
+    const known = this.#required.get(place)
     if (known) return known
     const { replicationFactor, replicationStrategy } = this.#options
     const { otherZoneReplicas, otherRegionReplicas } = replicationStrategy
@@ -163,7 +163,7 @@ export class ReplicaPlaces {
       Math.min(otherRegionReplicas, left),
     )
     const wanted = { otherZones, otherRegions, ownZone: left - otherRegions.copies }
-    this.#wanted.set(place, wanted)
+    this.#required.set(place, wanted)
     return wanted
   }
 
@@ -174,7 +174,7 @@ export class ReplicaPlaces {
     const own = { id, seed: hashOf(id), weight: this.#weight, region: '', zone: '' }
     this.#sites = new Map([own, ...list.map(siteOf)].map((site) => [site.id, site]))
     this.#list = list
-    this.#wanted.clear()
+    this.#required.clear()
     this.#missing.clear()
     return this.#sites
   }
@@ -210,6 +210,6 @@ function lacking(wanted: Share, held: Share): number {
   return Math.max(0, wanted.copies - held.copies, wanted.places - held.places)
 }
 
-function compare(a: Shortfall, b: Shortfall): number {
+function compare(a: MissingReplicas, b: MissingReplicas): number {
   return a.missing - b.missing || a.elsewhere - b.elsewhere || a.nearby - b.nearby
 }

@@ -37,7 +37,7 @@ export interface BatchHost {
    * Retries one event as a single put. Some nodes may already have the event, so it must not be reported as
    * unwritten.
    */
-  goOn(request: PutRequest): void
+  putSingly(request: PutRequest): void
   /** Called with the number of events that have reached all their nodes. */
   completed(events: number): void
 }
@@ -100,7 +100,7 @@ export class Batch {
   }
 
   #single(request: PutRequest): void {
-    this.#host.goOn(
+    this.#host.putSingly(
       this.#isAcknowledged ? { ...request, resolve: ignore, reject: ignore } : request,
     )
   }

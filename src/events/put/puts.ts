@@ -44,7 +44,7 @@ export class Puts implements WriteHost {
     this.#host = host
     this.#planner = new Planner(host.options, host.peers, host.local)
     const { env, replicaTimeoutMs, putTimeoutMs } = host.options
-    this.#writes = new Deadlines(env, replicaTimeoutMs, (write) => this.#giveUp(write))
+    this.#writes = new Deadlines(env, replicaTimeoutMs, (write) => this.#timeOut(write))
     this.#deadlines = new Deadlines(env, putTimeoutMs - replicaTimeoutMs, (write) => {
       write.expire()
     })
@@ -131,11 +131,11 @@ export class Puts implements WriteHost {
   }
 
   missed(write: Write, node: WriteNode): void {
-    this.#host.antiEntropy.keep(node.id, write.key, write.text)
+    this.#host.antiEntropy.storeHint(node.id, write.key, write.text)
   }
 
   late(write: Write, node: WriteNode): void {
-    this.#host.antiEntropy.late(node.id, write.key, write.replicas)
+    this.#host.antiEntropy.acknowledgedLate(node.id, write.key, write.replicas)
   }
 
   conflict(write: Write, node: WriteNode): void {
@@ -147,9 +147,9 @@ export class Puts implements WriteHost {
   }
 
   finished(write: Write): void {
-    if (write.patience) this.#writes.end(write.patience)
+    if (write.replicaDeadline) this.#writes.end(write.replicaDeadline)
     if (write.deadline) this.#deadlines.end(write.deadline)
-    if (!write.isWhole) this.#listShort(write)
+    if (!write.isFullyReplicated) this.#recordUnderReplicated(write)
     this.#wakeIfIdle()
   }
 
@@ -169,15 +169,15 @@ export class Puts implements WriteHost {
 
   /** Plans the put of an event in a batch. Returns undefined if the event must be put singly. */
   #planOfMany(request: PutRequest, size: number): Plan | undefined {
-    if (!this.#host.sender.takesMany) return undefined
+    if (!this.#host.sender.canBatch) return undefined
     try {
       if (this.#check(request, size)) return undefined
     } catch {
       return undefined // put singly, it fails again and is refused for that
     }
     const plan = this.#planner.plan(request.replica.key, request.level)
-    const isWhole = plan.intended.length >= plan.replicationFactor
-    return isWhole && plan.intended.every(({ available }) => available) ? plan : undefined
+    const hasEnoughNodes = plan.intended.length >= plan.replicationFactor
+    return hasEnoughNodes && plan.intended.every(({ available }) => available) ? plan : undefined
   }
 
   #startMany(requests: readonly PutRequest[], plan: Plan): void {
@@ -191,7 +191,7 @@ export class Puts implements WriteHost {
     void new Batch(requests, plan, {
       ...{ env: options.env, replicaTimeoutMs: options.replicaTimeoutMs },
       sendMany: (id, replicas) => sender.sendMany(id, replicas),
-      goOn: (request) => {
+      putSingly: (request) => {
         this.#write(request, this.#planner.plan(request.replica.key, level))
         left(1)
       },
@@ -229,21 +229,21 @@ export class Puts implements WriteHost {
   #write(request: PutRequest, plan: Plan): void {
     const write = new Write(request, plan, this)
     if (write.isFinished) return
-    write.patience = this.#writes.add(write, write.startedMs)
+    write.replicaDeadline = this.#writes.add(write, write.startedMs)
   }
 
   /** Times out the replicas that have not answered a write. The first call also schedules the put's overall deadline. */
-  #giveUp(write: Write): void {
+  #timeOut(write: Write): void {
     const nowMs = this.nowMs()
     write.deadline ??= this.#deadlines.add(write, nowMs)
-    write.patience = this.#writes.add(write, nowMs)
-    write.giveUp(nowMs - this.#host.options.replicaTimeoutMs)
+    write.replicaDeadline = this.#writes.add(write, nowMs)
+    write.timeOut(nowMs - this.#host.options.replicaTimeoutMs)
   }
 
-  #listShort({ key, text, replicas, whyShort }: Write): void {
+  #recordUnderReplicated({ key, text, replicas, missingReason }: Write): void {
     const { antiEntropy } = this.#host
     if (replicas.length > 0)
-      antiEntropy.later(() => antiEntropy.list(key, replicas, whyShort, text))
+      antiEntropy.runInBackground(() => antiEntropy.list(key, replicas, missingReason, text))
   }
 
   #count(level: CommitLevel, outcome: PutOutcome, events = 1): void {

@@ -61,14 +61,14 @@ export class ReplicaSender {
   }
 
   /** True if both storage and transport support batch writes. */
-  get takesMany(): boolean {
+  get canBatch(): boolean {
     const storage = this.#storage
     if (!isReplicaStore(storage) || storage.writeReplicas === undefined) return false
     const { transport } = this.#options
     return transport?.putMany !== undefined && this.#host.listeners().length === 0
   }
 
-  /** Sends a batch of replicas to a node; requires {@link takesMany}. Resolves to an error or undefined for each. */
+  /** Sends a batch of replicas to a node; requires {@link canBatch}. Resolves to an error or undefined for each. */
   async sendMany(id: string, replicas: readonly Replica[]): Promise<readonly unknown[]> {
     const storage = this.#storage as ReplicaStore
     if (id === this.#options.id) return storage.writeReplicas!(replicas)

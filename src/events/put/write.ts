@@ -41,7 +41,7 @@ export interface WriteHost {
   finished(write: Write): void
 }
 
-interface GivenAnswer {
+interface QueuedAnswer {
   readonly attempt: Attempt
   readonly error: unknown
 }
@@ -64,7 +64,7 @@ export class Write {
   readonly request: PutRequest
   readonly startedMs: number
   /** The next replica timeout, and the put's overall deadline. */
-  patience: Deadline<Write> | undefined
+  replicaDeadline: Deadline<Write> | undefined
   deadline: Deadline<Write> | undefined
   readonly #host: WriteHost
   readonly #plan: Plan
@@ -73,15 +73,15 @@ export class Write {
   /** Possible substitutes that have not been tried, best first. */
   readonly #untried: PlacedPeer[]
   /** Failed replica writes for which no substitute node is available. */
-  #vacant: Attempt[] | undefined
-  #answers: GivenAnswer[] | undefined
+  #unfilled: Attempt[] | undefined
+  #answers: QueuedAnswer[] | undefined
   #firstError: unknown
-  #working = true
+  #isProcessing = true
   #pending = 0
   #acked = 0
   #decided = false
   #finished = false
-  #over = false
+  #isExpired = false
 
   constructor(request: PutRequest, plan: Plan, host: WriteHost) {
     this.request = request
@@ -96,9 +96,9 @@ export class Write {
       this.#attempts.push(new Attempt(this, node, this.startedMs))
     }
     this.#pending = this.#attempts.length
-    for (const attempt of this.#attempts) this.#ask(attempt)
-    this.#working = false
-    this.#work()
+    for (const attempt of this.#attempts) this.#send(attempt)
+    this.#isProcessing = false
+    this.#drainAnswers()
   }
 
   get key(): string {
@@ -133,12 +133,12 @@ export class Write {
     return this.#finished
   }
 
-  get whyShort(): string {
+  get missingReason(): string {
     const bad = [...this.outcomes].filter(([, outcome]) => outcome !== 'ok')
     return bad.map(([id, outcome]) => `${id} ${outcome}`).join(', ') || 'too few nodes'
   }
 
-  get isWhole(): boolean {
+  get isFullyReplicated(): boolean {
     return this.#acked >= this.#plan.replicationFactor
   }
 
@@ -148,14 +148,14 @@ export class Write {
     if (this.#attempts.some(({ node }) => node.id === peer.id)) return
     this.leave(peer.id)
     this.#tracker.joined(peer)
-    const vacant = this.#over ? undefined : this.#vacant?.find(({ isFilled }) => !isFilled)
+    const vacant = this.#isExpired ? undefined : this.#unfilled?.find(({ isFilled }) => !isFilled)
     if (vacant) {
-      this.#vacant = this.#vacant?.filter((other) => other !== vacant)
+      this.#unfilled = this.#unfilled?.filter((other) => other !== vacant)
       this.#substitute(peer, vacant)
     } else {
       this.#untried.push(peer)
     }
-    this.#work()
+    this.#drainAnswers()
   }
 
   /** Removes a dropped or failed peer from the possible substitutes. */
@@ -163,46 +163,47 @@ export class Write {
     const at = this.#untried.findIndex((peer) => peer.id === id)
     if (at === -1) return
     for (const peer of this.#untried.splice(at, 1)) this.#tracker.lost(peer)
-    this.#work()
+    this.#drainAnswers()
   }
 
   /** Times out the pending replica writes that started by `beforeMs`. */
-  giveUp(beforeMs: number): void {
-    this.#working = true
+  timeOut(beforeMs: number): void {
+    this.#isProcessing = true
     for (const attempt of [...this.#attempts]) {
-      if (attempt.outcome === 'pending' && attempt.startedMs <= beforeMs) this.#silent(attempt)
+      if (attempt.outcome === 'pending' && attempt.startedMs <= beforeMs)
+        this.#markTimedOut(attempt)
     }
-    this.#working = false
-    this.#work()
+    this.#isProcessing = false
+    this.#drainAnswers()
   }
 
   /** Ends the put at its deadline, without trying further substitutes. */
   expire(): void {
-    this.#over = true
+    this.#isExpired = true
     if (!this.#decided) this.#decide('timeout')
-    this.giveUp(Infinity)
+    this.timeOut(Infinity)
   }
 
   /** Handles a node's reply. Re-entrant calls are queued. */
   take(attempt: Attempt, error: unknown): void {
-    if (this.#working) {
+    if (this.#isProcessing) {
       this.#queue(attempt, error)
       return
     }
-    this.#working = true
-    this.#judge(attempt, error)
-    this.#working = false
-    this.#work()
+    this.#isProcessing = true
+    this.#applyAnswer(attempt, error)
+    this.#isProcessing = false
+    this.#drainAnswers()
   }
 
   #substitute(peer: PlacedPeer, original: Attempt): void {
     const attempt = new Attempt(this, peer, this.#host.nowMs(), original)
     this.#attempts.push(attempt)
     this.#pending++
-    this.#ask(attempt)
+    this.#send(attempt)
   }
 
-  #ask(attempt: Attempt): void {
+  #send(attempt: Attempt): void {
     const { node } = attempt
     if (node.available) this.#host.send(this, attempt)
     else this.#queue(attempt, DOWN)
@@ -213,19 +214,19 @@ export class Write {
     this.#answers.push({ attempt, error })
   }
 
-  #work(): void {
-    if (this.#working) return
+  #drainAnswers(): void {
+    if (this.#isProcessing) return
     if (this.#answers) {
-      this.#working = true
+      this.#isProcessing = true
       // Handling one answer may queue more.
-      for (const { attempt, error } of this.#answers) this.#judge(attempt, error)
+      for (const { attempt, error } of this.#answers) this.#applyAnswer(attempt, error)
       this.#answers = undefined
-      this.#working = false
+      this.#isProcessing = false
     }
     this.#conclude()
   }
 
-  #judge(attempt: Attempt, error: unknown): void {
+  #applyAnswer(attempt: Attempt, error: unknown): void {
     if (error === undefined || error === null) this.#ok(attempt)
     else this.#failed(attempt, error)
   }
@@ -254,7 +255,7 @@ export class Write {
     else if (outcome === 'pending') this.#replace(attempt)
   }
 
-  #silent(attempt: Attempt): void {
+  #markTimedOut(attempt: Attempt): void {
     attempt.outcome = 'silent'
     this.#pending--
     this.#replace(attempt)
@@ -262,13 +263,13 @@ export class Write {
 
   #replace({ isSubstitute, node, original }: Attempt): void {
     if (!isSubstitute) this.#host.missed(this, node)
-    if (original.isFilled || this.#over) return
+    if (original.isFilled || this.#isExpired) return
     const substitute = substituteFor(original.node, this.#untried)
     if (substitute) {
       this.#untried.splice(this.#untried.indexOf(substitute), 1)
       this.#substitute(substitute, original)
     } else {
-      this.#vacant = [...(this.#vacant ?? []), original]
+      this.#unfilled = [...(this.#unfilled ?? []), original]
     }
   }
 
@@ -276,7 +277,7 @@ export class Write {
     if (!this.#decided) {
       const { verdict } = this.#tracker
       if (verdict !== 'pending') this.#decide(verdict)
-      else if (this.#pending === 0 && !this.#isAwaited) this.#decide('failed')
+      else if (this.#pending === 0 && !this.#mayGetLateAnswer) this.#decide('failed')
     }
     if (this.#finished || this.#pending > 0 || !this.#decided) return
     this.#finished = true
@@ -287,7 +288,7 @@ export class Write {
    * True if a node that timed out may still reply. Untried peers don't count, since a node with a conflicting event
    * gets no substitute.
    */
-  get #isAwaited(): boolean {
+  get #mayGetLateAnswer(): boolean {
     return this.#attempts.some(({ outcome }) => outcome === 'silent')
   }
 
@@ -300,9 +301,9 @@ export class Write {
       return
     }
     const { outcomes } = this
-    const told = [...outcomes].map(([id, outcome]) => `${id} ${outcome}`).join(', ')
+    const summary = [...outcomes].map(([id, outcome]) => `${id} ${outcome}`).join(', ')
     const name = verdict === 'failed' ? 'EVENTS_FAILED' : 'EVENTS_TIMEOUT'
-    reject(new PutError(skerryErrorFrom(this.#firstError, name, this.key, told), outcomes))
+    reject(new PutError(skerryErrorFrom(this.#firstError, name, this.key, summary), outcomes))
   }
 }
 

@@ -99,10 +99,10 @@ export class Consumer {
     const { env } = this.#host
     const upTo = this.#host.closedUpTo()
     const { lateMs = 600_000 } = this.#options
-    const isWhole = await this.#handleFromAll()
-    const pauseMs = isWhole ? lateMs : Math.min(lateMs, INCOMPLETE_MS)
+    const reachedAll = await this.#handleFromAll()
+    const pauseMs = reachedAll ? lateMs : Math.min(lateMs, INCOMPLETE_MS)
     this.#lateScanAt = env.monotonicMs() + pauseMs
-    if (isWhole && upTo > this.#from && !this.#isClosed) await this.#advance(upTo)
+    if (reachedAll && upTo > this.#from && !this.#isClosed) await this.#advance(upTo)
   }
 
   /** Handles all unhandled events after the saved position. Returns true if every node was reachable. */

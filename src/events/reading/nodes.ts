@@ -62,16 +62,17 @@ export class Nodes {
 
   async put(id: string, replica: Replica): Promise<void> {
     if (id === this.localId) await this.#store.writeReplica(replica.key, replica.text)
-    else await this.#inTime(this.#transport.put(this.#peer(id).peer, replica))
+    else await this.#withTimeout(this.#transport.put(this.#peer(id).peer, replica))
   }
 
   async get(id: string, key: string): Promise<string | undefined> {
     if (id === this.localId) return this.#store.readReplica(key)
-    return this.#inTime(this.#transport.get(this.#peer(id).peer, key))
+    return this.#withTimeout(this.#transport.get(this.#peer(id).peer, key))
   }
 
   #from(placed: PlacedPeer): WalkSource {
-    const range = (range: ReplicaRange) => this.#inTime(this.#transport.range(placed.peer, range))
+    const range = (range: ReplicaRange) =>
+      this.#withTimeout(this.#transport.range(placed.peer, range))
     return { id: placed.id, range }
   }
 
@@ -82,7 +83,7 @@ export class Nodes {
   }
 
   /** Rejects if the peer does not answer within the replica timeout. */
-  #inTime<T>(answer: Promise<T>): Promise<T> {
+  #withTimeout<T>(answer: Promise<T>): Promise<T> {
     const { env, replicaTimeoutMs } = this.#options
     return new Promise<T>((resolve, reject) => {
       const cancel = env.setTimer(replicaTimeoutMs, () => {

@@ -42,7 +42,7 @@ interface Census {
   readonly conflict: boolean
 }
 
-interface Inquiry {
+interface Lookup {
   readonly key: string
   readonly replicationFactor: number
   /** All node ids, starting with the event's intended replicas. */
@@ -52,13 +52,13 @@ interface Inquiry {
 }
 
 /** Reads an event from its intended nodes, and from all other nodes if one of these lacks it. */
-async function askAround(nodes: Nodes, inquiry: Inquiry): Promise<Census> {
-  const { ids, replicationFactor } = inquiry
+async function takeCensus(nodes: Nodes, lookup: Lookup): Promise<Census> {
+  const { ids, replicationFactor } = lookup
   const down = new Set(nodes.all().down)
   const up = ids.filter((id) => !down.has(id))
-  const answers = await ask(nodes, up.slice(0, replicationFactor), inquiry)
+  const answers = await ask(nodes, up.slice(0, replicationFactor), lookup)
   if (answers.some(({ text }) => text === undefined)) {
-    answers.push(...(await ask(nodes, up.slice(replicationFactor), inquiry)))
+    answers.push(...(await ask(nodes, up.slice(replicationFactor), lookup)))
   }
   const held = answers.filter((answer): answer is { id: string; text: string } => {
     return typeof answer.text === 'string'
@@ -74,14 +74,14 @@ async function askAround(nodes: Nodes, inquiry: Inquiry): Promise<Census> {
 }
 
 /** A node's reply to a read. `text` is undefined if the node lacks the event, and null if the node did not answer. */
-type Answered = { readonly id: string; readonly text: string | undefined | null }
+type ReadReply = { readonly id: string; readonly text: string | undefined | null }
 
-function ask(nodes: Nodes, ids: readonly string[], inquiry: Inquiry): Promise<Answered[]> {
+function ask(nodes: Nodes, ids: readonly string[], lookup: Lookup): Promise<ReadReply[]> {
   return Promise.all(
     ids.map((id) =>
-      nodes.get(id, inquiry.key).then(
+      nodes.get(id, lookup.key).then(
         (text) => {
-          if (text !== undefined) inquiry.found(text)
+          if (text !== undefined) lookup.found(text)
           return { id, text }
         },
         () => ({ id, text: null }),
@@ -96,7 +96,7 @@ export interface ReaderHost {
   readonly pageRows: number
   readonly subject: string | undefined
   /** The minimum number of replicas of an acknowledged event. */
-  readonly leastCopies: number
+  readonly minReplicas: number
   readonly rankedNodes: (key: string) => readonly string[]
   readonly places: ReplicaPlaces
   readonly conflict: ReportConflict
@@ -117,12 +117,12 @@ export class Reader {
    * @throws SKERRY_EVENTS_INCOMPLETE
    */
   async get(key: string, found: (text: string | undefined) => void): Promise<void> {
-    const { nodes, replicationFactor, leastCopies, rankedNodes, places } = this.#host
-    const asked = await askAround(nodes, { key, replicationFactor, ids: rankedNodes(key), found })
+    const { nodes, replicationFactor, minReplicas, rankedNodes, places } = this.#host
+    const asked = await takeCensus(nodes, { key, replicationFactor, ids: rankedNodes(key), found })
     const { text, holders, unknown } = asked
     if (text === undefined) {
       nodes.assertKnown()
-      if (unknown.length < leastCopies) found(undefined)
+      if (unknown.length < minReplicas) found(undefined)
       else throw skerryError('EVENTS_INCOMPLETE', unknown.join(', '))
     } else if (asked.conflict) {
       this.#host.conflict(key, holders)
@@ -141,8 +141,8 @@ export class Reader {
    * @throws SKERRY_EVENTS_INCOMPLETE if more than `maxUnreachable` nodes are unreachable
    */
   async *scan(options: ScanOptions): AsyncGenerator<readonly StoredText[], void> {
-    const { nodes, pageRows, leastCopies, conflict } = this.#host
-    const { from = '', to, maxUnreachable = leastCopies - 1 } = options
+    const { nodes, pageRows, minReplicas, conflict } = this.#host
+    const { from = '', to, maxUnreachable = minReplicas - 1 } = options
     const { subject } = options
     const isWanted = this.#filterBy(subject)
     if (options.maxUnreachable === undefined) nodes.assertKnown()

@@ -94,20 +94,20 @@ export class AntiEntropy {
   }
 
   /** Resolves once the currently running background tasks have ended. */
-  async rest(): Promise<void> {
+  async settled(): Promise<void> {
     await Promise.allSettled(this.#tasks)
   }
 
   /** Runs work in the background and reports its failure. */
-  later(work: () => Promise<unknown>): void {
+  runInBackground(work: () => Promise<unknown>): void {
     const task = work().catch((error: unknown) => this.#host.failed(error))
     this.#tasks.add(task)
     void task.then(() => this.#tasks.delete(task))
   }
 
   /** Stores a hint for a node that missed an event. At the hint limit, records the event as under-replicated instead. */
-  keep(target: string, key: string, text: string): void {
-    this.later(async () => {
+  storeHint(target: string, key: string, text: string): void {
+    this.runInBackground(async () => {
       if (!this.#host.isKnown(target)) await this.list(key, [], `${target} was dropped`, text)
       else if (!(await this.hints.add(target, key, text))) {
         await this.list(key, [], `no room for a hint to ${target}`, text)
@@ -117,8 +117,8 @@ export class AntiEntropy {
   }
 
   /** Removes the hint for a node that acknowledged the event after its timeout. */
-  late(target: string, key: string, holders: readonly string[]): void {
-    this.later(async () => {
+  acknowledgedLate(target: string, key: string, holders: readonly string[]): void {
+    this.runInBackground(async () => {
       await this.hints.remove(target, [key])
       if (this.underReplicated.has(key)) await this.list(key, holders, '')
     })
@@ -153,14 +153,14 @@ export class AntiEntropy {
   }
 
   /** Starts handoff and repair for a peer that has joined or returned. */
-  welcome(target: string): void {
+  peerReturned(target: string): void {
     this.#retryFactor = 1
-    if (this.hints.countFor(target) > 0) this.later(() => this.#handOver(target))
-    if (this.underReplicated.size > 0) this.later(() => this.#completeListed())
+    if (this.hints.countFor(target) > 0) this.runInBackground(() => this.#handOver(target))
+    if (this.underReplicated.size > 0) this.runInBackground(() => this.#completeListed())
   }
 
   /** Drops the hints for a removed peer, and re-replicates the events that it stored. */
-  async dismiss(target: string): Promise<void> {
+  async peerRemoved(target: string): Promise<void> {
     for (;;) {
       const page = await this.hints.page(target, undefined, 500)
       if (page.length === 0) break
@@ -244,7 +244,7 @@ export class AntiEntropy {
     if (this.#cancelRetry || this.#isClosed || isIdle) return
     const { env, retryIntervalMs } = this.#host.options
     this.#cancelRetry = env.setTimer(retryIntervalMs * this.#retryFactor, () => {
-      this.later(async () => {
+      this.runInBackground(async () => {
         const before = this.hints.total + this.underReplicated.size
         await this.#retry().finally(() => {
           this.#cancelRetry = undefined
@@ -311,7 +311,7 @@ export class AntiEntropy {
     if (sweepIntervalMs === 0 || this.#isClosed) return
     this.#cancelSweep = env.setTimer(sweepIntervalMs, () => {
       // Every node repairs all events here, to cover those that their assigned node failed to repair.
-      this.later(() => this.repair({}, false).finally(() => this.#scheduleSweep()))
+      this.runInBackground(() => this.repair({}, false).finally(() => this.#scheduleSweep()))
     })
   }
 }

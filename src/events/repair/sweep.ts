@@ -79,7 +79,7 @@ export class Sweep {
       if (underReplicated.has(key)) await this.#host.list(key, holders, '')
       return
     }
-    if (shared && firstInLine(key, holders) !== nodes.localId) return
+    if (shared && repairerOf(key, holders) !== nodes.localId) return
     const reasons: string[] = []
     const plan = await this.#copy(key, holders, reasons)
     if (plan.unconfirmed > 0) this.#counts.unconfirmed++
@@ -141,7 +141,7 @@ export class Sweep {
 }
 
 /** Picks the node that repairs an event, by rendezvous hashing over the nodes that have the event. */
-function firstInLine(key: string, holders: readonly string[]): string | undefined {
+function repairerOf(key: string, holders: readonly string[]): string | undefined {
   const keyHash = hashOf(key)
   let first: string | undefined
   let best = -1

@@ -16,7 +16,7 @@ export interface RetentionHost {
   firstKey(from: string, to: string): Promise<string | undefined>
   /** Called after events below `start` were dropped, to cancel their pending replication. */
   dropped(start: string): Promise<void>
-  later(work: () => Promise<unknown>): void
+  runInBackground(work: () => Promise<unknown>): void
   isClosed(): boolean
 }
 
@@ -29,12 +29,12 @@ export interface RetentionStatus {
   readonly waitingFor: readonly string[]
 }
 
-type Answers = ReadonlyMap<string, LogExtent | undefined>
+type PeerExtents = ReadonlyMap<string, LogExtent | undefined>
 
 const CHECK_INTERVAL_MS = 60_000
 
 /** Fraction of the retention period by which an unreachable node delays a deletion, since it may still need to export. */
-const ABSENCE = 0.1
+const ABSENCE_SHARE = 0.1
 
 /**
  * Deletes expired events in whole intervals, consistently across nodes.
@@ -47,13 +47,13 @@ export class Retention {
   readonly #host: RetentionHost
   readonly #trusted: TrustedStart
   /** The key below which the `beforeDrop` hook has finished for all intervals. */
-  #released = ''
+  #hookDoneBelow = ''
   /** The highest retention cutoff reported by a peer. */
   #peerStart = ''
   #waitingFor: readonly string[] = []
   #isRunning = false
   #isWanted = false
-  #forgotten = ''
+  #reportedStart = ''
   #cancel: CancelTimer | undefined
 
   constructor(host: RetentionHost) {
@@ -79,14 +79,14 @@ export class Retention {
     if (this.#host.options.retentionMs === undefined || this.#isRunning) return
     this.#isRunning = true
     this.#cancel?.()
-    this.#host.later(() => this.#run().finally(() => this.#rest()))
+    this.#host.runInBackground(() => this.#run().finally(() => this.#scheduleNext()))
   }
 
   close(): void {
     this.#cancel?.()
   }
 
-  #rest(): void {
+  #scheduleNext(): void {
     this.#isRunning = false
     if (this.#host.isClosed()) return
     const { env } = this.#host.options
@@ -99,22 +99,22 @@ export class Retention {
     const { env, retentionMs = Infinity } = options
     const due = store.startFor(wallMs(env) - retentionMs)
     const trusted = this.#trusted.update(due)
-    const extents = await this.#ask()
+    const extents = await this.#fetchExtents()
     // Catch up with a deletion that peers have already made, as far as this node's clock confirms it.
     await this.#dropBefore(least(due, this.#peerStart))
-    await this.#release(trusted)
-    const droppable = least(trusted, this.#released)
+    await this.#runBeforeDrop(trusted)
+    const droppable = least(trusted, this.#hookDoneBelow)
     store.agreeToDrop(droppable)
-    const withoutAbsent = store.startFor(wallMs(env) - retentionMs * (1 + ABSENCE))
+    const withoutAbsent = store.startFor(wallMs(env) - retentionMs * (1 + ABSENCE_SHARE))
     await this.#dropBefore(this.#agreed(extents, droppable, withoutAbsent))
   }
 
   /** Fetches the retention bounds of all reachable peers. The value is undefined for peers of older releases. */
-  async #ask(): Promise<Answers> {
+  async #fetchExtents(): Promise<PeerExtents> {
     const { nodes, peers } = this.#host
     const asked = peers.up.map(async (peer) => {
       const page = await nodes?.first(peer)
-      return [peer.id, isSound(page?.log) ? page.log : undefined] as const
+      return [peer.id, isValid(page?.log) ? page.log : undefined] as const
     })
     const answers = await Promise.allSettled(asked)
     const extents = new Map(
@@ -127,7 +127,7 @@ export class Retention {
   }
 
   /** The retention cutoff that all nodes agree on; empty unless a majority answered. */
-  #agreed(extents: Answers, droppable: string, withoutAbsent: string): string {
+  #agreed(extents: PeerExtents, droppable: string, withoutAbsent: string): string {
     const { list, size } = this.#host.peers
     let agreed = droppable
     const waitingFor: string[] = []
@@ -143,22 +143,22 @@ export class Retention {
   }
 
   /** Calls the `beforeDrop` hook for each non-empty interval below `upTo`, in order. */
-  async #release(upTo: string): Promise<void> {
+  async #runBeforeDrop(upTo: string): Promise<void> {
     const { options, store } = this.#host
-    if (this.#released < this.start) this.#released = this.start
+    if (this.#hookDoneBelow < this.start) this.#hookDoneBelow = this.start
     if (options.beforeDrop === undefined) {
-      if (upTo > this.#released) this.#released = upTo
+      if (upTo > this.#hookDoneBelow) this.#hookDoneBelow = upTo
       return
     }
-    while (this.#released < upTo && !this.#host.isClosed()) {
-      const first = await this.#host.firstKey(this.#released, upTo)
+    while (this.#hookDoneBelow < upTo && !this.#host.isClosed()) {
+      const first = await this.#host.firstKey(this.#hookDoneBelow, upTo)
       if (first === undefined) {
-        this.#released = upTo
+        this.#hookDoneBelow = upTo
         return
       }
       const { from, below } = store.intervalOf(first)
       await options.beforeDrop({ from, below })
-      this.#released = below
+      this.#hookDoneBelow = below
     }
   }
 
@@ -167,13 +167,13 @@ export class Retention {
     // Round down to a whole interval, since a peer may use another interval length.
     const start = key === '' ? '' : store.intervalOf(key).from
     await store.dropBefore(start)
-    if (this.start === this.#forgotten) return
+    if (this.start === this.#reportedStart) return
     await this.#host.dropped(this.start)
-    this.#forgotten = this.start
+    this.#reportedStart = this.start
   }
 }
 
-function isSound(extent: LogExtent | undefined): extent is LogExtent {
+function isValid(extent: LogExtent | undefined): extent is LogExtent {
   const isStart = (key: string) => key === '' || keyTimeMs(key) !== undefined
   return extent !== undefined && isStart(extent.start) && isStart(extent.droppable)
 }

@@ -120,7 +120,7 @@ export class EventNode {
       const failed = (error: unknown) => logger.warn({ err: error }, 'tail of events')
       const tail = new Tail(coordinator, { env, from: request.query.from, maxUnreachable, failed })
       const stream = streams.begin(reply, () => tail.close())
-      tell(tail, stream).catch(failed)
+      sendTail(tail, stream).catch(failed)
     })
   }
 
@@ -150,7 +150,7 @@ interface TailQuery {
   readonly maxUnreachable?: string
 }
 
-async function tell(tail: Tail, stream: LiveStream): Promise<void> {
+async function sendTail(tail: Tail, stream: LiveStream): Promise<void> {
   for await (const batch of tail.batches()) {
     stream.send(batch.map(eventLine).join('').trimEnd())
     await stream.drained()

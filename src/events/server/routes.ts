@@ -99,7 +99,7 @@ function operatorRoutes(app: FastifyInstance, { coordinator, log }: EventRoutesO
   })
   app.get('/status', async () => coordinator.status())
   app.get('/under-replicated', async (request, reply) =>
-    ndjson(request, reply, shortfallLines(coordinator)),
+    ndjson(request, reply, underReplicatedLines(coordinator)),
   )
   app.post<{ Querystring: Query }>('/repair', async (request, reply) => {
     const { from, to, progress } = request.query
@@ -112,16 +112,16 @@ function replicaRoutes(app: FastifyInstance, { log }: EventRoutesOptions): void 
   app.post<{ Body: string }>('/replicas', { bodyLimit: REPLICAS_BODY_LIMIT }, async (request) => {
     const rows = readReplicas(request.body)
     const answers = rows.map((): string | null => null)
-    const sound: { readonly index: number; readonly key: string; readonly text: string }[] = []
+    const valid: { readonly index: number; readonly key: string; readonly text: string }[] = []
     for (const [index, [key, text]] of rows.entries()) {
       try {
-        sound.push({ index, key, text: jsonLine(text) })
+        valid.push({ index, key, text: jsonLine(text) })
       } catch (error) {
         answers[index] = codeOf(error)
       }
     }
-    const errors = await log.writeReplicas(sound)
-    for (const [at, { index }] of sound.entries()) {
+    const errors = await log.writeReplicas(valid)
+    for (const [at, { index }] of valid.entries()) {
       if (errors[at] !== undefined) answers[index] = codeOf(errors[at])
     }
     return answers
@@ -168,7 +168,7 @@ async function* repairLines(coordinator: Coordinator, range: RepairOptions) {
   yield `${JSON.stringify(await report)}\n`
 }
 
-async function* shortfallLines(coordinator: Coordinator) {
+async function* underReplicatedLines(coordinator: Coordinator) {
   for await (const shortfall of coordinator.underReplicated()) {
     yield `${JSON.stringify(shortfall)}\n`
   }

@@ -8,22 +8,22 @@ export interface PullRecord {
   readonly cursor: number
   /** True if the leader has lost entries since, and some have yet to be pushed again. */
   readonly rewound: boolean
-  /** The leader's incarnation, if known; see {@link Sighting.memory}. */
-  readonly memory: string | undefined
+  /** The leader's incarnation, if known; see {@link PullFindings.incarnation}. */
+  readonly incarnation: string | undefined
 }
 
-export interface Sighting {
+export interface PullFindings {
   readonly lastEntry: bigint
   /**
    * Identifies the leader's process after it served the list, to detect restarts. For a Skerry leader it is
    * `epoch.run`. Undefined if unknown.
    */
-  readonly memory: string | undefined
+  readonly incarnation: string | undefined
   readonly listed: number
   /**
    * True if some listed entry is unchanged since the last consistent pull, which shows that the leader kept its data.
    */
-  readonly hasWitness: boolean
+  readonly hasUnchangedEntry: boolean
   /** The highest stamp among acknowledged entries missing from the list; undefined if none is missing. */
   readonly missing: bigint | undefined
 }
@@ -45,22 +45,23 @@ export type Verdict = 'fine' | 'deleted' | 'unproven' | 'rewound'
  * If a Go leader's process can't be identified, its `lastEntry` must not have decreased. Its list must also have an
  * unchanged entry, or be empty with a `lastEntry` above every known stamp.
  */
-export function judgeAbsence(record: PullRecord | undefined, sighting: Sighting): Verdict {
-  const { lastEntry, listed, hasWitness, missing, memory } = sighting
+export function judgeAbsence(record: PullRecord | undefined, findings: PullFindings): Verdict {
+  const { lastEntry, listed, hasUnchangedEntry, missing, incarnation } = findings
   if (missing === undefined) return 'fine'
   if (record === undefined || record.rewound) return 'rewound'
   const hasGoneBack = lastEntry < record.lastEntry
-  if (record.memory !== memory) {
-    const isSameEpoch = memory?.includes('.') && epochOf(memory) === epochOf(record.memory ?? '')
+  if (record.incarnation !== incarnation) {
+    const isSameEpoch =
+      incarnation?.includes('.') && epochOf(incarnation) === epochOf(record.incarnation ?? '')
     return isSameEpoch && !hasGoneBack ? 'unproven' : 'rewound'
   }
-  if (memory !== undefined) return 'deleted'
+  if (incarnation !== undefined) return 'deleted'
   if (hasGoneBack) return 'rewound'
-  if (hasWitness) return 'deleted'
+  if (hasUnchangedEntry) return 'deleted'
   const isEmptyAbove = listed === 0 && lastEntry > missing && lastEntry > record.lastEntry
   return isEmptyAbove ? 'deleted' : 'rewound'
 }
 
-function epochOf(memory: string): string {
-  return memory.split('.', 1)[0]!
+function epochOf(incarnation: string): string {
+  return incarnation.split('.', 1)[0]!
 }

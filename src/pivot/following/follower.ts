@@ -75,7 +75,7 @@ interface Followed {
   /** True if a pull must come before the next push. */
   behind: boolean
   /** True if the next pull must fetch a Go leader's list, even if the leader reports no newer change. */
-  told: boolean
+  notified: boolean
   /** The leader's list from the last catch-up pull, kept to skip pushing versions that the leader already has. */
   listed: ReadonlyMap<string, Entry> | undefined
 }
@@ -93,13 +93,13 @@ export class Follower {
   #followed: readonly Followed[]
   readonly #survey: LagSurvey
   /** The keys due for a pull, with the callers waiting for each. */
-  #wanted = new Map<Followed, Waiter[]>()
+  #duePulls = new Map<Followed, Waiter[]>()
   #cancel: CancelTimer = () => undefined
   #running: Promise<void> | undefined
   #isActive = false
   #isOpen = false
   /** True if local writes must be checked for stamps from a fast clock before the next push. */
-  #isClockDue = true
+  #needsRestamp = true
   #failures = 0
   #lastError: string | undefined
   #lastCheck = 0n
@@ -114,11 +114,11 @@ export class Follower {
     const remote = new Remote(http, url, own)
     this.#all = keys.map((key) => {
       const push = (_key: PivotKey, entry: Entry) => remote.push(entry)
-      const hidden = (): void => void (this.#isClockDue = true)
+      const hidden = (): void => void (this.#needsRestamp = true)
       const outbox = new Outbox({ env, leader, push, hidden }, key)
       const removed = removedOf(key.store)
       const puller = new Puller({ env, key, remote, leader, outbox, removed })
-      return { key, outbox, puller, behind: true, told: false, listed: undefined }
+      return { key, outbox, puller, behind: true, notified: false, listed: undefined }
     })
     this.#followed = this.#all
     this.#survey = new LagSurvey(env, () =>
@@ -165,15 +165,15 @@ export class Follower {
 
   follow(store: Store, changes: readonly Change[]): void {
     const leader = peerName(this.url)
-    let news = false
+    let hasChanges = false
     for (const change of changes) {
       if (change.from === leader) continue
       const followed = this.#covering(store, change.entry.path)
       if (followed === undefined) continue
       followed.outbox.note(change)
-      news ||= this.#followed.includes(followed)
+      hasChanges ||= this.#followed.includes(followed)
     }
-    if (news && this.#isActive && this.#failures === 0) this.#wake()
+    if (hasChanges && this.#isActive && this.#failures === 0) this.#wake()
   }
 
   /** Pulls one key, or all; resolves once the leader's current state is merged. */
@@ -183,9 +183,9 @@ export class Follower {
     const pulled = asked.map(
       (followed) =>
         new Promise<void>((resolve, reject) => {
-          followed.told = true
-          const waiters = this.#wanted.get(followed) ?? []
-          this.#wanted.set(followed, [...waiters, { resolve, reject }])
+          followed.notified = true
+          const waiters = this.#duePulls.get(followed) ?? []
+          this.#duePulls.set(followed, [...waiters, { resolve, reject }])
         }),
     )
     this.#wake()
@@ -206,7 +206,7 @@ export class Follower {
     const followed = this.#covering(store, path)
     if (followed === undefined || !this.#followed.includes(followed)) return
     this.#lastReadMs = nowMs
-    this.#want(followed)
+    this.#requestPull(followed)
     this.#wake()
   }
 
@@ -264,18 +264,18 @@ export class Follower {
     const isCounted = this.#followed.some(({ key }) => key === followed.key)
     if (!this.#isFollowed || !isCounted)
       return { key: followed.key.path, entries: 0, seconds: 0, more: false }
-    const { again } = followed.outbox
+    const { retryLag } = followed.outbox
     const lag = this.#survey.of(this.#replicationPosition(followed))
-    const seconds = Math.max(lag.seconds, again.seconds)
-    return { ...lag, entries: lag.entries + again.entries, seconds }
+    const seconds = Math.max(lag.seconds, retryLag.seconds)
+    return { ...lag, entries: lag.entries + retryLag.entries, seconds }
   }
 
   #covering(store: Store, path: string): Followed | undefined {
     return this.#all.find(({ key }) => key.store === store && matches(key.path, path))
   }
 
-  #want(followed: Followed): void {
-    if (!this.#wanted.has(followed)) this.#wanted.set(followed, [])
+  #requestPull(followed: Followed): void {
+    if (!this.#duePulls.has(followed)) this.#duePulls.set(followed, [])
   }
 
   #wake(): void {
@@ -288,7 +288,7 @@ export class Follower {
   }
 
   #hasWork(): boolean {
-    return this.#wanted.size > 0 || this.#followed.some(({ outbox }) => !outbox.isEmpty)
+    return this.#duePulls.size > 0 || this.#followed.some(({ outbox }) => !outbox.isEmpty)
   }
 
   async #run(): Promise<void> {
@@ -302,7 +302,7 @@ export class Follower {
       const resendMs = this.#followed.map(({ puller }) => puller.resendMs)
       this.#schedule(Math.min(this.#pollIntervalMs, ...resendMs))
     } catch (error) {
-      this.#fallBehind()
+      this.#requireCatchUp()
       this.#failures++
       this.#settleWaiters(error)
       this.#recordResult(messageOf(error))
@@ -319,24 +319,24 @@ export class Follower {
   /** Records the leader as a peer before any exchange, so that tombstones wait for it. */
   async #recordPeer(): Promise<void> {
     const keys = this.#followed.map(({ key }) => key)
-    await this.#options.peers.heard(peerName(this.url), keys)
+    await this.#options.peers.recordContact(peerName(this.url), keys)
   }
 
   #startOver(): void {
     for (const { puller } of this.#followed) puller.startOver()
-    this.#fallBehind()
+    this.#requireCatchUp()
   }
 
   /** Forces a pull before the next push, since the leader may have changed in the meantime. */
-  #fallBehind(): void {
+  #requireCatchUp(): void {
     for (const followed of this.#followed) followed.behind = true
-    this.#isClockDue = true
+    this.#needsRestamp = true
   }
 
   /** Gives new stamps to writes made while the clock was far ahead, before they are pushed. */
   async #restampIfDue(): Promise<void> {
-    if (!this.#isClockDue) return
-    this.#isClockDue = false
+    if (!this.#needsRestamp) return
+    this.#needsRestamp = false
     const stores = new Set(this.#followed.map(({ key }) => key.store))
     for (const store of stores) await store.restamp()
   }
@@ -359,7 +359,7 @@ export class Follower {
       for (const followed of this.#followed) await attempt(followed, () => this.#pull(followed))
       const pushing = this.#followed.filter((one) => !one.outbox.isEmpty && !failed.has(one))
       for (const followed of pushing) await attempt(followed, () => this.#push(followed))
-      more = pushing.length > 0 || [...this.#wanted.keys()].some((one) => !failed.has(one))
+      more = pushing.length > 0 || [...this.#duePulls.keys()].some((one) => !failed.has(one))
     }
     for (const { outbox } of this.#followed) await outbox.save()
     if (refusal !== undefined) throw refusal
@@ -367,15 +367,15 @@ export class Follower {
   }
 
   async #pull(followed: Followed): Promise<void> {
-    const waiters = this.#wanted.get(followed)
+    const waiters = this.#duePulls.get(followed)
     if (waiters === undefined && !followed.behind) return
-    this.#wanted.delete(followed)
-    const { behind, told } = followed
+    this.#duePulls.delete(followed)
+    const { behind, notified } = followed
     // Clear the flags first, so that a request during the pull causes another. A failure sets `behind` again.
     followed.behind = false
-    followed.told = false
+    followed.notified = false
     try {
-      const listed = await followed.puller.pull(behind ? 'behind' : told ? 'told' : 'read')
+      const listed = await followed.puller.pull(behind ? 'behind' : notified ? 'notified' : 'read')
       if (behind) followed.listed = listed
     } catch (error) {
       for (const { reject } of waiters ?? []) reject(error)
@@ -389,8 +389,8 @@ export class Follower {
     if (!followed.outbox.isEmpty) return
     followed.listed = undefined
     // Pull again, to record the leader's current list and to confirm that it has the resent entries.
-    followed.told = true
-    this.#want(followed)
+    followed.notified = true
+    this.#requestPull(followed)
   }
 
   #recordResult(error: string | undefined): void {
@@ -401,8 +401,8 @@ export class Follower {
   }
 
   #settleWaiters(error: unknown): void {
-    const wanted = this.#wanted
-    this.#wanted = new Map()
+    const wanted = this.#duePulls
+    this.#duePulls = new Map()
     for (const { resolve, reject } of [...wanted.values()].flat()) {
       if (error === undefined) resolve()
       else reject(error)
@@ -414,8 +414,8 @@ export class Follower {
     this.#cancel()
     this.#cancel = this.#options.env.setTimer(delayMs, () => {
       for (const followed of this.#followed) {
-        followed.told = true
-        this.#want(followed)
+        followed.notified = true
+        this.#requestPull(followed)
         followed.outbox.retryTransient()
       }
       this.#wake()

@@ -102,7 +102,7 @@ export class Outbox {
   }
 
   /** Number and age of the paths queued for a retry. */
-  get again(): { entries: number; seconds: number } {
+  get retryLag(): { entries: number; seconds: number } {
     const entries = this.#retries.size
     const waitedMs = this.#host.env.monotonicMs() - this.#retriesSinceMs
     return { entries, seconds: entries === 0 ? 0 : waitedMs / 1000 }
@@ -158,14 +158,14 @@ export class Outbox {
       if (due.length > 0) await this.#saveCursor()
       if (failure !== undefined) throw failure.error
     }
-    const again = [...this.#retries].slice(0, PAGE)
-    const placed = await Promise.all(again.map(([path]) => store.placed(path)))
+    const retries = [...this.#retries].slice(0, PAGE)
+    const placed = await Promise.all(retries.map(([path]) => store.placed(path)))
     const due = placed.filter((one) => one !== undefined)
     const failure = await this.#pushAll(due, listed)
     if (failure !== undefined) throw failure.error
     // A path that was queued again during the push may have changed, so it stays queued.
-    for (const [path, noted] of again) {
-      if (this.#retries.get(path) === noted) this.#retries.delete(path)
+    for (const [path, serial] of retries) {
+      if (this.#retries.get(path) === serial) this.#retries.delete(path)
     }
   }
 
@@ -198,18 +198,23 @@ export class Outbox {
       }
     }
     await Promise.all(Array.from({ length: Math.min(PARALLEL, due.length) }, work))
-    const isPathsOwn = failures.every(({ error }) => isRefusal(error))
-    if (isPathsOwn && failures.length < Math.min(PARALLEL, due.length)) {
-      for (const failure of failures) await this.#setAside(failure)
+    const areAllRefusals = failures.every(({ error }) => isRefusal(error))
+    if (areAllRefusals && failures.length < Math.min(PARALLEL, due.length)) {
+      for (const failure of failures) await this.#recordFailure(failure)
       return undefined
     }
     return failures.sort((a, b) => a.seq - b.seq)[0]
   }
 
   /** Lists a version as undeliverable, to be retried periodically. */
-  async #setAside({ placed, error }: Failure): Promise<void> {
+  async #recordFailure({ placed, error }: Failure): Promise<void> {
     const { entry, seq } = placed
-    await this.#refused({ path: entry.path, seq, status: 500, reason: messageOf(error) })
+    await this.#recordUndeliverable({
+      path: entry.path,
+      seq,
+      status: 500,
+      reason: messageOf(error),
+    })
   }
 
   async #push(
@@ -225,7 +230,7 @@ export class Outbox {
     }
     const shown = await this.#key.store.read(entry.path)
     if (isDeferred(entry, shown)) {
-      return this.#refused({ path: entry.path, seq, status: 0, reason: AHEAD })
+      return this.#recordUndeliverable({ path: entry.path, seq, status: 0, reason: AHEAD_REASON })
     }
     const pushed = await this.#host.push(this.#key, entry)
     if (pushed.status === 'delivered') {
@@ -234,10 +239,15 @@ export class Outbox {
     }
     if (pushed.status === 'hidden') {
       this.#host.hidden()
-      return this.#refused({ path: entry.path, seq, status: HIDDEN, reason: UNSHOWN })
+      return this.#recordUndeliverable({
+        path: entry.path,
+        seq,
+        status: HIDDEN,
+        reason: HIDDEN_REASON,
+      })
     }
     const { http: status, reason } = pushed
-    await this.#refused({ path: entry.path, seq, status, reason })
+    await this.#recordUndeliverable({ path: entry.path, seq, status, reason })
   }
 
   async #deleted(path: string, at: bigint): Promise<void> {
@@ -249,7 +259,7 @@ export class Outbox {
     await this.#key.store.saveNotes([{ name: this.#notePrefix + path }])
   }
 
-  async #refused(refused: Omit<Undeliverable, 'since'>): Promise<void> {
+  async #recordUndeliverable(refused: Omit<Undeliverable, 'since'>): Promise<void> {
     const { path, seq, status, reason } = refused
     if (this.#undeliverable.size >= MAX_UNDELIVERABLE && !this.#undeliverable.has(path)) {
       throw skerryError('LEADER_REFUSES', MAX_UNDELIVERABLE)
@@ -278,8 +288,8 @@ function isRefusal(error: unknown): boolean {
 /** Status recorded for a version that the leader stored but hides. */
 const HIDDEN = 200
 
-const UNSHOWN =
+const HIDDEN_REASON =
   'the leader has it and shows it to nobody: its stamp is ahead of the clock there, or it may undo a forgotten ' +
   'delete; see `skerry withheld` there'
 
-const AHEAD = 'its stamp is too far ahead; it goes out when its time has come'
+const AHEAD_REASON = 'its stamp is too far ahead; it goes out when its time has come'

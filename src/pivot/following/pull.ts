@@ -3,16 +3,16 @@ import { type Entry, stampOf, tombstone } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import type { SequencedEntry } from '../../store/store.ts'
 import { judgeAbsence, type PullRecord, type Verdict } from './absence.ts'
-import { mergeNews } from '../protocol/collect.ts'
+import { mergeEntries } from '../protocol/collect.ts'
 import type { PivotKey } from '../protocol/keys.ts'
-import { isNews, type News, runOf } from '../protocol/news.ts'
+import { isDelta, type Delta, runOf } from '../protocol/delta.ts'
 import type { Outbox } from './outbox.ts'
 import type { RemovedEntries } from './removed.ts'
 import { Resends } from './resends.ts'
 import type { Remote } from './remote.ts'
 import { isSameWrite } from '../protocol/wire.ts'
 
-export interface PullerParts {
+export interface PullerOptions {
   readonly env: Env
   readonly key: PivotKey
   readonly remote: Remote
@@ -24,54 +24,54 @@ export interface PullerParts {
 /**
  * The reason for a pull: a local `read`, a notification or poll (`notified`), or catching up before a push (`behind`).
  */
-export type Occasion = 'read' | 'told' | 'behind'
+export type PullReason = 'read' | 'notified' | 'behind'
 
 /** Fingerprint of the last full list merged. */
-interface TakenList {
+interface ListFingerprint {
   readonly hash: string
   /** This store's sequence number after the merge. */
   readonly seq: number
 }
 
 /** State captured before the leader's list is requested. */
-interface Look {
+interface PullStart {
   readonly lastEntry: bigint
   readonly cursor: number
-  readonly memory: string | undefined
+  readonly incarnation: string | undefined
 }
 
 /** Pulls one key from its leader, and detects entries that the leader has deleted or lost. */
 export class Puller {
-  readonly #parts: PullerParts
+  readonly #options: PullerOptions
   readonly #noteName: string
   #record: PullRecord | undefined
   /** A Skerry leader's feed position at the last pull. */
-  #place: string | undefined
+  #position: string | undefined
   /** Counters of full pulls requested and done; one is due while they differ. */
   #fullPullsAsked = 0
   #fullPullsDone = 0
   #refused = 0
   #rewinds = 0
-  #lastList: TakenList | undefined
+  #lastList: ListFingerprint | undefined
   readonly #resends: Resends
 
-  constructor(parts: PullerParts) {
-    this.#parts = parts
-    this.#resends = new Resends(parts.env)
-    this.#noteName = `pivot/pull/${parts.leader} ${parts.key.path}`
+  constructor(options: PullerOptions) {
+    this.#options = options
+    this.#resends = new Resends(options.env)
+    this.#noteName = `pivot/pull/${options.leader} ${options.key.path}`
   }
 
   async open(): Promise<void> {
-    const notes = await this.#parts.key.store.notes(this.#noteName)
+    const notes = await this.#options.key.store.notes(this.#noteName)
     const note = notes.find(({ name }) => name === this.#noteName)
     if (note === undefined) return
-    const [lastEntry, seq, cursor, rewound, memory] = readTuple(unpack(note.value), 'pull')
+    const [lastEntry, seq, cursor, rewound, incarnation] = readTuple(unpack(note.value), 'pull')
     this.#record = {
       lastEntry: readStamp(lastEntry, 'last entry'),
       seq: readCount(seq, 'sequence'),
       cursor: readCount(cursor, 'cursor'),
       rewound: rewound === true,
-      memory: typeof memory === 'string' ? memory : undefined,
+      incarnation: typeof incarnation === 'string' ? incarnation : undefined,
     }
   }
 
@@ -106,99 +106,104 @@ export class Puller {
    * misses writes that arrive late, so only pulls for a local read trust it to skip the list.
    * @returns the leader's entries, if the full list was fetched
    */
-  async pull(occasion: Occasion): Promise<ReadonlyMap<string, Entry> | undefined> {
-    const { key, remote, outbox, env } = this.#parts
+  async pull(reason: PullReason): Promise<ReadonlyMap<string, Entry> | undefined> {
+    const { key, remote, outbox, env } = this.#options
     // Read the cursor first: writes acknowledged later may be missing from the list.
     const { cursor } = outbox
     const fullPullsAsked = this.#fullPullsAsked
     const { lastEntry, place } = await remote.activity(key)
-    const isTold = place !== undefined || occasion === 'read'
-    const isKnown = isTold && this.#record?.lastEntry === lastEntry
-    if (isKnown && occasion !== 'behind' && !this.isRewound) return undefined
-    const look = { lastEntry, cursor, memory: await this.#memoryAt(place) }
+    const trustsLastEntry = place !== undefined || reason === 'read'
+    const isUnchanged = trustsLastEntry && this.#record?.lastEntry === lastEntry
+    if (isUnchanged && reason !== 'behind' && !this.isRewound) return undefined
+    const start = { lastEntry, cursor, incarnation: await this.#incarnationAt(place) }
     const hasGoneBack = this.isRewound || lastEntry < (this.#record?.lastEntry ?? 0n)
-    const isWhole = hasGoneBack || fullPullsAsked !== this.#fullPullsDone
-    const told = await remote.list(key, isWhole ? undefined : this.#place)
+    const isFull = hasGoneBack || fullPullsAsked !== this.#fullPullsDone
+    const response = await remote.list(key, isFull ? undefined : this.#position)
     // A failure from here on forces a full pull.
-    this.#place = undefined
-    if (isNews(told)) {
-      await this.#mergeDelta(told, look)
+    this.#position = undefined
+    if (isDelta(response)) {
+      await this.#mergeDelta(response, start)
     } else {
-      this.#refused = told.refused
-      const hash = env.hash(told.text)
+      this.#refused = response.refused
+      const hash = env.hash(response.text)
       const isSame = this.#lastList?.hash === hash && this.#lastList.seq === key.store.seq
       this.#lastList = undefined
-      if (!isSame || isWhole) await this.#compare(told.entries, look)
+      if (!isSame || isFull) await this.#compare(response.entries, start)
       if (this.#resends.isEmpty) this.#lastList = { hash, seq: key.store.seq }
       this.#fullPullsDone = fullPullsAsked
     }
-    this.#place = place
-    return isNews(told) ? undefined : told.entries
+    this.#position = place
+    return isDelta(response) ? undefined : response.entries
   }
 
   /** Identifies the leader's current process, to detect restarts. */
-  async #memoryAt(place: string | undefined): Promise<string | undefined> {
-    return place === undefined ? this.#parts.remote.process() : runOf(place)
+  async #incarnationAt(place: string | undefined): Promise<string | undefined> {
+    return place === undefined ? this.#options.remote.process() : runOf(place)
   }
 
   /** Merges the changes since the last pull. Deletes are explicit here, so a missing entry means nothing. */
-  async #mergeDelta(news: News, { lastEntry, cursor, memory }: Look): Promise<void> {
-    const { key, leader } = this.#parts
-    const { entries, deleted } = news
-    const lost = await mergeNews(key, [...entries.values()], leader)
+  async #mergeDelta(delta: Delta, { lastEntry, cursor, incarnation }: PullStart): Promise<void> {
+    const { key, leader } = this.#options
+    const { entries, deleted } = delta
+    const lost = await mergeEntries(key, [...entries.values()], leader)
     this.#resend(await this.#overruled(lost, cursor))
     const tombstones = [...deleted].map(([path, time]) => tombstone(path, time, ''))
     if (tombstones.length > 0) await key.store.merge(tombstones, { peer: leader })
-    await this.#save({ lastEntry, cursor, memory, seq: key.store.seq, rewound: false })
+    await this.#save({ lastEntry, cursor, incarnation, seq: key.store.seq, rewound: false })
   }
 
   /** Merges a full list, and decides whether missing entries were deleted or lost. */
-  async #compare(listed: ReadonlyMap<string, Entry>, look: Look): Promise<void> {
-    const { key, remote, leader, removed } = this.#parts
-    const { lastEntry, cursor } = look
+  async #compare(listed: ReadonlyMap<string, Entry>, start: PullStart): Promise<void> {
+    const { key, remote, leader, removed } = this.#options
+    const { lastEntry, cursor } = start
     // Check before merging: a newly merged entry proves nothing about the last pull.
-    const hasWitness = await this.#hasWitness(listed)
-    const lost = await mergeNews(key, [...listed.values()], leader)
+    const hasUnchangedEntry = await this.#hasUnchangedEntry(listed)
+    const lost = await mergeEntries(key, [...listed.values()], leader)
     const overruled = await this.#overruled(lost, cursor)
     const missing = await this.#missing(listed, cursor)
     // Identify the leader again: another process may have served the list.
-    const memory =
-      missing.length > 0 ? await this.#memoryAt((await remote.activity(key)).place) : look.memory
+    const incarnation =
+      missing.length > 0
+        ? await this.#incarnationAt((await remote.activity(key)).place)
+        : start.incarnation
     const verdict = judgeAbsence(this.#record, {
-      ...{ lastEntry, memory, hasWitness },
+      ...{ lastEntry, incarnation, hasUnchangedEntry },
       listed: listed.size,
       missing: highest(missing),
     })
     if (verdict === 'deleted') await removed.remove(missing, leader)
-    await this.#recordVerdict(verdict, look)
+    await this.#recordVerdict(verdict, start)
     // Resend oldest first. The leader's `lastEntry` then stays low, so other nodes still detect the loss.
     const oldestFirst = missing.sort((a, b) => (stampOf(a) < stampOf(b) ? -1 : 1))
     const lacked = verdict === 'deleted' ? [] : oldestFirst.map(({ path }) => path)
     this.#resend([...overruled, ...lacked])
   }
 
-  async #recordVerdict(verdict: Verdict, { lastEntry, cursor, memory }: Look): Promise<void> {
+  async #recordVerdict(
+    verdict: Verdict,
+    { lastEntry, cursor, incarnation }: PullStart,
+  ): Promise<void> {
     const before = this.#record
     const rewound = verdict === 'rewound'
-    const seen = { lastEntry, seq: this.#parts.key.store.seq, cursor, rewound, memory }
+    const seen = { lastEntry, seq: this.#options.key.store.seq, cursor, rewound, incarnation }
     // Keep the record from before the loss until the leader has everything again.
     await this.#save(rewound && before !== undefined ? { ...before, rewound } : seen)
     if (rewound && before?.rewound !== true) this.#rewinds++
   }
 
   #resend(paths: readonly string[]): void {
-    for (const path of this.#resends.due(paths)) this.#parts.outbox.pushAgain(path)
+    for (const path of this.#resends.due(paths)) this.#options.outbox.pushAgain(path)
   }
 
   /** Finds paths where the leader lists an older version than the one it acknowledged. */
   async #overruled(lost: readonly Entry[], cursor: number): Promise<string[]> {
-    const { key, outbox, removed } = this.#parts
+    const { key, outbox, removed } = this.#options
     const overruled: string[] = []
     for (const listed of lost) {
-      const held = await key.store.placed(listed.path)
-      if (held === undefined || !outbox.isAcknowledged(held, cursor)) continue
-      const stamp = stampOf(held.entry)
-      if (stamp === stampOf(listed) && (await removed.inferred(listed.path, stamp))) {
+      const stored = await key.store.placed(listed.path)
+      if (stored === undefined || !outbox.isAcknowledged(stored, cursor)) continue
+      const stamp = stampOf(stored.entry)
+      if (stamp === stampOf(listed) && (await removed.wasRemoved(listed.path, stamp))) {
         // The entry is back unchanged, so deleting it was a mistake. One more nanosecond beats only that tombstone.
         await key.store.merge([{ ...listed, updated: stamp + 1n }], { peer: '' })
       } else {
@@ -209,42 +214,45 @@ export class Puller {
   }
 
   /** True if some listed entry is unchanged since the last pull. */
-  async #hasWitness(entries: ReadonlyMap<string, Entry>): Promise<boolean> {
+  async #hasUnchangedEntry(entries: ReadonlyMap<string, Entry>): Promise<boolean> {
     const record = this.#record
     if (record === undefined) return false
-    const { key, outbox } = this.#parts
+    const { key, outbox } = this.#options
     for (const listed of entries.values()) {
-      const held = await key.store.placed(listed.path)
-      if (held === undefined || held.seq > record.seq) continue
-      if (isSameWrite(held.entry, listed) && outbox.isAcknowledged(held, record.cursor)) return true
+      const stored = await key.store.placed(listed.path)
+      if (stored === undefined || stored.seq > record.seq) continue
+      if (isSameWrite(stored.entry, listed) && outbox.isAcknowledged(stored, record.cursor))
+        return true
     }
     return false
   }
 
   /** Finds visible entries that the leader acknowledged but does not list. */
   async #missing(listed: ReadonlyMap<string, Entry>, cursor: number): Promise<Entry[]> {
-    const { key, outbox } = this.#parts
+    const { key, outbox } = this.#options
     const { entries } = await key.store.list(key.path)
     const missing: Entry[] = []
     for (const entry of entries) {
       if (listed.has(entry.path)) continue
-      const held = await key.store.placed(entry.path)
-      if (isShown(held, entry) && outbox.isAcknowledged(held, cursor)) missing.push(entry)
+      const stored = await key.store.placed(entry.path)
+      if (isShown(stored, entry) && outbox.isAcknowledged(stored, cursor)) missing.push(entry)
     }
     return missing
   }
 
   async #save(record: PullRecord): Promise<void> {
-    const { lastEntry, seq, cursor, rewound, memory } = record
-    const value = pack([lastEntry, seq, cursor, rewound, memory ?? null])
-    await this.#parts.key.store.saveNotes([{ name: this.#noteName, value }])
+    const { lastEntry, seq, cursor, rewound, incarnation } = record
+    const value = pack([lastEntry, seq, cursor, rewound, incarnation ?? null])
+    await this.#options.key.store.saveNotes([{ name: this.#noteName, value }])
     this.#record = record
   }
 }
 
 /** True if the newest version is the one that readers see. */
-function isShown(held: SequencedEntry | undefined, shown: Entry): held is SequencedEntry {
-  return held?.entry.data !== null && held !== undefined && stampOf(held.entry) === stampOf(shown)
+function isShown(stored: SequencedEntry | undefined, shown: Entry): stored is SequencedEntry {
+  return (
+    stored?.entry.data !== null && stored !== undefined && stampOf(stored.entry) === stampOf(shown)
+  )
 }
 
 function highest(entries: readonly Entry[]): bigint | undefined {

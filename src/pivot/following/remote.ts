@@ -3,7 +3,7 @@ import { messageOf, skerryErrorFrom, skerryError } from '../../core/errors.ts'
 import { stampOf } from '../../core/entry.ts'
 import { parseInt64 } from '../../core/json.ts'
 import {
-  EXCHANGE_LIMIT_MS,
+  REQUEST_TIMEOUT_MS,
   type HttpAnswer,
   type HttpClient,
   type HttpRequest,
@@ -14,7 +14,7 @@ import {
 import { urlPath } from '../../core/path.ts'
 import { SKERRY_AGENT } from '../protocol/caller.ts'
 import type { PivotKey } from '../protocol/keys.ts'
-import { type News, parseNews } from '../protocol/news.ts'
+import { type Delta, parseDeltaOrList } from '../protocol/delta.ts'
 import type { Pushed } from './outbox.ts'
 import {
   ANY_PATH,
@@ -79,7 +79,7 @@ export class Remote {
    * found" counts as empty.
    * @throws SKERRY_PEER_UNREACHABLE, SKERRY_PEER_REFUSED
    */
-  async list(key: PivotKey, since: string | undefined): Promise<ListAnswer | News> {
+  async list(key: PivotKey, since: string | undefined): Promise<ListAnswer | Delta> {
     const route = `${PIVOT_ROUTE}/pivot/${urlPath(key.path)}`
     if (!key.isGlob) {
       const answer = await this.#get(route, MAX_LIST_BYTES)
@@ -88,7 +88,7 @@ export class Remote {
     }
     const query = since === undefined ? '' : `since=${encodeURIComponent(since)}&`
     const answer = await this.#get(`${route}?${query}${ANY_PATH}`, MAX_LIST_BYTES)
-    return this.#read(answer, (text) => ({ ...parseNews(text, key), text }))
+    return this.#read(answer, (text) => ({ ...parseDeltaOrList(text, key), text }))
   }
 
   /**
@@ -107,7 +107,7 @@ export class Remote {
         ...(own === undefined ? {} : { [ORIGINATOR_HEADER]: own }),
       },
       ...(isDelete ? {} : { body: pivotJson(entry) }),
-      timeoutMs: EXCHANGE_LIMIT_MS,
+      timeoutMs: REQUEST_TIMEOUT_MS,
       maxBytes: MAX_ANSWER_BYTES,
     })
     const { status, body } = answer
@@ -125,7 +125,7 @@ export class Remote {
 
   async #get(route: string, maxBytes: number): Promise<HttpAnswer> {
     const url = this.url + route
-    return this.#request({ method: 'GET', url, timeoutMs: EXCHANGE_LIMIT_MS, maxBytes })
+    return this.#request({ method: 'GET', url, timeoutMs: REQUEST_TIMEOUT_MS, maxBytes })
   }
 
   async #request(request: HttpRequest): Promise<HttpAnswer> {

@@ -85,7 +85,7 @@ export class RemovedEntries {
   }
 
   /** True if this node deleted the version only because the leader did not list it. */
-  async inferred(path: string, stamp: bigint): Promise<boolean> {
+  async wasRemoved(path: string, stamp: bigint): Promise<boolean> {
     const [note] = (await this.#store.notes(PREFIX + path)).filter(
       ({ name }) => name === PREFIX + path,
     )

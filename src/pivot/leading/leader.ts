@@ -8,7 +8,7 @@ import { activityOf, collectFrom } from '../protocol/collect.ts'
 import { Holds } from './holds.ts'
 import type { HttpClient } from '../protocol/http.ts'
 import type { PivotKey } from '../protocol/keys.ts'
-import { type NodeHealth, type NodeHost, NodePeer, UNKNOWN } from './nodes.ts'
+import { type NodeHealth, type NodePeerOptions, NodePeer, UNKNOWN } from './nodes.ts'
 import type { PivotPeers } from '../protocol/peers.ts'
 import type { Registrars } from './registrars.ts'
 
@@ -16,9 +16,9 @@ import type { Registrars } from './registrars.ts'
 export const MAX_NODES = 1024
 
 /** Limit on the nodes at a caller's IP address whose unsent writes are collected before the caller gets a list. */
-const MAX_READ = 8
+const MAX_COLLECTED_NODES = 8
 
-interface Tally {
+interface PeerChanges {
   readonly entries: number
   readonly stamp: bigint
 }
@@ -38,7 +38,7 @@ export interface LeaderOptions {
   readonly own: () => string | undefined
   readonly checkIntervalMs: number
   /** Raises a key's `lastEntry`, so that nodes pull again. */
-  readonly lift: (key: PivotKey, above?: bigint) => void
+  readonly bumpLastEntry: (key: PivotKey, above?: bigint) => void
   /** Returns the key's newest change time, as reported to Go nodes. */
   readonly lastEntry: (key: PivotKey) => Promise<bigint>
   readonly changed: () => void
@@ -60,7 +60,7 @@ export class Leader {
   constructor(options: LeaderOptions) {
     this.#options = options
     this.#led = options.keys.filter(({ leader }) => leader === undefined)
-    this.#holds = new Holds(options.env, (key) => this.tell(key))
+    this.#holds = new Holds(options.env, (key) => this.notifyAll(key))
   }
 
   /** Loads the registered nodes and starts their health checks. */
@@ -79,7 +79,7 @@ export class Leader {
   /** Updates registrations and notifies nodes after a commit. */
   follow(store: Store, changes: readonly Change[]): void {
     const { nodesKey, keys } = this.#options
-    const counts = new Map<PivotKey, Map<string, Tally>>()
+    const counts = new Map<PivotKey, Map<string, PeerChanges>>()
     let moved = false
     for (const change of changes) {
       const { before, after, entry, from } = change
@@ -89,16 +89,16 @@ export class Leader {
       }
       const key = keys.find((own) => own.store === store && matches(own.path, entry.path))
       if (key === undefined) continue
-      const froms = counts.get(key) ?? new Map<string, Tally>()
-      const { entries, stamp } = froms.get(from) ?? { entries: 0, stamp: 0n }
+      const byPeer = counts.get(key) ?? new Map<string, PeerChanges>()
+      const { entries, stamp } = byPeer.get(from) ?? { entries: 0, stamp: 0n }
       const newest = stampOf(entry) > stamp ? stampOf(entry) : stamp
-      counts.set(key, froms.set(from, { entries: entries + 1, stamp: newest }))
+      counts.set(key, byPeer.set(from, { entries: entries + 1, stamp: newest }))
     }
     if (moved) this.#reconcileNodes()
-    for (const [key, froms] of counts) this.#notify(key, froms)
+    for (const [key, byPeer] of counts) this.#notify(key, byPeer)
   }
 
-  tell(key: PivotKey): void {
+  notifyAll(key: PivotKey): void {
     this.#notify(key, new Map([['', { entries: 1, stamp: 0n }]]))
   }
 
@@ -111,9 +111,9 @@ export class Leader {
     const there = this.#nodesAt(address, key)
     // An unregistered IP address may belong to any node, and a node's host name may resolve to any address.
     for (const node of this.#nodes.values()) {
-      if (there.length === 0 || there.includes(node) || node.hasHostName) node.asked(key)
+      if (there.length === 0 || there.includes(node) || node.hasHostName) node.recordPoll(key)
     }
-    const unread = there.map((node) => node.hasToBeRead())
+    const unread = there.map((node) => node.needsCollecting())
     if (!(await Promise.all(unread)).includes(true)) return this.#holds.refuses(key)
     this.#holds.refused(key)
     return true
@@ -123,11 +123,11 @@ export class Leader {
    * Collects a Go node's unsent writes before it fetches a list, since it deletes every entry not listed.
    * Don't postpone the list instead: a Go node deadlocks if it takes in hundreds of changes while it writes.
    */
-  async readBefore(key: PivotKey, { address, isSkerry }: Caller): Promise<void> {
+  async collectBefore(key: PivotKey, { address, isSkerry }: Caller): Promise<void> {
     if (isSkerry) return
-    const asking = this.#nodesAt(address, key).slice(0, MAX_READ)
+    const asking = this.#nodesAt(address, key).slice(0, MAX_COLLECTED_NODES)
     // A node that can't be read still gets its list.
-    await Promise.allSettled(asking.map((node) => node.readBefore(key)))
+    await Promise.allSettled(asking.map((node) => node.collectBefore(key)))
   }
 
   get health(): NodeHealth[] {
@@ -154,25 +154,25 @@ export class Leader {
 
   /** Merges a Go node's unsent writes, while {@link Holds} keeps the node from pulling. */
   async #collect(address: string, key: PivotKey, isFetching: boolean): Promise<void> {
-    const { http, lift } = this.#options
+    const { http, bumpLastEntry } = this.#options
     const release = this.#holds.begin(key)
     try {
       const isLacking = await collectFrom(http, address, key)
       // Raise lastEntry above the node's own, or it would not pull the older changes.
-      if (isLacking && !isFetching) lift(key, await activityOf(http, address, key))
+      if (isLacking && !isFetching) bumpLastEntry(key, await activityOf(http, address, key))
     } finally {
       release()
     }
   }
 
-  #notify(key: PivotKey, froms: ReadonlyMap<string, Tally>): void {
+  #notify(key: PivotKey, byPeer: ReadonlyMap<string, PeerChanges>): void {
     for (const node of this.#nodes.values()) {
       const name = peerName(node.address)
       let others = 0
-      for (const [from, { entries }] of froms) if (from !== name) others += entries
-      if (others > 0) node.owe(key, others)
-      const own = froms.get(name)
-      if (own !== undefined) node.own(key, own.entries, own.stamp)
+      for (const [from, { entries }] of byPeer) if (from !== name) others += entries
+      if (others > 0) node.recordChanges(key, others)
+      const own = byPeer.get(name)
+      if (own !== undefined) node.recordOwnWrites(key, own.entries, own.stamp)
     }
   }
 
@@ -208,7 +208,7 @@ export class Leader {
     this.#ignored = Math.max(0, wanted.size - MAX_NODES)
     for (const [address, keys] of wanted) {
       if (this.#nodes.has(address) || this.#nodes.size >= MAX_NODES) continue
-      const node = new NodePeer(this.#hostOf(keys), address)
+      const node = new NodePeer(this.#optionsFor(keys), address)
       this.#nodes.set(address, node)
       node.check()
     }
@@ -234,11 +234,11 @@ export class Leader {
     return wanted
   }
 
-  #hostOf(told: readonly PivotKey[]): NodeHost {
+  #optionsFor(keys: readonly PivotKey[]): NodePeerOptions {
     const { env, http, changed, peers, checkIntervalMs } = this.#options
-    const barredKeys = this.#led.filter((key) => !told.includes(key)).map(({ path }) => path)
+    const barredKeys = this.#led.filter((key) => !keys.includes(key)).map(({ path }) => path)
     return {
-      ...{ env, http, keys: told, barredKeys, changed, peers, checkIntervalMs },
+      ...{ env, http, keys, barredKeys, changed, peers, checkIntervalMs },
       lastEntry: this.#options.lastEntry,
       collect: (address, key, isFetching) => this.#collect(address, key, isFetching),
     }

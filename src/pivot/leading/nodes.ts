@@ -2,7 +2,7 @@ import { urlPath } from '../../core/path.ts'
 import type { Env } from '../../core/env.ts'
 import { messageOf } from '../../core/errors.ts'
 import type { HttpClient } from '../protocol/http.ts'
-import { MAX_ANSWER_BYTES, TRIGGER_LIMIT_MS } from '../protocol/http.ts'
+import { MAX_ANSWER_BYTES, NOTIFY_TIMEOUT_MS } from '../protocol/http.ts'
 import type { PivotKey } from '../protocol/keys.ts'
 import { peerName } from '../protocol/address.ts'
 import { activityOf } from '../protocol/collect.ts'
@@ -29,7 +29,7 @@ export interface NodeHealth {
   readonly barredKeys: readonly string[]
 }
 
-export interface NodeHost {
+export interface NodePeerOptions {
   readonly env: Env
   readonly http: HttpClient
   /** The keys that the node is notified of. */
@@ -47,11 +47,11 @@ export interface NodeHost {
 }
 
 /** Minimum interval between notifications of a Go node: each may make it fetch the whole list. */
-const CALL_PAUSE_MS = 200
+const NOTIFY_PAUSE_MS = 200
 
 /** Factor and upper bound for the longer health check interval of nodes that link natively or never pull. */
-const REST_INTERVALS = 10
-const MAX_REST_MS = 30_000
+const IDLE_CHECK_FACTOR = 10
+const MAX_IDLE_CHECK_MS = 30_000
 
 const NEVER_POLLS =
   'it answers the call and never asks for news: it may lack the rights to read here, follow another leader, or have ' +
@@ -60,13 +60,13 @@ const NEVER_POLLS =
 /** Clock skew allowed when deciding whether a node's write overlapped with a notification. */
 const OVERLAP_NS = 1_000_000_000n
 
-interface Pending {
+interface Backlog {
   entries: number
   sinceMs: number
   more: boolean
 }
 
-const NOTHING: Pending = { entries: 0, sinceMs: 0, more: false }
+const NO_BACKLOG: Backlog = { entries: 0, sinceMs: 0, more: false }
 
 /**
  * A leader's connection to one node. The node is notified of changed keys, one request at a time. An unhealthy node
@@ -74,51 +74,51 @@ const NOTHING: Pending = { entries: 0, sinceMs: 0, more: false }
  */
 export class NodePeer {
   readonly address: string
-  readonly #host: NodeHost
+  readonly #options: NodePeerOptions
   /** Unfetched changes by key. */
-  readonly #pending = new Map<PivotKey, Pending>()
+  readonly #pending = new Map<PivotKey, Backlog>()
   readonly #due = new Set<PivotKey>()
   #healthy = false
   #protocol = UNKNOWN
   #isSkerry = false
   #isLinking = false
   /** The health check in progress; resolves to whether the node responds. */
-  #contact: Promise<boolean> | undefined
-  #restsUntilMs = 0
+  #healthCheck: Promise<boolean> | undefined
+  #nextCheckMs = 0
   /** True once the writes that the node made while away are collected. */
-  #isRead = false
+  #isCollected = false
   /** True if a poll came from the node's host since its unsent writes were last collected. */
-  #isSuspected = false
+  #hostHasPolled = false
   /** Keys whose notifications the node has ignored since it last polled. */
-  readonly #unasked = new Set<PivotKey>()
+  readonly #ignoredKeys = new Set<PivotKey>()
   /** True if the node may have polled during the current notification. */
-  #hasAsked = false
+  #hasPolled = false
   /** The newest change time of each key, as the node reported it at the last check. */
   readonly #lastEntries = new Map<PivotKey, bigint>()
   #isPausing = false
-  #introduced = false
+  #isRecorded = false
   #lastCheck = 0n
   #reason = 'it has not been checked yet'
   /** The key of the notification in flight, and the backlog that it covers. */
   #notifying: PivotKey | undefined
-  #inFlight: Pending = NOTHING
+  #inFlight: Backlog = NO_BACKLOG
   /** Wall time of the last notification, by key. */
   readonly #notifiedAt = new Map<PivotKey, bigint>()
   #stopped = false
 
-  constructor(host: NodeHost, address: string) {
-    this.#host = host
+  constructor(options: NodePeerOptions, address: string) {
+    this.#options = options
     this.address = address
-    this.#oweAll()
+    this.#markLagUnknown()
   }
 
   get keys(): readonly PivotKey[] {
-    return this.#host.keys
+    return this.#options.keys
   }
 
   get health(): NodeHealth {
     const compatible = this.#protocol === PIVOT_PROTOCOL
-    const nowMs = this.#host.env.monotonicMs()
+    const nowMs = this.#options.env.monotonicMs()
     return {
       address: this.address,
       healthy: this.#healthy && !this.#neverPolls,
@@ -126,8 +126,8 @@ export class NodePeer {
       protocol: this.#protocol,
       compatible,
       reason: this.#healthy && this.#neverPolls ? NEVER_POLLS : this.#reason,
-      barredKeys: this.#host.barredKeys,
-      lag: this.#host.keys.map((key) => {
+      barredKeys: this.#options.barredKeys,
+      lag: this.#options.keys.map((key) => {
         const { entries, sinceMs, more } = this.#backlog(key)
         const seconds = entries > 0 || more ? Math.max(0, (nowMs - sinceMs) / 1000) : 0
         return { key: key.path, entries, seconds, more }
@@ -136,15 +136,15 @@ export class NodePeer {
   }
 
   /** Counts changes made by others, and notifies the node at once. */
-  owe(key: PivotKey, entries: number): void {
+  recordChanges(key: PivotKey, entries: number): void {
     this.#count(key, entries)
-    if (!this.#host.keys.includes(key)) return
+    if (!this.#options.keys.includes(key)) return
     this.#due.add(key)
-    this.#pump()
+    this.#notifyNext()
   }
 
-  asked(key: PivotKey): void {
-    if (this.#notifying === key) this.#hasAsked = true
+  recordPoll(key: PivotKey): void {
+    if (this.#notifying === key) this.#hasPolled = true
   }
 
   get hasHostName(): boolean {
@@ -160,18 +160,18 @@ export class NodePeer {
    * Handles a poll from the node's host.
    * @returns true if the poll must be refused, because it may come from this node and would delete unsent writes
    */
-  async hasToBeRead(): Promise<boolean> {
-    if (this.#isRead || this.#stopped) return false
+  async needsCollecting(): Promise<boolean> {
+    if (this.#isCollected || this.#stopped) return false
     const answers = this.#check()
-    if (this.#isSuspected) return answers
-    this.#isSuspected = true
+    if (this.#hostHasPolled) return answers
+    this.#hostHasPolled = true
     return true
   }
 
   /** Collects a healthy Go node's unsent writes before it fetches the key. */
-  async readBefore(key: PivotKey): Promise<void> {
-    if (!this.#isRead || this.#isSkerry || !this.#healthy || this.#stopped) return
-    await this.#host.collect(this.address, key, true)
+  async collectBefore(key: PivotKey): Promise<void> {
+    if (!this.#isCollected || this.#isSkerry || !this.#healthy || this.#stopped) return
+    await this.#options.collect(this.address, key, true)
   }
 
   /**
@@ -179,10 +179,10 @@ export class NodePeer {
    * write during a notification causes another one at once, since a Go node ignores changes older than its own newest
    * write.
    */
-  own(key: PivotKey, entries: number, stamp: bigint): void {
-    const toldAt = this.#notifiedAt.get(key) ?? 0n
-    if (this.#due.has(key) || this.#notifying === key || stamp <= toldAt + OVERLAP_NS) {
-      this.owe(key, entries)
+  recordOwnWrites(key: PivotKey, entries: number, stamp: bigint): void {
+    const notifiedAt = this.#notifiedAt.get(key) ?? 0n
+    if (this.#due.has(key) || this.#notifying === key || stamp <= notifiedAt + OVERLAP_NS) {
+      this.recordChanges(key, entries)
     } else {
       this.#count(key, 0)
     }
@@ -190,7 +190,7 @@ export class NodePeer {
 
   /** Checks the node's health if a check is due, and notifies it of missed changes. */
   check(): void {
-    if (this.#host.env.monotonicMs() >= this.#restsUntilMs) void this.#check()
+    if (this.#options.env.monotonicMs() >= this.#nextCheckMs) void this.#check()
   }
 
   stop(): void {
@@ -200,8 +200,8 @@ export class NodePeer {
   /** Starts or joins a health check. Resolves as soon as it is known whether the node responds. */
   #check(): Promise<boolean> {
     if (this.#stopped) return Promise.resolve(false)
-    this.#contact ??= new Promise((answers) => void this.#runCheck(answers))
-    return this.#contact
+    this.#healthCheck ??= new Promise((answers) => void this.#runCheck(answers))
+    return this.#healthCheck
   }
 
   async #runCheck(answers: (isThere: boolean) => void): Promise<void> {
@@ -210,35 +210,35 @@ export class NodePeer {
     } catch (error) {
       this.#setHealth(false, messageOf(error))
     }
-    this.#contact = undefined
+    this.#healthCheck = undefined
     answers(false)
-    const isResting = this.#healthy && (this.#isLinking || this.#neverPolls)
-    const { env, checkIntervalMs } = this.#host
-    const restMs = isResting ? Math.min(REST_INTERVALS * checkIntervalMs, MAX_REST_MS) : 0
-    this.#restsUntilMs = env.monotonicMs() + restMs
-    this.#pump()
+    const isIdle = this.#healthy && (this.#isLinking || this.#neverPolls)
+    const { env, checkIntervalMs } = this.#options
+    const delayMs = isIdle ? Math.min(IDLE_CHECK_FACTOR * checkIntervalMs, MAX_IDLE_CHECK_MS) : 0
+    this.#nextCheckMs = env.monotonicMs() + delayMs
+    this.#notifyNext()
   }
 
   /** True if the node accepts notifications but never polls. */
   get #neverPolls(): boolean {
-    return this.#unasked.size > 0 && this.#unasked.size === this.#host.keys.length
+    return this.#ignoredKeys.size > 0 && this.#ignoredKeys.size === this.#options.keys.length
   }
 
-  #oweAll(): void {
-    for (const key of this.#host.keys) {
+  #markLagUnknown(): void {
+    for (const key of this.#options.keys) {
       this.#count(key, 0)
       this.#pending.get(key)!.more = true
     }
   }
 
   #count(key: PivotKey, entries: number): void {
-    if (!this.#host.keys.includes(key)) return
+    if (!this.#options.keys.includes(key)) return
     const pending = this.#pending.get(key)
     if (pending !== undefined) pending.entries += entries
-    else this.#pending.set(key, { entries, sinceMs: this.#host.env.monotonicMs(), more: false })
+    else this.#pending.set(key, { entries, sinceMs: this.#options.env.monotonicMs(), more: false })
   }
 
-  #pump(): void {
+  #notifyNext(): void {
     if (this.#notifying !== undefined || this.#isPausing || this.#stopped || !this.#healthy) return
     if (this.#protocol !== PIVOT_PROTOCOL) return
     const [key] = this.#due
@@ -247,85 +247,88 @@ export class NodePeer {
     this.#notify(key)
       .catch((error: unknown) => this.#setHealth(false, messageOf(error)))
       .finally(() => {
-        this.#notifiedAt.set(key, this.#host.env.now())
+        this.#notifiedAt.set(key, this.#options.env.now())
         this.#notifying = undefined
         this.#pause()
-        this.#pump()
+        this.#notifyNext()
       })
   }
 
   #pause(): void {
     if (this.#isSkerry) return
     this.#isPausing = true
-    this.#host.env.setTimer(CALL_PAUSE_MS, () => {
+    this.#options.env.setTimer(NOTIFY_PAUSE_MS, () => {
       this.#isPausing = false
-      this.#pump()
+      this.#notifyNext()
     })
   }
 
   async #notify(key: PivotKey): Promise<void> {
-    const before = this.#pending.get(key) ?? { ...NOTHING, sinceMs: this.#host.env.monotonicMs() }
+    const before = this.#pending.get(key) ?? {
+      ...NO_BACKLOG,
+      sinceMs: this.#options.env.monotonicMs(),
+    }
     this.#inFlight = before
     this.#due.delete(key)
     // Changes from now on may miss this fetch, so they start a new backlog.
     this.#pending.delete(key)
-    this.#hasAsked = false
+    this.#hasPolled = false
     try {
       await this.#get(`${PIVOT_ROUTE}/synchronize/pivot?key=${urlPath(key.path)}`)
-      this.#recordPoll(key, this.#isSkerry || this.#hasAsked)
+      this.#recordResponse(key, this.#isSkerry || this.#hasPolled)
       this.#setHealth(true, '')
     } catch (error) {
       this.#pending.set(key, this.#backlog(key))
       throw error
     } finally {
-      this.#inFlight = NOTHING
+      this.#inFlight = NO_BACKLOG
     }
   }
 
-  #recordPoll(key: PivotKey, hasAsked: boolean): void {
-    const wasDeaf = this.#neverPolls
-    if (hasAsked) this.#unasked.clear()
-    else this.#unasked.add(key)
-    if (this.#neverPolls) this.#oweAll()
+  #recordResponse(key: PivotKey, hasPolled: boolean): void {
+    const neverPolled = this.#neverPolls
+    if (hasPolled) this.#ignoredKeys.clear()
+    else this.#ignoredKeys.add(key)
+    if (this.#neverPolls) this.#markLagUnknown()
     // The node may just not share this key, so the next check notifies it of the others.
-    else if (!hasAsked) for (const other of this.keys) if (other !== key) this.#count(other, 0)
-    if (this.#neverPolls !== wasDeaf) this.#host.changed()
+    else if (!hasPolled) for (const other of this.keys) if (other !== key) this.#count(other, 0)
+    if (this.#neverPolls !== neverPolled) this.#options.changed()
   }
 
   /** The backlog of a key, including the changes of an unanswered notification. */
-  #backlog(key: PivotKey): Pending {
+  #backlog(key: PivotKey): Backlog {
     const later = this.#pending.get(key)
-    if (this.#notifying !== key || this.#inFlight === NOTHING) return later ?? NOTHING
+    if (this.#notifying !== key || this.#inFlight === NO_BACKLOG) return later ?? NO_BACKLOG
     const { entries, sinceMs, more } = this.#inFlight
     return { entries: entries + (later?.entries ?? 0), sinceMs, more: more || later?.more === true }
   }
 
   async #ping(answers: () => void): Promise<void> {
-    await this.#introduce()
+    await this.#recordPeer()
     await this.#get('/')
     answers()
     const { protocol, isSkerry, offersLink } = parseVersion(await this.#version())
     this.#isSkerry = isSkerry
     this.#isLinking = offersLink
     await this.#recordContact(offersLink)
-    const wasInStep = this.#healthy && this.#isRead
+    const wasInStep = this.#healthy && this.#isCollected
     this.#protocol = protocol === '' ? UNKNOWN : protocol
     if (protocol !== PIVOT_PROTOCOL) {
       this.#setHealth(
         true,
         `it speaks protocol '${this.#protocol.slice(0, 20)}', not '${PIVOT_PROTOCOL}'`,
       )
-      this.#isRead = true
+      this.#isCollected = true
       return
     }
     if (!wasInStep) {
       // Collect unsent writes first: the node deletes them once notified.
-      for (const key of isSkerry ? [] : this.#host.keys) {
-        await this.#host.collect(this.address, key, false)
+      for (const key of isSkerry ? [] : this.#options.keys) {
+        await this.#options.collect(this.address, key, false)
       }
-      this.#isRead = true
-      this.#isSuspected = false
-      this.#oweAll()
+      this.#isCollected = true
+      this.#hostHasPolled = false
+      this.#markLagUnknown()
     } else if (!isSkerry) await this.#collectUnsent()
     for (const key of this.#pending.keys()) this.#due.add(key)
     this.#setHealth(true, '')
@@ -334,27 +337,27 @@ export class NodePeer {
   /** Collects writes whose push failed since the last check. A Go node never retries a push. */
   async #collectUnsent(): Promise<void> {
     for (const key of this.keys) {
-      const theirs = await activityOf(this.#host.http, this.address, key)
+      const theirs = await activityOf(this.#options.http, this.address, key)
       if (theirs === this.#lastEntries.get(key)) continue
       this.#lastEntries.set(key, theirs)
-      if (theirs <= (await this.#host.lastEntry(key))) continue
-      await this.#host.collect(this.address, key, false)
+      if (theirs <= (await this.#options.lastEntry(key))) continue
+      await this.#options.collect(this.address, key, false)
       this.#count(key, 0)
     }
   }
 
   /** Records the node as a peer before first contact, since it may already have shared data. */
-  async #introduce(): Promise<void> {
-    if (this.#introduced) return
-    await this.#host.peers.expect(peerName(this.address), this.#host.keys)
-    this.#introduced = true
+  async #recordPeer(): Promise<void> {
+    if (this.#isRecorded) return
+    await this.#options.peers.expect(peerName(this.address), this.#options.keys)
+    this.#isRecorded = true
   }
 
   /** Records the contact. A natively linked node is tracked by its acknowledgements instead. */
   async #recordContact(linksNatively: boolean): Promise<void> {
-    const { peers, keys } = this.#host
+    const { peers, keys } = this.#options
     if (linksNatively) await peers.drop(peerName(this.address))
-    else await peers.heard(peerName(this.address), keys)
+    else await peers.recordContact(peerName(this.address), keys)
   }
 
   /** Fetches the node's protocol version as JSON. Old nodes lack the route, which yields an empty object. */
@@ -368,19 +371,19 @@ export class NodePeer {
   }
 
   #setHealth(healthy: boolean, reason: string): void {
-    this.#lastCheck = this.#host.env.now()
+    this.#lastCheck = this.#options.env.now()
     const changed = healthy !== this.#healthy || reason !== this.#reason
-    if (!healthy) this.#isRead = false
+    if (!healthy) this.#isCollected = false
     this.#healthy = healthy
     this.#reason = reason
-    if (changed && !this.#stopped) this.#host.changed()
+    if (changed && !this.#stopped) this.#options.changed()
   }
 
   async #get(route: string): Promise<string> {
-    const { status, body } = await this.#host.http.request({
+    const { status, body } = await this.#options.http.request({
       method: 'GET',
       url: `http://${this.address}${route}`,
-      timeoutMs: TRIGGER_LIMIT_MS,
+      timeoutMs: NOTIFY_TIMEOUT_MS,
       maxBytes: MAX_ANSWER_BYTES,
     })
     if (status !== 200) throw new Refusal(`it answers ${status} to GET ${route}`)

@@ -7,7 +7,7 @@ import { peerName } from '../protocol/address.ts'
 const NOTES = 'pivot/registrar/'
 
 /** Name of a stored marker, set once rights are recorded. Registrations made before it keep full rights. */
-const BEGUN = 'pivot/registrars'
+const RECORDING_MARKER = 'pivot/registrars'
 
 /** Prefix of the peer names of pivot nodes. */
 const PIVOT_PEER = peerName('')
@@ -46,13 +46,15 @@ export class Registrars {
         read?.map((key) => readText(key, 'key')),
       )
     }
-    const hasBegun = (await store.notes(BEGUN)).some(({ name }) => name === BEGUN)
-    const unnoted = registered.filter((path) => !this.#rights.has(path))
+    const isRecording = (await store.notes(RECORDING_MARKER)).some(
+      ({ name }) => name === RECORDING_MARKER,
+    )
+    const unrecorded = registered.filter((path) => !this.#rights.has(path))
     // A node that leads no key restricts nobody. It restores records lost in a crash, since it may lead later.
-    if (hasBegun && (this.#options.keys.length > 0 || unnoted.length === 0)) return
-    const notes = unnoted.map((path) => ({ name: NOTES + path, value: pack([null]) }))
-    for (const path of unnoted) this.#rights.set(path, undefined)
-    await store.saveNotes([...notes, { name: BEGUN, value: pack([1]) }])
+    if (isRecording && (this.#options.keys.length > 0 || unrecorded.length === 0)) return
+    const notes = unrecorded.map((path) => ({ name: NOTES + path, value: pack([null]) }))
+    for (const path of unrecorded) this.#rights.set(path, undefined)
+    await store.saveNotes([...notes, { name: RECORDING_MARKER, value: pack([1]) }])
   }
 
   /** Records the rights of the writer of a registration. */
@@ -76,10 +78,10 @@ export class Registrars {
   #keysOf(change: Change): Keys {
     const { keys, sharedWith } = this.#options
     const { by, from } = change
-    if (by !== undefined) return some(keys, (key) => by.may('write', key))
+    if (by !== undefined) return allowedKeys(keys, (key) => by.may('write', key))
     if (from === '' || from.startsWith(PIVOT_PEER)) return undefined
     const shared = sharedWith(from)
-    return some(keys, (key) => shared.some((one) => covers(one, key)))
+    return allowedKeys(keys, (key) => shared.some((one) => covers(one, key)))
   }
 
   /** Saves rights in the background. If that fails, the node has no rights after a restart, and the status says so. */
@@ -90,6 +92,6 @@ export class Registrars {
 }
 
 /** Filters keys by permission. If all are allowed, returns undefined, which also covers keys added later. */
-function some(keys: readonly string[], allowed: (key: string) => boolean): Keys {
+function allowedKeys(keys: readonly string[], allowed: (key: string) => boolean): Keys {
   return keys.every(allowed) ? undefined : keys.filter(allowed)
 }

@@ -31,11 +31,11 @@ export function peerName(address: string): string {
 }
 
 /** The shared name of anonymous peers. */
-export const NAMELESS = peerName('')
+export const ANONYMOUS = peerName('')
 
 const ORIGINATOR = /^[A-Za-z0-9_.:[\]-]{1,270}$/
 
-/** The peer name from an originator header; {@link NAMELESS} if missing or invalid. */
+/** The peer name from an originator header; {@link ANONYMOUS} if missing or invalid. */
 export function originatorName(header: unknown): string {
   return peerName(typeof header === 'string' && ORIGINATOR.test(header) ? header : '')
 }

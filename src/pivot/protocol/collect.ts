@@ -1,11 +1,11 @@
 import { type Entry, stampOf } from '../../core/entry.ts'
 import { peerName } from './address.ts'
 import {
-  EXCHANGE_LIMIT_MS,
+  REQUEST_TIMEOUT_MS,
   type HttpClient,
   MAX_ANSWER_BYTES,
   MAX_LIST_BYTES,
-  TRIGGER_LIMIT_MS,
+  NOTIFY_TIMEOUT_MS,
 } from './http.ts'
 import type { PivotKey } from './keys.ts'
 import { isForGo, isSameWrite, parseActivity, parseList, PIVOT_ROUTE } from './wire.ts'
@@ -26,13 +26,13 @@ export async function collectFrom(
   const { status, body } = await http.request({
     method: 'GET',
     url: `http://${address}${PIVOT_ROUTE}/pivot/${key.path}`,
-    timeoutMs: EXCHANGE_LIMIT_MS,
+    timeoutMs: REQUEST_TIMEOUT_MS,
     maxBytes: MAX_LIST_BYTES,
   })
   // A Go node answers 500 for a single entry that does not exist.
   const text = status !== 200 ? '[]' : key.isGlob ? body : `[${body}]`
   const { entries } = parseList(text, key)
-  const outdated = await mergeNews(key, [...entries.values()], peerName(address))
+  const outdated = await mergeEntries(key, [...entries.values()], peerName(address))
   for (const lost of outdated) {
     // A Go node accepts only later stamps, so the winner of a tie is written again.
     const tied = (shown?: Entry) =>
@@ -55,7 +55,7 @@ export async function activityOf(
   { base }: PivotKey,
 ): Promise<bigint> {
   const url = `http://${address}${PIVOT_ROUTE}/activity/${base}`
-  const asked = { method: 'GET', url, timeoutMs: TRIGGER_LIMIT_MS } as const
+  const asked = { method: 'GET', url, timeoutMs: NOTIFY_TIMEOUT_MS } as const
   const { status, body } = await http.request({ ...asked, maxBytes: MAX_ANSWER_BYTES })
   return status === 200 ? parseActivity(body).lastEntry : 0n
 }
@@ -64,30 +64,30 @@ export async function activityOf(
  * Merges a peer's entries, and returns the entries that lost to local versions. Versions below the GC horizon are
  * withheld, since pivot peers never report which deletes they have seen.
  */
-export async function mergeNews(
+export async function mergeEntries(
   { store }: PivotKey,
   entries: readonly Entry[],
   from: string,
 ): Promise<Entry[]> {
   const lost: Entry[] = []
   for (let at = 0; at < entries.length; at += BATCH) {
-    const news: Entry[] = []
+    const newer: Entry[] = []
     const ties: Entry[] = []
     for (const entry of entries.slice(at, at + BATCH)) {
-      const held = await store.newest(entry.path)
-      if (held !== undefined && isSameWrite(held, entry)) continue
-      if (held !== undefined && stampOf(held) > stampOf(entry)) {
+      const stored = await store.newest(entry.path)
+      if (stored !== undefined && isSameWrite(stored, entry)) continue
+      if (stored !== undefined && stampOf(stored) > stampOf(entry)) {
         lost.push(entry)
         continue
       }
-      news.push(entry)
-      if (held !== undefined && stampOf(held) === stampOf(entry)) ties.push(entry)
+      newer.push(entry)
+      if (stored !== undefined && stampOf(stored) === stampOf(entry)) ties.push(entry)
     }
-    if (news.length > 0)
-      await store.merge(news, { peer: from, repair: true, doubted: pathsOf(news) })
+    if (newer.length > 0)
+      await store.merge(newer, { peer: from, repair: true, doubted: pathsOf(newer) })
     for (const entry of ties) {
-      const held = await store.newest(entry.path)
-      if (held === undefined || !isSameWrite(held, entry)) lost.push(entry)
+      const stored = await store.newest(entry.path)
+      if (stored === undefined || !isSameWrite(stored, entry)) lost.push(entry)
     }
   }
   return lost

@@ -29,10 +29,10 @@ export interface HttpClient {
 }
 
 /** Timeout of most requests, the same as in the Go library. */
-export const EXCHANGE_LIMIT_MS = 30_000
+export const REQUEST_TIMEOUT_MS = 30_000
 
 /** Timeout of a notification or health check. */
-export const TRIGGER_LIMIT_MS = 5000
+export const NOTIFY_TIMEOUT_MS = 5000
 
 /** Size limit of a response with a list of entries. */
 export const MAX_LIST_BYTES = 256 * 1024 * 1024

@@ -5,7 +5,7 @@ import type { CollectionRule } from '../../store/collection-rule.ts'
 import type { Store } from '../../store/store.ts'
 import type { UnlinkedPeers } from '../../sync/peers/unlinked.ts'
 import { httpUrl } from '../../core/address.ts'
-import { NAMELESS, peerName } from './address.ts'
+import { ANONYMOUS, peerName } from './address.ts'
 import type { PivotKey } from './keys.ts'
 
 /** Limit on the pivot peers recorded by name; further ones count as the anonymous peer. */
@@ -66,22 +66,22 @@ export class PivotPeers implements UnlinkedPeers {
 
   /** Records a peer before the first contact with it. */
   async expect(name: string, keys: readonly PivotKey[]): Promise<void> {
-    await this.#note(name, keys, () => false)
+    await this.#record(name, keys, () => false)
   }
 
   /** Records a contact with a peer. Call it before exchanging data. */
-  async heard(name: string, keys: readonly PivotKey[]): Promise<void> {
+  async recordContact(name: string, keys: readonly PivotKey[]): Promise<void> {
     const now = this.#store.time()
-    await this.#note(name, keys, ({ since }) => now - since > CONTACT_NS)
+    await this.#record(name, keys, ({ since }) => now - since > CONTACT_NS)
   }
 
   /** Records an anonymous reader as a peer, unless a named peer shares the key. */
   async read(key: PivotKey): Promise<void> {
     await this.load()
     const named = this.sharing.some(
-      ({ name, keys }) => name !== NAMELESS && keys.includes(key.path),
+      ({ name, keys }) => name !== ANONYMOUS && keys.includes(key.path),
     )
-    if (!named) await this.heard(NAMELESS, [key])
+    if (!named) await this.recordContact(ANONYMOUS, [key])
   }
 
   /**
@@ -108,7 +108,7 @@ export class PivotPeers implements UnlinkedPeers {
       .map(({ name, keys }) => ({ peer: name, epoch: '', keys }))
   }
 
-  async #note(
+  async #record(
     name: string,
     shared: readonly PivotKey[],
     isStale: (peer: PivotPeer) => boolean,
@@ -116,14 +116,14 @@ export class PivotPeers implements UnlinkedPeers {
     const keys = shared.filter(({ store }) => store === this.#store).map(({ path }) => path)
     if (keys.length === 0) return
     await this.load()
-    const isNews = (peer: PivotPeer | undefined): boolean =>
+    const needsSave = (peer: PivotPeer | undefined): boolean =>
       peer === undefined || isStale(peer) || keys.some((key) => !peer.keys.includes(key))
-    if (!isNews(this.#peers.get(name))) return
+    if (!needsSave(this.#peers.get(name))) return
     await this.#inTurn(async () => {
       const known = this.#peers.get(name)
-      if (!isNews(known)) return
+      if (!needsSave(known)) return
       const isTooMany = known === undefined && this.sharing.length >= MAX_PIVOT_PEERS
-      const as = isTooMany ? NAMELESS : name
+      const as = isTooMany ? ANONYMOUS : name
       const all = [...new Set([...(this.#peers.get(as)?.keys ?? []), ...keys])]
       await this.#put({ name: as, keys: all, since: this.#store.time() })
     })
@@ -131,15 +131,15 @@ export class PivotPeers implements UnlinkedPeers {
 
   async #put(peer: PivotPeer): Promise<void> {
     const { name, keys, since } = peer
-    const leaving = this.#leaving(name)
-    const gone = leaving === undefined ? [] : [{ name: NOTES + leaving }]
+    const evicted = this.#evictable(name)
+    const gone = evicted === undefined ? [] : [{ name: NOTES + evicted }]
     await this.#store.saveNotes([...gone, { name: NOTES + name, value: pack([keys, since]) }])
-    if (leaving !== undefined) this.#peers.delete(leaving)
+    if (evicted !== undefined) this.#peers.delete(evicted)
     this.#peers.set(name, peer)
   }
 
   /** Picks a dropped peer to evict if the limit leaves no room for `name`. */
-  #leaving(name: string): string | undefined {
+  #evictable(name: string): string | undefined {
     if (this.#peers.has(name) || this.#peers.size < MAX_PIVOT_PEERS) return undefined
     return [...this.#peers.values()].find(({ keys }) => keys.length === 0)?.name
   }

@@ -15,7 +15,7 @@ export interface Target {
   readonly by?: Writer | undefined
 }
 
-export interface Taken {
+export interface PostResult {
   /** The stamp of the path's tombstone, if that beat the posted version. */
   readonly deleted?: bigint
   /** Set if the version is deferred or withheld. The sender must keep its copy. */
@@ -36,32 +36,32 @@ export class Receiver {
   }
 
   /** Stores an entry with its own times, unless something newer is there. */
-  async post(target: Target, entry: Entry): Promise<Taken> {
-    await this.#peers.heard(target.from, [target.key])
-    await this.#take(target, entry)
+  async post(target: Target, entry: Entry): Promise<PostResult> {
+    await this.#peers.recordContact(target.from, [target.key])
+    await this.#apply(target, entry)
     const { store } = target.key
-    const held = await store.newest(target.path)
+    const stored = await store.newest(target.path)
     // No version was stored, so the posted one is withheld.
-    if (held === undefined) return { hidden: true }
-    if (held.data === null) return { deleted: stampOf(held) }
-    const isHidden = isSameWrite(held, entry) && isDeferred(held, await store.read(target.path))
+    if (stored === undefined) return { hidden: true }
+    if (stored.data === null) return { deleted: stampOf(stored) }
+    const isHidden = isSameWrite(stored, entry) && isDeferred(stored, await store.read(target.path))
     return isHidden ? { hidden: true } : {}
   }
 
-  async #take(target: Target, entry: Entry): Promise<void> {
+  async #apply(target: Target, entry: Entry): Promise<void> {
     const { store } = target.key
-    const held = await store.newest(target.path)
-    if (held === undefined) return this.#merge(target, entry)
-    if (isSameWrite(held, entry)) return
+    const stored = await store.newest(target.path)
+    if (stored === undefined) return this.#merge(target, entry)
+    if (isSameWrite(stored, entry)) return
     const stamp = stampOf(entry)
     const shown = await store.read(target.path)
-    if (isDeferred(held, shown)) {
-      if (stamp > stampOf(held)) return this.#merge(target, entry)
+    if (isDeferred(stored, shown)) {
+      if (stamp > stampOf(stored)) return this.#merge(target, entry)
       if (shown !== undefined && stampOf(shown) >= stamp) return this.#notifyAll(target.key)
       // The visible version is older, so write over the deferred one, as a local write would.
       return write(target, entry.data)
     }
-    if (held.data !== null || stamp <= stampOf(held)) return this.#merge(target, entry)
+    if (stored.data !== null || stamp <= stampOf(stored)) return this.#merge(target, entry)
     // The write re-creates a deleted entry. Peers compare only `updated`, and may still have the old entry.
     if (!target.isSkerry && stamp <= store.time()) return write(target, entry.data)
     await this.#merge(target, { ...entry, created: stamp, updated: stamp })
@@ -74,14 +74,14 @@ export class Receiver {
   async delete(target: Target, time: bigint): Promise<void> {
     const { store } = target.key
     const { path } = target
-    await this.#peers.heard(target.from, [target.key])
-    const held = await store.newest(path)
+    await this.#peers.recordContact(target.from, [target.key])
+    const stored = await store.newest(path)
     const shown = await store.read(path)
-    if (held !== undefined && isDeferred(held, shown) && time <= stampOf(held)) {
+    if (stored !== undefined && isDeferred(stored, shown) && time <= stampOf(stored)) {
       if (shown === undefined || time <= stampOf(shown)) return this.#notifyAll(target.key)
       return write(target, null)
     }
-    if (held !== undefined && held.data !== null && time <= stampOf(held)) {
+    if (stored !== undefined && stored.data !== null && time <= stampOf(stored)) {
       return this.#overrule(target)
     }
     await this.#merge(target, tombstone(path, time, ''))
@@ -93,8 +93,8 @@ export class Receiver {
     const { from: peer, by, path } = target
     await store.merge([entry], { peer, by, doubted: new Set([path]) })
     if (entry.data === null) return
-    const held = await store.newest(target.path)
-    const isOverruled = held !== undefined && !isSameWrite(held, entry)
+    const stored = await store.newest(target.path)
+    const isOverruled = stored !== undefined && !isSameWrite(stored, entry)
     if (isOverruled) await this.#overrule(target)
   }
 

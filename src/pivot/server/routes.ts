@@ -48,10 +48,10 @@ export function pivotRoutes(options: PivotRoutesOptions) {
     const on = (verb: Verb, pathOf: (request: FastifyRequest) => string) =>
       asks((request) => [[verb, pathOf(request)]])
     const reading = on('read', (request) => routes.keyRead(request))
-    const looking = on('read', (request) => routes.keyLookedAt(request))
+    const polling = on('read', (request) => routes.keyPolled(request))
     const writing = on('write', (request) => rest(request, '/pivot/'))
     const deleting = on('delete', (request) => deletionOf(request).path)
-    app.get(`${PIVOT_ROUTE}/activity/*`, looking, (request, reply) =>
+    app.get(`${PIVOT_ROUTE}/activity/*`, polling, (request, reply) =>
       routes.activity(request, reply),
     )
     app.get(`${PIVOT_ROUTE}/pivot/*`, reading, (request, reply) => routes.read(request, reply))
@@ -71,8 +71,8 @@ class PivotRoutes {
 
   async version({ principal }: FastifyRequest): Promise<unknown> {
     const { nodeId, offersLink } = this.#options
-    const isTold = principal instanceof ClusterPrincipal || principal.may('monitor', EVERYTHING)
-    const skerry = { ...(isTold && { node: nodeId }), link: offersLink }
+    const maySeeId = principal instanceof ClusterPrincipal || principal.may('monitor', EVERYTHING)
+    const skerry = { ...(maySeeId && { node: nodeId }), link: offersLink }
     return { protocol: PIVOT_PROTOCOL, package: 'skerry', skerry }
   }
 
@@ -90,7 +90,7 @@ class PivotRoutes {
     return this.#options.pivot.keyOf(target) ?? target
   }
 
-  keyLookedAt(request: FastifyRequest): string {
+  keyPolled(request: FastifyRequest): string {
     const base = rest(request, '/activity/')
     return this.#options.pivot.keyOfBase(base) ?? base
   }
@@ -101,10 +101,10 @@ class PivotRoutes {
 
   async activity(request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
     const base = rest(request, '/activity/')
-    this.#options.gate.assertShown(request, this.keyLookedAt(request))
+    this.#options.gate.assertShown(request, this.keyPolled(request))
     const { lastEntry, place } = await this.#options.pivot.activity(base, callerOf(request))
-    const told = place === undefined ? '' : `,"place":${JSON.stringify(place)}`
-    return reply.type(JSON_TYPE).send(`{"lastEntry":${lastEntry}${told}}`)
+    const position = place === undefined ? '' : `,"place":${JSON.stringify(place)}`
+    return reply.type(JSON_TYPE).send(`{"lastEntry":${lastEntry}${position}}`)
   }
 
   async read(request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {

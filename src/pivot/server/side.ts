@@ -103,7 +103,7 @@ function protocolOf(side: Side, store: Store, nativeLink: boolean): PeerProtocol
       return {
         ...options,
         ...(!nativeLink && { leader: undefined, leaderKeys: undefined, branches: undefined }),
-        transport: choosing(side, options.transport),
+        transport: withPivotFallback(side, options.transport),
         unlinkedPeers: peers,
         onEvent: (event) => {
           options.onEvent?.(event)
@@ -125,7 +125,7 @@ function protocolOf(side: Side, store: Store, nativeLink: boolean): PeerProtocol
  * Wraps a transport to fall back to pivot if a leader offers no native links. Each dial asks again, so that a Go
  * leader can be replaced by a Skerry node.
  */
-function choosing({ pivot, leaderHttp }: Side, links: Transport): Transport {
+function withPivotFallback({ pivot, leaderHttp }: Side, links: Transport): Transport {
   return {
     dial: async (address: string): Promise<Channel> => {
       const url = httpUrl(address)

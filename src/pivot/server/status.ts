@@ -57,7 +57,7 @@ function linkedPeer({ peer, linked, forgotten, lag }: SyncStatus['peers'][number
 }
 
 /** Minimum interval between updates of the published status. */
-const SHOW_MS = 100
+const PUBLISH_INTERVAL_MS = 100
 
 /**
  * Publishes the status at {@link STATUS_PATH}, to be read and watched like any path. It has its own in-memory store,
@@ -69,13 +69,13 @@ export class StatusBoard {
   readonly #env: Env
   readonly #status: () => Status
   #peers: () => SyncStatus['peers'] = () => []
-  #due: (() => void) | undefined
+  #cancelPublish: (() => void) | undefined
   #closed = false
 
   static async open(env: Env, status: () => Status): Promise<StatusBoard> {
     const store = await LocalStore.open(new MemoryEngine(), env)
     const board = new StatusBoard(store, env, status)
-    await board.#show()
+    await board.#publish()
     return board
   }
 
@@ -99,21 +99,21 @@ export class StatusBoard {
 
   changed(): void {
     if (this.#closed) return
-    this.#due ??= this.#env.setTimer(SHOW_MS, () => {
-      this.#due = undefined
+    this.#cancelPublish ??= this.#env.setTimer(PUBLISH_INTERVAL_MS, () => {
+      this.#cancelPublish = undefined
       // The write fails only after the store is closed.
-      this.#show().catch(() => undefined)
+      this.#publish().catch(() => undefined)
     })
   }
 
   async close(): Promise<void> {
     this.#closed = true
-    this.#due?.()
+    this.#cancelPublish?.()
     this.state.close()
     await this.#store.close()
   }
 
-  async #show(): Promise<void> {
+  async #publish(): Promise<void> {
     const linkedPeers = this.#peers().flatMap(linkedPeer)
     const text = JSON.stringify({ ...pivotStatus(this.#status()), linkedPeers })
     await this.#store.write([

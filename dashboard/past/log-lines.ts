@@ -4,7 +4,7 @@ import { counted, listed, spanOf } from '../../src/core/fleet/words.ts'
 /** Conflicts within this time of each other share a log line, since a returning node causes many at once. */
 const CONFLICTS_APART_MS = 60_000
 
-export interface Happening {
+export interface LogLine {
   readonly atMs: number
   readonly kind: Incident['kind'] | 'conflicts'
   readonly subject: string
@@ -12,8 +12,8 @@ export interface Happening {
 }
 
 /** The incidents and conflicts of a journal in words, newest first. */
-export function happeningsOf({ incidents, conflicts }: JournalPage): Happening[] {
-  const lines = incidents.map((incident): Happening => {
+export function logLinesOf({ incidents, conflicts }: JournalPage): LogLine[] {
+  const lines = incidents.map((incident): LogLine => {
     const { fromMs: atMs, kind, node: subject } = incident
     return { atMs, kind, subject, says: wordsOf(incident) }
   })
@@ -40,7 +40,7 @@ export function wordsOf({ kind, fromMs, toMs }: Incident): string {
   }
 }
 
-function conflictLines(conflicts: JournalPage['conflicts']): Happening[] {
+function conflictLines(conflicts: JournalPage['conflicts']): LogLine[] {
   const runs: JournalPage['conflicts'][number][][] = []
   for (const conflict of conflicts) {
     const run = runs.at(-1)

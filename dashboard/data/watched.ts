@@ -1,15 +1,15 @@
 import { useEffect, useState } from 'preact/hooks'
 import { type ExactEntry, exactEntry } from '../json.ts'
-import { addressed, bodyOf, RequestError, requestErrorOf, type Session } from '../session.ts'
+import { encodePath, bodyOf, RequestError, requestErrorOf, type Session } from '../session.ts'
 
 /** An entry with its version, as the ETag gives it. */
-export interface HeldEntry extends ExactEntry {
+export interface VersionedEntry extends ExactEntry {
   readonly version: string
 }
 
-export interface Held {
+export interface WatchedEntry {
   /** The entry; undefined until it is loaded, and null if the path is empty. */
-  readonly entry: HeldEntry | null | undefined
+  readonly entry: VersionedEntry | null | undefined
   /** True while changes arrive over the socket. */
   readonly live: boolean
   /** True if the node reports that it is not in step with its leader. */
@@ -17,11 +17,19 @@ export interface Held {
   readonly error: RequestError | undefined
 }
 
-const UNKNOWN: Held = { entry: undefined, live: false, isBehindLeader: false, error: undefined }
+const UNKNOWN: WatchedEntry = {
+  entry: undefined,
+  live: false,
+  isBehindLeader: false,
+  error: undefined,
+}
 
 /** Watches a path. After each change the entry is read by REST, to get its version and exact numbers. */
-export function useHeld(session: Session, path: string): Held & { readonly reload: () => void } {
-  const [held, setHeld] = useState<Held>(UNKNOWN)
+export function useWatchedEntry(
+  session: Session,
+  path: string,
+): WatchedEntry & { readonly reload: () => void } {
+  const [held, setHeld] = useState<WatchedEntry>(UNKNOWN)
   const [follower, setFollower] = useState<Follower>()
   useEffect(() => {
     setHeld(UNKNOWN)
@@ -40,14 +48,14 @@ const WATCH_TIMEOUT_MS = 2000
 class Follower {
   readonly #session: Session
   readonly #path: string
-  readonly #update: (changes: Partial<Held>) => void
+  readonly #update: (changes: Partial<WatchedEntry>) => void
   readonly #close: () => void
-  #known: HeldEntry | null | undefined
+  #known: VersionedEntry | null | undefined
   #reading = false
   #isStale = false
   #closed = false
 
-  constructor(session: Session, path: string, update: (changes: Partial<Held>) => void) {
+  constructor(session: Session, path: string, update: (changes: Partial<WatchedEntry>) => void) {
     this.#session = session
     this.#path = path
     this.#update = (changes) => void (this.#closed || update(changes))
@@ -117,12 +125,12 @@ class Follower {
 export async function entryAt(
   session: Session,
   path: string,
-  known?: HeldEntry | null,
-): Promise<HeldEntry | null> {
+  known?: VersionedEntry | null,
+): Promise<VersionedEntry | null> {
   const headers = new Headers()
   if (known) headers.set('if-none-match', `"${known.version}"`)
   try {
-    const response = await session.request(addressed(path), { headers })
+    const response = await session.request(encodePath(path), { headers })
     if (response.status === 304) return known!
     const entry = exactEntry(await bodyOf(response, () => response.text()))
     const version = versionOf(response)

@@ -6,13 +6,13 @@ import type { PivotKey } from './keys.ts'
 import { type Listed, parseList, pivotJson } from './wire.ts'
 
 /** Limits on the changes and characters of a delta; beyond either, the full list is sent. */
-export const MAX_NEWS = 10_000
-const MAX_NEWS_CHARACTERS = 16 * 1024 * 1024
+export const MAX_DELTA_CHANGES = 10_000
+const MAX_DELTA_CHARACTERS = 16 * 1024 * 1024
 
 const PAGE = 1000
 
 /** A delta: the changes of a key since a position in the leader's feed. */
-export interface News extends Listed {
+export interface Delta extends Listed {
   /** Deleted paths with their stamps, in nanoseconds. */
   readonly deleted: ReadonlyMap<string, bigint>
 }
@@ -79,14 +79,14 @@ export class DeltaFeed {
         if (matches(path, entry.path)) found.push(entry)
       }
       read += changes.length
-      if (read > MAX_NEWS || characters > MAX_NEWS_CHARACTERS) return undefined
+      if (read > MAX_DELTA_CHANGES || characters > MAX_DELTA_CHARACTERS) return undefined
       at = upTo
     }
     return found
   }
 }
 
-function splitPlace(place: string): [stretch: string, seq: number] {
+function splitPlace(place: string): [prefix: string, seq: number] {
   const split = place.lastIndexOf('.')
   return [place.slice(0, split), Number(place.slice(split + 1))]
 }
@@ -99,7 +99,7 @@ export function runOf(place: string): string {
  * Parses a leader's response: a delta or a full list.
  * @throws SKERRY_JSON_INVALID
  */
-export function parseNews(text: string, key: PivotKey): Listed | News {
+export function parseDeltaOrList(text: string, key: PivotKey): Listed | Delta {
   if (!text.trimStart().startsWith('{')) return parseList(text, key)
   const members = jsonMembers(text)
   const deleted = new Map<string, bigint>()
@@ -113,6 +113,6 @@ export function parseNews(text: string, key: PivotKey): Listed | News {
   return { ...parseList(members.get('entries') ?? '[]', key), deleted }
 }
 
-export function isNews<T extends Listed>(told: T | News): told is News {
-  return 'deleted' in told
+export function isDelta<T extends Listed>(response: T | Delta): response is Delta {
+  return 'deleted' in response
 }
