@@ -60,8 +60,8 @@ export type { PutResult } from './events/put/write.ts'
 export type { CoordinatorOptions }
 
 /**
- * Makes a coordinator: it places replicas of immutable events on peers, counts who has them, and
- * sees to it that each event ends on as many nodes as it should.
+ * Makes a coordinator. It places replicas of immutable events on peers, counts their
+ * acknowledgements, and repairs missing replicas.
  *
  * @param localStorage where the local copies go: anything with `put(key, event, callback)`, or a
  *   log made by {@link openEventLog}, which can be read back too
@@ -83,7 +83,7 @@ export function createCoordinator(
   return new Coordinator(localStorage, { env: machineEnv, ...options })
 }
 
-/** Opens the event log that an engine holds, on the machine's clock. */
+/** Opens the event log in an engine, on the machine's clock. */
 export function openEventLog(
   engine: Engine,
   options: Omit<EventLogOptions, 'env'> & Partial<Pick<EventLogOptions, 'env'>> = {},
@@ -92,7 +92,7 @@ export function openEventLog(
 }
 
 /**
- * A key for an event, in alldata's form: sortable by time, unique on this node.
+ * Makes an event key in alldata's form: sortable by time, unique on this node.
  * @example
  * generateKey() // '20130927T005240652508858176'
  */

@@ -1,5 +1,5 @@
 /**
- * A store on Redis or Valkey: several servers on one of them are one node.
+ * A store on Redis or Valkey. Servers that share it are one node.
  *
  * @module
  */

@@ -25,11 +25,12 @@ import { warmUp } from '../server/machine/warmup.ts'
 /**
  * Makes a node; {@link Server.listen} starts it.
  *
- * @param time clocks and randomness; the machine's, unless a test brings its own
+ * @param time clocks and randomness; by default the machine's
  * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID, SKERRY_HOST_INSECURE for bad options
- * @throws SKERRY_DATA_DIR_IN_USE, SKERRY_DATA_DIR_UNREADABLE, SKERRY_DATA_DIR_NEWER if the data can't be opened
+ * @throws SKERRY_DATA_DIR_IN_USE, SKERRY_DATA_DIR_UNREADABLE, SKERRY_DATA_DIR_NEWER if the data
+ * can't be opened
  * @example
- * const server = await createServer({ data: '../server/state', port: 8800 })
+ * const server = await createServer({ data: './state', port: 8800 })
  * await server.listen()
  * await server.state.set('settings', { theme: 'dark' })
  * await server.close()

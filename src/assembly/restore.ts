@@ -6,8 +6,8 @@ import {
 import { plugins } from './plugins.ts'
 
 /**
- * Makes the data directory `data` from the backup in `dir`. The node keeps its id and takes a new epoch, so
- * that its peers repair it, instead of believing that it deleted what it lacks.
+ * Restores the backup in `dir` into the data directory `data`. The node keeps its id and takes a
+ * new epoch, so that its peers send it the missing entries.
  * @param data must be empty or not there
  * @throws SKERRY_BACKUP_INVALID, SKERRY_DIR_NOT_EMPTY, SKERRY_FILE_FAILED if the disk fails; then `data` is as it was
  */

@@ -31,8 +31,8 @@ export class Answer {
   }
 
   /**
-   * The bytes, as they come.
-   * @throws SKERRY_NODE_UNREACHABLE if they are cut short
+   * Yields the body as it arrives.
+   * @throws SKERRY_NODE_UNREACHABLE if it is truncated
    */
   async *pieces(): AsyncGenerator<Uint8Array> {
     const word = this.headers[END_HEADER]

@@ -4,16 +4,17 @@ import { shownAddresses } from '../core/address.ts'
 import { messageOf } from '../core/errors.ts'
 import { fileFailure } from './file.ts'
 
-/** The target node of an import, and the keys to import. */
 export interface Destination {
   readonly url: string
-  /** The epoch of the node's data. It differs on another node, and after this one has lost data. Undefined: unknown. */
+  /**
+   * The epoch of the node's data; undefined if unknown. It differs on another node, and after a
+   * loss of data.
+   */
   readonly epoch: string | undefined
   /** The keys to import; undefined means all. */
   readonly key?: readonly string[] | undefined
 }
 
-/** Content of the bookmark file. */
 interface Place extends Destination {
   readonly size: number
   readonly modifiedMs: number
@@ -40,7 +41,6 @@ export class Bookmark {
     this.#saved = place.lines
   }
 
-  /** The bookmark of the file; at its start if there is none yet. */
   static async of(file: string, to: Destination): Promise<Bookmark> {
     const { size, mtimeMs: modifiedMs } = await stat(file).catch((error: unknown) => {
       throw fileFailure(file, error)
@@ -51,7 +51,6 @@ export class Bookmark {
     return new Bookmark(nameOf(file), isValid ? kept! : fresh)
   }
 
-  /** Number of lines already imported. */
   get lines(): number {
     return this.#place.lines
   }

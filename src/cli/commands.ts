@@ -40,7 +40,6 @@ export const commandFiles: readonly CommandFile[] = [
   { names: ['sim'], load: async () => (await import('./sim.ts')).addSim },
 ]
 
-/** Flags that need no command loaded. */
 const VERSION_FLAGS = ['-v', '--version']
 
 /**

@@ -158,7 +158,7 @@ async function given(argument: string): Promise<string> {
   try {
     JSON.parse(argument)
   } catch (error) {
-    // The shell takes one pair of quotes, so a plain word is the most frequent slip.
+    // The shell strips one pair of quotes, so an unquoted string is the most frequent mistake.
     const isWord = /^[^\s"'{}[\]]/.test(argument)
     const advice = isWord ? `text needs quotes of its own: '${JSON.stringify(argument)}'` : ''
     throw skerryError('JSON_INVALID', advice || (error as Error).message)

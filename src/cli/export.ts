@@ -63,10 +63,8 @@ async function isStream(file: string): Promise<boolean> {
   return found !== undefined && !found.isFile() && !found.isDirectory()
 }
 
-/** Streams the export of each key from the node, and counts the entries. */
 class Export {
   entries = 0
-  /** Entries that the node could not send. */
   damaged = 0
   readonly #remote: Remote
   readonly #keys: readonly (string | undefined)[]

@@ -9,14 +9,14 @@ export interface Failure {
   readonly line?: string
 }
 
-/** A node refuses these before it touches anything, so they are faults of the command line. */
+/** These errors are raised before anything is touched, so they count as wrong usage. */
 const USAGE = /^SKERRY_(OPTION_|HOST_INSECURE)/
 
 const debug = debuglog('skerry')
 
 /**
  * Turns anything that a command threw into its output and exit code.
- * @param command as it was typed, such as `skerry get`: its help has more
+ * @param command the command as typed, such as `skerry get`, for the hint at its help
  */
 export function failureOf(thrown: unknown, command: string): Failure {
   if (thrown instanceof CommanderError) return misuseOf(thrown, command)

@@ -1,7 +1,6 @@
 import { SkerryError, skerryError } from '../core/errors.ts'
 import type { IncomingHttpHeaders } from 'node:http'
 
-/** An answer, read to its end or as far as it came. */
 export interface ReadAnswer {
   readonly status: number
   readonly headers: IncomingHttpHeaders
@@ -10,13 +9,12 @@ export interface ReadAnswer {
   readonly from?: string | undefined
 }
 
-/** The most characters that are quoted of an answer. */
 const QUOTED = 80
 
-/** Answers of a proxy that can't reach the node behind it. */
+/** Statuses by which a proxy reports that it can't reach the node. */
 const BEHIND_A_PROXY = new Set([502, 503, 504])
 
-/** The code and message that a node put into an answer; undefined if no node wrote it. */
+/** Reads the code and message of a node's error response; undefined for any other text. */
 export function codeIn(text: string): { code: string; message: string } | undefined {
   try {
     const { code, message } = JSON.parse(text) as { code?: unknown; message?: unknown }
@@ -24,7 +22,7 @@ export function codeIn(text: string): { code: string; message: string } | undefi
       return { code, message: String(message) }
     }
   } catch {
-    // A page, or an answer that was cut off.
+    // The text is HTML, or truncated JSON.
   }
   return undefined
 }

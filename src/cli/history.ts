@@ -18,10 +18,9 @@ interface HistoryFlags extends RemoteFlags, ChangesFlags {
   readonly clear?: true
 }
 
-/** The most characters of data that a row shows. */
 const SHOWN_CHARACTERS = 60
 
-/** Flags, each with those that it can't honour. */
+/** Each flag with the flags that it excludes. */
 const CONFLICTS = [
   ['clear', ['restore', 'before', 'limit', 'origin', 'by', 'since']],
   ['restore', ['before', 'limit', 'origin', 'by', 'since']],
@@ -101,7 +100,6 @@ function clearedLine(answer: string): string {
   return cleared === 1 ? '1 history cleared.' : `${cleared} histories cleared.`
 }
 
-/** Formats a version as table cells, with long data truncated. */
 function versionRow(text: string): string[] {
   const members = jsonMembers(text)
   const [version, kind] = textsIn(members, ['version', 'kind'])
@@ -125,7 +123,7 @@ function timeAndWriter(members: ReadonlyMap<string, string>): [time: string, wri
   const stamps = [members.get('created') ?? '0', members.get('updated')!].map(BigInt)
   const newest = stamps[0]! > stamps[1]! ? stamps[0]! : stamps[1]!
   const written = new Date(Number(newest / 1_000_000n)).toISOString()
-  // A name comes from a token, and may hold characters that would move the cursor.
+  // A name comes from a token, and may hold terminal control characters.
   const name = by!.replace(/\p{Cc}/gu, ' ')
   const writer = via ? [name || origin, via] : [name, origin]
   return [written, writer.filter(Boolean).join(' at ') || '-']

@@ -33,7 +33,7 @@ async function create(starter: string, dir: string): Promise<void> {
   await copyPackage(root, join(dir, 'vendor', 'skerry'))
 }
 
-/** Gives the project this very version of Skerry, which no registry has. */
+/** Copies this version of Skerry into the project, since it is in no registry. */
 async function copyPackage(from: string, to: string): Promise<void> {
   const filter = (path: string) => !path.endsWith('.map')
   for (const name of ['dist', 'docs', 'starters', 'LICENSE']) {

@@ -32,7 +32,7 @@ async function commandLine(args: readonly string[], main: string): Promise<Comma
   return program
 }
 
-/** The command that the arguments name, with its group: `skerry cluster members`. */
+/** Returns the full name of the typed command, such as `skerry cluster members`. */
 function nameOf(program: Command, args: readonly string[]): string {
   const named = program.commands.find((command) => command.name() === args[0])
   return named === undefined ? program.name() : `${program.name()} ${nameOf(named, args.slice(1))}`

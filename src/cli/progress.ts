@@ -1,6 +1,5 @@
 import type { SingleBar } from 'cli-progress'
 
-/** Extra values for the placeholders in a progress bar's format. */
 export type ProgressNotes = Readonly<Record<string, string | number>>
 
 /** Loaded only on a terminal. */

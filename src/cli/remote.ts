@@ -10,14 +10,12 @@ import { linesOf } from './lines.ts'
 import { request } from './request.ts'
 import { addTlsFlags, type ClientTls, type TlsFlags, tlsOf } from './tls.ts'
 
-/** The flags of every command that asks a node. */
 export interface RemoteFlags extends TlsFlags {
   readonly url: string
   readonly token?: string
   readonly timeoutMs?: number
 }
 
-/** Options of one request to a node. */
 export interface Asked {
   readonly body?: string | Uint8Array
   readonly headers?: Readonly<Record<string, string>>
@@ -31,10 +29,9 @@ export interface Asked {
 const DEFAULT_TIMEOUT_MS = 30_000
 const EVENTS_ROUTE = '/_skerry/events'
 
-/** An address as people copy it from elsewhere: `localhost:8800`. */
+/** Matches an address without a scheme, such as `localhost:8800`. */
 const HOST_AND_PORT = /^(\[[0-9a-f:.]+\]|[^\s/:?#@[\]]+):\d{1,5}(\/.*)?$/i
 
-/** Adds the flags that say which node to ask, and as whom. */
 export function addRemoteFlags(command: Command): Command {
   const url = new Option('--url <url>', 'the node to ask').env('SKERRY_URL')
   const token = new Option('--token <token>', 'who asks, where the node wants to know')
@@ -52,7 +49,6 @@ function millisecondsOf(text: string): number {
   throw new InvalidArgumentError('give a whole number from 1.')
 }
 
-/** The HTTP client by which commands call a node. */
 export class Remote {
   readonly url: string
   /** TLS certificates; undefined: no client certificate, and Node's default authorities. */
@@ -77,7 +73,7 @@ export class Remote {
   }
 
   /**
-   * Asks the node and waits for its answer.
+   * Sends a request, and resolves once the headers of the response are there.
    * @throws SKERRY_NODE_UNREACHABLE, SKERRY_NODE_FOREIGN, or the error that the node answers
    */
   async ask(method: string, target: string, asked: Asked = {}): Promise<Answer> {
@@ -130,8 +126,8 @@ async function read(answer: Answer, from: string | undefined): Promise<ReadAnswe
 }
 
 /**
- * Asks the node for NDJSON, however long that is.
- * @throws SKERRY_NODE_UNREACHABLE if it is cut short, or the error that the node answers
+ * Streams an NDJSON response, without a timeout.
+ * @throws SKERRY_NODE_UNREACHABLE if it is truncated, or the node's error
  */
 export async function* answerLines(
   remote: Remote,
@@ -150,8 +146,8 @@ export async function* answerLines(
 }
 
 /**
- * Asks the node for NDJSON that goes on until the signal ends it.
- * @throws SKERRY_NODE_UNREACHABLE if it ends before
+ * Streams an endless NDJSON response until the signal aborts.
+ * @throws SKERRY_NODE_UNREACHABLE if it ends earlier
  */
 export async function* liveLines(
   remote: Remote,
@@ -183,14 +179,14 @@ function sendable(token: string | undefined): string | undefined {
   throw skerryError('OPTION_INVALID', '--token', '…', why)
 }
 
-/** `/users/42` → `users/42`: as an argument, a path may begin as it does in an address. */
+/** Strips a leading slash from a path argument: `/users/42` → `users/42`. */
 export function plainPath(path: string): string {
   const plain = path.replace(/^\//, '')
   if (plain === '') throw new InvalidArgumentError('name a path, such as users/42.')
   return plain
 }
 
-/** `users/42` → `/users/42`, whatever characters the path has. */
+/** Makes the URL-encoded request target of a path: `users/42` → `/users/42`. */
 export function targetOf(path: string): string {
   return `/${urlPath(path)}`
 }
@@ -210,7 +206,7 @@ export function withQuery(
 /** The `serve` flag that turns on the routes of each feature. */
 const FEATURE_FLAGS = { cluster: '--cluster', events: '--replication-factor' } as const
 
-/** The refusal of a node, as an error of the command. */
+/** Converts a node's error to an error of the command. */
 export function refused(code: string, status: number, message: string): SkerryError {
   // Replace the node's advice, which is meant for programs and browsers.
   const said =

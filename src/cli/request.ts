@@ -61,7 +61,7 @@ async function sent(url: URL, { method, headers, body, signal, tls }: Request) {
   })
 }
 
-/** The address of a redirection that keeps method and body; undefined if there is none. */
+/** Returns the location of a redirect that keeps method and body; otherwise undefined. */
 function redirectionOf({ statusCode, headers }: IncomingMessage, method: string) {
   const same = method === 'GET' ? [301, 302, 303, 307, 308] : [307, 308]
   return same.includes(statusCode!) ? headers.location : undefined
@@ -75,6 +75,6 @@ function without(name: string, headers: Request['headers']): Request['headers'] 
 export async function bodyOf(answer: IncomingMessage): Promise<AsyncIterable<Uint8Array>> {
   if (answer.headers['content-encoding'] !== 'gzip') return answer
   const { createGunzip } = await import('node:zlib')
-  // The reader gets its errors.
+  // Errors surface through the iteration.
   return pipeline(answer, createGunzip(), () => undefined)
 }

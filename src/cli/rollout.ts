@@ -21,7 +21,6 @@ interface RolloutFlags extends RemoteFlags {
   readonly json?: true
 }
 
-/** Adds the commands that report on settings, and show the reports. */
 export function addRollout(program: Command): void {
   // Otherwise the program would take `--version` behind the command for its own.
   program.enablePositionalOptions()

@@ -6,10 +6,8 @@ import { assertOneOf, checkOptions, nestOptions, type Option } from '../server/o
 import { flagOf, flags, serveOptions, type Settings, variableOf } from './options.ts'
 import { decodedText } from './text.ts'
 
-/** Values by the names of their options. */
 export type Flags = Readonly<Record<string, unknown>>
 
-/** One place that options come from. */
 interface Source {
   readonly values: Flags
   /** Spells an option's name as this source does, for error messages. */
@@ -19,7 +17,6 @@ interface Source {
 /** Environment variables that are not options of `serve`. */
 const OTHER_VARIABLES = ['SKERRY_CONFIG', 'SKERRY_URL', 'SKERRY_TOKEN', 'SKERRY_TLS_CA']
 
-/** The mutually exclusive storage options. */
 const STORAGE = ['redis', 'memory', 'data']
 
 /** The options that can be set by flag, environment variable or config file. */
@@ -28,7 +25,8 @@ const writable = Object.fromEntries(
 )
 
 /**
- * Brings flags, environment and config file together. A flag wins over a variable, and a variable over the file.
+ * Merges flags, environment and config file. A flag wins over a variable, and a variable over the
+ * file.
  * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID naming the flag, variable or member
  */
 export function resolveSettings({ config, ...given }: Flags, env: NodeJS.ProcessEnv): Settings {
@@ -42,14 +40,14 @@ export function resolveSettings({ config, ...given }: Flags, env: NodeJS.Process
   for (const source of sources) {
     const values = checked(source)
     assertOneOf(STORAGE, values, source.label)
-    // Storage named in a stronger source replaces every kind of it in a weaker one.
+    // A storage option replaces all storage options of weaker sources.
     if (STORAGE.some((name) => values[name])) for (const name of STORAGE) delete settings[name]
     Object.assign(settings, values)
   }
   return nestOptions(writable, settings, flagOf)
 }
 
-/** Reports a faulty path as wrong usage of its option. */
+/** Validates the options of a source. An invalid path is reported as an invalid option. */
 function checked({ values, label }: Source): Flags {
   let current = ''
   try {

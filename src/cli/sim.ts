@@ -8,7 +8,6 @@ export function addSim(program: Command): void {
     .allowUnknownOption()
     .helpOption(false)
     .action(async (options: readonly string[]) => {
-      // Nobody else needs to load the simulator.
       const { main } = await import('../../sim/main.ts')
       process.exitCode = await main(options)
     })

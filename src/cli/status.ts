@@ -13,7 +13,7 @@ interface StatusFlags extends RemoteFlags {
 
 type SyncStatus = NodeStatus['sync']
 
-/** The most overruled versions that are named here; the status has more. */
+/** Limit on the overruled versions printed; `--json` has more. */
 const MAX_OVERRULED = 5
 
 export function addStatus(program: Command): void {
@@ -34,7 +34,7 @@ async function showStatus(flags: StatusFlags): Promise<void> {
   if (flags.check === true && verdict.items.length > 0) process.exitCode = 1
 }
 
-/** Each version of the app, with the nodes that serve it. */
+/** Lists each version of the app, with the nodes that serve it. */
 function appRows({ app, fleet = [] }: NodeStatus): string[][] {
   const versions = new Set(fleet.flatMap((node) => node.app ?? []))
   const rows = [...versions].map((version) => {
@@ -146,7 +146,7 @@ function withheldFact(versions: number): string {
 }
 
 function waitingRow({ url, leads, failures, lastError }: SyncStatus['waiting'][number]): string[] {
-  // The row begins with the address and that there is no link.
+  // Drop the error's prefix, which the row has already.
   const why = lastError === undefined ? '' : `, ${lastError.replace(`no link to '${url}': `, '')}`
   return [leads ? 'leader' : 'peer', url, `no link, ${count(failures, 'attempt')} failed${why}`]
 }
@@ -201,7 +201,6 @@ function lagLines({ sync, pivot }: NodeStatus): string[] {
 
 type PivotStatus = NodeStatus['pivot']
 
-/** Nodes and leaders of the pivot protocol. */
 function pivotRows({ nodes, leaders }: PivotStatus): string[][] {
   return [
     ...nodes.map(({ address, healthy, compatible, reason, lag, lastCheck }) => {

@@ -3,8 +3,8 @@ import { constants } from 'node:os'
 const SIGNALS = ['SIGTERM', 'SIGINT'] as const
 
 /**
- * Resolves with the reason when the process is told to stop: by SIGTERM, SIGINT, or the end of the
- * parent that started it with a channel. A second signal ends the process at once.
+ * Resolves with the reason when the process should stop: on SIGTERM, SIGINT, or when the IPC
+ * channel to its parent closes. A second signal ends the process at once.
  */
 export function stopRequest(): Promise<string> {
   return new Promise((resolve) => {
@@ -17,7 +17,7 @@ export function stopRequest(): Promise<string> {
     for (const signal of SIGNALS) process.on(signal, signalled)
     if (!process.connected) return
     process.once('disconnect', () => resolve('parent gone'))
-    // Listening alone must not keep a process alive that has stopped.
+    // The listener alone must not keep the process alive.
     process.channel?.unref()
   })
 }

@@ -1,4 +1,4 @@
-/** Rows in columns, each column as wide as its widest cell. */
+/** Aligns rows in columns, and returns the lines. */
 export function table(rows: readonly (readonly string[])[]): string[] {
   const widths: number[] = []
   for (const row of rows) {

@@ -74,7 +74,6 @@ function decodedPiece({ decoder, bytes, lines, isLast = false }: Letters): strin
   }
 }
 
-/** The whole of a file, see {@link decoded}. */
 export function decodedText(bytes: Uint8Array): string {
   const decoder = new TextDecoder(encodingOf(bytes), { fatal: true })
   try {
@@ -109,7 +108,6 @@ export function decodedFile(bytes: Buffer, encoding?: string): Decoded {
   }
 }
 
-/** True of a name that stands for an encoding, such as `windows-1250` or `shift_jis`. */
 export function isEncoding(name: string): boolean {
   try {
     return new TextDecoder(name).encoding !== ''

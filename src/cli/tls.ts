@@ -14,7 +14,7 @@ export interface TlsFlags {
 export interface ClientTls {
   readonly cert?: string
   readonly key?: string
-  /** Authorities, those that Node trusts anyway included. */
+  /** The trusted authorities, including Node's defaults. */
   readonly ca?: readonly string[]
 }
 
@@ -53,7 +53,7 @@ export function tlsOf({ tlsCert, tlsKey, tlsCa }: TlsFlags): ClientTls | undefin
 /** Node's default authorities and those of NODE_EXTRA_CA_CERTS, all of which the `ca` option would replace. */
 function trustedByNode(): string[] {
   const extra = process.env['NODE_EXTRA_CA_CERTS']
-  // Node has warned of a file that it can't read.
+  // Node has already warned if the file is missing.
   const isThere = extra !== undefined && existsSync(extra)
   return [...rootCertificates, ...(isThere ? [readFileSync(extra, 'utf8')] : [])]
 }

@@ -2,7 +2,6 @@ import type { Command } from 'commander'
 import { addRemoteFlags, Remote, type RemoteFlags } from './remote.ts'
 import { addWithheld } from './withheld.ts'
 
-/** Adds the commands `forget` and `withheld`. */
 export function addTombstones(program: Command): void {
   addRemoteFlags(program.command('forget'))
     .description("say that a node won't come back, so that no tombstone waits for it")

@@ -4,7 +4,6 @@ import { type Item, type Verdict, verdictOf } from '../core/fleet/verdict.ts'
 /** Limit on the findings printed; the headline counts all. */
 const MAX_ITEMS = 20
 
-/** Judges the fleet as the dashboard does. */
 export function judge(status: FleetStatus): Verdict {
   const nowMs = Date.now()
   return verdictOf(status, nowMs, (ms) => momentOf(new Date(ms), new Date(nowMs)))
@@ -24,7 +23,7 @@ function itemLines({ urgency, node, says, advice, command }: Item): string[] {
   ]
 }
 
-/** `13:52` of today, else `3 Dec`. */
+/** Formats a time as `13:52` if it is today, else as `3 Dec`. */
 function momentOf(at: Date, now: Date): string {
   if (at.toDateString() !== now.toDateString()) {
     return at.toLocaleDateString('en-GB', { day: 'numeric', month: 'short' })

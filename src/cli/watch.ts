@@ -14,7 +14,7 @@ interface WatchFlags extends ListFlags {
   readonly json?: true
 }
 
-/** Errors that waiting won't cure. */
+/** Errors that a retry can't fix. */
 const FATAL_CODES: ReadonlySet<string> = new Set(['SKERRY_UNAUTHENTICATED', 'SKERRY_NODE_FOREIGN'])
 
 type Seen = readonly Entry[] | Entry | null
@@ -114,13 +114,13 @@ class Printer {
     const entries = value === null ? [] : [value].flat()
     const now = new Map(entries.map((entry) => [entry.path, entry]))
     const gone = [...this.#previous.keys()].filter((path) => !now.has(path))
-    // Nothing is there yet: that is worth a line for one path, and none for a list.
+    // A missing entry gets a line; an empty list gets none.
     if (value === null && gone.length === 0) gone.push(this.#path)
     const changed = entries.filter((entry) => this.#previous.get(entry.path) !== entry)
     this.#previous = now
     const lines = [
       ...gone.map((path) => this.#line(path, undefined)),
-      // Lists are newest first; what came last is printed last.
+      // Lists are newest first, so reverse them to print the newest last.
       ...changed.reverse().map((entry) => this.#line(entry.path, entry)),
     ]
     for (const line of lines) process.stdout.write(`${line}\n`)

@@ -6,10 +6,10 @@ import { addRemoteFlags, Remote, type RemoteFlags, withQuery } from './remote.ts
 
 const ROUTE = '/_skerry/withheld'
 
-/** The most paths that a node decides on in one request. */
+/** The node's limit on the paths of one request. */
 const MAX_PATHS = 1000
 
-/** `true` if no path was named: then --all or --from says which. */
+/** The paths of a flag, or `true` if it has none and `--all` or `--from` selects them. */
 type Chosen = readonly string[] | true
 
 interface WithheldFlags extends RemoteFlags {
@@ -36,7 +36,6 @@ interface Page {
   readonly next: string | undefined
 }
 
-/** Adds the command that lists versions which may undo a delete, and decides on them. */
 export function addWithheld(program: Command): void {
   addRemoteFlags(program.command('withheld'))
     .description('list versions that may undo a forgotten delete, or decide on them')
@@ -141,7 +140,9 @@ async function decide(remote: Remote, flags: WithheldFlags): Promise<void> {
   process.stdout.write(`${json === true ? JSON.stringify(counts) : said}\n`)
 }
 
-/** The patterns that a flag chooses. Without any it takes all, but only with --all or --from. */
+/**
+ * Returns the patterns of a flag. A flag without any means all, but only with `--all` or `--from`.
+ */
 function patternsOf(name: 'release' | 'drop', flags: WithheldFlags): readonly string[] {
   const { [name]: chosen, all, from } = flags
   if (chosen === undefined) return []
@@ -162,7 +163,7 @@ async function pathsFrom(remote: Remote, from: string | undefined): Promise<stri
   return paths
 }
 
-/** Decides on the paths, in as many requests as that takes; resolves to how many there were. */
+/** Releases or drops the paths in batches, and returns their number. */
 async function resolve(
   remote: Remote,
   how: 'release' | 'drop',

@@ -77,7 +77,7 @@ export class Client {
   }
 
   /**
-   * The entry at a path, or null if nothing is stored there.
+   * Reads the entry at a path; null if there is none.
    * @throws ClientError
    */
   async get<T = unknown>(path: string): Promise<Entry<T> | null> {
@@ -85,7 +85,7 @@ export class Client {
   }
 
   /**
-   * The entries that a glob matches, newest created first; or those that the options choose, in their order.
+   * Lists the entries of a glob, newest created first. Options filter, sort and limit them.
    * @throws ClientError
    * @example
    * await client.list<Article>('articles/*', { where: { stock: { lt: 5 } }, orderBy: 'name', limit: 50 })
@@ -121,7 +121,7 @@ export class Client {
   }
 
   /**
-   * Creates an entry under a fresh index in the place of the glob's `*`.
+   * Creates an entry under a fresh index, which replaces the glob's `*`.
    * @throws ClientError
    */
   push(glob: string, data: unknown, options?: WriteOptions): Promise<Written> {
@@ -158,7 +158,7 @@ export class Client {
   }
 
   /**
-   * Does up to 1,000 writes in one step on the node: if it refuses one, it takes none.
+   * Applies up to 1,000 writes atomically: if the node refuses one, it takes none.
    * @throws ClientError
    * @example
    * await client.batch([{ op: 'push', path: 'sales/*', data: sale }, { op: 'delete', path: 'carts/1' }])
@@ -173,9 +173,9 @@ export class Client {
   }
 
   /**
-   * Watches a glob or a path: its value now, and whenever it changes.
+   * Watches a glob or a path: its value now, and after each change.
    * @param listener called with each value
-   * @param failed called if the node refuses to show it
+   * @param failed called if the node refuses the watch
    * @example
    * const watch = client.watch<User>('users/*', (users) => render(users))
    * watch.close()
@@ -235,7 +235,7 @@ export class Client {
     this.#subjects.clear()
     this.#byId.clear()
     if (this.#isDelivering()) await delivered(this.sync, () => this.#isDelivering())
-    // The storage has been read by the end of this, however early the connection failed.
+    // Closing waits for the storage to be read, so the counts below are complete.
     await this.#end(false)
     return this.sync.state.pending + this.sync.state.refused.length
   }
@@ -276,18 +276,18 @@ export class Client {
       target,
       async (offline, whole) => this.#subjects.get(target)?.value ?? offline.known(target, whole),
     )
-    // Without a wait, the request keeps its place among the writes.
+    // Await only if needed, so that the request keeps its order among the writes.
     const known = finding && (await finding)
     if (known !== undefined) return [known, 'device']
-    // A list of a plain path has its entry, if there is one.
+    // Listing a plain path gives its entry, if any.
     const [value, source] = answerIn(target, await this.#ask(isGlob(target) ? op : 'get', target))
     this.#observe(value)
     return [this.#offline === undefined ? value : await this.#offline.seen(target, value), source]
   }
 
   /**
-   * Answers from this device while there is no connection; undefined if the node is to be asked.
-   * @param find gets the watched value of the target's glob, if a node has shown one
+   * Answers from local storage while offline; undefined if the node must be asked.
+   * @param find receives the watched value of the target's whole glob, if a node has sent one
    */
   #known<T>(
     target: string,
@@ -304,7 +304,7 @@ export class Client {
     })
   }
 
-  /** The watch of the whole glob, for a target with options. */
+  /** Returns the watch of the unfiltered glob, for a target with options. */
   #wholeOf(target: string): Subject | undefined {
     return target === patternOf(target) ? undefined : this.#subjects.get(patternOf(target))
   }

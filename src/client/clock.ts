@@ -14,7 +14,7 @@ export async function timed(hello: Hello, ping: () => Promise<string>): Promise<
     const way = (ticks() - asked) / 2n
     origin = answer === 'null' ? origin + way : BigInt(answer) - way - asked
   } catch {
-    // The connection is lost; the next one begins anew.
+    // The connection is lost; the next one measures again.
   }
   return {
     ...hello,

@@ -28,24 +28,23 @@ export interface Hello {
   readonly node: string
   readonly epoch: string
   readonly maxClockDriftMs: number
-  /** The holder of the token, empty if the node does not know; left out by nodes of release 0.1.0. */
+  /** The token's principal, empty if anonymous; omitted by nodes of release 0.1.0. */
   readonly principal?: string
-  /** True if the node takes several requests in one message; left out by earlier nodes. */
+  /** True if the node accepts several requests in one message. */
   readonly joins?: boolean
-  /** True if the node takes batches and additions; left out by earlier nodes. */
+  /** True if the node accepts batches and additions. */
   readonly batches?: boolean
   /** The token's rights and the node's replication state; omitted by earlier nodes. */
   readonly rights?: Rights
   readonly leader?: LeaderStanding
-  /** True if the node takes options of lists. */
+  /** True if the node accepts list options. */
   readonly finds?: boolean
-  /** True if the node takes reports on settings. */
+  /** True if the node accepts reports on settings. */
   readonly receipts?: boolean
   /** The node's clock, in nanoseconds since the Unix epoch. */
   readonly time: bigint
 }
 
-/** Callbacks of a {@link Connection}. */
 export interface ConnectionUser {
   /** Called with the token before it is used: empty if there is none, undefined if it is unavailable for now. */
   identified(token: string | undefined): void
@@ -82,7 +81,7 @@ export class Connection {
   #closed = false
   #dialing = false
   #cancelTimer: () => void = () => undefined
-  /** Set while the node does not take the token. */
+  /** Set while the node refuses the token. */
   #refusal: ClientError | undefined
 
   constructor(target: Target, user: ConnectionUser) {
@@ -133,7 +132,7 @@ export class Connection {
       if (this.#closed || this.#frozen || this.#socket !== undefined) return
       this.#open(token)
     } catch {
-      // No token is to be had, or the browser forbids the address: the next try may go better.
+      // The token callback failed, or the browser forbids the address: retry later.
       this.#user.identified(undefined)
       this.#lose()
     } finally {
@@ -144,11 +143,12 @@ export class Connection {
 
   #open(token: string | undefined): void {
     const { url, WebSocket } = this.#target
-    // A sub-protocol can't hold these two characters, and tokens hold no percent sign.
+    // A subprotocol can't hold `/` or `=`. Escaping is safe, since tokens have no percent sign.
     const offered = token?.replace(/[/=]/g, encodeURIComponent)
     const socket = new WebSocket(url, offered === undefined ? [] : ['bearer', offered], {
       maxPayload: MAX_MESSAGE_BYTES,
-      // Masks keep scripts in browsers from forging HTTP. JSON has no line ends within, so here they would only cost time.
+      // Masks keep browser scripts from forging HTTP requests. This JSON has no raw line ends, so a
+      // mask would only cost time.
       generateMask: (mask) => mask.fill(0),
     })
     this.#socket = socket
@@ -203,7 +203,6 @@ export class Connection {
     this.#user.opened({ ...hello, time: BigInt(members.get('time')!) })
   }
 
-  /** Restarts the idle timer. */
   #resetIdleTimer(): void {
     this.#cancelTimer()
     this.#cancelTimer = after(SILENCE_MS, () => this.#probe())
@@ -222,7 +221,7 @@ export class Connection {
     if (this.#online) {
       this.#probe()
     } else if (globals.navigator?.onLine !== false) {
-      // A try that is under way may have begun without the network: if it fails, the next one is to come soon.
+      // A pending attempt may have begun offline, so reset the backoff in case it fails.
       this.#tries = 0
       if (this.#socket === undefined) void this.#dial()
     }
@@ -256,7 +255,7 @@ function unauthenticated(): ClientError {
   return new ClientError({ code: 'SKERRY_UNAUTHENTICATED', status: 401, message })
 }
 
-/** A random wait within a span that doubles ("full jitter"): clients that were cut off together don't come back together. */
+/** Computes a backoff with full jitter, so that clients don't reconnect in step. */
 function retryDelayMs(tries: number): number {
   const span = Math.min(LAST_RETRY_MS, FIRST_RETRY_MS * 2 ** tries)
   return (span * Number.parseInt(randomHex(8), 16)) / 2 ** 32

@@ -4,7 +4,7 @@ import type { SyncStatus } from './status.ts'
 /** Time that a closing client keeps delivering its outbox. */
 const DELIVERY_MS = 5000
 
-/** Resolves once a client is not delivering any more, or that takes long. */
+/** Resolves once the client has stopped delivering, or after {@link DELIVERY_MS}. */
 export function delivered(sync: SyncStatus, isDelivering: () => boolean): Promise<void> {
   return new Promise((resolve) => {
     const end = (): void => {

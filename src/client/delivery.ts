@@ -5,7 +5,7 @@ import type { Outgoing } from './storage.ts'
 /** Limit on the writes of one message; a longer batch goes alone. */
 const MAX_DELIVERED = 100
 
-/** With so many bytes a delivery is full: on a thin link, what arrived stays arrived. */
+/** Size limit of a message, so that a cut on a slow link loses little progress. */
 const MAX_DELIVERY_BYTES = 1024 * 1024
 
 /** The writes of one message, all under one client id. */
@@ -16,8 +16,8 @@ export interface Delivery {
 }
 
 /**
- * Splits an outbox into messages. Each write names the unsettled one before it, so the node learns which stamps will
- * never come again.
+ * Splits an outbox into messages. Each write names its unsettled predecessor, so the node learns
+ * which stamps will never be sent again.
  */
 export function* deliveriesOf({ client: own, writes, refused }: Outgoing): Generator<Delivery> {
   const held = new Set(refused.map(({ write }) => write))

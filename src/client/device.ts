@@ -21,7 +21,9 @@ export { overlaid, overlayOf } from './overlay.ts'
 const REOPEN_TRIES = 5
 const REOPEN_PAUSE_MS = 200
 
-/** Chooses the refused writes at a path or glob; a batch counts with each of its paths. */
+/**
+ * Makes a predicate for the refused writes at a path or glob; a batch matches by any of its paths.
+ */
 export function refusedAt(pattern: string): (refused: RefusedWrite) => boolean {
   return ({ write }) => partsOf(write).some(({ path }) => matches(pattern, path))
 }
@@ -53,7 +55,8 @@ export async function takeOver(
 }
 
 /**
- * A storage of this device: in IndexedDB, or in memory where the browser refuses that; in Node in a directory.
+ * Makes a storage: in IndexedDB, in memory if the browser refuses that, or in a directory under
+ * Node.
  */
 export function storageOf(name: string, directory: string): Storage {
   let wasOpen = false

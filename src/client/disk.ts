@@ -14,7 +14,7 @@ class DiskEngine extends MemoryEngine {
   readonly #path: string
   readonly #files: Files
   #file: FileHandle | undefined
-  /** Bytes of the log that are known to be on the disk. */
+  /** Bytes of the log that are synced. */
   #size = 0
   #rewriteAt = MIN_REWRITE_BYTES
   /** Lines waiting for the next sync. */
@@ -64,7 +64,7 @@ class DiskEngine extends MemoryEngine {
     return changed
   }
 
-  /** Waits for earlier transactions, so that no write is delivered before the disk has taken it. */
+  /** Waits for earlier transactions, so that no write is delivered before it is durable. */
   override read<T>(names: readonly TableName[], run: Step<T>): Promise<T> {
     const earlier = this.#settled
     const step: Step<T> = async (tables) => {
@@ -75,7 +75,6 @@ class DiskEngine extends MemoryEngine {
     return this.change(names, step, true)
   }
 
-  /** Closes the file after the pending writes. */
   async end(): Promise<void> {
     this.isClosed = true
     await this.#last
@@ -207,7 +206,7 @@ interface Shared {
 const shares = new Map<string, Shared>()
 
 /**
- * Opens the tables of that name in a directory, which is made if it is not there.
+ * Opens the named tables in a directory, and creates it if needed.
  * @throws if another process uses them, or the file can't be read or written
  */
 export async function diskEngine(directory: string, name: string): Promise<Engine> {

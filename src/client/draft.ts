@@ -2,14 +2,14 @@ import { isGlob } from '../core/path.ts'
 import { clientError } from './error.ts'
 import type { PendingWrite } from './overlay.ts'
 
-/** A write as it was asked for, before it has a stamp. */
+/** A requested write, before it has a stamp. */
 export interface Draft {
   readonly op: Exclude<PendingWrite['kind'], 'batch'> | 'push'
   readonly path: string
   readonly data?: unknown
 }
 
-/** The most writes of one batch; nodes take no more. */
+/** The nodes' limit on the writes of one batch. */
 const MAX_BATCH_WRITES = 1000
 
 /** @throws SKERRY_CLIENT_OPTION_INVALID for writes that would hold up the outbox */
@@ -25,7 +25,10 @@ export function assertDrafts(drafts: readonly Draft[]): void {
   }
 }
 
-/** Makes one write of the outbox: a batch if there are several drafts, with one stamp for each from `first` on. */
+/**
+ * Makes one outbox write from drafts, a batch if there are several. Stamps are consecutive from
+ * `first`.
+ */
 export function stamped(drafts: readonly Draft[], first: bigint, client: string): PendingWrite {
   const parts = drafts.map(({ op, path, data }, at) => {
     if (op !== 'push') return { kind: op, path, data }

@@ -1,9 +1,9 @@
-/** The tables of a client's storage, each with the member that is the key of its rows. */
+/** The tables of a client's storage, each with the name of its key member. */
 export const TABLES = { record: 'key', outbox: 'key', refused: 'key', copies: 'pattern' } as const
 
 export type TableName = keyof typeof TABLES
 
-/** A row as it is kept: a structured clone. */
+/** A stored row: a structured clone. */
 export type Row = object
 
 /** A table within a transaction. Reads may not see the transaction's own writes. */
@@ -18,28 +18,26 @@ export interface Table {
   clear(): void
 }
 
-/** The body of a transaction. */
 export type Step<T> = (tables: Readonly<Record<TableName, Table>>) => Promise<T>
 
-/** Keeps the tables of a storage. Pages that open the same one share them. */
+/** The transactional tables under a storage. Pages that open the same name share them. */
 export interface Engine {
   /** True if the data outlives the page or process. */
   readonly lasts: boolean
   /**
    * Runs a transaction; resolves once it is durable.
-   * @param isRepeatable true if a crash may undo it, since it would be redone; later transactions never survive
-   * without it
+   * @param isRepeatable true if a crash may undo it, since it would be redone. Later transactions
+   * are never durable without it.
    */
   change<T>(names: readonly TableName[], run: Step<T>, isRepeatable?: boolean): Promise<T>
-  /** Runs a read-only transaction. */
   read<T>(names: readonly TableName[], run: Step<T>): Promise<T>
   close(): void
 }
 
-/** A change of a row: the new one, or the key of one that is gone. */
+/** A change of a row; `row` is undefined for a delete. */
 export type Change = readonly [table: TableName, key: string | number, row: Row | undefined]
 
-/** Keeps everything until the process ends. */
+/** Keeps the tables in memory. */
 export class MemoryEngine implements Engine {
   readonly lasts: boolean = false
   protected readonly rows: Readonly<Record<TableName, Map<string | number, Row>>> = {
@@ -64,14 +62,14 @@ export class MemoryEngine implements Engine {
     })
     this.#turn = step.catch(() => undefined)
     const { result, kept } = await step
-    // Steps that follow need not wait for the disk, and share its next sync.
+    // Later transactions need not wait for the disk, and share its next sync.
     if (isRepeatable) kept?.catch(() => undefined)
     else await kept
     return result
   }
 
   close(): void {
-    // Nothing to let go of.
+    // Memory needs no closing.
   }
 
   /** Persists changes, in the order of the calls. */

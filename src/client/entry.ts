@@ -1,7 +1,6 @@
 import type { StateEntry } from '../core/value.ts'
 import type { Refusal } from './error.ts'
 
-/** An entry as clients have it. */
 export interface Entry<T = unknown> extends StateEntry<T> {
   /** Set while the entry includes a local write that no node has confirmed. */
   readonly pending?: true

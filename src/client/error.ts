@@ -16,8 +16,8 @@ export interface Refusal {
 }
 
 /**
- * Every error that a client reports, its own or the node's. The codes are those of docs/reference/errors.md; a node may be
- * newer than its clients and so have codes that they don't know, which is why `code` is any text.
+ * An error of the client or its node. `code` is any string, since a node may be newer than its
+ * client; docs/reference/errors.md lists the codes.
  *
  * @example
  * try {
@@ -58,7 +58,6 @@ export function refusalOf({ code, status, message }: ClientError): Refusal {
   return { code, status, message }
 }
 
-/** Wraps a storage failure in a {@link ClientError}. */
 export function storageError(error: unknown): ClientError {
   if (error instanceof ClientError) return error
   const why = error instanceof Error ? `${error.name}: ${error.message}` : String(error)

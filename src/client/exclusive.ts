@@ -1,6 +1,9 @@
 import type { Platform } from './platform.ts'
 
-/** The longest wait for another page; after that this one runs too, which does no harm to deliveries. */
+/**
+ * Timeout of the lock. After it this page delivers too, which is safe since nodes ignore
+ * duplicates.
+ */
 const LOCK_TIMEOUT_MS = 10_000
 
 /** Runs a task in one page at a time, where the Web Locks API exists. */

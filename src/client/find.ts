@@ -24,7 +24,7 @@ export function answerIn(target: string, json: string): [Value, Source?] {
   return [readValue(target, members.get('entries')!), JSON.parse(members.get('source')!) as Source]
 }
 
-/** Names the real cause where a node that knows no options has refused them as a bad path. */
+/** Replaces the error of an older node, which takes list options for an invalid path. */
 export function explained(
   error: ClientError,
   target: string,

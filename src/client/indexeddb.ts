@@ -48,7 +48,6 @@ export interface DatabaseFactory {
 
 const FORMAT = 1
 
-/** Stores tables in IndexedDB. */
 export class IndexedEngine implements Engine {
   readonly lasts = true
   readonly #database: Database
@@ -119,7 +118,7 @@ function abort(transaction: Transaction, error: unknown): never {
   try {
     transaction.abort()
   } catch {
-    // It was over already.
+    // The transaction has already ended.
   }
   throw error
 }

@@ -23,7 +23,6 @@ export class CopyKeeper {
     this.#cancel ??= after(KEEP_DELAY_MS, () => this.flush())
   }
 
-  /** Saves pending changes now. */
   flush(): void {
     if (this.#cancel === undefined) return
     this.#cancel()

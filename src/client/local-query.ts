@@ -8,8 +8,9 @@ import type { Entry } from './entry.ts'
 import { clientError } from './error.ts'
 
 /**
- * Answers a target with options from entries of this device.
- * @param confirmed entries that the node has chosen. They are not tested again, since long numbers are rounded here.
+ * Runs a query on local entries.
+ * @param confirmed entries that the node has matched. They are not tested again, since long numbers
+ * are rounded here.
  * @throws SKERRY_CLIENT_OPTION_INVALID
  */
 export function selected(

@@ -20,7 +20,7 @@ export async function knownLocally(
   if (watched !== undefined) return selected(pattern, watched as Entry[])
   const { copy, whole } = await copiesOf(storage, pattern, true)
   if (whole !== undefined && copy?.keptAtMs === undefined) {
-    // The limit comes last, so that other entries move up for those deleted here.
+    // Apply the limit last, so that other entries replace those deleted locally.
     return selected(pattern, overlaid(patternOf(pattern), whole, writes) as Entry[])
   }
   const kept = copy?.value ?? (await fromList(storage, pattern))

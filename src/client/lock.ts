@@ -5,7 +5,7 @@ import { after } from './platform.ts'
 const TRIES = 50
 const PAUSE_MS = 100
 
-/** Sockets have short names only. */
+/** Socket paths are limited to about 100 bytes. */
 const MAX_SOCKET_PATH = 100
 
 /**
@@ -14,7 +14,8 @@ const MAX_SOCKET_PATH = 100
  * @throws if another process has the lock
  */
 export async function lock(path: string): Promise<() => Promise<void>> {
-  // Links and mounts give a directory several paths. Only the pipes of Windows lie outside it.
+  // Links and mounts give a directory several paths, so only the file name is hashed. Windows pipes
+  // are global and need the whole path.
   const file = isWindows ? path : node('node:path').basename(path)
   const name = `${node('node:zlib').crc32(file).toString(16)}.lock`
   const beside = node('node:path').join(node('node:path').dirname(path), name)

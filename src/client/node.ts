@@ -53,7 +53,6 @@ const { process } = globalThis as { readonly process?: Process }
 /** True in Node and compatible runtimes. */
 export const isNode = process?.getBuiltinModule !== undefined
 
-/** A module of Node; only where {@link isNode} is true. */
 export function node<N extends keyof Builtins>(name: N): Builtins[N] {
   return process!.getBuiltinModule!(name)
 }

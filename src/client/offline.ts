@@ -19,7 +19,7 @@ interface Opened {
   readonly keeper: CopyKeeper
 }
 
-/** The parts of its client that offline mode uses. */
+/** Options and callbacks that offline mode gets from its client. */
 export interface OfflineUser extends Omit<OutboxUser, 'changed'> {
   /** Called when the pending or refused writes change. */
   changed(overlay: Overlay | undefined): void
@@ -36,7 +36,10 @@ const NONE_REFUSED = '{"count":0,"path":"","code":""}'
 /** Pause before the next try to open a storage. */
 const REOPEN_MS = 1000
 
-/** Picks the next storage, as `last`. `before` is the current one, `busy` if it has pending writes. */
+/**
+ * Selects the next storage, as `last`. `before` is the current one, `busy` if it has pending
+ * writes.
+ */
 type Choice = (
   places: Places,
   resident: Resident,
@@ -57,7 +60,7 @@ export class Offline {
   #reported = NONE_REFUSED
   #observed = 0n
   #closed = false
-  /** The key of the token that was used last. */
+  /** The key of the latest token. */
   #key: string | undefined
   #identified!: () => void
   /** True while a temporary storage is in use instead of the principal's own. */
@@ -137,7 +140,10 @@ export class Offline {
     void this.opened(this.#hello)
   }
 
-  /** Tells the node how many refused writes are kept here, once that is certain. */
+  /**
+   * Reports the number of refused writes to the node. Zero is reported only once the outbox is
+   * empty.
+   */
   #report({ writes, refused }: Outbox): void {
     if (this.#hello === undefined || (writes.length > 0 && refused.length === 0)) return
     const { write: { path = '' } = {}, error: { code = '' } = {} } = refused[0] ?? {}
@@ -228,7 +234,7 @@ export class Offline {
     await (await this.#opening).outbox[what](refusedAt(pattern))
   }
 
-  /** @param erase true to remove all that is kept for the principal */
+  /** @param erase true to remove all data of the principal */
   async close(erase = false): Promise<void> {
     this.#closed = true
     this.#cancelReopen?.()

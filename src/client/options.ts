@@ -17,11 +17,10 @@ export interface ClientOptions {
    * earlier users, with the device's rights. Default false.
    */
   readonly device?: boolean
-  /** The directory for `offline` in Node, which is made if it is not there. Default `skerry-client`. */
+  /** The directory for `offline` in Node; created if missing. Default `skerry-client`. */
   readonly directory?: string
 }
 
-/** Options checked and completed. */
 export interface ResolvedClientOptions {
   /** `ws://…/_skerry/live` */
   readonly url: string
@@ -66,7 +65,7 @@ export function resolveClientOptions(url: string, options: ClientOptions): Resol
   })
 }
 
-/** The live socket of a node that is named as `http(s)://…`, `ws(s)://…` or `host:port`. */
+/** Makes the URL of the live socket from `http(s)://…`, `ws(s)://…` or `host:port`. */
 function liveUrl(address: string): string {
   const text = address.includes('://') ? address : `ws://${address}`
   const parsed = URL.canParse(text) ? new URL(text) : undefined

@@ -12,7 +12,7 @@ import type { SyncStatus } from './status.ts'
 import type { Outgoing, RefusedWrite, Storage } from './storage.ts'
 import { type ReceiptRow, receiptsIn, receiptsMember } from './receipts.ts'
 
-/** The most writes that wait to be delivered, or were refused. */
+/** Limit on pending and refused writes together. */
 const MAX_PENDING = 10_000
 
 /** Bounds of the exponential backoff after failed deliveries. */
@@ -60,7 +60,7 @@ export class Outbox {
   #takesBatches = false
   #delivering = false
   #isDeliveryDue = false
-  /** Deliveries that failed since the last one that arrived; a new connection alone proves nothing. */
+  /** Failed deliveries since the last success. A new connection does not reset the count. */
   #failures = 0
   /** Set while the outbox waits after a failure. */
   #cancelRetry: (() => void) | undefined
@@ -70,7 +70,7 @@ export class Outbox {
   /** Number of appends in progress, and outcomes that arrived before their append returned. */
   #appending = 0
   readonly #earlyOutcomes = new Map<bigint, WriteOutcome | ClientError>()
-  /** Number of writes so far, to notice one that was made while the storage was read. */
+  /** Counts appends, to detect one during a read of the storage. */
   #appended = 0
   #closed = false
 
@@ -141,7 +141,7 @@ export class Outbox {
     return { paths, outcome }
   }
 
-  /** Resolves with the outcome of a write, `pending` if that takes long. */
+  /** Resolves with the outcome of a write, or with `pending` after a timeout. */
   #answer(stamp: bigint): Promise<WriteOutcome | ClientError> {
     return new Promise((resolve) => {
       const cancel = this.#platform.after(ANSWER_TIMEOUT_MS, () => this.#decide(stamp, 'pending'))
@@ -159,9 +159,9 @@ export class Outbox {
     if (this.#appending === 0) this.#earlyOutcomes.clear()
     const offset = this.#stamps.meet(hello)
     try {
-      // Rights and rules may have changed since.
+      // Rights and rules may have changed, so retry refused writes now.
       this.#stopReviews()
-      // Both steps begin now, so that no delivery comes between them.
+      // Start both transactions now, so that no delivery comes between them.
       await Promise.all([
         this.#storage.requeue(isMendable, this.#platform.randomHex(32)),
         this.#storage.rewrite((record, writes) =>
@@ -228,7 +228,6 @@ export class Outbox {
     this.#proceed()
   }
 
-  /** Forgets refused writes. */
   async dismiss(chosen: (refused: RefusedWrite) => boolean): Promise<void> {
     await this.#storage.dismiss(chosen)
     await this.refresh()
@@ -285,7 +284,7 @@ export class Outbox {
     }
   }
 
-  /** Delivers, unless the outbox waits after a failure. */
+  /** Starts delivering, unless a backoff is running. */
   #proceed(): void {
     if (this.#cancelRetry === undefined) void this.#deliver()
   }
@@ -311,10 +310,11 @@ export class Outbox {
     const failures = this.#failures
     const sent = new Set<string>()
     for (;;) {
-      // Read whole, and once for many deliveries: whatever is written meanwhile, by any page, has later stamps.
+      // One read serves many deliveries: writes made meanwhile, by any page, have later stamps.
       const outgoing = await this.#storage.outgoing()
       if (outgoing.writes.length === 0) return
-      // An older node would turn down each message with a batch or an addition, and so hold up all other writes.
+      // An older node would refuse a whole message with a batch or an addition, and so block all
+      // other writes.
       const unfit = this.#takesBatches
         ? []
         : outgoing.writes.filter(({ kind }) => kind === 'batch' || kind === 'add')
@@ -419,7 +419,8 @@ export class Outbox {
     // The timer runs while offline too, so that a brief connection can be used at once.
     this.#cancelRetry = this.#platform.after(waitMs, () => {
       this.#cancelRetry = undefined
-      // The device's clock was set since the node told its time; with a new connection the writes are stamped anew.
+      // The device's clock has jumped since the node sent its time. A new connection restamps the
+      // writes.
       if (error.code === 'SKERRY_STAMP_AHEAD') this.#user.reconnect()
       void this.#deliver()
     })

@@ -15,7 +15,7 @@ export interface PendingWrite {
    * path, data }` for `batch`.
    */
   readonly data?: unknown
-  /** By the client's hybrid clock, in nanoseconds; no other write of this client has it. */
+  /** The time of the write by the client's hybrid clock, in nanoseconds; unique for this client. */
   readonly stamp: bigint
   /** The client id to deliver under, if the write was requeued or adopted. */
   readonly client?: string
@@ -23,7 +23,10 @@ export interface PendingWrite {
   readonly outbox?: string
 }
 
-/** The writes of a batch, with consecutive stamps up to the batch's own; or the write itself. */
+/**
+ * Splits a batch into its writes, with consecutive stamps up to the batch's own. Any other write is
+ * its only part.
+ */
 export function partsOf<W extends PendingWrite>(write: W): W[] {
   if (write.kind !== 'batch') return [write]
   return (write.data as PendingWrite[]).map(({ kind, path, data }, at, { length }) => {
@@ -39,10 +42,9 @@ export interface ShownWrite extends PendingWrite {
   readonly landed?: true
 }
 
-/** Puts this device's writes on top of a value; see {@link overlaid}. */
+/** Applies local writes to a value; see {@link overlaid}. */
 export type Overlay = (target: string, value: Value, whole?: Value) => Value
 
-/** Undefined without writes. */
 export function overlayOf(writes: readonly ShownWrite[]): Overlay | undefined {
   if (writes.length === 0) return undefined
   return (target, value, whole) => overlaid(target, value, writes, whole)

@@ -1,14 +1,16 @@
 import { type EventSource, globals } from './platform.ts'
 
-/** Page lifecycle events that affect a connection. */
 export interface PageListener {
-  /** The page is put to sleep: nothing runs from here on. */
+  /** Called when the browser freezes the page. */
   frozen(): void
   /** Called when the page wakes up or the network changes. */
   stirred(): void
 }
 
-/** Follows the life of the page: frozen and resumed, shown again, online and offline. Elsewhere nothing happens. */
+/**
+ * Listens to the page lifecycle and network events of a browser. Returns a function that stops
+ * listening.
+ */
 export function followPage(listener: PageListener): () => void {
   const { document } = globals
   const window = globals.addEventListener === undefined ? undefined : (globals as EventSource)

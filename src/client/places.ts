@@ -4,15 +4,14 @@
  */
 export type Places = Readonly<Record<string, string>>
 
-/** The client that needs a storage. */
 export interface Resident {
   /** The name of the first storage, which release 0.1.0 used for everybody. */
   readonly base: string
-  /** The key of its token, see `token-key.ts`. */
+  /** The key of the client's token; see `tokenKey`. */
   readonly key: string
 }
 
-/** Limit on the remembered tokens of known principals; the oldest go first. */
+/** Limit on the remembered tokens of known principals; the oldest are dropped first. */
 const MAX_TOKENS = 100
 
 /** Sets `last` to the token's storage, or to an unused one for an unknown token. */
@@ -40,7 +39,7 @@ export function settled(
   return pruned({ ...places, ...remembered, [`h${holder}`]: own ?? next, last: next })
 }
 
-/** Leaves out the oldest tokens; their holders are known all the same. */
+/** Drops the oldest tokens. Their principals keep their storages. */
 function pruned(places: Places): Places {
   const tokens = Object.keys(places).filter((key) => key[0] === 't' && isOwned(places, places[key]))
   const old = new Set(tokens.slice(0, -MAX_TOKENS))

@@ -8,7 +8,6 @@ export interface SocketLike {
   addEventListener(type: 'message' | 'close' | 'error', listener: (event: object) => void): void
 }
 
-/** Makes WebSockets. */
 export type SocketClass = new (
   url: string,
   protocols?: string[],

@@ -7,7 +7,6 @@ import { type SyncState, UNCONNECTED } from './status.ts'
 import { targetFor } from './find.ts'
 import type { DataAt, Known, ListAt, TypedClient, ValueAt } from './typed.ts'
 
-/** The result of {@link useWatch}. */
 export interface Seen<V> {
   /** The newest value; undefined before anything is known. */
   readonly value: V | undefined
@@ -52,7 +51,7 @@ class WatchStore {
 }
 
 /**
- * Watches a glob or a path for as long as the component is there; it renders again with each change.
+ * Watches a glob or a path while the component is mounted, and renders it again with each change.
  *
  * @example
  * const { value: users = [] } = useWatch<User>(client, 'users/*')
@@ -78,7 +77,7 @@ export function useWatch<S, P extends string>(
   options: NoInfer<ListOptions<DataAt<S, P>>>,
 ): Seen<ListAt<S, P>>
 export function useWatch(client: object, path: string, options?: object): Seen<unknown> {
-  // The options are a new object at each render, and their text stays the same.
+  // Memoise by the target's text, since the options are a new object at each render.
   const pattern = targetFor(path, options)
   const store = useMemo(() => new WatchStore(client as Client, pattern), [client, pattern])
   return useSyncExternalStore(store.subscribe, store.snapshot, nothing)

@@ -1,8 +1,9 @@
 import type { Table } from './engine.ts'
 import type { PendingWrite } from './overlay.ts'
 
-// A node answers additions with receipts, and gets them back with the next ones. So additions count once, whichever
-// node takes them. The client only keeps these texts, beside its record.
+// A node answers additions with receipts, and the client sends these back with its next additions.
+// So each addition counts once, whichever node takes it. The client stores receipts without reading
+// them.
 
 /** Receipts by path and member. */
 type Receipts = Readonly<Record<string, object>>
@@ -14,7 +15,6 @@ export interface ReceiptRow {
   readonly members: object
 }
 
-/** The kept receipts for additions. */
 export async function readReceipts(
   record: Table,
   additions: readonly PendingWrite[],
@@ -25,7 +25,7 @@ export async function readReceipts(
   return rows.filter(Boolean) as ReceiptRow[]
 }
 
-/** Keeps receipts. Those of other members stay, since the answering node may not know of them. */
+/** Saves receipts. Receipts of other members stay, since the answering node may not know them. */
 export async function keepReceipts(record: Table, rows: readonly ReceiptRow[]): Promise<void> {
   for (const row of rows) {
     const key = `${row.client} ${row.path}`
@@ -47,7 +47,7 @@ export function receiptsMember(rows: readonly ReceiptRow[]): string {
   return rows.length === 0 ? '' : `,"receipts":${JSON.stringify(receipts)}`
 }
 
-/** The receipts in the element that follows the results of a delivery. */
+/** Reads the receipts from the element after the results of a delivery. */
 export function receiptsIn(client: string, json = '{}'): ReceiptRow[] {
   const { receipts = {} } = JSON.parse(json) as { receipts?: Receipts }
   return Object.entries(receipts).map(([path, members]) => ({ client, path, members }))

@@ -1,7 +1,6 @@
 import { clientError, ClientError, type Refusal } from './error.ts'
 import { after } from './platform.ts'
 
-/** The most requests that wait for an answer. */
 const MAX_WAITING = 1000
 
 /** The longest wait of a request for a connection. */
@@ -18,21 +17,21 @@ interface Waiting {
   cancel?: () => void
 }
 
-/** Requests on their way and their answers, matched by number. */
+/** Matches requests and responses by id, and queues requests while there is no connection. */
 export class Requests {
   readonly #send: (text: string) => boolean
   #waiting = new Map<number, Waiting>()
   readonly #nextId: () => number
 
-  /** @param send false if there is no connection now */
+  /** @param send returns false if there is no connection */
   constructor(send: (text: string) => boolean, nextId: () => number) {
     this.#send = send
     this.#nextId = nextId
   }
 
   /**
-   * Asks the node; if there is no connection, as soon as there is one.
-   * @param members JSON members of the request, without its number
+   * Sends a request, or queues it until there is a connection.
+   * @param members JSON members of the request, without its id
    * @returns the result, as JSON text
    */
   ask(members: string, repeatable: boolean): Promise<string> {
@@ -48,7 +47,7 @@ export class Requests {
     })
   }
 
-  /** Takes an answer; false if nobody waits for that number. */
+  /** Settles the request `id`; false if there is none. */
   answer(id: number, members: ReadonlyMap<string, string>): boolean {
     const waiting = this.#waiting.get(id)
     if (waiting === undefined) return false
@@ -80,7 +79,6 @@ export class Requests {
     }
   }
 
-  /** Rejects all waiting requests. */
   close(reason: ClientError): void {
     for (const id of this.#waiting.keys()) this.#fail(id, reason)
   }

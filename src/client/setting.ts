@@ -3,8 +3,9 @@ import type { Client } from './client.ts'
 import { stampOf } from './entry.ts'
 
 /**
- * Calls `apply` with each version of a setting, one at a time, and reports the outcome: an error that it throws refuses
- * the version. During a trial on the client's node, it gets the data on trial.
+ * Calls `apply` with each version of a setting, one at a time, and reports the outcome to the node.
+ * An error thrown by `apply` refuses the version. During a trial on the client's node, `apply` gets
+ * the trial's data.
  * @param failed called if reading or reporting fails; that is tried again with the next change or connection
  * @returns a function that ends it
  * @example
@@ -25,7 +26,7 @@ export function applySetting<T = unknown>(
 
   async function step(): Promise<void> {
     if (isEnded) return
-    // Read anew in this order: the two watches may tell of the end of a trial in either.
+    // Read both paths again, since the two watches may report the end of a trial in either order.
     const entry = (trial && (await client.get<T>(trial.path))) ?? (await client.get<T>(path))
     if (entry === null) return
     const version = stampOf(entry)

@@ -24,7 +24,7 @@ export class Stamps {
     if (stamp > this.#observed) this.#observed = stamp
   }
 
-  /** Takes the node's time; returns how far its clock is ahead of the device's. */
+  /** Records the node's time, and returns its offset from the device's clock. */
   meet({ time, maxClockDriftMs }: Hello): bigint {
     this.#maxDriftMs = maxClockDriftMs
     this.#origin = time - this.#platform.ticks()

@@ -19,7 +19,9 @@ export interface LeaderStanding {
 
 /** A frozen snapshot of a client's connection and pending writes. */
 export interface SyncState {
-  /** True while there is a connection. In offline mode, it is shown once {@link SyncState.ready} is true. */
+  /**
+   * True while there is a connection; in offline mode only once {@link SyncState.ready} is true.
+   */
   readonly online: boolean
   /** False until the outbox is loaded; until then `pending` is 0 and `refused` empty. */
   readonly ready: boolean
@@ -44,7 +46,6 @@ export interface SyncState {
   readonly lastError: ClientError | undefined
 }
 
-/** The initial sync state. */
 export const UNCONNECTED: SyncState = Object.freeze({
   ...{ online: false, ready: false, pending: 0 },
   refused: [],

@@ -14,7 +14,10 @@ export interface ClientRecord {
   readonly client: string
   /** The highest stamp issued. */
   readonly mark: bigint
-  /** The highest stamp that a node has confirmed: whatever the clock does, none at or below is minted again. */
+  /**
+   * The highest stamp that a node has confirmed. New stamps stay above it, even if the clock is
+   * corrected.
+   */
   readonly delivered: bigint
   /** The node's clock minus this device's at the last connection, in nanoseconds. */
   readonly offset: bigint
@@ -33,16 +36,14 @@ export type KeptCopy = Pick<Snapshot, 'value'> & {
   readonly keptAtMs?: number
 }
 
-/** The content of the outbox. */
 export interface Outgoing {
   /** The client id for delivery. */
   readonly client: string
   readonly writes: readonly PendingWrite[]
-  /** The writes that a node refused, in the order in which they were made. */
+  /** The refused writes, oldest first. */
   readonly refused: readonly RefusedWrite[]
 }
 
-/** The results of a delivery. */
 export interface Settlement {
   readonly settled: readonly PendingWrite[]
   /** The accepted writes, still to be applied to cached copies. */
@@ -61,7 +62,7 @@ type OutboxRow = PendingWrite & {
 /** Opens an engine and passes it to `begin`, which fails if it is not writable. */
 export type Connect = (begin: (engine: Engine) => Promise<Engine>) => Promise<Engine>
 
-/** The most copies that are kept; the one longest unchanged goes first. */
+/** Limit on cached copies; the least recently written is evicted first. */
 const MAX_COPIES = 500
 
 /**
@@ -100,7 +101,7 @@ export class Storage {
     return write
   }
 
-  /** Changes record and outbox together. */
+  /** Updates the client record and the pending writes in one transaction. */
   rewrite(
     change: (
       record: ClientRecord,
@@ -122,7 +123,7 @@ export class Storage {
   settle({ settled, written, refused: failed, receipts = [] }: Settlement): Promise<void> {
     const names = ['record', 'outbox', 'refused'] as const
     const settle: Step<void> = async ({ record, outbox, refused }) => {
-      // A stamp that was refused may be far ahead, and must not hold the clock there.
+      // A refused stamp may be far ahead, and must not raise `delivered`.
       const taken = settled.filter((write) => !failed.some((each) => each.write === write))
       record.put({ ...confirmed(await recordIn(record), taken), key: 0 })
       await keepReceipts(record, receipts)
@@ -139,8 +140,8 @@ export class Storage {
   }
 
   /**
-   * Moves refused writes back into the outbox, under a new client id: a node takes each id's writes only in order,
-   * and has seen later ones.
+   * Moves refused writes back into the outbox under a new client id, since a node accepts each id's
+   * writes only in order and has seen later ones.
    */
   requeue(chosen: (refused: RefusedWrite) => boolean, client: string): Promise<number> {
     return this.#change(['outbox', 'refused'], async ({ outbox, refused }) => {
@@ -154,8 +155,8 @@ export class Storage {
   }
 
   /**
-   * Readies the outbox for another storage: its writes keep the client's name, and the client gets a new one. Under
-   * the old name a later write would tell nodes that those before it are settled.
+   * Prepares the pending writes for adoption by another storage. They keep the client id, and this
+   * client takes a new one: a later write under the old id would mark them as settled.
    */
   release(name: string): Promise<readonly PendingWrite[]> {
     return this.#change(['record', 'outbox'], async ({ record, outbox }) => {
@@ -169,7 +170,10 @@ export class Storage {
     })
   }
 
-  /** Puts released writes into the outbox, all or none. False while another write here has one of their stamps. */
+  /**
+   * Puts released writes into the outbox, all or none. Returns false if a write here has one of
+   * their stamps.
+   */
   adopt(writes: readonly PendingWrite[], receipts: readonly ReceiptRow[]): Promise<boolean> {
     return this.#change(['record', 'outbox', 'refused'], async ({ record, outbox, refused }) => {
       const before = await recordIn(record)
@@ -186,7 +190,7 @@ export class Storage {
     })
   }
 
-  /** The receipts for the additions among the writes; `client` is the name of those without one. */
+  /** Reads the receipts for the additions among the writes; `client` is the default client id. */
   async receipts(writes: readonly PendingWrite[], client?: string): Promise<ReceiptRow[]> {
     const additions = writes.flatMap(partsOf).filter(({ kind }) => kind === 'add')
     if (additions.length === 0) return []
@@ -239,7 +243,7 @@ export class Storage {
       }
       for (const [pattern, copy] of kept) put(pattern, completed(pattern, copy, landed))
       const others = patterns.filter((pattern) => !kept.has(pattern))
-      // Answers to searches go first, so that many of them don't displace a whole list.
+      // Evict query results first, so that they don't displace a whole list.
       others.sort((a, b) => Number(a === patternOf(a)) - Number(b === patternOf(b)))
       const excess = others.length + kept.size - MAX_COPIES
       for (const pattern of others.splice(0, Math.max(0, excess))) copies.delete(pattern)
@@ -283,7 +287,7 @@ export class Storage {
     await this.#clear(['outbox', 'refused', 'copies'])
     await this.#change(['record'], async ({ record }) => {
       const before = await recordIn(record)
-      // Without its receipts the client can't go on counting under its name.
+      // Additions under the old client id would need the dropped receipts.
       if (await dropReceipts(record)) record.put({ ...before, client: this.#make().client, key: 0 })
     })
   }
@@ -323,7 +327,7 @@ export class Storage {
     if (this.#opening === undefined) {
       const opening = this.#connect((engine) => this.#begin(engine))
       this.#opening = opening
-      // The next step tries again.
+      // After a failure, the next transaction opens the engine again.
       opening.catch(() => {
         if (this.#opening === opening) this.#opening = undefined
       })
@@ -346,7 +350,6 @@ export class Storage {
 
 type RefusedRow = RefusedWrite & { readonly key: string | number }
 
-/** Keeps everything until the process ends. */
 export class MemoryStorage extends Storage {
   constructor() {
     super((begin) => begin(new MemoryEngine()))

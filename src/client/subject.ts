@@ -11,7 +11,7 @@ export class Subject implements Watched<ClientError> {
   readonly id: number
   /** The path or glob, with its options if it has any; see `targetOf`. */
   readonly pattern: string
-  /** The list without options, as far as this device knows it. */
+  /** The unfiltered list, if known locally. */
   whole: Value | undefined
   /** Number of open watches. */
   watches = 0
@@ -80,7 +80,7 @@ export class Subject implements Watched<ClientError> {
     this.#copy = new Copy(this.pattern)
   }
 
-  /** Forgets its data, which belongs to another principal. */
+  /** Drops all data, when the principal changes. */
   clear(): void {
     this.#copy = new Copy(this.pattern)
     this.#cached = this.#value = undefined
@@ -122,7 +122,7 @@ export class Subject implements Watched<ClientError> {
     const base = this.#base()
     if (base === undefined) return
     const value = this.#overlaid(base)
-    // Own writes are put on top anew each time.
+    // The overlay makes new objects each time, so reuse the unchanged ones.
     this.#value = value === base ? base : sharedValue(this.#value, value)
     this.#notify()
   }

@@ -31,7 +31,10 @@ export type DataAt<S, P> = string extends P
     ? S[P]
     : { [Key in keyof S]: Covers<Key, P> extends true ? S[Key] : never }[keyof S]
 
-/** The path if a key covers it. Otherwise the keys, so that the compiler's message lists them. */
+/**
+ * Resolves to the path if a key covers it. Otherwise to the keys, so that the compiler's error
+ * lists them.
+ */
 export type Known<S, P> = [DataAt<S, P>] extends [never] ? keyof S : P
 
 export type ListAt<S, P> = readonly Entry<DataAt<S, P>>[]
@@ -116,5 +119,5 @@ interface TypedMethods<S> {
   ): Watch<ListAt<S, P>, ClientError>
 }
 
-/** A {@link Client} whose paths and data the compiler checks, as `connect<{ 'sales/*': Sale }>()` makes it. */
+/** A {@link Client} with checked paths and data, as made by `connect<{ 'sales/*': Sale }>()`. */
 export interface TypedClient<S> extends TypedMethods<S>, Omit<Client, keyof TypedMethods<object>> {}

@@ -9,7 +9,6 @@ import type { Requests } from './requests.ts'
 
 const OPS: readonly Draft['op'][] = ['set', 'push', 'patch', 'add', 'delete']
 
-/** The result of a write. */
 export interface Written {
   readonly path: string
   /** The last segment of the path. */
@@ -21,7 +20,6 @@ export interface Written {
   readonly outcome: WriteOutcome
 }
 
-/** Durability options of a write. */
 export interface WriteOptions {
   /**
    * The nodes that must have the write durably: `ONE`; `QUORUM`, more than half; or `ALL` known nodes that share the
@@ -45,7 +43,7 @@ export async function sendWrites(
   const level = JSON.stringify({ commit, timeoutMs }).slice(1, -1)
   const answer = await requests.ask(level ? `${members},${level}` : members, false)
   if (isBatch) return written(JSON.parse(answer) as string[], 'written')
-  // Only a push comes with a new path.
+  // Only a push gets its path from the node.
   return written([op === 'push' ? (JSON.parse(answer) as Written).path : path], 'written')
 }
 
@@ -87,7 +85,7 @@ function written(paths: readonly string[], outcome: WriteOutcome): Written[] {
 }
 
 /**
- * Refuses a path that is not a string, over which a node would disconnect repeatedly.
+ * Refuses a path that is not a string, which would make the node disconnect again and again.
  * @throws SKERRY_CLIENT_OPTION_INVALID
  */
 export function assertText(path: unknown): void {

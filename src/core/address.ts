@@ -27,8 +27,8 @@ export function addressAt(base: string, target: string): string {
 }
 
 /**
- * The base of a peer's HTTP address, without a slash at its end, for `http(s)://…`, `ws(s)://…` or
- * `host:port`; undefined if the text is none of these.
+ * Normalises `http(s)://…`, `ws(s)://…` or `host:port` to an HTTP base URL without a trailing
+ * slash. Returns undefined for any other text.
  */
 export function httpUrl(address: string): string | undefined {
   const found = ADDRESS.exec(address)

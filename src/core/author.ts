@@ -1,4 +1,4 @@
-/** The most characters of a principal's name that a version keeps. */
+/** Limit on the characters of a principal's name in a version. */
 export const MAX_AUTHOR_LENGTH = 256
 
 /**
@@ -20,7 +20,7 @@ export function withAuthor<T extends object>(target: T, { by, via }: AuthorField
   return via === undefined ? named : { ...named, via }
 }
 
-/** The members of an author as JSON, each behind a comma. */
+/** Serialises an author as JSON members, with a leading comma. */
 export function authorMembers({ by, via }: Author): string {
   if (by === undefined && via === undefined) return ''
   return `,${JSON.stringify({ by, via }).slice(1, -1)}`

@@ -2,8 +2,8 @@ const FIRST_MS = 250
 const MAX_MS = 30_000
 
 /**
- * The delay before the next attempt: doubling up to a bound, and spread over the upper half
- * of the span, so that nodes cut off together don't come back together.
+ * Computes the delay before the next attempt: exponential backoff, with jitter over the upper half
+ * of the span so that nodes don't retry in step.
  * @param failures how many attempts have failed in a row, at least 1
  * @param chance at least 0 and less than 1
  */

@@ -13,7 +13,10 @@ const packr = new Packr({ useRecords: false, int64AsType: 'bigint', moreTypes: f
 /** A value that can be encoded: numbers are safe integers or floats, bigints have 64 bits. */
 export type Packable = null | boolean | number | bigint | string | Uint8Array | readonly Packable[]
 
-/** The packer returns views of a shared buffer. From this size on, small results are copied so as not to retain it. */
+/**
+ * The packer returns views of a shared buffer. Small results are copied out of a buffer of this
+ * size, so that they don't retain it.
+ */
 const SHARED_BYTES_MAX = 64 * 1024
 
 export function pack(value: Packable): Uint8Array {
@@ -33,7 +36,7 @@ export function unpack(bytes: Uint8Array): unknown {
   }
 }
 
-/** The entry as a tuple, for the disk and the link. */
+/** Encodes an entry as a tuple, for the disk and the link. */
 export function entryTuple(entry: Entry): Packable[] {
   const { path, created, updated, origin, data } = entry
   const tuple: Packable[] = [path, created, updated, origin, data]
@@ -44,14 +47,14 @@ export function entryTuple(entry: Entry): Packable[] {
   return tuple
 }
 
-/** The author as a tuple; null if none is known. */
+/** Encodes an author as a tuple; null if unknown. */
 export function authorTuple({ by, via }: AuthorFields): Packable {
   if (via !== undefined) return [by ?? null, via]
   return by === undefined ? null : [by]
 }
 
 /**
- * Reads what {@link authorTuple} wrote.
+ * Decodes an {@link authorTuple}.
  * @throws SKERRY_CODEC_INVALID
  */
 export function readAuthor(value: unknown): AuthorFields {
@@ -64,7 +67,7 @@ export function readAuthor(value: unknown): AuthorFields {
 }
 
 /**
- * Reads what {@link entryTuple} wrote, checked.
+ * Decodes and validates an {@link entryTuple}.
  * @throws SKERRY_CODEC_INVALID if a field has the wrong type or range
  */
 export function readEntry(value: unknown): Entry {
@@ -137,14 +140,14 @@ export function readBytes(value: unknown, what: string): Uint8Array {
   throw skerryError('CODEC_INVALID', `${what} should be bytes`)
 }
 
-/** A count or sequence number: a safe integer, not negative. */
+/** Reads a count or sequence number: a safe integer, not negative. */
 export function readCount(value: unknown, what: string): number {
   const count = typeof value === 'bigint' ? Number(value) : value
   if (typeof count === 'number' && Number.isSafeInteger(count) && count >= 0) return count
   throw skerryError('CODEC_INVALID', `${what} should be a whole number`)
 }
 
-/** An int64 in nanoseconds; small ones travel as ordinary integers. */
+/** Reads an int64 in nanoseconds; small values are encoded as ordinary integers. */
 export function readStamp(value: unknown, what: string): bigint {
   if (typeof value === 'bigint' && BigInt.asIntN(64, value) === value) return value
   if (typeof value === 'number' && Number.isSafeInteger(value)) return BigInt(value)

@@ -3,7 +3,7 @@ export type CommitLevel = 'ONE' | 'QUORUM' | 'ALL'
 
 export const COMMIT_LEVELS: readonly CommitLevel[] = ['ONE', 'QUORUM', 'ALL']
 
-/** The connection that a write came by. */
+/** The client connection of a write. */
 export interface Connection {
   /** The key for per-client limits. */
   readonly caller: string
@@ -16,13 +16,12 @@ export interface CommitAsked {
   /** Undefined for a call within this process. */
   readonly from?: Connection | undefined
   readonly level: CommitLevel
-  /** The longest wait for the level. */
   readonly timeoutMs: number
 }
 
 /** The nodes that have durably stored a write, or a newer version of its path. */
 export interface Commitment {
-  /** True if enough nodes have it. */
+  /** True if the commit level was reached. */
   readonly reached: boolean
   readonly committed: readonly string[]
   /** Nodes that have not acknowledged the write: by id, or by address if never reached. */
@@ -33,7 +32,7 @@ export interface Commitment {
 export interface CommitPlace {
   /**
    * Waits until enough nodes have these changes, or time runs out. Never rejects.
-   * @param changes the number of the change at each path written
+   * @param changes the sequence number of the change at each written path
    */
   wait(changes: ReadonlyMap<string, number>): Promise<Commitment>
   /** Frees the slot when nothing was written. */

@@ -3,7 +3,6 @@ import { isGlob } from './path.ts'
 import { sharedValue } from './sharing.ts'
 import { readEntry, readValue, type Value } from './value.ts'
 
-/** The value of a path or glob at a version. */
 export interface Snapshot {
   readonly version: string
   readonly value: Value
@@ -22,7 +21,6 @@ export class Copy {
     this.#snapshot = held
   }
 
-  /** The current snapshot; undefined before the first frame. */
   get held(): Snapshot | undefined {
     return this.#snapshot
   }
@@ -94,7 +92,7 @@ function patched(value: unknown, { op, names, value: given }: Operation, depth =
   const isNew = isLast && op === 'add'
   const list = Array.isArray(value) ? [...(value as unknown[])] : undefined
   const copy = (list ?? { ...(value as object) }) as Record<string, unknown>
-  // An element may be added behind the last one, and no further.
+  // An element may be appended, but may leave no gap.
   const fits = list
     ? +name >= 0 && +name < list.length + +isNew
     : isNew

@@ -11,10 +11,11 @@ for (let at = 256; at < TABLE.length; at++) {
 }
 
 /**
- * CRC-32 with the IEEE polynomial, as zlib and Go's `crc32.ChecksumIEEE` compute it: an unsigned 32-bit integer.
+ * Computes CRC-32 with the IEEE polynomial, as zlib and Go's `crc32.ChecksumIEEE` do: an unsigned
+ * 32-bit integer.
  *
  * After: "slicing-by-8" by Kounavis and Berry (2005).
- * @param before the checksum of what stands before the bytes, to go on from there
+ * @param before the checksum of the preceding bytes
  */
 export function crc32(bytes: Uint8Array, before = 0): number {
   let crc = ~before

@@ -3,7 +3,7 @@ import { type Env, throwLater } from './env.ts'
 /** An event listener. A returned promise is awaited only where the event documents it. */
 export type Listener<Args extends readonly unknown[]> = (...args: Args) => unknown
 
-/** A listener that `once` wraps, with the original one. */
+/** The wrapper made by `once`, with the original listener. */
 type OnceListener<Args extends readonly unknown[]> = Listener<Args> & { listener?: Listener<Args> }
 
 /**
@@ -36,7 +36,7 @@ export class Emitter<Events extends Record<keyof Events, readonly unknown[]>> {
     return this.on(name, first)
   }
 
-  /** Calls `listener` no more, whether it was added by `on` or by `once`. */
+  /** Removes a listener added by `on` or `once`. */
   off<Name extends keyof Events>(name: Name, listener: Listener<Events[Name]>): this {
     const kept = this.listeners(name).filter((other: OnceListener<Events[Name]>) => {
       return other !== listener && other.listener !== listener
@@ -55,12 +55,10 @@ export class Emitter<Events extends Record<keyof Events, readonly unknown[]>> {
     return this.off(name, listener)
   }
 
-  /** The listeners of `name` at this moment. */
   protected listeners<Name extends keyof Events>(name: Name): readonly Listener<Events[Name]>[] {
     return (this.#listeners.get(name) as readonly Listener<Events[Name]>[] | undefined) ?? []
   }
 
-  /** Calls every listener of `name`. */
   protected emit<Name extends keyof Events>(name: Name, ...args: Events[Name]): void {
     const failed = (error: unknown): void => this.listenerFailed(name, error)
     for (const listener of this.listeners(name)) call(() => listener(...args), failed)
@@ -71,7 +69,6 @@ export class Emitter<Events extends Record<keyof Events, readonly unknown[]>> {
     call(listener, (error) => throwLater(this.#env, error))
   }
 
-  /** Handles a listener's exception or rejection. */
   protected listenerFailed(_name: keyof Events, error: unknown): void {
     throwLater(this.#env, error)
   }

@@ -4,31 +4,28 @@ import { scanEntry } from './json-scan.ts'
 import { skerryError } from './errors.ts'
 import { lastSegment, pathFault, pathJson } from './path.ts'
 
-/** A valid node id. */
 export const NODE_ID = /^[A-Za-z0-9_.-]{1,64}$/
 
-/** One version of what is stored at a path: a value, or the tombstone of a deleted one. */
+/** One version of a path: a value, or the tombstone of a deleted value. */
 export interface Entry extends Author {
-  /** The path, such as `users/42`. */
   readonly path: string
-  /** When the path was first written: int64 nanoseconds since the Unix epoch; 0 in a tombstone. */
+  /** The time of the first write: int64 nanoseconds since the Unix epoch; 0 in a tombstone. */
   readonly created: bigint
-  /** When it was last overwritten or deleted; 0 on a first write. */
+  /** The time of the last overwrite or delete; 0 on a first write. */
   readonly updated: bigint
   /** The id of the node that accepted the write; empty if it came from a peer of the pivot protocol. */
   readonly origin: string
-  /** The value as the JSON text it came as; null in a tombstone. */
+  /** The value as JSON text, exactly as received; null in a tombstone. */
   readonly data: string | null
   /**
-   * Set on a write that replaced a deferred version (one stamped too far in the future). The write needs an even
-   * higher stamp, but is visible at once.
+   * Marks a write over a deferred version (one stamped too far in the future). The write needs an
+   * even higher stamp, but is visible at once.
    */
   readonly overrules?: true
   /** Per-member merge metadata, set once members were changed separately. Only `core/members` reads it. */
   readonly members?: Uint8Array
 }
 
-/** Hashes a text; see `Env.hash`. */
 export type Hash = (text: string) => string
 
 /** The later of an entry's two times. It orders the versions of a path. */
@@ -45,7 +42,6 @@ export function isTombstone(entry: Entry): boolean {
   return entry.data === null
 }
 
-/** The tombstone that deletes `path` as of `stamp`. */
 export function tombstone(path: string, stamp: bigint, origin: string): Entry {
   return { path, created: 0n, updated: stamp, origin, data: null }
 }
@@ -77,7 +73,7 @@ export function fingerprint(entry: Entry, hash: Hash): string {
   return hash(`${path}\n${created}\n${updated}\n${origin}\n${data ?? ''}`)
 }
 
-/** The entry as clients and pivot peers read it; times are written in full. */
+/** Serialises an entry for clients and pivot peers, with exact times. */
 export function entryJson(entry: Entry): string {
   const { path, created, updated, data } = entry
   const index = pathJson(lastSegment(path))
@@ -88,9 +84,8 @@ export function entryJson(entry: Entry): string {
 export const MISSING_ENTRY_JSON = '{"created":0,"updated":0,"index":"","data":{}}'
 
 /**
- * Reads an entry that {@link entryJson} or a pivot peer wrote, exactly.
- * @param text JSON of the entry
- * @param path where it is stored, if the text may leave its path out
+ * Parses an entry from {@link entryJson} or a pivot peer, without rounding.
+ * @param path the entry's path, if the text may omit it
  * @param origin the node that accepted the write; empty for a pivot peer
  * @throws SKERRY_JSON_INVALID, SKERRY_PATH_INVALID
  */

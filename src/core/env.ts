@@ -1,4 +1,4 @@
-/** Cancels the timer it was returned for; calling it again, or after the timer fired, does nothing. */
+/** Cancels a timer. Does nothing if the timer has fired or was cancelled. */
 export type CancelTimer = () => void
 
 /** The time since a machine started. */
@@ -48,8 +48,8 @@ export function elapsedMs(env: Pick<Env, 'monotonicMs' | 'sleptMs'>): number {
 }
 
 /**
- * Rethrows from a timer an error that no caller can catch, such as a listener's. A server logs errors of its timers;
- * in any other program it is an uncaught exception.
+ * Rethrows an error from a timer, where no caller could catch it, as with a listener's. A server
+ * logs it; in any other program it is an uncaught exception.
  */
 export function throwLater(env: Pick<Env, 'setTimer'>, error: unknown): void {
   env.setTimer(0, () => {
@@ -57,5 +57,4 @@ export function throwLater(env: Pick<Env, 'setTimer'>, error: unknown): void {
   })
 }
 
-/** Nanoseconds in one millisecond, for turning options (ms) into stamps (ns). */
 export const NS_PER_MS = 1_000_000n

@@ -12,9 +12,9 @@ import { pivotErrors } from './errors/pivot.ts'
 import { redisErrors } from './errors/redis.ts'
 
 /**
- * The one table of errors: code → HTTP status and message. A message says what was wrong and what
- * to do about it. Codes are stable; a retired code is never used again. `docs/reference/errors.md` lists
- * them all, and a test keeps both in step.
+ * The table of errors: code → HTTP status and message. A message names the fault and its remedy.
+ * Codes are stable, and a retired code is never reused. A test compares the table with
+ * `docs/reference/errors.md`.
  */
 const table = {
   PATH_INVALID: {
@@ -372,7 +372,6 @@ export type ErrorName = keyof Table
 /** A public, stable error code. */
 export type ErrorCode = `SKERRY_${ErrorName}`
 
-/** Every code with its HTTP status, for documentation and tests. */
 export const errorCodes: ReadonlyMap<ErrorCode, number> = new Map(
   Object.entries(table).map(([name, { status }]) => [`SKERRY_${name as ErrorName}`, status]),
 )
@@ -390,7 +389,7 @@ export const errorCodes: ReadonlyMap<ErrorCode, number> = new Map(
 export class SkerryError extends Error {
   /** Stable code, `SKERRY_…`. */
   readonly code: ErrorCode
-  /** The HTTP status that answers a request which ends in this error. */
+  /** The HTTP status for this error. */
   readonly status: number
 
   constructor(code: ErrorCode, status: number, message: string, cause?: unknown) {
@@ -414,7 +413,7 @@ export function skerryError<N extends ErrorName>(
   return new SkerryError(`SKERRY_${name}`, status, text)
 }
 
-/** The same as {@link skerryError}, keeping the error that brought it about as `cause`. */
+/** Like {@link skerryError}, with a `cause`. */
 export function skerryErrorFrom<N extends ErrorName>(
   cause: unknown,
   name: N,

@@ -1,16 +1,16 @@
 import { NS_PER_MS } from './env.ts'
 
-/** An entry is deferred if its stamp is further ahead of the corrected clock. */
+/** An entry is deferred if its stamp is further than this ahead of the corrected clock. */
 export const DEFAULT_MAX_CLOCK_DRIFT_MS = 60_000
 
 /**
- * A hybrid logical clock: stamps are nanoseconds of wall time, but never at or below a stamp this
- * node has minted, read or merged. A write made after reading another so always wins over it,
+ * A hybrid logical clock. Stamps are nanoseconds of wall time, but always above every stamp that
+ * this node has minted, read or merged. So a write made after reading another wins over it,
  * whatever the wall clocks say.
  *
- * Stamps too far in the future are not followed, or one bad clock would drag the whole cluster
- * along. "Too far" is judged by the wall clock corrected by what the node learnt of its leader's (or
- * peers') clocks; a node whose own clock is off by more than the limit mints by the corrected time.
+ * Stamps too far in the future are ignored, or one bad clock would drag all nodes along. The limit
+ * counts from the wall clock, corrected by the offset to the leader or the peers. A node whose own
+ * clock is off by more than the limit mints by the corrected time.
  *
  * After: Kulkarni et al., "Logical Physical Clocks" (2014).
  */
@@ -51,14 +51,13 @@ export class HybridClock {
     return difference > this.#maxDrift || -difference > this.#maxDrift
   }
 
-  /** Mints the next stamp. */
   next(): bigint {
     const time = this.time()
     this.#last = time > this.#last ? time : this.#last + 1n
     return this.#last
   }
 
-  /** Follows a stamp that was read or merged, unless it is too far ahead. */
+  /** Advances the clock past a stamp that was read or merged, unless that is too far ahead. */
   observe(stamp: bigint): void {
     if (stamp > this.#last && !this.isAhead(stamp)) this.#last = stamp
   }
@@ -73,7 +72,9 @@ export class HybridClock {
     return this.#now() + this.#correction + this.#maxDrift
   }
 
-  /** Corrects the clock by the offset of the leader's, or of the peers' median: theirs minus ours. */
+  /**
+   * Sets the correction: the leader's clock, or the median of the peers' clocks, minus this one.
+   */
   correct(offset: bigint): void {
     this.#correction = offset
     this.#applied = this.isBeyondDrift(offset) ? offset : 0n

@@ -1,7 +1,6 @@
 // Texts of one event-loop turn share a message, because the overhead per message exceeds the cost of a short text.
 // Format: their lengths, a line feed, the texts. A single text is sent as it is; none begins with two numbers.
 
-/** The most texts that one message joins. */
 export const MAX_JOINED = 100
 
 /** The size at which a message is sent early. */
@@ -24,14 +23,13 @@ export class Joining {
     return this.#texts.length === 0
   }
 
-  /** Adds a text; the message leaves early if it is full. */
+  /** Adds a text, and sends the message early if it is full. */
   add(text: string): void {
     this.#texts.push(text)
     this.#characters += text.length
     if (this.#texts.length === MAX_JOINED || this.#characters >= MAX_CHARACTERS) this.flush()
   }
 
-  /** Sends what was added. */
   flush(): void {
     const texts = this.#texts
     if (texts.length === 0) return

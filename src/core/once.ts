@@ -1,4 +1,7 @@
-/** Makes a function that runs the task until it has worked once. Calls meanwhile share a run; later ones do nothing. */
+/**
+ * Wraps a task so that it succeeds at most once. Concurrent calls share a run; after a failure the
+ * next call retries.
+ */
 export function untilDone(task: () => Promise<void>): () => Promise<void> {
   let done: Promise<void> | undefined
   return () => {

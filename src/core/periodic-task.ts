@@ -1,8 +1,8 @@
 import type { CancelTimer, Env } from './env.ts'
 
 /**
- * Runs one asynchronous step again and again: every `periodMs`, and at once when woken. Never two at
- * a time; waking during a step means one more after it.
+ * Runs an asynchronous step every `periodMs`, and at once when woken. Steps never overlap: waking
+ * during a step adds one more after it.
  */
 export class PeriodicTask {
   readonly #env: Pick<Env, 'setTimer'>
@@ -20,7 +20,7 @@ export class PeriodicTask {
     this.#step = step
   }
 
-  /** Steps now, or once more if a step is under way. Resolves when that step is done. */
+  /** Runs a step now, or after the current one. Resolves when that step is done. */
   async wake(): Promise<void> {
     if (this.#running) {
       this.#rerun = true
@@ -32,7 +32,7 @@ export class PeriodicTask {
     await this.#running
   }
 
-  /** Takes no more steps. Resolves when the one under way is done. */
+  /** Stops the task. Resolves when the current step is done. */
   async stop(): Promise<void> {
     this.#stopped = true
     this.#cancelTimer?.()

@@ -1,20 +1,24 @@
-/** Stands for the page that a node serves with `--app`, wherever a rollout has a path. */
+/** The path that a rollout uses for the app served with `--app`. */
 export const APP_PATH = '_skerry/app'
 
 /** A program's report on a setting. */
 export interface Applied {
   /**
-   * The version that it means: the later of the entry's `created` and `updated`, or the member `version` of its data.
-   * Default: the present one, which may be newer than the one that the program has read.
+   * The reported version: the later of the entry's `created` and `updated`, or the member `version`
+   * of its data. Default: the current version, which may be newer than the one that the program has
+   * read.
    */
   readonly version?: bigint | number | string | undefined
   /** The reason for refusing that version. */
   readonly error?: string | undefined
-  /** True once the version is at work, where that comes later than applying it. */
+  /** True once the version takes effect, if that is later than applying it. */
   readonly inUse?: boolean | undefined
 }
 
-/** The steps of a version at a node. The link tells `received`; the node's program tells the later ones. */
+/**
+ * The states of a version at a node. The link reports `received`; the node's program reports the
+ * later ones.
+ */
 export const ROLLOUT_STATES = ['waiting', 'received', 'refused', 'applied', 'in use'] as const
 export type RolloutState = (typeof ROLLOUT_STATES)[number]
 
@@ -23,7 +27,7 @@ export interface RolloutNode {
   readonly node: string
   /** The progress of the present version at this node. */
   readonly state: RolloutState
-  /** The version that it applied last, and when by its own clock. */
+  /** The version that the node applied last, and the time of that by its own clock. */
   readonly version?: string | undefined
   readonly sinceMs?: number | undefined
   /** Its reason for refusing the present version. */
@@ -32,11 +36,11 @@ export interface RolloutNode {
   readonly awaySinceMs?: number | undefined
 }
 
-/** A change that goes to some nodes first. */
+/** A canary release: a change that goes to some nodes first. */
 export interface Trial {
   readonly nodes: readonly string[]
   readonly state: 'running' | 'passed' | 'taken back'
-  /** The reason for taking it back. */
+  /** The reason for the rollback. */
   readonly reason?: string
 }
 
@@ -46,11 +50,11 @@ export interface Rollout {
   /** The member `version` of its data, or else its time in nanoseconds; undefined if nothing is stored. */
   readonly version: string | undefined
   readonly nodes: readonly RolloutNode[]
-  /** The latest trial that this node began. */
+  /** The latest trial started by this node. */
   readonly trial?: Trial | undefined
 }
 
-/** The entry that takes the place of a setting at one node during a trial. */
+/** Returns the path that overrides a setting at one node during a trial. */
 export function trialPath(path: string, node: string): string {
   return `${path}@${node}`
 }

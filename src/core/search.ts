@@ -2,10 +2,10 @@ import { isGlob } from './path.ts'
 
 /** The terms of a search box. An entry is found if it meets all of them. */
 export interface SearchTerms {
-  /** In lower case. Each has to occur in the path or the value. */
+  /** Lower-case words; each must occur in the path or the value. */
   readonly words: readonly string[]
   readonly globs: readonly string[]
-  /** Each as the parameter `where` of a list takes it, such as `stock<5`. */
+  /** Conditions in the syntax of the list parameter `where`, such as `stock<5`. */
   readonly conditions: readonly { readonly member: string; readonly text: string }[]
 }
 

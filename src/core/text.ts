@@ -7,7 +7,7 @@ export function encodingOf([first, second]: Uint8Array): 'utf-8' | 'utf-16le' | 
 /** The code page that Excel and old editors use in western Europe and America. */
 export const WINDOWS_1252 = 'windows-1252'
 
-/** The characters of Windows-1252 from 0x80 to 0x9f. Five of these bytes stand for nothing. */
+/** The characters of Windows-1252 from 0x80 to 0x9f. Five of these bytes are unassigned. */
 const HIGH = '€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090‘’“”•–—˜™š›œ\u009džŸ'
 
 /** Converts text decoded as Latin-1 to Windows-1252. Some releases of Node confuse the two. */

@@ -1,4 +1,6 @@
-/** Names the node that answers. Without it, the page of another server could pass for an answer. */
+/**
+ * Names the responding node, so that another server's page is not mistaken for a node's response.
+ */
 export const NODE_HEADER = 'x-skerry-node'
 
 /**

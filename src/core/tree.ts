@@ -1,5 +1,5 @@
 import BTreeModule from 'sorted-btree'
 
-/** A sorted map. Its clones share all nodes until one of them is written to. */
+/** A sorted map with copy-on-write clones. */
 export const BTree = BTreeModule.default
 export type BTree<Key, Value> = BTreeModule.default<Key, Value>

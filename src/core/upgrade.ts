@@ -4,7 +4,7 @@ const PLAIN_REQUEST = 'SKERRY_PATH_RESERVED'
 /** The phrase by which {@link isBlocked} recognises a proxy's fault. */
 const BLOCKED = 'a proxy on the way passes no WebSockets on'
 
-/** The most characters that are read of an answer. */
+/** Limit on the characters read from a response. */
 const MAX_READ = 10_000
 
 /** An HTTP response to a failed WebSocket handshake. */

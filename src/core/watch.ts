@@ -1,4 +1,3 @@
-/** The source of a {@link Watch}. */
 export interface Watched<E extends Error = Error> {
   readonly value: unknown
   readonly live: boolean
@@ -10,11 +9,11 @@ export interface Watched<E extends Error = Error> {
 }
 
 /**
- * A path or glob as it is now, and whenever it changes.
+ * A live view of a path or glob.
  *
- * As an async iterator it gives the newest value each time it is asked, and leaves out what came in between: a slow
- * reader costs no memory. Leaving the loop ends the watch, and the end of the watch, or of what it looks at, ends
- * the loop.
+ * As an async iterator it yields the newest value each time, and skips values in between, so a slow
+ * reader costs no memory. Leaving the loop ends the watch. The loop ends with the watch, or with
+ * its client or node.
  *
  * @example
  * const watch = client.watch<User>('users/*')
@@ -26,7 +25,7 @@ export class Watch<V, E extends Error = Error> implements AsyncIterable<V> {
   readonly #stops = new Set<() => void>()
   #closed = false
 
-  /** @param ended called once, when it is closed */
+  /** @param ended called once, when the watch is closed */
   constructor(watched: Watched<E>, ended: () => void) {
     this.#watched = watched
     this.#onClose = ended

@@ -12,7 +12,6 @@ const RIGHTS = '/?api=rights'
 
 const MEASUREMENTS = ['writes', 'reads', 'deliveries'] as const
 
-/** A measurement of both sides. */
 interface Comparison {
   readonly name: (typeof MEASUREMENTS)[number]
   readonly ours: Figures

@@ -3,16 +3,14 @@ import { Pool } from 'undici'
 import { WebSocket } from 'ws'
 import { skerryError } from '../../src/core/errors.ts'
 
-/** Requests that are under way at once. */
+/** Concurrent requests. */
 export const CONNECTIONS = 64
 
-/** Sockets that watch. */
 export const SUBSCRIBERS = 100
 
 /** Concurrent writers in the delivery measurement, each with its own entry. */
 export const WRITERS = 16
 
-/** Paths that are written to and read. */
 const PATHS = 1024
 
 /** Unmeasured time for JIT warm-up, as a share of the measured time. */
@@ -36,7 +34,6 @@ export interface Figures {
   readonly p99Ms: number
 }
 
-/** One server under load. */
 export class Load {
   readonly #target: Target
   readonly #headers: Readonly<Record<string, string>>
@@ -54,13 +51,12 @@ export class Load {
     this.#pool = new Pool(new URL(url).origin, { ...limits, connections: CONNECTIONS })
   }
 
-  /** Writes a second, durable where the node keeps its data on a disk. */
   writes(): Promise<Figures> {
     const data = JSON.stringify({ name: 'Ada', born: 1815, about: 'x'.repeat(60) })
     return this.#run(CONNECTIONS, (n) => this.ask('POST', `writes/${n % PATHS}`, data))
   }
 
-  /** Reads a second of what {@link writes} wrote. */
+  /** Measures reads of single entries. */
   async reads(): Promise<Figures> {
     for (let n = 0; n < PATHS; n += CONNECTIONS) {
       const some = Array.from({ length: CONNECTIONS }, (_, at) => `writes/${n + at}`)
@@ -102,7 +98,7 @@ export class Load {
     throw skerryError('BENCH_FAILED', `${url} answered ${answer.statusCode}: ${text.slice(0, 200)}`)
   }
 
-  /** Removes what was written. */
+  /** Deletes the written entries, then closes. */
   async clean(): Promise<void> {
     try {
       for (const glob of ['writes/*', 'live/*']) await this.ask('DELETE', glob)
@@ -111,7 +107,6 @@ export class Load {
     }
   }
 
-  /** Closes its connections, and leaves what was written where it is. */
   async close(): Promise<void> {
     await this.#pool.close()
   }
@@ -151,7 +146,10 @@ export class Load {
     }
   }
 
-  /** @throws SKERRY_BENCH_FAILED if it was told to stop */
+  /**
+   * Waits for a share of the measured time.
+   * @throws SKERRY_BENCH_FAILED after a stop signal
+   */
   async #elapsed(share: number): Promise<void> {
     const stopped = skerryError('BENCH_FAILED', 'it was told to stop')
     if (this.#stopped.aborted) throw stopped
@@ -171,7 +169,7 @@ export class Load {
     })
   }
 
-  /** A socket that watches; resolves once it has its snapshot. */
+  /** Opens a subscription, and resolves once it has its snapshot. */
   async #subscriber(frame: (frame: Buffer) => void): Promise<WebSocket> {
     const { url, path } = this.#target
     const address = new URL(`/${path}/live/*`, url.replace(/^http/, 'ws'))

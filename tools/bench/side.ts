@@ -10,7 +10,6 @@ import { NodeProcess } from '../demo/node.ts'
 /** A server that is measured, in a process of its own. */
 export interface Side {
   readonly url: string
-  /** Stops the server and deletes its data. */
   stop(): Promise<void>
 }
 

@@ -6,9 +6,10 @@ import { count } from '../../src/cli/output.ts'
 import type { Screen } from './screen.ts'
 
 /**
- * Shows what the nodes hold beside what was acknowledged.
- * @param names of the nodes, in the order of their listings
- * @throws SKERRY_DEMO_FAILED if anything acknowledged is lost, or anything shown that nobody wrote
+ * Prints the nodes' data beside the acknowledged writes.
+ * @param names the nodes, in the order of their listings
+ * @throws SKERRY_DEMO_FAILED if an acknowledged write is lost, or a node shows an entry that nobody
+ * wrote
  */
 export function compare(
   screen: Screen,

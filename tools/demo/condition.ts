@@ -6,7 +6,7 @@ const POLL_INTERVAL_MS = 20
 const TIMEOUT_MS = 60_000
 
 /**
- * Looks again and again until the condition holds, and says how long that took, in milliseconds.
+ * Polls until the condition holds, and returns the milliseconds that took.
  * @throws SKERRY_DEMO_FAILED if it does not hold within a minute
  */
 export async function until(what: string, holds: () => Promise<boolean>): Promise<number> {

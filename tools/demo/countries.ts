@@ -2,7 +2,6 @@ import { type TCountryCode, continents, countries, getCountryData, languages } f
 
 export const LIST = 'countries/*'
 
-/** One real country, as it is stored. */
 export interface Country {
   /** ISO 3166-1 alpha-2. */
   readonly code: TCountryCode
@@ -21,7 +20,6 @@ export const heldBack = all.filter((_, index) => index % HELD_BACK_EACH === HELD
 /** Loaded into the leader at the start. */
 export const loaded = all.filter((country) => !heldBack.includes(country))
 
-/** The countries of a continent that were loaded, by its code. */
 export function loadedIn(continent: string): Country[] {
   return loaded.filter(({ code }) => countries[code].continent === continent)
 }

@@ -2,7 +2,7 @@ import { laterMillisecond } from './condition.ts'
 import { type Country, countryOf, heldBack, loadedIn } from './countries.ts'
 import type { Writer } from './writer.ts'
 
-/** One of something for each node of the demo. */
+/** One value for each node of the demo. */
 export interface Trio<T> {
   readonly leader: T
   readonly north: T
@@ -26,10 +26,9 @@ const disputed = {
   deletedByTwo: countryOf('AQ'),
 }
 
-/** The paths of the countries that more than one node writes. */
 export const disputedPaths = Object.values(disputed).map(({ path }) => path)
 
-/** No country is in two of these, and none is disputed. */
+/** No country is in two plans, and none is disputed. */
 const plans: Trio<Plan> = {
   leader: {
     create: heldBack.slice(0, 4),
@@ -52,7 +51,7 @@ function editable(continent: string): Country[] {
   return loadedIn(continent).filter(({ path }) => !disputedPaths.includes(path))
 }
 
-/** Has the three nodes write at the same time, each on its own, and then against each other. */
+/** Makes the three nodes write concurrently: first to separate paths, then to the same ones. */
 export async function diverge({ leader, north, south }: Trio<Writer>): Promise<void> {
   await Promise.all([
     carryOut(plans.leader, leader),

@@ -1,9 +1,8 @@
 import type { ListedEntry, Listing } from './listing.ts'
 
-/** A write that a node has acknowledged. */
 export interface Write {
   readonly path: string
-  /** The node that took it. */
+  /** The node that acknowledged the write. */
   readonly by: string
   readonly kind: 'created' | 'edited' | 'deleted'
   /** Bounds of the stamp, in nanoseconds. They are equal except for a deletion, whose stamp can't be read back. */
@@ -12,12 +11,11 @@ export interface Write {
   readonly data?: string
 }
 
-/** The outcome of the writes to one path. */
 export interface Outcome {
   readonly path: string
   /**
-   * The newest write, which every node shows; none if some node shows anything else. Deletions made
-   * at the same time are one outcome.
+   * The newest write, if every node shows it; otherwise empty. Simultaneous deletions are all
+   * listed.
    */
   readonly standing: readonly Write[]
   readonly overruled: readonly Write[]
@@ -56,7 +54,7 @@ export class Journal {
   }
 }
 
-/** The newest write; more than one only if their stamps can't be told apart. */
+/** Returns the newest write; several only if their stamp ranges overlap. */
 function newest(writes: readonly Write[]): Write[] {
   const latest = writes.map(({ stamp: [from] }) => from).reduce((a, b) => (a > b ? a : b))
   return writes.filter(({ stamp: [, to] }) => to >= latest)

@@ -1,6 +1,5 @@
 import { createHash } from 'node:crypto'
 
-/** An entry as the demo compares it. */
 export interface ListedEntry {
   readonly path: string
   /** The newest of its times, in nanoseconds. */
@@ -8,7 +7,6 @@ export interface ListedEntry {
   readonly data: unknown
 }
 
-/** One node's full list. */
 export interface Listing {
   readonly entries: ReadonlyMap<string, ListedEntry>
   /** SHA-256 of the answer, byte by byte. */
@@ -16,8 +14,8 @@ export interface Listing {
 }
 
 /**
- * Reads a list. Every node puts it in the same order, newest first and ties by path, and every
- * entry is the text it was written as: where nodes agree, their answers are equal to the byte.
+ * Parses a list. Order and JSON text are the same on every node, so converged nodes have the same
+ * digest.
  */
 export function readListing(body: string): Listing {
   const wire = JSON.parse(quoteTimes(body)) as WireEntry[]
@@ -25,7 +23,6 @@ export function readListing(body: string): Listing {
   return { entries: new Map(entries), digest: createHash('sha256').update(body).digest('hex') }
 }
 
-/** Reads a single entry. */
 export function readEntry(body: string): ListedEntry {
   return listed(JSON.parse(quoteTimes(body)) as WireEntry)
 }

@@ -5,16 +5,13 @@ import { skerryError } from '../../src/core/errors.ts'
 
 export interface NodeStart {
   readonly name: string
-  /** The entry file of the CLI. */
   readonly main: string
   readonly port: number
-  /** The data directory. */
   readonly dir: string
-  /** Address of the node it follows. */
   readonly leader?: string
 }
 
-/** A node is given this long to stop by itself. */
+/** Time for a graceful stop before the node is killed. */
 const STOP_MS = 10_000
 
 /** Log lines kept to explain a failure. */
@@ -36,9 +33,9 @@ export class NodeProcess {
     flags.push('--history=countries/*=10')
     if (leader !== undefined) flags.push(`--leader=${leader}`)
     this.#child = spawn(process.execPath, [...process.execArgv, main, 'serve', ...flags], {
-      // Its channel ends with this process, and then the node stops, even if this one is killed.
+      // The IPC channel stops the node when this process ends, even by a kill.
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
-      // A group of its own: Ctrl-C reaches the demo alone, which stops its nodes in order.
+      // In its own process group the node misses Ctrl-C, so the demo can stop it in order.
       detached: true,
       env: withoutOptions(process.env),
     })

@@ -22,7 +22,6 @@ export class Screen {
     this.#print(this.#styled('bold', text))
   }
 
-  /** Begins the next step of the story. */
   step(text: string): void {
     this.#step++
     this.#print(
@@ -60,7 +59,7 @@ export class Screen {
     this.line(this.#styled(['bold', 'red'], text))
   }
 
-  /** Shows how far the work is, on a terminal; returns what to call for each part done. */
+  /** Shows a progress bar on a terminal. Call `done` for each item. */
   progress(total: number): { done(): void; end(): void } {
     if (!this.#out.isTTY) return { done: () => undefined, end: () => undefined }
     const options = {

@@ -32,13 +32,13 @@ export class Demo {
     this.#main = main
     this.#flags = flags
     this.#nodeFailed = new Promise((_, reject) => (this.#nodeFails = reject))
-    // Once the demo is over, nobody looks at it any more.
+    // A node that ends after the demo must not cause an unhandled rejection.
     this.#nodeFailed.catch(() => undefined)
   }
 
   async run(): Promise<void> {
     const stop = stopRequest()
-    // For a second signal, and for an error that nobody caught.
+    // Clean up after a second signal or an uncaught error too.
     process.once('exit', () => this.#clearAtOnce())
     const interrupted = stop.then(() => {
       throw skerryError('DEMO_FAILED', 'it was stopped before its end')

@@ -11,7 +11,7 @@ import { count } from '../../src/cli/output.ts'
 import { type Screen, duration } from './screen.ts'
 import { Writer } from './writer.ts'
 
-/** Writes of the first load that are under way at a time. */
+/** Concurrent writes of the initial load. */
 const LOAD_WIDTH = 32
 
 /** The steps of the demo: load, cut, diverge, heal, compare. */

@@ -5,12 +5,10 @@ import { type Country, LIST } from './countries.ts'
 import type { Journal, Write } from './journal.ts'
 import { type Listing, readEntry, readListing } from './listing.ts'
 
-/** Counts of a writer's acknowledged writes. */
 export interface Tally {
   created: number
   edited: number
   deleted: number
-  /** The longest that an answer to a write took. */
   slowestMs: number
 }
 
@@ -43,7 +41,7 @@ export class Writer {
   async delete({ path }: Country): Promise<void> {
     const from = BigInt(Date.now()) * NS_PER_MS
     await this.#timed('DELETE', path)
-    // The clock counts single nanoseconds within the millisecond that it reads.
+    // The hybrid clock adds nanoseconds within the current millisecond.
     const to = BigInt(Date.now() + 1) * NS_PER_MS
     this.#note({ path, by: this.name, kind: 'deleted', stamp: [from, to] })
   }

@@ -5,9 +5,7 @@ import { NEWLINE } from '../text.ts'
 import { assertWhole } from './json.ts'
 import { bytesOf } from './source.ts'
 
-/** Lines for one request. */
 export interface Batch {
-  /** The lines, in UTF-8. */
   readonly body: Uint8Array
   /** Numbers of its first and last line. */
   readonly from: number
@@ -64,7 +62,6 @@ class Cutter {
     this.#take(lines.subarray(taken))
   }
 
-  /** Yields the unfinished batch, if any. */
   *end(upTo = this.#line): Generator<Batch> {
     if (this.#lines > 0) yield { body: Buffer.concat(this.#parts), from: this.#from, upTo }
     this.#parts = []
@@ -79,7 +76,9 @@ class Cutter {
   }
 }
 
-/** The entries of a file, one a line as `export` writes them, or in an array as `list --json` prints them. */
+/**
+ * Reads a file of entries: NDJSON as `export` writes it, or an array as `list --json` prints it.
+ */
 async function* entryLines(file: string): AsyncGenerator<Uint8Array> {
   let array: string[] | undefined
   let isFirst = true
@@ -109,7 +108,7 @@ async function* entryLines(file: string): AsyncGenerator<Uint8Array> {
   }
 }
 
-/** @throws SKERRY_FILE_INVALID naming the line, such as the last one of a file that was cut off */
+/** @throws SKERRY_FILE_INVALID with the line number of the syntax error */
 function elementsOf(text: string, file: string): string[] {
   try {
     return jsonElements(text)

@@ -3,16 +3,13 @@ import { skerryError } from '../../core/errors.ts'
 export interface Fields {
   /** The columns to take, in order; `price:number` is numeric. Undefined: all, as text. */
   readonly columns?: readonly string[] | undefined
-  /** Fields that hold numbers. */
   readonly number?: readonly string[] | undefined
   /** The decimal separator. Undefined: detected from the numbers. */
   readonly decimal?: string | undefined
 }
 
-/** A column that becomes a member of each record. */
 export interface Column {
   readonly name: string
-  /** Index of the column in a line. */
   readonly at: number
   readonly isNumber: boolean
 }
@@ -20,8 +17,8 @@ export interface Column {
 const NUMBER = /:number$/
 
 /**
- * The columns to take, by the names in the header.
- * @throws SKERRY_OPTION_INVALID if one is not there
+ * Selects columns by the names in the header.
+ * @throws SKERRY_OPTION_INVALID for an unknown name
  */
 export function columnsOf(names: readonly string[], { columns, number = [] }: Fields): Column[] {
   const placeOf = (flag: string, name: string): number => {

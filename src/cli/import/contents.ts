@@ -4,10 +4,9 @@ import { csvLines } from './csv.ts'
 import { lineFault, type Row } from './row.ts'
 import { type TableOptions, tableRows } from './table.ts'
 
-/** Options for reading a user's file. */
 export interface Reading extends Omit<TableOptions, 'leftOut'> {
   readonly encoding?: string | undefined
-  /** The sheet of a workbook. Undefined: the only one that holds anything. */
+  /** The sheet of a workbook; by default the only one that is not empty. */
   readonly sheet?: string | undefined
   /** Called with a notice of each guess and skipped line. */
   readonly note: (text: string) => void
@@ -16,7 +15,7 @@ export interface Reading extends Omit<TableOptions, 'leftOut'> {
 const TABLE_FLAGS = { columns: '--columns', number: '--number', allRows: '--all-rows' } as const
 
 /**
- * The records of a table, or the text of a file of JSON.
+ * Reads a table into rows, or returns the text of a JSON file.
  * @throws SKERRY_FILE_INVALID, SKERRY_OPTION_INVALID
  */
 export async function contentsOf(

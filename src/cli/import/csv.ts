@@ -25,7 +25,7 @@ export interface Csv {
 }
 
 /**
- * The lines of a table as spreadsheets save it.
+ * Parses CSV or TSV as spreadsheets save it.
  * @throws SKERRY_FILE_INVALID naming the line
  */
 export function csvLines(text: string, file: string): Csv {
@@ -33,7 +33,7 @@ export function csvLines(text: string, file: string): Csv {
   const table = separator === null ? text : text.slice(separator[0].length)
   const lines: Cells[] = []
   let ended = separator === null ? 0 : 1
-  // The parser counts a line end of two characters within a field as two lines.
+  // The parser counts a CRLF inside a field as two lines.
   let surplus = separator === null ? 0 : -1
   const delimiter = separator?.[1] ?? delimiterOf(table)
   try {
@@ -70,8 +70,8 @@ function plainCell(cell: string): string {
 }
 
 /**
- * The delimiter that gives most lines the same number of fields. One line alone may mislead: a title has none, and a
- * header may have commas within its names.
+ * Picks the delimiter that gives most lines the same number of fields. One line may mislead: a
+ * title has no delimiter, and a header may have commas in its names.
  */
 function delimiterOf(text: string): string {
   const sample = text.slice(0, SAMPLE_CHARACTERS)

@@ -8,7 +8,7 @@ const ENTRY = ['path', 'created', 'updated', 'data']
 const ENTRY_MAY = new Set([...ENTRY, 'index', 'origin', 'by', 'via'])
 
 /**
- * The records of a JSON array, an object of records, or NDJSON.
+ * Reads the records of a JSON array, an object of records, or NDJSON.
  * @throws SKERRY_FILE_INVALID naming the line
  */
 export function jsonRows(text: string, file: string): Row[] {
@@ -27,7 +27,7 @@ export function jsonRows(text: string, file: string): Row[] {
 }
 
 /**
- * The members of a json-server file, each with its name as key; undefined if the text is no such file.
+ * Reads the members of a json-server file, each with its name as key; undefined for any other text.
  * @throws SKERRY_FILE_INVALID naming the line
  */
 export function collectionsIn(text: string, file: string): Row[] | undefined {
@@ -36,7 +36,7 @@ export function collectionsIn(text: string, file: string): Row[] | undefined {
   return isEntry(membersIn(text)) ? undefined : memberRows(text)
 }
 
-/** The elements of an array that begins at a line, each with its own line. */
+/** Splits an array into rows with line numbers; the array begins at `line`. */
 export function elementRows(text: string, line: number): Row[] {
   const lineAt = lineCounter(text, line)
   return elementsIn(text).map((element) => rowOf(element, lineAt(element)))
@@ -80,7 +80,7 @@ function isNdjson(text: string): boolean {
   return second !== undefined && faultOf(first) === undefined
 }
 
-/** True for one array over the whole text, which some programs save under the name of NDJSON. */
+/** True if the whole text is one array, which some programs save as `.ndjson`. */
 function isArray(text: string): boolean {
   return jsonKind(text) === 'array' && faultOf(text) === undefined
 }
@@ -94,7 +94,7 @@ function faultOf(json: string): string | undefined {
   }
 }
 
-/** @throws SKERRY_FILE_INVALID naming the line from which on the text is no JSON */
+/** @throws SKERRY_FILE_INVALID with the line number of the first syntax error */
 export function assertWhole(text: string, file: string): void {
   const fault = faultOf(text)
   if (fault === undefined) return

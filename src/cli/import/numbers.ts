@@ -1,10 +1,10 @@
 import type { Column } from './columns.ts'
 import { type Cells, lineFault } from './row.ts'
 
-/** Blanks and apostrophes that only make digits easier to read. */
+/** Blanks and apostrophes used to group digits. */
 const SPACERS = /[\s'’]/g
 
-/** A number that reads differently with a comma and with a point before its decimals: `1.234`. */
+/** Matches a number such as `1.234`, whose separator may mark decimals or thousands. */
 const AMBIGUOUS = /^[+-]?[1-9]\d{0,2}([.,])\d{3}$/
 
 /** Parses numbers with a point or a comma as the decimal separator. */

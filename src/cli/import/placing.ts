@@ -4,7 +4,6 @@ import { contentsOf, type Reading } from './contents.ts'
 import { collectionsIn, elementRows, jsonRows } from './json.ts'
 import { lineFault, type Row } from './row.ts'
 
-/** A record with its target path. */
 export interface Placed {
   readonly line: number
   /** A path, or a glob to push the record under a fresh index. */
@@ -12,7 +11,6 @@ export interface Placed {
   readonly data: string
 }
 
-/** Options for the target paths of records and for reading their file. */
 export interface Placing extends Reading {
   /** A glob with one `*`, its last segment. */
   readonly into: string
@@ -110,7 +108,7 @@ class Placer {
   }
 }
 
-/** The member of that name, or else the only one whose name differs in capitals, such as `ID`. */
+/** Finds a member by its exact name, or else by a unique case-insensitive match, such as `ID`. */
 function memberOf(members: ReadonlyMap<string, string>, name: string): string | undefined {
   const exact = members.get(name)
   if (exact !== undefined) return exact

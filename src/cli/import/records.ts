@@ -6,7 +6,7 @@ import type { Remote } from '../remote.ts'
 import { type Placed, placedRecords, type Placing } from './placing.ts'
 import { allBytes } from './source.ts'
 
-/** The longest file, unpacked: it is checked as a whole before anything is written. */
+/** Size limit of the unpacked file, which is validated in memory before anything is written. */
 const MAX_BYTES = 256 * 1024 * 1024
 
 /** Limits of one atomic request; a single record may exceed the characters. */

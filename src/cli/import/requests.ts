@@ -5,7 +5,6 @@ import type { Asked, Remote } from '../remote.ts'
 import { NEWLINE } from '../text.ts'
 import type { Batch } from './batches.ts'
 
-/** The node's answer to a batch. */
 interface Merged {
   readonly entries: number
   readonly changed: number
@@ -13,11 +12,11 @@ interface Merged {
 
 interface Sent {
   readonly batch: Batch
-  /** Undefined if the batch has to be sent again, once all batches before it are merged. */
+  /** Undefined if the batch must be sent again, after all earlier batches are merged. */
   readonly answer: Promise<Merged> | undefined
 }
 
-/** The most requests under way: the node reads one while its disk takes another. */
+/** Limit on pipelined requests: the node parses one while it commits another. */
 const REQUESTS_AHEAD = 3
 
 /** Errors after which requests are sent one by one, and the import goes on. */
@@ -27,12 +26,12 @@ const RETRIED_ONE_BY_ONE = new Set(['SKERRY_IMPORT_UNORDERED', 'SKERRY_BODY_TOO_
 export class ImportRequests {
   readonly #remote: Remote
   readonly #target: string
-  /** The name of the import for the node; undefined if its requests are sent one by one. */
+  /** The import's id for pipelining; undefined if requests are sent one by one. */
   #name: string | undefined = randomUUID()
   #number = 0
   #ahead = 1
   #sent: Sent[] = []
-  /** The longest request that the node may take. */
+  /** The node's body limit, as far as refusals have shown it. */
   #maxBytes = Infinity
   #end = new AbortController()
 
@@ -63,7 +62,7 @@ export class ImportRequests {
             headers: { [PLACE_HEADER]: `${this.#name} ${this.#number++}` },
             behind: this.#sent.length,
           })
-    // The first failure ends the import; those of later requests say nothing more.
+    // Only the first failure is reported, and it ends the import.
     answer.catch(() => undefined)
     this.#sent.push({ batch, answer })
   }
@@ -85,7 +84,10 @@ export class ImportRequests {
     }
   }
 
-  /** Sends the requests again, one by one. Several nodes may share the address, or the node takes only short requests. */
+  /**
+   * Resends the requests one by one, since several nodes may share the address, or the node's body
+   * limit is low.
+   */
   #goOneByOne(): void {
     this.#end.abort()
     this.#end = new AbortController()
@@ -122,7 +124,7 @@ export class ImportRequests {
   }
 }
 
-/** The beginning of a line near the middle; undefined if there is only one line. */
+/** Finds the start of a line near the middle; undefined if there is only one line. */
 function middleOf(lines: Uint8Array): number | undefined {
   const half = lines.length >> 1
   const next = lines.indexOf(NEWLINE, half) + 1

@@ -14,7 +14,7 @@ export interface Cells {
   readonly cells: readonly string[]
 }
 
-/** The error of a line that can't be used, thrown before anything is written. */
+/** Makes the error for an invalid line. */
 export function lineFault(file: string, line: number, why: string): Error {
   return skerryError('FILE_INVALID', file, line, why)
 }

@@ -9,8 +9,8 @@ import { utf8Of } from '../text.ts'
 const READ_BYTES = 1024 * 1024
 
 /**
- * All bytes of a file, unpacked if it is compressed; of stdin if it is `-`.
- * @throws SKERRY_FILE_FAILED if there are more than `most`
+ * Reads a whole file, or stdin for `-`, and unpacks gzip.
+ * @throws SKERRY_FILE_FAILED if it has more than `most` bytes
  */
 export async function allBytes(file: string, most: number): Promise<Buffer> {
   const pieces: Uint8Array[] = []
@@ -25,7 +25,9 @@ export async function allBytes(file: string, most: number): Promise<Buffer> {
   return Buffer.concat(pieces)
 }
 
-/** The text of a file as bytes of UTF-8. Each piece is to be used, or copied, before the next one is asked for. */
+/**
+ * Streams a file as UTF-8. Chunks share a buffer, so use or copy each before asking for the next.
+ */
 export function bytesOf(file: string): AsyncGenerator<Uint8Array> {
   return readable(file, utf8Of)
 }

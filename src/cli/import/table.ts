@@ -4,9 +4,8 @@ import { NumberFormat } from './numbers.ts'
 import { type Cells, lineFault, type Row } from './row.ts'
 
 export interface TableOptions extends Fields {
-  /** The field with the id. */
   readonly id?: string | undefined
-  /** Takes every line under the first one, also those that look like units or totals. */
+  /** True to take every line under the first, even one that looks like units or totals. */
   readonly allRows?: boolean | undefined
   /** Called for each skipped line. */
   readonly leftOut: (line: number, text: string) => void
@@ -19,7 +18,9 @@ const SAMPLE_ROWS = 50
 const TOTAL =
   /^(grand |sub)?-?totale?s?\b|^(gesamt|zwischen)?summe\b|^gesamt\b|^insgesamt\b|^sum\b|^somme\b|^suma\b|^totaal\b|^итого|^合計|^总计|^```$/i
 
-/** A unit such as `EUR`, `(kg)` or `[m²]`, as some tables have it in a row under the header. */
+/**
+ * Matches a unit such as `EUR`, `(kg)` or `[m²]`; some tables have a row of units under the header.
+ */
 const UNIT =
   /^(\(.+\)|\[.+\]|-|%|[€$£¥]|°[CF]|EUR|USD|GBP|CHF|JPY|kg|g|mg|t|lbs?|oz|km|m|cm|mm|m[²³23]|l|ml|h|min|s|ms|pcs|stk|kWh|W|V|A)\.?$/i
 

@@ -3,9 +3,10 @@ import { messageOf, skerryError } from '../../core/errors.ts'
 import { type Cells, lineFault } from './row.ts'
 
 /**
- * The lines of a sheet in a workbook of Excel, with the text of each cell.
- * @param name of the sheet; undefined: the only one that holds anything
- * @throws SKERRY_FILE_INVALID if it is no workbook, SKERRY_OPTION_INVALID if it is not clear which sheet is meant
+ * Reads a sheet of an Excel workbook, with each cell as text.
+ * @param name the sheet; by default the only one that is not empty
+ * @throws SKERRY_FILE_INVALID if the file is no workbook, SKERRY_OPTION_INVALID if the sheet is
+ * ambiguous
  */
 export async function sheetLines(
   bytes: Buffer,
@@ -26,7 +27,7 @@ export async function sheetLines(
 async function read(bytes: Buffer, file: string): Promise<Sheet[]> {
   try {
     const { default: readWorkbook } = await import('read-excel-file/node')
-    // As text a number keeps its digits.
+    // Numbers are read as text, so that they keep their digits.
     return await readWorkbook(bytes, { parseNumber: (text: string) => text, trim: false })
   } catch (error) {
     const why = `it can't be read as a workbook of Excel (${messageOf(error)}); save it as CSV`
@@ -34,7 +35,10 @@ async function read(bytes: Buffer, file: string): Promise<Sheet[]> {
   }
 }
 
-/** A day as `2026-12-24`, and with a time of day as `2026-12-24T18:30:00`: sheets know no time zones. */
+/**
+ * Formats a cell. Dates become `2026-12-24` or `2026-12-24T18:30:00`, since sheets have no time
+ * zones.
+ */
 function textOf(cell: Sheet['data'][number][number]): string {
   if (!(cell instanceof Date)) return cell === null ? '' : String(cell)
   return cell.toISOString().replace(/T00:00:00\.000Z$|\.000Z$|Z$/, '')

@@ -12,7 +12,6 @@ const POD_DRAIN_MS = 5000
 
 const NEW_NODE = 'no data was there, so a new node begins; if there should be, is its disk mounted?'
 
-/** Runs a node until it is told to stop. */
 export async function serve(settings: Settings): Promise<void> {
   const logger = stderrLogger(settings)
   const inPod = process.env['KUBERNETES_SERVICE_HOST'] !== undefined
@@ -40,7 +39,6 @@ export async function serve(settings: Settings): Promise<void> {
   logger.info({}, 'stopped')
 }
 
-/** Turns the settings of the command into the options of `createServer`. */
 export async function nodeOptions(settings: Settings): Promise<ServerOptions> {
   const passed = Object.entries(settings).filter(([name]) => !(name in commandOptions))
   const { cluster, events, advertise } = settings

@@ -1,11 +1,11 @@
-/** Fields that pino adds to every line, and that nobody needs on a terminal. */
+/** Fields of every pino line, which are omitted or formatted separately. */
 const KNOWN = new Set(['level', 'time', 'pid', 'hostname', 'msg'])
 
 const LEVELS: Readonly<Record<number, string>> = {
   ...{ 10: 'trace', 20: 'debug', 30: 'info', 40: 'warn', 50: 'error', 60: 'fatal' },
 }
 
-/** A line of the log in words: `09:30:02 warn  link lost peer=shop-1 reason="connection refused"`. */
+/** Formats a JSON log line for a terminal: `09:30:02 warn link lost peer=shop-1`. */
 export function inWords(line: string): string {
   const record = JSON.parse(line) as Readonly<Record<string, unknown>>
   const time = new Date(Number(record['time'])).toTimeString().slice(0, 8)

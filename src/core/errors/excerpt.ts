@@ -1,11 +1,11 @@
 const EXCERPT_LENGTH = 120
 
-/** Hostile input may be huge: a message quotes only its beginning. */
+/** Truncates a text for a message, since input may be huge. */
 export function excerpt(text: string): string {
   return text.length <= EXCERPT_LENGTH ? text : `${text.slice(0, EXCERPT_LENGTH)}…`
 }
 
-/** A value of any kind as a message quotes it, also one that JSON can't carry. */
+/** Quotes any value for a message, even one that JSON can't represent. */
 export function quoted(value: unknown): string {
   try {
     return excerpt(JSON.stringify(value) ?? String(value))
@@ -15,7 +15,6 @@ export function quoted(value: unknown): string {
   }
 }
 
-/** The most names that a message lists. */
 const MAX_NAMED = 10
 
 /** Lists node names for a message, truncated if there are many. */

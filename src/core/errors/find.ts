@@ -1,4 +1,3 @@
-/** Errors of unique members and SQL reports. */
 export const findErrors = {
   VALUE_TAKEN: {
     status: 409,

@@ -1,6 +1,5 @@
 import { excerpt } from './excerpt.ts'
 
-/** Errors of nodes that follow a leader from one address to another. See `../errors.ts`. */
 export const leaderErrors = {
   LEADER_MISSING: {
     status: 409,

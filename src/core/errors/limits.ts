@@ -1,4 +1,3 @@
-/** Errors for exceeded limits, per caller or per node. */
 export const limitErrors = {
   DATA_TOO_COMPLEX: {
     status: 413,

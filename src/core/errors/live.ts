@@ -1,4 +1,3 @@
-/** Errors of live views and client sockets. */
 export const liveErrors = {
   STAMP_PASSED: {
     status: 409,

@@ -9,17 +9,21 @@ export const SAMPLES_KEPT_MS = 3 * 86_400_000
 /** A period in which a node did not work as it should. */
 export interface Incident {
   /**
-   * `stopped` and `crashed` are the downtime of the journal's own node, after an orderly stop or without one.
-   * `restarted` is the start of another node, and `left` the moment when it was forgotten: both have no length.
+   * `stopped` and `crashed` are downtime of the journal's own node, with or without an orderly
+   * stop. `restarted` is the start of another node, and `left` the moment when it was forgotten;
+   * both have no duration.
    */
   readonly kind: 'away' | 'stopped' | 'crashed' | 'restarted' | 'left' | 'disk-full' | 'disk-failed'
   readonly node: string
   readonly fromMs: number
-  /** Left out while it lasts. */
+  /** Omitted while the incident lasts. */
   readonly toMs?: number
 }
 
-/** The figures of a node in one sample: its writes, and the worst of the other values. Null is "not known". */
+/**
+ * The figures of a node in one sample: its writes, and the worst value of each other figure. Null
+ * means unknown.
+ */
 export type Figures = readonly [
   node: string,
   writes: number | null,
@@ -40,7 +44,7 @@ export interface Sample {
 export interface JournalPage {
   readonly fromMs: number
   readonly toMs: number
-  /** Each node with the time since which the journal has all its incidents. */
+  /** Each node, with the time from which its incidents are complete. */
   readonly nodes: readonly (readonly [node: string, sinceMs: number])[]
   readonly incidents: readonly Incident[]
   readonly samples: readonly Sample[]

@@ -1,19 +1,18 @@
 import { NODE_ID } from '../entry.ts'
 
-/** The longest report that a node takes from another one, in characters: one of a leader with 1,000 nodes fits. */
+/** Limit on the characters of a peer's report; the report of a leader with 1,000 nodes fits. */
 export const MAX_REPORT_CHARACTERS = 256 * 1024
 
-/** The disk under the data of a node. */
 export interface DiskReport {
-  /** `full`: only deletes are taken; `failed`: no write is. */
+  /** `full`: only deletes are accepted; `failed`: no writes are. */
   readonly state: 'ok' | 'full' | 'failed'
   /** The time since which writes are refused, in milliseconds since the epoch. */
   readonly refusingSinceMs?: number | undefined
-  /** Used share of the file system, from 0 to 1; left out where there is none or it can't be told. */
+  /** Used share of the file system, from 0 to 1; omitted if unknown. */
   readonly used?: number | undefined
-  /** Damaged records that are not replaced yet; left out if there are none. */
+  /** Damaged records still to be replaced; omitted if there are none. */
   readonly damaged?: number | undefined
-  /** The system that keeps the data in the place of a disk, if any. */
+  /** Set if the data is on Redis instead of a disk. */
   readonly medium?: 'redis'
 }
 
@@ -21,23 +20,26 @@ export interface DiskReport {
 export interface PeerReport {
   readonly id: string
   readonly linked: boolean
-  /** The start of the link, or its end if it is over, in milliseconds since the epoch; left out if unknown. */
+  /**
+   * The start of the link, or its end if it is down, in milliseconds since the epoch; omitted if
+   * unknown.
+   */
   readonly sinceMs?: number | undefined
   /** The end of the previous link. */
   readonly endedMs?: number | undefined
-  /** True if it leads the node that reports. */
+  /** True if the peer is the leader of the reporting node. */
   readonly leads?: boolean | undefined
-  /** False if it keeps its data in memory only. Default true. */
+  /** False if the peer keeps its data in memory only. Default true. */
   readonly durable?: boolean | undefined
-  /** Its clock minus that of the node that reports, in milliseconds, as it was measured last. */
+  /** The peer's clock minus the reporting node's, as last measured. */
   readonly clockOffsetMs?: number | undefined
-  /** Changes that it lacks; left out for none. */
+  /** The peer's lag in changes; omitted if 0. */
   readonly missing?: number | undefined
   /** The time of the oldest missing change, in milliseconds since the epoch. */
   readonly behindSinceMs?: number | undefined
-  /** True if the lag was not counted to its end. */
+  /** True if the lag is only a lower bound. */
   readonly more?: boolean | undefined
-  /** The node that was found at its address since it left. */
+  /** The id of another node that now answers at the peer's address. */
   readonly replacedBy?: string | undefined
 }
 
@@ -46,9 +48,8 @@ export interface NodeReport {
   readonly id: string
   /** The time of the report by its node's clock, in milliseconds since the epoch. A later report replaces it. */
   readonly madeMs: number
-  /** The version of Skerry. */
   readonly version: string
-  /** The version of the app that it serves. */
+  /** The version of the served app. */
   readonly app?: string | undefined
   readonly startedMs?: number | undefined
   /** The scheme, host and port of its dashboard. */
@@ -82,7 +83,7 @@ export function readReport(text: string): NodeReport | undefined {
 
 const MAX_VERSION_CHARACTERS = 64
 
-/** The dashboard links to the address of a node, so nothing but a plain origin is taken. */
+/** Only a plain origin is accepted, since the dashboard links to it. */
 const ORIGIN = /^https?:\/\/([\w.-]{1,253}|\[[\da-f:.]{2,45}\])(:\d{1,5})?$/i
 
 type Members = Readonly<Record<string, unknown>>

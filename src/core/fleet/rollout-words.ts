@@ -1,7 +1,6 @@
 import { APP_PATH, hasApplied, type Rollout, type RolloutNode, type Trial } from '../rollout.ts'
 import { counted, listed, spanOf } from './words.ts'
 
-/** The most missing nodes that a sentence names. */
 const MAX_NAMED = 5
 
 /** `prices, version 12: applied by 41 of 43 nodes; missing shop8 (away for 3 days) and shop30 (refused: no paper)` */

@@ -1,9 +1,9 @@
 import type { DiskReport, NodeReport, PeerReport } from './report.ts'
 
-/** A node without a disk is left out after being away for this long: its data is gone. */
+/** A node without a disk is dropped from the survey after this absence, since its data is gone. */
 const GONE_MS = 3_600_000
 
-/** Younger lag is normal after any write. */
+/** Lag below this age is normal after any write. */
 const CATCHING_UP_MS = 2000
 
 /** The lag of a peer under one key. */
@@ -13,7 +13,7 @@ interface Lag {
   readonly more?: boolean
 }
 
-/** The members of a status that a survey reads. Those of later versions are optional. */
+/** The members of a status that a survey reads. Members added in later versions are optional. */
 export interface FleetStatus {
   readonly id: string
   readonly version: string
@@ -104,7 +104,7 @@ export interface FleetStatus {
   }
 }
 
-/** `far`: behind a node that is away, so nobody can tell. */
+/** `far`: reachable only through a node that is away, so its state is unknown. */
 export type NodeState = 'linked' | 'away' | 'far'
 
 /** A node as the fleet sees it. Unknown values are undefined. */
@@ -120,11 +120,11 @@ export interface FleetNode {
   /** The next node on its route to this one; undefined for this node. */
   readonly via: string | undefined
   readonly missing: number | undefined
-  /** True if more may be missing. */
+  /** True if `missing` is only a lower bound. */
   readonly more: boolean
   /** The age of its oldest missing change. */
   readonly behindMs: number
-  /** Its clock minus that of most nodes. */
+  /** The node's clock minus the fleet's median clock. */
   readonly clockOffsetMs: number | undefined
   readonly version: string | undefined
   readonly app?: string | undefined
@@ -136,16 +136,16 @@ export interface FleetNode {
   readonly replacedBy: string | undefined
   /** The error of the last attempt to reach it. */
   readonly lastError: string | undefined
-  /** True if it was never reached: its id is then its address. */
+  /** True if the node was never reached; `id` is then its address. */
   readonly isStranger: boolean
 }
 
-/** All nodes, this one first, then by name. */
+/** The fleet as one node sees it: that node first, then the others by name. */
 export interface Survey {
   readonly nodes: readonly FleetNode[]
-  /** The pairs that are linked, or were. */
+  /** The pairs of nodes that are or were linked. */
   readonly links: readonly (readonly [a: string, b: string, isUp: boolean])[]
-  /** The time of the node that was asked. */
+  /** The time at the queried node. */
   readonly nowMs: number
 }
 
@@ -191,7 +191,7 @@ export function surveyOf(status: FleetStatus, nowMs: number): Survey {
   return { nodes: shown, links: linksOf(shown, reports, routes), nowMs: self.madeMs }
 }
 
-/** The reports in a status. For an older node, one is made from its list of peers. */
+/** Returns the reports in a status. For an older node, builds one from its list of peers. */
 function reportsOf(
   { id, version, fleet, sync }: FleetStatus,
   nowMs: number,
@@ -218,14 +218,17 @@ function lagOf(lag: readonly Lag[], nowMs: number): Partial<PeerReport> {
 interface Route {
   readonly id: string
   readonly state: NodeState
-  /** The node that reports it; undefined for this node. */
+  /** The node that reports this one; undefined for the queried node. */
   readonly by: string | undefined
   readonly peer: PeerReport | undefined
-  /** Its clock minus that of this node. */
+  /** The node's clock minus that of the queried node. */
   readonly offsetMs: number | undefined
 }
 
-/** Finds routes: first to reachable nodes, then to nodes that are away, then to the nodes behind those. */
+/**
+ * Finds routes: first to reachable nodes, then to nodes that are away, then to nodes linked only
+ * with those.
+ */
 class Routes {
   /** Leaders of reachable nodes. */
   readonly leaders = new Set<string>()
@@ -322,7 +325,7 @@ function referenceOf(self: NodeReport, routes: Routes): number {
 
 function lagIn(peer: PeerReport | undefined, nowMs: number) {
   const { missing = 0, more = false, behindSinceMs = nowMs } = peer ?? {}
-  // Changes that were not counted yet are not shown as none.
+  // Uncounted lag is unknown, not zero.
   return {
     missing: missing === 0 && more ? undefined : missing,
     more,
@@ -334,7 +337,7 @@ function isGone({ id, state, sinceMs = 0 }: FleetNode, routes: Routes, nowMs: nu
   return state !== 'linked' && routes.inMemory.has(id) && nowMs - sinceMs > GONE_MS
 }
 
-/** The last report about a node that is out of sight says nothing about its present. */
+/** Clears the figures of a `far` node, since its last report is outdated. */
 const OUT_OF_SIGHT = { missing: undefined, more: false, behindMs: 0, clockOffsetMs: undefined }
 
 const UNKNOWN = {
@@ -343,7 +346,6 @@ const UNKNOWN = {
   ...{ atLeast: false, isStranger: false, isLeader: false },
 }
 
-/** Nodes and leaders of the pivot protocol. */
 function pivotNodes({ pivot }: FleetStatus, self: NodeReport): FleetNode[] {
   if (pivot === undefined) return []
   const stateOf = (healthy: boolean): NodeState => (healthy ? 'linked' : 'away')
@@ -362,7 +364,7 @@ function pivotNodes({ pivot }: FleetStatus, self: NodeReport): FleetNode[] {
   ]
 }
 
-/** Addresses at which no node ever answered. */
+/** Lists the addresses at which no node ever answered. */
 function strangers({ sync }: FleetStatus, self: NodeReport): FleetNode[] {
   return sync.waiting
     .filter(({ peer, failures }) => peer === undefined && failures > 0)
@@ -372,7 +374,7 @@ function strangers({ sync }: FleetStatus, self: NodeReport): FleetNode[] {
     }))
 }
 
-/** Each pair once. */
+/** Lists each linked pair once. */
 function linksOf(
   nodes: readonly FleetNode[],
   reports: ReadonlyMap<string, NodeReport>,

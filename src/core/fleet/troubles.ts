@@ -4,18 +4,18 @@ import { counted, countOf, listed, spanOf } from './words.ts'
 
 // deploy/alerts.yaml has the same thresholds.
 
-/** A link flaps if it is lost so often within the window. */
+/** A link flaps if it is lost this many times within the window. */
 export const FLAPPING_LOSSES = 5
 export const LOSS_WINDOW_MS = 900_000
 
-/** A link is slow if its peer stays late for so long. */
+/** A link is slow if its peer lags for this long. */
 export const SLOW_MS = 300_000
 
-/** Space is low below both of these. */
+/** Free space is low if it is below both limits. */
 const LOW_SHARE = 0.1
 const LOW_BYTES = 1e9
 
-/** Reasons of a failed link that no further attempt will mend. */
+/** Matches link errors that a retry can't fix. */
 const NOT_LET_IN = /server response: 40[13]|SKERRY_NODE_ID_FOREIGN|the peer is not trusted/
 
 /** Finds storage and link problems of the queried node. Other nodes' reports lack these details. */

@@ -15,7 +15,7 @@ export const CLOCK_OFF_MS = 60_000
 /** The used share from which a disk counts as nearly full. */
 export const NEARLY_FULL = 0.85
 
-/** `now`: it gets worse, or data are refused; `later`: it can wait. */
+/** `now`: the problem grows, or writes are refused; `later`: it can wait. */
 export type Urgency = 'now' | 'later'
 
 /** The kinds of problems, most urgent first. */
@@ -53,11 +53,9 @@ export interface Item {
   readonly node: string | undefined
   /** The problem as a sentence. It follows the name of the node, if there is one. */
   readonly says: string
-  /** The remedy in two or three words; with `…` if it asks before it acts. */
+  /** The remedy as a button label; ends in `…` if it asks for confirmation. */
   readonly action: string
-  /** The remedy in full. */
   readonly advice: string
-  /** The command of the remedy, if there is one. */
   readonly command?: string
 }
 
@@ -65,7 +63,6 @@ export interface Item {
 export interface Verdict {
   readonly survey: Survey
   readonly items: readonly Item[]
-  /** The first line. */
   readonly headline: string
   /** The number of nodes in each state. */
   readonly tally: string
@@ -202,7 +199,7 @@ function nodesBehind(id: string, nodes: readonly FleetNode[]): number {
   return next.reduce((sum, node) => sum + 1 + nodesBehind(node.id, nodes), 0)
 }
 
-/** Blames this node's own line if all others are away at once. */
+/** Blames this node's own connection if all other nodes are away at once. */
 function cutOffItem({ survey: { nodes, nowMs }, moment }: Context): Item | undefined {
   const [self, ...others] = nodes.filter(({ replacedBy, isStranger }) => !replacedBy && !isStranger)
   if (others.length < 3 || others.some(({ state }) => state === 'linked')) return undefined
@@ -260,7 +257,7 @@ function statusItems({ status }: Context): Item[] {
 const CLONE_ADVICE =
   'A data directory was copied. Start each but one with an id of its own, and keep its data: what was written there arrives then.'
 
-/** Node ids that several processes use, also where this node is the refused one. */
+/** Reports node ids used by several processes, including this node's own id. */
 function cloneItems({ id, sync: { clones = [], waiting } }: FleetStatus): Item[] {
   const item = { kind: 'cloned' as const, urgency: 'now' as const, action: 'What to do' }
   const items: Item[] = clones.map(({ peer, holders }) => {
@@ -278,7 +275,7 @@ function cloneItems({ id, sync: { clones = [], waiting } }: FleetStatus): Item[]
   return [...items, { ...item, node: id, says, advice: CLONE_ADVICE }]
 }
 
-/** Writes that clients keep, as this node refuses them. */
+/** Reports writes that are stuck on clients because this node refuses them. */
 function refusedWriteItems({ refusedWrites }: FleetStatus): Item[] {
   const { count = 0, named = [] } = refusedWrites ?? {}
   const [first] = named
@@ -295,7 +292,7 @@ function refusedWriteItems({ refusedWrites }: FleetStatus): Item[] {
   ]
 }
 
-/** Versions that are deferred because their stamps lie in the future. */
+/** Reports versions deferred because their stamps lie in the future. */
 function deferredItems({ id, deferred = 0 }: FleetStatus): Item[] {
   if (deferred === 0) return []
   const hides = `hides ${counted(deferred, 'version')} until ${deferred === 1 ? 'its' : 'their'} time has come`
@@ -309,7 +306,7 @@ function deferredItems({ id, deferred = 0 }: FleetStatus): Item[] {
   ]
 }
 
-/** Entries under a name that is nearly that of a shared key. */
+/** Reports unshared entries whose path looks like a typo of a shared key. */
 function unsharedItems({ unshared = [] }: FleetStatus): Item[] {
   return unshared
     .filter(({ nearest }) => nearest !== undefined)
@@ -321,7 +318,7 @@ function unsharedItems({ unshared = [] }: FleetStatus): Item[] {
     }))
 }
 
-/** Nodes that don't know the new address of this one yet. */
+/** Reports followers that don't know this node's new address yet. */
 function relocationItems({ sync: { relocation } }: FleetStatus): Item[] {
   const { url, nodes = [] } = relocation ?? {}
   const named = (...states: readonly string[]): string[] =>
@@ -347,7 +344,7 @@ function relocationItems({ sync: { relocation } }: FleetStatus): Item[] {
   return items
 }
 
-/** Withheld versions, by the node that brought them. */
+/** Reports withheld versions, by the peer that sent them. */
 function withheldItems({ sync }: FleetStatus): Item[] {
   const byPeer = sync.peers.filter(({ withheld = 0 }) => withheld > 0)
   const rest = byPeer.reduce((sum, { withheld }) => sum - withheld!, sync.withheld)
@@ -403,7 +400,6 @@ function headlineOf(items: readonly Item[], away: readonly FleetNode[]): string 
   return `${names} ${away.length === 1 ? 'has' : 'have'} just gone out of reach`
 }
 
-/** Counts the nodes in each state. */
 function tallyOf(nodes: readonly FleetNode[]): string {
   if (nodes.length === 1) return 'This node is linked with no other.'
   const groups = groupsOf(nodes)

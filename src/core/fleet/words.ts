@@ -1,4 +1,4 @@
-// Figures as people read them: the same on the page and on the command line.
+// Formats figures for people, alike in the dashboard and on the command line.
 
 const UNITS: readonly (readonly [unit: string, seconds: number])[] = [
   ['d', 86_400],
@@ -14,7 +14,7 @@ export function spanOf(ms: number, parts = 2): string {
   for (const [unit, size] of UNITS) {
     const count = Math.floor(rest / size)
     rest -= count * size
-    // `1 d 5 s` says more than anybody wants to know.
+    // Stop at a zero unit: `1 d 5 s` is needlessly precise.
     if (count === 0 && found.length > 0) break
     if (count > 0) found.push(`${count} ${unit}`)
   }
@@ -26,7 +26,7 @@ export function clockWords(offsetMs: number | undefined): string {
   if (offsetMs === undefined) return 'not known'
   if (Math.abs(offsetMs) < 1000) return 'on time'
   const offMs = Math.abs(offsetMs)
-  // 59 min 58 s are an hour: nobody sets a clock to the second.
+  // Round to 5 s, so that 59 min 58 s shows as 1 h.
   const rounded = offMs < 60_000 ? offMs : Math.round(offMs / 5000) * 5000
   return `${spanOf(rounded, 1)} ${offsetMs > 0 ? 'ahead' : 'behind'}`
 }
