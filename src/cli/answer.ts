@@ -26,7 +26,7 @@ export class Answer {
   }
 
   /** True if the response has an end marker; nodes before 0.2.0 send none. */
-  get saysItsEnd(): boolean {
+  get hasEndMarker(): boolean {
     return this.headers[END_HEADER] !== undefined
   }
 
@@ -35,8 +35,8 @@ export class Answer {
    * @throws SKERRY_NODE_UNREACHABLE if it is truncated
    */
   async *pieces(): AsyncGenerator<Uint8Array> {
-    const word = this.headers[END_HEADER]
-    if (typeof word === 'string') yield* this.#before(`${word}\n`)
+    const marker = this.headers[END_HEADER]
+    if (typeof marker === 'string') yield* this.#withoutMarker(`${marker}\n`)
     else yield* this.#received()
   }
 
@@ -45,7 +45,7 @@ export class Answer {
     const pieces: Uint8Array[] = []
     for await (const piece of this.pieces()) pieces.push(piece)
     const text = Buffer.concat(pieces).toString()
-    if (this.#mayLackItsEnd) this.#assertJson(text)
+    if (this.#mayBeTruncated) this.#assertJson(text)
     return text
   }
 
@@ -66,7 +66,7 @@ export class Answer {
   }
 
   /** Yields the body without its last line, the end marker. */
-  async *#before(end: string): AsyncGenerator<Uint8Array> {
+  async *#withoutMarker(end: string): AsyncGenerator<Uint8Array> {
     let held: Uint8Array = new Uint8Array()
     for await (const piece of this.#received()) {
       const bytes = held.length === 0 ? piece : Buffer.concat([held, piece])
@@ -89,7 +89,7 @@ export class Answer {
   }
 
   /** True for JSON without a content length: a proxy may hide that the node broke off. */
-  get #mayLackItsEnd(): boolean {
+  get #mayBeTruncated(): boolean {
     const { 'content-length': length, 'content-type': type = '' } = this.headers
     return length === undefined && this.status !== 204 && type.startsWith('application/json')
   }

@@ -15,7 +15,7 @@ export interface Destination {
   readonly key?: readonly string[] | undefined
 }
 
-interface Place extends Destination {
+interface BookmarkState extends Destination {
   readonly size: number
   readonly modifiedMs: number
   readonly lines: number
@@ -29,16 +29,16 @@ const SAVE_EVERY_MS = 1000
  */
 export class Bookmark {
   readonly #file: string
-  #place: Place
+  #state: BookmarkState
   /** The line count last saved to the file. */
   #saved: number
   #savedMs = performance.now()
   #hasWarned = false
 
-  constructor(file: string, place: Place) {
+  constructor(file: string, state: BookmarkState) {
     this.#file = file
-    this.#place = place
-    this.#saved = place.lines
+    this.#state = state
+    this.#saved = state.lines
   }
 
   static async of(file: string, to: Destination): Promise<Bookmark> {
@@ -46,29 +46,29 @@ export class Bookmark {
       throw fileFailure(file, error)
     })
     const fresh = { ...to, url: shownAddresses(to.url), size, modifiedMs, lines: 0 }
-    const kept = await readPlace(nameOf(file))
+    const kept = await readState(nameOf(file))
     const isValid = to.epoch !== undefined && isDeepStrictEqual({ ...kept, lines: 0 }, fresh)
     return new Bookmark(nameOf(file), isValid ? kept! : fresh)
   }
 
   get lines(): number {
-    return this.#place.lines
+    return this.#state.lines
   }
 
   /** Advances the bookmark. Saves at most once a second, since merging a few lines twice is harmless. */
   async move(lines: number): Promise<void> {
-    this.#place = { ...this.#place, lines }
+    this.#state = { ...this.#state, lines }
     if (performance.now() - this.#savedMs >= SAVE_EVERY_MS) await this.save()
   }
 
   /** Only warns if the file can't be written, as on a read-only medium. */
   async save(): Promise<void> {
-    if (this.#place.lines === this.#saved) return
-    this.#saved = this.#place.lines
+    if (this.#state.lines === this.#saved) return
+    this.#saved = this.#state.lines
     this.#savedMs = performance.now()
     const next = `${this.#file}.next`
     try {
-      await writeFile(next, `${JSON.stringify(this.#place)}\n`)
+      await writeFile(next, `${JSON.stringify(this.#state)}\n`)
       await rename(next, this.#file)
     } catch (error) {
       if (!this.#hasWarned)
@@ -87,12 +87,12 @@ function nameOf(file: string): string {
 }
 
 /** A missing or unreadable bookmark only restarts the import, since merges are idempotent. */
-async function readPlace(name: string): Promise<Place | undefined> {
+async function readState(name: string): Promise<BookmarkState | undefined> {
   const text = await readFile(name, 'utf8').catch(() => undefined)
   if (text === undefined) return undefined
   try {
-    const place = JSON.parse(text) as Place | null
-    return Number.isSafeInteger(place?.lines) ? (place as Place) : undefined
+    const state = JSON.parse(text) as BookmarkState | null
+    return Number.isSafeInteger(state?.lines) ? (state as BookmarkState) : undefined
   } catch {
     return undefined
   }

@@ -104,7 +104,7 @@ async function list(glob: string, flags: ListFlags & DataFlags): Promise<void> {
 }
 
 async function send(path: string, json: string, flags: WriteFlags): Promise<void> {
-  const body = await given(json)
+  const body = await jsonArgument(json)
   await write('POST', path, flags, { body, headers: { 'content-type': 'application/json' } })
 }
 
@@ -119,13 +119,13 @@ async function push(glob: string, json: string, flags: WriteFlags): Promise<void
 }
 
 async function patch(path: string, json: string, flags: WriteFlags): Promise<void> {
-  const body = await given(json)
+  const body = await jsonArgument(json)
   const type = body.trimStart().startsWith('[') ? OPERATIONS_TYPE : MERGE_TYPE
   await write('PATCH', path, flags, { body, headers: { 'content-type': type } })
 }
 
 async function add(path: string, json: string, flags: WriteFlags): Promise<void> {
-  const body = await given(json)
+  const body = await jsonArgument(json)
   await write('PATCH', path, flags, { body, headers: { 'content-type': ADD_TYPE } })
 }
 
@@ -153,7 +153,7 @@ async function write(method: string, path: string, flags: WriteFlags, asked: Ask
  * Returns the argument's JSON, or stdin for `-`.
  * @throws SKERRY_JSON_INVALID
  */
-async function given(argument: string): Promise<string> {
+async function jsonArgument(argument: string): Promise<string> {
   if (argument === '-') return stdinText()
   try {
     JSON.parse(argument)

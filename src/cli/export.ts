@@ -95,7 +95,7 @@ class Export {
       }
       // Concurrent deletes also lower the count, but then a retry succeeds.
       const isLess = this.entries - before < total
-      if (!answer.saysItsEnd && isLess) {
+      if (!answer.hasEndMarker && isLess) {
         const why = `${this.entries - before} of ${total} entries came`
         throw cutOff(this.#remote.url, why)
       }

@@ -9,10 +9,10 @@ export interface ReadAnswer {
   readonly from?: string | undefined
 }
 
-const QUOTED = 80
+const MAX_QUOTED = 80
 
 /** Statuses by which a proxy reports that it can't reach the node. */
-const BEHIND_A_PROXY = new Set([502, 503, 504])
+const GATEWAY_STATUSES = new Set([502, 503, 504])
 
 /** Reads the code and message of a node's error response; undefined for any other text. */
 export function codeIn(text: string): { code: string; message: string } | undefined {
@@ -30,7 +30,7 @@ export function codeIn(text: string): { code: string; message: string } | undefi
 /** Makes the error for a response from something other than a node, such as a proxy or a sign-in page. */
 export function foreignError(url: string, answer: ReadAnswer): SkerryError {
   const { status, headers, from } = answer
-  if (BEHIND_A_PROXY.has(status)) {
+  if (GATEWAY_STATUSES.has(status)) {
     const why = `a proxy answered ${status}, as if nothing ran behind it${pageIn(answer)}`
     return skerryError('NODE_UNREACHABLE', url, why)
   }
@@ -40,10 +40,10 @@ export function foreignError(url: string, answer: ReadAnswer): SkerryError {
   }
   const { location } = headers
   if (status >= 300 && status < 400 && location !== undefined) {
-    return skerryError('NODE_FOREIGN', url, `it redirects to ${location.slice(0, QUOTED)}`)
+    return skerryError('NODE_FOREIGN', url, `it redirects to ${location.slice(0, MAX_QUOTED)}`)
   }
-  const where = from === undefined ? 'it' : `it redirects to ${from.slice(0, QUOTED)}, which`
-  const said = pageIn(answer) || `: ${oneLine(answer.text).slice(0, QUOTED) || 'nothing'}`
+  const where = from === undefined ? 'it' : `it redirects to ${from.slice(0, MAX_QUOTED)}, which`
+  const said = pageIn(answer) || `: ${oneLine(answer.text).slice(0, MAX_QUOTED) || 'nothing'}`
   const advice = isPage(answer) ? '; maybe this network wants you to sign in first' : ''
   return skerryError('NODE_FOREIGN', url, `${where} answered ${status}${said}${advice}`)
 }
@@ -56,7 +56,7 @@ function isPage({ headers, text }: ReadAnswer): boolean {
 function pageIn(answer: ReadAnswer): string {
   if (!isPage(answer)) return ''
   const [, title = ''] = /<title[^>]*>([^<]*)/i.exec(answer.text) ?? []
-  const name = oneLine(title).slice(0, QUOTED)
+  const name = oneLine(title).slice(0, MAX_QUOTED)
   return name === '' ? ' with a web page' : ` with the page '${name}'`
 }
 

@@ -13,7 +13,7 @@ interface LeaderFlags extends RemoteFlags {
   readonly json?: true
 }
 
-type Places = Pick<NodeStatus['sync'], 'leader' | 'relocation'> &
+type LeaderStatus = Pick<NodeStatus['sync'], 'leader' | 'relocation'> &
   Partial<Pick<NodeStatus['sync'], 'links'>>
 
 export function addLeader(program: Command): void {
@@ -29,21 +29,21 @@ export function addLeader(program: Command): void {
 
 async function leader(addresses: readonly string[], flags: LeaderFlags): Promise<void> {
   const remote = new Remote(flags)
-  const asked = askedOf(addresses, flags)
+  const asked = changeOf(addresses, flags)
   const answer =
     asked === undefined
       ? await remote.ask('GET', '/_skerry/status')
       : await remote.ask('POST', '/_skerry/leader', { body: JSON.stringify(asked) })
-  const status = JSON.parse(await answer.text()) as Places | { readonly sync: Places }
-  const places = 'sync' in status ? status.sync : status
-  const { leader: followed, relocation } = places
+  const status = JSON.parse(await answer.text()) as LeaderStatus | { readonly sync: LeaderStatus }
+  const leadership = 'sync' in status ? status.sync : status
+  const { leader: followed, relocation } = leadership
   const lines =
-    flags.json === true ? [JSON.stringify({ leader: followed, relocation })] : linesOf(places)
+    flags.json === true ? [JSON.stringify({ leader: followed, relocation })] : linesOf(leadership)
   process.stdout.write(`${lines.join('\n')}\n`)
 }
 
 /** Builds the body of the change request; undefined if the flags only ask for the status. */
-function askedOf(
+function changeOf(
   addresses: readonly string[],
   { movesTo, node, stays }: LeaderFlags,
 ): object | undefined {
@@ -60,12 +60,12 @@ function askedOf(
   return movesTo === undefined ? undefined : { movesTo, node }
 }
 
-function linesOf(places: Places): string[] {
-  const { leader: followed, relocation } = places
+function linesOf(leadership: LeaderStatus): string[] {
+  const { leader: followed, relocation } = leadership
   const addresses = followed?.addresses.join(', then ') ?? 'nobody'
   const nodes = relocation?.nodes ?? []
   return [
-    ...table([['follows', addresses], ...relocationRows(places)]),
+    ...table([['follows', addresses], ...relocationRows(leadership)]),
     ...table(nodes.map(({ node, state, refusal }) => [node, refusal ?? followerWords(state)])),
   ]
 }

@@ -67,7 +67,7 @@ export class Remote {
     }
     this.url = url
     this.tls = url.startsWith('https:') ? tlsOf(flags) : undefined
-    this.token = sendable(flags.token)
+    this.token = checkedToken(flags.token)
     this.#authorization = this.token === undefined ? {} : { authorization: `Bearer ${this.token}` }
     this.#timeoutMs = flags.timeoutMs ?? DEFAULT_TIMEOUT_MS
   }
@@ -114,7 +114,7 @@ export class Remote {
       signal: AbortSignal.any(ends),
       tls: this.tls,
     }).catch((error: Error) => {
-      throw skerryError('NODE_UNREACHABLE', this.url, whyOf(error))
+      throw skerryError('NODE_UNREACHABLE', this.url, reasonOf(error))
     })
     return { answer: new Answer(this.url, message), from }
   }
@@ -138,7 +138,7 @@ export async function* answerLines(
   const headers = { [END_HEADER]: randomUUID() }
   const asked = { unhurried: true, headers, ...(signal !== undefined && { signal }) }
   const answer = await remote.ask(method, target, asked)
-  if (method === 'GET' && !answer.saysItsEnd) {
+  if (method === 'GET' && !answer.hasEndMarker) {
     const advice = 'upgrade it, or compare with another export'
     process.stderr.write(`the node is older than 0.2.0 and can't say that this is all: ${advice}\n`)
   }
@@ -171,7 +171,7 @@ async function* linesIn(answer: Answer, remote: Remote): AsyncGenerator<string> 
  * Trims a token, which may end in a newline if read from a file; undefined if empty.
  * @throws SKERRY_OPTION_INVALID, without quoting the token
  */
-function sendable(token: string | undefined): string | undefined {
+function checkedToken(token: string | undefined): string | undefined {
   const trimmed = token?.trim() ?? ''
   if (trimmed === '') return undefined
   if (/^[\x21-\x7e]+$/.test(trimmed)) return trimmed
@@ -229,7 +229,7 @@ function refusalOf(url: string, target: string, answer: ReadAnswer): SkerryError
 }
 
 /** Describes a connection failure. A host with several addresses has an error for each. */
-function whyOf(error: Error): string {
+function reasonOf(error: Error): string {
   const { cause = error } = error
   if ((cause as Error).name === 'TimeoutError') {
     return 'it took too long to answer; --timeout-ms sets how long to wait'

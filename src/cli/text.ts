@@ -5,14 +5,15 @@ import { SkerryError, skerryError } from '../core/errors.ts'
 import { encodingOf, fromLatin1, WINDOWS_1252 } from '../core/text.ts'
 
 /** Advice for an unsupported encoding, most often from a spreadsheet or an old editor. */
-const OTHER = 'is text neither in UTF-8 nor in UTF-16; save it as UTF-8, and nothing is misread'
+const ENCODING_ADVICE =
+  'is text neither in UTF-8 nor in UTF-16; save it as UTF-8, and nothing is misread'
 
 export const NEWLINE = 10
 
 /** The byte order mark of UTF-8. */
-const MARK = [0xef, 0xbb, 0xbf]
+const UTF8_BOM = [0xef, 0xbb, 0xbf]
 
-const LATER_PIECES = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
+const LATER_CHUNKS = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
 /**
  * Decodes UTF-8, or UTF-16 with a byte order mark, and drops the mark.
@@ -28,7 +29,7 @@ export function utf8Of(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8A
 }
 
 /** A chunk of encoded text; in UTF-8 it ends at a character boundary. */
-interface Letters {
+interface Chunk {
   readonly decoder: TextDecoder
   readonly bytes: Uint8Array
   /** Number of earlier lines, for error messages. */
@@ -38,7 +39,7 @@ interface Letters {
 
 async function* converted<T>(
   pieces: AsyncIterable<Uint8Array>,
-  convert: (letters: Letters) => T,
+  convert: (chunk: Chunk) => T,
 ): AsyncGenerator<T> {
   let decoder: TextDecoder | undefined
   /** The first bytes of a character split across chunks. */
@@ -47,26 +48,26 @@ async function* converted<T>(
   for await (const piece of pieces) {
     decoder ??= new TextDecoder(encodingOf(piece), { fatal: true })
     const bytes = rest.length === 0 ? piece : Buffer.concat([rest, piece])
-    const end = decoder.encoding === 'utf-8' ? endOfLetters(bytes) : bytes.length
+    const end = decoder.encoding === 'utf-8' ? endOfCharacters(bytes) : bytes.length
     // Copy, since the next chunk may reuse the buffer.
     rest = Uint8Array.from(bytes.subarray(end))
     yield convert({ decoder, bytes: bytes.subarray(0, end), lines })
     // UTF-8 chunks are decoded separately, which is faster. Only the first may have a byte order mark.
-    if (end > 0 && decoder.encoding === 'utf-8') decoder = LATER_PIECES
+    if (end > 0 && decoder.encoding === 'utf-8') decoder = LATER_CHUNKS
     lines += newlinesIn(bytes.subarray(0, end))
   }
   if (decoder !== undefined) yield convert({ decoder, bytes: rest, lines, isLast: true })
 }
 
-function checkedPiece(letters: Letters): Uint8Array {
-  const { decoder, bytes, lines } = letters
-  if (decoder.encoding !== 'utf-8') return Buffer.from(decodedPiece(letters))
+function checkedPiece(chunk: Chunk): Uint8Array {
+  const { decoder, bytes, lines } = chunk
+  if (decoder.encoding !== 'utf-8') return Buffer.from(decodedPiece(chunk))
   if (!isUtf8(bytes)) throw otherEncoding(decoder, bytes, lines)
-  const hasMark = !decoder.ignoreBOM && MARK.every((byte, at) => bytes[at] === byte)
-  return hasMark ? bytes.subarray(MARK.length) : bytes
+  const hasMark = !decoder.ignoreBOM && UTF8_BOM.every((byte, at) => bytes[at] === byte)
+  return hasMark ? bytes.subarray(UTF8_BOM.length) : bytes
 }
 
-function decodedPiece({ decoder, bytes, lines, isLast = false }: Letters): string {
+function decodedPiece({ decoder, bytes, lines, isLast = false }: Chunk): string {
   try {
     return decoder.decode(bytes, { stream: decoder.encoding !== 'utf-8' && !isLast })
   } catch {
@@ -131,17 +132,18 @@ export async function stdinText(): Promise<string> {
 
 /** Makes the error for undecodable bytes, with their line number; `lines` counts the earlier lines. */
 function otherEncoding({ encoding }: TextDecoder, bytes: Uint8Array, lines: number): TypeError {
-  if (encoding !== 'utf-8') return new TypeError(`it ${OTHER}`)
+  if (encoding !== 'utf-8') return new TypeError(`it ${ENCODING_ADVICE}`)
   let from = 0
   for (let line = lines + 1; ; line++) {
     const end = bytes.indexOf(NEWLINE, from)
-    if (end < 0 || !isUtf8(bytes.subarray(from, end))) return new TypeError(`line ${line} ${OTHER}`)
+    if (end < 0 || !isUtf8(bytes.subarray(from, end)))
+      return new TypeError(`line ${line} ${ENCODING_ADVICE}`)
     from = end + 1
   }
 }
 
 /** The offset after the last complete UTF-8 character. */
-function endOfLetters(bytes: Uint8Array): number {
+function endOfCharacters(bytes: Uint8Array): number {
   for (let back = 1; back <= 3 && back <= bytes.length; back++) {
     const byte = bytes[bytes.length - back]!
     if (byte < 0x80) break

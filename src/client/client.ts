@@ -16,7 +16,7 @@ import { Connection, type Hello } from './connection.ts'
 import { delivered } from './delivered.ts'
 import type { Draft } from './draft.ts'
 import { type Entry, stampOf } from './entry.ts'
-import { ClientError, clientError, type Refusal } from './error.ts'
+import { type ClientError, clientError, errorIn } from './error.ts'
 import { answerIn, explained, targetFor } from './find.ts'
 import { Offline } from './offline.ts'
 import { type ClientOptions, resolveClientOptions } from './options.ts'
@@ -25,7 +25,7 @@ import type { Overlay } from './overlay.ts'
 import { after } from './platform.ts'
 import { Requests } from './requests.ts'
 import { type SyncState, SyncStatus } from './status.ts'
-import { Subject } from './subject.ts'
+import { SharedWatch } from './shared-watch.ts'
 import { assertText, keepWrites, sendWrites, type WriteOptions, type Written } from './writes.ts'
 
 /** Delay before resubscribing after the node ended a watch. */
@@ -37,8 +37,8 @@ export class Client {
   readonly sync: SyncStatus
   readonly #connection: Connection
   readonly #requests: Requests
-  readonly #subjects = new Map<string, Subject>()
-  readonly #byId = new Map<number, Subject>()
+  readonly #watches = new Map<string, SharedWatch>()
+  readonly #byId = new Map<number, SharedWatch>()
   readonly #offline: Offline | undefined
   #lastId = 0
   #hello: Hello | undefined
@@ -71,8 +71,8 @@ export class Client {
       status: this.sync,
       ask: (members) => this.#requests.ask(members, false),
       reconnect: () => this.#connection.renew(),
-      changed: (overlay) => this.#overlay(overlay),
-      moved: () => this.#principalChanged(),
+      changed: (overlay) => this.#setOverlay(overlay),
+      principalChanged: () => this.#principalChanged(),
     })
   }
 
@@ -106,7 +106,7 @@ export class Client {
    */
   async count<T = unknown>(glob: string, options?: CountOptions<NoInfer<T>>): Promise<Count> {
     const target = targetFor(glob, { ...options, count: true })
-    const known = await this.#known(target, (offline, whole) => offline.count(target, whole))
+    const known = await this.#readLocally(target, (offline, whole) => offline.count(target, whole))
     return known ?? (JSON.parse(await this.#ask('list', target)) as Count)
   }
 
@@ -203,9 +203,9 @@ export class Client {
       ((value: unknown) => void)?,
       ((error: ClientError) => void)?,
     ]
-    const subject = this.#subjects.get(target) ?? this.#subject(target)
-    subject.watches++
-    const watch = new Watch<unknown, ClientError>(subject, () => this.#unwatch(subject))
+    const shared = this.#watches.get(target) ?? this.#openWatch(target)
+    shared.watches++
+    const watch = new Watch<unknown, ClientError>(shared, () => this.#unwatch(shared))
     if (listener !== undefined) watch.subscribe(listener, failed)
     return watch
   }
@@ -219,7 +219,7 @@ export class Client {
   async applied(path: string, report: Applied = {}): Promise<void> {
     this.#assertOpen()
     if (this.#hello && !this.#hello.receipts) throw clientError('APPLIED_UNSUPPORTED')
-    const seen = this.#subjects.get(path)?.value as Entry | undefined
+    const seen = this.#watches.get(path)?.value as Entry | undefined
     const data = { ...report, version: (report.version ?? (seen && stampOf(seen)))?.toString() }
     await this.#requests.ask(JSON.stringify({ op: 'applied', path, data }).slice(1, -1), false)
   }
@@ -231,8 +231,8 @@ export class Client {
    */
   async close(): Promise<number> {
     this.#closed = true
-    for (const subject of this.#subjects.values()) subject.end()
-    this.#subjects.clear()
+    for (const shared of this.#watches.values()) shared.end()
+    this.#watches.clear()
     this.#byId.clear()
     if (this.#isDelivering()) await delivered(this.sync, () => this.#isDelivering())
     // Closing waits for the storage to be read, so the counts below are complete.
@@ -252,7 +252,7 @@ export class Client {
     const left = unsent ? 0 : await this.#offline?.unsent()
     if (left) throw clientError('WRITES_UNSENT', left)
     this.#closed = true
-    for (const subject of this.#subjects.values()) subject.end()
+    for (const shared of this.#watches.values()) shared.end()
     await this.#end(true)
   }
 
@@ -272,9 +272,9 @@ export class Client {
   }
 
   async #read(op: 'get' | 'list', target: string): Promise<[Value, (Source | undefined)?]> {
-    const finding = this.#known(
+    const finding = this.#readLocally(
       target,
-      async (offline, whole) => this.#subjects.get(target)?.value ?? offline.known(target, whole),
+      async (offline, whole) => this.#watches.get(target)?.value ?? offline.read(target, whole),
     )
     // Await only if needed, so that the request keeps its order among the writes.
     const known = finding && (await finding)
@@ -282,14 +282,17 @@ export class Client {
     // Listing a plain path gives its entry, if any.
     const [value, source] = answerIn(target, await this.#ask(isGlob(target) ? op : 'get', target))
     this.#observe(value)
-    return [this.#offline === undefined ? value : await this.#offline.seen(target, value), source]
+    return [
+      this.#offline === undefined ? value : await this.#offline.cacheRead(target, value),
+      source,
+    ]
   }
 
   /**
    * Answers from local storage while offline; undefined if the node must be asked.
    * @param find receives the watched value of the target's whole glob, if a node has sent one
    */
-  #known<T>(
+  #readLocally<T>(
     target: string,
     find: (offline: Offline, whole: Value | undefined) => Promise<T | undefined>,
   ): Promise<T | undefined> | undefined {
@@ -305,8 +308,8 @@ export class Client {
   }
 
   /** Returns the watch of the unfiltered glob, for a target with options. */
-  #wholeOf(target: string): Subject | undefined {
-    return target === patternOf(target) ? undefined : this.#subjects.get(patternOf(target))
+  #wholeOf(target: string): SharedWatch | undefined {
+    return target === patternOf(target) ? undefined : this.#watches.get(patternOf(target))
   }
 
   #ask(op: 'get' | 'list', target: string): Promise<string> {
@@ -325,25 +328,25 @@ export class Client {
     if (this.#closed) throw clientError('CLIENT_CLOSED')
   }
 
-  #subject(pattern: string): Subject {
+  #openWatch(pattern: string): SharedWatch {
     this.#assertOpen()
     assertText(pattern)
-    const subject = new Subject(++this.#lastId, pattern)
-    this.#subjects.set(pattern, subject)
-    this.#byId.set(subject.id, subject)
-    if (this.#offline === undefined) this.#subscribe(subject)
-    else void this.#recall(subject)
-    return subject
+    const shared = new SharedWatch(++this.#lastId, pattern)
+    this.#watches.set(pattern, shared)
+    this.#byId.set(shared.id, shared)
+    if (this.#offline === undefined) this.#subscribe(shared)
+    else void this.#loadCached(shared)
+    return shared
   }
 
-  #unwatch(subject: Subject): void {
-    if (--subject.watches > 0) return
-    this.#subjects.delete(subject.pattern)
-    this.#byId.delete(subject.id)
-    this.#connection.send(`{"id":${subject.id},"op":"unwatch"}`)
+  #unwatch(shared: SharedWatch): void {
+    if (--shared.watches > 0) return
+    this.#watches.delete(shared.pattern)
+    this.#byId.delete(shared.id)
+    this.#connection.send(`{"id":${shared.id},"op":"unwatch"}`)
   }
 
-  #subscribe({ id, pattern, held }: Subject): void {
+  #subscribe({ id, pattern, held }: SharedWatch): void {
     if (!this.#byId.has(id)) return
     const version = held === undefined ? '' : `,"version":"${held.version}"`
     this.#connection.send(`{"id":${id},"op":"watch","path":${JSON.stringify(pattern)}${version}}`)
@@ -361,20 +364,20 @@ export class Client {
     // The connection may have been lost or replaced meanwhile.
     if (this.#hello !== hello) return
     if (!this.sync.state.online) this.sync.change({ online: true })
-    for (const subject of this.#byId.values()) this.#subscribe(subject)
+    for (const shared of this.#byId.values()) this.#subscribe(shared)
   }
 
   /** Reloads all watches after another user signs in. */
   #principalChanged(): void {
-    for (const subject of this.#byId.values()) {
-      subject.clear()
-      void this.#recall(subject)
+    for (const shared of this.#byId.values()) {
+      shared.clear()
+      void this.#loadCached(shared)
     }
   }
 
-  async #recall(subject: Subject): Promise<void> {
-    await this.#offline?.recall(subject)
-    this.#subscribe(subject)
+  async #loadCached(shared: SharedWatch): Promise<void> {
+    await this.#offline?.loadCached(shared)
+    this.#subscribe(shared)
   }
 
   #lost(reason: ClientError): void {
@@ -382,7 +385,7 @@ export class Client {
     this.#hasTriedConnecting = true
     this.#requests.lost(this.#offline !== undefined)
     this.#offline?.lost()
-    for (const subject of this.#byId.values()) subject.setLive(false)
+    for (const shared of this.#byId.values()) shared.setLive(false)
     this.sync.change({ online: false, lastError: reason })
   }
 
@@ -390,42 +393,42 @@ export class Client {
   #refused(reason: ClientError): void {
     this.sync.change({ lastError: reason })
     this.#requests.close(reason)
-    for (const subject of this.#byId.values()) {
+    for (const shared of this.#byId.values()) {
       // In offline mode, keep showing cached data and local writes.
-      const shows = this.#offline !== undefined && subject.value !== undefined
-      if (!shows && subject.failure !== reason) subject.fail(reason)
+      const shows = this.#offline !== undefined && shared.value !== undefined
+      if (!shows && shared.failure !== reason) shared.fail(reason)
     }
   }
 
   #message(id: number, body: string): void {
-    const subject = this.#byId.get(id)
+    const shared = this.#byId.get(id)
     const members = membersIn(body)
     const leader = id === 0 ? members.get('leader') : undefined
     if (leader !== undefined) {
       this.sync.change({ leader: (JSON.parse(leader) ?? undefined) as SyncState['leader'] })
-    } else if (subject === undefined) this.#requests.answer(id, members)
-    else if (members.has('snapshot')) this.#frame(subject, members)
+    } else if (shared === undefined) this.#requests.answer(id, members)
+    else if (members.has('snapshot')) this.#applyFrame(shared, members)
     else if (members.has('error')) {
-      subject.fail(explained(refusal(members.get('error')!), subject.pattern, this.#hello))
-    } else if (members.has('ended')) after(RESUBSCRIBE_MS, () => this.#subscribe(subject))
-    else if (subject.held !== undefined) subject.setLive(true)
+      shared.fail(explained(errorIn(members.get('error')!), shared.pattern, this.#hello))
+    } else if (members.has('ended')) after(RESUBSCRIBE_MS, () => this.#subscribe(shared))
+    else if (shared.held !== undefined) shared.setLive(true)
   }
 
   /** Applies a frame of a watch. If it is out of sequence or invalid, asks for a new snapshot. */
-  #frame(subject: Subject, members: ReadonlyMap<string, string>): void {
+  #applyFrame(shared: SharedWatch, members: ReadonlyMap<string, string>): void {
     try {
-      subject.take(members)
+      shared.take(members)
     } catch (error) {
       if (members.get('snapshot') === 'true') {
-        subject.fail(clientError('ANSWER_INVALID', String(error)))
+        shared.fail(clientError('ANSWER_INVALID', String(error)))
         return
       }
-      subject.forget()
-      this.#subscribe(subject)
+      shared.forget()
+      this.#subscribe(shared)
       return
     }
-    this.#observe(subject.held!.value)
-    this.#offline?.shown(subject)
+    this.#observe(shared.held!.value)
+    this.#offline?.cacheWatch(shared)
   }
 
   /** Advances the clock past the stamps read, so that later writes are newer. */
@@ -435,14 +438,10 @@ export class Client {
     for (const entry of entries) this.#offline.observe(stampOf(entry))
   }
 
-  #overlay(overlay: Overlay | undefined): void {
-    for (const subject of this.#byId.values()) {
-      subject.whole = this.#wholeOf(subject.pattern)?.held?.value ?? subject.whole
-      subject.setOverlay(overlay)
+  #setOverlay(overlay: Overlay | undefined): void {
+    for (const shared of this.#byId.values()) {
+      shared.whole = this.#wholeOf(shared.pattern)?.held?.value ?? shared.whole
+      shared.setOverlay(overlay)
     }
   }
-}
-
-function refusal(json: string): ClientError {
-  return new ClientError(JSON.parse(json) as Refusal)
 }

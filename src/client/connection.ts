@@ -1,7 +1,7 @@
 import { Joining, separated } from '../core/joined.ts'
 import { membersIn } from '../core/json.ts'
 import { clientError, ClientError } from './error.ts'
-import { followPage } from './page.ts'
+import { watchLifecycle } from './page.ts'
 import type { LeaderStanding, Rights } from './status.ts'
 import { after, globals, randomHex, type SocketClass, type SocketLike } from './platform.ts'
 
@@ -12,11 +12,11 @@ const TOKEN_WAIT_MS = 2000
 
 /** Bounds of the exponential backoff for reconnecting. */
 const FIRST_RETRY_MS = 250
-const LAST_RETRY_MS = 30_000
+const MAX_RETRY_MS = 30_000
 
 /** Idle time before a ping, and the ping's timeout. */
-const SILENCE_MS = 25_000
-const PROBE_MS = 8000
+const IDLE_MS = 25_000
+const PING_TIMEOUT_MS = 8000
 
 /** Size limit of a message: V8's longest string. The default of the package `ws` is only 100 MiB. */
 const MAX_MESSAGE_BYTES = 2 ** 29 - 24
@@ -71,7 +71,7 @@ export interface Target {
 export class Connection {
   readonly #target: Target
   readonly #user: ConnectionUser
-  readonly #unfollow: () => void
+  readonly #unwatchPage: () => void
   #socket: SocketLike | undefined
   #online = false
   /** Batches the requests of one tick; undefined if the node does not support that. */
@@ -87,7 +87,7 @@ export class Connection {
   constructor(target: Target, user: ConnectionUser) {
     this.#target = target
     this.#user = user
-    this.#unfollow = followPage({
+    this.#unwatchPage = watchLifecycle({
       frozen: () => this.#freeze(),
       stirred: () => this.#wake(),
     })
@@ -110,13 +110,13 @@ export class Connection {
 
   /** Drops an open connection and reconnects. */
   renew(): void {
-    if (this.#online) this.#lose()
+    if (this.#online) this.#reconnectLater()
   }
 
   close(): void {
     this.#joining?.flush()
     this.#closed = true
-    this.#unfollow()
+    this.#unwatchPage()
     this.#drop()
   }
 
@@ -134,7 +134,7 @@ export class Connection {
     } catch {
       // The token callback failed, or the browser forbids the address: retry later.
       this.#user.identified(undefined)
-      this.#lose()
+      this.#reconnectLater()
     } finally {
       cancel()
       this.#dialing = false
@@ -157,7 +157,7 @@ export class Connection {
     }
     const lost = current(() => {
       if (!this.#online) void this.#checkToken(token)
-      this.#lose()
+      this.#reconnectLater()
     })
     socket.addEventListener('error', lost)
     socket.addEventListener('close', lost)
@@ -205,13 +205,13 @@ export class Connection {
 
   #resetIdleTimer(): void {
     this.#cancelTimer()
-    this.#cancelTimer = after(SILENCE_MS, () => this.#probe())
+    this.#cancelTimer = after(IDLE_MS, () => this.#ping())
   }
 
-  #probe(): void {
+  #ping(): void {
     this.#cancelTimer()
-    this.#cancelTimer = after(PROBE_MS, () => this.#lose())
-    if (!this.send('{"id":0,"op":"ping"}')) this.#lose()
+    this.#cancelTimer = after(PING_TIMEOUT_MS, () => this.#reconnectLater())
+    if (!this.send('{"id":0,"op":"ping"}')) this.#reconnectLater()
   }
 
   /** Probes or reconnects at once, after the page woke up or the network changed. */
@@ -219,7 +219,7 @@ export class Connection {
     this.#frozen = false
     if (this.#closed) return
     if (this.#online) {
-      this.#probe()
+      this.#ping()
     } else if (globals.navigator?.onLine !== false) {
       // A pending attempt may have begun offline, so reset the backoff in case it fails.
       this.#tries = 0
@@ -229,10 +229,10 @@ export class Connection {
 
   #freeze(): void {
     this.#frozen = true
-    this.#lose()
+    this.#reconnectLater()
   }
 
-  #lose(): void {
+  #reconnectLater(): void {
     this.#drop()
     if (this.#closed) return
     if (!this.#frozen) {
@@ -257,6 +257,6 @@ function unauthenticated(): ClientError {
 
 /** Computes a backoff with full jitter, so that clients don't reconnect in step. */
 function retryDelayMs(tries: number): number {
-  const span = Math.min(LAST_RETRY_MS, FIRST_RETRY_MS * 2 ** tries)
+  const span = Math.min(MAX_RETRY_MS, FIRST_RETRY_MS * 2 ** tries)
   return (span * Number.parseInt(randomHex(8), 16)) / 2 ** 32
 }

@@ -1,20 +1,29 @@
 import { matches } from '../core/path.ts'
-import { timed } from './clock.ts'
+import { withLiveClock } from './clock.ts'
 import { MemoryEngine } from './engine.ts'
 import { type DatabaseFactory, IndexedEngine } from './indexeddb.ts'
-import { CopyKeeper } from './keeper.ts'
-import { knownLocally } from './local.ts'
+import { CopyWriter } from './keeper.ts'
+import { readLocally } from './local.ts'
 import { isNode } from './node.ts'
 import { Outbox, type OutboxUser } from './outbox.ts'
 import { partsOf } from './overlay.ts'
-import { type Places, placed, settled } from './places.ts'
+import { type StorageMap, selectByToken, selectByPrincipal } from './storage-map.ts'
 import { globals, platform } from './platform.ts'
 import type { SyncState } from './status.ts'
 import { type RefusedWrite, Storage } from './storage.ts'
 
 // Code for offline mode only, loaded on demand.
-export { CopyKeeper, knownLocally, Outbox, type OutboxUser, type Places, placed, settled, timed }
-export { copiesOf, countedLocally } from './local.ts'
+export {
+  CopyWriter,
+  readLocally,
+  Outbox,
+  type OutboxUser,
+  type StorageMap,
+  selectByToken,
+  selectByPrincipal,
+  withLiveClock,
+}
+export { copiesOf, countLocally } from './local.ts'
 export { overlaid, overlayOf } from './overlay.ts'
 
 /** A browser may refuse to open a database while it is still emptying it. */
@@ -29,7 +38,7 @@ export function refusedAt(pattern: string): (refused: RefusedWrite) => boolean {
 }
 
 /** Estimates the lifetime of stored data. Safari evicts it after a week unless the page is installed. */
-export function durationOf(lasts: boolean): SyncState['storage'] {
+export function lifetimeOf(lasts: boolean): SyncState['storage'] {
   if (!lasts) return 'memory'
   const { navigator, matchMedia } = globals
   const isInstalled =

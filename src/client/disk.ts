@@ -196,14 +196,14 @@ function checksumOf(json: string): string {
 }
 
 /** An engine that clients of this process share. */
-interface Shared {
+interface SharedEngine {
   readonly engine: DiskEngine
   readonly opened: Promise<() => Promise<void>>
   users: number
   ended?: Promise<void>
 }
 
-const shares = new Map<string, Shared>()
+const sharedEngines = new Map<string, SharedEngine>()
 
 /**
  * Opens the named tables in a directory, and creates it if needed.
@@ -212,10 +212,10 @@ const shares = new Map<string, Shared>()
 export async function diskEngine(directory: string, name: string): Promise<Engine> {
   const { join, resolve } = node('node:path')
   const path = join(resolve(directory), `${encodeURIComponent(name).replaceAll('*', '%2A')}.log`)
-  let shared = shares.get(path)
+  let shared = sharedEngines.get(path)
   if (shared === undefined || shared.engine.isClosed) {
-    shared = shareOf(path, shared)
-    shares.set(path, shared)
+    shared = openShared(path, shared)
+    sharedEngines.set(path, shared)
   }
   const { engine, opened } = shared
   shared.users++
@@ -226,7 +226,7 @@ export async function diskEngine(directory: string, name: string): Promise<Engin
   try {
     await opened
   } catch (error) {
-    if (shares.get(path) === shared) shares.delete(path)
+    if (sharedEngines.get(path) === shared) sharedEngines.delete(path)
     throw error
   }
   return {
@@ -237,7 +237,7 @@ export async function diskEngine(directory: string, name: string): Promise<Engin
   }
 }
 
-function shareOf(path: string, before: Shared | undefined): Shared {
+function openShared(path: string, before: SharedEngine | undefined): SharedEngine {
   const engine = new DiskEngine(path)
   const open = async (): Promise<() => Promise<void>> => {
     await node('node:fs').promises.mkdir(node('node:path').dirname(path), {

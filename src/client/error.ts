@@ -54,6 +54,11 @@ export function clientError<N extends keyof Table>(
   return new ClientError({ code: `SKERRY_${name}`, status, message: text })
 }
 
+/** Parses the JSON of a node's error. */
+export function errorIn(json: string): ClientError {
+  return new ClientError(JSON.parse(json) as Refusal)
+}
+
 export function refusalOf({ code, status, message }: ClientError): Refusal {
   return { code, status, message }
 }

@@ -1,15 +1,15 @@
 import { after } from './platform.ts'
 import type { KeptCopy, Storage } from './storage.ts'
-import type { Subject } from './subject.ts'
+import type { SharedWatch } from './shared-watch.ts'
 
 /** Delay for batching changes, since a copy is written whole each time. */
 const KEEP_DELAY_MS = 500
 
 /** Saves the values of watches to local storage, each with its version. */
-export class CopyKeeper {
+export class CopyWriter {
   readonly #storage: Storage
   readonly #failed: (error: unknown) => void
-  readonly #changed = new Set<Subject>()
+  readonly #changed = new Set<SharedWatch>()
   #cancel: (() => void) | undefined
 
   constructor(storage: Storage, failed: (error: unknown) => void) {
@@ -18,8 +18,8 @@ export class CopyKeeper {
   }
 
   /** Schedules a save, after a watch changed or writes were delivered. */
-  note(subject?: Subject): void {
-    if (subject !== undefined) this.#changed.add(subject)
+  note(shared?: SharedWatch): void {
+    if (shared !== undefined) this.#changed.add(shared)
     this.#cancel ??= after(KEEP_DELAY_MS, () => this.flush())
   }
 

@@ -2,7 +2,7 @@
  * Calls every listener. An exception is rethrown asynchronously, so that it disturbs neither the other listeners nor
  * the client.
  */
-export function tell<Args extends readonly unknown[]>(
+export function notify<Args extends readonly unknown[]>(
   listeners: Iterable<(...args: Args) => void>,
   ...args: Args
 ): void {

@@ -11,7 +11,7 @@ import { counted, selected } from './local-query.ts'
  * Reads a target from local storage, with pending writes applied; undefined if nothing is cached.
  * @param watched the value of a watch of the whole glob, which is newer than any copy
  */
-export async function knownLocally(
+export async function readLocally(
   storage: Storage,
   pattern: string,
   writes: readonly ShownWrite[],
@@ -50,8 +50,8 @@ export async function copiesOf(
   }
 }
 
-/** Counts as {@link knownLocally} lists; undefined unless the whole list is known. */
-export async function countedLocally(
+/** Counts as {@link readLocally} lists; undefined unless the whole list is known. */
+export async function countLocally(
   storage: Storage,
   target: string,
   writes: readonly ShownWrite[],

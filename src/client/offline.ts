@@ -3,20 +3,20 @@ import type { Value } from '../core/value.ts'
 import type { Count } from '../core/query/options.ts'
 import type { Draft } from './draft.ts'
 import { ClientError, storageError } from './error.ts'
-import type { CopyKeeper } from './keeper.ts'
+import type { CopyWriter } from './keeper.ts'
 import type { Outbox, OutboxUser } from './outbox.ts'
 import type { Overlay } from './overlay.ts'
-import type { Places, Resident } from './places.ts'
+import type { StorageMap, StorageUser } from './storage-map.ts'
 import { after } from './platform.ts'
 import type { Storage } from './storage.ts'
-import type { Subject } from './subject.ts'
-import { keyOf } from './token-key.ts'
+import type { SharedWatch } from './shared-watch.ts'
+import { tokenKey } from './token-key.ts'
 
-interface Opened {
+interface OpenStorage {
   readonly name: string
   readonly storage: Storage
   readonly outbox: Outbox
-  readonly keeper: CopyKeeper
+  readonly copyWriter: CopyWriter
 }
 
 /** Options and callbacks that offline mode gets from its client. */
@@ -27,7 +27,7 @@ export interface OfflineUser extends Omit<OutboxUser, 'changed'> {
   /** True to also deliver the writes of earlier users of this device. */
   readonly device: boolean
   /** Called after switching to another principal's storage; values shown so far must be dropped. */
-  moved(): void
+  principalChanged(): void
 }
 
 /** The report that a node assumes on a new connection. */
@@ -40,20 +40,20 @@ const REOPEN_MS = 1000
  * Selects the next storage, as `last`. `before` is the current one, `busy` if it has pending
  * writes.
  */
-type Choice = (
-  places: Places,
-  resident: Resident,
+type StorageChoice = (
+  places: StorageMap,
+  user: StorageUser,
   before: { name: string; busy: boolean },
-) => Places
+) => StorageMap
 
 /** Offline mode: caches reads and queues writes in an outbox on this device. Each principal has a separate storage. */
 export class Offline {
   readonly #user: OfflineUser
-  readonly #device = import('./device.ts')
+  readonly #module = import('./device.ts')
   readonly #storages = new Map<string, Storage>()
-  #opening: Promise<Opened>
+  #opening: Promise<OpenStorage>
   /** Undefined while the storage is being chosen. */
-  #opened: Opened | undefined
+  #opened: OpenStorage | undefined
   #hello: Hello | undefined
   #losses = 0
   /** The last report of refused writes sent to the node. */
@@ -61,7 +61,7 @@ export class Offline {
   #observed = 0n
   #closed = false
   /** The key of the latest token. */
-  #key: string | undefined
+  #tokenKey: string | undefined
   #identified!: () => void
   /** True while a temporary storage is in use instead of the principal's own. */
   #isTemporary = false
@@ -70,7 +70,7 @@ export class Offline {
   constructor(user: OfflineUser) {
     this.#user = user
     this.#opening = new Promise<void>((resolve) => (this.#identified = resolve)).then(async () =>
-      this.#use(await this.#open()),
+      this.#activate(await this.#open()),
     )
     void this.#reopenOnFailure(this.#opening)
   }
@@ -80,10 +80,10 @@ export class Offline {
    * @param token empty without one; undefined if unavailable, which keeps the last user's storage
    */
   identify(token: string | undefined): void {
-    const before = this.#key
-    const key = token === undefined ? (before ?? 'last') : keyOf(token)
+    const before = this.#tokenKey
+    const key = token === undefined ? (before ?? 'last') : tokenKey(token)
     if (key === before) return
-    this.#key = key
+    this.#tokenKey = key
     if (before === undefined) this.#identified()
     else void this.#switchStorage()
   }
@@ -99,16 +99,16 @@ export class Offline {
    */
   async opened(greeting: Hello): Promise<void> {
     const losses = this.#losses
-    const { settled, timed } = await this.#device
-    const hello = await timed(greeting, () => this.#user.ask('"op":"ping","path":"time"'))
+    const { selectByPrincipal, withLiveClock } = await this.#module
+    const hello = await withLiveClock(greeting, () => this.#user.ask('"op":"ping","path":"time"'))
     if (losses !== this.#losses) return
     this.#hello = hello
     const { principal: holder } = hello
     // Nodes of release 0.1.0 name no principal.
     if (holder === undefined) await this.#switchStorage()
     else {
-      await this.#switchStorage((places, resident, before) => {
-        const next = settled(places, resident, { holder, ...before })
+      await this.#switchStorage((places, user, before) => {
+        const next = selectByPrincipal(places, user, { holder, ...before })
         this.#isTemporary = next['last'] !== next[`h${holder}`]
         return next
       })
@@ -118,9 +118,9 @@ export class Offline {
 
   /** Adopts the undelivered writes of this device's earlier users. */
   async #takeOver(): Promise<void> {
-    const { takeOver } = await this.#device
+    const { takeOver } = await this.#module
     const { name, storage, outbox } = await this.#opening
-    const places = await this.#updatePlaces((before) => before)
+    const places = await this.#updateStorageMap((before) => before)
     let taken = 0
     for (const other of new Set(Object.values(places))) {
       if (other !== name) taken += await takeOver(await this.#storage(other), storage)
@@ -132,8 +132,8 @@ export class Offline {
   #changed(overlay: Overlay | undefined): void {
     this.#user.changed(overlay)
     if (this.#opened === undefined) return
-    const { outbox, keeper } = this.#opened
-    keeper.note()
+    const { outbox, copyWriter } = this.#opened
+    copyWriter.note()
     this.#report(outbox)
     if (outbox.writes.length > 0 || !this.#isTemporary || this.#hello === undefined) return
     this.#isTemporary = false
@@ -158,27 +158,23 @@ export class Offline {
     this.#reported = NONE_REFUSED
     this.#losses++
     this.#hello = undefined
-    this.#opened?.keeper.flush()
+    this.#opened?.copyWriter.flush()
     this.#opened?.outbox.lost()
   }
 
   /** Reads a path or glob locally; undefined if nothing is cached. */
-  async known(pattern: string, watched?: Value): Promise<Value | undefined> {
-    const { knownLocally } = await this.#device
-    return this.#read(({ storage, outbox }) =>
-      knownLocally(storage, pattern, outbox.shown, watched),
-    )
+  async read(pattern: string, watched?: Value): Promise<Value | undefined> {
+    const { readLocally } = await this.#module
+    return this.#read(({ storage, outbox }) => readLocally(storage, pattern, outbox.shown, watched))
   }
 
   async count(target: string, watched?: Value): Promise<Count | undefined> {
-    const { countedLocally } = await this.#device
-    return this.#read(({ storage, outbox }) =>
-      countedLocally(storage, target, outbox.shown, watched),
-    )
+    const { countLocally } = await this.#module
+    return this.#read(({ storage, outbox }) => countLocally(storage, target, outbox.shown, watched))
   }
 
   /** Caches the node's answer, and returns it with pending writes applied. */
-  async seen(pattern: string, value: Value): Promise<Value> {
+  async cacheRead(pattern: string, value: Value): Promise<Value> {
     const { storage, outbox } = await this.#opening
     const kept = await storage.copy(pattern)
     // A watch keeps its own copy, with a version.
@@ -187,25 +183,25 @@ export class Offline {
         .keepCopies(new Map([[pattern, { value, version: undefined }]]))
         .catch((error: unknown) => this.#failed(error))
     }
-    return (await this.#device).overlaid(pattern, value, outbox.shown)
+    return (await this.#module).overlaid(pattern, value, outbox.shown)
   }
 
   /** Schedules caching of a watch's new value. */
-  shown(subject: Subject): void {
-    this.#opened?.keeper.note(subject)
+  cacheWatch(shared: SharedWatch): void {
+    this.#opened?.copyWriter.note(shared)
   }
 
   /** Fills a watch from its cached copy. */
-  async recall(subject: Subject): Promise<void> {
+  async loadCached(shared: SharedWatch): Promise<void> {
     try {
-      const { copiesOf, overlayOf } = await this.#device
+      const { copiesOf, overlayOf } = await this.#module
       const [{ copy: kept, whole }, { shown }] = await this.#read(
         async ({ storage, outbox }) =>
-          [await copiesOf(storage, subject.pattern, outbox.shown.length > 0), outbox] as const,
+          [await copiesOf(storage, shared.pattern, outbox.shown.length > 0), outbox] as const,
       )
-      if (kept !== undefined) subject.remember(kept.value, kept.version)
-      subject.whole = whole
-      subject.setOverlay(overlayOf(shown))
+      if (kept !== undefined) shared.setCached(kept.value, kept.version)
+      shared.whole = whole
+      shared.setOverlay(overlayOf(shown))
     } catch (error) {
       this.#failed(error)
     }
@@ -230,7 +226,7 @@ export class Offline {
 
   /** Retries or dismisses the refused writes at a path or glob. */
   async decide(what: 'retry' | 'dismiss', pattern: string): Promise<void> {
-    const { refusedAt } = await this.#device
+    const { refusedAt } = await this.#module
     await (await this.#opening).outbox[what](refusedAt(pattern))
   }
 
@@ -239,8 +235,8 @@ export class Offline {
     this.#closed = true
     this.#cancelReopen?.()
     try {
-      const { storage, outbox, keeper } = this.#opened ?? (await this.#opening)
-      keeper.flush()
+      const { storage, outbox, copyWriter } = this.#opened ?? (await this.#opening)
+      copyWriter.flush()
       outbox.close()
       if (erase) await storage.erase()
     } catch (error) {
@@ -251,19 +247,19 @@ export class Offline {
   }
 
   /** Reads from the storage, and again if the principal changed meanwhile. */
-  async #read<T>(find: (opened: Opened) => Promise<T>): Promise<T> {
+  async #read<T>(find: (opened: OpenStorage) => Promise<T>): Promise<T> {
     const opening = this.#opening
     const found = await find(await opening)
     return opening === this.#opening ? found : this.#read(find)
   }
 
-  async #open(): Promise<Opened> {
-    const { placed } = await this.#device
-    const places = await this.#updatePlaces(placed)
-    return this.#enter(places['last']!)
+  async #open(): Promise<OpenStorage> {
+    const { selectByToken } = await this.#module
+    const places = await this.#updateStorageMap(selectByToken)
+    return this.#openStorage(places['last']!)
   }
 
-  async #reopenOnFailure(opening: Promise<Opened>): Promise<void> {
+  async #reopenOnFailure(opening: Promise<OpenStorage>): Promise<void> {
     this.#cancelReopen?.()
     try {
       await opening
@@ -282,12 +278,12 @@ export class Offline {
   }
 
   /** Switches storage: by default to the token's, or to an unused one. */
-  async #switchStorage(choose?: Choice): Promise<void> {
+  async #switchStorage(choose?: StorageChoice): Promise<void> {
     const before = this.#opening.catch(() => undefined)
     this.#opened = undefined
     const now = (this.#opening = before.then(async (current) => {
       const opened = current ?? (await this.#open())
-      return this.#leave(opened, choose).catch((error: unknown) => {
+      return this.#openChosen(opened, choose).catch((error: unknown) => {
         opened.outbox.close()
         throw error
       })
@@ -296,48 +292,50 @@ export class Offline {
     try {
       const opened = await now
       // Skip this if another switch has begun.
-      if (this.#opening === now) this.#use(opened)
-      if ((await before) !== opened) this.#user.moved()
+      if (this.#opening === now) this.#activate(opened)
+      if ((await before) !== opened) this.#user.principalChanged()
     } catch (error) {
       this.#failed(error)
     }
   }
 
   /** Opens the chosen storage, or returns the current one if it is chosen. */
-  async #leave(opened: Opened, choice?: Choice): Promise<Opened> {
-    const { name, storage, outbox, keeper } = opened
-    const choose = choice ?? (await this.#device).placed
+  async #openChosen(opened: OpenStorage, choice?: StorageChoice): Promise<OpenStorage> {
+    const { name, storage, outbox, copyWriter } = opened
+    const choose = choice ?? (await this.#module).selectByToken
     const busy = (await storage.outgoing()).writes.length > 0
-    const places = await this.#updatePlaces((before, resident) =>
-      choose(before, resident, { name, busy }),
+    const places = await this.#updateStorageMap((before, user) =>
+      choose(before, user, { name, busy }),
     )
     const next = places['last']!
     if (next === name) return opened
-    keeper.flush()
+    copyWriter.flush()
     outbox.close()
     // Clear an unassigned storage, since the next unknown user gets it.
     if (!Object.values(places).includes(name)) await storage.forget()
-    return this.#enter(next)
+    return this.#openStorage(next)
   }
 
   /** Returns a storage by name. The first storage also records the owners of all. */
   async #storage(name: string): Promise<Storage> {
-    const { storageOf } = await this.#device
+    const { storageOf } = await this.#module
     const storage = this.#storages.get(name) ?? storageOf(name, this.#user.directory)
     this.#storages.set(name, storage)
     return storage
   }
 
-  async #updatePlaces(change: (places: Places, resident: Resident) => Places): Promise<Places> {
-    const resident = { base: this.#user.name, key: this.#key! }
-    const storage = await this.#storage(resident.base)
-    return storage.arrange((places) => change(places, resident))
+  async #updateStorageMap(
+    change: (places: StorageMap, user: StorageUser) => StorageMap,
+  ): Promise<StorageMap> {
+    const user = { base: this.#user.name, key: this.#tokenKey! }
+    const storage = await this.#storage(user.base)
+    return storage.updateStorageMap((places) => change(places, user))
   }
 
-  async #enter(name: string): Promise<Opened> {
-    const { CopyKeeper, Outbox, durationOf, overlayOf } = await this.#device
+  async #openStorage(name: string): Promise<OpenStorage> {
+    const { CopyWriter, Outbox, lifetimeOf, overlayOf } = await this.#module
     const storage = await this.#storage(name)
-    this.#user.status.change({ storage: durationOf(await storage.open()) })
+    this.#user.status.change({ storage: lifetimeOf(await storage.open()) })
     const outbox = await Outbox.open(storage, {
       ...this.#user,
       name,
@@ -347,11 +345,11 @@ export class Offline {
       name,
       storage,
       outbox,
-      keeper: new CopyKeeper(storage, (error) => this.#failed(error)),
+      copyWriter: new CopyWriter(storage, (error) => this.#failed(error)),
     }
   }
 
-  #use(opened: Opened): Opened {
+  #activate(opened: OpenStorage): OpenStorage {
     this.#opened = opened
     const { outbox } = opened
     outbox.observe(this.#observed)

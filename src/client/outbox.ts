@@ -2,7 +2,7 @@ import { elementsIn, membersIn } from '../core/json.ts'
 import type { Hello } from './connection.ts'
 import { byStamp, deliveriesOf } from './delivery.ts'
 import { assertDrafts, type Draft, stamped } from './draft.ts'
-import { ClientError, clientError, type Refusal, refusalOf, storageError } from './error.ts'
+import { ClientError, clientError, errorIn, refusalOf, storageError } from './error.ts'
 import { exclusively } from './exclusive.ts'
 import { assertSendable } from './message.ts'
 import { partsOf, type PendingWrite, type ShownWrite } from './overlay.ts'
@@ -17,11 +17,11 @@ const MAX_PENDING = 10_000
 
 /** Bounds of the exponential backoff after failed deliveries. */
 const FIRST_RETRY_MS = 2000
-const LAST_RETRY_MS = 120_000
+const MAX_RETRY_MS = 120_000
 
 /** Bounds of the backoff for retrying refused writes, in case rights or rules were fixed. */
-const FIRST_REVIEW_MS = 2000
-const LAST_REVIEW_MS = 3_600_000
+const FIRST_REQUEUE_MS = 2000
+const MAX_REQUEUE_MS = 3_600_000
 
 /** Time that a write waits for its answer. It is safe in the outbox, and the connection may be dead unnoticed. */
 const ANSWER_TIMEOUT_MS = 5000
@@ -65,8 +65,8 @@ export class Outbox {
   /** Set while the outbox waits after a failure. */
   #cancelRetry: (() => void) | undefined
   #cancelRefresh: (() => void) | undefined
-  #cancelReview: (() => void) | undefined
-  #reviews = 0
+  #cancelRequeue: (() => void) | undefined
+  #requeues = 0
   /** Number of appends in progress, and outcomes that arrived before their append returned. */
   #appending = 0
   readonly #earlyOutcomes = new Map<bigint, WriteOutcome | ClientError>()
@@ -131,20 +131,20 @@ export class Outbox {
     if (early instanceof ClientError) throw early
     if (early !== undefined) return { paths, outcome: early }
     const decided =
-      this.#online && this.#cancelRetry === undefined ? this.#answer(write.stamp) : 'pending'
+      this.#online && this.#cancelRetry === undefined ? this.#outcomeOf(write.stamp) : 'pending'
     this.#appended++
-    this.#show([...this.#writes.filter(({ stamp }) => stamp !== write.stamp), write])
+    this.#publish([...this.#writes.filter(({ stamp }) => stamp !== write.stamp), write])
     this.#broadcast?.postMessage('outbox')
-    this.#proceed()
+    this.#deliverIfDue()
     const outcome = await decided
     if (outcome instanceof ClientError) throw outcome
     return { paths, outcome }
   }
 
   /** Resolves with the outcome of a write, or with `pending` after a timeout. */
-  #answer(stamp: bigint): Promise<WriteOutcome | ClientError> {
+  #outcomeOf(stamp: bigint): Promise<WriteOutcome | ClientError> {
     return new Promise((resolve) => {
-      const cancel = this.#platform.after(ANSWER_TIMEOUT_MS, () => this.#decide(stamp, 'pending'))
+      const cancel = this.#platform.after(ANSWER_TIMEOUT_MS, () => this.#resolve(stamp, 'pending'))
       this.#waiting.set(stamp, (outcome) => {
         cancel()
         resolve(outcome)
@@ -157,13 +157,13 @@ export class Outbox {
     this.#online = true
     this.#takesBatches = hello.batches === true
     if (this.#appending === 0) this.#earlyOutcomes.clear()
-    const offset = this.#stamps.meet(hello)
+    const offset = this.#stamps.syncWith(hello)
     try {
       // Rights and rules may have changed, so retry refused writes now.
-      this.#stopReviews()
+      this.#resetRequeues()
       // Start both transactions now, so that no delivery comes between them.
       await Promise.all([
-        this.#storage.requeue(isMendable, this.#platform.randomHex(32)),
+        this.#storage.requeue(isRetryable, this.#platform.randomHex(32)),
         this.#storage.rewrite((record, writes) =>
           this.#stamps.corrected({ ...record, offset }, writes),
         ),
@@ -172,7 +172,7 @@ export class Outbox {
     } catch (error) {
       this.#user.status.change({ lastError: storageError(error) })
     }
-    this.#proceed()
+    this.#deliverIfDue()
   }
 
   /** Resolves unanswered writes as `pending` when the connection is lost. */
@@ -197,17 +197,17 @@ export class Outbox {
     const { writes, refused } = found
     this.#refused = refused
     this.#user.status.change({ refused })
-    this.#show(writes)
-    this.#planReview()
+    this.#publish(writes)
+    this.#scheduleRequeue()
     const left = new Set(writes.map(({ stamp }) => stamp))
     for (const stamp of waiting) {
       if (left.has(stamp)) continue
       const failed = refused.find(({ write }) => write.stamp === stamp)
-      this.#decide(stamp, failed === undefined ? 'written' : new ClientError(failed.error))
+      this.#resolve(stamp, failed === undefined ? 'written' : new ClientError(failed.error))
     }
   }
 
-  #show(writes: readonly PendingWrite[]): void {
+  #publish(writes: readonly PendingWrite[]): void {
     if (this.#closed) return
     this.#writes = writes
     this.#user.status.change({ pending: writes.length, ready: true })
@@ -217,7 +217,7 @@ export class Outbox {
   /** Delivers writes adopted from another storage. */
   async adopted(): Promise<void> {
     await this.refresh()
-    this.#proceed()
+    this.#deliverIfDue()
   }
 
   /** Queues refused writes for delivery again. */
@@ -225,7 +225,7 @@ export class Outbox {
     if ((await this.#storage.requeue(chosen, this.#platform.randomHex(32))) === 0) return
     await this.refresh()
     this.#broadcast?.postMessage('outbox')
-    this.#proceed()
+    this.#deliverIfDue()
   }
 
   async dismiss(chosen: (refused: RefusedWrite) => boolean): Promise<void> {
@@ -235,20 +235,20 @@ export class Outbox {
   }
 
   /** Schedules a retry of fixable refusals, with backoff. */
-  #planReview(): void {
-    if (this.#closed || !this.#online || !this.#refused.some(isMendable)) return
-    const waitMs = Math.min(LAST_REVIEW_MS, FIRST_REVIEW_MS * 2 ** this.#reviews)
-    this.#cancelReview ??= this.#platform.after(waitMs, () => {
-      this.#cancelReview = undefined
-      this.#reviews++
-      if (this.#online) this.retry(isMendable).catch((error: unknown) => this.#postpone(error))
+  #scheduleRequeue(): void {
+    if (this.#closed || !this.#online || !this.#refused.some(isRetryable)) return
+    const waitMs = Math.min(MAX_REQUEUE_MS, FIRST_REQUEUE_MS * 2 ** this.#requeues)
+    this.#cancelRequeue ??= this.#platform.after(waitMs, () => {
+      this.#cancelRequeue = undefined
+      this.#requeues++
+      if (this.#online) this.retry(isRetryable).catch((error: unknown) => this.#backOff(error))
     })
   }
 
-  #stopReviews(): void {
-    this.#cancelReview?.()
-    this.#cancelReview = undefined
-    this.#reviews = 0
+  #resetRequeues(): void {
+    this.#cancelRequeue?.()
+    this.#cancelRequeue = undefined
+    this.#requeues = 0
   }
 
   /** Schedules a refresh after another page changed the outbox. */
@@ -265,7 +265,7 @@ export class Outbox {
     this.#closed = true
     this.#cancelRetry?.()
     this.#cancelRefresh?.()
-    this.#stopReviews()
+    this.#resetRequeues()
     this.lost()
     this.#broadcast?.close()
     this.#broadcast = undefined
@@ -285,7 +285,7 @@ export class Outbox {
   }
 
   /** Starts delivering, unless a backoff is running. */
-  #proceed(): void {
+  #deliverIfDue(): void {
     if (this.#cancelRetry === undefined) void this.#deliver()
   }
 
@@ -297,16 +297,16 @@ export class Outbox {
     try {
       while (this.#isDeliveryDue && this.#online && !this.#closed) {
         this.#isDeliveryDue = false
-        await exclusively(this.#platform, this.#user.name, () => this.#rounds())
+        await exclusively(this.#platform, this.#user.name, () => this.#drain())
       }
     } catch (error) {
-      this.#postpone(error)
+      this.#backOff(error)
     } finally {
       this.#delivering = false
     }
   }
 
-  async #rounds(): Promise<void> {
+  async #drain(): Promise<void> {
     const failures = this.#failures
     const sent = new Set<string>()
     for (;;) {
@@ -365,8 +365,7 @@ export class Outbox {
       const members = membersIn(results[at] ?? '{}')
       const outcome = members.get('outcome')
       const error = members.get('error')
-      const failure =
-        error === undefined ? undefined : new ClientError(JSON.parse(error) as Refusal)
+      const failure = error === undefined ? undefined : errorIn(error)
       if (failure === undefined && outcome === undefined) {
         throw clientError('ANSWER_INVALID', 'a delivery was not answered in full')
       }
@@ -380,34 +379,34 @@ export class Outbox {
         continue
       }
       if (outcome !== '"overruled"') written.add(write)
-      this.#decide(write.stamp, JSON.parse(outcome!) as WriteOutcome)
+      this.#resolve(write.stamp, JSON.parse(outcome!) as WriteOutcome)
     }
     if (settled.length > 0) this.#failures = 0
     await this.#storage.settle({ settled, written, refused, receipts })
     const lastError = refused.at(-1)?.error
     if (lastError === undefined) {
       const gone = new Set(settled.map(({ stamp }) => stamp))
-      this.#show(this.#writes.filter(({ stamp }) => !gone.has(stamp)))
+      this.#publish(this.#writes.filter(({ stamp }) => !gone.has(stamp)))
     } else {
       this.#user.status.change({ lastError: new ClientError(lastError) })
       // Refresh first, so that callers find the refusal in the sync state.
       await this.refresh()
-      for (const { write, error } of refused) this.#decide(write.stamp, new ClientError(error))
+      for (const { write, error } of refused) this.#resolve(write.stamp, new ClientError(error))
     }
     this.#broadcast?.postMessage('outbox')
     if (stopped !== undefined) throw stopped
   }
 
-  #decide(stamp: bigint, outcome: WriteOutcome | ClientError): void {
-    const tell = this.#waiting.get(stamp)
+  #resolve(stamp: bigint, outcome: WriteOutcome | ClientError): void {
+    const resolve = this.#waiting.get(stamp)
     this.#waiting.delete(stamp)
-    if (tell !== undefined) tell(outcome)
+    if (resolve !== undefined) resolve(outcome)
     else if (this.#appending > 0) this.#earlyOutcomes.set(stamp, outcome)
   }
 
   /** Resolves unanswered writes as `pending`, and schedules a retry. */
-  #postpone(thrown: unknown): void {
-    const error = thrown instanceof ClientError ? thrown : storageError(thrown)
+  #backOff(thrown: unknown): void {
+    const error = storageError(thrown)
     for (const resolve of this.#waiting.values()) resolve('pending')
     this.#waiting.clear()
     this.#failures++
@@ -415,7 +414,7 @@ export class Outbox {
     if (this.#online) this.#user.status.change({ lastError: error })
     // Back off only after repeated disconnects, which the delivery itself may cause.
     else if (this.#failures === 1) return
-    const waitMs = Math.min(LAST_RETRY_MS, FIRST_RETRY_MS * 2 ** (this.#failures - 1))
+    const waitMs = Math.min(MAX_RETRY_MS, FIRST_RETRY_MS * 2 ** (this.#failures - 1))
     // The timer runs while offline too, so that a brief connection can be used at once.
     this.#cancelRetry = this.#platform.after(waitMs, () => {
       this.#cancelRetry = undefined
@@ -433,7 +432,7 @@ function isTransient({ status, code }: ClientError): boolean {
 }
 
 /** True if a retry may succeed after a fix of rights, filters, schemas or the node, or under a new client id. */
-function isMendable({ error: { status, code } }: RefusedWrite): boolean {
+function isRetryable({ error: { status, code } }: RefusedWrite): boolean {
   return (
     status === 403 ||
     /^SKERRY_(FILTER_REFUSED|SCHEMA_VIOLATED|BATCH_UNSUPPORTED|STAMP_PASSED)$/.test(code)

@@ -11,7 +11,7 @@ export interface PageListener {
  * Listens to the page lifecycle and network events of a browser. Returns a function that stops
  * listening.
  */
-export function followPage(listener: PageListener): () => void {
+export function watchLifecycle(listener: PageListener): () => void {
   const { document } = globals
   const window = globals.addEventListener === undefined ? undefined : (globals as EventSource)
   const frozen = (): void => listener.frozen()

@@ -33,17 +33,17 @@ class WatchStore {
     this.#pattern = pattern
   }
 
-  readonly subscribe = (tell: () => void): (() => void) => {
+  readonly subscribe = (onChange: () => void): (() => void) => {
     const watch = this.#client.watch<unknown>(this.#pattern)
-    const look = (): void => {
+    const refresh = (): void => {
       const { value, live, failure } = watch
       this.#seen = Object.freeze({ value, live, failure })
     }
     watch.listen(() => {
-      look()
-      tell()
+      refresh()
+      onChange()
     })
-    look()
+    refresh()
     return () => watch.close()
   }
 
@@ -91,7 +91,10 @@ export function useWatch(client: object, path: string, options?: object): Seen<u
 export function useSync(client: Pick<Client, 'sync'>): SyncState {
   const source = useMemo(() => {
     const { sync } = client
-    return { subscribe: (tell: () => void) => sync.subscribe(tell), state: () => sync.state }
+    return {
+      subscribe: (onChange: () => void) => sync.subscribe(onChange),
+      state: () => sync.state,
+    }
   }, [client])
   return useSyncExternalStore(source.subscribe, source.state, unconnected)
 }

@@ -1,4 +1,4 @@
-import { clientError, ClientError, type Refusal } from './error.ts'
+import { clientError, type ClientError, errorIn } from './error.ts'
 import { after } from './platform.ts'
 
 const MAX_WAITING = 1000
@@ -43,7 +43,7 @@ export class Requests {
     return new Promise((resolve, reject) => {
       const waiting = { text, repeatable, sent: this.#send(text), resolve, reject }
       this.#waiting.set(id, waiting)
-      if (!waiting.sent) this.#await(id, waiting)
+      if (!waiting.sent) this.#queue(id, waiting)
     })
   }
 
@@ -57,7 +57,7 @@ export class Requests {
     waiting.cancel?.()
     const error = members.get('error')
     if (error === undefined) waiting.resolve(members.get('result') ?? 'null')
-    else waiting.reject(new ClientError(JSON.parse(error) as Refusal))
+    else waiting.reject(errorIn(error))
     return true
   }
 
@@ -73,8 +73,8 @@ export class Requests {
   lost(offline: boolean): void {
     for (const [id, waiting] of this.#waiting) {
       if (!waiting.sent) {
-        if (offline) this.#giveUp(id)
-      } else if (waiting.repeatable) this.#await(id, waiting)
+        if (offline) this.#failIfUnsent(id)
+      } else if (waiting.repeatable) this.#queue(id, waiting)
       else this.#fail(id, clientError('CONNECTION_LOST'))
     }
   }
@@ -84,13 +84,13 @@ export class Requests {
   }
 
   /** Starts the timeout of an unsent request. Requests sent at once need no timer. */
-  #await(id: number, waiting: Waiting): void {
+  #queue(id: number, waiting: Waiting): void {
     waiting.sent = false
     waiting.cancel?.()
-    waiting.cancel = after(UNSENT_TIMEOUT_MS, () => this.#giveUp(id))
+    waiting.cancel = after(UNSENT_TIMEOUT_MS, () => this.#failIfUnsent(id))
   }
 
-  #giveUp(id: number): void {
+  #failIfUnsent(id: number): void {
     if (this.#waiting.get(id)?.sent === false) {
       this.#fail(id, clientError('OFFLINE', 'the request was not sent'))
     }

@@ -19,7 +19,7 @@ export function applySetting<T = unknown>(
 ): () => void {
   // A typed client has the same methods, but knows no paths of trials.
   const client = anyClient as Client
-  let turn = Promise.resolve()
+  let queue = Promise.resolve()
   let isEnded = false
   let trial: { readonly path: string; readonly watch: { close(): void } } | undefined
   let last: { readonly version: bigint; readonly error: string | undefined } | undefined
@@ -35,7 +35,7 @@ export function applySetting<T = unknown>(
     if (client.sync.state.online) await client.applied(entry.path, last)
   }
 
-  const look = (): void => void (turn = turn.then(step).catch(failed))
+  const scheduleStep = (): void => void (queue = queue.then(step).catch(failed))
   let wasOnline = false
 
   function followNode(): void {
@@ -46,18 +46,18 @@ export function applySetting<T = unknown>(
     trial?.watch.close()
     const own = trialPath(path, client.node!)
     // A token that may read only the setting itself takes no part in trials.
-    trial = { path: own, watch: client.watch(own, look, leaveTrials) }
+    trial = { path: own, watch: client.watch(own, scheduleStep, leaveTrials) }
   }
 
   function leaveTrials(): void {
     trial?.watch.close()
     trial = undefined
-    look()
+    scheduleStep()
   }
 
   followNode()
   const unfollow = client.sync.subscribe(followNode)
-  const watch = client.watch(path, look, failed)
+  const watch = client.watch(path, scheduleStep, failed)
   return () => {
     isEnded = true
     unfollow()

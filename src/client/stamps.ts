@@ -25,7 +25,7 @@ export class Stamps {
   }
 
   /** Records the node's time, and returns its offset from the device's clock. */
-  meet({ time, maxClockDriftMs }: Hello): bigint {
+  syncWith({ time, maxClockDriftMs }: Hello): bigint {
     this.#maxDriftMs = maxClockDriftMs
     this.#origin = time - this.#platform.ticks()
     return time - this.#platform.wallClock()

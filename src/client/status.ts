@@ -1,6 +1,6 @@
 import type { ClientError } from './error.ts'
 import { EVERYTHING } from '../core/path.ts'
-import { tell } from './listeners.ts'
+import { notify } from './listeners.ts'
 import type { RefusedWrite } from './storage.ts'
 
 /** The paths and globs that a token allows, by verb. */
@@ -94,6 +94,6 @@ export class SyncStatus {
   /** Updates the state; for the client's own use. */
   change(changes: Partial<SyncState>): void {
     this.#state = Object.freeze({ ...this.#state, ...changes })
-    tell(this.#listeners, this.#state)
+    notify(this.#listeners, this.#state)
   }
 }

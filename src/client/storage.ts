@@ -4,7 +4,7 @@ import { patternOf } from '../core/query/target.ts'
 import { type Engine, MemoryEngine, type Step, type Table, type TableName } from './engine.ts'
 import type { Refusal } from './error.ts'
 import { overlaid, partsOf, type PendingWrite } from './overlay.ts'
-import type { Places } from './places.ts'
+import type { StorageMap } from './storage-map.ts'
 import { randomHex } from './platform.ts'
 import { dropReceipts, keepReceipts, readReceipts, type ReceiptRow } from './receipts.ts'
 
@@ -71,7 +71,7 @@ const MAX_COPIES = 500
  */
 export class Storage {
   readonly #connect: Connect
-  #make = newRecord
+  #newRecord = newRecord
   #opening: Promise<Engine> | undefined
   /** The pending writes last seen, for refilling a wiped database. */
   #writes: readonly PendingWrite[] = []
@@ -83,7 +83,7 @@ export class Storage {
 
   /** Opens or creates the storage; resolves to whether it is durable. */
   async open(make: () => ClientRecord = newRecord): Promise<boolean> {
-    this.#make = make
+    this.#newRecord = make
     return (await this.#engine()).lasts
   }
 
@@ -225,10 +225,10 @@ export class Storage {
   copy(pattern: string): Promise<KeptCopy | undefined> {
     return this.#read(['copies', 'outbox'], async ({ copies, outbox }) => {
       const [copy, rows] = await Promise.all([copies.get(pattern), outbox.all()])
-      if (copy !== undefined) return completed(pattern, copy as KeptCopy, landedIn(rows))
+      if (copy !== undefined) return withDelivered(pattern, copy as KeptCopy, landedIn(rows))
       // Without a copy, this device's own writes are still known.
       const blank = { value: isGlob(pattern) ? [] : null, version: undefined }
-      const known = completed(pattern, blank, landedIn(rows))
+      const known = withDelivered(pattern, blank, landedIn(rows))
       return known === blank ? undefined : known
     })
   }
@@ -241,7 +241,7 @@ export class Storage {
       const put = (pattern: string, copy: KeptCopy): void => {
         copies.put({ pattern, ...copy, keptAtMs: Date.now() })
       }
-      for (const [pattern, copy] of kept) put(pattern, completed(pattern, copy, landed))
+      for (const [pattern, copy] of kept) put(pattern, withDelivered(pattern, copy, landed))
       const others = patterns.filter((pattern) => !kept.has(pattern))
       // Evict query results first, so that they don't displace a whole list.
       others.sort((a, b) => Number(a === patternOf(a)) - Number(b === patternOf(b)))
@@ -250,7 +250,7 @@ export class Storage {
       for (const pattern of others) {
         if (!landed.flatMap(partsOf).some(({ path }) => concerns(path, pattern))) continue
         const copy = (await copies.get(pattern)) as KeptCopy
-        const next = completed(pattern, copy, landed)
+        const next = withDelivered(pattern, copy, landed)
         if (next !== copy) put(pattern, next)
       }
       for (const write of landed) outbox.delete(keyOf(write))
@@ -259,11 +259,11 @@ export class Storage {
   }
 
   /** Updates the map of users to storages, which the device's first storage keeps. */
-  async arrange(change: (places: Places) => Places): Promise<Places> {
-    let places: Places | undefined
+  async updateStorageMap(change: (places: StorageMap) => StorageMap): Promise<StorageMap> {
+    let places: StorageMap | undefined
     try {
       await this.#change(['record'], async ({ record }) => {
-        const found = (await record.get('places')) as { places: Places } | undefined
+        const found = (await record.get('places')) as { places: StorageMap } | undefined
         places = change(found?.places ?? {})
         if (JSON.stringify(places) !== JSON.stringify(found?.places)) {
           record.put({ key: 'places', places })
@@ -288,7 +288,8 @@ export class Storage {
     await this.#change(['record'], async ({ record }) => {
       const before = await recordIn(record)
       // Additions under the old client id would need the dropped receipts.
-      if (await dropReceipts(record)) record.put({ ...before, client: this.#make().client, key: 0 })
+      if (await dropReceipts(record))
+        record.put({ ...before, client: this.#newRecord().client, key: 0 })
     })
   }
 
@@ -325,7 +326,7 @@ export class Storage {
 
   #engine(): Promise<Engine> {
     if (this.#opening === undefined) {
-      const opening = this.#connect((engine) => this.#begin(engine))
+      const opening = this.#connect((engine) => this.#initialise(engine))
       this.#opening = opening
       // After a failure, the next transaction opens the engine again.
       opening.catch(() => {
@@ -335,11 +336,11 @@ export class Storage {
     return this.#opening
   }
 
-  async #begin(engine: Engine): Promise<Engine> {
+  async #initialise(engine: Engine): Promise<Engine> {
     const writes = this.#writes
     await engine.change(['record', 'outbox'], async ({ record, outbox }) => {
       if ((await record.get(0)) !== undefined) return
-      const made = this.#make()
+      const made = this.#newRecord()
       // Keep the clock above the restored writes.
       record.put({ ...made, mark: writes.at(-1)?.stamp ?? made.mark, key: 0 })
       for (const write of writes) outbox.put(rowOf(write))
@@ -375,7 +376,7 @@ function landedIn(rows: readonly unknown[]): readonly OutboxRow[] {
 }
 
 /** Applies delivered writes to a copy. A changed copy loses its version, so a watch can't resume from it. */
-function completed(pattern: string, copy: KeptCopy, landed: readonly OutboxRow[]): KeptCopy {
+function withDelivered(pattern: string, copy: KeptCopy, landed: readonly OutboxRow[]): KeptCopy {
   const value = overlaid(pattern, copy.value, landed.flatMap(partsOf))
   return value === copy.value ? copy : { ...copy, value, version: undefined }
 }

@@ -1,5 +1,5 @@
 /** A key for a token that does not reveal it. All tokens of one JWT subject have the same key. */
-export function keyOf(token: string): string {
+export function tokenKey(token: string): string {
   try {
     const claims = atob(token.split('.')[1]!.replaceAll('-', '+').replaceAll('_', '/'))
     const { sub } = JSON.parse(claims) as { sub?: string }

@@ -33,7 +33,7 @@ export async function bench(main: string, flags: BenchFlags): Promise<void> {
     const bare = await startBare(main)
     sides.push(bare)
     if (against !== undefined)
-      tell(`writes below '${path}/' at ${shownAddresses(url)}, and deletes that at the end`)
+      note(`writes below '${path}/' at ${shownAddresses(url)}, and deletes that at the end`)
     const target = { url, path, ...(token !== undefined && { token }) }
     const ours = new Load(target, seconds, stop.signal)
     const beside = new Load({ url: bare.url, path }, seconds, stop.signal)
@@ -46,7 +46,7 @@ export async function bench(main: string, flags: BenchFlags): Promise<void> {
 async function ownNode(main: string, sides: Side[]): Promise<string> {
   const node = await startNode(main)
   sides.push(node)
-  tell(`measures a node of its own, which keeps its data in ${node.dir} until the end`)
+  note(`measures a node of its own, which keeps its data in ${node.dir} until the end`)
   return node.url
 }
 
@@ -61,7 +61,7 @@ async function compare(ours: Load, bare: Load, path: string): Promise<Comparison
   } finally {
     await bare.close()
     await ours.clean().catch((error: unknown) => {
-      tell(
+      note(
         `what it wrote may still be below '${path}/'; delete '${path}/writes/*', '${path}/live/*'`,
       )
       throw error
@@ -97,6 +97,6 @@ function rate({ perSecond }: Figures): string {
   return `${Math.round(perSecond).toLocaleString('en')}/s`
 }
 
-function tell(line: string): void {
+function note(line: string): void {
   process.stderr.write(`bench: ${line}\n`)
 }

@@ -59,7 +59,7 @@ function nameOverruled(screen: Screen, outcomes: readonly Outcome[]): void {
   screen.line('Written on several while apart; the newest version of each path won everywhere:')
   screen.table(
     disputed.map(({ path, standing, overruled }) => {
-      return [path, said(standing), `over: ${said(overruled)}`]
+      return [path, describe(standing), `over: ${describe(overruled)}`]
     }),
   )
   screen.line()
@@ -71,7 +71,7 @@ function nameOverruled(screen: Screen, outcomes: readonly Outcome[]): void {
 }
 
 /** `edited on leader and north, created on south`. */
-function said(writes: readonly Write[]): string {
+function describe(writes: readonly Write[]): string {
   const kinds = [...new Set(writes.map(({ kind }) => kind))]
   return kinds.map((kind) => `${kind} on ${nodesOf(writes, kind)}`).join(', ')
 }
@@ -91,7 +91,7 @@ function assertNothingLost(
 ): void {
   const lost = outcomes.filter(({ standing }) => standing.length === 0)
   for (const { path, overruled } of lost) {
-    screen.bad(`${path}: some node lacks the newest of ${said(overruled)}`)
+    screen.bad(`${path}: some node lacks the newest of ${describe(overruled)}`)
   }
   for (const path of unknown) screen.bad(`${path}: shown, but nobody wrote it`)
   if (lost.length + unknown.length === 0) return

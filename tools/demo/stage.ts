@@ -26,7 +26,7 @@ export class Demo {
   #nodeFails: (error: unknown) => void = () => undefined
   #proxy: LinkProxy | undefined
   #dir: string | undefined
-  #clearing = false
+  #stopping = false
 
   constructor(main: string, flags: DemoFlags) {
     this.#main = main
@@ -39,7 +39,7 @@ export class Demo {
   async run(): Promise<void> {
     const stop = stopRequest()
     // Clean up after a second signal or an uncaught error too.
-    process.once('exit', () => this.#clearAtOnce())
+    process.once('exit', () => this.#cleanUpNow())
     const interrupted = stop.then(() => {
       throw skerryError('DEMO_FAILED', 'it was stopped before its end')
     })
@@ -47,7 +47,7 @@ export class Demo {
       await Promise.race([this.#play(), interrupted, this.#nodeFailed])
       if (this.#flags.once !== true) await Promise.race([stop, this.#nodeFailed])
     } finally {
-      await this.#clear()
+      await this.#cleanUp()
     }
   }
 
@@ -55,7 +55,7 @@ export class Demo {
     const screen = this.#screen
     screen.title('Skerry: three nodes, real data, and a link that breaks')
     const nodes = await this.#start()
-    await new Story(screen, nodes, this.#proxy!).tell()
+    await new Story(screen, nodes, this.#proxy!).run()
     screen.good('Converged: the three nodes are equal, and nothing that was acknowledged is lost.')
     if (this.#flags.once !== true) this.#invite(nodes)
     else screen.line(`Without --once the nodes stay up, with a dashboard at ${nodes.leader.url}`)
@@ -80,7 +80,7 @@ export class Demo {
   }
 
   #node(name: string, offset: number, leader?: string): Promise<NodeProcess> {
-    if (this.#clearing) throw skerryError('DEMO_FAILED', 'it was stopped before its end')
+    if (this.#stopping) throw skerryError('DEMO_FAILED', 'it was stopped before its end')
     const port = this.#flags.port === 0 ? 0 : this.#flags.port + offset
     const dir = join(this.#dir!, name)
     const start = { name, main: this.#main, port, dir, ...(leader && { leader }) }
@@ -104,15 +104,15 @@ export class Demo {
     screen.good(`Open ${leader.url} in a browser to see the dashboard.`)
   }
 
-  async #clear(): Promise<void> {
-    this.#clearing = true
+  async #cleanUp(): Promise<void> {
+    this.#stopping = true
     this.#proxy?.close()
     await Promise.all(this.#processes.map((node) => node.stop()))
-    this.#clearAtOnce()
+    this.#cleanUpNow()
   }
 
-  #clearAtOnce(): void {
-    this.#clearing = true
+  #cleanUpNow(): void {
+    this.#stopping = true
     for (const node of this.#processes) node.kill()
     if (this.#dir !== undefined) rmSync(this.#dir, { recursive: true, force: true })
   }

@@ -37,7 +37,7 @@ export class Story {
    * Runs all steps.
    * @throws SKERRY_DEMO_FAILED if the nodes don't converge, or anything is lost
    */
-  async tell(): Promise<void> {
+  async run(): Promise<void> {
     await this.#load()
     await this.#cut()
     await this.#heal()

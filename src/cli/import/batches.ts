@@ -24,13 +24,13 @@ const OBJECT = 0x7b
 
 /** Reads a file in batches, skipping the first `done` lines. */
 export async function* batchesOf(file: string, done: number): AsyncGenerator<Batch> {
-  const cutter = new Cutter(done)
-  for await (const lines of entryLines(file)) yield* cutter.cut(lines)
-  yield* cutter.end()
+  const batcher = new Batcher(done)
+  for await (const lines of entryLines(file)) yield* batcher.cut(lines)
+  yield* batcher.end()
 }
 
-class Cutter {
-  readonly #done: number
+class Batcher {
+  readonly #skipped: number
   #line = 0
   #parts: Uint8Array[] = []
   #bytes = 0
@@ -38,7 +38,7 @@ class Cutter {
   #from = 0
 
   constructor(done: number) {
-    this.#done = done
+    this.#skipped = done
   }
 
   *cut(lines: Uint8Array): Generator<Batch> {
@@ -46,7 +46,7 @@ class Cutter {
     for (let at = 0; at < lines.length;) {
       const end = lines.indexOf(NEWLINE, at) + 1 || lines.length
       this.#line++
-      if (this.#line <= this.#done || isBlank(lines, at, end)) {
+      if (this.#line <= this.#skipped || isBlank(lines, at, end)) {
         this.#take(lines.subarray(taken, at))
         taken = end
       } else {

@@ -4,7 +4,7 @@ import { csvLines } from './csv.ts'
 import { lineFault, type Row } from './row.ts'
 import { type TableOptions, tableRows } from './table.ts'
 
-export interface Reading extends Omit<TableOptions, 'leftOut'> {
+export interface ReadOptions extends Omit<TableOptions, 'leftOut'> {
   readonly encoding?: string | undefined
   /** The sheet of a workbook; by default the only one that is not empty. */
   readonly sheet?: string | undefined
@@ -21,7 +21,7 @@ const TABLE_FLAGS = { columns: '--columns', number: '--number', allRows: '--all-
 export async function contentsOf(
   bytes: Buffer,
   file: string,
-  reading: Reading,
+  reading: ReadOptions,
 ): Promise<readonly Row[] | string> {
   const options = {
     ...reading,

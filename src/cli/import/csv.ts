@@ -1,5 +1,5 @@
 import { CsvError, type Options, parse } from 'csv-parse/sync'
-import { type Cells, lineFault } from './row.ts'
+import { type TableLine, lineFault } from './row.ts'
 
 /** Candidate delimiters; the earlier one wins a tie. */
 const DELIMITERS = [',', ';', '\t']
@@ -20,7 +20,7 @@ const LENIENT: Options = {
 }
 
 export interface Csv {
-  readonly lines: Cells[]
+  readonly lines: TableLine[]
   readonly delimiter: string
 }
 
@@ -31,7 +31,7 @@ export interface Csv {
 export function csvLines(text: string, file: string): Csv {
   const separator = SEPARATOR_LINE.exec(text)
   const table = separator === null ? text : text.slice(separator[0].length)
-  const lines: Cells[] = []
+  const lines: TableLine[] = []
   let ended = separator === null ? 0 : 1
   // The parser counts a CRLF inside a field as two lines.
   let surplus = separator === null ? 0 : -1

@@ -4,8 +4,8 @@ import { lastSegment } from '../../core/path.ts'
 import { lineFault, type Row } from './row.ts'
 
 /** Members of an entry as `skerry list --json`, `get --json` and `export` print it. */
-const ENTRY = ['path', 'created', 'updated', 'data']
-const ENTRY_MAY = new Set([...ENTRY, 'index', 'origin', 'by', 'via'])
+const REQUIRED_ENTRY_MEMBERS = ['path', 'created', 'updated', 'data']
+const ALLOWED_ENTRY_MEMBERS = new Set([...REQUIRED_ENTRY_MEMBERS, 'index', 'origin', 'by', 'via'])
 
 /**
  * Reads the records of a JSON array, an object of records, or NDJSON.
@@ -68,8 +68,8 @@ function rowOf(text: string, line: number): Row {
 
 function isEntry(members: ReadonlyMap<string, string>): boolean {
   return (
-    ENTRY.every((name) => members.has(name)) &&
-    [...members.keys()].every((name) => ENTRY_MAY.has(name)) &&
+    REQUIRED_ENTRY_MEMBERS.every((name) => members.has(name)) &&
+    [...members.keys()].every((name) => ALLOWED_ENTRY_MEMBERS.has(name)) &&
     jsonKind(members.get('path')!) === 'string'
   )
 }
@@ -102,14 +102,14 @@ export function assertWhole(text: string, file: string): void {
   let [sound, broken] = [0, lines.length]
   while (broken - sound > 1) {
     const middle = (sound + broken) >> 1
-    if (isBeginning(lines.slice(0, middle).join('\n'))) sound = middle
+    if (isJsonPrefix(lines.slice(0, middle).join('\n'))) sound = middle
     else broken = middle
   }
   throw lineFault(file, broken, fault)
 }
 
 /** True if the text is a prefix of valid JSON. `JSON.parse` gives a position for some errors only. */
-function isBeginning(text: string): boolean {
+function isJsonPrefix(text: string): boolean {
   const fault = faultOf(text)
   if (fault === undefined || fault.startsWith('Unexpected end')) return true
   const position = /at position (\d+)/.exec(fault)

@@ -1,5 +1,5 @@
 import type { Column } from './columns.ts'
-import { type Cells, lineFault } from './row.ts'
+import { type TableLine, lineFault } from './row.ts'
 
 /** Blanks and apostrophes used to group digits. */
 const SPACERS = /[\s'’]/g
@@ -19,7 +19,7 @@ export class NumberFormat {
   }
 
   /** Detects the decimal separator from the first unambiguous number. */
-  learn(records: readonly Cells[], columns: readonly Column[]): void {
+  learn(records: readonly TableLine[], columns: readonly Column[]): void {
     const places = columns.filter(({ isNumber }) => isNumber).map(({ at }) => at)
     for (const { cells } of records) {
       if (this.#decimal !== undefined) return

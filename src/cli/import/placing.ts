@@ -1,17 +1,17 @@
 import { jsonKind, membersIn } from '../../core/json.ts'
 import { isReserved, pathFault } from '../../core/path.ts'
-import { contentsOf, type Reading } from './contents.ts'
+import { contentsOf, type ReadOptions } from './contents.ts'
 import { collectionsIn, elementRows, jsonRows } from './json.ts'
 import { lineFault, type Row } from './row.ts'
 
-export interface Placed {
+export interface PathRecord {
   readonly line: number
   /** A path, or a glob to push the record under a fresh index. */
   readonly path: string
   readonly data: string
 }
 
-export interface Placing extends Reading {
+export interface RecordOptions extends ReadOptions {
   /** A glob with one `*`, its last segment. */
   readonly into: string
   /** The field with the id; by default `id`, where a record has one. */
@@ -25,20 +25,20 @@ const ENDS = /^[\s\p{Cf}]+|[\s\p{Cf}]+$/gu
  * Reads the records of a user's own file, each with its path.
  * @throws SKERRY_FILE_INVALID naming the first line that can't be imported
  */
-export async function placedRecords(
+export async function pathRecords(
   bytes: Buffer,
   file: string,
-  placing: Placing,
-): Promise<Placed[]> {
-  const placer = new Placer(file, placing)
-  const text = await contentsOf(bytes, file, placing)
-  if (typeof text !== 'string') return placer.all(text)
-  const collections = placing.into === '*' ? collectionsIn(text, file) : undefined
-  if (collections === undefined) return placer.all(jsonRows(text, file))
+  options: RecordOptions,
+): Promise<PathRecord[]> {
+  const assigner = new PathAssigner(file, options)
+  const text = await contentsOf(bytes, file, options)
+  if (typeof text !== 'string') return assigner.all(text)
+  const collections = options.into === '*' ? collectionsIn(text, file) : undefined
+  if (collections === undefined) return assigner.all(jsonRows(text, file))
   return collections.flatMap((row) => {
-    const path = placer.pathOf(row.line, '*', row.key!)
+    const path = assigner.pathOf(row.line, '*', row.key!)
     if (!isCollection(row.data)) return [{ line: row.line, path, data: row.data }]
-    return placer.all(elementRows(row.data, row.line), `${path}/*`)
+    return assigner.all(elementRows(row.data, row.line), `${path}/*`)
   })
 }
 
@@ -51,18 +51,18 @@ function isRecord(data: string): boolean {
   return jsonKind(data) === 'object'
 }
 
-class Placer {
+class PathAssigner {
   readonly #file: string
-  readonly #placing: Placing
+  readonly #options: RecordOptions
   /** Line numbers by the paths already used. */
   readonly #lines = new Map<string, number>()
 
-  constructor(file: string, placing: Placing) {
+  constructor(file: string, options: RecordOptions) {
     this.#file = file
-    this.#placing = placing
+    this.#options = options
   }
 
-  all(rows: readonly Row[], into = this.#placing.into): Placed[] {
+  all(rows: readonly Row[], into = this.#options.into): PathRecord[] {
     return rows.map((row) => {
       const id = this.#idOf(row)
       const path = id === undefined ? into : this.#claim(row.line, this.pathOf(row.line, into, id))
@@ -89,7 +89,7 @@ class Placer {
   }
 
   #idOf({ line, data, key }: Row): string | undefined {
-    const { id: field } = this.#placing
+    const { id: field } = this.#options
     if (field === undefined && key !== undefined) return key
     const name = field ?? 'id'
     const value = isRecord(data) ? memberOf(membersIn(data), name) : undefined

@@ -3,7 +3,7 @@ import { assertWritable } from '../../core/path.ts'
 import { count, print } from '../output.ts'
 import { Progress } from '../progress.ts'
 import type { Remote } from '../remote.ts'
-import { type Placed, placedRecords, type Placing } from './placing.ts'
+import { type PathRecord, pathRecords, type RecordOptions } from './placing.ts'
 import { allBytes } from './source.ts'
 
 /** Size limit of the unpacked file, which is validated in memory before anything is written. */
@@ -20,10 +20,10 @@ const BATCH_CHARACTERS = 1024 * 1024
  */
 export async function importRecords(
   file: string,
-  placing: Omit<Placing, 'note'>,
+  options: Omit<RecordOptions, 'note'>,
   remote: Remote | undefined,
 ): Promise<void> {
-  const { into } = placing
+  const { into } = options
   if (!into.endsWith('*')) {
     throw skerryError('OPTION_INVALID', '--into', into, `records go to a glob, such as '${into}/*'`)
   }
@@ -31,7 +31,7 @@ export async function importRecords(
   const notes: string[] = []
   const note = (text: string): number => notes.push(`${text}\n`)
   const bytes = await allBytes(file, MAX_BYTES)
-  const records = await placedRecords(bytes, file, { ...placing, note })
+  const records = await pathRecords(bytes, file, { ...options, note })
   process.stderr.write(notes.join(''))
   const counted = count(records.length, 'record')
   if (remote === undefined) {
@@ -45,7 +45,11 @@ export async function importRecords(
   process.stderr.write(`${counted} imported${added}\n`)
 }
 
-async function writeAll(records: readonly Placed[], file: string, remote: Remote): Promise<void> {
+async function writeAll(
+  records: readonly PathRecord[],
+  file: string,
+  remote: Remote,
+): Promise<void> {
   const progress = new Progress('records', records.length)
   let done = 0
   try {
@@ -61,19 +65,19 @@ async function writeAll(records: readonly Placed[], file: string, remote: Remote
   }
 }
 
-async function write(batch: readonly Placed[], remote: Remote): Promise<void> {
+async function write(batch: readonly PathRecord[], remote: Remote): Promise<void> {
   const body = `[${batch.map(writeOf).join()}]`
   const headers = { 'content-type': 'application/json' }
   await (await remote.ask('POST', '/_skerry/batch', { body, headers })).text()
 }
 
-function writeOf({ path, data }: Placed): string {
+function writeOf({ path, data }: PathRecord): string {
   const op = path.endsWith('*') ? 'push' : 'set'
   return `{"op":"${op}","path":${JSON.stringify(path)},"data":${data}}`
 }
 
-function* batchesOf(records: readonly Placed[]): Generator<readonly Placed[]> {
-  let batch: Placed[] = []
+function* batchesOf(records: readonly PathRecord[]): Generator<readonly PathRecord[]> {
+  let batch: PathRecord[] = []
   let characters = 0
   for (const record of records) {
     const size = record.path.length + record.data.length
@@ -92,7 +96,7 @@ function* batchesOf(records: readonly Placed[]): Generator<readonly Placed[]> {
 /** Extends an error with which records are written, unwritten or uncertain. */
 function stoppedAt(
   error: unknown,
-  { file, batch, done }: { file: string; batch: readonly Placed[]; done: number },
+  { file, batch, done }: { file: string; batch: readonly PathRecord[]; done: number },
 ): unknown {
   if (!(error instanceof SkerryError)) return error
   const lines = `lines ${batch[0]!.line} to ${batch.at(-1)!.line} of ${file}`

@@ -17,7 +17,7 @@ interface Sent {
 }
 
 /** Limit on pipelined requests: the node parses one while it commits another. */
-const REQUESTS_AHEAD = 3
+const MAX_PIPELINED = 3
 
 /** Errors after which requests are sent one by one, and the import goes on. */
 const RETRIED_ONE_BY_ONE = new Set(['SKERRY_IMPORT_UNORDERED', 'SKERRY_BODY_TOO_LARGE'])
@@ -27,13 +27,13 @@ export class ImportRequests {
   readonly #remote: Remote
   readonly #target: string
   /** The import's id for pipelining; undefined if requests are sent one by one. */
-  #name: string | undefined = randomUUID()
+  #importId: string | undefined = randomUUID()
   #number = 0
-  #ahead = 1
+  #maxPipelined = 1
   #sent: Sent[] = []
   /** The node's body limit, as far as refusals have shown it. */
   #maxBytes = Infinity
-  #end = new AbortController()
+  #abort = new AbortController()
 
   constructor(remote: Remote, target: string) {
     this.#remote = remote
@@ -45,21 +45,21 @@ export class ImportRequests {
     try {
       // The next lines are read while the node merges.
       for await (const batch of batches) {
-        while (this.#sent.length >= this.#ahead) yield await this.#oldest(file)
+        while (this.#sent.length >= this.#maxPipelined) yield await this.#oldest(file)
         this.#send(batch)
       }
       while (this.#sent.length > 0) yield await this.#oldest(file)
     } finally {
-      this.#end.abort()
+      this.#abort.abort()
     }
   }
 
   #send(batch: Batch): void {
     const answer =
-      this.#name === undefined
+      this.#importId === undefined
         ? this.#askInParts(batch.body)
         : this.#ask(batch.body, {
-            headers: { [PLACE_HEADER]: `${this.#name} ${this.#number++}` },
+            headers: { [PLACE_HEADER]: `${this.#importId} ${this.#number++}` },
             behind: this.#sent.length,
           })
     // Only the first failure is reported, and it ends the import.
@@ -75,7 +75,7 @@ export class ImportRequests {
       return { ...batch, ...merged }
     } catch (error) {
       if (!(error instanceof SkerryError)) throw error
-      if (RETRIED_ONE_BY_ONE.has(error.code) && this.#name !== undefined) {
+      if (RETRIED_ONE_BY_ONE.has(error.code) && this.#importId !== undefined) {
         this.#goOneByOne()
         return this.#oldest(file)
       }
@@ -89,10 +89,10 @@ export class ImportRequests {
    * limit is low.
    */
   #goOneByOne(): void {
-    this.#end.abort()
-    this.#end = new AbortController()
-    this.#name = undefined
-    this.#ahead = 1
+    this.#abort.abort()
+    this.#abort = new AbortController()
+    this.#importId = undefined
+    this.#maxPipelined = 1
     this.#sent = this.#sent.map(({ batch }) => ({ batch, answer: undefined }))
   }
 
@@ -117,9 +117,9 @@ export class ImportRequests {
   }
 
   async #ask(body: Uint8Array, asked: Asked = {}): Promise<Merged> {
-    const { signal } = this.#end
+    const { signal } = this.#abort
     const answer = await this.#remote.ask('POST', this.#target, { ...asked, body, signal })
-    if (answer.headers[PLACE_HEADER] !== undefined) this.#ahead = REQUESTS_AHEAD
+    if (answer.headers[PLACE_HEADER] !== undefined) this.#maxPipelined = MAX_PIPELINED
     return JSON.parse(await answer.text()) as Merged
   }
 }

@@ -9,7 +9,7 @@ export interface Row {
   readonly key?: string
 }
 
-export interface Cells {
+export interface TableLine {
   readonly line: number
   readonly cells: readonly string[]
 }

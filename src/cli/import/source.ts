@@ -81,11 +81,11 @@ async function* copied(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8A
 async function* plainPieces(file: string): AsyncGenerator<Uint8Array> {
   const handle = await open(file)
   try {
-    const room = Buffer.allocUnsafeSlow(READ_BYTES)
+    const buffer = Buffer.allocUnsafeSlow(READ_BYTES)
     for (;;) {
-      const { bytesRead } = await handle.read(room, 0, READ_BYTES)
+      const { bytesRead } = await handle.read(buffer, 0, READ_BYTES)
       if (bytesRead === 0) return
-      yield room.subarray(0, bytesRead)
+      yield buffer.subarray(0, bytesRead)
     }
   } finally {
     await handle.close()

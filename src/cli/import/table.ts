@@ -1,7 +1,7 @@
 import { joinMembers } from '../../core/json.ts'
 import { columnsOf, type Fields } from './columns.ts'
 import { NumberFormat } from './numbers.ts'
-import { type Cells, lineFault, type Row } from './row.ts'
+import { type TableLine, lineFault, type Row } from './row.ts'
 
 export interface TableOptions extends Fields {
   readonly id?: string | undefined
@@ -29,10 +29,10 @@ const UNIT =
  * zero.
  * @throws SKERRY_FILE_INVALID naming the line
  */
-export function tableRows(lines: readonly Cells[], file: string, options: TableOptions): Row[] {
+export function tableRows(lines: readonly TableLine[], file: string, options: TableOptions): Row[] {
   const { header, records } = options.allRows
     ? { header: lines[0], records: lines.slice(1) }
-    : withoutFrame(lines, file, options)
+    : findHeaderAndRecords(lines, file, options)
   if (header === undefined) return []
   const columns = columnsOf(namesIn(header, file), options)
   const numbers = new NumberFormat(file, options.decimal)
@@ -48,14 +48,14 @@ export function tableRows(lines: readonly Cells[], file: string, options: TableO
   })
 }
 
-function namesIn({ line, cells }: Cells, file: string): string[] {
+function namesIn({ line, cells }: TableLine, file: string): string[] {
   const names = cells.map((name) => name.trim())
   const twice = names.find((name, at) => name !== '' && names.indexOf(name) !== at)
   if (twice !== undefined) throw lineFault(file, line, `two columns are called '${twice}'`)
   return names
 }
 
-function assertNamed({ line, cells }: Cells, header: Cells, file: string): void {
+function assertNamed({ line, cells }: TableLine, header: TableLine, file: string): void {
   const unnamed = cells.findIndex((cell, at) => cell !== '' && !header.cells[at]?.trim())
   if (unnamed < 0) return
   const where = `the header, which is line ${header.line}`
@@ -63,11 +63,15 @@ function assertNamed({ line, cells }: Cells, header: Cells, file: string): void 
 }
 
 /** Finds the header, and leaves out titles above it, units under it and totals at the end. */
-function withoutFrame(lines: readonly Cells[], file: string, { leftOut, id }: TableOptions) {
+function findHeaderAndRecords(
+  lines: readonly TableLine[],
+  file: string,
+  { leftOut, id }: TableOptions,
+) {
   // A line with only the name of the id column is a header, not a title.
   const isTitle = ([cell = '', ...others]: readonly string[]): boolean =>
     others.length === 0 && cell !== id && !/^id$/i.test(cell.trim())
-  const leave = ({ line, cells }: Cells): void => leftOut(line, filled(cells).join(' '))
+  const leave = ({ line, cells }: TableLine): void => leftOut(line, filled(cells).join(' '))
   let first = 0
   if (typicalWidth(lines) > 1) {
     while (first < lines.length && isTitle(filled(lines[first]!.cells))) first++
@@ -94,16 +98,16 @@ function withoutFrame(lines: readonly Cells[], file: string, { leftOut, id }: Ta
 }
 
 /** The median number of filled fields. */
-function typicalWidth(lines: readonly Cells[]): number {
+function typicalWidth(lines: readonly TableLine[]): number {
   const widths = lines.slice(0, SAMPLE_ROWS).map(({ cells }) => filled(cells).length)
   return widths.sort((a, b) => a - b)[widths.length >> 1] ?? 0
 }
 
-function isUnits({ cells }: Cells, header: Cells): boolean {
+function isUnits({ cells }: TableLine, header: TableLine): boolean {
   return filled(header.cells).length > 1 && filled(cells).every((cell) => UNIT.test(cell.trim()))
 }
 
-function isTotal({ cells }: Cells): boolean {
+function isTotal({ cells }: TableLine): boolean {
   const [label, ...others] = filled(cells)
   return label !== undefined && TOTAL.test(label.trim()) && others.every(isNumeric)
 }

@@ -1,6 +1,6 @@
 import type { Sheet } from 'read-excel-file/node'
 import { messageOf, skerryError } from '../../core/errors.ts'
-import { type Cells, lineFault } from './row.ts'
+import { type TableLine, lineFault } from './row.ts'
 
 /**
  * Reads a sheet of an Excel workbook, with each cell as text.
@@ -12,7 +12,7 @@ export async function sheetLines(
   bytes: Buffer,
   file: string,
   name: string | undefined,
-): Promise<Cells[]> {
+): Promise<TableLine[]> {
   const sheets = (await read(bytes, file)).map(({ sheet, data }) => {
     const lines = data.map((row, at) => ({ line: at + 1, cells: row.map(textOf) }))
     return { sheet, lines: lines.filter(({ cells }) => cells.some((cell) => cell !== '')) }

@@ -1,5 +1,5 @@
 /** Fields of every pino line, which are omitted or formatted separately. */
-const KNOWN = new Set(['level', 'time', 'pid', 'hostname', 'msg'])
+const STANDARD_FIELDS = new Set(['level', 'time', 'pid', 'hostname', 'msg'])
 
 const LEVELS: Readonly<Record<number, string>> = {
   ...{ 10: 'trace', 20: 'debug', 30: 'info', 40: 'warn', 50: 'error', 60: 'fatal' },
@@ -11,7 +11,7 @@ export function inWords(line: string): string {
   const time = new Date(Number(record['time'])).toTimeString().slice(0, 8)
   const level = LEVELS[Number(record['level'])] ?? String(record['level'])
   const fields = Object.entries(record)
-    .filter(([name, value]) => !KNOWN.has(name) && value !== null)
+    .filter(([name, value]) => !STANDARD_FIELDS.has(name) && value !== null)
     .map(([name, value]) => `${name}=${valueInWords(value)}`)
   return `${[time, level.padEnd(5), record['msg'], ...fields].join(' ')}\n`
 }

@@ -162,7 +162,7 @@ export function surveyOf(status: FleetStatus, nowMs: number): Survey {
   const reports = new Map(reportsOf(status, nowMs).map((report) => [report.id, report]))
   const self = reports.get(status.id)!
   const routes = new Routes(self.id, reports)
-  const reference = referenceOf(self, routes)
+  const reference = referenceOffset(self, routes)
   const errors = new Map(status.sync.waiting.map(({ peer, lastError }) => [peer, lastError]))
   const nodes = routes.all.map((route): FleetNode => {
     const { id, by, peer, state, offsetMs } = route
@@ -185,7 +185,7 @@ export function surveyOf(status: FleetStatus, nowMs: number): Survey {
       ...(state === 'far' && OUT_OF_SIGHT),
     }
   })
-  const shown = [...nodes, ...pivotNodes(status, self), ...strangers(status, self)]
+  const shown = [...nodes, ...pivotNodes(status, self), ...neverReached(status, self)]
     .filter((node) => !isGone(node, routes, self.madeMs))
     .sort((a, b) => Number(b.id === self.id) - Number(a.id === self.id) || (a.id < b.id ? -1 : 1))
   return { nodes: shown, links: linksOf(shown, reports, routes), nowMs: self.madeMs }
@@ -314,7 +314,7 @@ class Routes {
  * The offset of the reference clock from this node's: the median of all clocks.
  * With two nodes it is the leader's clock, or else this node's.
  */
-function referenceOf(self: NodeReport, routes: Routes): number {
+function referenceOffset(self: NodeReport, routes: Routes): number {
   const offsets = routes.all.flatMap(({ state, offsetMs }) => {
     return state === 'linked' && offsetMs !== undefined ? [offsetMs] : []
   })
@@ -365,7 +365,7 @@ function pivotNodes({ pivot }: FleetStatus, self: NodeReport): FleetNode[] {
 }
 
 /** Lists the addresses at which no node ever answered. */
-function strangers({ sync }: FleetStatus, self: NodeReport): FleetNode[] {
+function neverReached({ sync }: FleetStatus, self: NodeReport): FleetNode[] {
   return sync.waiting
     .filter(({ peer, failures }) => peer === undefined && failures > 0)
     .map(({ url, lastError }) => ({

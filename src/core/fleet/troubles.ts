@@ -16,13 +16,13 @@ const LOW_SHARE = 0.1
 const LOW_BYTES = 1e9
 
 /** Matches link errors that a retry can't fix. */
-const NOT_LET_IN = /server response: 40[13]|SKERRY_NODE_ID_FOREIGN|the peer is not trusted/
+const AUTH_FAILURE = /server response: 40[13]|SKERRY_NODE_ID_FOREIGN|the peer is not trusted/
 
 /** Finds storage and link problems of the queried node. Other nodes' reports lack these details. */
 export function troublesOf(status: FleetStatus) {
   return [
     ...[unready, lostWrites, lowSpace, unreadFiles].flatMap((find) => find(status) ?? []),
-    ...status.sync.peers.flatMap((peer) => poorLine(peer) ?? []),
+    ...status.sync.peers.flatMap((peer) => poorLink(peer) ?? []),
     ...missingRights(status),
   ]
 }
@@ -66,7 +66,7 @@ function unreadFiles({ id, accessErrors = [] }: FleetStatus) {
   }
 }
 
-function poorLine(peer: FleetStatus['sync']['peers'][number]) {
+function poorLink(peer: FleetStatus['sync']['peers'][number]) {
   const { peer: node, forgotten, recentLosses = 0, lateMs = 0 } = peer
   const about = { urgency: 'later', node, action: 'What to check' } as const
   if (recentLosses >= FLAPPING_LOSSES && !forgotten) {
@@ -88,7 +88,7 @@ function poorLine(peer: FleetStatus['sync']['peers'][number]) {
 function missingRights({ id, sync }: FleetStatus) {
   const about = { kind: 'no-rights', urgency: 'now', node: id, action: 'What to check' } as const
   const refusals = sync.waiting
-    .filter(({ lastError = '' }) => NOT_LET_IN.test(lastError))
+    .filter(({ lastError = '' }) => AUTH_FAILURE.test(lastError))
     .map(({ url, peer = url, lastError }) => ({
       ...{ ...about, says: `is not let in by ${peer}.` },
       advice: `Check the token or the cluster secret on both sides. The last attempt failed: ${lastError}`,

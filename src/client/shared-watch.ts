@@ -2,12 +2,12 @@ import type { ClientError } from './error.ts'
 import { Copy, type Snapshot } from '../core/copy.ts'
 import { sharedValue } from '../core/sharing.ts'
 import type { Value } from '../core/value.ts'
-import { tell } from './listeners.ts'
+import { notify } from './listeners.ts'
 import type { Overlay } from './overlay.ts'
 import type { Watched } from '../core/watch.ts'
 
 /** The shared state of a watched path or glob: the node's value with local writes applied. */
-export class Subject implements Watched<ClientError> {
+export class SharedWatch implements Watched<ClientError> {
   readonly id: number
   /** The path or glob, with its options if it has any; see `targetOf`. */
   readonly pattern: string
@@ -55,7 +55,7 @@ export class Subject implements Watched<ClientError> {
   }
 
   /** Sets the cached value, unless the node has answered already. */
-  remember(value: Value, version: string | undefined): void {
+  setCached(value: Value, version: string | undefined): void {
     if (this.held !== undefined) return
     this.#cached = value
     if (version !== undefined) this.#copy = new Copy(this.pattern, { version, value })
@@ -143,6 +143,6 @@ export class Subject implements Watched<ClientError> {
   }
 
   #notify(): void {
-    tell(this.#listeners)
+    notify(this.#listeners)
   }
 }
