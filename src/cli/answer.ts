@@ -1,5 +1,5 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
-import { SkerryError } from '../core/errors.ts'
+import { SkerryError, skerryError } from '../core/errors.ts'
 import { END_HEADER } from '../core/transfer.ts'
 import { bodyOf } from './request.ts'
 
@@ -8,6 +8,9 @@ const KEEP_ALIVE_MS = 10_000
 
 /** Limit on the bytes read from a response that is only quoted in an error. */
 const MAX_BEGINNING = 64 * 1024
+
+/** Limit on a line of NDJSON, in characters or bytes: far above the largest entry. */
+export const MAX_LINE = 256 * 1024 * 1024
 
 /** A node's HTTP response. An unread response does not keep the process alive. */
 export class Answer {
@@ -40,7 +43,23 @@ export class Answer {
     else yield* this.#received()
   }
 
-  /** @throws SKERRY_NODE_UNREACHABLE if it is cut short */
+  /** Yields the non-empty lines of the body as they arrive. */
+  async *lines(): AsyncGenerator<string> {
+    const decoder = new TextDecoder()
+    let rest = ''
+    for await (const piece of this.pieces()) {
+      const lines = decoder.decode(piece, { stream: true }).split('\n')
+      lines[0] = rest + lines[0]!
+      rest = lines.pop()!
+      yield* lines.filter((line) => line.trim() !== '')
+      if (rest.length > MAX_LINE) {
+        throw skerryError('FILE_FAILED', this.#url, 'a line of it has no end')
+      }
+    }
+    if (rest.trim() !== '') yield rest
+  }
+
+  /** @throws SKERRY_NODE_UNREACHABLE if the body is truncated */
   async text(): Promise<string> {
     const pieces: Uint8Array[] = []
     for await (const piece of this.pieces()) pieces.push(piece)

@@ -1,7 +1,7 @@
 import { skerryError } from '../core/errors.ts'
 import { jsonElements, jsonMembers } from '../core/json.ts'
 import { millisecondsAt } from './moment.ts'
-import { type Remote, withQuery } from './remote.ts'
+import type { Remote } from './remote.ts'
 
 /** Flags that select changes by node, author and time. */
 export interface ChangesFlags {
@@ -28,13 +28,9 @@ export async function printChanges(
 ): Promise<void> {
   const from = since === undefined ? undefined : String(BigInt(timeOf(since)) * 1_000_000n)
   const most = limitOf(limit)
-  let after: string | undefined
   let count = 0
-  do {
-    const target = withQuery('/_skerry/changes', { key, origin, by, since: from, after })
-    const answer = await (await remote.ask('GET', target)).text()
-    const members = jsonMembers(answer)
-    const page = jsonElements(members.get('changes')!)
+  for await (const answer of remote.pages('/_skerry/changes', { key, origin, by, since: from })) {
+    const page = jsonElements(jsonMembers(answer).get('changes')!)
     const changes = page.slice(0, most - count)
     const lines = changes.map((text) => {
       const path = JSON.parse(jsonMembers(text).get('path')!) as string
@@ -44,8 +40,8 @@ export async function printChanges(
     const output = json === true ? cut : lines.join('\n')
     if (output !== '') process.stdout.write(`${output}\n`)
     count += lines.length
-    after = members.get('next')
-  } while (after !== undefined && count < most)
+    if (count >= most) break
+  }
   if (count > 0 || json === true) return
   const writer = [by, origin].filter((name) => name !== undefined).join(' at ')
   const when = since === undefined ? '' : ` since ${since}`

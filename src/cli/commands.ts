@@ -25,7 +25,7 @@ export const commandFiles: readonly CommandFile[] = [
   { names: ['history'], load: async () => (await import('./history.ts')).addHistory },
   {
     names: ['forget', 'withheld'],
-    load: async () => (await import('./tombstones.ts')).addTombstones,
+    load: async () => (await import('./withheld.ts')).addWithheld,
   },
   { names: ['leader'], load: async () => (await import('./leader.ts')).addLeader },
   { names: ['applied', 'rollout'], load: async () => (await import('./rollout.ts')).addRollout },

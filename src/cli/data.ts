@@ -35,11 +35,6 @@ const ADD_TYPE = 'application/add+json'
 const OPERATIONS_TYPE = 'application/json-patch+json'
 
 export function addData(program: Command): void {
-  addReads(program)
-  addWrites(program)
-}
-
-function addReads(program: Command): void {
   addRemoteFlags(program.command('get'))
     .description('print the data of one entry')
     .argument('<path>', 'such as users/42', plainPath)
@@ -50,10 +45,11 @@ function addReads(program: Command): void {
     .argument('<glob>', "such as 'users/*'; quote it, or the shell takes the *", plainPath)
     .option(...JSON_FLAG)
     .action(list)
+  addWrites(program)
 }
 
 function addWrites(program: Command): void {
-  const write = (name: string, about: string, path: string): Command =>
+  const command = (name: string, about: string, path: string): Command =>
     addRemoteFlags(program.command(name))
       .description(about)
       .argument('<path>', path, plainPath)
@@ -61,33 +57,37 @@ function addWrites(program: Command): void {
       .option('--commit <level>', 'wait until so many nodes have it: ONE, QUORUM or ALL')
       .option('--commit-timeout-ms <ms>', 'how long to wait for that; by default 5000')
   const value = ['<json>', 'the data as JSON; - reads it from stdin'] as const
-  write('set', 'create or overwrite an entry', 'such as settings')
+  command('set', 'create or overwrite an entry', 'such as settings')
     .argument(...value)
     .action(send)
-  write('push', 'create an entry under a fresh index', "a glob such as 'users/*'")
+  command('push', 'create an entry under a fresh index', "a glob such as 'users/*'")
     .argument(...value)
     .action(push)
-  write('patch', 'merge JSON into the data of an entry', 'such as users/42')
+  command('patch', 'merge JSON into the data of an entry', 'such as users/42')
     .argument(
       '<json>',
       'a merge patch (RFC 7396), or an array of operations (RFC 6902); - for stdin',
     )
     .action(patch)
-  write('add', 'add to numbers of an entry; what several nodes add, adds up', 'such as stock/lamp')
+  command(
+    'add',
+    'add to numbers of an entry; what several nodes add, adds up',
+    'such as stock/lamp',
+  )
     .argument('<json>', 'the amounts by member, such as {"left":-1}; - for stdin')
     .action(add)
-  write(
+  command(
     'delete',
     'delete an entry, or all that a glob matches',
     "such as users/42 or 'users/*'",
-  ).action(remove)
+  ).action((path: string, flags: WriteFlags) => write('DELETE', path, flags, {}))
 }
 
 async function get(path: string, flags: DataFlags): Promise<void> {
   if (flags.json !== true && path.includes('*')) {
     throw skerryError('PATH_INVALID', path, `a glob names many; use skerry list '${path}'`)
   }
-  const answer = await (await new Remote(flags).ask('GET', targetOf(path))).text()
+  const answer = await new Remote(flags).text('GET', targetOf(path))
   print(flags.json === true ? answer : dataOf(answer))
 }
 
@@ -127,10 +127,6 @@ async function patch(path: string, json: string, flags: WriteFlags): Promise<voi
 async function add(path: string, json: string, flags: WriteFlags): Promise<void> {
   const body = await jsonArgument(json)
   await write('PATCH', path, flags, { body, headers: { 'content-type': ADD_TYPE } })
-}
-
-async function remove(path: string, flags: WriteFlags): Promise<void> {
-  await write('DELETE', path, flags, {})
 }
 
 /**

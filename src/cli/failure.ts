@@ -1,6 +1,6 @@
 import { CommanderError } from 'commander'
 import { debuglog } from 'node:util'
-import { SkerryError } from '../core/errors.ts'
+import { messageOf, SkerryError } from '../core/errors.ts'
 
 export interface Failure {
   /** 1: it failed. 2: it was used wrongly. 0: it was asked for help or its version. */
@@ -27,9 +27,8 @@ export function failureOf(thrown: unknown, command: string): Failure {
     const { code, message } = thrown
     return { exitCode: USAGE.test(code) ? 2 : 1, line: `${code}: ${oneLine(message)}` }
   }
-  const message = thrown instanceof Error ? thrown.message : String(thrown)
   const advice = 'nobody foresaw this; set NODE_DEBUG=skerry to see where it comes from'
-  return { exitCode: 1, line: `SKERRY_INTERNAL: ${oneLine(message)}; ${advice}` }
+  return { exitCode: 1, line: `SKERRY_INTERNAL: ${oneLine(messageOf(thrown))}; ${advice}` }
 }
 
 /** Commander has printed help and version itself; anything else it throws is wrong usage. */

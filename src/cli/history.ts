@@ -69,17 +69,15 @@ async function history(path: string | undefined, flags: HistoryFlags): Promise<v
 async function historyOfPath(path: string, flags: HistoryFlags, remote: Remote): Promise<void> {
   const { limit, before, restore, clear, json } = flags
   const target = `/_skerry/history${targetOf(path)}`
-  const ask = async (...asked: Parameters<Remote['ask']>): Promise<string> =>
-    (await remote.ask(...asked)).text()
   if (restore !== undefined) {
-    const answer = await ask('POST', target, { body: JSON.stringify({ restore }) })
+    const answer = await remote.text('POST', target, { body: JSON.stringify({ restore }) })
     return print(json === true ? answer : path)
   }
   if (clear === true) {
-    const answer = await ask('DELETE', target)
+    const answer = await remote.text('DELETE', target)
     return print(json === true ? answer : clearedLine(answer))
   }
-  const answer = await ask('GET', withQuery(target, { limit, before }))
+  const answer = await remote.text('GET', withQuery(target, { limit, before }))
   if (json === true) return print(answer)
   const { next } = JSON.parse(answer) as { next?: number }
   const versions = jsonElements(jsonMembers(answer).get('versions')!)

@@ -118,6 +118,5 @@ async function bookmarkOf(file: string, remote: Remote, { key }: ImportFlags): P
 }
 
 async function epochOf(remote: Remote): Promise<string> {
-  const answer = await remote.ask('GET', '/_skerry/status')
-  return (JSON.parse(await answer.text()) as { epoch: string }).epoch
+  return (JSON.parse(await remote.text('GET', '/_skerry/status')) as { epoch: string }).epoch
 }

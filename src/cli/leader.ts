@@ -1,8 +1,7 @@
 import type { Command } from 'commander'
 import { skerryError } from '../core/errors.ts'
 import { followerWords } from '../core/fleet/words.ts'
-import type { NodeStatus } from '../index.ts'
-import { relocationRows } from './relocation.ts'
+import { type LeaderStatus, relocationRows } from './relocation.ts'
 import { addRemoteFlags, Remote, type RemoteFlags } from './remote.ts'
 import { table } from './table.ts'
 
@@ -12,9 +11,6 @@ interface LeaderFlags extends RemoteFlags {
   readonly stays?: true
   readonly json?: true
 }
-
-type LeaderStatus = Pick<NodeStatus['sync'], 'leader' | 'relocation'> &
-  Partial<Pick<NodeStatus['sync'], 'links'>>
 
 export function addLeader(program: Command): void {
   addRemoteFlags(program.command('leader'))
@@ -32,9 +28,9 @@ async function leader(addresses: readonly string[], flags: LeaderFlags): Promise
   const asked = changeOf(addresses, flags)
   const answer =
     asked === undefined
-      ? await remote.ask('GET', '/_skerry/status')
-      : await remote.ask('POST', '/_skerry/leader', { body: JSON.stringify(asked) })
-  const status = JSON.parse(await answer.text()) as LeaderStatus | { readonly sync: LeaderStatus }
+      ? await remote.text('GET', '/_skerry/status')
+      : await remote.text('POST', '/_skerry/leader', { body: JSON.stringify(asked) })
+  const status = JSON.parse(answer) as LeaderStatus | { readonly sync: LeaderStatus }
   const leadership = 'sync' in status ? status.sync : status
   const { leader: followed, relocation } = leadership
   const lines =

@@ -1,11 +1,11 @@
 import type { NodeStatus } from '../index.ts'
 import { count } from './output.ts'
 
-type Relocation = Pick<NodeStatus['sync'], 'leader' | 'relocation'> &
+export type LeaderStatus = Pick<NodeStatus['sync'], 'leader' | 'relocation'> &
   Partial<Pick<NodeStatus['sync'], 'links'>>
 
 /** Status rows for an announced move of the node's leader, or of the node itself. */
-export function relocationRows({ leader, relocation, links = [] }: Relocation): string[][] {
+export function relocationRows({ leader, relocation, links = [] }: LeaderStatus): string[][] {
   // Older nodes report neither field.
   const rows: string[][] = []
   const told = leader?.told

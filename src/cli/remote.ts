@@ -6,7 +6,6 @@ import { SkerryError, skerryError } from '../core/errors.ts'
 import { END_HEADER, NODE_HEADER } from '../core/transfer.ts'
 import { Answer, cutOff } from './answer.ts'
 import { codeIn, foreignError, type ReadAnswer } from './foreign.ts'
-import { linesOf } from './lines.ts'
 import { request } from './request.ts'
 import { addTlsFlags, type ClientTls, type TlsFlags, tlsOf } from './tls.ts'
 
@@ -25,6 +24,8 @@ export interface Asked {
   readonly behind?: number
   readonly signal?: AbortSignal
 }
+
+type Query = Readonly<Record<string, string | readonly string[] | undefined>>
 
 const DEFAULT_TIMEOUT_MS = 30_000
 const EVENTS_ROUTE = '/_skerry/events'
@@ -90,6 +91,21 @@ export class Remote {
     return answer
   }
 
+  /** Like {@link ask}, but reads the whole body. */
+  async text(method: string, target: string, asked?: Asked): Promise<string> {
+    return (await this.ask(method, target, asked)).text()
+  }
+
+  /** Yields each page of a route as JSON text. A page's `next` is the `after` of the following one. */
+  async *pages(route: string, query: Query = {}): AsyncGenerator<string> {
+    let after: string | undefined
+    do {
+      const page = await this.text('GET', withQuery(route, { ...query, after }))
+      yield page
+      after = (JSON.parse(page) as { next?: string | number }).next?.toString()
+    } while (after !== undefined)
+  }
+
   /**
    * Checks that the server is a node: every version refuses the probed path with a Skerry error code. Event commands
    * probe an event route, since an embedding program may serve no others.
@@ -142,7 +158,7 @@ export async function* answerLines(
     const advice = 'upgrade it, or compare with another export'
     process.stderr.write(`the node is older than 0.2.0 and can't say that this is all: ${advice}\n`)
   }
-  yield* linesIn(answer, remote)
+  yield* answer.lines()
 }
 
 /**
@@ -155,16 +171,8 @@ export async function* liveLines(
   signal: AbortSignal,
 ): AsyncGenerator<string> {
   const answer = await remote.ask('GET', target, { unhurried: true, signal })
-  yield* linesIn(answer, remote)
+  yield* answer.lines()
   if (!signal.aborted) throw cutOff(remote.url, 'the node or a proxy ended it')
-}
-
-async function* linesIn(answer: Answer, remote: Remote): AsyncGenerator<string> {
-  const decoder = new TextDecoder()
-  async function* texts() {
-    for await (const piece of answer.pieces()) yield decoder.decode(piece, { stream: true })
-  }
-  for await (const lines of linesOf(texts(), remote.url)) yield* lines
 }
 
 /**
@@ -192,10 +200,7 @@ export function targetOf(path: string): string {
 }
 
 /** Appends the defined values to a request target as its query string. */
-export function withQuery(
-  target: string,
-  values: Readonly<Record<string, string | readonly string[] | undefined>>,
-): string {
+export function withQuery(target: string, values: Query): string {
   const query = new URLSearchParams()
   for (const [name, value] of Object.entries(values)) {
     for (const each of [value ?? []].flat()) query.append(name, each)

@@ -48,7 +48,7 @@ async function applied(path: string, flags: AppliedFlags) {
     throw skerryError('OPTION_INVALID', '--in-use', true, 'it does not go with --error')
   }
   const body = JSON.stringify({ version: flags.version, error: flags.error, inUse: flags.inUse })
-  await (await new Remote(flags).ask('POST', `/_skerry/applied${targetOf(path)}`, { body })).text()
+  await new Remote(flags).text('POST', `/_skerry/applied${targetOf(path)}`, { body })
 }
 
 async function rollout(named: string | undefined, flags: RolloutFlags): Promise<void> {
@@ -75,7 +75,7 @@ async function ask(path: string | undefined, flags: RolloutFlags): Promise<strin
     throw skerryError('OPTION_INVALID', 'path', path, 'name the setting of the trial')
   }
   const target = withQuery(`/_skerry/rollout${path === undefined ? '' : targetOf(path)}`, { on })
-  return (await new Remote(flags).ask(method, target, body === undefined ? {} : { body })).text()
+  return new Remote(flags).text(method, target, body === undefined ? {} : { body })
 }
 
 function linesOf(rollout: Rollout, withNodes: boolean): string[] {

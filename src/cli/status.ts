@@ -1,10 +1,10 @@
 import type { Command } from 'commander'
+import { type Item, type Verdict, verdictOf } from '../core/fleet/verdict.ts'
 import type { NodeStatus } from '../index.ts'
 import { count } from './output.ts'
 import { relocationRows } from './relocation.ts'
 import { addRemoteFlags, Remote, type RemoteFlags } from './remote.ts'
 import { table } from './table.ts'
-import { judge, verdictLines } from './verdict.ts'
 
 interface StatusFlags extends RemoteFlags {
   readonly json?: true
@@ -25,9 +25,10 @@ export function addStatus(program: Command): void {
 }
 
 async function showStatus(flags: StatusFlags): Promise<void> {
-  const text = await (await new Remote(flags).ask('GET', '/_skerry/status')).text()
+  const text = await new Remote(flags).text('GET', '/_skerry/status')
   const status = JSON.parse(text) as NodeStatus
-  const verdict = judge(status)
+  const now = new Date()
+  const verdict = verdictOf(status, now.getTime(), (ms) => momentOf(new Date(ms), now))
   const words = flags.check === true ? [] : ['', ...statusLines(status)]
   const shown = flags.json === true ? text : [...verdictLines(verdict), ...words].join('\n')
   process.stdout.write(`${shown}\n`)
@@ -228,4 +229,29 @@ function leaderRows({
     if (lastCheck !== null) facts.push(`checked on ${lastCheck}`)
     return ['pivot leader', leader, facts.join(', ')]
   })
+}
+
+/** Limit on the findings printed; the headline counts all. */
+const MAX_ITEMS = 20
+
+/** Formats the findings with their advice, most urgent first. */
+function verdictLines({ headline, tally, items }: Verdict): string[] {
+  const lines = [`${headline}. ${tally}`, ...items.slice(0, MAX_ITEMS).flatMap(itemLines)]
+  if (items.length > MAX_ITEMS) lines.push(`and ${items.length - MAX_ITEMS} more`)
+  return lines
+}
+
+function itemLines({ urgency, node, says, advice, command }: Item): string[] {
+  return [
+    `${urgency.padEnd(5)}  ${node === undefined ? '' : `${node} `}${says}`,
+    `       ${advice}${command === undefined ? '' : ` (${command})`}`,
+  ]
+}
+
+/** Formats a time as `13:52` if it is today, else as `3 Dec`. */
+function momentOf(at: Date, now: Date): string {
+  if (at.toDateString() !== now.toDateString()) {
+    return at.toLocaleDateString('en-GB', { day: 'numeric', month: 'short' })
+  }
+  return at.toLocaleTimeString('en-GB', { hour: '2-digit', minute: '2-digit' })
 }

@@ -39,7 +39,7 @@ async function watch(path: string, flags: WatchFlags): Promise<void> {
     ...(token !== undefined && { token }),
   })
   const stopped = stopRequest()
-  const asked = remote.ask('GET', '/?api=rights').then((answer) => answer.text())
+  const asked = remote.text('GET', '/?api=rights')
   try {
     await new Promise<void>((resolve, reject) => {
       const printer = new Printer(path, json === true ? jsonLine : plainLine)

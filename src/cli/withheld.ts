@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { skerryError } from '../core/errors.ts'
 import { jsonElements, jsonMembers } from '../core/json.ts'
 import { EVERYTHING, isGlob, matches } from '../core/path.ts'
-import { addRemoteFlags, Remote, type RemoteFlags, withQuery } from './remote.ts'
+import { addRemoteFlags, Remote, type RemoteFlags } from './remote.ts'
 
 const ROUTE = '/_skerry/withheld'
 
@@ -32,11 +32,13 @@ interface Page {
   readonly versions: readonly Version[]
   /** The GC horizon of each key: tombstones up to this stamp were collected. */
   readonly horizons: readonly { readonly key: string; readonly stamp: bigint }[]
-  /** The path after which the next page begins; undefined on the last page. */
-  readonly next: string | undefined
 }
 
 export function addWithheld(program: Command): void {
+  addRemoteFlags(program.command('forget'))
+    .description("say that a node won't come back, so that no tombstone waits for it")
+    .argument('<node>', 'its id, as skerry status lists it')
+    .action(forget)
   addRemoteFlags(program.command('withheld'))
     .description('list versions that may undo a forgotten delete, or decide on them')
     .option(
@@ -54,11 +56,21 @@ export function addWithheld(program: Command): void {
     .action(withheld)
 }
 
+async function forget(node: string, flags: RemoteFlags): Promise<void> {
+  await new Remote(flags).text('POST', '/_skerry/forget', { body: JSON.stringify({ node }) })
+  process.stdout.write(`${node} is forgotten. Nothing waits for it any more.\n`)
+}
+
 async function withheld(flags: WithheldFlags): Promise<void> {
   const remote = new Remote(flags)
   if (flags.release !== undefined || flags.drop !== undefined) return decide(remote, flags)
   let count = 0
-  for await (const page of pages(remote, flags)) {
+  for await (const answer of remote.pages(ROUTE)) {
+    if (flags.json === true) {
+      process.stdout.write(`${answer}\n`)
+      continue
+    }
+    const page = readPage(answer)
     const mine = page.versions.filter(({ peer }) => (flags.from ?? peer) === peer)
     process.stdout.write(mine.map((version) => lineOf(version, page)).join(''))
     count += mine.length
@@ -69,21 +81,8 @@ async function withheld(flags: WithheldFlags): Promise<void> {
   )
 }
 
-/** Fetches the withheld versions page by page; with --json prints the pages instead. */
-async function* pages(remote: Remote, { json }: Pick<WithheldFlags, 'json'>): AsyncGenerator<Page> {
-  let after: string | undefined
-  do {
-    const answer = await (await remote.ask('GET', withQuery(ROUTE, { after }))).text()
-    const page = readPage(answer)
-    if (json === true) process.stdout.write(`${answer}\n`)
-    else yield page
-    after = page.next
-  } while (after !== undefined)
-}
-
 function readPage(answer: string): Page {
   const members = jsonMembers(answer)
-  const next = members.get('next')
   return {
     versions: jsonElements(members.get('withheld') ?? '[]').map(readVersion),
     horizons: jsonElements(members.get('horizons') ?? '[]').map((text) => {
@@ -93,7 +92,6 @@ function readPage(answer: string): Page {
         stamp: BigInt(horizon.get('stamp')!),
       }
     }),
-    next: next === undefined ? undefined : (JSON.parse(next) as string),
   }
 }
 
@@ -157,7 +155,8 @@ function isPattern(text: string): boolean {
 
 async function pathsFrom(remote: Remote, from: string | undefined): Promise<string[]> {
   const paths: string[] = []
-  for await (const { versions } of pages(remote, {})) {
+  for await (const answer of remote.pages(ROUTE)) {
+    const { versions } = readPage(answer)
     for (const { path, peer } of versions) if ((from ?? peer) === peer) paths.push(path)
   }
   return paths
@@ -172,7 +171,7 @@ async function resolve(
   let count = 0
   for (let at = 0; at < paths.length; at += MAX_PATHS) {
     const body = JSON.stringify({ [how]: paths.slice(at, at + MAX_PATHS) })
-    const answer = await (await remote.ask('POST', ROUTE, { body })).text()
+    const answer = await remote.text('POST', ROUTE, { body })
     const { released, dropped } = JSON.parse(answer) as { released: number; dropped: number }
     count += released + dropped
   }

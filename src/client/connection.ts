@@ -1,18 +1,21 @@
+import { backoffSpanMs } from '../core/backoff.ts'
 import { Joining, separated } from '../core/joined.ts'
 import { membersIn } from '../core/json.ts'
 import { clientError, ClientError } from './error.ts'
-import { watchLifecycle } from './page.ts'
 import type { LeaderStanding, Rights } from './status.ts'
-import { after, globals, randomHex, type SocketClass, type SocketLike } from './platform.ts'
+import {
+  after,
+  type EventSource,
+  globals,
+  randomHex,
+  type SocketClass,
+  type SocketLike,
+} from './platform.ts'
 
 const CONNECT_TIMEOUT_MS = 10_000
 
 /** Wait for the token callback, after which offline mode goes on without it. */
 const TOKEN_WAIT_MS = 2000
-
-/** Bounds of the exponential backoff for reconnecting. */
-const FIRST_RETRY_MS = 250
-const MAX_RETRY_MS = 30_000
 
 /** Idle time before a ping, and the ping's timeout. */
 const IDLE_MS = 25_000
@@ -87,10 +90,10 @@ export class Connection {
   constructor(target: Target, user: ConnectionUser) {
     this.#target = target
     this.#user = user
-    this.#unwatchPage = watchLifecycle({
-      frozen: () => this.#freeze(),
-      stirred: () => this.#wake(),
-    })
+    this.#unwatchPage = watchLifecycle(
+      () => this.#freeze(),
+      () => this.#wake(),
+    )
     void this.#dial()
   }
 
@@ -257,6 +260,31 @@ function unauthenticated(): ClientError {
 
 /** Computes a backoff with full jitter, so that clients don't reconnect in step. */
 function retryDelayMs(tries: number): number {
-  const span = Math.min(MAX_RETRY_MS, FIRST_RETRY_MS * 2 ** tries)
-  return (span * Number.parseInt(randomHex(8), 16)) / 2 ** 32
+  return (backoffSpanMs(tries) * Number.parseInt(randomHex(8), 16)) / 2 ** 32
+}
+
+/**
+ * Listens to the page lifecycle and network events of a browser. Returns a function that stops
+ * listening.
+ */
+function watchLifecycle(frozen: () => void, resumed: () => void): () => void {
+  const { document } = globals
+  const window = globals.addEventListener === undefined ? undefined : (globals as EventSource)
+  const resumedIfVisible = (): void => {
+    if (document?.visibilityState !== 'hidden') resumed()
+  }
+  const followed: [EventSource | undefined, string, () => void][] = [
+    [document, 'freeze', frozen],
+    [document, 'resume', resumed],
+    [document, 'visibilitychange', resumedIfVisible],
+    // An open socket keeps a page out of the back/forward cache.
+    [window, 'pagehide', frozen],
+    [window, 'pageshow', resumed],
+    [window, 'online', resumed],
+    [window, 'offline', resumed],
+  ]
+  for (const [source, type, run] of followed) source?.addEventListener(type, run)
+  return () => {
+    for (const [source, type, run] of followed) source?.removeEventListener(type, run)
+  }
 }

@@ -1,5 +1,6 @@
 import { bytesIn } from './message.ts'
 import { partsOf, type PendingWrite } from './overlay.ts'
+import type { Platform } from './platform.ts'
 import type { Outgoing } from './storage.ts'
 
 /** Limit on the writes of one message; a longer batch goes alone. */
@@ -54,4 +55,36 @@ function writeJson(write: PendingWrite, more = ''): string {
 
 export function byStamp(a: PendingWrite, b: PendingWrite): number {
   return a.stamp < b.stamp ? -1 : 1
+}
+
+/**
+ * Timeout of the lock. After it this page delivers too, which is safe since nodes ignore
+ * duplicates.
+ */
+const LOCK_TIMEOUT_MS = 10_000
+
+/** Runs a task in one page at a time, where the Web Locks API exists. */
+export async function exclusively(
+  { globals, after }: Platform,
+  name: string,
+  run: () => Promise<void>,
+): Promise<void> {
+  const locks = globals.navigator?.locks
+  if (locks === undefined) return run()
+  const controller = new AbortController()
+  const cancel = after(LOCK_TIMEOUT_MS, () => controller.abort())
+  let started = false
+  const begin = (): Promise<void> => {
+    started = true
+    cancel()
+    return run()
+  }
+  try {
+    await locks.request(name, { signal: controller.signal }, begin)
+  } catch (error) {
+    if (started) throw error
+    await run()
+  } finally {
+    cancel()
+  }
 }

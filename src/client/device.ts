@@ -1,29 +1,17 @@
 import { matches } from '../core/path.ts'
-import { withLiveClock } from './clock.ts'
 import { MemoryEngine } from './engine.ts'
 import { type DatabaseFactory, IndexedEngine } from './indexeddb.ts'
-import { CopyWriter } from './keeper.ts'
-import { readLocally } from './local.ts'
 import { isNode } from './node.ts'
-import { Outbox, type OutboxUser } from './outbox.ts'
 import { partsOf } from './overlay.ts'
-import { type StorageMap, selectByToken, selectByPrincipal } from './storage-map.ts'
 import { globals, platform } from './platform.ts'
 import type { SyncState } from './status.ts'
 import { type RefusedWrite, Storage } from './storage.ts'
 
 // Code for offline mode only, loaded on demand.
-export {
-  CopyWriter,
-  readLocally,
-  Outbox,
-  type OutboxUser,
-  type StorageMap,
-  selectByToken,
-  selectByPrincipal,
-  withLiveClock,
-}
-export { copiesOf, countLocally } from './local.ts'
+export { copiesOf, CopyWriter, countLocally, readLocally } from './local.ts'
+export { Outbox } from './outbox.ts'
+export { withLiveClock } from './stamps.ts'
+export { selectByPrincipal, selectByToken } from './storage-map.ts'
 export { overlaid, overlayOf } from './overlay.ts'
 
 /** A browser may refuse to open a database while it is still emptying it. */

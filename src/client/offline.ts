@@ -2,15 +2,14 @@ import type { Hello } from './connection.ts'
 import type { Value } from '../core/value.ts'
 import type { Count } from '../core/query/options.ts'
 import type { Draft } from './draft.ts'
-import { ClientError, storageError } from './error.ts'
-import type { CopyWriter } from './keeper.ts'
+import { storageError } from './error.ts'
+import type { CopyWriter } from './local.ts'
 import type { Outbox, OutboxUser } from './outbox.ts'
 import type { Overlay } from './overlay.ts'
 import type { StorageMap, StorageUser } from './storage-map.ts'
 import { after } from './platform.ts'
 import type { Storage } from './storage.ts'
 import type { SharedWatch } from './shared-watch.ts'
-import { tokenKey } from './token-key.ts'
 
 interface OpenStorage {
   readonly name: string
@@ -359,7 +358,20 @@ export class Offline {
 
   #failed(error: unknown): void {
     if (this.#closed) return
-    const failure = error instanceof ClientError ? error : storageError(error)
-    this.#user.status.change({ lastError: failure })
+    this.#user.status.change({ lastError: storageError(error) })
   }
+}
+
+/** A key for a token that does not reveal it. All tokens of one JWT subject have the same key. */
+function tokenKey(token: string): string {
+  try {
+    const claims = atob(token.split('.')[1]!.replaceAll('-', '+').replaceAll('_', '/'))
+    const { sub } = JSON.parse(claims) as { sub?: string }
+    if (sub) return `j${sub}`
+  } catch {
+    // It is no JWT.
+  }
+  let hash = 0
+  for (const char of token) hash = Math.imul(hash ^ char.codePointAt(0)!, 16_777_619)
+  return `t${hash}`
 }

@@ -1,3 +1,4 @@
+import type { Target } from './connection.ts'
 import { clientError } from './error.ts'
 import { globals, type SocketClass } from './platform.ts'
 
@@ -21,11 +22,7 @@ export interface ClientOptions {
   readonly directory?: string
 }
 
-export interface ResolvedClientOptions {
-  /** `ws://…/_skerry/live` */
-  readonly url: string
-  readonly token: (() => string | Promise<string>) | undefined
-  readonly WebSocket: SocketClass
+interface ResolvedClientOptions extends Target {
   /** Undefined without offline mode. */
   readonly storage: string | undefined
   readonly directory: string

@@ -1,9 +1,9 @@
+import { backoffSpanMs } from '../core/backoff.ts'
 import { elementsIn, membersIn } from '../core/json.ts'
 import type { Hello } from './connection.ts'
-import { byStamp, deliveriesOf } from './delivery.ts'
+import { byStamp, deliveriesOf, exclusively } from './delivery.ts'
 import { assertDrafts, type Draft, stamped } from './draft.ts'
 import { ClientError, clientError, errorIn, refusalOf, storageError } from './error.ts'
-import { exclusively } from './exclusive.ts'
 import { assertSendable } from './message.ts'
 import { partsOf, type PendingWrite, type ShownWrite } from './overlay.ts'
 import { type Broadcast, type Platform, platform } from './platform.ts'
@@ -175,9 +175,12 @@ export class Outbox {
     this.#deliverIfDue()
   }
 
-  /** Resolves unanswered writes as `pending` when the connection is lost. */
   lost(): void {
     this.#online = false
+    this.#resolveAsPending()
+  }
+
+  #resolveAsPending(): void {
     for (const resolve of this.#waiting.values()) resolve('pending')
     this.#waiting.clear()
   }
@@ -237,7 +240,7 @@ export class Outbox {
   /** Schedules a retry of fixable refusals, with backoff. */
   #scheduleRequeue(): void {
     if (this.#closed || !this.#online || !this.#refused.some(isRetryable)) return
-    const waitMs = Math.min(MAX_REQUEUE_MS, FIRST_REQUEUE_MS * 2 ** this.#requeues)
+    const waitMs = backoffSpanMs(this.#requeues, FIRST_REQUEUE_MS, MAX_REQUEUE_MS)
     this.#cancelRequeue ??= this.#platform.after(waitMs, () => {
       this.#cancelRequeue = undefined
       this.#requeues++
@@ -404,17 +407,15 @@ export class Outbox {
     else if (this.#appending > 0) this.#earlyOutcomes.set(stamp, outcome)
   }
 
-  /** Resolves unanswered writes as `pending`, and schedules a retry. */
   #backOff(thrown: unknown): void {
     const error = storageError(thrown)
-    for (const resolve of this.#waiting.values()) resolve('pending')
-    this.#waiting.clear()
+    this.#resolveAsPending()
     this.#failures++
     if (this.#closed) return
     if (this.#online) this.#user.status.change({ lastError: error })
     // Back off only after repeated disconnects, which the delivery itself may cause.
     else if (this.#failures === 1) return
-    const waitMs = Math.min(MAX_RETRY_MS, FIRST_RETRY_MS * 2 ** (this.#failures - 1))
+    const waitMs = backoffSpanMs(this.#failures - 1, FIRST_RETRY_MS, MAX_RETRY_MS)
     // The timer runs while offline too, so that a brief connection can be used at once.
     this.#cancelRetry = this.#platform.after(waitMs, () => {
       this.#cancelRetry = undefined

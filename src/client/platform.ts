@@ -83,3 +83,22 @@ export function randomHex(digits: number): string {
 export const platform = { globals, wallClock, ticks, after, randomHex }
 
 export type Platform = typeof platform
+
+/**
+ * Calls every listener. An exception is rethrown asynchronously, so that it disturbs neither the other listeners nor
+ * the client.
+ */
+export function notify<Args extends readonly unknown[]>(
+  listeners: Iterable<(...args: Args) => void>,
+  ...args: Args
+): void {
+  for (const listener of [...listeners]) {
+    try {
+      listener(...args)
+    } catch (error) {
+      setTimeout(() => {
+        throw error
+      })
+    }
+  }
+}

@@ -2,7 +2,7 @@ import type { ClientError } from './error.ts'
 import { Copy, type Snapshot } from '../core/copy.ts'
 import { sharedValue } from '../core/sharing.ts'
 import type { Value } from '../core/value.ts'
-import { notify } from './listeners.ts'
+import { notify } from './platform.ts'
 import type { Overlay } from './overlay.ts'
 import type { Watched } from '../core/watch.ts'
 

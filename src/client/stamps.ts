@@ -1,15 +1,12 @@
-import { HybridClock } from '../core/hlc.ts'
+import { DEFAULT_MAX_CLOCK_DRIFT_MS, HybridClock } from '../core/hlc.ts'
 import type { Hello } from './connection.ts'
 import { partsOf, type PendingWrite } from './overlay.ts'
-import type { Platform } from './platform.ts'
+import { type Platform, ticks } from './platform.ts'
 import type { ClientRecord } from './storage.ts'
-
-/** The allowed clock drift, until a node reports its own limit. */
-const DEFAULT_MAX_DRIFT_MS = 60_000
 
 /** Stamps a client's writes by the device's clock, corrected by the last known offset to the node. */
 export class Stamps {
-  #maxDriftMs = DEFAULT_MAX_DRIFT_MS
+  #maxDriftMs = DEFAULT_MAX_CLOCK_DRIFT_MS
   #observed = 0n
   /** The node's time at tick 0. */
   #origin = 0n
@@ -68,5 +65,28 @@ export class Stamps {
     const { wallClock, ticks } = this.#platform
     const [byClock, byTicks] = [wallClock() + offset, this.#origin + ticks()]
     return byClock > byTicks ? byClock : byTicks
+  }
+}
+
+/**
+ * Returns a hello whose `time` keeps following the node's clock, corrected for latency by one ping.
+ * @param ping resolves to the node's time, or to `null` from nodes of release 0.1.0
+ */
+export async function withLiveClock(hello: Hello, ping: () => Promise<string>): Promise<Hello> {
+  const asked = ticks()
+  // This estimate lags by the hello's latency.
+  let origin = hello.time - asked
+  try {
+    const answer = await ping()
+    const way = (ticks() - asked) / 2n
+    origin = answer === 'null' ? origin + way : BigInt(answer) - way - asked
+  } catch {
+    // The connection is lost; the next one measures again.
+  }
+  return {
+    ...hello,
+    get time() {
+      return origin + ticks()
+    },
   }
 }

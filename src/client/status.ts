@@ -1,6 +1,6 @@
 import type { ClientError } from './error.ts'
 import { EVERYTHING } from '../core/path.ts'
-import { notify } from './listeners.ts'
+import { after, notify } from './platform.ts'
 import type { RefusedWrite } from './storage.ts'
 
 /** The paths and globs that a token allows, by verb. */
@@ -96,4 +96,22 @@ export class SyncStatus {
     this.#state = Object.freeze({ ...this.#state, ...changes })
     notify(this.#listeners, this.#state)
   }
+}
+
+/** Time that a closing client keeps delivering its outbox. */
+const DELIVERY_MS = 5000
+
+/** Resolves once the client has stopped delivering, or after {@link DELIVERY_MS}. */
+export function delivered(sync: SyncStatus, isDelivering: () => boolean): Promise<void> {
+  return new Promise((resolve) => {
+    const end = (): void => {
+      cancel()
+      stop()
+      resolve()
+    }
+    const cancel = after(DELIVERY_MS, end)
+    const stop = sync.subscribe(() => {
+      if (!isDelivering()) end()
+    })
+  })
 }

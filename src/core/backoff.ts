@@ -8,6 +8,10 @@ const MAX_MS = 30_000
  * @param chance at least 0 and less than 1
  */
 export function backoffMs(failures: number, chance: number): number {
-  const span = Math.min(MAX_MS, FIRST_MS * 2 ** Math.min(failures - 1, 16))
-  return span * (0.5 + chance / 2)
+  return backoffSpanMs(failures - 1) * (0.5 + chance / 2)
+}
+
+/** Doubles the span of an exponential backoff for each retry, up to `maxMs`. */
+export function backoffSpanMs(retries: number, firstMs = FIRST_MS, maxMs = MAX_MS): number {
+  return Math.min(maxMs, firstMs * 2 ** retries)
 }

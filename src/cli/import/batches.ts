@@ -1,6 +1,6 @@
 import { skerryError } from '../../core/errors.ts'
 import { jsonElements } from '../../core/json.ts'
-import { MAX_LINE } from '../lines.ts'
+import { MAX_LINE } from '../answer.ts'
 import { NEWLINE } from '../text.ts'
 import { assertWhole } from './json.ts'
 import { bytesOf } from './source.ts'

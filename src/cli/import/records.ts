@@ -68,7 +68,7 @@ async function writeAll(
 async function write(batch: readonly PathRecord[], remote: Remote): Promise<void> {
   const body = `[${batch.map(writeOf).join()}]`
   const headers = { 'content-type': 'application/json' }
-  await (await remote.ask('POST', '/_skerry/batch', { body, headers })).text()
+  await remote.text('POST', '/_skerry/batch', { body, headers })
 }
 
 function writeOf({ path, data }: PathRecord): string {

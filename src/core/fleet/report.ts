@@ -1,7 +1,7 @@
 import { NODE_ID } from '../entry.ts'
 
 /** Limit on the characters of a peer's report; the report of a leader with 1,000 nodes fits. */
-export const MAX_REPORT_CHARACTERS = 256 * 1024
+const MAX_REPORT_CHARACTERS = 256 * 1024
 
 export interface DiskReport {
   /** `full`: only deletes are accepted; `failed`: no writes are. */

@@ -18,12 +18,13 @@ const LOW_BYTES = 1e9
 /** Matches link errors that a retry can't fix. */
 const AUTH_FAILURE = /server response: 40[13]|SKERRY_NODE_ID_FOREIGN|the peer is not trusted/
 
-/** Finds storage and link problems of the queried node. Other nodes' reports lack these details. */
+/** Finds storage, link and index problems of the queried node. Other nodes' reports lack these details. */
 export function troublesOf(status: FleetStatus) {
   return [
     ...[unready, lostWrites, lowSpace, unreadFiles].flatMap((find) => find(status) ?? []),
     ...status.sync.peers.flatMap((peer) => poorLink(peer) ?? []),
     ...missingRights(status),
+    ...indexTroubles(status),
   ]
 }
 
@@ -103,4 +104,27 @@ function missingRights({ id, sync }: FleetStatus) {
     }
   })
   return [...refusals, ...gaps]
+}
+
+/** Finds duplicates of unique members, and indexes that are out of use. */
+function indexTroubles({ indexes = [] }: FleetStatus) {
+  const item = { kind: 'index', urgency: 'later', node: undefined } as const
+  return indexes.flatMap(({ pattern, state, error, duplicateCount, duplicates: [first] }) => {
+    if (first !== undefined) {
+      return {
+        ...{ ...item, action: 'See which' },
+        says: `${pattern} has ${counted(duplicateCount, 'duplicate value')}: ${listed(first.paths)} have the same ${first.member}.`,
+        advice: 'Change or delete all of these entries but one.',
+      }
+    }
+    if (state !== 'too-large' && state !== 'failed') return []
+    return {
+      ...{ ...item, action: 'See why' },
+      says: `The index of ${pattern} is out of use: ${error ?? 'it does not fit into memory'}.`,
+      advice:
+        state === 'failed'
+          ? 'The next query builds it again.'
+          : 'Index fewer members, or raise --max-old-space-size of Node, and restart.',
+    }
+  })
 }

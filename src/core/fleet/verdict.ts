@@ -1,4 +1,3 @@
-import { indexItems } from './indexes.ts'
 import { type FleetNode, type FleetStatus, isBehind, type Survey, surveyOf } from './survey.ts'
 import { troublesOf } from './troubles.ts'
 import { clockWords, counted, countOf, listed, spanOf } from './words.ts'
@@ -247,7 +246,6 @@ function statusItems({ status }: Context): Item[] {
     ...refusedWriteItems(status),
     ...deferredItems(status),
     ...unsharedItems(status),
-    ...indexItems(status),
     ...withheldItems(status),
     ...relocationItems(status),
     ...items.filter((item) => item !== false),
