@@ -3,7 +3,14 @@ import { skerryError } from '../core/errors.ts'
 import { rolloutWords, stateWords, trialWords } from '../core/fleet/rollout-words.ts'
 import { APP_PATH, hasApplied, type Rollout } from '../core/rollout.ts'
 import { print } from './output.ts'
-import { addRemoteFlags, Remote, type RemoteFlags, targetOf, withQuery } from './remote.ts'
+import {
+  addRemoteFlags,
+  plainPath,
+  Remote,
+  type RemoteFlags,
+  targetOf,
+  withQuery,
+} from './remote.ts'
 import { table } from './table.ts'
 
 interface AppliedFlags extends RemoteFlags {
@@ -26,14 +33,14 @@ export function addRollout(program: Command): void {
   program.enablePositionalOptions()
   addRemoteFlags(program.command('applied'))
     .description('report that this node has applied a setting, or refuses it')
-    .argument('<path>', 'the entry with the setting')
+    .argument('<path>', 'the entry with the setting', plainPath)
     .option('--version <version>', "its member 'version', or its time; default: the present one")
     .option('--error <reason>', 'refuse it')
     .option('--in-use', 'it is also at work')
     .action(applied)
   addRemoteFlags(program.command('rollout'))
     .description('show which nodes have applied a setting, or try a change on some first')
-    .argument('[path]', 'the entry with the setting; default: all that nodes report on')
+    .argument('[path]', 'the entry with the setting; default: all that nodes report on', plainPath)
     .option('--app', 'show which page each node serves')
     .option('--try <json>', 'give this to some nodes first, then to all; a refusal takes it back')
     .option('--on <nodes>', 'the ids of those nodes, with commas between them')

@@ -22,14 +22,16 @@ interface Comparison {
 
 /** Measures a node beside the bare loop, and prints the figures of both. */
 export async function bench(main: string, flags: BenchFlags): Promise<void> {
-  const { against, token, seconds } = flags
-  if (against !== undefined) await new Remote({ ...flags, url: against }).ask('GET', RIGHTS)
+  const { against, seconds } = flags
+  const remote = against === undefined ? undefined : new Remote({ ...flags, url: against })
+  await remote?.ask('GET', RIGHTS)
+  const token = remote?.token
   const stop = new AbortController()
   void stopRequest().then(() => stop.abort())
   const path = `bench-${randomBytes(4).toString('hex')}`
   const sides: Side[] = []
   try {
-    const url = against ?? (await ownNode(main, sides))
+    const url = remote?.url ?? (await ownNode(main, sides))
     const bare = await startBare(main)
     sides.push(bare)
     if (against !== undefined)

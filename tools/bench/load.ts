@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { Pool } from 'undici'
 import { WebSocket } from 'ws'
+import { addressAt } from '../../src/core/address.ts'
 import { skerryError } from '../../src/core/errors.ts'
 
 /** Concurrent requests. */
@@ -40,12 +41,15 @@ export class Load {
   readonly #seconds: number
   readonly #stopped: AbortSignal
   readonly #pool: Pool
+  /** The URL path above all entries, with the prefix of a proxy. */
+  readonly #base: string
 
   constructor(target: Target, seconds: number, stopped: AbortSignal) {
     this.#target = target
     this.#seconds = seconds
     this.#stopped = stopped
-    const { url, token } = target
+    const { url, token, path } = target
+    this.#base = new URL(addressAt(url, path)).pathname
     this.#headers = token === undefined ? {} : { authorization: `Bearer ${token}` }
     const limits = { headersTimeout: TIMEOUT_MS, bodyTimeout: TIMEOUT_MS }
     this.#pool = new Pool(new URL(url).origin, { ...limits, connections: CONNECTIONS })
@@ -87,7 +91,7 @@ export class Load {
     const { url } = this.#target
     const answer = await this.#pool
       .request({
-        ...{ method, path: `/${this.#target.path}/${path}`, headers: this.#headers },
+        ...{ method, path: `${this.#base}/${path}`, headers: this.#headers },
         ...(body !== undefined && { body }),
       })
       .catch((error: Error) => {
@@ -171,8 +175,8 @@ export class Load {
 
   /** Opens a subscription, and resolves once it has its snapshot. */
   async #subscriber(frame: (frame: Buffer) => void): Promise<WebSocket> {
-    const { url, path } = this.#target
-    const address = new URL(`/${path}/live/*`, url.replace(/^http/, 'ws'))
+    const { url } = this.#target
+    const address = new URL(`${this.#base}/live/*`, url.replace(/^http/, 'ws'))
     const socket = new WebSocket(address, { headers: this.#headers, perMessageDeflate: false })
     try {
       await once(socket, 'message', { signal: AbortSignal.timeout(TIMEOUT_MS) })
