@@ -14,7 +14,7 @@ const LIGHT = ['commander']
 const ON_DEMAND = ['undici', 'cli-progress']
 
 /** Commands that ask a node and print what it says. */
-const ASKING = ['data', 'history', 'tombstones', 'status', 'export', 'import']
+const ASKING = ['data', 'history', 'withheld', 'status', 'export', 'import']
 
 /** Packages and folders that are loaded with a file, by the file that names them. */
 function reached(start: string, importsOf: (path: string) => ReturnType<typeof loadedWith>) {
