@@ -8,7 +8,6 @@ import {
 import { coreOptions } from '../server/options/table.ts'
 import { plugins } from './plugins.ts'
 
-/** The options of `createServer`. */
 export const nodeOptions = Object.assign(
   {},
   coreOptions,

@@ -30,7 +30,6 @@ const SAVE_EVERY_MS = 1000
 export class Bookmark {
   readonly #file: string
   #state: BookmarkState
-  /** The line count last saved to the file. */
   #saved: number
   #savedMs = performance.now()
   #hasWarned = false
@@ -61,7 +60,7 @@ export class Bookmark {
     if (performance.now() - this.#savedMs >= SAVE_EVERY_MS) await this.save()
   }
 
-  /** Only warns if the file can't be written, as on a read-only medium. */
+  /** Saves the bookmark. Only warns if that fails, as on a read-only medium. */
   async save(): Promise<void> {
     if (this.#state.lines === this.#saved) return
     this.#saved = this.#state.lines

@@ -3,7 +3,6 @@ import { jsonElements, jsonMembers } from '../core/json.ts'
 import { millisecondsAt } from './moment.ts'
 import type { Remote } from './remote.ts'
 
-/** Flags that select changes by node, author and time. */
 export interface ChangesFlags {
   readonly origin?: string
   readonly by?: string

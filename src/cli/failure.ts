@@ -3,9 +3,8 @@ import { debuglog } from 'node:util'
 import { messageOf, SkerryError } from '../core/errors.ts'
 
 export interface Failure {
-  /** 1: it failed. 2: it was used wrongly. 0: it was asked for help or its version. */
+  /** 0: help or version was printed. 1: the command failed. 2: wrong usage. */
   readonly exitCode: number
-  /** The one line for stderr. */
   readonly line?: string
 }
 

@@ -8,7 +8,6 @@ import { Progress } from './progress.ts'
 import { addRemoteFlags, Remote, type RemoteFlags, withQuery } from './remote.ts'
 import { isEncoding } from './text.ts'
 
-/** Flags that apply only with `--into`. */
 interface RecordFlags {
   readonly id?: string
   readonly encoding?: string
@@ -78,7 +77,6 @@ async function importFrom(file: string, flags: ImportFlags): Promise<void> {
   await importRecords(file, { ...flags, into }, dryRun ? undefined : new Remote(flags))
 }
 
-/** Parses a comma-separated flag, which may be repeated. */
 function list(text: string, before: readonly string[] = []): readonly string[] {
   return [...before, ...text.split(',').map((name) => name.trim())]
 }

@@ -57,7 +57,6 @@ export const flags: ReadonlyMap<string, Option> = new Map(
   }),
 )
 
-/** `maxClockDriftMs` → `--max-clock-drift-ms`. */
 export function flagOf(name: string): string {
   return `--${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`
 }

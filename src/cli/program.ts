@@ -20,7 +20,6 @@ export async function runCommand(typed: readonly string[], main: string): Promis
   }
 }
 
-/** Builds the parser, loading only the commands needed for the arguments. */
 async function commandLine(args: readonly string[], main: string): Promise<Command> {
   const { version } = createRequire(import.meta.url)('skerry/package.json') as { version: string }
   const program = new Command('skerry')

@@ -2,7 +2,6 @@ import type { SingleBar } from 'cli-progress'
 
 export type ProgressNotes = Readonly<Record<string, string | number>>
 
-/** Loaded only on a terminal. */
 const bars = process.stderr.isTTY ? (await import('cli-progress')).default : undefined
 
 /** A progress bar on stderr; silent unless that is a terminal. */

@@ -4,7 +4,6 @@ import { count } from './output.ts'
 export type LeaderStatus = Pick<NodeStatus['sync'], 'leader' | 'relocation'> &
   Partial<Pick<NodeStatus['sync'], 'links'>>
 
-/** Status rows for an announced move of the node's leader, or of the node itself. */
 export function relocationRows({ leader, relocation, links = [] }: LeaderStatus): string[][] {
   // Older nodes report neither field.
   const rows: string[][] = []

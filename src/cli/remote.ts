@@ -199,7 +199,6 @@ export function targetOf(path: string): string {
   return `/${urlPath(path)}`
 }
 
-/** Appends the defined values to a request target as its query string. */
 export function withQuery(target: string, values: Query): string {
   const query = new URLSearchParams()
   for (const [name, value] of Object.entries(values)) {
@@ -221,7 +220,6 @@ export function refused(code: string, status: number, message: string): SkerryEr
   return new SkerryError(code as SkerryError['code'], status, said)
 }
 
-/** Converts an error response, from a node or any other server, to an error. */
 function refusalOf(url: string, target: string, answer: ReadAnswer): SkerryError {
   const said = codeIn(answer.text)
   if (said === undefined) return foreignError(url, answer)

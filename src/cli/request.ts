@@ -71,7 +71,6 @@ function without(name: string, headers: Request['headers']): Request['headers'] 
   return Object.fromEntries(Object.entries(headers).filter(([each]) => each !== name))
 }
 
-/** Returns the decompressed body of a response. */
 export async function bodyOf(answer: IncomingMessage): Promise<AsyncIterable<Uint8Array>> {
   if (answer.headers['content-encoding'] !== 'gzip') return answer
   const { createGunzip } = await import('node:zlib')

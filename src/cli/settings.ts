@@ -14,7 +14,6 @@ interface Source {
   readonly label: (name: string) => string
 }
 
-/** Environment variables that are not options of `serve`. */
 const OTHER_VARIABLES = ['SKERRY_CONFIG', 'SKERRY_URL', 'SKERRY_TOKEN', 'SKERRY_TLS_CA']
 
 const STORAGE = ['redis', 'memory', 'data']
@@ -59,7 +58,6 @@ function checked({ values, label }: Source): Flags {
   }
 }
 
-/** Converts texts to the types of their options. */
 function parsed(texts: Flags): Flags {
   const values = Object.entries(texts).map(([name, raw]): [string, unknown] => {
     const parse = flags.get(name)?.kind.parse ?? String

@@ -83,7 +83,6 @@ function statusLines(status: NodeStatus): string[] {
   ]
 }
 
-/** Status rows for clones, rejected and withheld versions, and conflicts. */
 function decisionRows({ withheld, conflicts, links, clones }: SyncStatus): string[][] {
   const rows: string[][] = []
   // Older nodes report neither `clones` nor `unaccepted`.
@@ -171,7 +170,6 @@ type Lag = SyncStatus['peers'][number]['lag'][number]
 /** Limit on the rows of lag by key; `--json` prints all. */
 const MAX_LAG_ROWS = 100
 
-/** Describes a peer's lag, summed over its keys. */
 function lagFact(lag: readonly Lag[]): string {
   const entries = lag.reduce((sum, one) => sum + one.entries, 0)
   const more = lag.some((one) => one.more)
@@ -234,7 +232,6 @@ function leaderRows({
 /** Limit on the findings printed; the headline counts all. */
 const MAX_ITEMS = 20
 
-/** Formats the findings with their advice, most urgent first. */
 function verdictLines({ headline, tally, items }: Verdict): string[] {
   const lines = [`${headline}. ${tally}`, ...items.slice(0, MAX_ITEMS).flatMap(itemLines)]
   if (items.length > MAX_ITEMS) lines.push(`and ${items.length - MAX_ITEMS} more`)

@@ -10,7 +10,6 @@ const ENCODING_ADVICE =
 
 export const NEWLINE = 10
 
-/** The byte order mark of UTF-8. */
 const UTF8_BOM = [0xef, 0xbb, 0xbf]
 
 const LATER_CHUNKS = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
@@ -142,7 +141,6 @@ function otherEncoding({ encoding }: TextDecoder, bytes: Uint8Array, lines: numb
   }
 }
 
-/** The offset after the last complete UTF-8 character. */
 function endOfCharacters(bytes: Uint8Array): number {
   for (let back = 1; back <= 3 && back <= bytes.length; back++) {
     const byte = bytes[bytes.length - back]!

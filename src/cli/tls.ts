@@ -10,7 +10,6 @@ export interface TlsFlags {
   readonly tlsCa?: string
 }
 
-/** Client certificate, key and trusted authorities, in PEM. */
 export interface ClientTls {
   readonly cert?: string
   readonly key?: string

@@ -20,7 +20,6 @@ interface WithheldFlags extends RemoteFlags {
   readonly json?: true
 }
 
-/** A withheld version, with its data as raw JSON text. */
 interface Version {
   readonly path: string
   readonly peer: string
@@ -103,7 +102,6 @@ function readVersion(text: string): Version {
   return { path: path!, peer: peer!, data: members.get('data')!, written }
 }
 
-/** Formats path, peer, data, time of the write, and the GC horizon if there is one. */
 function lineOf({ path, peer, data, written }: Version, { horizons }: Page): string {
   const stamps = horizons.filter(({ key }) => matches(key, path)).map(({ stamp }) => stamp)
   const deleted = stamps.reduce((latest, stamp) => (stamp > latest ? stamp : latest), 0n)

@@ -27,7 +27,6 @@ import { delivered, type SyncState, SyncStatus } from './status.ts'
 import { SharedWatch } from './shared-watch.ts'
 import { assertText, keepWrites, sendWrites, type WriteOptions, type Written } from './writes.ts'
 
-/** Delay before resubscribing after the node ended a watch. */
 const RESUBSCRIBE_MS = 1000
 
 /** A connection to a node, made by {@link connect}. It uses one socket and reconnects automatically. */
@@ -366,7 +365,6 @@ export class Client {
     for (const shared of this.#byId.values()) this.#subscribe(shared)
   }
 
-  /** Reloads all watches after another user signs in. */
   #principalChanged(): void {
     for (const shared of this.#byId.values()) {
       shared.clear()

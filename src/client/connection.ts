@@ -14,7 +14,7 @@ import {
 
 const CONNECT_TIMEOUT_MS = 10_000
 
-/** Wait for the token callback, after which offline mode goes on without it. */
+/** Timeout of the token callback, after which offline mode starts without a token. */
 const TOKEN_WAIT_MS = 2000
 
 /** Idle time before a ping, and the ping's timeout. */
@@ -52,7 +52,6 @@ export interface ConnectionUser {
   /** Called with the token before it is used: empty if there is none, undefined if it is unavailable for now. */
   identified(token: string | undefined): void
   opened(hello: Hello): void
-  /** Called with the JSON of a message for the request or watch `id`. */
   message(id: number, body: string): void
   /** Called when the connection is lost; a retry follows. */
   lost(reason: ClientError): void
@@ -111,7 +110,6 @@ export class Connection {
     joining.add(text)
   }
 
-  /** Drops an open connection and reconnects. */
   renew(): void {
     if (this.#online) this.#reconnectLater()
   }

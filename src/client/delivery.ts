@@ -3,13 +3,12 @@ import { partsOf, type PendingWrite } from './overlay.ts'
 import type { Platform } from './platform.ts'
 import type { Outgoing } from './storage.ts'
 
-/** Limit on the writes of one message; a longer batch goes alone. */
+/** Limit on the writes of one message; a longer batch is sent alone. */
 const MAX_DELIVERED = 100
 
 /** Size limit of a message, so that a cut on a slow link loses little progress. */
 const MAX_DELIVERY_BYTES = 1024 * 1024
 
-/** The writes of one message, all under one client id. */
 export interface Delivery {
   readonly client: string
   readonly writes: PendingWrite[]

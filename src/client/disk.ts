@@ -195,7 +195,6 @@ function checksumOf(json: string): string {
   return node('node:zlib').crc32(json).toString(16).padStart(8, '0')
 }
 
-/** An engine that clients of this process share. */
 interface SharedEngine {
   readonly engine: DiskEngine
   readonly opened: Promise<() => Promise<void>>

@@ -9,7 +9,6 @@ export type Row = object
 /** A table within a transaction. Reads may not see the transaction's own writes. */
 export interface Table {
   get(key: string | number): Promise<unknown>
-  /** All rows, in the order of their keys. */
   all(): Promise<unknown[]>
   /** The keys of `copies`, least recently written first. */
   keys(): Promise<unknown[]>

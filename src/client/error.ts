@@ -44,7 +44,6 @@ export class ClientError extends Error {
   }
 }
 
-/** Makes (does not throw) one of the client's own errors. */
 export function clientError<N extends keyof Table>(
   name: N,
   ...given: Parameters<Table[N]['message']>

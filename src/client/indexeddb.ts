@@ -41,7 +41,6 @@ interface Database {
   onversionchange: (() => void) | null
 }
 
-/** `globalThis.indexedDB` */
 export interface DatabaseFactory {
   open(name: string, version: number): Request<Database> & { onupgradeneeded: (() => void) | null }
 }

@@ -67,7 +67,6 @@ export async function countLocally(
     : counted(target, overlaid(glob, all.value, writes) as Entry[])
 }
 
-/** Looks an entry up in the cached list of its parent glob. */
 async function fromList(storage: Storage, path: string): Promise<Entry | null | undefined> {
   if (isGlob(path)) return undefined
   const list = await storage.copy(path.slice(0, path.lastIndexOf('/') + 1) + '*')

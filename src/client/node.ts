@@ -50,7 +50,6 @@ interface Process {
 
 const { process } = globalThis as { readonly process?: Process }
 
-/** True in Node and compatible runtimes. */
 export const isNode = process?.getBuiltinModule !== undefined
 
 export function node<N extends keyof Builtins>(name: N): Builtins[N] {

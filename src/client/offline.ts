@@ -29,10 +29,9 @@ export interface OfflineUser extends Omit<OutboxUser, 'changed'> {
   principalChanged(): void
 }
 
-/** The report that a node assumes on a new connection. */
+/** The report of refused writes that a node assumes on a new connection. */
 const NONE_REFUSED = '{"count":0,"path":"","code":""}'
 
-/** Pause before the next try to open a storage. */
 const REOPEN_MS = 1000
 
 /**
@@ -55,7 +54,6 @@ export class Offline {
   #opened: OpenStorage | undefined
   #hello: Hello | undefined
   #losses = 0
-  /** The last report of refused writes sent to the node. */
   #reported = NONE_REFUSED
   #observed = 0n
   #closed = false
@@ -115,7 +113,6 @@ export class Offline {
     if (this.#user.device) await this.#takeOver().catch((error: unknown) => this.#failed(error))
   }
 
-  /** Adopts the undelivered writes of this device's earlier users. */
   async #takeOver(): Promise<void> {
     const { takeOver } = await this.#module
     const { name, storage, outbox } = await this.#opening
@@ -185,12 +182,10 @@ export class Offline {
     return (await this.#module).overlaid(pattern, value, outbox.shown)
   }
 
-  /** Schedules caching of a watch's new value. */
   cacheWatch(shared: SharedWatch): void {
     this.#opened?.copyWriter.note(shared)
   }
 
-  /** Fills a watch from its cached copy. */
   async loadCached(shared: SharedWatch): Promise<void> {
     try {
       const { copiesOf, overlayOf } = await this.#module
@@ -223,7 +218,6 @@ export class Offline {
     }
   }
 
-  /** Retries or dismisses the refused writes at a path or glob. */
   async decide(what: 'retry' | 'dismiss', pattern: string): Promise<void> {
     const { refusedAt } = await this.#module
     await (await this.#opening).outbox[what](refusedAt(pattern))
@@ -298,7 +292,6 @@ export class Offline {
     }
   }
 
-  /** Opens the chosen storage, or returns the current one if it is chosen. */
   async #openChosen(opened: OpenStorage, choice?: StorageChoice): Promise<OpenStorage> {
     const { name, storage, outbox, copyWriter } = opened
     const choose = choice ?? (await this.#module).selectByToken

@@ -15,7 +15,6 @@ import { type ReceiptRow, receiptsIn, receiptsMember } from './receipts.ts'
 /** Limit on pending and refused writes together. */
 const MAX_PENDING = 10_000
 
-/** Bounds of the exponential backoff after failed deliveries. */
 const FIRST_RETRY_MS = 2000
 const MAX_RETRY_MS = 120_000
 
@@ -23,7 +22,10 @@ const MAX_RETRY_MS = 120_000
 const FIRST_REQUEUE_MS = 2000
 const MAX_REQUEUE_MS = 3_600_000
 
-/** Time that a write waits for its answer. It is safe in the outbox, and the connection may be dead unnoticed. */
+/**
+ * Timeout for a write's answer, since the connection may be dead unnoticed. The write stays in the
+ * outbox.
+ */
 const ANSWER_TIMEOUT_MS = 5000
 
 /** Delay for batching other pages' changes before the outbox is reread. */
@@ -62,7 +64,6 @@ export class Outbox {
   #isDeliveryDue = false
   /** Failed deliveries since the last success. A new connection does not reset the count. */
   #failures = 0
-  /** Set while the outbox waits after a failure. */
   #cancelRetry: (() => void) | undefined
   #cancelRefresh: (() => void) | undefined
   #cancelRequeue: (() => void) | undefined
@@ -103,14 +104,12 @@ export class Outbox {
     return this.#refused
   }
 
-  /** Pending and refused writes in stamp order, for overlaying on reads. */
   get shown(): readonly ShownWrite[] {
     if (this.#refused.length === 0) return this.#writes.flatMap(partsOf)
     const refused = this.#refused.map(({ write, error }) => ({ ...write, refused: error }))
     return [...refused, ...this.#writes].sort(byStamp).flatMap(partsOf)
   }
 
-  /** Advances the clock past a stamp that was read. */
   observe(stamp: bigint): void {
     this.#stamps.observe(stamp)
   }
@@ -217,13 +216,11 @@ export class Outbox {
     this.#user.changed(this.shown)
   }
 
-  /** Delivers writes adopted from another storage. */
   async adopted(): Promise<void> {
     await this.refresh()
     this.#deliverIfDue()
   }
 
-  /** Queues refused writes for delivery again. */
   async retry(chosen: (refused: RefusedWrite) => boolean): Promise<void> {
     if ((await this.#storage.requeue(chosen, this.#platform.randomHex(32))) === 0) return
     await this.refresh()
@@ -237,7 +234,6 @@ export class Outbox {
     this.#broadcast?.postMessage('outbox')
   }
 
-  /** Schedules a retry of fixable refusals, with backoff. */
   #scheduleRequeue(): void {
     if (this.#closed || !this.#online || !this.#refused.some(isRetryable)) return
     const waitMs = backoffSpanMs(this.#requeues, FIRST_REQUEUE_MS, MAX_REQUEUE_MS)
@@ -254,7 +250,6 @@ export class Outbox {
     this.#requeues = 0
   }
 
-  /** Schedules a refresh after another page changed the outbox. */
   #scheduleRefresh(): void {
     this.#cancelRefresh ??= this.#platform.after(REFRESH_DELAY_MS, () => {
       this.#cancelRefresh = undefined
@@ -342,7 +337,6 @@ export class Outbox {
     }
   }
 
-  /** Sends one delivery, and returns each write's result as JSON. */
   async #send(client: string, texts: readonly string[], receipts: string): Promise<string[]> {
     try {
       // Earlier releases may have stored an oversized write. Refuse it here, since a node would only disconnect.
@@ -427,7 +421,6 @@ export class Outbox {
   }
 }
 
-/** True for a transient error: the write stays in the outbox. */
 function isTransient({ status, code }: ClientError): boolean {
   return status >= 500 || status === 429 || status === 408 || code === 'SKERRY_STAMP_AHEAD'
 }

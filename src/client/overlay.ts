@@ -8,7 +8,7 @@ import { selected } from './local-query.ts'
 /** A write that waits to be delivered. */
 export interface PendingWrite {
   readonly kind: 'set' | 'patch' | 'add' | 'delete' | 'batch'
-  /** A glob only for `delete`. A batch has the path of its first write. */
+  /** The target; a glob only for `delete`. A batch has the path of its first write. */
   readonly path: string
   /**
    * The payload: a value for `set`, increments for `add`, a merge patch (RFC 7396) for `patch`, a list of `{ kind,
@@ -34,7 +34,6 @@ export function partsOf<W extends PendingWrite>(write: W): W[] {
   })
 }
 
-/** A local write as overlaid on reads. */
 export interface ShownWrite extends PendingWrite {
   /** The node's refusal. A refused write is shown only where the node has no entry. */
   readonly refused?: Refusal
@@ -137,7 +136,10 @@ function written(before: Entry | null, path: string, write: ShownWrite): Entry |
   }
 }
 
-/** After: RFC 7396, section 2. An addition sums up numbers instead, rounded so that 0.1 and 0.2 show as 0.3. */
+/**
+ * Applies a merge patch (RFC 7396, section 2). With `adds`, sums numbers instead, rounded so that
+ * 0.1 and 0.2 give 0.3.
+ */
 function mergePatched(target: unknown, patch: unknown, adds: boolean): unknown {
   if (adds && typeof target === 'number') return +(target + Number(patch)).toFixed(9)
   if (!isObject(patch)) return patch

@@ -14,18 +14,15 @@ export type SocketClass = new (
   options?: { maxPayload: number; generateMask(mask: Uint8Array): unknown },
 ) => SocketLike
 
-/** An event target: a window, document or worker. */
 export interface EventSource {
   addEventListener(type: string, listener: () => void): void
   removeEventListener(type: string, listener: () => void): void
 }
 
-/** Locks shared by all pages of an origin. */
 export interface Locks {
   request<T>(name: string, options: { signal: AbortSignal }, run: () => Promise<T>): Promise<T>
 }
 
-/** A BroadcastChannel to other pages of the origin. */
 export interface Broadcast {
   postMessage(message: unknown): void
   addEventListener(type: 'message', listener: () => void): void
@@ -66,7 +63,6 @@ export function ticks(): bigint {
   return BigInt(Math.round(performance.now() * 1e6))
 }
 
-/** Sets a timer, and returns a function that cancels it. */
 export function after(delayMs: number, callback: () => void): () => void {
   const timer = setTimeout(callback, delayMs)
   return () => clearTimeout(timer)

@@ -8,7 +8,6 @@ import type { PendingWrite } from './overlay.ts'
 /** Receipts by path and member. */
 type Receipts = Readonly<Record<string, object>>
 
-/** The receipts of one client for one path. */
 export interface ReceiptRow {
   readonly client: string
   readonly path: string

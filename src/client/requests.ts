@@ -3,7 +3,6 @@ import { after } from './platform.ts'
 
 const MAX_WAITING = 1000
 
-/** The longest wait of a request for a connection. */
 const UNSENT_TIMEOUT_MS = 30_000
 
 interface Waiting {
@@ -13,7 +12,6 @@ interface Waiting {
   sent: boolean
   resolve(result: string): void
   reject(error: ClientError): void
-  /** Cancels the timeout of an unsent request. */
   cancel?: () => void
 }
 
@@ -61,7 +59,6 @@ export class Requests {
     return true
   }
 
-  /** Sends the queued requests on a new connection. */
   opened(): void {
     for (const waiting of this.#waiting.values()) waiting.sent ||= this.#send(waiting.text)
   }

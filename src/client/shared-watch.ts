@@ -13,9 +13,7 @@ export class SharedWatch implements Watched<ClientError> {
   readonly pattern: string
   /** The unfiltered list, if known locally. */
   whole: Value | undefined
-  /** Number of open watches. */
   watches = 0
-  /** The error, if the node refused the watch. */
   failure: ClientError | undefined
   #copy: Copy
   #cached: Value | undefined

@@ -8,7 +8,7 @@ import type { ClientRecord } from './storage.ts'
 export class Stamps {
   #maxDriftMs = DEFAULT_MAX_CLOCK_DRIFT_MS
   #observed = 0n
-  /** The node's time at tick 0. */
+  /** The node's time at monotonic time 0. */
   #origin = 0n
   readonly #platform: Platform
 
@@ -16,7 +16,6 @@ export class Stamps {
     this.#platform = platform
   }
 
-  /** Advances the clock past a stamp that was read. */
   observe(stamp: bigint): void {
     if (stamp > this.#observed) this.#observed = stamp
   }

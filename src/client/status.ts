@@ -98,7 +98,6 @@ export class SyncStatus {
   }
 }
 
-/** Time that a closing client keeps delivering its outbox. */
 const DELIVERY_MS = 5000
 
 /** Resolves once the client has stopped delivering, or after {@link DELIVERY_MS}. */

@@ -5,7 +5,7 @@
 export type StorageMap = Readonly<Record<string, string>>
 
 export interface StorageUser {
-  /** The name of the first storage, which release 0.1.0 used for everybody. */
+  /** The name of the first storage, which release 0.1.0 used for all users. */
   readonly base: string
   /** The key of the client's token; see `tokenKey`. */
   readonly key: string
@@ -46,7 +46,6 @@ function pruned(places: StorageMap): StorageMap {
   return Object.fromEntries(Object.entries(places).filter(([key]) => !old.has(key)))
 }
 
-/** True if the storage belongs to a principal. */
 function isOwned(places: StorageMap, name: string | undefined): boolean {
   return Object.entries(places).some(([key, value]) => key[0] === 'h' && value === name)
 }

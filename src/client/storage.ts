@@ -8,7 +8,6 @@ import type { StorageMap } from './storage-map.ts'
 import { randomHex } from './platform.ts'
 import { dropReceipts, keepReceipts, readReceipts, type ReceiptRow } from './receipts.ts'
 
-/** A client's stored identity and clock. */
 export interface ClientRecord {
   /** The client id, 32 random hex digits: the origin of its writes. */
   readonly client: string
@@ -29,7 +28,6 @@ export interface RefusedWrite {
   readonly error: Refusal
 }
 
-/** The cached value of a path or glob. */
 export type KeptCopy = Pick<Snapshot, 'value'> & {
   readonly version: string | undefined
   /** Omitted if the value consists only of this device's writes. */
@@ -37,7 +35,6 @@ export type KeptCopy = Pick<Snapshot, 'value'> & {
 }
 
 export interface Outgoing {
-  /** The client id for delivery. */
   readonly client: string
   readonly writes: readonly PendingWrite[]
   /** The refused writes, oldest first. */
@@ -119,7 +116,6 @@ export class Storage {
     })
   }
 
-  /** Records the results of a delivery. */
   settle({ settled, written, refused: failed, receipts = [] }: Settlement): Promise<void> {
     const names = ['record', 'outbox', 'refused'] as const
     const settle: Step<void> = async ({ record, outbox, refused }) => {
@@ -205,7 +201,6 @@ export class Storage {
     })
   }
 
-  /** Reads the pending writes in stamp order, and the refused ones. */
   async outgoing(): Promise<Outgoing> {
     const names = ['record', 'outbox', 'refused'] as const
     const found = await this.#read(names, async ({ record, outbox, refused }) => {
@@ -276,12 +271,10 @@ export class Storage {
     return places!
   }
 
-  /** Removes cached copies and refused writes. */
   forget(): Promise<void> {
     return this.#clear(['refused', 'copies'])
   }
 
-  /** Removes copies, receipts, and all pending and refused writes. */
   async erase(): Promise<void> {
     this.#writes = []
     await this.#clear(['outbox', 'refused', 'copies'])
@@ -365,7 +358,6 @@ async function recordIn(table: Table): Promise<ClientRecord> {
   return (await table.get(0)) as ClientRecord
 }
 
-/** Raises `delivered` to the last settled stamp. */
 function confirmed(record: ClientRecord, settled: readonly PendingWrite[]): ClientRecord {
   const last = settled.at(-1)?.stamp ?? 0n
   return last > record.delivered ? { ...record, delivered: last } : record

@@ -30,7 +30,6 @@ export interface WriteOptions {
   readonly commitTimeoutMs?: number
 }
 
-/** Sends a write to the node, or several as a batch. */
 export async function sendWrites(
   requests: Requests,
   drafts: readonly Draft[],
@@ -47,7 +46,6 @@ export async function sendWrites(
   return written([op === 'push' ? (JSON.parse(answer) as Written).path : path], 'written')
 }
 
-/** Puts a write into the outbox, or several as a batch. */
 export async function keepWrites(
   offline: Offline,
   drafts: readonly Draft[],

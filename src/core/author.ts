@@ -8,7 +8,7 @@ export const MAX_AUTHOR_LENGTH = 256
 export interface Author {
   /** The name of the token's holder; left out for a write without a token. */
   readonly by?: string
-  /** The node that took the write of an offline client; left out if the origin is a node itself. */
+  /** The node that accepted the write of an offline client; omitted if the origin is a node. */
   readonly via?: string
 }
 

@@ -28,14 +28,17 @@ export interface Commitment {
   readonly missing: readonly string[]
 }
 
-/** A slot among the writes that wait for other nodes, reserved before anything is written. */
+/**
+ * A reservation in the bounded set of writes that wait for other nodes. It is made before the
+ * write.
+ */
 export interface CommitPlace {
   /**
    * Waits until enough nodes have these changes, or time runs out. Never rejects.
    * @param changes the sequence number of the change at each written path
    */
   wait(changes: ReadonlyMap<string, number>): Promise<Commitment>
-  /** Frees the slot when nothing was written. */
+  /** Frees the reservation when nothing was written. */
   release(): void
 }
 

@@ -1,7 +1,6 @@
 /** Cancels a timer. Does nothing if the timer has fired or was cancelled. */
 export type CancelTimer = () => void
 
-/** The time since a machine started. */
 export interface Uptime {
   /** The unique id of this boot. */
   readonly boot: string

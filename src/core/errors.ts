@@ -400,7 +400,6 @@ export class SkerryError extends Error {
   }
 }
 
-/** Makes (does not throw) the error `name`, its message filled in from `args`. */
 export function skerryError<N extends ErrorName>(
   name: N,
   ...args: Parameters<Table[N]['message']>
@@ -423,7 +422,6 @@ export function skerryErrorFrom<N extends ErrorName>(
   return new SkerryError(code, status, message, cause)
 }
 
-/** The message of a thrown value, whether it is an Error or not. */
 export function messageOf(thrown: unknown): string {
   return thrown instanceof Error ? thrown.message : String(thrown)
 }

@@ -46,7 +46,6 @@ export class HybridClock {
     return this.#applied
   }
 
-  /** True if a clock offset exceeds the drift limit. */
   isBeyondDrift(difference: bigint): boolean {
     return difference > this.#maxDrift || -difference > this.#maxDrift
   }

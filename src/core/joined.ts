@@ -3,10 +3,9 @@
 
 export const MAX_JOINED = 100
 
-/** The size at which a message is sent early. */
 const MAX_CHARACTERS = 64 * 1024
 
-/** Bounded, since a regular expression overflows the stack at millions of repetitions. */
+/** Matches the header. The bound keeps the regular expression from overflowing the stack. */
 const LENGTHS = /^\d+(?: \d+){1,100}\n/
 
 /** Buffers texts and sends them as one message. */

@@ -30,7 +30,7 @@ export interface RolloutNode {
   /** The version that the node applied last, and the time of that by its own clock. */
   readonly version?: string | undefined
   readonly sinceMs?: number | undefined
-  /** Its reason for refusing the present version. */
+  /** The node's reason for refusing the current version. */
   readonly error?: string | undefined
   readonly linked: boolean
   readonly awaySinceMs?: number | undefined
@@ -47,7 +47,10 @@ export interface Trial {
 /** The progress of a setting's present version among the peers of a node. */
 export interface Rollout {
   readonly path: string
-  /** The member `version` of its data, or else its time in nanoseconds; undefined if nothing is stored. */
+  /**
+   * The member `version` of the setting, or else its stamp in nanoseconds; undefined if nothing is
+   * stored.
+   */
   readonly version: string | undefined
   readonly nodes: readonly RolloutNode[]
   /** The latest trial started by this node. */

@@ -9,10 +9,9 @@ export interface SearchTerms {
   readonly conditions: readonly { readonly member: string; readonly text: string }[]
 }
 
-/** A member, an operator and a value. The colon of `https://` is no operator. */
+/** Matches a member, an operator and a value. The colon of `https://` is no operator. */
 const CONDITION = /([\p{L}_][\p{L}\p{N}_.-]*)(?: ?[<>=]=? ?(?!=)|:(?!\/))(?:"[^"]*"|[^\s"])+/u
 
-/** A condition, a phrase in quotes, or a word. */
 const TERM = new RegExp(String.raw`${CONDITION.source}|"([^"]*)"?|\S+`, 'gu')
 
 /** Splits a text such as `prices/* dark "250 g" price<5` into its terms. */

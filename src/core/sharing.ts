@@ -14,7 +14,6 @@ function isList(value: Value): value is readonly StateEntry[] {
   return Array.isArray(value)
 }
 
-/** Reuses the parts of `before` that equal those of `after`. */
 function shared<T>(before: unknown, after: T): T {
   if (before === after || !isObject(before) || !isObject(after)) return after
   if (Array.isArray(before) !== Array.isArray(after)) return after

@@ -7,7 +7,6 @@ const BLOCKED = 'a proxy on the way passes no WebSockets on'
 /** Limit on the characters read from a response. */
 const MAX_READ = 10_000
 
-/** An HTTP response to a failed WebSocket handshake. */
 interface PlainAnswer extends AsyncIterable<unknown> {
   readonly statusCode?: number | undefined
 }
@@ -28,7 +27,6 @@ export async function upgradeFault(answer: PlainAnswer): Promise<string> {
   return `${answered}; ${BLOCKED}: have it pass the headers Upgrade and Connection`
 }
 
-/** True if a proxy caused the handshake to fail. */
 export function isBlocked(fault: string): boolean {
   return fault.includes(BLOCKED)
 }

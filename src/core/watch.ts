@@ -31,7 +31,7 @@ export class Watch<V, E extends Error = Error> implements AsyncIterable<V> {
     this.#onClose = ended
   }
 
-  /** The newest value: a list for a glob, else an entry, or null where nothing is stored; undefined before it is known. */
+  /** The newest value: a list for a glob, else an entry or null. Undefined until it is known. */
   get value(): V | undefined {
     return this.#watched.value as V | undefined
   }

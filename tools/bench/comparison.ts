@@ -16,11 +16,9 @@ interface Comparison {
   readonly name: (typeof MEASUREMENTS)[number]
   readonly ours: Figures
   readonly bare: Figures
-  /** The node's rate divided by the baseline's. */
   readonly ratio: number
 }
 
-/** Measures a node beside the bare loop, and prints the figures of both. */
 export async function bench(main: string, flags: BenchFlags): Promise<void> {
   const { against, seconds } = flags
   const remote = against === undefined ? undefined : new Remote({ ...flags, url: against })

@@ -188,7 +188,6 @@ export class Load {
   }
 }
 
-/** Returns 0 for no values. */
 function percentile(values: readonly number[], share: number): number {
   const sorted = [...values].sort((a, b) => a - b)
   return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * share))] ?? 0

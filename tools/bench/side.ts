@@ -7,13 +7,11 @@ import { skerryError } from '../../src/core/errors.ts'
 import { BARE_COMMAND } from '../../src/cli/bench-flags.ts'
 import { NodeProcess } from '../demo/node.ts'
 
-/** A server that is measured, in a process of its own. */
 export interface Side {
   readonly url: string
   stop(): Promise<void>
 }
 
-/** Starts a node on loopback that keeps its data in a directory of its own. */
 export async function startNode(main: string): Promise<Side & { readonly dir: string }> {
   const dir = await mkdtemp(join(tmpdir(), 'skerry-bench-'))
   const node = new NodeProcess({ name: 'bench', main, port: 0, dir })

@@ -14,10 +14,8 @@ const HELD_BACK_EACH = 21
 
 const all: readonly Country[] = (Object.keys(countries) as TCountryCode[]).sort().map(country)
 
-/** Added while the link is cut. */
 export const heldBack = all.filter((_, index) => index % HELD_BACK_EACH === HELD_BACK_EACH - 1)
 
-/** Loaded into the leader at the start. */
 export const loaded = all.filter((country) => !heldBack.includes(country))
 
 export function loadedIn(continent: string): Country[] {

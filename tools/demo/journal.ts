@@ -36,7 +36,6 @@ export class Journal {
     this.#size++
   }
 
-  /** Compares each path's writes with the nodes' listings. */
   outcomes(listings: readonly Listing[]): Outcome[] {
     return Array.from(this.#writes, ([path, writes]) => {
       const standing = newest(writes).filter((write) =>

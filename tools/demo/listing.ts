@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 
 export interface ListedEntry {
   readonly path: string
-  /** The newest of its times, in nanoseconds. */
+  /** The later of the entry's two times, in nanoseconds. */
   readonly stamp: bigint
   readonly data: unknown
 }

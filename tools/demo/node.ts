@@ -14,7 +14,6 @@ export interface NodeStart {
 /** Time for a graceful stop before the node is killed. */
 const STOP_MS = 10_000
 
-/** Log lines kept to explain a failure. */
 const LOG_LINES = 20
 
 /** `skerry serve` in a process of its own. */
@@ -26,7 +25,6 @@ export class NodeProcess {
   readonly #log: string[] = []
   #url = ''
 
-  /** Spawns the process; {@link listening} says when it serves. */
   constructor({ name, main, port, dir, leader }: NodeStart) {
     this.name = name
     const flags = ['--json', '--log-level=warn', `--id=${name}`, `--port=${port}`, `--data=${dir}`]
@@ -54,7 +52,7 @@ export class NodeProcess {
     return this.#child.pid ?? 0
   }
 
-  /** Resolves once it serves. If it ends before, this waits forever; see {@link failed}. */
+  /** Resolves once the node serves. Never settles if it ends before; see {@link failed}. */
   async listening(): Promise<this> {
     const lines = createInterface({ input: this.#child.stdout! })
     const [line] = (await once(lines, 'line')) as [string]
@@ -86,7 +84,7 @@ export class NodeProcess {
   }
 }
 
-/** The nodes take their options from the demo alone. */
+/** Removes `SKERRY_` variables, so that only the demo configures its nodes. */
 function withoutOptions(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(env).filter(([name]) => !name.startsWith('SKERRY_')))
 }

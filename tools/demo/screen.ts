@@ -38,7 +38,6 @@ export class Screen {
     for (const line of table(rows)) this.line(line)
   }
 
-  /** A list of words after a label, wrapped. */
   words(label: string, words: readonly string[]): void {
     let line = label
     for (const word of words) {

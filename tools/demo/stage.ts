@@ -15,13 +15,11 @@ export interface DemoFlags {
   readonly port: number
 }
 
-/** Starts the nodes, runs the story, and always cleans up. */
 export class Demo {
   readonly #main: string
   readonly #flags: DemoFlags
   readonly #screen = new Screen(process.stdout, process.env)
   readonly #processes: NodeProcess[] = []
-  /** Rejects when one of the nodes ends by itself. */
   readonly #nodeFailed: Promise<never>
   #nodeFails: (error: unknown) => void = () => undefined
   #proxy: LinkProxy | undefined

@@ -14,7 +14,6 @@ import { Writer } from './writer.ts'
 /** Concurrent writes of the initial load. */
 const LOAD_WIDTH = 32
 
-/** The steps of the demo: load, cut, diverge, heal, compare. */
 export class Story {
   readonly #screen: Screen
   readonly #nodes: Trio<NodeProcess>

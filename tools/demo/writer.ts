@@ -17,7 +17,6 @@ const NS_PER_MS = 1_000_000n
 /** Compression is useless on loopback. */
 const UNCOMPRESSED = { 'accept-encoding': 'identity' }
 
-/** Reads and writes one node over REST, and notes in the journal what was acknowledged. */
 export class Writer {
   readonly name: string
   readonly #url: string

@@ -7,7 +7,7 @@ import { bytesOf } from './source.ts'
 
 export interface Batch {
   readonly body: Uint8Array
-  /** Numbers of its first and last line. */
+  /** The numbers of the batch's first and last line. */
   readonly from: number
   readonly upTo: number
 }
@@ -19,10 +19,8 @@ export interface Batch {
 const BATCH_LINES = 2000
 const BATCH_BYTES = 1024 * 1024
 
-/** The first byte of an entry: `{`. */
 const OBJECT = 0x7b
 
-/** Reads a file in batches, skipping the first `done` lines. */
 export async function* batchesOf(file: string, done: number): AsyncGenerator<Batch> {
   const batcher = new Batcher(done)
   for await (const lines of entryLines(file)) yield* batcher.cut(lines)
@@ -118,7 +116,6 @@ function elementsOf(text: string, file: string): string[] {
   }
 }
 
-/** Reads a file in chunks that end at line breaks. */
 async function* wholeLines(file: string): AsyncGenerator<Uint8Array> {
   let rest: Uint8Array[] = []
   let length = 0

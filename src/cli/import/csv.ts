@@ -7,7 +7,6 @@ const DELIMITERS = [',', ';', '\t']
 /** Excel may declare the delimiter in a first line. */
 const SEPARATOR_LINE = /^sep=(.)\r?\n/i
 
-/** Size of the sample for detecting the delimiter. */
 const SAMPLE_LINES = 50
 const SAMPLE_CHARACTERS = 1024 * 1024
 

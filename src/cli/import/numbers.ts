@@ -7,7 +7,6 @@ const SPACERS = /[\s'’]/g
 /** Matches a number such as `1.234`, whose separator may mark decimals or thousands. */
 const AMBIGUOUS = /^[+-]?[1-9]\d{0,2}([.,])\d{3}$/
 
-/** Parses numbers with a point or a comma as the decimal separator. */
 export class NumberFormat {
   readonly #file: string
   #decimal: string | undefined
@@ -18,7 +17,6 @@ export class NumberFormat {
     this.#decimal = decimal
   }
 
-  /** Detects the decimal separator from the first unambiguous number. */
   learn(records: readonly TableLine[], columns: readonly Column[]): void {
     const places = columns.filter(({ isNumber }) => isNumber).map(({ at }) => at)
     for (const { cells } of records) {

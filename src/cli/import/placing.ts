@@ -54,7 +54,6 @@ function isRecord(data: string): boolean {
 class PathAssigner {
   readonly #file: string
   readonly #options: RecordOptions
-  /** Line numbers by the paths already used. */
   readonly #lines = new Map<string, number>()
 
   constructor(file: string, options: RecordOptions) {

@@ -1,4 +1,7 @@
-/** Types for the part of the package in use. Its own types confuse the `Date` class with an instance. */
+/**
+ * Types for the used part of the package, whose own types confuse the `Date` class with an
+ * instance.
+ */
 declare module 'read-excel-file/node' {
   export interface Sheet {
     readonly sheet: string

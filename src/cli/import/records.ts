@@ -93,7 +93,7 @@ function* batchesOf(records: readonly PathRecord[]): Generator<readonly PathReco
   if (batch.length > 0) yield batch
 }
 
-/** Extends an error with which records are written, unwritten or uncertain. */
+/** Adds to an error the records that are written, unwritten or uncertain. */
 function stoppedAt(
   error: unknown,
   { file, batch, done }: { file: string; batch: readonly PathRecord[]; done: number },

@@ -19,7 +19,6 @@ interface Sent {
 /** Limit on pipelined requests: the node parses one while it commits another. */
 const MAX_PIPELINED = 3
 
-/** Errors after which requests are sent one by one, and the import goes on. */
 const RETRIED_ONE_BY_ONE = new Set(['SKERRY_IMPORT_UNORDERED', 'SKERRY_BODY_TOO_LARGE'])
 
 /** The requests of one import. They are pipelined if the node confirms that it merges them in order. */
@@ -96,7 +95,7 @@ export class ImportRequests {
     this.#sent = this.#sent.map(({ batch }) => ({ batch, answer: undefined }))
   }
 
-  /** Sends lines in one request. If that is too long for the node, sends each half the same way. */
+  /** Sends lines in one request. If the node refuses its size, splits it in half and retries. */
   async #askInParts(body: Uint8Array): Promise<Merged> {
     const middle = middleOf(body)
     if (body.length <= this.#maxBytes || middle === undefined) {

@@ -58,7 +58,6 @@ async function* piecesOf(file: string): AsyncGenerator<Uint8Array> {
   }
 }
 
-/** Tests for the magic number of gzip. */
 function isCompressed([first, second]: Uint8Array): boolean {
   return first === 0x1f && second === 0x8b
 }

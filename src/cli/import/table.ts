@@ -7,11 +7,9 @@ export interface TableOptions extends Fields {
   readonly id?: string | undefined
   /** True to take every line under the first, even one that looks like units or totals. */
   readonly allRows?: boolean | undefined
-  /** Called for each skipped line. */
   readonly leftOut: (line: number, text: string) => void
 }
 
-/** Rows sampled to find the usual number of fields. */
 const SAMPLE_ROWS = 50
 
 /** Matches the label of a totals row in common languages, or the closing fence of a table copied from a chat. */

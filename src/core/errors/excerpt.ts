@@ -17,7 +17,6 @@ export function quoted(value: unknown): string {
 
 const MAX_NAMED = 10
 
-/** Lists node names for a message, truncated if there are many. */
 export function naming(names: readonly string[]): string {
   if (names.length === 0) return 'none'
   const more = names.length > MAX_NAMED ? ` and ${names.length - MAX_NAMED} more` : ''

@@ -1,6 +1,5 @@
 // The journal of a node, as the node stores it and the dashboard reads it. Times are milliseconds since the epoch.
 
-/** The time that one sample covers. */
 export const SAMPLE_MS = 600_000
 
 /** Samples are kept for three days, so that Monday morning shows the whole weekend. */

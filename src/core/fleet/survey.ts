@@ -6,7 +6,6 @@ const GONE_MS = 3_600_000
 /** Lag below this age is normal after any write. */
 const CATCHING_UP_MS = 2000
 
-/** The lag of a peer under one key. */
 interface Lag {
   readonly entries: number
   readonly seconds: number
@@ -111,18 +110,18 @@ export type NodeState = 'linked' | 'away' | 'far'
 export interface FleetNode {
   readonly id: string
   readonly state: NodeState
-  /** The start of its present state, in milliseconds since the epoch. */
+  /** The start of the node's current state, in milliseconds since the epoch. */
   readonly sinceMs: number | undefined
   /** True if the state may have begun before `sinceMs`. */
   readonly atLeast: boolean
-  /** The end of its previous link. */
+  /** The end of the node's previous link. */
   readonly endedMs: number | undefined
-  /** The next node on its route to this one; undefined for this node. */
+  /** The next hop from the node towards the queried node; undefined for that node itself. */
   readonly via: string | undefined
   readonly missing: number | undefined
   /** True if `missing` is only a lower bound. */
   readonly more: boolean
-  /** The age of its oldest missing change. */
+  /** The age of the oldest change that the node lacks. */
   readonly behindMs: number
   /** The node's clock minus the fleet's median clock. */
   readonly clockOffsetMs: number | undefined
@@ -130,11 +129,9 @@ export interface FleetNode {
   readonly app?: string | undefined
   readonly disk: DiskReport | undefined
   readonly startedMs: number | undefined
-  /** The address of its dashboard. */
   readonly url?: string | undefined
   readonly isLeader: boolean
   readonly replacedBy: string | undefined
-  /** The error of the last attempt to reach it. */
   readonly lastError: string | undefined
   /** True if the node was never reached; `id` is then its address. */
   readonly isStranger: boolean
@@ -214,7 +211,6 @@ function lagOf(lag: readonly Lag[], nowMs: number): Partial<PeerReport> {
   return { missing, more: lag.some(({ more }) => more), behindSinceMs: nowMs - seconds * 1000 }
 }
 
-/** The last step of the route from this node to another. */
 interface Route {
   readonly id: string
   readonly state: NodeState

@@ -2,13 +2,13 @@ import { type FleetNode, type FleetStatus, isBehind, type Survey, surveyOf } fro
 import { troublesOf } from './troubles.ts'
 import { clockWords, counted, countOf, listed, spanOf } from './words.ts'
 
-/** A shorter absence is no problem: most nodes return by then. */
+/** The absence from which a node is reported; most nodes return earlier. */
 export const AWAY_MS = 300_000
 
-/** A longer absence is urgent. */
+/** The absence from which a node is urgent. */
 export const LONG_AWAY_MS = 3_600_000
 
-/** A larger clock offset is a problem. */
+/** The clock offset from which a node is reported. */
 export const CLOCK_OFF_MS = 60_000
 
 /** The used share from which a disk counts as nearly full. */
@@ -58,7 +58,6 @@ export interface Item {
   readonly command?: string
 }
 
-/** The state of a fleet in words. */
 export interface Verdict {
   readonly survey: Survey
   readonly items: readonly Item[]
@@ -222,7 +221,6 @@ function replacedItem({ id, state, replacedBy }: FleetNode): Item | undefined {
   }
 }
 
-/** The problems that only this node's status shows. */
 function statusItems({ status }: Context): Item[] {
   const underReplicated = status.events?.underReplicated ?? 0
   const undeliverable = undeliverableOf(status)
