@@ -141,9 +141,13 @@ export class Load {
       const before = counted?.() ?? 0
       const start = performance.now()
       await Promise.race([working, this.#elapsed(1)])
+      const count = (): number => (counted === undefined ? times.length : counted() - before)
+      // Extend a measurement without any answer, since a rate of 0 gives no ratio.
+      while (count() === 0 && performance.now() - start < TIMEOUT_MS) {
+        await Promise.race([working, this.#elapsed(WARMUP)])
+      }
       const seconds = (performance.now() - start) / 1000
-      const count = counted === undefined ? times.length : counted() - before
-      return { perSecond: count / seconds, p99Ms: percentile(times, 0.99) }
+      return { perSecond: count() / seconds, p99Ms: percentile(times, 0.99) }
     } finally {
       over = true
       await working.catch(() => undefined)
