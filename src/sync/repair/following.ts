@@ -1,3 +1,4 @@
+import { entryFault } from '../../core/codec.ts'
 import { type Entry, stampOf } from '../../core/entry.ts'
 import type { Beaten, HashedEntry, Merged, Store, Write } from '../../store/store.ts'
 import type { Sharing } from '../protocol/sharing.ts'
@@ -32,7 +33,8 @@ export class Following {
     const older = listed.flatMap(({ entry: held }) => {
       const entry = theirs.get(held.path)
       if (entry === undefined || stampOf(entry) > stampOf(held)) return []
-      return replacing(held, entry.data)
+      // The merge refuses an invalid entry, but this write bypasses the merge.
+      return entryFault(entry) === undefined ? replacing(held, entry.data) : []
     })
     await this.#write(older)
   }
