@@ -7,6 +7,12 @@ import type { Channel, Transport } from '../protocol/transport.ts'
 /** A link that lasts this long resets the backoff. */
 const STEADY_MS = 10_000
 
+/** The longest time from one attempt to the next, so that a node is linked within 30 s of its network's return. */
+const MAX_ATTEMPT_INTERVAL_MS = 25_000
+
+/** The limit on the duration of an attempt that counts towards that interval: the timeout of a dial. */
+const MAX_ATTEMPT_MS = 10_000
+
 export interface DialerHost {
   readonly env: Env
   readonly transport: Transport
@@ -34,6 +40,7 @@ export class Dialer {
   #urlIndex = 0
   /** The last reported failure, by address. */
   readonly #reported = new Map<string, string>()
+  #dialedAtMs = 0
   #linkedAtMs = 0
   #stopped = false
 
@@ -68,6 +75,7 @@ export class Dialer {
 
   start(): void {
     const attempt = ++this.#attempt
+    this.#dialedAtMs = this.#host.env.monotonicMs()
     this.#dial(attempt).catch((error: unknown) => this.#retry(messageOf(error), { attempt }))
   }
 
@@ -132,9 +140,14 @@ export class Dialer {
     if (reason !== this.#reported.get(this.url)) this.#host.unreached(this, reason)
     this.#reported.set(this.url, reason)
     this.#urlIndex = isLost ? 0 : (this.#urlIndex + 1) % this.#urls.length
-    const { env } = this.#host
     // All addresses have their turn before there is a pause.
-    const delayMs = this.#urlIndex > 0 ? 0 : backoffMs(this.#failures, env.random())
-    this.#cancel = env.setTimer(delayMs, () => this.start())
+    const delayMs = this.#urlIndex > 0 ? 0 : this.#pauseMs()
+    this.#cancel = this.#host.env.setTimer(delayMs, () => this.start())
+  }
+
+  #pauseMs(): number {
+    const { env } = this.#host
+    const tookMs = Math.min(env.monotonicMs() - this.#dialedAtMs, MAX_ATTEMPT_MS)
+    return Math.min(backoffMs(this.#failures, env.random()), MAX_ATTEMPT_INTERVAL_MS - tookMs)
   }
 }
