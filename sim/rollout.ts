@@ -1,27 +1,43 @@
 import { stampOf } from '../src/core/entry.ts'
-import { hasApplied, type RolloutNode } from '../src/core/rollout.ts'
+import { hasApplied, type Rollout, type RolloutNode, trialPath } from '../src/core/rollout.ts'
+import type { Write } from '../src/store/store.ts'
 import { nodeZlib } from '../src/sync/link/zlib.ts'
 import { Cluster } from './cluster.ts'
 import type { Node } from './node.ts'
+import { override } from './override.ts'
 import type { Scenario } from './scenario.ts'
 import type { World } from './world.ts'
 
 const PATH = 'settings/till'
 const SHOPS = 43
 
-/** The time from a report, or from the return of a shop or the office, until the rollout has to show it. */
+/** The time within which the rollout has to show an event: a new version, a report, a departure or a return. */
 const LIMIT_MS = 30_000
 
 const STEP_MS = 1000
-const STORM_MS = 90_000
-const CALM_MS = 90_000
+const STORM_MS = 120_000
 
-/** The word of a shop's program, once its node has kept that. */
+/** The longest fault of a shop. Its backoff reaches the limit, and its link times out. */
+const LONGEST_ABSENCE_MS = 150_000
+const LONGEST_OFFICE_CRASH_MS = 40_000
+
+/** The time until the last shop is back, and a trial that waited for it has reached all. */
+const CALM_MS = LONGEST_ABSENCE_MS + 2 * LIMIT_MS
+
+/** A report of a shop's program that its node has stored. */
 interface Outcome {
   readonly version: string
   readonly state: 'applied' | 'refused'
   readonly atMs: number
 }
+
+/** The latest fault of a node. */
+interface Absence {
+  readonly fromMs: number
+  readonly untilMs: number
+}
+
+const NEVER_ABSENT: Absence = { fromMs: 0, untilMs: 0 }
 
 /** @param isCareless programs name no version, so that a test sees the rule fail */
 export function rolloutScenario(isCareless = false): Scenario {
@@ -33,6 +49,7 @@ export function rolloutScenario(isCareless = false): Scenario {
   }
 }
 
+/** Half of the shops are metered. An operator asks for the rollout every second, and each answer is checked. */
 class RolloutRun {
   readonly #world: World
   readonly #isCareless: boolean
@@ -41,11 +58,15 @@ class RolloutRun {
   /** Each `shop version` that a program has truly applied. */
   readonly #applied = new Set<string>()
   readonly #outcomes = new Map<string, Outcome>()
-  /** The version that the program of a shop has begun on since its start. */
-  readonly #begun = new Map<string, string>()
-  /** The end of each node's latest fault. */
-  readonly #backMs = new Map<string, number>()
+  /** The version of each path that a shop's program has read since its start. */
+  readonly #begun = new Map<Node, Map<string, string>>()
+  readonly #absences = new Map<string, Absence>()
+  /** The shops that have to apply a version before all others get it. */
+  readonly #trials = new Map<string, readonly string[]>()
+  /** The time at which each version was first shown. */
+  readonly #shownMs = new Map<string, number>()
   #versions = 0
+  #lastAnswer: Rollout | undefined
 
   constructor(world: World, isCareless: boolean) {
     this.#world = world
@@ -56,6 +77,14 @@ class RolloutRun {
         ...options,
         zlib: nodeZlib,
         metered: /[13579]$/.test(options.store.nodeId),
+        store: override(options.store, {
+          // Beginning a trial also asks for its entries to be deleted in the end.
+          write: (store, writes: readonly Write[]) => {
+            const ofTrials = writes.map(({ path }) => String(path)).filter((path) => path !== PATH)
+            for (const path of ofTrials) this.#cluster.history.deleting(this.#office, path)
+            return store.write(writes)
+          },
+        }),
       }),
     })
     this.#office = this.#cluster.nodes[0]!
@@ -66,85 +95,125 @@ class RolloutRun {
     this.#cluster.start()
     while (world.nowMs < STORM_MS + CALM_MS) {
       await world.run(STEP_MS)
-      await this.#check()
-      if (world.nowMs < STORM_MS) this.#disturb()
-      for (const shop of this.#cluster.nodes.slice(1)) this.#runProgram(shop)
+      void this.#office.rollouts?.of(PATH).then((rollout) => this.#check(rollout))
+      if (world.nowMs < STORM_MS) {
+        this.#change()
+        this.#disturb()
+      }
+      for (const shop of this.#cluster.nodes.slice(1)) {
+        for (const path of [PATH, trialPath(PATH, shop.name)]) this.#runProgram(shop, path)
+      }
     }
-    const { nodes } = await this.#office.rollouts!.of(PATH)
+    const { nodes, trial } = this.#lastAnswer!
     const decided = nodes.filter((node) => hasApplied(node) || node.state === 'refused').length
     if (decided !== SHOPS)
       world.fail('rollout-late', `only ${decided} shops have decided in the end`)
+    if (trial?.state === 'running') world.fail('rollout-late', 'a trial still runs in the end')
+  }
+
+  /** Writes a new version now and then, for all shops or on trial for two. */
+  #change(): void {
+    const { random } = this.#world
+    if (!this.#office.serving || (this.#versions >= 3 && !random.chance(0.03))) return
+    const version = String(++this.#versions)
+    const data = `{"version":${version}}`
+    if (this.#versions <= 3 || random.chance(0.5))
+      return this.#office.write([{ path: PATH, decide: () => data }])
+    const shops = [0, 1].map(() => random.pick(this.#lastAnswer!.nodes).node)
+    this.#trials.set(version, shops)
+    void this.#office.rollouts!.beginTrial(PATH, data, shops)
   }
 
   #disturb(): void {
     const { random, nowMs } = this.#world
-    if (this.#office.serving && (this.#versions < 3 || random.chance(0.02))) {
-      const data = `{"version":${++this.#versions}}`
-      this.#office.write([{ path: PATH, decide: () => data }])
-    }
     const node = random.chance(0.02) ? this.#office : random.pick(this.#cluster.nodes)
-    if (random.chance(0.5) || (this.#backMs.get(node.name) ?? 0) >= nowMs) return
-    const lastsMs = random.within([100, 40_000])
-    this.#backMs.set(node.name, nowMs + lastsMs)
-    if (node !== this.#office && random.chance(0.5)) {
-      this.#cluster.isolate(node)
-      this.#world.at(lastsMs, `${node.name} is back`, () => this.#cluster.isolate(node, false))
+    if (random.chance(0.6) || this.#absenceOf(node.name).untilMs >= nowMs) return
+    const isShop = node !== this.#office
+    const lastsMs = random.within([100, isShop ? LONGEST_ABSENCE_MS : LONGEST_OFFICE_CRASH_MS])
+    this.#absences.set(node.name, { fromMs: nowMs, untilMs: nowMs + lastsMs })
+    if (isShop && random.chance(0.5)) {
+      this.#cluster.part(node, this.#office)
+      this.#world.at(lastsMs, `${node.name} is back`, () =>
+        this.#cluster.part(node, this.#office, false),
+      )
       return
     }
-    node.crash(node !== this.#office && random.chance(0.5))
-    this.#begun.delete(node.name)
+    node.crash(isShop && random.chance(0.5))
+    this.#begun.delete(node)
     this.#world.at(lastsMs, '', () => node.start())
   }
 
+  #absenceOf(name: string): Absence {
+    return this.#absences.get(name) ?? NEVER_ABSENT
+  }
+
   /** Applies a new version, which takes so long that the next one may arrive meanwhile. */
-  #runProgram(shop: Node): void {
+  #runProgram(shop: Node, path: string): void {
     const world = this.#world
     const { name, rollouts } = shop
-    const entry = shop.disk.shown(PATH)
+    const entry = shop.disk.shown(path)
     if (rollouts === undefined || entry === undefined) return
-    const version = String((JSON.parse(entry.data!) as { version: number }).version)
-    if (this.#begun.get(name) === version) return
-    this.#begun.set(name, version)
-    world.at(1.5 * STEP_MS, `${name} decides on version ${version}`, () => {
-      if (shop.rollouts !== rollouts) return
+    const version = String(versionAt(shop, path))
+    const begun = this.#begun.get(shop) ?? new Map<string, string>()
+    if (begun.get(path) === version) return
+    this.#begun.set(shop, begun.set(path, version))
+    world.at(1.5 * STEP_MS, `${name} decides on version ${version} of ${path}`, () => {
+      // The trial may have ended meanwhile.
+      if (shop.rollouts !== rollouts || shop.disk.shown(path) === undefined) return
       const state = world.random.chance(0.1) ? 'refused' : 'applied'
       if (state === 'applied') this.#applied.add(`${name} ${version}`)
-      this.#outcomes.delete(name)
+      if (path === PATH) this.#outcomes.delete(name)
       const report = {
         version: this.#isCareless ? undefined : stampOf(entry),
         error: state === 'refused' ? 'no paper' : undefined,
       }
-      void rollouts
-        .report(PATH, report)
-        .then(() => this.#outcomes.set(name, { version, state, atMs: world.nowMs }))
+      void rollouts.report(path, report).then(() => {
+        if (path === PATH) this.#outcomes.set(name, { version, state, atMs: world.nowMs })
+      })
     })
   }
 
-  async #check(): Promise<void> {
-    // The office may have to read its disk, which takes simulated time.
-    void this.#office.rollouts
-      ?.of(PATH)
-      .then(({ version, nodes }) => nodes.forEach((node) => this.#judge(node, version)))
-    await this.#world.run(0)
+  #check(rollout: Rollout): void {
+    const { version, nodes } = rollout
+    this.#lastAnswer = rollout
+    if (version === undefined) return
+    if (!this.#shownMs.has(version)) this.#shownMs.set(version, this.#world.nowMs)
+    for (const shop of this.#trials.get(version) ?? []) {
+      if (this.#applied.has(`${shop} ${version}`)) continue
+      this.#world.fail('rollout-trial', `version ${version} went to all before ${shop} applied it`)
+    }
+    for (const node of nodes) {
+      const early = this.#claimTooEarly(node, version)
+      if (early) this.#world.fail('rollout-early', `${node.node} ${early} version ${version}`)
+      const late = this.#missedEvent(node, version)
+      if (late) this.#world.fail('rollout-late', `${late}, and shown as ${JSON.stringify(node)}`)
+    }
   }
 
-  #judge(shown: RolloutNode, version: string | undefined): void {
-    const world = this.#world
+  #claimTooEarly(shown: RolloutNode, version: string): string | undefined {
     const { node, state } = shown
-    if (hasApplied(shown) && !this.#applied.has(`${node} ${version}`)) {
-      world.fail(
-        'rollout-early',
-        `${node} is shown with version ${version}, which it has not applied`,
-      )
-    }
-    const outcome = this.#outcomes.get(node)
-    if (outcome === undefined || outcome.version !== version || outcome.state === state) return
-    const backMs = [node, this.#office.name].map((name) => this.#backMs.get(name) ?? 0)
-    if (world.nowMs > Math.max(outcome.atMs, ...backMs) + LIMIT_MS) {
-      world.fail(
-        'rollout-late',
-        `${node} has ${outcome.state} version ${version}, and is shown as ${state}`,
-      )
-    }
+    if (hasApplied(shown) && !this.#applied.has(`${node} ${version}`)) return 'has not applied'
+    const shop = this.#cluster.nodes.find(({ name }) => name === node)!
+    const hasIt = versionAt(shop, PATH) >= Number(version)
+    return state === 'waiting' || hasIt ? undefined : 'has not received'
   }
+
+  /** Describes an event that should be shown by now, and is not. */
+  #missedEvent({ node, state, linked }: RolloutNode, version: string): string | undefined {
+    const { nowMs } = this.#world
+    const { fromMs, untilMs } = this.#absenceOf(node)
+    if (nowMs < untilMs) return linked && nowMs > fromMs + LIMIT_MS ? 'a shop is away' : undefined
+    const backMs = Math.max(untilMs, this.#absenceOf(this.#office.name).untilMs)
+    const isDue = (atMs: number): boolean => nowMs > Math.max(atMs, backMs) + LIMIT_MS
+    if (!linked && isDue(0)) return 'a shop is back'
+    if (state === 'waiting' && isDue(this.#shownMs.get(version)!)) return `${version} is out`
+    const outcome = this.#outcomes.get(node)
+    const isMissed = outcome?.version === version && outcome.state !== state && isDue(outcome.atMs)
+    return isMissed ? `a shop has ${outcome.state} ${version}` : undefined
+  }
+}
+
+/** The version of a setting on a node's disk; 0 if there is none. */
+function versionAt({ disk }: Node, path: string): number {
+  return (JSON.parse(disk.shown(path)?.data ?? '{"version":0}') as { version: number }).version
 }

@@ -104,14 +104,18 @@ export class ThinLine {
     return { seconds: (world.nowMs - sinceMs) / 1000, bytes: network.carried.bytes - bytes }
   }
 
-  /** The cost of 30 days, headers included, while the office is watched and takes sales that the shop must not share. */
-  async monthAtRest(measuredHours: number): Promise<number> {
+  /**
+   * The cost of 30 days, headers included, while the office is watched and takes sales that the shop must not share.
+   * @param watch called every 30 s, besides asking for the status
+   */
+  async monthAtRest(measuredHours: number, watch?: () => void): Promise<number> {
     const { carried } = this.network
     const total = (): number => carried.bytes + carried.frames * HEADER_BYTES
     const before = total()
     for (let ms = 0; ms < measuredHours * HOUR_MS; ms += 30_000) {
       await this.write('office', 'sales', 1)
       this.sync('office').fleet.look()
+      watch?.()
       await this.world.run(30_000)
     }
     return ((total() - before) * 30 * 24) / measuredHours

@@ -24,7 +24,10 @@ declare module '../feature.ts' {
      * await node.applied('settings/till', { version: 12, error: 'no such printer' })
      */
     applied(path: string, report?: Applied): Promise<void>
-    /** Tells which peers have applied the entry at a path. @throws SKERRY_NOT_FOUND, SKERRY_PATH_INVALID */
+    /**
+     * Shows which peers have applied the entry at a path. Waits up to 4 s for quiet peers to answer a ping.
+     * @throws SKERRY_NOT_FOUND, SKERRY_PATH_INVALID
+     */
     rollout(path: string): Promise<Rollout>
   }
 }
@@ -85,7 +88,7 @@ export function rolloutFeature(
         labelNames: ['path', 'state'] as const,
         registers: [metrics],
         async collect() {
-          const all = links.running ? await links.rollouts.all().catch(failed) : []
+          const all = links.running ? await links.rollouts.lastKnown().catch(failed) : []
           gauge.reset()
           for (const { path, nodes } of all ?? []) {
             for (const state of ROLLOUT_STATES) gauge.set({ path, state }, 0)

@@ -89,10 +89,15 @@ export class Fleet {
 
   /** Shows an unresponsive peer as unlinked, long before its link times out. */
   #answering(peer: PeerReport): PeerReport {
-    const link = this.#host.admitted.get(peer.id)
-    if (link === undefined || link.unansweredMs < UNANSWERED_MS) return peer
-    const nowMs = Number(this.#host.env.now() / NS_PER_MS)
-    return { ...peer, linked: false, sinceMs: Math.round(nowMs - link.silentMs) }
+    const sinceMs = this.silentSinceMs(peer.id)
+    return sinceMs === undefined ? peer : { ...peer, linked: false, sinceMs }
+  }
+
+  /** The last sign of life of a linked peer with an overdue pong, in Unix milliseconds; undefined for other nodes. */
+  silentSinceMs(nodeId: string): number | undefined {
+    const link = this.#host.admitted.get(nodeId)
+    if (link === undefined || link.unansweredMs < UNANSWERED_MS) return undefined
+    return Math.round(Number(this.#host.env.now() / NS_PER_MS) - link.silentMs)
   }
 
   /** True if a report of the node is known. */

@@ -1,4 +1,4 @@
-import type { Entry } from '../../core/entry.ts'
+import { type Entry, stampOf } from '../../core/entry.ts'
 import { type Env, NS_PER_MS } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { untilDone } from '../../core/once.ts'
@@ -17,9 +17,13 @@ import type { Link } from '../link/link.ts'
 import type { KnownPeers } from '../peers/known.ts'
 import { FOLLOWS } from '../protocol/messages.ts'
 import { MAX_RECEIPTS, type Receipt, type SettingVersion } from '../protocol/receipt-codec.ts'
+import { Probes } from './probes.ts'
 import { amended, assertApplied, namedVersion, stateOf, versionOf } from './receipt.ts'
 import { Receipts } from './receipts.ts'
 import { Trials } from './trials.ts'
+
+/** The age up to which a version is being rolled out, so that questions about it are worth any number of probes. */
+const FRESH_VERSION_NS = 3_600_000n * NS_PER_MS
 
 interface RolloutsOptions {
   readonly store: Store
@@ -35,12 +39,14 @@ export class Rollouts {
   readonly #options: RolloutsOptions
   readonly #receipts: Receipts
   readonly #trials: Trials
+  readonly #probes: Probes
   #turn: Promise<unknown> = Promise.resolve()
 
   constructor(options: RolloutsOptions) {
     this.#options = options
     this.#receipts = new Receipts(options.store)
     this.#trials = new Trials(options.store, options.env.hash, this.#receipts)
+    this.#probes = new Probes(options.env)
   }
 
   readonly #load = untilDone(async () => {
@@ -108,18 +114,55 @@ export class Rollouts {
     return this.#inTurn(() => this.#trials.takeBack(path, 'it was cancelled'))
   }
 
-  /** The rollouts of the settings that nodes report on, up to 100, without the entries of trials. */
+  /** The rollouts of the settings that nodes report on. Quiet peers are pinged first, which takes up to 4 s. */
   async all(): Promise<Rollout[]> {
     await this.#load()
-    const isOfTrial = (path: string) =>
-      path.includes('@') && this.#trials.of(path.slice(0, path.lastIndexOf('@')))
-    const paths = [...this.#receipts.paths].filter((path) => !isOfTrial(path)).sort()
-    const all = await Promise.all(paths.slice(0, MAX_RECEIPTS).map((path) => this.of(path)))
+    await this.#probe(this.#reportedPaths)
+    return this.lastKnown()
+  }
+
+  /** Like {@link all}, at once and without pings: a metered peer may be shown as linked for minutes after it left. */
+  async lastKnown(): Promise<Rollout[]> {
+    await this.#load()
+    const all = await Promise.all(this.#reportedPaths.map((path) => this.#rollout(path)))
     return all.filter(({ path, version }) => version !== undefined || path === APP_PATH)
   }
 
+  /** The rollout of one setting. Quiet peers are pinged first, which takes up to 4 s. */
   async of(path: string): Promise<Rollout> {
     await this.#load()
+    await this.#probe([path])
+    return this.#rollout(path)
+  }
+
+  /** The first 100 paths with a receipt, except the entries of trials. */
+  get #reportedPaths(): string[] {
+    const isOfTrial = (path: string) =>
+      path.includes('@') && this.#trials.of(path.slice(0, path.lastIndexOf('@')))
+    const paths = [...this.#receipts.paths].filter((path) => !isOfTrial(path))
+    return paths.sort().slice(0, MAX_RECEIPTS)
+  }
+
+  /** Probes each linked peer that shares one of the settings. */
+  async #probe(paths: readonly string[]): Promise<void> {
+    const { store, admitted } = this.#options
+    const isUrgentByPeer = new Map<string, boolean>()
+    for (const path of paths) {
+      const entry = await store.read(path)
+      if (entry === undefined && path !== APP_PATH) continue
+      const isFresh = entry !== undefined && store.time() - stampOf(entry) < FRESH_VERSION_NS
+      for (const peer of this.#peersOf(path)) {
+        if (isFresh || !isUrgentByPeer.has(peer)) isUrgentByPeer.set(peer, isFresh)
+      }
+    }
+    const probes = [...isUrgentByPeer].flatMap(([peer, isUrgent]) => {
+      const link = admitted.get(peer)
+      return link === undefined ? [] : this.#probes.probe(link, isUrgent)
+    })
+    await Promise.all(probes)
+  }
+
+  async #rollout(path: string): Promise<Rollout> {
     const { store, env } = this.#options
     const own = this.#receipts.find(store.nodeId, path)
     const placed = await store.placed(path)
@@ -137,7 +180,8 @@ export class Rollouts {
     placed?: SequencedEntry,
   ): RolloutNode {
     const { store, admitted, fleet } = this.#options
-    const linked = node === store.nodeId || admitted.has(node)
+    const silentSinceMs = fleet.silentSinceMs(node)
+    const linked = node === store.nodeId || (admitted.has(node) && silentSinceMs === undefined)
     const told = version && stateOf(receipt, version)
     return {
       node,
@@ -146,7 +190,7 @@ export class Rollouts {
       sinceMs: receipt?.applied?.sinceMs,
       error: told === 'refused' ? receipt?.refused?.error : undefined,
       linked,
-      awaySinceMs: linked ? undefined : fleet.endedMs(node),
+      awaySinceMs: linked ? undefined : (silentSinceMs ?? fleet.endedMs(node)),
     }
   }
 
