@@ -1,5 +1,5 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify'
-import { Gauge } from 'prom-client'
+import { Gauge, type Registry } from 'prom-client'
 import { skerryError } from '../../core/errors.ts'
 import { scanData } from '../../core/json-scan.ts'
 import { pathFault } from '../../core/path.ts'
@@ -82,20 +82,9 @@ export function rolloutFeature(
       },
     },
     setup({ metrics }) {
-      const gauge = new Gauge({
-        name: 'skerry_rollout_nodes',
-        help: 'Nodes by how far the present version of a setting is there.',
-        labelNames: ['path', 'state'] as const,
-        registers: [metrics],
-        async collect() {
-          const all = links.running ? await links.rollouts.lastKnown().catch(failed) : []
-          gauge.reset()
-          for (const { path, nodes } of all ?? []) {
-            for (const state of ROLLOUT_STATES) gauge.set({ path, state }, 0)
-            for (const { state } of nodes) gauge.inc({ path, state })
-          }
-        },
-      })
+      addGauge(metrics, async () =>
+        links.running ? links.rollouts.lastKnown().catch(failed) : undefined,
+      )
     },
     routes: (app, node) => rolloutRoutes(app, node, links),
     start: () => void (site === undefined ? reportApp() : looking.wake()),
@@ -103,11 +92,31 @@ export function rolloutFeature(
   }
 }
 
+function addGauge(metrics: Registry, read: () => Promise<Rollout[] | void>): void {
+  const gauge = new Gauge({
+    name: 'skerry_rollout_nodes',
+    help: 'Nodes by how far the present version of a setting is there.',
+    labelNames: ['path', 'state'] as const,
+    registers: [metrics],
+    async collect() {
+      const all = await read()
+      gauge.reset()
+      for (const { path, nodes } of all ?? []) {
+        for (const state of ROLLOUT_STATES) gauge.set({ path, state }, 0)
+        for (const { state } of nodes) gauge.inc({ path, state })
+      }
+    },
+  })
+}
+
 function rolloutRoutes(app: FastifyInstance, node: FeatureNode, links: Links): void {
   app.removeAllContentTypeParsers()
   app.addContentTypeParser('*', { parseAs: 'buffer' }, (_request, body, done) => done(null, body))
   const reading = (request: FastifyRequest): Demand[] => [['read', pathOf(request)]]
   const changing = (request: FastifyRequest): Demand[] => [...OPERATORS, ['write', pathOf(request)]]
+  // A rollout shows a setting's path, its member `version`, and errors that may quote it.
+  const watching = (request: FastifyRequest): Demand[] =>
+    pathOf(request) === APP_PATH ? [...MONITORS] : [...MONITORS, ...reading(request)]
   const monitors = { config: { access: MONITORS } }
   app.post('/_skerry/applied/*', { config: { access: reading } }, async (request, reply) => {
     const path = pathOf(request)
@@ -116,8 +125,13 @@ function rolloutRoutes(app: FastifyInstance, node: FeatureNode, links: Links): v
     await node.applied(path, isEmpty ? {} : readApplied(jsonOf(request)))
     return reply.code(204).send()
   })
-  app.get('/_skerry/rollout', monitors, async () => (links.running ? links.rollouts.all() : []))
-  app.get('/_skerry/rollout/*', monitors, (request) => node.rollout(pathOf(request)))
+  app.get('/_skerry/rollout', monitors, async ({ principal }) => {
+    const all = links.running ? await links.rollouts.all() : []
+    return all.filter(({ path }) => path === APP_PATH || principal.may('read', path))
+  })
+  app.get('/_skerry/rollout/*', { config: { access: watching } }, (request) =>
+    node.rollout(pathOf(request)),
+  )
   app.post('/_skerry/rollout/*', { config: { access: changing } }, async (request) => {
     const path = onePath(pathOf(request))
     const data = node.state.text.admitted(path, jsonOf(request), writerIn(request))
