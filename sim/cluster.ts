@@ -12,8 +12,15 @@ import { History } from './history.ts'
 import { offered, type Topology, upwards, urlOf } from './layout.ts'
 import { CALM, Network } from './network.ts'
 import type { NetworkOptions } from './connection.ts'
-import { Node, type NodePlan } from './node.ts'
+import { type Links, Node, type NodePlan } from './node.ts'
 import type { World } from './world.ts'
+
+/** A variant of the product, such as an earlier release. */
+export interface Build {
+  /** Opens a store of another version; by default this one's. */
+  readonly open?: NonNullable<NodePlan['open']>
+  readonly links: (options: SyncOptions) => Links
+}
 
 /** Configuration of a simulated cluster; the defaults are fast and free of faults. */
 export interface ClusterPlan {
@@ -47,6 +54,8 @@ export interface ClusterPlan {
   readonly state?: (options: StateOptions) => StateOptions
   /** Opens the nodes' stores; a canary puts broken ones here. */
   readonly open?: (engine: StoreEngine, env: Env, options: { nodeId: string }) => Promise<Store>
+  /** The variant that each node runs; by default the product as it is. */
+  readonly build?: (node: number) => Build | undefined
 }
 
 export const FAST_DISK: DiskOptions = { writeMs: [0.1, 2], scanMs: [0, 1], chunk: 100 }
@@ -135,7 +144,9 @@ export class Cluster {
   }
 
   #node(i: number, name = `n${i}`): Node {
-    const { topology, disk = FAST_DISK, open, state } = this.plan
+    const { topology, disk = FAST_DISK, state } = this.plan
+    const build = this.plan.build?.(i)
+    const open = build?.open ?? this.plan.open
     const { world, network, history } = this
     const { clockOffsetMs, clockDriftPpm } = this.plan
     const plan: NodePlan = {
@@ -146,8 +157,10 @@ export class Cluster {
       clock: new WallClock(world, clockOffsetMs?.(i) ?? 0, clockDriftPpm?.(i) ?? 0),
       links: (parts) => {
         const options = { ...parts, ...this.#syncOptions(topology, i), keys: this.#offered(i) }
-        return new Sync(this.plan.sync?.(options) ?? options)
+        const altered = this.plan.sync?.(options) ?? options
+        return build?.links(altered) ?? new Sync(altered)
       },
+      hasViews: build?.open === undefined,
       ...(open && { open }),
       ...(state && { state }),
     }

@@ -2,10 +2,12 @@ import { LocalStore } from '../src/store/local.ts'
 import type { Env } from '../src/core/env.ts'
 import type { CommitAsked, Commitment, CommitPlace } from '../src/core/commitment.ts'
 import type { Entry } from '../src/core/entry.ts'
+import type { NodeReport } from '../src/core/fleet/report.ts'
 import type { CollectionRule } from '../src/store/collection-rule.ts'
 import type { Listing, Store, Write, Written } from '../src/store/store.ts'
-import type { StoreEngine, StoreStep } from '../src/store/store-engine.ts'
-import { SkerryError, messageOf } from '../src/core/errors.ts'
+import type { EngineRange } from '../src/store/engine.ts'
+import type { StoreEngine, StoreStep, Walk } from '../src/store/store-engine.ts'
+import { type SkerryError, messageOf } from '../src/core/errors.ts'
 import { changesOf } from '../src/state/writes/commitment.ts'
 import type { StateOptions } from '../src/state/options.ts'
 import { State } from '../src/state/state.ts'
@@ -22,11 +24,14 @@ import { override } from './override.ts'
 import { Process } from './process.ts'
 import type { Random } from './random.ts'
 import { heldBy } from './records.ts'
+import { OpenScans } from './scans.ts'
+import { stopwatch } from './stopwatch.ts'
 import type { World } from './world.ts'
 
 /** The part of `Sync` that a simulated node uses. */
 export interface Links {
   readonly rollouts?: Rollouts
+  readonly fleet?: { readonly reports: readonly NodeReport[] }
   start(): void
   accept(channel: Channel): void
   stop(): Promise<void>
@@ -49,6 +54,8 @@ export interface NodePlan {
   readonly open?: (engine: StoreEngine, env: Env, options: { nodeId: string }) => Promise<Store>
   /** Alters the state options, so that a canary can inject faults. */
   readonly state?: (options: StateOptions) => StateOptions
+  /** False for the store of another version, which this version's state can't use. Default true. */
+  readonly hasViews?: boolean
 }
 
 /** The simulation shared by all nodes. */
@@ -85,6 +92,8 @@ export class Node {
   #store: Store | undefined
   /** The unwrapped store, whose calls are not recorded. */
   #opened: Store | undefined
+  #engine: StoreEngine | undefined
+  #scans: OpenScans | undefined
   #links: Links | undefined
   #state: State | undefined
   /** Deletes by glob that this run of the node has not answered yet. */
@@ -114,6 +123,11 @@ export class Node {
 
   get rollouts(): Rollouts | undefined {
     return this.#links?.rollouts
+  }
+
+  /** The fleet's reports that the node has, its own first. */
+  get reports(): readonly NodeReport[] {
+    return this.#links?.fleet?.reports ?? []
   }
 
   get disk(): Disk {
@@ -192,6 +206,8 @@ export class Node {
     const links = this.#links
     if (!process?.alive || store === undefined) return done()
     this.#around.world.note(`${this.name} stops`)
+    const { abandoned } = this.#scans!
+    if (abandoned > 0) this.#around.world.fail('scans', `${this.name} left ${abandoned} scans open`)
     this.#state?.close()
     this.#store = undefined
     this.#links = undefined
@@ -236,7 +252,7 @@ export class Node {
     const process = this.#process!
     const { world, history } = this.#around
     const sinceMs = world.nowMs
-    const checkLatency = this.#stopwatch('write', 2 * this.disk.options.writeMs[1])
+    const checkLatency = stopwatch(world, process, this.disk, 'write')
     this.store.write(this.#noted(writes)).then(
       (written) => {
         if (!process.alive) return
@@ -326,7 +342,7 @@ export class Node {
 
   read(path: string, done: (entry: Entry | undefined) => void = () => {}): void {
     const process = this.#process!
-    const checkLatency = this.#stopwatch('read', 0)
+    const checkLatency = stopwatch(this.#around.world, process, this.disk, 'read')
     this.store.read(path).then(
       (entry) => {
         if (!process.alive) return
@@ -372,7 +388,8 @@ export class Node {
       checkDeleted(world, this, commit)
       history.committed(this, commit)
     })
-    this.#state = new State(plan.state?.({ store, env }) ?? { store, env })
+    if (plan.hasViews !== false)
+      this.#state = new State(plan.state?.({ store, env }) ?? { store, env })
     const links = plan.links?.({ store, env, transport: network.transport(process) })
     this.#links = links
     if (links === undefined) return
@@ -383,10 +400,15 @@ export class Node {
   /** Opens the disk, and records writes made while the store is opening and has no listeners. */
   #recordingEngine(process: Process, isOpening: () => boolean): StoreEngine {
     const engine = this.disk.open(process)
-    const write = engine.write.bind(engine)
+    const plain = { ...engine }
+    const scans = new OpenScans(this.#around.world)
+    this.#engine = engine
+    this.#scans = scans
     return Object.assign(engine, {
+      scan: (range: EngineRange) => scans.track(plain.scan(range)),
+      walk: (order: Walk) => scans.track(plain.walk(order)),
       write: (steps: readonly StoreStep[], shown?: () => void) =>
-        write(steps, () => {
+        plain.write(steps, () => {
           if (isOpening()) this.#around.history.kept(this, heldBy(steps))
           shown?.()
         }),
@@ -414,27 +436,15 @@ export class Node {
     })
   }
 
-  /** Returns a check that a request waited for nothing but the node's own disk. */
-  #stopwatch(what: string, limitMs: number): () => void {
-    const { world } = this.#around
-    const process = this.#process!
-    const { pauses } = process
-    const { reopened } = this.disk
-    const startMs = world.nowMs
-    return () => {
-      const took = world.nowMs - startMs
-      if (took <= limitMs + 0.01 || process.pauses > pauses) return
-      // An interrupted write waits until the disk is reopened.
-      if (this.disk.reopened > reopened) return
-      world.fail('latency', `a ${what} on ${this.name} took ${took} ms, its disk ${limitMs}`)
-    }
-  }
-
   #refused(process: Process, what: string, error: unknown): void {
     const { world } = this.#around
     if (!process.alive) return
-    const code = error instanceof SkerryError ? error.code : String(error)
+    // Another version has error classes of its own.
+    const code = (error as Partial<SkerryError>).code ?? String(error)
     world.note(`${this.name} refuses a ${what}: ${code}`)
     if (!DISK_ERRORS.has(code)) world.fail('errors', `a ${what} on ${this.name} ended in ${code}`)
+    if (code === 'SKERRY_WRITE_UNSETTLED' && this.#engine!.trouble === undefined) {
+      world.fail('outage', `${this.name} gave up a ${what} while its disk works`)
+    }
   }
 }

@@ -1,24 +1,28 @@
 import type { Entry } from '../src/core/entry.ts'
+import type { Env } from '../src/core/env.ts'
 import { EVERYTHING } from '../src/core/path.ts'
 import { prefixRange } from '../src/store/layout.ts'
 import { Digest } from '../src/store/digest.ts'
 import { LocalStore } from '../src/store/local.ts'
 import type { Commit, FeedPage, MergeSource, Store, Write, Written } from '../src/store/store.ts'
 import type { StoreEngine, StoreStep } from '../src/store/store-engine.ts'
+import type { Link } from '../src/sync/link/link.ts'
 import type { Transport } from '../src/sync/protocol/transport.ts'
 import { canaries, credulous, replaced } from './canary.ts'
-import type { ClusterPlan } from './cluster.ts'
+import { type ClusterPlan, FAST_DISK } from './cluster.ts'
 import type { SimulatedEngine } from './disk.ts'
 import { sha256 } from './env.ts'
 import type { NodePlan } from './node.ts'
 import { override, type Overrides } from './override.ts'
 import type { Scene } from './scene.ts'
+import { backups } from './scenes/backups.ts'
 import { clone } from './scenes/clones.ts'
 import { collection, fencing } from './scenes/deletes.ts'
 import { damage } from './scenes/damage.ts'
 import { drift } from './scenes/drift.ts'
 import { mixedLeaders } from './scenes/leaders.ts'
 import { returning } from './scenes/returning.ts'
+import { rights, withTokens } from './scenes/rights.ts'
 import { rotationScene } from './scenes/rotation.ts'
 import { topologyScene } from './scenes/topologies.ts'
 import { watching } from './scenes/watching.ts'
@@ -185,16 +189,37 @@ const behind = viewed({
   },
 })
 
+/** An `Env` whose timers of one length can't be cancelled. */
+function withoutCancel(env: Env, lengthMs: number): Env {
+  const setTimer: Env['setTimer'] = (delayMs, callback) => {
+    const cancel = env.setTimer(delayMs, callback)
+    return delayMs === lengthMs ? () => undefined : cancel
+  }
+  return { ...env, setTimer }
+}
+
 /** Views that never take back the deadline of a slow subscriber. */
 const unforgiving: Partial<ClusterPlan> = {
-  state: ({ env, ...options }) => {
-    const setTimer: typeof env.setTimer = (delayMs, callback) => {
-      const cancel = env.setTimer(delayMs, callback)
-      return delayMs === 30_000 ? () => undefined : cancel
-    }
-    return { ...options, env: { ...env, setTimer } }
-  },
+  state: (options) => ({ ...options, env: withoutCancel(options.env, 30_000) }),
 }
+
+/** A store that keeps the deadline of a failing disk after the disk has recovered. */
+const resentful: NonNullable<NodePlan['open']> = (engine, env, options) =>
+  LocalStore.open(engine, withoutCancel(env, 2000), options)
+
+/** A store whose backups don't notice that their reader has left. */
+const lingering = replaced({
+  backup: (store): AsyncIterable<Uint8Array> => {
+    const frames = store.backup!()[Symbol.asyncIterator]()
+    return { [Symbol.asyncIterator]: () => ({ next: () => frames.next() }) }
+  },
+})
+
+/** Links that take reports from the holder of a token as from a peer with all rights. */
+const gullible = withTokens(({ fleet }) => {
+  const receive = fleet.heard.bind(fleet)
+  fleet.heard = ({ peer }, reports) => receive({ peer, restricted: false } as Link, reports)
+})
 
 const star = topologyScene('star')
 
@@ -350,6 +375,25 @@ export const sabotages: Readonly<Record<string, Sabotage>> = {
     scene: rotationScene(),
     plan: { secrets: () => undefined },
     rule: 'sealed',
+  },
+  'A11: a node with a token reports for others': {
+    scene: rights,
+    plan: { build: () => gullible },
+    rule: 'hearsay',
+  },
+  'S1: a write is given up after its disk has recovered': {
+    // On a slow disk, a write is under way whenever the deadline comes.
+    scene: {
+      ...{ ...damage, faults: ['partial', 'partial', 'partial'], pausesMs: [10] },
+      begin: ({ world }) => ({ storm: () => world.run(10_000) }),
+    },
+    plan: { open: resentful, disk: { ...FAST_DISK, writeMs: [20, 40] } },
+    rule: 'outage',
+  },
+  'S9: a backup stays open after its reader has left': {
+    scene: backups,
+    plan: { open: lingering },
+    rule: 'scans',
   },
   'S2: writes are told of before the disk has them': {
     scene: star,

@@ -8,12 +8,14 @@ import { replacementScenario } from './replacement/scenario.ts'
 import { rolloutScenario } from './rollout.ts'
 import type { Scenario } from './scenario.ts'
 import { played, type Scene } from './scene.ts'
+import { backups } from './scenes/backups.ts'
 import { clone } from './scenes/clones.ts'
 import { damage } from './scenes/damage.ts'
 import { collection, fencing } from './scenes/deletes.ts'
 import { drift } from './scenes/drift.ts'
 import { mixedLeaders } from './scenes/leaders.ts'
 import { returning } from './scenes/returning.ts'
+import { rights } from './scenes/rights.ts'
 import { rotationScene } from './scenes/rotation.ts'
 import { thin } from './scenes/thin.ts'
 import { topologyScene } from './scenes/topologies.ts'
@@ -59,7 +61,7 @@ export const scenes: readonly Scene[] = [
 /** Every scenario by name. */
 export const scenarios: ReadonlyMap<string, Scenario> = new Map(
   [
-    ...scenes.map((scene) => played(scene)),
+    ...[...scenes, rights, backups].map((scene) => played(scene)),
     ...pivotDefects,
     ...deletionScenarios(),
     flapping,

@@ -2,6 +2,7 @@ import { LONGEST_METERED_SILENCE_MS } from '../../src/sync/link/wire.ts'
 import { nodeZlib } from '../../src/sync/link/zlib.ts'
 import type { SyncOptions } from '../../src/sync/options.ts'
 import { COMPRESS_MODES } from '../../src/sync/protocol/terms.ts'
+import type { ClusterPlan } from '../cluster.ts'
 import { TOPOLOGIES } from '../layout.ts'
 import { randomPlan } from '../plans.ts'
 import type { Random } from '../random.ts'
@@ -9,7 +10,7 @@ import type { Scene } from '../scene.ts'
 
 const FIRST = [[], ['settings'], ['users/*'], ['log/*', 'users/**', 'users/*']]
 
-/** Each node has its own link settings, or none, like the released builds. */
+/** Each node has its own link settings, or none. */
 export const thin: Scene = {
   name: 'thin',
   summary: 'compressed, plain and metered links side by side, with keys that overtake others',
@@ -19,12 +20,19 @@ export const thin: Scene = {
     const isMetered = [...wishes.values()].some(({ metered }) => metered)
     return {
       ...plan,
-      meteredMs: isMetered ? 2 * LONGEST_METERED_SILENCE_MS : 0,
-      // Long waits would be full of collections.
-      collectIntervalMs: Math.max(plan.collectIntervalMs!, isMetered ? 5000 : 0),
+      ...(isMetered && meteredPlan(plan)),
       sync: (options) => ({ ...options, ...wishes.get(options.store.nodeId) }),
     }
   },
+}
+
+/** Gives a plan the time that metered links need. */
+export function meteredPlan({ collectIntervalMs }: ClusterPlan): Partial<ClusterPlan> {
+  return {
+    meteredMs: 2 * LONGEST_METERED_SILENCE_MS,
+    // Long waits would be full of collections.
+    collectIntervalMs: Math.max(collectIntervalMs!, 5000),
+  }
 }
 
 function wishesOf(random: Random): Partial<SyncOptions> {

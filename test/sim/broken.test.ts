@@ -1,11 +1,12 @@
 import { readFileSync } from 'node:fs'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { canaries, credulous } from '../../sim/canary.ts'
 import { deletionScenarios } from '../../sim/deletion.ts'
 import { sabotages } from '../../sim/sabotage.ts'
 import { simulate } from '../../sim/scenario.ts'
 import { played } from '../../sim/scene.ts'
 import { topologyScene } from '../../sim/scenes/topologies.ts'
+import { World } from '../../sim/world.ts'
 import { expectFoundOut } from './seeds.ts'
 
 const star = topologyScene('star')
@@ -37,6 +38,7 @@ const FIRST_SEEDS: Readonly<Record<string, number>> = {
   'I15: changes go back to where they came from': 3,
   'I19: links carry more than their keys': 3,
   'I21: two runs of a node look alike': 3,
+  'S1: a write is given up after its disk has recovered': 5,
   'I26: checksums are not looked at': 42,
 }
 
@@ -60,6 +62,25 @@ describe('another part that is broken on purpose is found out by its rule', () =
     test(`${name}: ${rule}`, { timeout: 300_000 }, () =>
       expectFoundOut(played(scene, plan), rule, FIRST_SEEDS[name]),
     )
+  }
+
+  for (const [name, { scene, plan, rule }] of Object.entries(sabotages)) {
+    if (!['hearsay', 'outage', 'scans'].includes(rule)) continue
+    test(`${name}: no rule but ${rule} notices`, { timeout: 300_000 }, async () => {
+      const fail = Reflect.get(World.prototype, 'fail')
+      let isNoticed = false
+      const spy = vi.spyOn(World.prototype, 'fail')
+      onTestFinished(() => spy.mockRestore())
+      spy.mockImplementation(function (this: World, broken, message) {
+        if (broken === rule) isNoticed = true
+        else fail.call(this, broken, message)
+      })
+      const first = FIRST_SEEDS[name] ?? 1
+      for (let seed = first; seed < first + 40 && !isNoticed; seed++) {
+        expect((await simulate(played(scene, plan), seed)).violation).toBeUndefined()
+      }
+      expect(isNoticed).toBe(true)
+    })
   }
 
   test('for each rule of the first eleven invariants', () => {
