@@ -11,7 +11,7 @@ import {
 } from '../core/codec.ts'
 import { depthOf, EVERYTHING, isSubtree, literalPrefix, MAX_SEGMENTS } from '../core/path.ts'
 import type { CreationRange } from './creation-index.ts'
-import type { EngineRange } from './engine.ts'
+import { allOf, type Engine, type EngineItem, type EngineRange } from './engine.ts'
 import type { Held, Replaced } from './held.ts'
 
 // The keys of a store's records. The first letter tells the kind:
@@ -139,6 +139,15 @@ export function peerAndKey(key: string): [peer: string, key: string] {
 /** Every key that begins with `prefix`. */
 export function prefixRange(prefix: string): EngineRange {
   return { from: prefix, to: `${prefix}\x7f` }
+}
+
+/** Reads the first `limit` records whose keys begin with `prefix`. */
+export function recordsAt(
+  engine: Pick<Engine, 'scan'>,
+  prefix: string,
+  limit = Infinity,
+): Promise<EngineItem[]> {
+  return allOf(engine.scan({ ...prefixRange(prefix), limit }))
 }
 
 /** The range of storage keys that contains all matches of the pattern. */

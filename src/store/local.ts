@@ -17,14 +17,7 @@ import { Feed } from './feed/feed.ts'
 import { type AllowDelete, deleteGlob } from './deletes/glob-delete.ts'
 import { Group } from './commit/group.ts'
 import { HeldRecords } from './reads/held.ts'
-import {
-  type Identity,
-  inHistory,
-  packIdentity,
-  remembersRun,
-  renewed,
-  rewound,
-} from './epochs/identity.ts'
+import * as identities from './epochs/identity.ts'
 import * as layout from './layout.ts'
 import { Collection, takeHorizonsOver } from './tombstones/collection.ts'
 import type { Horizons } from './tombstones/horizons.ts'
@@ -32,7 +25,7 @@ import { endsWithEpoch, type PeerLedger } from './epochs/peer-ledger.ts'
 import { type Opened, openStore } from './disk/opening.ts'
 import { Disk } from './disk/disk.ts'
 import { deletionsIn } from './archive/deletions.ts'
-import { keepNotes, Pages, readNotes } from './reads/pages.ts'
+import { Pages } from './reads/pages.ts'
 import { RangeDeletes } from './deletes/range-deletes.ts'
 import type { Knowledge } from './commit/replaced.ts'
 import { restamp } from './clock/restamp.ts'
@@ -62,12 +55,11 @@ export class LocalStore implements port.Store {
   readonly #deliveries: Deliveries
   readonly #horizons: Horizons
   readonly #withheld: WithheldVersions
-  readonly #collection: Collection
   readonly #archive: Archive
   readonly creations: Pages
   readonly #knowledge: Knowledge
   readonly #submit: Submit = (run) => this.#queue.submit(run)
-  #identity: Identity
+  #identity: identities.Identity
   #seq: number
 
   /**
@@ -124,19 +116,13 @@ export class LocalStore implements port.Store {
     })
     this.disk = new Disk(env, engine, this.#queue, (loss) => this.#mend(loss))
     this.#deferred = new DeferredVersions(env, this.#engine, this.#clock, this.#submit)
-    const { ledger, horizons } = opened
+    const { ledger } = opened
     const archived = { engine: this.#engine, ledger, time: () => this.#clock.time() }
     this.#archive = new Archive(archived, options.history ?? NO_HISTORY, opened.archived)
     this.#knowledge = {
       nodeId: opened.identity.nodeId,
       acknowledged: (path, seq) => ledger.wasAcknowledged(path, seq),
     }
-    this.#collection = new Collection({
-      engine: this.#engine,
-      ledger,
-      horizons,
-      submit: this.#submit,
-    })
   }
 
   get nodeId(): string {
@@ -269,27 +255,30 @@ export class LocalStore implements port.Store {
   }
 
   async notes(prefix: string): Promise<Required<port.Note>[]> {
-    return readNotes(this.#engine, prefix)
+    const records = await layout.recordsAt(this.#engine, layout.noteKey(prefix))
+    return records.map(([key, value]) => ({ name: layout.nameInKey(key), value }))
   }
 
   saveNotes(notes: readonly port.Note[]): Promise<void> {
-    return this.#submit((group) => keepNotes(group, notes))
+    const ops = notes.map(({ name, ...note }) => ({ key: layout.noteKey(name), ...note }))
+    return this.#submit((group) => ops.forEach((op) => group.keep(op)))
   }
 
   knows(position: port.Position): boolean {
-    return inHistory(this.#identity, this.#seq, position)
+    return identities.inHistory(this.#identity, this.#seq, position)
   }
 
   remembers(position: port.Position): boolean {
-    return remembersRun(this.#identity, position)
+    return identities.remembersRun(this.#identity, position)
   }
 
   renewEpoch(): Promise<void> {
-    return this.#submit((group) => this.#renew(group, rewound))
+    return this.#submit((group) => this.#renew(group, true))
   }
 
   async collect(rule: CollectionRule): Promise<number> {
-    const collected = await this.#collection.run(rule)
+    const parts = { engine: this.#engine, ledger: this.#ledger, horizons: this.#horizons }
+    const collected = await new Collection({ ...parts, submit: this.#submit }).run(rule)
     await this.#archive.end(rule.expired, this.#submit)
     return collected
   }
@@ -334,7 +323,7 @@ export class LocalStore implements port.Store {
       feed: this.#feed,
       written: this.#writeTimes,
       knowledge: this.#knowledge,
-      renew: (group) => this.#renew(group, renewed),
+      renew: (group) => this.#renew(group, false),
       submit: this.#submit,
     })
   }
@@ -376,14 +365,15 @@ export class LocalStore implements port.Store {
   async #mend(loss: Loss | undefined): Promise<void> {
     this.#digests.clear()
     if (loss !== undefined) this.#records.forget()
-    await this.#submit((group) => this.#renew(group, loss === undefined ? renewed : rewound))
+    await this.#submit((group) => this.#renew(group, loss !== undefined))
     this.#feed.publish({ changes: [], seq: this.#seq, ...(loss && { rewound: true }) })
   }
 
-  #renew(group: Group, begin: typeof renewed): void {
+  #renew(group: Group, isAfterLoss: boolean): void {
+    const begin = isAfterLoss ? identities.rewound : identities.renewed
     const identity = begin(this.#env, this.#identity, group.seq + 1)
-    group.renew(identity.epoch)
-    group.keep({ key: layout.IDENTITY_KEY, value: packIdentity(identity) })
+    group.epoch = identity.epoch
+    group.keep({ key: layout.IDENTITY_KEY, value: identities.packIdentity(identity) })
     const unsaved = group.kept('c').filter(endsWithEpoch)
     for (const key of [...this.#ledger.checkpointKeys(), ...unsaved]) group.keep({ key })
     group.afterwards(() => {

@@ -1,6 +1,6 @@
 import { type Entry, stampOf } from '../../core/entry.ts'
 import { literalPrefix, matches } from '../../core/path.ts'
-import { allOf, type Engine, type EngineOp } from '../engine.ts'
+import type { EngineOp } from '../engine.ts'
 import { conflictsOf } from './conflict.ts'
 import { type Held, visible } from '../held.ts'
 import { nameInKey, prefixRange } from '../layout.ts'
@@ -25,9 +25,9 @@ interface ArchiveStore extends Omit<ArchiveParts, 'policy'> {
 }
 
 interface ArchiveGroup {
+  readonly history: HistoryChange[]
   keep(op: EngineOp): void
-  clearHistory(path: string): void
-  endHistory(path: string): void
+  held(path: string): Held | undefined
 }
 
 type Submit = (run: (group: ArchiveGroup) => void) => Promise<void>
@@ -93,7 +93,7 @@ export class Archive {
   async clear(pattern: string, submit: Submit): Promise<number> {
     let count = 0
     for await (const paths of this.#paths(pattern)) {
-      await submit((group) => paths.forEach((path) => group.clearHistory(path)))
+      await submit((group) => paths.forEach((path) => group.history.push({ does: 'clear', path })))
       count += paths.length
     }
     return count
@@ -108,8 +108,10 @@ export class Archive {
     for (let keys = await this.#due(expired); keys.length > 0; keys = await this.#due(expired)) {
       await submit((group) => {
         for (const key of keys) {
+          const path = pathOfGone(key)
           group.keep({ key })
-          group.endHistory(pathOfGone(key))
+          // A path that was written again keeps its history.
+          group.history.push({ does: group.held(path) ? 'return' : 'clear', path })
         }
       })
     }
@@ -154,11 +156,6 @@ export class Archive {
     if (entry.origin === '' || conflictsOf(entry, held, entry).length === 0) return false
     return !this.#ledger.wasAcknowledged(entry.path, held.seq)
   }
-}
-
-/** True if the engine contains any version history. */
-export async function holdsHistory(engine: Pick<Engine, 'scan'>): Promise<boolean> {
-  return (await allOf(engine.scan({ ...prefixRange('u'), limit: 1 }))).length > 0
 }
 
 /** The visible entry, or else the tombstone in effect. */

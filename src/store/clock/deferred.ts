@@ -4,7 +4,7 @@ import { type CancelTimer, type Env, NS_PER_MS } from '../../core/env.ts'
 import type { HybridClock } from '../../core/hlc.ts'
 import type { Group } from '../commit/group.ts'
 import { allOf } from '../engine.ts'
-import { prefixRange } from '../layout.ts'
+import { recordsAt } from '../layout.ts'
 import type { StoreEngine } from '../store-engine.ts'
 import { MAX_OVERRULED } from '../store.ts'
 
@@ -23,10 +23,12 @@ const RELEASE_BATCH = 1000
 /** Runs a request in the next group commit. `paths` lists the entries that the request reads. */
 type Submit = <T>(run: (group: Group) => T, paths: readonly string[]) => Promise<T>
 
+type Reader = Pick<StoreEngine, 'scan' | 'walk'>
+
 /** Tracks versions that are hidden because their timestamps are in the future, and makes each visible when due. */
 export class DeferredVersions {
   readonly #env: Env
-  readonly #engine: Pick<StoreEngine, 'scan' | 'walk'>
+  readonly #engine: Reader
   readonly #clock: HybridClock
   readonly #submit: Submit
   /** Number of overruled versions added since their list was last trimmed. */
@@ -35,12 +37,7 @@ export class DeferredVersions {
   #cancel: CancelTimer | undefined
   #closed = false
 
-  constructor(
-    env: Env,
-    engine: Pick<StoreEngine, 'scan' | 'walk'>,
-    clock: HybridClock,
-    submit: Submit,
-  ) {
+  constructor(env: Env, engine: Reader, clock: HybridClock, submit: Submit) {
     this.#env = env
     this.#engine = engine
     this.#clock = clock
@@ -89,20 +86,16 @@ export class DeferredVersions {
 
   /** Future-dated versions that were overwritten before becoming visible, oldest first. */
   async overruled(limit: number): Promise<Entry[]> {
-    const items = await allOf(this.#engine.scan({ ...prefixRange('o'), limit }))
+    const items = await recordsAt(this.#engine, 'o', limit)
     return items.map(([, value]) => readEntry(unpack(value)))
   }
 
   /** Trims the list of overruled versions to its limit, dropping the oldest. */
   async trim(): Promise<void> {
     this.#listed = 0
-    const keys: string[] = []
-    for await (const chunk of this.#engine.scan(prefixRange('o'))) {
-      for (const [key] of chunk) keys.push(key)
-    }
-    const old = keys.slice(0, -MAX_OVERRULED)
+    const old = (await recordsAt(this.#engine, 'o')).slice(0, -MAX_OVERRULED)
     if (old.length === 0 || this.#closed) return
-    await this.#submit((group) => old.forEach((key) => group.keep({ key })), [])
+    await this.#submit((group) => old.forEach(([key]) => group.keep({ key })), [])
   }
 
   close(): void {

@@ -2,7 +2,7 @@ import { pack, readCount, readStamp, readText, readTuple, unpack } from '../../c
 import { elapsedMs, type Env, NS_PER_MS } from '../../core/env.ts'
 import type { HybridClock } from '../../core/hlc.ts'
 import type { Engine, EngineOp } from '../engine.ts'
-import { momentKey, prefixRange } from '../layout.ts'
+import { momentKey, recordsAt } from '../layout.ts'
 
 /** Initial uncertainty of the time of a write. */
 const STEP_MS = 1000
@@ -22,16 +22,12 @@ export interface Moment {
 /** Loads the clock samples saved since the machine booted, oldest first. */
 export async function readMoments(engine: Engine, env: Env): Promise<Moment[]> {
   const boot = env.uptime?.()?.boot
-  const moments: Moment[] = []
-  for await (const chunk of engine.scan(prefixRange('p'))) {
-    for (const [key, value] of chunk) {
-      const [seq, of, ms, time] = readTuple(unpack(value), 'moment')
-      if (readText(of, 'boot') !== boot) continue
-      const monotonicMs = readCount(ms, 'uptime')
-      moments.push({ seq: readCount(seq, key), monotonicMs, time: readStamp(time, 'time') })
-    }
-  }
-  return moments
+  return (await recordsAt(engine, 'p')).flatMap(([key, value]) => {
+    const [seq, of, ms, time] = readTuple(unpack(value), 'moment')
+    if (readText(of, 'boot') !== boot) return []
+    const monotonicMs = readCount(ms, 'uptime')
+    return { seq: readCount(seq, key), monotonicMs, time: readStamp(time, 'time') }
+  })
 }
 
 /**
@@ -68,18 +64,15 @@ export class WriteTimes {
       if (passedMs < this.#stepMs && Math.abs(shownMs - passedMs) < STEP_MS) return
     }
     this.#moments.push({ seq, monotonicMs, time })
-    this.#save({ seq, monotonicMs, time })
+    const boot = this.#env.uptime?.()?.boot
+    if (boot !== undefined) {
+      const value = pack([seq, boot, Math.floor(monotonicMs), time])
+      this.#unsaved.push({ key: momentKey(seq), value })
+    }
     if (this.#moments.length <= MAX_MOMENTS) return
     this.#forget(this.#moments.filter((_moment, at) => at % 2 === 1))
     this.#moments = this.#moments.filter((_moment, at) => at % 2 === 0)
     this.#stepMs *= 2
-  }
-
-  #save({ seq, monotonicMs, time }: Moment): void {
-    const boot = this.#env.uptime?.()?.boot
-    if (boot === undefined) return
-    const value = pack([seq, boot, Math.floor(monotonicMs), time])
-    this.#unsaved.push({ key: momentKey(seq), value })
   }
 
   #forget(moments: readonly Moment[]): void {

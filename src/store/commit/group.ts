@@ -3,26 +3,15 @@ import { matches } from '../../core/path.ts'
 import { entryTuple, pack } from '../../core/codec.ts'
 import { joinEntries, wholeOrigin, wholeStamp } from '../../core/members/entries.ts'
 import { lossOf } from '../../core/members/loss.ts'
-import { HistoryRecorder } from '../archive/recorder.ts'
-import { Bookkeeping } from './bookkeeping.ts'
 import { conflictsOf } from '../archive/conflict.ts'
 import { deliveredEntry, editedEntry, restampedMembers } from './edits.ts'
 import type { GroupContext } from './group-context.ts'
-import { authorName, type Writer } from '../entry-store.ts'
-import { type Held, JOINED, type Replaced, visible } from '../held.ts'
-import { overruledKey } from '../layout.ts'
+import { authorName } from '../entry-store.ts'
+import type { Delivered, Delivery, Write, Writer, Written } from '../entry-store.ts'
+import { type Held, JOINED, visible } from '../held.ts'
+import { nameInKey, overruledKey } from '../layout.ts'
 import { coveredBy, deletedBy, type RangeDelete, rangeDeleteOp } from '../range-delete.ts'
-import type {
-  Beaten,
-  Change,
-  StoredConflict,
-  Delivered,
-  Delivery,
-  Merged,
-  MergeSource,
-  Write,
-  Written,
-} from '../store.ts'
+import type { Beaten, Merged, MergeSource, StoredConflict } from '../replication.ts'
 import {
   type Decided,
   type Hand,
@@ -35,77 +24,21 @@ import {
 import { ceilingOf, floorOf, isOutlived, overruling, replacing } from './replaced.ts'
 import type { StoreStep } from '../store-engine.ts'
 import { Staging } from './staging.ts'
-import { Withholding } from '../withheld/withholding.ts'
+import { suspicionOf, withholdingOps } from '../withheld/withholding.ts'
 
-/**
- * A group commit: the writes that share one fsync. Each request sees earlier requests, and is rolled back if it
- * throws.
- */
-export class Group extends Bookkeeping {
+/** A group commit: the writes that share one fsync. Each request sees the changes of earlier requests. */
+export class Group extends Staging {
   readonly #context: GroupContext
   /** The durable records of the paths read so far. */
   readonly #durable = new Map<string, Held | undefined>()
-  readonly #staged: Staging
-  readonly #withholding: Withholding
-  readonly #history: HistoryRecorder
   /** The hybrid clock's high-water mark when this commit began. */
   readonly mark: bigint
 
   /** @param seq the newest durable sequence number */
   constructor(context: GroupContext, seq: number) {
-    super(context.epoch)
+    super(seq, context.epoch, context.rangeDeletes ?? [])
     this.#context = context
-    this.#staged = new Staging(seq, context.rangeDeletes ?? [])
-    this.#withholding = new Withholding(context, (path) => this.#horizon(path))
-    this.#history = new HistoryRecorder(context.archive)
     this.mark = context.clock.mark
-  }
-
-  /** Runs one request on the group; if it throws, the group is as it was before. */
-  attempt<T>(request: (group: Group) => T): T {
-    const withheld = this.#withholding.size
-    const history = this.#history.size
-    this.begin()
-    this.#staged.begin()
-    try {
-      return request(this)
-    } catch (error) {
-      this.undo()
-      this.#staged.undo()
-      this.#withholding.size = withheld
-      this.#history.size = history
-      throw error
-    }
-  }
-
-  /** The store's newest sequence number after this commit. */
-  get seq(): number {
-    return this.#staged.seq
-  }
-
-  get changes(): readonly Change[] {
-    return this.#staged.changes
-  }
-
-  /** The last record of each path that changed. */
-  get records(): ReadonlyMap<string, Held> {
-    return this.#staged.records
-  }
-
-  /** The size of the staged paths and data, in characters. */
-  get characters(): number {
-    return this.#staged.characters
-  }
-
-  get isEmpty(): boolean {
-    const { size } = this.#staged.records
-    const kept = this.bookkeeping.length + this.#withholding.size + this.#history.size
-    return size + kept + this.#staged.collected.size === 0
-  }
-
-  /** Tombstones that this commit garbage-collects, by path. */
-  get collected(): ReadonlyMap<string, Held> {
-    return this.#staged.collected
   }
 
   /** The record that a changed path had before this commit. */
@@ -115,48 +48,43 @@ export class Group extends Bookkeeping {
 
   /** The globs of the range deletes made in this commit. */
   get deleted(): string[] {
-    const made = this.#staged.rangeDeletes.slice(this.#context.rangeDeletes?.length)
+    const made = this.rangeDeletes.slice(this.#context.rangeDeletes?.length)
     return made.map(({ pattern }) => pattern)
-  }
-
-  /** Range deletes with tombstones still to write, oldest first, including this commit's. */
-  get rangeDeletes(): readonly RangeDelete[] {
-    return this.#staged.rangeDeletes
   }
 
   /** Reads a path's newest record, including uncommitted writes. Stages a tombstone if a range delete covers the path. */
   held(path: string): Held | undefined {
-    const staged = this.#staged.records.get(path)
+    const staged = this.records.get(path)
     if (staged !== undefined) return staged
-    if (this.#staged.collected.size > 0 && this.#staged.collected.has(path)) return undefined
+    if (this.isCollected(path)) return undefined
     let durable = this.#durable.get(path)
     if (durable === undefined && !this.#durable.has(path)) {
       durable = this.#context.held(path)
       this.#durable.set(path, durable)
     }
-    const range = deletedBy(durable, this.#staged.rangeDeletes)
+    const range = deletedBy(durable, this.rangeDeletes)
     if (range === undefined) return durable
     const deleted = this.#version(durable, { path, data: null, next: range.stamp, by: range.by })
     this.#put(deleted, '', durable)
-    this.#staged.changes.push({ ...this.#staged.changes.pop()!, range })
-    return this.#staged.records.get(path)
+    this.changes.push({ ...this.changes.pop()!, range })
+    return this.records.get(path)
   }
 
   /** Deletes all visible entries that match the glob, by writing a single range tombstone. */
   deleteRange(pattern: string, by?: Writer): RangeDelete {
     const range = { pattern, stamp: this.#context.clock.next(), seq: this.seq, by: authorName(by) }
     // Earlier writes of this group have no durable record that readers could skip.
-    for (const path of [...this.#staged.records.keys()]) {
+    for (const path of [...this.records.keys()]) {
       if (matches(pattern, path)) this.write({ path, by, decide: () => null })
     }
-    this.#staged.rangeDeletes = [...this.#staged.rangeDeletes, range]
+    this.rangeDeletes = [...this.rangeDeletes, range]
     this.keep(rangeDeleteOp(range))
     return range
   }
 
   /** A local write, stamped above everything that this node has seen. */
   write(write: Write): Written {
-    this.#staged.by = write.by
+    this.by = write.by
     if (write.inferred) return this.#deleteByRule(write)
     const { path, decide } = write
     const { clock } = this.#context
@@ -178,7 +106,7 @@ export class Group extends Bookkeeping {
     const entry = editedEntry(held, write, made, this.#context) ?? this.#version(held, made)
     if (write.restated && data === held?.entry.data) this.#recordRestamped(entry, held)
     else this.#put(entry, '', held)
-    return { entry, changed: true, seq: this.#staged.seq }
+    return { entry, changed: true, seq: this.seq }
   }
 
   /** Builds a local version with timestamp `next`, raised if necessary to win against the stored record. */
@@ -203,12 +131,12 @@ export class Group extends Bookkeeping {
     if (decide(seen) !== null) return left(held)
     const entry = tombstoneOf(seen)
     this.#put(entry, '', held)
-    return { entry, changed: true, seq: this.#staged.seq }
+    return { entry, changed: true, seq: this.seq }
   }
 
   /** Applies a write that a client timestamped. The write takes effect only if it is the newest version. */
   deliver(delivery: Delivery, origin: string): Delivered['outcome'] {
-    this.#staged.by = delivery.by
+    this.by = delivery.by
     const { path, stamp } = delivery
     const hand = { stamp, origin, by: authorName(delivery.by), via: this.#context.nodeId }
     const held = this.held(path)
@@ -221,7 +149,7 @@ export class Group extends Bookkeeping {
     if (typeof entry === 'string') return entry
     const winner = this.#winner(held, entry)
     if (winner === held?.entry) {
-      this.#history.offer(entry, held)
+      this.#recordLoser(entry, held)
       return 'overruled'
     }
     this.#context.clock.observe(stampOf(winner))
@@ -231,17 +159,15 @@ export class Group extends Bookkeeping {
 
   /** Records a late write in the history only. */
   #recordLate({ path, lost }: Delivery, hand: Hand, held: Held): 'overruled' {
-    if (lost === undefined || !this.#history.keeps(path)) return 'overruled'
+    if (lost === undefined || !this.#context.archive?.keeps(path)) return 'overruled'
     const data = lost(visible(held))
-    if (data !== undefined) {
-      this.#history.offer(versionOf(path, undefined, data, hand), held)
-    }
+    if (data !== undefined) this.#recordLoser(versionOf(path, undefined, data, hand), held)
     return 'overruled'
   }
 
   /** Merges versions from a peer. The last write wins, per path or per JSON field. */
   merge(entries: readonly Entry[], source: MergeSource): Merged {
-    this.#staged.by = source.by
+    this.by = source.by
     const aside: string[] = []
     const contests: StoredConflict[] = []
     const beaten: Beaten[] = []
@@ -249,9 +175,7 @@ export class Group extends Bookkeeping {
     for (const entry of entries) {
       const { path } = entry
       const held = this.held(path)
-      const judged = this.#withholding.judge(entry, held?.entry, source)
-      if (judged === 'deleted') this.#take(tombstoneOf(entry), '', held)
-      if (judged !== undefined) {
+      if (this.#withhold(entry, held, source)) {
         aside.push(path)
         continue
       }
@@ -269,12 +193,23 @@ export class Group extends Bookkeeping {
       if (winner !== entry && order !== 0) {
         const by = this.held(path)!
         beaten.push({ entry, by })
-        if (this.#history.keeps(path) && lossOf(entry, winner)) this.#history.offer(entry, by)
+        if (this.#context.archive?.keeps(path) && lossOf(entry, winner))
+          this.#recordLoser(entry, by)
         this.#raiseFloor(entry, by)
       }
       if (this.held(path)!.visibleEntry !== undefined) aside.push(path)
     }
     return { changed, aside, contests, beaten }
+  }
+
+  /** Withholds or deletes a version that could undo a garbage-collected delete. False if it is safe to merge. */
+  #withhold(entry: Entry, held: Held | undefined, source: MergeSource): boolean {
+    const suspicion = suspicionOf(entry, held?.entry, source, this.#context)
+    if (suspicion === 'withheld') return true
+    if (suspicion === undefined || wholeStamp(entry) > this.#horizon(entry.path)) return false
+    if (suspicion === 'deleted') this.#take(tombstoneOf(entry), '', held)
+    else this.withheld.push({ entry, peer: source.peer })
+    return true
   }
 
   #winner(held: Held | undefined, offered: Entry): Entry {
@@ -295,10 +230,10 @@ export class Group extends Bookkeeping {
   /** Garbage-collects the path's tombstone with sequence number `seq`. False if it was replaced or removed meanwhile. */
   collect(path: string, seq: number): boolean {
     const held = this.held(path)
-    const durable = held !== undefined && !this.#staged.records.has(path)
+    const durable = held !== undefined && !this.records.has(path)
     if (!durable || held.seq !== seq || held.visibleEntry !== undefined) return false
-    this.#staged.collect(held)
-    this.#history.outlive(held.entry)
+    this.set(this.collected, path, held)
+    if (this.#context.archive) this.history.push({ does: 'outlive', path, tombstone: held.entry })
     return true
   }
 
@@ -326,10 +261,9 @@ export class Group extends Bookkeeping {
     this.#context.clock.observe(stamp)
     const { entry, from, replaced } = held
     // Readers did not see it when a range delete was made: it gets a number that this does not cover.
-    const seq = coveredBy(held, this.#staged.rangeDeletes) ? ++this.#staged.seq : held.seq
+    const seq = coveredBy(held, this.rangeDeletes) ? ++this.seq : held.seq
     const record = { entry, seq, from, ...(replaced && { replaced }) }
-    this.#history.replace(held, record)
-    this.#staged.record(record, held)
+    this.#replace(held, record)
   }
 
   /**
@@ -355,7 +289,7 @@ export class Group extends Bookkeeping {
     const { path } = entry
     const replaced = overruling(entry, held, this.#context)
     if (replaced === undefined) return
-    this.#staged.restate(path, { ...held, replaced })
+    this.set(this.records, path, { ...held, replaced })
   }
 
   /** Raises a corrected timestamp again when a peer sends back an older local write with its uncorrected timestamp. */
@@ -367,35 +301,32 @@ export class Group extends Bookkeeping {
     return true
   }
 
-  clearHistory(path: string): void {
-    this.#history.clear(path)
-  }
-
-  /** Clears the history of a path, unless it was written again. */
-  endHistory(path: string): void {
-    if (this.held(path) === undefined) this.#history.clear(path)
-    else this.#history.return(path)
-  }
-
   /** The storage operations of this commit. Only the last record of each path is written. */
   steps(): StoreStep[] {
-    const { records, collected } = this.#staged
-    const steps: StoreStep[] = [...this.bookkeeping, ...this.#withholding.ops(records)]
-    steps.push(...this.#history.ops())
-    for (const [path, old] of collected) steps.push({ path, old })
-    for (const [path, held] of records) steps.push({ path, held, old: this.#durable.get(path) })
+    const steps: StoreStep[] = [
+      ...this.metadata.values(),
+      ...withholdingOps(this.withheld, this.records, this.#context),
+      ...(this.#context.archive?.ops(this.history) ?? []),
+    ]
+    for (const [path, old] of this.collected) steps.push({ path, old })
+    for (const [path, held] of this.records) steps.push({ path, held, old: this.replaced(path) })
     return steps
   }
 
   /** The change in the number of withheld versions. */
   get withheldMore(): number {
-    return this.#withholding.more(this.#staged.records)
+    let more = 0
+    for (const { key, value } of withholdingOps(this.withheld, this.records, this.#context)) {
+      if (value === undefined) more--
+      else if (this.#context.withheld(nameInKey(key)) === undefined) more++
+    }
+    return more
   }
 
   /** The highest timestamp that a garbage-collected tombstone of the path may have had, including this commit's. */
   #horizon(path: string): bigint {
     const horizon = this.#context.horizon(path)
-    const collected = this.#staged.collected.get(path)
+    const collected = this.collected.get(path)
     const stamp = collected === undefined ? 0n : stampOf(collected.entry)
     return stamp > horizon ? stamp : horizon
   }
@@ -406,25 +337,33 @@ export class Group extends Bookkeeping {
       const key = overruledKey(stampOf(old.entry), old.entry.path)
       this.keep({ key, value: pack(entryTuple(old.entry)) })
     }
-    const replaced = this.#replacing(entry, from, old)
-    const seq = ++this.#staged.seq
-    const plain: Held = replaced ? { entry, seq, from, replaced } : { entry, seq, from }
-    const record = visibleEntry === undefined ? plain : { ...plain, visibleEntry }
-    this.#history.replace(old, record)
-    this.#staged.record(record, old)
+    const plain = this.#numbered(entry, from, old)
+    this.#replace(old, visibleEntry === undefined ? plain : { ...plain, visibleEntry })
   }
 
-  /** Stages a version whose timestamp alone changed. It gets a new sequence number, but no history record. */
+  /** Stages a record, and moves the replaced version into the history. */
+  #replace(old: Held | undefined, record: Held): void {
+    const { archive } = this.#context
+    if (archive && old) this.history.push(...archive.changes(old, record))
+    this.record(record, old)
+  }
+
+  /** Adds a version that lost on arrival to the history. */
+  #recordLoser(entry: Entry, { entry: by }: Held): void {
+    const { path } = entry
+    if (!this.#context.archive?.keeps(path)) return
+    this.history.push({ does: 'keep', path, entry, kind: 'overruled', by, offered: true })
+  }
+
+  /** Stages a version whose stamp alone changed. It gets a new sequence number, but no history record. */
   #recordRestamped(entry: Entry, old: Held): void {
-    const replaced = this.#replacing(entry, '', old)
-    this.#staged.record(
-      { entry, seq: ++this.#staged.seq, from: '', ...(replaced && { replaced }) },
-      old,
-    )
+    this.record(this.#numbered(entry, '', old), old)
   }
 
-  #replacing(entry: Entry, from: string, old: Held | undefined): Replaced | undefined {
+  #numbered(entry: Entry, from: string, old: Held | undefined): Held {
     const horizon = old === undefined ? this.#horizon(entry.path) : 0n
-    return replacing({ entry, from }, old, horizon, this.#context)
+    const replaced = replacing({ entry, from }, old, horizon, this.#context)
+    const seq = ++this.seq
+    return replaced ? { entry, seq, from, replaced } : { entry, seq, from }
   }
 }

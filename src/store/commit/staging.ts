@@ -1,87 +1,107 @@
 import { sizeOf } from '../../core/entry.ts'
+import type { HistoryChange } from '../archive/change.ts'
+import type { EngineOp } from '../engine.ts'
 import { type Held, visible } from '../held.ts'
 import type { RangeDelete } from '../range-delete.ts'
-import type { Change, Writer } from '../store.ts'
+import type { Change, Withheld, Writer } from '../store.ts'
 
-/** Size multiplier for entries merged field by field. They are slow to build, so fewer should fit into one commit. */
+/** Size multiplier for entries merged member by member. They are slow to build, so fewer fit into one commit. */
 const MERGED_WEIGHT = 128
 
-/** The uncommitted entries of a group commit. */
+/** The uncommitted changes of a group commit. A request that throws is rolled back. */
 export class Staging {
-  /** The last record of each path that changed. */
+  /** The last record of each changed path. */
   readonly records = new Map<string, Held>()
-  /** Stored tombstones that this commit garbage-collects, by path. */
+  /** Tombstones that this commit garbage-collects, by path. */
   readonly collected = new Map<string, Held>()
+  /** Metadata by storage key; an operation without a value deletes its key. */
+  readonly metadata = new Map<string, EngineOp>()
   readonly changes: Change[] = []
+  readonly history: HistoryChange[] = []
   /** Range deletes with tombstones still to write, oldest first, including this commit's. */
   rangeDeletes: readonly RangeDelete[]
-  /** The newest sequence number. */
+  /** The store's newest sequence number after this commit. */
   seq: number
-  /** The size of the staged paths and data, in characters. */
+  /** The store's epoch after this commit. */
+  epoch: string
+  /** The size of the staged paths and data. */
   characters = 0
+  protected readonly withheld: Withheld[] = []
   /** The principal of the current write, if known. */
-  by: Writer | undefined
-  /** Savepoint for rolling back the current request. */
-  #before: { seq: number; characters: number; changes: number; ranges: readonly RangeDelete[] }
-  /** Undo log of the current request, oldest change first. */
-  #replaced: [staged: Map<string, Held>, path: string, before: Held | undefined][] = []
+  protected by: Writer | undefined
+  readonly #callbacks: (() => void)[] = []
+  readonly #undoLog: [map: Map<string, unknown>, key: string, before: unknown][] = []
+  readonly #lists = [this.changes, this.history, this.withheld, this.#callbacks, this.#undoLog]
 
-  constructor(seq: number, rangeDeletes: readonly RangeDelete[]) {
+  constructor(seq: number, epoch: string, rangeDeletes: readonly RangeDelete[]) {
     this.seq = seq
+    this.epoch = epoch
     this.rangeDeletes = rangeDeletes
-    this.#before = { seq, characters: 0, changes: 0, ranges: rangeDeletes }
   }
 
-  /** Stages a record as the newest of its path, replacing `old`. */
-  record(held: Held, old: Held | undefined): void {
-    const { entry, seq, from } = held
-    const { path } = entry
-    this.#set(this.records, path, held)
-    if (this.collected.size > 0 && this.collected.has(path)) {
-      this.#set(this.collected, path, undefined)
+  get isEmpty(): boolean {
+    const keys = this.records.size + this.collected.size + this.metadata.size
+    return keys + this.history.length + this.withheld.length === 0
+  }
+
+  /** Runs one request, and rolls back its changes if it throws. */
+  attempt<T>(request: (group: this) => T): T {
+    const { seq, epoch, characters, rangeDeletes } = this
+    const lengths = this.#lists.map((list) => list.length)
+    this.by = undefined
+    try {
+      return request(this)
+    } catch (error) {
+      const undone = this.#undoLog.slice(lengths.at(-1)).reverse()
+      for (const [map, key, before] of undone) put(map, key, before)
+      this.#lists.forEach((list, at) => (list.length = lengths[at]!))
+      Object.assign(this, { seq, epoch, characters, rangeDeletes })
+      throw error
     }
+  }
+
+  /** Adds a metadata write to the commit. */
+  keep(op: EngineOp): void {
+    this.set(this.metadata, op.key, op)
+  }
+
+  /** The metadata keys with the prefix that this commit sets. */
+  kept(prefix: string): string[] {
+    const ops = [...this.metadata.values()]
+    return ops.flatMap(({ key, value }) => (value && key.startsWith(prefix) ? key : []))
+  }
+
+  /** Runs `callback` after the commit, before any listener. */
+  afterwards(callback: () => void): void {
+    this.#callbacks.push(callback)
+  }
+
+  finish(): void {
+    for (const callback of this.#callbacks) callback()
+  }
+
+  /** Stages a record as the newest of its path, and adds the change to the feed. */
+  protected record(held: Held, old: Held | undefined): void {
+    const { entry, seq, from } = held
+    this.set(this.records, entry.path, held)
+    if (this.isCollected(entry.path)) this.set(this.collected, entry.path, undefined)
     const change = { seq, entry, before: visible(old), after: visible(held), from }
     this.changes.push(this.by === undefined ? change : { ...change, by: this.by })
     this.characters += sizeOf(entry) * (entry.members === undefined ? 1 : MERGED_WEIGHT)
   }
 
-  /** Changes the metadata of a record without a change in the feed. */
-  restate(path: string, held: Held): void {
-    this.#set(this.records, path, held)
+  protected isCollected(path: string): boolean {
+    return this.collected.size > 0 && this.collected.has(path)
   }
 
-  /** Stages the removal of a stored tombstone. */
-  collect(held: Held): void {
-    this.#set(this.collected, held.entry.path, held)
-  }
-
-  /** Sets a savepoint for {@link Staging.undo}. */
-  begin(): void {
-    const before = this.#before
-    before.seq = this.seq
-    before.characters = this.characters
-    before.changes = this.changes.length
-    before.ranges = this.rangeDeletes
-    this.by = undefined
-    if (this.#replaced.length > 0) this.#replaced = []
-  }
-
-  /** Rolls back the current request's changes. */
-  undo(): void {
-    for (const [staged, path, before] of this.#replaced.reverse()) put(staged, path, before)
-    this.seq = this.#before.seq
-    this.characters = this.#before.characters
-    this.changes.length = this.#before.changes
-    this.rangeDeletes = this.#before.ranges
-  }
-
-  #set(staged: Map<string, Held>, path: string, held: Held | undefined): void {
-    this.#replaced.push([staged, path, staged.get(path)])
-    put(staged, path, held)
+  /** Changes one of the staged maps, through the undo log. */
+  protected set<Value>(map: Map<string, Value>, key: string, value: Value | undefined): void {
+    this.#undoLog.push([map, key, map.get(key)])
+    put(map, key, value)
   }
 }
 
-function put(staged: Map<string, Held>, path: string, held: Held | undefined): void {
-  if (held === undefined) staged.delete(path)
-  else staged.set(path, held)
+function put<Value>(map: Map<string, Value>, key: string, value: Value | undefined): void {
+  if (value === undefined) map.delete(key)
+  else map.set(key, value)
 }

@@ -11,9 +11,7 @@ export type AllowDelete = (path: string) => void
 
 interface GlobDeleteParts {
   readonly feed: Pick<Feed, 'watch'>
-  readonly pages: {
-    visit(glob: string, visitor: (entry: Entry) => void): Promise<void>
-  }
+  readonly pages: { visit(glob: string, visitor: (entry: Entry) => void): Promise<void> }
   readonly ranges: RangeDeletes
   readonly submit: Submit
 }
@@ -25,77 +23,43 @@ export async function deleteGlob(
   allow: AllowDelete,
   by?: Writer,
 ): Promise<number> {
-  for (;;) {
-    const isSettled = ranges.pending.length === 0
-    const found = new Matches(glob, allow, ranges.deletesPerStep)
-    const stop = feed.watch(({ changes }) => changes.forEach((change) => found.change(change)))
-    try {
-      await pages.visit(glob, ({ path }) => found.add(path))
-      const deleted = await submit((group) => {
-        group.changes.forEach((change) => found.change(change))
-        const { paths, count } = found.allowed()
-        if (paths !== undefined) return deleteEach(group, paths, by)
-        // One at a time, so that the tombstones that are still to be written have a bound.
-        if (!isSettled || group.rangeDeletes.length > 0) return undefined
-        const range = group.deleteRange(glob, by)
-        group.afterwards(() => ranges.add(range))
-        return count
-      })
-      if (deleted !== undefined) return deleted
-    } finally {
-      stop()
-    }
-    await ranges.settled()
+  const wasSettled = ranges.pending.length === 0
+  let count = 0
+  /** The matching paths, while they fit into one commit. */
+  let paths: Set<string> | undefined = new Set()
+  let refusal: { readonly error: unknown } | undefined
+  const add = ({ path }: Entry): void => {
+    allow(path)
+    count++
+    if (paths !== undefined && paths.add(path).size > ranges.deletesPerStep) paths = undefined
   }
-}
-
-function deleteEach(group: Group, paths: Iterable<string>, by: Writer | undefined): number {
-  let deleted = 0
-  for (const path of paths) if (group.write({ path, by, decide: () => null }).changed) deleted++
-  return deleted
-}
-
-/** Counts the matches of a glob, and follows writes during the count. */
-class Matches {
-  readonly #glob: string
-  readonly #allow: AllowDelete
-  readonly #maxPaths: number
-  #count = 0
-  /** The matching paths; undefined once their number exceeds the limit. */
-  #paths: Set<string> | undefined = new Set()
-  #refusal: { readonly error: unknown } | undefined
-
-  constructor(glob: string, allow: AllowDelete, maxPaths: number) {
-    this.#glob = glob
-    this.#allow = allow
-    this.#maxPaths = maxPaths
-  }
-
-  add(path: string): void {
-    this.#allow(path)
-    this.#count++
-    this.#paths?.add(path)
-    if (this.#paths !== undefined && this.#paths.size > this.#maxPaths) this.#paths = undefined
-  }
-
-  change({ entry: { path }, before, after }: Change): void {
-    const more = Number(after !== undefined) - Number(before !== undefined)
-    if (more === 0 || !matches(this.#glob, path)) return
-    if (more < 0) {
-      this.#count--
-      this.#paths?.delete(path)
-      return
+  const follow = ({ entry, before, after }: Change): void => {
+    if (!matches(glob, entry.path)) return
+    if (before && !after) {
+      count--
+      paths?.delete(entry.path)
     }
     try {
-      this.add(path)
+      if (!before && after) add(entry)
     } catch (error) {
-      this.#refusal = { error }
+      refusal = { error }
     }
   }
-
-  /** @throws the refusal of a path that was written during the count */
-  allowed() {
-    if (this.#refusal !== undefined) throw this.#refusal.error
-    return { paths: this.#paths, count: this.#count }
+  const remove = (group: Group): number | undefined => {
+    group.changes.forEach(follow)
+    if (refusal !== undefined) throw refusal.error
+    const isDeleted = (path: string) => group.write({ path, by, decide: () => null }).changed
+    if (paths !== undefined) return [...paths].filter(isDeleted).length
+    // Allow one range delete at a time, to bound the unwritten tombstones.
+    if (!wasSettled || group.rangeDeletes.length > 0) return undefined
+    const range = group.deleteRange(glob, by)
+    group.afterwards(() => ranges.add(range))
+    return count
   }
+  const stop = feed.watch(({ changes }) => changes.forEach(follow))
+  const scanned = pages.visit(glob, add)
+  const deleted = await scanned.then(() => submit(remove)).finally(stop)
+  if (deleted !== undefined) return deleted
+  await ranges.settled()
+  return deleteGlob({ feed, pages, ranges, submit }, glob, allow, by)
 }

@@ -1,7 +1,6 @@
 import type { CancelTimer, Env } from '../../core/env.ts'
 import type { Submit } from '../commit/queue.ts'
-import { allOf } from '../engine.ts'
-import { prefixRange, rangeDeleteKey } from '../layout.ts'
+import { rangeDeleteKey, recordsAt } from '../layout.ts'
 import type { StoreEngine } from '../store-engine.ts'
 import { deletedBy, type RangeDelete, unpackRangeDelete } from '../range-delete.ts'
 
@@ -41,7 +40,7 @@ export class RangeDeletes {
 
   /** Loads the pending range deletes of an earlier run. */
   async load(): Promise<void> {
-    const items = await allOf(this.#engine.scan(prefixRange('r')))
+    const items = await recordsAt(this.#engine, 'r')
     this.#pending = items.map(([, value]) => unpackRangeDelete(value))
   }
 
@@ -112,6 +111,6 @@ export class RangeDeletes {
   }
 
   #wakeWaiters(): void {
-    for (const tell of this.#waiters.splice(0)) tell()
+    for (const wake of this.#waiters.splice(0)) wake()
   }
 }

@@ -51,7 +51,7 @@ export async function* backupBytes(
   const damaged = (key: string): unknown => missing.push(key)
   const records = engine.scan({ ...prefixRange(''), damaged })
   const held = engine.walk?.({ by: 'path', pattern: EVERYTHING, damaged })
-  for await (const chunk of inTurn(held === undefined ? [records] : [itemsOf(held), records])) {
+  for await (const chunk of itemsOf(held ?? [], records)) {
     for (const [key, value] of chunk) {
       // A frame closes late, so a last pair is left to carry damaged keys.
       if (bytes >= FRAME_BYTES) yield close()
@@ -64,30 +64,16 @@ export async function* backupBytes(
   yield frame(items)
 }
 
-async function* itemsOf(walk: AsyncIterable<readonly Held[]>): AsyncGenerator<EngineItem[]> {
-  for await (const chunk of walk) yield chunk.map(itemOf)
-}
-
-/**
- * The chunks of several scans, one scan after the other. All scans begin at once, so they show the same moment. All are
- * closed if the reader stops early.
- */
-async function* inTurn(
-  scans: readonly AsyncIterable<readonly EngineItem[]>[],
+/** Reads the entries, then the metadata. Both scans have begun already, so they show the same snapshot. */
+async function* itemsOf(
+  held: AsyncIterable<readonly Held[]> | [],
+  records: AsyncIterable<readonly EngineItem[]>,
 ): AsyncGenerator<readonly EngineItem[]> {
-  const begun = scans.map((scan) => {
-    const items = scan[Symbol.asyncIterator]()
-    const first = items.next()
-    // The loop below reports the error.
-    first.catch(() => undefined)
-    return { items, first }
-  })
   try {
-    for (const { items, first } of begun) {
-      for (let next = await first; next.done !== true; next = await items.next()) yield next.value
-    }
+    for await (const chunk of held) yield chunk.map(itemOf)
+    yield* records
   } finally {
-    for (const { items } of begun) await items.return?.()
+    await records[Symbol.asyncIterator]().return?.()
   }
 }
 
@@ -172,49 +158,30 @@ function frame(content: Packable): Uint8Array {
 }
 
 async function* frames(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  const queue = new ByteQueue()
-  for await (const chunk of bytes) {
-    queue.add(chunk)
-    for (let payload = nextFrame(queue); payload !== undefined; payload = nextFrame(queue)) {
-      yield payload
+  let pieces: Uint8Array[] = []
+  let length = 0
+  let needed = LENGTH_BYTES
+  for await (const piece of bytes) {
+    pieces.push(piece)
+    length += piece.length
+    // Join the pieces only once a frame is complete, or a large one would be copied again and again.
+    if (length < needed) continue
+    let rest = join(pieces, length)
+    for (; rest.length >= (needed = frameBytes(rest)); rest = rest.subarray(needed)) {
+      yield rest.subarray(LENGTH_BYTES, needed)
     }
+    pieces = [rest]
+    length = rest.length
   }
-  if (queue.length > 0) throw skerryError('BACKUP_INVALID', 'it ends within a record')
+  if (length > 0) throw skerryError('BACKUP_INVALID', 'it ends within a record')
 }
 
-function nextFrame(queue: ByteQueue): Uint8Array | undefined {
-  const head = queue.peek(LENGTH_BYTES)
-  if (head === undefined) return undefined
-  const length = new DataView(head.buffer, head.byteOffset).getUint32(0)
+/** The size of the first frame, or of its length field while that is incomplete. */
+function frameBytes(bytes: Uint8Array): number {
+  if (bytes.length < LENGTH_BYTES) return LENGTH_BYTES
+  const length = new DataView(bytes.buffer, bytes.byteOffset).getUint32(0)
   if (length > MAX_FRAME_BYTES) throw skerryError('BACKUP_INVALID', 'it is not a backup of a node')
-  const framed = queue.peek(LENGTH_BYTES + length)
-  if (framed === undefined) return undefined
-  queue.drop(LENGTH_BYTES + length)
-  return framed.subarray(LENGTH_BYTES)
-}
-
-/** Bytes that came in pieces, joined only once enough of them are there. */
-class ByteQueue {
-  #pieces: Uint8Array[] = []
-  length = 0
-
-  add(piece: Uint8Array): void {
-    this.#pieces.push(piece)
-    this.length += piece.length
-  }
-
-  /** The first bytes, or undefined if there are not so many. */
-  peek(count: number): Uint8Array | undefined {
-    if (this.length < count) return undefined
-    if (this.#pieces[0]!.length < count) this.#pieces = [join(this.#pieces, this.length)]
-    return this.#pieces[0]!.subarray(0, count)
-  }
-
-  drop(count: number): void {
-    this.#pieces[0] = this.#pieces[0]!.subarray(count)
-    if (this.#pieces[0].length === 0) this.#pieces.shift()
-    this.length -= count
-  }
+  return LENGTH_BYTES + length
 }
 
 function join(pieces: readonly Uint8Array[], length: number): Uint8Array {

@@ -1,17 +1,16 @@
 import { pack, readCount, readStamp, readTuple, unpack } from '../../core/codec.ts'
-import { NODE_ID } from '../../core/entry.ts'
+import { NODE_ID, stampOf } from '../../core/entry.ts'
 import { type Env, randomId } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
+import { isMergedOrigin } from '../../core/members/entries.ts'
+import { EVERYTHING } from '../../core/path.ts'
 import { newIdentity, packIdentity, startRun, unpackIdentity } from '../epochs/identity.ts'
 import { Horizons } from '../tombstones/horizons.ts'
 import { PeerLedger } from '../epochs/peer-ledger.ts'
-import { holdsHistory } from '../archive/archive.ts'
 import { WithheldVersions } from '../withheld/withheld.ts'
-import { readRemains } from './remains.ts'
 import { readMoments } from '../clock/write-times.ts'
-import { allOf } from '../engine.ts'
 import type { StoreEngine } from '../store-engine.ts'
-import { CLOCK_KEY, FORMAT, FORMAT_KEY, IDENTITY_KEY, prefixRange } from '../layout.ts'
+import { CLOCK_KEY, FORMAT, FORMAT_KEY, IDENTITY_KEY, recordsAt } from '../layout.ts'
 
 /** The state that a store finds when it opens. */
 export type Opened = Awaited<ReturnType<typeof openStore>>
@@ -30,16 +29,18 @@ export async function openStore(
   const missing = notes.filter((note) => note === undefined).length
   // The first start writes all three, so a missing one means damage.
   const isForgetful = missing > 0 && missing < notes.length
-  const remains = await readRemains(engine, isForgetful)
-  if (missing === notes.length && remains === undefined) await assertEmpty(engine)
+  let mayLackAny = isForgetful
+  engine.watchLoss?.(({ isOfAnyAge }) => (mayLackAny ||= isOfAnyAge))
+  if (missing === notes.length && !mayLackAny && (await recordsAt(engine, '', 1)).length > 0) {
+    throw skerryError('CODEC_INVALID', 'what lies there is not a store')
+  }
   const found = format === undefined ? FORMAT : readCount(unpack(format), 'format')
   if (found > FORMAT) throw skerryError('DATA_DIR_NEWER', found, FORMAT)
 
   const clock = readClock(time)
-  const seq = Math.max(clock.seq, remains?.seq ?? 0)
-  const mark = remains && remains.mark > clock.mark ? remains.mark : clock.mark
+  const { seq, mark, origin } = mayLackAny ? await rebuiltClock(engine, clock) : clock
   const known = stored && unpackIdentity(stored)
-  const before = known ?? newIdentity(env, nodeId ?? remains?.nodeId ?? randomId(env))
+  const before = known ?? newIdentity(env, nodeId ?? origin ?? randomId(env))
   const identity = startRun(env, { ...before, nodeId: nodeId ?? before.nodeId }, seq + 1)
   await engine.write([
     { key: FORMAT_KEY, value: pack(FORMAT) },
@@ -49,19 +50,33 @@ export async function openStore(
   const ledger = await PeerLedger.load(engine, identity.acknowledgedTo)
   const horizons = await Horizons.load(engine)
   const withheld = await WithheldVersions.load(engine)
-  const archived = await holdsHistory(engine)
+  const archived = (await recordsAt(engine, 'u', 1)).length > 0
   const moments = await readMoments(engine, env)
   return { identity, seq, mark, ledger, horizons, withheld, archived, moments, isForgetful }
 }
 
-/** Refuses a non-empty database without a format record, since another program wrote it. */
-async function assertEmpty(engine: StoreEngine): Promise<void> {
-  const found = await allOf(engine.scan({ ...prefixRange(''), limit: 1 }))
-  if (found.length > 0) throw skerryError('CODEC_INVALID', 'what lies there is not a store')
+interface Clock {
+  readonly seq: number
+  readonly mark: bigint
+  /** This node's id, if it was recovered from a local version. */
+  readonly origin?: string | undefined
 }
 
-function readClock(bytes: Uint8Array | undefined) {
+function readClock(bytes: Uint8Array | undefined): Clock {
   if (bytes === undefined) return { seq: 0, mark: 0n }
   const [seq, mark] = readTuple(unpack(bytes), 'clock')
   return { seq: readCount(seq, 'sequence'), mark: readStamp(mark, 'mark') }
+}
+
+/** Raises a lost or outdated clock record above all stored versions, by a full scan. */
+async function rebuiltClock(engine: StoreEngine, { seq, mark, origin }: Clock): Promise<Clock> {
+  for await (const chunk of engine.walk({ by: 'path', pattern: EVERYTHING })) {
+    for (const { entry, from, visibleEntry, seq: numbered } of chunk) {
+      if (numbered > seq) seq = numbered
+      // A deferred version is ahead of the clock.
+      if (stampOf(entry) > mark && visibleEntry === undefined) mark = stampOf(entry)
+      if (from === '' && !isMergedOrigin(entry.origin)) origin = entry.origin || origin
+    }
+  }
+  return { seq, mark, origin }
 }

@@ -1,14 +1,9 @@
 import { pack, readCount, readText, readTuple, unpack } from '../../core/codec.ts'
 import { matches } from '../../core/path.ts'
-import { allOf, type Engine, type EngineOp } from '../engine.ts'
-import { acknowledgementKey, checkpointKey, peerAndKey, prefixRange } from '../layout.ts'
-import {
-  type Acknowledgement,
-  type Checkpoint,
-  type AckRange,
-  type Position,
-  HIGH_WATERMARK,
-} from '../store.ts'
+import type { Engine, EngineOp } from '../engine.ts'
+import { acknowledgementKey, checkpointKey, peerAndKey, recordsAt } from '../layout.ts'
+import { HIGH_WATERMARK } from '../replication.ts'
+import type { Acknowledgement, AckRange, Checkpoint, Position } from '../replication.ts'
 
 interface LedgerGroup {
   readonly epoch: string
@@ -33,10 +28,10 @@ export class PeerLedger {
   /** @param floor changes up to this sequence number count as acknowledged */
   static async load(engine: Pick<Engine, 'scan'>, floor: number): Promise<PeerLedger> {
     const ledger = new PeerLedger(floor)
-    for (const [key, value] of await allOf(engine.scan(prefixRange('c')))) {
+    for (const [key, value] of await recordsAt(engine, 'c')) {
       ledger.#checkpoints.set(key, unpackPosition(value))
     }
-    for (const [key, value] of await allOf(engine.scan(prefixRange('k')))) {
+    for (const [key, value] of await recordsAt(engine, 'k')) {
       ledger.#acknowledged.set(key, unpackAcknowledgement(key, value))
     }
     return ledger

@@ -3,23 +3,14 @@ import { isGlob, matches } from '../../core/path.ts'
 import type { Turns } from '../../core/turns.ts'
 import type { CreationIndex, CreationRange } from '../creation-index.ts'
 import { pathHash } from '../digest.ts'
-import { allOf, type Engine, SCAN_CHUNK } from '../engine.ts'
+import { SCAN_CHUNK } from '../engine.ts'
 import { type Held, visible } from '../held.ts'
-import * as layout from '../layout.ts'
 import type { StoreEngine, Walk } from '../store-engine.ts'
 import { deletedBy } from '../range-delete.ts'
 import type { RangeDeletes } from '../deletes/range-deletes.ts'
-import type { Group } from '../commit/group.ts'
 import type { HeldRecords } from './held.ts'
-import {
-  type FeedPage,
-  type HashedEntry,
-  type HashedPage,
-  MAX_PAGE_CHARACTERS,
-  type Note,
-  type OrderedPage,
-  type OrderedReads,
-} from '../store.ts'
+import type { HashedEntry, HashedPage, OrderedPage, OrderedReads } from '../replication.ts'
+import { type FeedPage, MAX_PAGE_CHARACTERS } from '../store.ts'
 
 /** Reads ranges of entries from an engine. */
 export class Pages implements OrderedReads, CreationIndex {
@@ -134,18 +125,4 @@ export class Pages implements OrderedReads, CreationIndex {
     }
     return { entries, upTo: to }
   }
-}
-
-/** Reads the metadata records (notes) whose names begin with `prefix`. */
-export async function readNotes(
-  engine: Pick<Engine, 'scan'>,
-  prefix: string,
-): Promise<Required<Note>[]> {
-  const items = await allOf(engine.scan(layout.prefixRange(layout.noteKey(prefix))))
-  return items.map(([key, value]) => ({ name: layout.nameInKey(key), value }))
-}
-
-/** Adds metadata records (notes) to the commit. A note without a value is deleted. */
-export function keepNotes(group: Pick<Group, 'keep'>, notes: readonly Note[]): void {
-  for (const { name, ...note } of notes) group.keep({ key: layout.noteKey(name), ...note })
 }

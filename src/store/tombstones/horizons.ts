@@ -1,7 +1,7 @@
 import { pack, readCount, readStamp, readTuple, unpack } from '../../core/codec.ts'
 import { matches } from '../../core/path.ts'
 import type { Engine, EngineOp } from '../engine.ts'
-import { horizonKey, nameInKey, prefixRange } from '../layout.ts'
+import { horizonKey, nameInKey, recordsAt } from '../layout.ts'
 import type { Horizon } from '../store.ts'
 
 /** Tracks how far tombstones have been garbage-collected (the horizon) for each replicated key. */
@@ -11,9 +11,8 @@ export class Horizons {
 
   static async load(engine: Pick<Engine, 'scan'>): Promise<Horizons> {
     const horizons = new Horizons()
-    for await (const chunk of engine.scan(prefixRange('z'))) {
-      for (const [key, value] of chunk) horizons.set([unpackHorizon(nameInKey(key), value)])
-    }
+    const records = await recordsAt(engine, 'z')
+    horizons.set(records.map(([key, value]) => unpackHorizon(nameInKey(key), value)))
     return horizons
   }
 
@@ -36,11 +35,7 @@ export class Horizons {
     const known = this.#horizons.get(key)
     if (known === undefined) return { key, stamp, seq }
     if (stamp <= known.stamp && seq <= known.seq) return undefined
-    return {
-      key,
-      stamp: stamp > known.stamp ? stamp : known.stamp,
-      seq: Math.max(seq, known.seq),
-    }
+    return { key, stamp: stamp > known.stamp ? stamp : known.stamp, seq: Math.max(seq, known.seq) }
   }
 
   /** Updates the in-memory garbage-collection horizons after their commit. */
