@@ -50,3 +50,16 @@ test('a write that is under way is not given up once the disk works again', asyn
   await expect(written).resolves.toMatchObject([{ changed: true }])
   await store.close()
 })
+
+test('a delivery that a full disk refused is not confirmed when it is repeated in the same commit', async () => {
+  const engine = Object.assign(new MemoryEngine(), { trouble: undefined as Trouble | undefined })
+  const env = new VirtualEnv()
+  const store = await LocalStore.open(engine, env)
+  const deliver = () => store.deliver('till', [{ path: 'a', stamp: 5n, decide: () => '1' }])
+  engine.trouble = { kind: 'full', why: 'no room is left on it' }
+  const refused = { status: 'rejected', reason: { code: 'SKERRY_STORE_FULL' } }
+  expect(await Promise.allSettled([deliver(), deliver()])).toMatchObject([refused, refused])
+  engine.trouble = undefined
+  expect(await deliver()).toEqual([{ path: 'a', outcome: 'written' }])
+  await store.close()
+})

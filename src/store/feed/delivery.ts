@@ -19,8 +19,6 @@ import { includes, joined, type Span, unpackSpans } from './spans.ts'
 export class Deliveries {
   readonly #engine: Pick<Engine, 'get'>
   readonly #clock: HybridClock
-  /** Uncommitted deduplication records, by group commit. */
-  readonly #staged = new WeakMap<Group, Map<string, Uint8Array>>()
 
   constructor(engine: Pick<Engine, 'get'>, clock: HybridClock) {
     this.#engine = engine
@@ -51,8 +49,8 @@ export class Deliveries {
       }
       return { path, outcome }
     })
-    if (mark > before) this.#keep(group, markKey(origin), pack(mark))
-    for (const [outbox, spans] of changed) this.#keep(group, spansKey(outbox), pack(spans))
+    if (mark > before) group.keep({ key: markKey(origin), value: pack(mark) })
+    for (const [outbox, spans] of changed) group.keep({ key: spansKey(outbox), value: pack(spans) })
     return delivered
   }
 
@@ -71,13 +69,7 @@ export class Deliveries {
   }
 
   #note(group: Group, key: string): Uint8Array | undefined {
-    return this.#staged.get(group)?.get(key) ?? this.#engine.get(key)
-  }
-
-  #keep(group: Group, key: string, value: Uint8Array): void {
-    group.keep({ key, value })
-    const staged = this.#staged.get(group) ?? new Map<string, Uint8Array>()
-    this.#staged.set(group, staged.set(key, value))
+    return group.metadata.get(key)?.value ?? this.#engine.get(key)
   }
 }
 
