@@ -406,7 +406,7 @@ export class LocalStore implements port.Store {
     try {
       const withheldMore = group.withheldMore
       const clock = pack([group.seq, this.#clock.mark])
-      const steps = [...group.steps(), ...this.#writeTimes.takeUnsaved()]
+      const steps = group.steps().concat(this.#writeTimes.takeUnsaved())
       steps.push({ key: layout.CLOCK_KEY, value: clock })
       await this.#engine.write(steps, () => {
         this.#withheld.changed(withheldMore)

@@ -11,9 +11,10 @@ const NOON = 1_767_268_800_000_000_000n
 /** Time that steps, and does not only pass. */
 class SteppingEnv extends ManualEnv {
   offsetMs = 0
+  boot = 'one'
 
   uptime(): Uptime {
-    return { boot: 'one', ms: this.monotonicMs() }
+    return { boot: this.boot, ms: this.monotonicMs() }
   }
 
   override now(): bigint {
@@ -84,4 +85,15 @@ test('what was written before a restart gets the time at which it was made, howe
   expect(await store.restamp()).toBe(1)
   const held = await store.read('a')
   expect([held?.data, held && stampOf(held)]).toEqual(['1', NOON])
+})
+
+test('clock samples of an earlier boot are removed by the next write', async () => {
+  const [env, engine] = [new SteppingEnv(1, NOON), new MemoryEngine()]
+  for (const boot of ['one', 'two', 'three']) {
+    env.boot = boot
+    const store = await opened(env, engine)
+    await edited(store, `"${boot}"`)
+    await store.close()
+    expect(engine.items('p', 'q')).toHaveLength(1)
+  }
 })

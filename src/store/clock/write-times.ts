@@ -1,8 +1,8 @@
-import { pack, readCount, readStamp, readText, readTuple, unpack } from '../../core/codec.ts'
+import { pack, readCount, readStamp, readTuple, unpack } from '../../core/codec.ts'
 import { elapsedMs, type Env, NS_PER_MS } from '../../core/env.ts'
 import type { HybridClock } from '../../core/hlc.ts'
-import type { Engine, EngineOp } from '../engine.ts'
-import { momentKey, recordsAt } from '../layout.ts'
+import type { EngineItem, EngineOp } from '../engine.ts'
+import { momentKey } from '../layout.ts'
 
 /** Initial uncertainty of the time of a write. */
 const STEP_MS = 1000
@@ -11,23 +11,12 @@ const STEP_MS = 1000
 const MAX_MOMENTS = 4096
 
 /** A clock sample taken at a write, possibly before the last restart. */
-export interface Moment {
+interface Moment {
   /** Sequence number of the first write made at this time. */
   readonly seq: number
   readonly monotonicMs: number
   /** Wall time in nanoseconds, from the clock that timestamps writes. */
   readonly time: bigint
-}
-
-/** Loads the clock samples saved since the machine booted, oldest first. */
-export async function readMoments(engine: Engine, env: Env): Promise<Moment[]> {
-  const boot = env.uptime?.()?.boot
-  return (await recordsAt(engine, 'p')).flatMap(([key, value]) => {
-    const [seq, of, ms, time] = readTuple(unpack(value), 'moment')
-    if (readText(of, 'boot') !== boot) return []
-    const monotonicMs = readCount(ms, 'uptime')
-    return { seq: readCount(seq, key), monotonicMs, time: readStamp(time, 'time') }
-  })
 }
 
 /**
@@ -37,15 +26,21 @@ export async function readMoments(engine: Engine, env: Env): Promise<Moment[]> {
 export class WriteTimes {
   readonly #env: Env
   readonly #clock: HybridClock
-  #moments: Moment[]
+  #moments: Moment[] = []
   #stepMs = STEP_MS
   readonly #unsaved: EngineOp[] = []
 
-  /** @param earlier clock samples saved before the last restart */
-  constructor(env: Env, clock: HybridClock, earlier: readonly Moment[]) {
+  /** @param saved the stored clock samples; those of an earlier boot are deleted */
+  constructor(env: Env, clock: HybridClock, saved: readonly EngineItem[]) {
     this.#env = env
     this.#clock = clock
-    this.#moments = [...earlier]
+    const boot = env.uptime?.()?.boot
+    for (const [key, value] of saved) {
+      const [first, of, ms, time] = readTuple(unpack(value), 'moment')
+      const [seq, monotonicMs] = [readCount(first, key), readCount(ms, 'uptime')]
+      if (of === boot) this.#moments.push({ seq, monotonicMs, time: readStamp(time, 'time') })
+      else this.#unsaved.push({ key })
+    }
   }
 
   /** Returns and clears the unsaved changes to the clock samples, for the next commit. */

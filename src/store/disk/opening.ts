@@ -8,7 +8,6 @@ import { newIdentity, packIdentity, startRun, unpackIdentity } from '../epochs/i
 import { Horizons } from '../tombstones/horizons.ts'
 import { PeerLedger } from '../epochs/peer-ledger.ts'
 import { WithheldVersions } from '../withheld/withheld.ts'
-import { readMoments } from '../clock/write-times.ts'
 import type { StoreEngine } from '../store-engine.ts'
 import { CLOCK_KEY, FORMAT, FORMAT_KEY, IDENTITY_KEY, recordsAt } from '../layout.ts'
 
@@ -51,7 +50,7 @@ export async function openStore(
   const horizons = await Horizons.load(engine)
   const withheld = await WithheldVersions.load(engine)
   const archived = (await recordsAt(engine, 'u', 1)).length > 0
-  const moments = await readMoments(engine, env)
+  const moments = await recordsAt(engine, 'p')
   return { identity, seq, mark, ledger, horizons, withheld, archived, moments, isForgetful }
 }
 
