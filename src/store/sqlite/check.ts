@@ -12,28 +12,28 @@ import { DATABASE, PAGE_BYTES, parentOf } from './schema.ts'
 import type { WriterThread } from './writer.ts'
 
 /** Pacing of the index check: the delay after startup, rows per batch, and the pause between batches. */
-const INSPECTION = { delayMs: 2000, rows: 1000, pauseMs: 10 }
+const INSPECTION = { delayMs: 2000, rows: 1000, pauseMs: 5 }
 
-/** For each index: its table, and the lookup that has to find the row `v` of that table. */
-const LOOKUPS = [
-  ['versions', 'versions INDEXED BY paths WHERE depth = v.depth AND path = v.path'],
-  [
-    'versions',
+/** The lookups that have to find a row `v`, one for each index of its table. */
+const LOOKUPS = {
+  versions: [
+    'versions INDEXED BY paths WHERE depth = v.depth AND path = v.path',
     `versions INDEXED BY creations WHERE ${parentOf('path')} = ${parentOf('v.path')} AND created = v.created`,
+    'changes WHERE seq = v.seq',
   ],
-  ['versions', 'changes WHERE seq = v.seq'],
-  ['records', 'records INDEXED BY keys WHERE key = v.key'],
-] as const
+  records: ['records INDEXED BY keys WHERE key = v.key'],
+}
 
 /** Verifies that the indexes find every row present at startup. A damaged index hides entries without any error. */
 export async function inspectIndexes(writer: WriterThread, signal: AbortSignal): Promise<void> {
+  const tables = Object.entries(LOOKUPS)
   const ends = await Promise.all(
-    LOOKUPS.map(([table]) => writer.call('get', `SELECT max(id) FROM ${table}`)),
+    tables.map(([table]) => writer.call('get', `SELECT max(id) FROM ${table}`)),
   )
   await sleep(INSPECTION.delayMs, undefined, { signal, ref: false })
-  for (const [at, [table, lookup]] of LOOKUPS.entries()) {
-    const sql = `SELECT max(id), min(found) FROM (
-      SELECT id, EXISTS (SELECT 1 FROM ${lookup} AND id = v.id) found
+  for (const [at, [table, lookups]] of tables.entries()) {
+    const found = lookups.map((lookup) => `EXISTS (SELECT 1 FROM ${lookup} AND id = v.id)`)
+    const sql = `SELECT max(id), min(found) FROM (SELECT id, ${found.join(' AND ')} found
       FROM ${table} v NOT INDEXED WHERE id > ? AND id <= ? ORDER BY id LIMIT ${INSPECTION.rows})`
     for (let after: Value = 0; after !== null;) {
       const row: readonly Value[] = (await writer.call('get', sql, after, ends[at]![0]!))!
