@@ -29,16 +29,20 @@ async function contentOf(dir: string) {
   return { held, records, damaged, losses: losses.map(({ why }) => why) }
 }
 
-test(
-  'a conversion that is cut off at any step is repeated or ended by the next start',
+test.each([
+  ['the store of 2a2224f', releasedDirectory, 'held'],
+  ['the store of 7deacef', laterDirectory, 'held'],
+  ['the events of 7deacef', async () => join(await laterDirectory(), 'events'), 'records'],
+] as const)(
+  'a conversion of %s that is killed at any step is repeated or ended by the next start',
   { timeout: 300_000 },
-  async () => {
+  async (_, oldDirectory, kind) => {
     const program = await bundledProgram('test/store/processes/conversion.ts')
-    const whole = await contentOf(await laterDirectory())
-    expect(whole.held).toHaveLength(208)
+    const whole = await contentOf(await oldDirectory())
+    expect(whole[kind].length).toBeGreaterThan(9)
     let cutOff = 0
     for (let step = 1; ; step++) {
-      const dir = await laterDirectory()
+      const dir = await oldDirectory()
       const { signal, status, stderr } = spawnSync(process.execPath, [program, dir, `${step}`])
       expect([signal, status, String(stderr)]).toContainEqual(signal === null ? 0 : 'SIGKILL')
       expect(await contentOf(dir)).toEqual(whole)

@@ -1,7 +1,7 @@
 import fs from 'node:fs/promises'
 import { syncBuiltinESMExports } from 'node:module'
 
-// Opens a directory as an engine, and ends as if the power failed before step `left` of those that write, or change names.
+// Opens a directory as an engine, and is killed before step `left`: a change of names, or a chunk of copied records.
 // With `fail`, that step throws instead.
 const [dir, given, how] = process.argv.slice(2) as [string, string, string]
 let left = Number(given)
@@ -19,5 +19,8 @@ for (const name of ['rename', 'rm', 'rmdir']) {
 }
 syncBuiltinESMExports()
 const { openEngine } = await import('../../../src/store/sqlite.ts')
-const engine = await openEngine(dir)
+const converting = () => {
+  if (how !== 'fail' && --left === 0) process.kill(process.pid, 'SIGKILL')
+}
+const engine = await openEngine(dir, { converting })
 await engine.close()
