@@ -3,9 +3,9 @@ import { cpuSeconds, heldBytes } from '../lib/process.ts'
 import { startNode } from '../lib/node.ts'
 import type { DataSet, Row } from './row.ts'
 
-/** Time for the scrub of all records after each start: a fixed part, and a part for each entry. */
+/** Time for the checks of all records and indexes after each start: a fixed part, and a part for each entry. */
 const SETTLE_MS = 10_000
-const SETTLE_MS_PER_ENTRY = 0.015
+const SETTLE_MS_PER_ENTRY = 0.02
 const MANY = 1_000_000
 /** Each link pings once in that time, all of them at the same moment. */
 const MEASURE_MS = 10_000
