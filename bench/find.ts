@@ -1,12 +1,14 @@
 /**
- * Measures a lookup by barcode and the cost of its index, in one process, on the disk.
+ * Measures a lookup by barcode, the cost of its index, and a restart, in one process, on the disk.
  * `npm run bench -- find 10000 100000` takes other sizes.
  */
-import { mkdtempSync, rmSync } from 'node:fs'
+import { cpSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
+import { IndexFiles } from '../src/server/index-files.ts'
 import { machineEnv as env } from '../src/server/machine/env.ts'
 import { State } from '../src/state/state.ts'
 import { LocalStore } from '../src/store/local.ts'
@@ -14,77 +16,144 @@ import { openEngine } from '../src/store/sqlite.ts'
 
 const given = process.argv.slice(3).map(Number)
 const SIZES = given.length > 0 ? given : [100_000, 1_000_000]
+const GLOB = 'articles/*'
 const WRITERS = 64
-const ROUNDS = 30
+const WRITES_PER_ROUND = 1024
+const ROUNDS = 40
 
 setFlagsFromString('--expose-gc')
 const collect = runInNewContext('gc') as () => void
 
 const barcodeOf = (n: number) => `400${String(Math.imul(n, 2654435761) >>> 0).padStart(10, '0')}`
-const articleOf = (n: number, stock = 0) =>
-  JSON.stringify({ name: `Article ${n}`, group: `g${n % 50}`, stock, barcode: barcodeOf(n) })
-const median = (all: number[]) => all.sort((a, b) => a - b)[all.length >> 1]!
+const articleOf = (n: number, stock = 0, barcode = barcodeOf(n)) =>
+  JSON.stringify({ name: `Article ${n}`, group: `g${n % 50}`, stock, barcode })
+const below = (limit: number) => Math.floor(Math.random() * limit)
 
 /** Processor time of all threads, in milliseconds. */
 async function cpuMs(work: () => Promise<unknown>): Promise<number> {
   const before = process.cpuUsage()
   await work()
   const { user, system } = process.cpuUsage(before)
-  return (user + system) / 1000
+  return Math.round(user + system) / 1000
 }
 
-function heapBytes(): number {
+async function memoryBytes(): Promise<number> {
+  // Array buffers are freed after the collection that finds them.
   collect()
-  return process.memoryUsage().heapUsed
+  await nextTurn()
+  collect()
+  const { heapUsed, arrayBuffers } = process.memoryUsage()
+  return heapUsed + arrayBuffers
 }
 
-const dir = mkdtempSync(join(tmpdir(), 'skerry-bench-'))
-const store = await LocalStore.open(await openEngine(dir), env)
-// The index is cut off from the commits in every other round, so both sides write to the same entries.
-let isFollowing = true
-const watch = store.watch.bind(store)
-store.watch = (listener) => watch((commit) => isFollowing && listener(commit))
-
-/** The processor time of durable writes with the index, over that without. */
-async function writeRatio(write: () => Promise<unknown>): Promise<string> {
-  const writer = async () => {
-    for (let n = 0; n < 16; n++) await write()
+async function open(dir: string) {
+  const store = await LocalStore.open(await openEngine(dir), env)
+  const failed = (error: unknown): never => {
+    throw error
   }
-  const round = (follows: boolean) => {
-    isFollowing = follows
-    return cpuMs(() => Promise.all(Array.from({ length: WRITERS }, writer)))
+  const indexSnapshots = { store, files: new IndexFiles(dir), failed }
+  return {
+    store,
+    plain: () => new State({ store, env }),
+    indexed: () => new State({ store, env, index: { [GLOB]: ['barcode'] }, indexSnapshots }),
   }
-  const ratios: number[] = []
-  for (let n = 0; n < ROUNDS; n++) ratios.push((await round(true)) / (await round(false)))
-  return median(ratios).toFixed(2)
 }
 
-let filled = 0
-for (const size of SIZES) {
-  while (filled < size) {
+async function fill(dir: string, size: number): Promise<void> {
+  const { store } = await open(dir)
+  for (let filled = 0; filled < size;) {
     const numbers = Array.from({ length: 1000 }, () => filled++)
     await store.write(numbers.map((n) => ({ path: `articles/${n}`, decide: () => articleOf(n) })))
   }
-  const any = () => Math.floor(Math.random() * size)
-  const find = async (state: State) => {
-    const startMs = performance.now()
-    const found = await state.list('articles/*', { where: { barcode: barcodeOf(any()) } })
-    if (found.length !== 1) throw new Error(`${found.length} articles were found`)
-    return performance.now() - startMs
-  }
-  const scanMs = await cpuMs(() => find(new State({ store, env })))
-  const before = heapBytes()
-  const state = new State({ store, env, index: { 'articles/*': ['barcode'] } })
-  const buildMs = await cpuMs(() => find(state))
-  const bytesPerEntry = Math.round((heapBytes() - before) / filled)
-  const times: number[] = []
-  for (let n = 0; n < 5000; n++) times.push(await find(state))
-  const countMs = await cpuMs(() => state.count('articles/*'))
-  const overwrite = await writeRatio((n = any()) => state.set(`articles/${n}`, articleOf(n, any())))
-  const insert = await writeRatio(() => state.set(`articles/${filled}`, articleOf(filled++)))
-  const findMs = median(times).toFixed(3)
-  console.log({ size, findMs, scanMs, buildMs, countMs, bytesPerEntry, overwrite, insert })
-  state.close()
+  await store.close()
 }
-await store.close()
-rmSync(dir, { recursive: true })
+
+async function find(state: State, n: number): Promise<void> {
+  const found = await state.list(GLOB, { where: { barcode: barcodeOf(n) } })
+  if (found.length !== 1) throw new Error(`${found.length} articles were found`)
+}
+
+async function medianFindMs(state: State, size: number): Promise<number> {
+  const times: number[] = []
+  for (let n = 0; n < 5000; n++) {
+    const startMs = performance.now()
+    await find(state, below(size))
+    times.push(performance.now() - startMs)
+  }
+  return Number(times.sort((a, b) => a - b)[times.length >> 1]!.toFixed(3))
+}
+
+/**
+ * Makes the same durable writes in two copies of a store, in turns, and compares the sums of their processor time. So
+ * splits of pages and garbage collection count too.
+ */
+async function writeCost(states: readonly State[], next: () => [number, string]): Promise<string> {
+  const sumsMs = [0, 0]
+  // The first rounds warm up the compiler.
+  for (let round = -4; round < ROUNDS; round++) {
+    const writes = Array.from({ length: WRITES_PER_ROUND }, next)
+    for (const side of round % 2 === 0 ? [0, 1] : [1, 0]) {
+      const left = writes.values()
+      const writer = async () => {
+        for (const [n, data] of left) await states[side]!.set(`articles/${n}`, data)
+      }
+      const ms = await cpuMs(() => Promise.all(Array.from({ length: WRITERS }, writer)))
+      if (round >= 0) sumsMs[side]! += ms
+    }
+  }
+  const [plain, indexed] = sumsMs.map((ms) => (1000 * ms) / (ROUNDS * WRITES_PER_ROUND))
+  return `${(indexed! / plain!).toFixed(2)} (${indexed!.toFixed(1)} µs against ${plain!.toFixed(1)})`
+}
+
+async function measure(dir: string, size: number): Promise<object> {
+  const [first, second] = [join(dir, 'plain'), join(dir, 'indexed')]
+  await fill(first, size)
+  cpSync(first, second, { recursive: true })
+  const [without, node] = [await open(first), await open(second)]
+  const plain = without.plain()
+  const scanMs = await cpuMs(() => find(plain, 0))
+  const before = await memoryBytes()
+  const state = node.indexed()
+  const buildMs = await cpuMs(() => find(state, 0))
+  // The build has begun a snapshot. No further one is saved, so that this is its whole cost.
+  const saveMs = await cpuMs(() => state.saveIndexes())
+  const bytesPerEntry = Math.round(((await memoryBytes()) - before) / size)
+  const findMs = await medianFindMs(state, size)
+  const countMs = await cpuMs(() => state.count(GLOB))
+  const sides = [plain, state]
+  let added = size
+  const costs = {
+    overwrite: await writeCost(sides, (n = below(size)) => [n, articleOf(n, below(size))]),
+    insert: await writeCost(sides, (n = added++) => [n, articleOf(n)]),
+    newBarcode: await writeCost(sides, (n = 1 + below(size - 1)) => [
+      n,
+      articleOf(n, 0, barcodeOf(added++)),
+    ]),
+  }
+  const restarts = await restart(second, node.store, state)
+  await without.store.close()
+  return { size, findMs, scanMs, buildMs, saveMs, countMs, bytesPerEntry, ...costs, ...restarts }
+}
+
+/** The time to the first barcode: with a snapshot from before all measured writes, and with a fresh one. */
+async function restart(dir: string, store: LocalStore, state: State): Promise<object> {
+  const figures: Record<string, number> = {}
+  for (const name of ['afterCrashMs', 'afterStopMs']) {
+    state.close()
+    await store.close()
+    const node = await open(dir)
+    ;({ store } = node)
+    const restarted = (state = node.indexed())
+    figures[name] = await cpuMs(() => find(restarted, 0))
+    await state.saveIndexes()
+  }
+  state.close()
+  await store.close()
+  return figures
+}
+
+for (const size of SIZES) {
+  const dir = mkdtempSync(join(tmpdir(), 'skerry-bench-'))
+  console.log(await measure(dir, size))
+  rmSync(dir, { recursive: true })
+}

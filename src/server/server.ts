@@ -308,6 +308,7 @@ export class Server {
     await this.#endFeatures('stop', budget)
     await budget.within(CLOSE_MS, this.#links.stop())
     if (this.#protocol) await budget.within(CLOSE_MS, this.#protocol.close())
+    await budget.within(CLOSE_MS, this.#text.saveIndexes())
     this.#text.close()
     await budget.within(CLOSE_MS, this.#upgrades.close())
     this.#upgrades.terminate()

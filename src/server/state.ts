@@ -4,6 +4,7 @@ import type { Env } from '../core/env.ts'
 import { State } from '../state/state.ts'
 import { ValueState } from '../state/values.ts'
 import type { Store } from '../store/store.ts'
+import { IndexFiles } from './index-files.ts'
 import { silent } from './log.ts'
 import type { ResolvedOptions } from './options/resolve.ts'
 import { pulledKeys } from './options/keys.ts'
@@ -21,7 +22,7 @@ export function stateOn(
   options: ResolvedOptions,
   committer: Committer,
 ): ValueState {
-  const { bodyLimitBytes, filters, logger = silent } = options
+  const { bodyLimitBytes, data, filters, logger = silent } = options
   warnOfOrder(options)
   const text = new State({
     store,
@@ -32,6 +33,14 @@ export function stateOn(
     index: options.index,
     unique: options.unique,
     maxIndexBytes: getHeapStatistics().heap_size_limit * HEAP_FOR_INDEXES,
+    ...(data !== undefined &&
+      options.store === undefined && {
+        indexSnapshots: {
+          store,
+          files: new IndexFiles(data),
+          failed: (err) => logger.warn({ err }, 'the snapshot of an index is unavailable'),
+        },
+      }),
     filters,
     merge: options.merge,
     static: options.static,

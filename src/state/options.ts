@@ -1,13 +1,12 @@
 import type { Committer } from '../core/commitment.ts'
-import type { Env } from '../core/env.ts'
 import type { EntryStore } from '../store/entry-store.ts'
 import type { HistoryStore } from '../store/history.ts'
 import type { Filters } from './rules/filters.ts'
 import type { HookFailure } from './hooks.ts'
+import type { IndexOptions } from './indexes/indexes.ts'
 
-export interface StateOptions {
+export interface StateOptions extends IndexOptions {
   readonly store: EntryStore & HistoryStore
-  readonly env: Env
   /** The most characters that the data of one entry may have. Default 10,485,760. */
   readonly maxDataCharacters?: number
   /**
@@ -15,12 +14,6 @@ export interface StateOptions {
    * limit.
    */
   readonly maxWatchedCharacters?: number
-  /** The members to index, by glob. Default none. */
-  readonly index?: Readonly<Record<string, readonly string[]>>
-  /** Unique constraints: for each glob, the JSON fields that must be unique. Each gets an index. Default none. */
-  readonly unique?: Readonly<Record<string, readonly string[]>>
-  /** The most memory of all indexes together, by estimate. Default: any. */
-  readonly maxIndexBytes?: number
   /** Filters and hooks by path or glob. Default none. */
   readonly filters?: Filters
   /** Paths and globs where a patch changes only the members that it names. Default none. */

@@ -366,6 +366,11 @@ export class State extends Queries {
     return this.inspector.history.clear(pattern)
   }
 
+  /** Saves the indexes for the next start. A node calls this when it stops. */
+  saveIndexes(): Promise<void> {
+    return this.#indexes.save()
+  }
+
   /** Ends subscriptions and evictions. Reads and writes work until the store closes. */
   close(): void {
     this.#unfollow()

@@ -1,44 +1,53 @@
 import type { Entry } from '../entry.ts'
-import { jsonKind, membersIn } from '../json.ts'
-import { type Fields, type Key, keyOf, keyOfJson, MAX_KEY_CHARACTERS, PATH } from './key.ts'
-import { memberOf } from './target.ts'
+import { nameIn, nextPart, skipSpace, stringEnd, valueEnd } from '../json.ts'
+import { type Fields, type Key, keyOfJson, PATH } from './key.ts'
 
-/** Reads members from the JSON text of an entry, exactly. The text is read once, when it is first needed. */
+/** Reads members from the JSON text of an entry, exactly. Each member is read once, when it is first needed. */
 export function fieldsOf(entry: Pick<Entry, 'path' | 'data'>): Fields {
-  let parsed: unknown
-  let exact: Fields | undefined
+  const keys = new Map<string, Key>()
   return (member) => {
     if (member === PATH) return entry.path
-    try {
-      // Parsing is the fastest way for a short text, but it rounds long integers.
-      if (entry.data!.length <= MAX_KEY_CHARACTERS) {
-        const key = keyOf(memberOf((parsed ??= JSON.parse(entry.data!)), member))
-        if (typeof key !== 'bigint') return key
-      }
-      return (exact ??= splitFields(entry.data!))(member)
-    } catch {
-      // Links don't check data. A text that is no JSON must not fail each query of its glob.
-      return undefined
-    }
+    if (!keys.has(member)) keys.set(member, keyOfMember(memberJson(entry.data!, member.split('.'))))
+    return keys.get(member)
   }
 }
 
-/** Cuts members out of the text, and parses only these. */
-function splitFields(data: string): Fields {
-  const objects = new Map<string, ReadonlyMap<string, string> | undefined>()
-  const keys = new Map<string, Key>()
-  const jsonAt = (member: string): string | undefined => {
-    const dot = member.lastIndexOf('.')
-    const parent = member.slice(0, Math.max(0, dot))
-    if (!objects.has(parent)) {
-      const json = parent === '' ? data : jsonAt(parent)
-      objects.set(parent, json && jsonKind(json) === 'object' ? membersIn(json) : undefined)
+/**
+ * Cuts a member out of a JSON text without parsing the other members. Of two members with one name, the last counts.
+ * @param names the member's name, preceded by the names of the objects around it
+ */
+export function memberJson(data: string, names: readonly string[]): string | undefined {
+  let from = skipSpace(data, 0)
+  let to = 0
+  try {
+    for (const name of names) {
+      if (data[from] !== '{') return undefined
+      let at = skipSpace(data, from + 1)
+      from = -1
+      while (data[at] === '"') {
+        const nameEnd = stringEnd(data, at)
+        const start = skipSpace(data, skipSpace(data, nameEnd) + 1)
+        const end = valueEnd(data, start)
+        // Escapes only make a name longer.
+        if (nameEnd - at - 2 >= name.length && nameIn(data, at, nameEnd) === name) {
+          from = start
+          to = end
+        }
+        at = nextPart(data, end)
+      }
     }
-    return objects.get(parent)?.get(member.slice(dot + 1))
+  } catch {
+    // Links don't check data. A text that is no JSON must not fail each query of its glob.
+    return undefined
   }
-  return (member) => {
-    const json = jsonAt(member)
-    if (json !== undefined && !keys.has(member)) keys.set(member, keyOfJson(json))
-    return keys.get(member)
+  return from === -1 ? undefined : data.slice(from, to)
+}
+
+/** The key of a result of {@link memberJson}. A value that is no JSON counts as missing. */
+export function keyOfMember(json: string | undefined): Key {
+  try {
+    return json === undefined ? undefined : keyOfJson(json)
+  } catch {
+    return undefined
   }
 }

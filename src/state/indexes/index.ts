@@ -2,10 +2,11 @@ import type { Entry } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { messageOf } from '../../core/errors.ts'
 import { intersect, matches } from '../../core/path.ts'
-import { COMPOSITE, type Key } from '../../core/query/key.ts'
+import type { Key } from '../../core/query/key.ts'
 import { Turns } from '../../core/turns.ts'
 import type { Commit, EntryStore } from '../../store/entry-store.ts'
 import { Rows, take } from './rows.ts'
+import { IndexSnapshot, type SnapshotOptions } from './snapshots.ts'
 
 /** The most duplicate values per member, and paths per value, listed in the status. */
 const MAX_NAMED = 10
@@ -21,8 +22,12 @@ export interface IndexStatus {
   readonly pattern: string
   readonly members: readonly string[]
   readonly unique: readonly string[]
-  /** `failed` is built again at its next use, `too-large` at the next start. Lists scan meanwhile. */
-  readonly state: 'building' | 'ready' | 'failed' | 'too-large'
+  /**
+   * - `building`: queries wait for the index.
+   * - `checking`: the index answers lists while it is built anew, after a start or a large delete.
+   * - `failed`, `too-large`: queries scan. The index is built again at its next use, or at the next start.
+   */
+  readonly state: 'building' | 'checking' | 'ready' | 'failed' | 'too-large'
   readonly error?: string
   readonly entries: number
   /** An estimate of its memory. */
@@ -32,57 +37,94 @@ export interface IndexStatus {
   readonly duplicates: readonly Duplicate[]
 }
 
+export interface IndexContext {
+  readonly store: EntryStore
+  readonly env: Env
+  /** Keeps indexes across restarts. Default: queries wait for a scan at each start. */
+  readonly indexSnapshots?: SnapshotOptions | undefined
+}
+
 export type IndexDefinition = Pick<IndexStatus, 'pattern' | 'members' | 'unique'>
 
 /**
  * An index of some members of a glob's entries. It lies in memory and follows the commits of the store, so it works
- * on every store and adds nothing to a write to the disk. The price is a scan at each start.
+ * on every store and adds no page to a write to the disk. The price is a scan at each start. A snapshot answers
+ * during that scan.
  */
 export class Index {
   readonly definition: IndexDefinition
+  readonly snapshot: IndexSnapshot | undefined
   state: IndexStatus['state'] = 'building'
+  /** The rows for queries. While the state is `checking`, they may include deleted entries. */
   rows!: Rows
-  readonly #store: EntryStore
-  readonly #env: Env
+  readonly #options: IndexContext
   readonly #hasRoom: () => boolean
-  #epoch = ''
+  /** The rows that come from the scan. They differ from `rows` only until it ends. */
+  #scanned!: Rows
+  #epoch: string
   #error = ''
-  #building: Promise<void> | undefined
+  /** The running restore or scan. */
+  #work: Promise<void>
   /** Paths that changed during the build, whose scan may show older versions. */
   #changed: Set<string> | undefined
-  /** For each unique member, the values that several entries have. */
-  #duplicates = new Map<string, Set<Key>>()
 
-  constructor(definition: IndexDefinition, store: EntryStore, env: Env, hasRoom: () => boolean) {
+  constructor(definition: IndexDefinition, options: IndexContext, hasRoom: () => boolean) {
+    const { store, env, indexSnapshots } = options
     this.definition = definition
-    this.#store = store
-    this.#env = env
+    this.snapshot = indexSnapshots && new IndexSnapshot(this, indexSnapshots, env)
+    this.#options = options
     this.#hasRoom = hasRoom
-    this.#rebuild()
+    this.#epoch = store.epoch
+    this.#reset('building')
+    this.#work = this.#restore(this.#scanned)
   }
 
-  /** Waits for the build: a scan by each reader meanwhile would only delay it. */
-  async built(): Promise<void> {
-    if (this.state === 'failed' || this.#epoch !== this.#store.epoch) this.#rebuild()
-    while (this.state === 'building') await this.#building
+  /** True if each entry has its row. */
+  get isUsable(): boolean {
+    const hasRows = this.state === 'ready' || this.state === 'checking'
+    return hasRows && this.#epoch === this.#options.store.epoch
   }
 
-  follow({ changes, deleted, rewound }: Commit): void {
-    const { pattern } = this.definition
-    // Neither a range delete nor a loss of data names its paths.
-    const isDeleted = deleted?.some((glob) => intersect(glob, pattern) !== undefined) === true
-    if (isDeleted || rewound || this.#epoch !== this.#store.epoch) this.#rebuild()
-    for (const { entry, before, after } of changes) {
-      if (this.state !== 'ready' && this.state !== 'building') return
-      if (before === after || !matches(pattern, entry.path)) continue
-      this.#changed?.add(entry.path)
-      this.#set(entry.path, after)
+  /**
+   * Waits for the build: a scan by each reader meanwhile would only delay it.
+   * @param isExact true to wait until no row is left of a deleted entry
+   */
+  async built(isExact: boolean): Promise<void> {
+    if (this.state === 'failed' || this.#epoch !== this.#options.store.epoch) {
+      this.#rebuild('building')
     }
+    while (this.state === 'building' || (isExact && this.state === 'checking')) await this.#work
+  }
+
+  /** The paths at which the member has this value. Read them before the next change. */
+  *holders(member: string, key: Key): Iterable<string> {
+    for (const path of this.rows.holders(member, key)) {
+      if (this.state === 'ready' || this.#options.store.readNow!(path) !== undefined) yield path
+    }
+  }
+
+  follow({ changes, deleted, rewound, summarized }: Commit): void {
+    const { pattern } = this.definition
+    const { store } = this.#options
+    // Neither a loss of data nor a range delete names its paths.
+    if (rewound || this.#epoch !== store.epoch) this.#rebuild('building')
+    else if (deleted?.some((glob) => intersect(glob, pattern) !== undefined)) {
+      this.#rebuild(this.isUsable && store.readNow !== undefined ? 'checking' : 'building')
+    }
+    if (this.state === 'failed' || this.state === 'too-large') return
+    for (const { entry, before, after } of changes) {
+      const { path } = entry
+      if (before === after || !matches(pattern, path)) continue
+      if (this.#scanned.set(path, after, summarized ? undefined : before)) this.#changed?.add(path)
+      if (this.rows !== this.#scanned) this.rows.set(path, after)
+    }
+    if (!this.#hasRoom()) this.#reset('too-large')
+    this.snapshot?.refresh()
   }
 
   status(): IndexStatus {
     const { state, rows } = this
-    const all = [...this.#duplicates]
+    const all = [...this.#scanned.duplicates]
     return {
       ...{ ...this.definition, state, entries: rows.size, bytes: rows.bytes },
       ...(state === 'failed' && { error: this.#error }),
@@ -90,58 +132,54 @@ export class Index {
       duplicates: all.flatMap(([member, keys]) =>
         take(keys, MAX_NAMED).map((key) => ({
           member,
-          paths: take(rows.holders(member, key), MAX_NAMED),
+          paths: take(this.#scanned.holders(member, key), MAX_NAMED),
         })),
       ),
     }
   }
 
-  #clear(state: IndexStatus['state']): void {
+  /** Gives up the running build. Drops the rows for queries too, unless the new state is `checking`. */
+  #reset(state: IndexStatus['state']): void {
     this.state = state
-    this.rows = new Rows(this.definition.members)
-    this.#duplicates = new Map(this.definition.unique.map((member) => [member, new Set()]))
-    this.#changed = state === 'building' ? new Set() : undefined
+    this.#scanned = new Rows(this.definition.members, this.definition.unique)
+    if (state !== 'checking') this.rows = this.#scanned
+    this.#changed = state === 'building' || state === 'checking' ? new Set() : undefined
   }
 
-  #rebuild(): void {
-    this.#clear('building')
-    this.#epoch = this.#store.epoch
-    this.#building = this.#scan(this.rows)
+  #rebuild(state: 'building' | 'checking'): void {
+    this.#reset(state)
+    this.#epoch = this.#options.store.epoch
+    this.#work = this.#scan(this.#scanned)
+  }
+
+  async #restore(scanned: Rows): Promise<void> {
+    const isRestored = await this.snapshot?.restore((rows) => {
+      if (this.#scanned === scanned) this.rows = rows
+    })
+    if (this.#scanned !== scanned) return
+    this.#rebuild(isRestored && this.#epoch === this.#options.store.epoch ? 'checking' : 'building')
   }
 
   async #scan(rows: Rows): Promise<void> {
+    const { store, env } = this.#options
     const add = (entry: Entry): void => {
-      if (this.rows !== rows) throw new Error('this build was given up')
-      if (!this.#changed!.has(entry.path)) this.#set(entry.path, entry)
+      if (this.#scanned !== rows) throw new Error('this build was given up')
+      if (!this.#changed!.has(entry.path)) rows.set(entry.path, entry)
+      if (!this.#hasRoom()) this.#reset('too-large')
     }
     try {
-      // Lets the constructors, or the other listeners of a commit, finish first.
+      // Lets the other listeners of a commit finish first.
       await Promise.resolve()
-      await this.#store.visit(this.definition.pattern, add, new Turns(this.#env))
-      if (this.rows !== rows) return
+      await store.visit(this.definition.pattern, add, new Turns(env))
+      if (this.#scanned !== rows) return
+      this.rows = rows
       this.#changed = undefined
       this.state = 'ready'
+      this.snapshot?.refresh()
     } catch (error) {
-      if (this.rows !== rows) return
+      if (this.#scanned !== rows) return
       this.#error = messageOf(error)
-      this.#clear('failed')
+      this.#reset('failed')
     }
   }
-
-  #set(path: string, entry: Entry | undefined): void {
-    const { rows } = this
-    for (const row of rows.set(path, entry)) {
-      for (const [member, keys] of this.#duplicates) {
-        const key = rows.fieldsOf(row)(member)
-        if (isClaimable(key) && take(rows.holders(member, key), 2).length === 2) keys.add(key)
-        else keys.delete(key)
-      }
-    }
-    if (!this.#hasRoom()) this.#clear('too-large')
-  }
-}
-
-/** Only texts, numbers and booleans have to be unique. */
-export function isClaimable(key: Key): boolean {
-  return key !== undefined && key !== null && key !== COMPOSITE
 }

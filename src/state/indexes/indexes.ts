@@ -1,20 +1,29 @@
 import { covers } from '../../core/path.ts'
 import { PATH } from '../../core/query/key.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
-import type { StateOptions } from '../options.ts'
-import { Index, type IndexStatus } from './index.ts'
+import { Index, type IndexContext, type IndexStatus } from './index.ts'
 
 /** The longest wait for the commits of other servers that share the store. */
 const CATCH_UP_MS = 1000
 
+export interface IndexOptions extends IndexContext {
+  /** The members to index, by glob. Default none. */
+  readonly index?: Readonly<Record<string, readonly string[]>>
+  /** The members that must be unique, by glob. Each gets an index. Default none. */
+  readonly unique?: Readonly<Record<string, readonly string[]>>
+  /** The most memory of all indexes together, by estimate. Default: any. */
+  readonly maxIndexBytes?: number
+}
+
 /** The indexes of a state: one for each glob of the options `index` and `unique`. */
 export class Indexes {
   readonly all: readonly Index[]
-  readonly close: () => void
   readonly #store: EntryStore
-  readonly #env: StateOptions['env']
+  readonly #env: IndexContext['env']
+  readonly #unwatch: (() => void) | undefined
 
-  constructor({ store, env, index = {}, unique = {}, maxIndexBytes = Infinity }: StateOptions) {
+  constructor(options: IndexOptions) {
+    const { store, env, index = {}, unique = {}, maxIndexBytes = Infinity } = options
     this.#store = store
     this.#env = env
     const hasRoom = () => this.all.reduce((sum, { rows }) => sum + rows.bytes, 0) <= maxIndexBytes
@@ -23,12 +32,25 @@ export class Indexes {
       const unique = uniques.get(pattern) ?? []
       const named = new Set([...(indexed.get(pattern) ?? []), ...unique])
       const members = [...named].filter((member) => member !== PATH)
-      return new Index({ pattern, members, unique }, store, env, hasRoom)
+      return new Index({ pattern, members, unique }, options, hasRoom)
     })
-    this.close =
-      this.all.length === 0
-        ? () => undefined
-        : store.watch((commit) => this.all.forEach((each) => each.follow(commit)))
+    if (this.all.length > 0) {
+      this.#unwatch = store.watch((commit) => this.all.forEach((each) => each.follow(commit)))
+    }
+    const { indexSnapshots } = options
+    indexSnapshots?.files
+      .keepOnly(this.all.map(({ snapshot }) => snapshot!.name))
+      .catch(indexSnapshots.failed)
+  }
+
+  /** Saves the last snapshots before a stop. */
+  async save(): Promise<void> {
+    for (const { snapshot } of this.all) await snapshot?.finish()
+  }
+
+  close(): void {
+    this.#unwatch?.()
+    for (const { snapshot } of this.all) snapshot?.close()
   }
 
   status(): IndexStatus[] {
@@ -43,10 +65,13 @@ export class Indexes {
       .sort((a, b) => score(b) - score(a) || a.rows.size - b.rows.size)[0]
   }
 
-  /** Resolves to true once the index has every write that was acknowledged before the call. */
-  async isCurrent(index: Index): Promise<boolean> {
-    await index.built()
-    return (await this.caughtUp()) && index.state === 'ready'
+  /**
+   * Resolves to true once the index has every write that was acknowledged before the call.
+   * @param isExact true for a caller that does not read the entries, and so would miss that some are deleted
+   */
+  async isCurrent(index: Index, isExact = false): Promise<boolean> {
+    await index.built(isExact)
+    return (await this.caughtUp()) && (isExact ? index.state === 'ready' : index.isUsable)
   }
 
   /** Waits until listeners have received all commits so far; false on timeout. */

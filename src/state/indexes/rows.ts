@@ -1,5 +1,5 @@
 import type { Entry } from '../../core/entry.ts'
-import { fieldsOf } from '../../core/query/fields.ts'
+import { keyOfMember, memberJson } from '../../core/query/fields.ts'
 import {
   COMPOSITE,
   compareKeys,
@@ -9,62 +9,78 @@ import {
   PATH,
 } from '../../core/query/key.ts'
 import type { Clause, Place, Query } from '../../core/query/query.ts'
-import { BTree } from '../../core/tree.ts'
+import { type RecordReader, RecordWriter } from './encoding.ts'
+import { RecordTree } from './tree.ts'
 
-/** Sorts above every path, and every key that is a text. */
+/** Sorts above every key that is a text. */
 const LAST = '\uffff'.repeat(MAX_KEY_CHARACTERS + 1)
 
 /** Rows are counted up to this number to choose between two members. */
 const MANY = 1000
 
-/** The most candidates that are copied. More need a clone of their tree, which slows down the next writes. */
+/** The most candidates that are copied. More need a snapshot, which slows down the next writes. */
 const FEW = 64
 
-const NO_KEYS: readonly Key[] = []
+/** The memory for each word of a record or its offset, with the usual free room and overhead of pages. */
+const BYTES_PER_WORD = 6.4
 
-/** The memory of a row and of each of its keys, besides their characters. */
-const ROW_BYTES = 120
-const KEY_BYTES = 50
+const writer = new RecordWriter()
 
-/** An entry in an index: its place, and a key for each indexed member. */
+/** An entry in an index. */
 export interface Row extends Place {
-  /** Most indexes have one member. Without a list for it, a row is smaller and faster to compare. */
-  readonly first: Key
-  readonly others: readonly Key[]
+  /** The keys of the indexed members, by position. A walk may leave out the keys that its query does not name. */
+  readonly keys: readonly Key[]
 }
 
 /** Keys from one to another, both included. */
 type Span = readonly [low: Key, high: Key]
 
+/** A walk through the tree of one member. */
+interface Walk {
+  readonly member: string
+  readonly spans: readonly Span[]
+  readonly isDescending?: boolean
+  readonly after?: Place | undefined
+  /** True to look up the keys of the other members too. */
+  readonly needsAllKeys?: boolean
+}
+
 /** A snapshot of rows: a superset of the query's result. */
 export interface Candidates {
   /** Can be iterated repeatedly. */
   readonly rows: Iterable<Row>
-  /** True if they come in the order of the query. */
+  /** True if the rows come in the order of the query. */
   readonly isOrdered: boolean
 }
 
 /** The rows of an index, sorted by path and by each member. */
 export class Rows {
-  /** An estimate of their memory. */
-  bytes = 0
+  /**
+   * The first tree has the records (path, created, all keys). Then each member has a tree with the records (key, path,
+   * created).
+   */
+  readonly trees: readonly RecordTree[]
+  /** For each unique member, the values that several entries have. */
+  readonly duplicates: ReadonlyMap<string, Set<Key>>
   readonly #members: readonly string[]
-  readonly #byPath = new BTree<Row, Row>(undefined, byPath)
-  readonly #byMember: BTree<Row, undefined>[]
+  readonly #names: readonly (readonly string[])[]
 
-  constructor(members: readonly string[]) {
+  constructor(members: readonly string[], unique: readonly string[], trees?: RecordTree[]) {
     this.#members = members
-    this.#byMember = members.map(
-      (_, at) =>
-        new BTree<Row, undefined>(
-          undefined,
-          (a, b) => compareKeys(keyIn(a, at), keyIn(b, at)) || byPath(a, b),
-        ),
-    )
+    this.#names = members.map((member) => member.split('.'))
+    this.duplicates = new Map(unique.map((member) => [member, new Set()]))
+    this.trees = trees ?? [PATH, ...members].map(() => new RecordTree())
   }
 
   get size(): number {
-    return this.#byPath.size
+    return this.trees[0]!.size
+  }
+
+  /** An estimate of the memory. */
+  get bytes(): number {
+    let words = 0
+    for (const tree of this.trees) words += tree.words + tree.size
+    return Math.round(words * BYTES_PER_WORD)
   }
 
   has(member: string): boolean {
@@ -72,41 +88,51 @@ export class Rows {
   }
 
   fieldsOf(row: Row): Fields {
-    return (member) => (member === PATH ? row.path : keyIn(row, this.#members.indexOf(member)))
+    return (member) => (member === PATH ? row.path : row.keys[this.#members.indexOf(member)])
+  }
+
+  /** A read-only view of the present rows. */
+  snapshot(): Rows {
+    const trees = this.trees.map((tree) => tree.snapshot())
+    return new Rows(this.#members, [], trees)
   }
 
   /**
    * Applies a change of a path.
-   * @returns the removed and added rows
+   * @param before the replaced version, if it is known. Most overwrites keep their keys, and then need no search.
+   * @returns false if the change was skipped for that reason
    */
-  set(path: string, entry: Entry | undefined): Row[] {
-    const keys = entry === undefined ? [] : this.#members.map(fieldsOf(entry))
-    const row = rowOf(path, entry?.created ?? -1n, keys)
-    const old = this.#byPath.get(row)
-    if (old?.created === row.created && keys.every((key, at) => key === keyIn(old, at))) return []
-    if (old !== undefined) {
-      this.#byPath.delete(old)
-      for (const tree of this.#byMember) tree.delete(old)
-      this.bytes -= bytesOf(old)
+  set(path: string, entry: Entry | undefined, before?: Entry): boolean {
+    const byPath = this.trees[0]!
+    if (entry === undefined) {
+      this.#move(path, this.#rowIn(byPath.delete(writer.reset().key(path).endKey())), undefined)
+      return true
     }
-    if (entry === undefined) return old === undefined ? [] : [old]
-    // Copy the path: a slice of a request would retain the whole request.
-    row.path = old?.path ?? (JSON.parse(JSON.stringify(path)) as string)
-    this.#byPath.set(row, row)
-    for (const tree of this.#byMember) tree.set(row, undefined)
-    this.bytes += bytesOf(row)
-    return old === undefined ? [row] : [old, row]
+    const { created, data } = entry
+    const texts = this.#names.map((names) => memberJson(data!, names))
+    const isKept = (names: readonly string[], at: number): boolean =>
+      memberJson(before!.data!, names) === texts[at]
+    if (before?.created === created && this.#names.every(isKept)) return false
+    const keys = texts.map(keyOfMember)
+    writer.reset().key(path).endKey().time(created)
+    for (const key of keys) writer.key(key)
+    this.#move(path, this.#rowIn(byPath.set(writer)), { path, created, keys })
+    return true
   }
 
   /** The paths at which the member has this value. Read them before the next change. */
   *holders(member: string, key: Key): Iterable<string> {
-    for (const { path } of this.#walk(this.#treeOf(member), member, [[key, key]])) yield path
+    for (const { path } of this.#walk({ member, spans: [[key, key]] })) yield path
   }
 
-  /** Uses the most selective member; if none is selective, the member that a page is ordered by. */
-  candidates({ clauses, options, limit, isDescending }: Query): Candidates {
+  /**
+   * Uses the most selective member; if none is selective, the member that a page is ordered by.
+   * @param wanted further members whose keys the rows must have
+   */
+  candidates(query: Query, wanted: readonly string[] = []): Candidates {
+    const { clauses, options, limit, isDescending } = query
     const { orderBy, after } = options
-    const named = new Set(clauses.map(({ member }) => member))
+    const named = clauses.map(({ member }) => member)
     const preferred = orderBy !== undefined && limit < Infinity ? [orderBy] : []
     const choices = [...new Set([...preferred, ...named])].filter((member) => this.has(member))
     const sizes = choices.map((member) =>
@@ -114,75 +140,79 @@ export class Rows {
     )
     const member = choices[sizes.indexOf(Math.min(...sizes))] ?? PATH
     const isOrdered = member === orderBy
-    const tree = this.#treeOf(member)
-    const course = isOrdered ? { isDescending, after } : {}
+    const needsAllKeys = [...choices, ...wanted].some(
+      (other) => other !== member && this.#members.includes(other),
+    )
     const spans = spansOf(member, clauses)
-    const few = take(this.#walk(tree, member, spans, course), FEW)
+    const walk = { member, spans, needsAllKeys, ...(isOrdered && { isDescending, after }) }
+    const few = take(this.#walk(walk), FEW)
     if (few.length < FEW) return { rows: few, isOrdered }
-    const snapshot = tree.clone()
-    return {
-      rows: { [Symbol.iterator]: () => this.#walk(snapshot, member, spans, course) },
-      isOrdered,
+    const snapshot = this.snapshot()
+    return { rows: { [Symbol.iterator]: () => snapshot.#walk(walk) }, isOrdered }
+  }
+
+  /** Updates the trees of the members whose keys differ between two rows. */
+  #move(path: string, old: Row | undefined, row: Row | undefined): void {
+    for (let at = 0; at < this.#members.length; at++) {
+      if (old?.created === row?.created && old?.keys[at] === row?.keys[at]) continue
+      const tree = this.trees[at + 1]!
+      if (old) tree.delete(writer.reset().key(old.keys[at]).key(path).endKey())
+      if (row) tree.set(writer.reset().key(row.keys[at]).key(path).endKey().time(row.created))
+      if (this.duplicates.size === 0) continue
+      if (old) this.#checkDuplicate(this.#members[at]!, old.keys[at])
+      if (row) this.#checkDuplicate(this.#members[at]!, row.keys[at])
     }
   }
 
+  #checkDuplicate(member: string, key: Key): void {
+    const keys = this.duplicates.get(member)
+    if (keys === undefined || !isClaimable(key)) return
+    if (take(this.holders(member, key), 2).length === 2) keys.add(key)
+    else keys.delete(key)
+  }
+
   #estimate(member: string, clauses: readonly Clause[]): number {
-    return take(this.#walk(this.#treeOf(member), member, spansOf(member, clauses)), MANY).length
+    return take(this.#walk({ member, spans: spansOf(member, clauses) }), MANY).length
   }
 
-  #treeOf(member: string): BTree<Row, unknown> {
-    return (this.#byMember[this.#members.indexOf(member)] ?? this.#byPath) as BTree<Row, unknown>
-  }
-
-  *#walk(
-    tree: BTree<Row, unknown>,
-    member: string,
-    spans: Span[],
-    { isDescending = false, after }: { isDescending?: boolean; after?: Place | undefined } = {},
-  ): Generator<Row> {
+  *#walk({ member, spans, isDescending = false, after, needsAllKeys }: Walk): Generator<Row> {
+    const at = this.#members.indexOf(member)
     const sign = isDescending ? -1 : 1
-    for (const [low, high] of isDescending ? [...spans].reverse() : spans) {
+    for (const [low, high] of isDescending ? spans.toReversed() : spans) {
       const [first, last]: Span = isDescending ? [high, low] : [low, high]
-      const start =
-        after !== undefined && sign * compareKeys(after.key, first) >= 0
-          ? this.#bound(member, after.key, after.path)
-          : this.#bound(member, first, isDescending ? LAST : '')
-      for (const [row] of isDescending ? tree.entriesReversed(start) : tree.entries(start)) {
-        if (sign * compareKeys(this.fieldsOf(row)(member), last) > 0) break
-        yield row
+      const isResumed = after !== undefined && sign * compareKeys(after.key, first) >= 0
+      writer.reset().key(isResumed ? after.key : first)
+      if (isResumed && at !== -1) writer.key(after.path)
+      for (const record of this.trees[at + 1]!.from(writer.endKey(), isDescending)) {
+        const row = at === -1 ? this.#rowIn(record)! : memberRowIn(record, at)
+        if (sign * compareKeys(at === -1 ? row.path : row.keys[at], last) > 0) break
+        yield needsAllKeys && at !== -1 ? this.#rowAt(row.path) : row
       }
     }
   }
 
-  /** A row to begin a walk at. */
-  #bound(member: string, key: Key, tie: string): Row {
-    const asPath = typeof key === 'string' ? key : key === COMPOSITE ? LAST : ''
-    return rowOf(
-      member === PATH ? asPath : tie,
-      0n,
-      this.#members.map(() => key),
-    )
+  #rowAt(path: string): Row {
+    return this.#rowIn(this.trees[0]!.get(writer.reset().key(path).endKey()))!
+  }
+
+  /** Decodes a record of the first tree. */
+  #rowIn(record: RecordReader | undefined): Row | undefined {
+    if (record === undefined) return undefined
+    const path = record.text()
+    return { path, created: record.time(), keys: this.#members.map(() => record.key()) }
   }
 }
 
-function byPath({ path: a }: Row, { path: b }: Row): number {
-  return a < b ? -1 : a === b ? 0 : 1
+/** Decodes a record of the tree of the member at this position. */
+function memberRowIn(record: RecordReader, at: number): Row {
+  const keys: Key[] = []
+  keys[at] = record.key()
+  return { path: record.text(), created: record.time(), keys }
 }
 
-function rowOf(path: string, created: bigint, keys: readonly Key[]): Row & { path: string } {
-  return { path, created, first: keys[0], others: keys.length > 1 ? keys.slice(1) : NO_KEYS }
-}
-
-function keyIn(row: Row, at: number): Key {
-  return at === 0 ? row.first : row.others[at - 1]
-}
-
-function bytesOf({ path, first, others }: Row): number {
-  return others.reduce(addBytes, addBytes(ROW_BYTES + path.length, first))
-}
-
-function addBytes(bytes: number, key: Key): number {
-  return bytes + KEY_BYTES + (typeof key === 'string' ? key.length : 0)
+/** Only texts, numbers and booleans have to be unique. */
+export function isClaimable(key: Key): boolean {
+  return key !== undefined && key !== null && key !== COMPOSITE
 }
 
 export function take<T>(all: Iterable<T>, count: number): T[] {

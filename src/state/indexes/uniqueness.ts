@@ -11,8 +11,9 @@ import type {
   Write,
   Written,
 } from '../../store/entry-store.ts'
-import { type Index, isClaimable } from './index.ts'
+import type { Index } from './index.ts'
 import type { Indexes } from './indexes.ts'
+import { isClaimable } from './rows.ts'
 
 /** A unique value reserved by a pending write. The index shows it only after the commit. */
 interface Claim {
@@ -70,8 +71,8 @@ export class Uniqueness implements Pick<EntryStore, 'write' | 'deliver'> {
     if (decision.path !== undefined) this.#hold(call, decision.path, [])
     const [fields, before] = [fieldsOf({ path, data }), held && fieldsOf(held)]
     const claims: Claim[] = []
-    for (const { definition, state, rows } of this.#unique) {
-      const { pattern, unique } = definition
+    for (const index of this.#unique) {
+      const { pattern, unique } = index.definition
       for (const member of matches(pattern, path) ? unique : []) {
         const key = fields(member)
         if (!isClaimable(key)) continue
@@ -79,8 +80,8 @@ export class Uniqueness implements Pick<EntryStore, 'write' | 'deliver'> {
         claims.push(claim)
         // Duplicates that came from other nodes can still be edited.
         if (key === before?.(member)) continue
-        if (state !== 'ready') throw skerryError('INDEX_UNAVAILABLE', pattern, state)
-        if (this.#isTaken(call, claim, rows.holders(member, key)))
+        if (!index.isUsable) throw skerryError('INDEX_UNAVAILABLE', pattern, index.state)
+        if (this.#isTaken(call, claim, index.holders(member, key)))
           throw skerryError('VALUE_TAKEN', pattern, member)
       }
     }
@@ -104,7 +105,7 @@ export class Uniqueness implements Pick<EntryStore, 'write' | 'deliver'> {
   /** Submits once the indexes are current, and resolves once they show the writes. */
   async #during<T>(indexes: readonly Index[], submit: () => Promise<T>): Promise<T> {
     // Without a wait, the call keeps its place among others.
-    if (this.#store.keepsOrder && indexes.every(({ state }) => state === 'ready')) return submit()
+    if (this.#store.keepsOrder && indexes.every(({ isUsable }) => isUsable)) return submit()
     await Promise.all(indexes.map((index) => this.#indexes.isCurrent(index)))
     const result = await submit()
     // The writes are durable, even if the store can't be reached any more.

@@ -84,14 +84,18 @@ export class Search {
     const add = (entry: Entry): void => take(entry, fieldsOf(entry))
     const needed = [...members, ...query.clauses.map(({ member }) => member)]
     const best = this.#best(glob, needed)
-    const isCovered = needed.every((member) => best?.rows.has(member))
-    const index = isCovered ? best : this.indexFor(glob, query)
-    if (index === undefined || !(await this.indexes.isCurrent(index))) {
+    const selective = this.indexFor(glob, query)
+    await selective?.built(false)
+    // Reading the candidates is faster than waiting for the check of an index.
+    const readsFirst = best?.state === 'checking' && selective !== undefined
+    const isCovered = !readsFirst && needed.every((member) => best?.rows.has(member))
+    const index = isCovered ? best : selective
+    if (index === undefined || !(await this.indexes.isCurrent(index, isCovered))) {
       await this.scan(glob, add)
       return 'scan'
     }
     const { rows } = index
-    const found = sifted(glob, query, rows, rows.candidates(query).rows)
+    const found = sifted(glob, query, rows, rows.candidates(query, members).rows)
     if (isCovered) await this.#inTurns(found, (row) => take(row, rows.fieldsOf(row)))
     else await this.#read(found, add, () => false)
     return 'index'

@@ -1,0 +1,76 @@
+import { type FileHandle, open, readdir, rename, rm, statfs } from 'node:fs/promises'
+import { join } from 'node:path'
+import { crc32 } from 'node:zlib'
+import type { SnapshotFiles } from '../state/indexes/snapshots.ts'
+import { makePrivateFile } from '../store/sqlite/files.ts'
+
+const NAME = /^index-[0-9a-f]+(\.new)?$/
+
+/** Each chunk is preceded by its length, and by the CRC-32 of all chunks so far. */
+const HEAD_BYTES = 8
+
+const MAX_CHUNK_BYTES = 64 * 1024 * 1024
+
+/** The free space that a snapshot leaves to the store. */
+const MIN_FREE_BYTES = 64 * 1024 * 1024
+
+/** Keeps the snapshots of indexes in a data directory. The files are not synced, since checksums reveal a torn one. */
+export class IndexFiles implements SnapshotFiles {
+  readonly #dir: string
+
+  constructor(dir: string) {
+    this.#dir = dir
+  }
+
+  async *read(name: string): AsyncGenerator<Uint8Array> {
+    if (!(await readdir(this.#dir)).includes(`index-${name}`)) return
+    const file = await open(join(this.#dir, `index-${name}`))
+    try {
+      let sum = 0
+      for (let head; (head = await readUpTo(file, HEAD_BYTES)).length === HEAD_BYTES;) {
+        const chunk = await readUpTo(file, Math.min(head.readUInt32BE(0), MAX_CHUNK_BYTES))
+        sum = crc32(chunk, sum)
+        if (sum !== head.readUInt32BE(4)) throw new Error(`the file index-${name} is damaged`)
+        yield chunk
+      }
+    } finally {
+      await file.close()
+    }
+  }
+
+  async write(name: string, chunks: Iterable<Uint8Array>): Promise<void> {
+    const path = join(this.#dir, `index-${name}`)
+    makePrivateFile(`${path}.new`)
+    const file = await open(`${path}.new`, 'w')
+    try {
+      let sum = 0
+      for (const chunk of chunks) {
+        const { bavail, bsize } = await statfs(this.#dir)
+        if (bavail * bsize < MIN_FREE_BYTES) throw new Error('the disk is nearly full')
+        const head = Buffer.alloc(HEAD_BYTES)
+        head.writeUInt32BE(chunk.length, 0)
+        head.writeUInt32BE((sum = crc32(chunk, sum)), 4)
+        await file.appendFile(head)
+        await file.appendFile(chunk)
+      }
+      await file.close()
+      await rename(`${path}.new`, path)
+    } finally {
+      await file.close()
+      await rm(`${path}.new`, { force: true })
+    }
+  }
+
+  async keepOnly(names: readonly string[]): Promise<void> {
+    for (const file of await readdir(this.#dir)) {
+      const isKept = names.some((name) => file === `index-${name}`)
+      if (NAME.test(file) && !isKept) await rm(join(this.#dir, file))
+    }
+  }
+}
+
+/** Reads into a buffer of its own, so that its words are aligned. */
+async function readUpTo(file: FileHandle, length: number): Promise<Buffer> {
+  const { buffer, bytesRead } = await file.read(Buffer.allocUnsafeSlow(length), 0, length)
+  return buffer.subarray(0, bytesRead)
+}

@@ -1,0 +1,233 @@
+import { pack, readCount, readText, readTuple, unpack } from '../../core/codec.ts'
+import type { CancelTimer, Env } from '../../core/env.ts'
+import { matches } from '../../core/path.ts'
+import { Turns } from '../../core/turns.ts'
+import type { Store } from '../../store/store.ts'
+import { Page } from './page.ts'
+import { Rows } from './rows.ts'
+import { RecordTree } from './tree.ts'
+
+/** Part of a snapshot's name. Raise it when the layout of records, pages or chunks changes. */
+const FORMAT = 1
+
+/** The fewest changes of the store that are worth a new snapshot. */
+const MIN_CHANGES = 1000
+
+/** A snapshot is outdated once the store's changes exceed this share of its rows: while running, and at a stop. */
+const LAG_RUNNING = 1 / 10
+const LAG_STOPPING = 1 / 100
+
+/** Beyond this lag, catching up takes longer than a scan. */
+const LAG_USELESS = 1 / 2
+
+/** The pause after saving, for each row. It keeps saving at about 1 % of the time under any load. */
+const PAUSE_MS_PER_ROW = 0.03
+const MIN_PAUSE_MS = 1000
+
+/** With this many deferred versions in the store, nothing is saved. */
+const MAX_DEFERRED = 10_000
+
+const CHUNK_WORDS = 256 * 1024
+const FEED_PAGE = 1000
+
+/** The port to the files that keep snapshots. */
+export interface SnapshotFiles {
+  /** Yields the chunks of a file, or none if it is missing. Throws at a damaged chunk. */
+  read(name: string): AsyncIterable<Uint8Array>
+  /** Replaces a file atomically. */
+  write(name: string, chunks: Iterable<Uint8Array>): Promise<void>
+  /** Deletes all other files. */
+  keepOnly(names: readonly string[]): Promise<void>
+}
+
+/** The means to keep indexes across restarts. The store must lie in this process. */
+export interface SnapshotOptions {
+  readonly store: Store
+  readonly files: SnapshotFiles
+  /** Gets the errors of reading and writing. They cost only time, since an index can be built from the entries. */
+  readonly failed: (error: unknown) => void
+}
+
+/** An index, as far as its snapshot needs to know it. */
+interface Source {
+  readonly definition: { readonly pattern: string; readonly members: readonly string[] }
+  readonly rows: Rows
+  readonly isUsable: boolean
+}
+
+/** The first chunk of a snapshot. */
+interface Header {
+  readonly epoch: string
+  readonly run: string
+  /** The rows have at least the changes up to this sequence number. */
+  readonly seq: number
+  readonly size: number
+  /** The paths with a deferred version. Such a version becomes visible without a new change in the feed. */
+  readonly deferred: readonly string[]
+}
+
+/**
+ * Saves the rows of an index now and then, and restores them at a start. Restored rows cover every entry, but may
+ * include deleted ones: the feed forgets collected tombstones.
+ */
+export class IndexSnapshot {
+  readonly name: string
+  readonly #index: Source
+  readonly #options: SnapshotOptions
+  readonly #env: Env
+  #saved = { epoch: '', seq: 0 }
+  #saving: Promise<void> | undefined
+  #cancelPause: CancelTimer | undefined
+  #isClosed = false
+
+  constructor(index: Source, options: SnapshotOptions, env: Env) {
+    const { pattern, members } = index.definition
+    this.name = env.hash(JSON.stringify([FORMAT, pattern, members])).slice(0, 16)
+    this.#index = index
+    this.#options = options
+    this.#env = env
+  }
+
+  /**
+   * Loads the rows and catches them up from the feed.
+   * @param attach must apply all further commits to the rows
+   * @returns false if there is no snapshot that fits the store
+   */
+  async restore(attach: (rows: Rows) => void): Promise<boolean> {
+    try {
+      const loaded = await this.#load()
+      if (loaded === undefined) return false
+      attach(loaded.rows)
+      await this.#catchUp(loaded.rows, loaded.header)
+      this.#saved = loaded.header
+      return true
+    } catch (error) {
+      if (!this.#isClosed) this.#options.failed(error)
+      return false
+    }
+  }
+
+  /** Saves in the background if the snapshot is outdated. */
+  refresh(): void {
+    if (this.#isClosed || this.#saving || this.#cancelPause || !this.#lags(LAG_RUNNING)) return
+    this.#saving = this.#save().then(() => {
+      this.#saving = undefined
+      if (this.#isClosed) return
+      const pauseMs = Math.max(MIN_PAUSE_MS, this.#index.rows.size * PAUSE_MS_PER_ROW)
+      this.#cancelPause = this.#env.setTimer(pauseMs, () => {
+        this.#cancelPause = undefined
+        this.refresh()
+      })
+    })
+  }
+
+  /** Saves for the last time, unless the snapshot is recent. */
+  async finish(): Promise<void> {
+    this.close()
+    await this.#saving
+    if (this.#lags(LAG_STOPPING)) await this.#save()
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#cancelPause?.()
+  }
+
+  #lags(share: number): boolean {
+    const { epoch, seq } = this.#options.store
+    const changes = epoch === this.#saved.epoch ? seq - this.#saved.seq : seq
+    return this.#index.isUsable && changes >= Math.max(MIN_CHANGES, share * this.#index.rows.size)
+  }
+
+  async #save(): Promise<void> {
+    const { store, files, failed } = this.#options
+    const { epoch, run, seq } = store
+    // A failed attempt counts too, so that a full disk is not tried again and again.
+    this.#saved = { epoch, seq }
+    try {
+      const deferred = (await store.aside(MAX_DEFERRED)).map(({ path }) => path)
+      if (deferred.length === MAX_DEFERRED || !this.#index.isUsable) return
+      const rows = this.#index.rows.snapshot()
+      await files.write(this.name, chunksOf({ epoch, run, seq, size: rows.size, deferred }, rows))
+    } catch (error) {
+      failed(error)
+    }
+  }
+
+  async #load(): Promise<{ header: Header; rows: Rows } | undefined> {
+    const { members } = this.#index.definition
+    const leaves = Array.from({ length: members.length + 1 }, (): Page[] => [])
+    let header: Header | undefined
+    for await (const chunk of this.#options.files.read(this.name)) {
+      if (header !== undefined) readLeaves(chunk, leaves)
+      else if (!this.#fits((header = readHeader(chunk)))) return undefined
+    }
+    if (header === undefined) return undefined
+    const trees = leaves.map((pages) => RecordTree.of(pages))
+    if (trees.some(({ size }) => size !== header.size)) throw new Error('the snapshot is cut off')
+    return { header, rows: new Rows(members, [], trees) }
+  }
+
+  /** False for the snapshot of another store, or of a state that a restored disk has lost. */
+  #fits(header: Header): boolean {
+    const { store } = this.#options
+    const isRecent = store.seq - header.seq <= MIN_CHANGES + LAG_USELESS * header.size
+    return isRecent && store.remembers(header) && store.knows(header)
+  }
+
+  async #catchUp(rows: Rows, { seq, deferred }: Header): Promise<void> {
+    const { store } = this.#options
+    const turns = new Turns(this.#env)
+    // Reading without a wait keeps an older version from overtaking a commit.
+    const update = (path: string): unknown =>
+      matches(this.#index.definition.pattern, path) && rows.set(path, store.readNow!(path))
+    const end = store.seq
+    await turns.each(deferred, update)
+    for (let after = seq; after < end;) {
+      const { changes, upTo } = await store.changesAfter(after, FEED_PAGE)
+      await turns.each(changes, ({ entry }) => update(entry.path))
+      after = upTo
+    }
+  }
+}
+
+/** Yields the header, then leaves: each as the number of its tree, its count of records, its length and its words. */
+function* chunksOf(header: Header, { trees }: Rows): Generator<Uint8Array> {
+  yield pack([header.epoch, header.run, header.seq, header.size, header.deferred])
+  let chunk = new Int32Array(0)
+  let at = 0
+  for (const [number, tree] of trees.entries()) {
+    for (const { words, count, used } of tree.leaves()) {
+      const length = used + count
+      if (at + 3 + length > chunk.length) {
+        if (at > 0) yield new Uint8Array(chunk.buffer, 0, 4 * at)
+        chunk = new Int32Array(Math.max(CHUNK_WORDS, 3 + length))
+        at = 0
+      }
+      chunk.set([number, count, length], at)
+      chunk.set(words.subarray(0, used), at + 3)
+      chunk.set(words.subarray(-count), at + 3 + used)
+      at += 3 + length
+    }
+  }
+  if (at > 0) yield new Uint8Array(chunk.buffer, 0, 4 * at)
+}
+
+function readHeader(chunk: Uint8Array): Header {
+  const [epoch, run, seq, size, deferred] = readTuple(unpack(chunk), 'snapshot')
+  return {
+    epoch: readText(epoch, 'epoch'),
+    run: readText(run, 'run'),
+    seq: readCount(seq, 'sequence'),
+    size: readCount(size, 'size'),
+    deferred: readTuple(deferred, 'deferred').map((path) => readText(path, 'path')),
+  }
+}
+
+function readLeaves(chunk: Uint8Array, leaves: Page[][]): void {
+  const words = new Int32Array(chunk.buffer, chunk.byteOffset, chunk.length / 4)
+  for (let at = 0; at < words.length; at += 3 + words[at + 2]!) {
+    const page = words.subarray(at + 3, at + 3 + words[at + 2]!)
+    leaves[words[at]!]!.push(new Page(page, words[at + 1]!, 0))
+  }
+}

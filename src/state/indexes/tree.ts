@@ -1,0 +1,156 @@
+import { RecordReader, RecordWriter } from './encoding.ts'
+import { Page } from './page.ts'
+
+/** The children of each inner page when a tree is put together from its leaves. */
+const FAN_OUT = 32
+
+/** Holds the record that the last change replaced or deleted. */
+const removed = new RecordWriter()
+
+/**
+ * A B+ tree of records in typed arrays. Unlike a tree of objects, it gives the garbage collector little to do, and a
+ * search misses the processor's cache only a few times. Snapshots share pages with the tree, which copies a page
+ * before changing it. A returned record must be read before the next change.
+ */
+export class RecordTree {
+  size = 0
+  /** The length of all records together. */
+  words = 0
+  #root = emptyPage(0)
+  #generation = 0
+
+  /** Puts a tree together from leaves of generation 0, given in order. */
+  static of(leaves: readonly Page[]): RecordTree {
+    const tree = new RecordTree()
+    for (const { count, used } of leaves) {
+      tree.size += count
+      tree.words += used
+    }
+    let level = leaves
+    while (level.length > 1) {
+      const parents: Page[] = []
+      for (const [at, page] of level.entries()) {
+        if (at % FAN_OUT === 0) parents.push(emptyPage(0, []))
+        parents.at(-1)!.adopt(at % FAN_OUT, page)
+      }
+      level = parents
+    }
+    tree.#root = level[0] ?? tree.#root
+    return tree
+  }
+
+  /** A read-only view of the present records. It takes constant time. */
+  snapshot(): RecordTree {
+    this.#generation++
+    const copy = Object.assign(new RecordTree(), { size: this.size, words: this.words })
+    copy.#root = this.#root
+    return copy
+  }
+
+  get(key: RecordWriter): RecordReader | undefined {
+    let page = this.#root
+    while (page.children !== undefined) page = page.children[page.rank(key, true) - 1]!
+    const at = page.rank(key, true) - 1
+    return at >= 0 && page.beginsWith(at, key) ? page.reader(at) : undefined
+  }
+
+  /**
+   * Adds a record, or replaces the record with its key.
+   * @returns the replaced record
+   */
+  set(record: RecordWriter): RecordReader | undefined {
+    return this.#change(record, true)
+  }
+
+  /** @returns the deleted record */
+  delete(key: RecordWriter): RecordReader | undefined {
+    return this.#change(key, false)
+  }
+
+  /** Iterates from a key on, upwards or downwards. Records that begin with the key come first. */
+  *from(key: RecordWriter, isDescending: boolean): Generator<RecordReader> {
+    const step = isDescending ? -1 : 1
+    const trail: { page: Page; at: number }[] = []
+    for (let page: Page | undefined = this.#root; page !== undefined;) {
+      const isBefore: boolean = isDescending || page.children !== undefined
+      const at: number = page.rank(key, isDescending) - Number(isBefore)
+      trail.push({ page, at })
+      page = page.children?.[at]
+    }
+    for (let last = trail.at(-1); last !== undefined; last = trail.at(-1)) {
+      const { page, at } = last
+      if (at < 0 || at === page.count) {
+        trail.pop()
+        if (trail.length > 0) trail.at(-1)!.at += step
+      } else if (page.children === undefined) {
+        last.at += step
+        yield page.reader(at)
+      } else {
+        const child = page.children[at]!
+        trail.push({ page: child, at: isDescending ? child.count - 1 : 0 })
+      }
+    }
+  }
+
+  /** Iterates over the leaves in order. */
+  *leaves(page = this.#root): Generator<Page> {
+    if (page.children !== undefined) for (const child of page.children) yield* this.leaves(child)
+    else if (page.count > 0) yield page
+  }
+
+  #change(record: RecordWriter, isSet: boolean): RecordReader | undefined {
+    const root = (this.#root = this.#writable(this.#root))
+    const old = this.#changeIn(root, record, isSet)
+    if (root.isOverfull) {
+      this.#root = emptyPage(this.#generation, [])
+      this.#root.adopt(0, root)
+      this.#root.adopt(1, root.split(root.count >> 1))
+    } else if (this.size === 0) {
+      this.#root = emptyPage(this.#generation)
+    }
+    return old
+  }
+
+  #changeIn(page: Page, record: RecordWriter, isSet: boolean): RecordReader | undefined {
+    const at = page.rank(record, true) - 1
+    const { children } = page
+    if (children === undefined) return this.#changeLeaf(page, at, record, isSet)
+    const child = (children[at] = this.#writable(children[at]!))
+    const isLast = at === page.count - 1
+    if (!isLast) child.prefetch()
+    const old = this.#changeIn(child, record, isSet)
+    if (child.isOverfull) {
+      // Ascending keys never return to the first part of the last child, so that part stays nearly full.
+      const kept = isLast ? child.count - 1 - (child.count >> 3) : child.count >> 1
+      page.adopt(at + 1, child.split(kept))
+    } else if (child.count === 0) {
+      page.remove(at)
+      children.splice(at, 1)
+    }
+    return old
+  }
+
+  /** @param at the position of the last record up to the key */
+  #changeLeaf(leaf: Page, at: number, record: RecordWriter, isSet: boolean) {
+    const isFound = at >= 0 && leaf.beginsWith(at, record)
+    if (isFound) {
+      leaf.remove(at, removed)
+      this.size--
+      this.words -= removed.length
+    }
+    if (isSet) {
+      leaf.insert(isFound ? at : at + 1, record.words, record.length)
+      this.size++
+      this.words += record.length
+    }
+    return isFound ? new RecordReader(removed.words, 0) : undefined
+  }
+
+  #writable(page: Page): Page {
+    return page.generation === this.#generation ? page : page.tail(0, this.#generation)
+  }
+}
+
+function emptyPage(generation: number, children?: Page[]): Page {
+  return new Page(new Int32Array(0), 0, generation, children)
+}
