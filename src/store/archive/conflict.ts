@@ -32,8 +32,9 @@ function lostBy(nodeId: string, loser: Entry, winner: Entry): readonly string[] 
   if (loser.members === undefined) return undefined
   const members = lossOf(loser, winner)?.members
   const isOwn = (name: string): boolean => {
-    const { origin, via = origin } = versionIn(loser).members.get(name)!.assignment!.author
-    return via === nodeId && versionIn(winner).members.get(name)?.assignment !== undefined
+    const author = versionIn(loser).members.get(name)!.assignment?.author
+    const isLocal = (author?.via ?? author?.origin) === nodeId
+    return isLocal && versionIn(winner).members.get(name)?.assignment !== undefined
   }
   return members?.some(isOwn) ? members : undefined
 }
