@@ -29,9 +29,9 @@ export type DigestScope = 'all' | 'live'
  */
 export class Digest {
   readonly #hash: Hash
-  readonly #all = new Sums()
-  /** Sums without tombstones, because nodes collect tombstones at different times. */
-  readonly #live = new Sums()
+  readonly #live = newSums()
+  /** Tombstones are summed apart, because nodes collect them at different times. Allocated for the first one. */
+  #deleted: Uint32Array | undefined
 
   constructor(hash: Hash) {
     this.#hash = hash
@@ -47,27 +47,26 @@ export class Digest {
 
   /** The number of entries below the node. */
   count(level: number, index: number, scope: DigestScope = 'all'): number {
-    return this.#of(scope).counts[firstNode(level) + index]!
+    return this.#lane(firstNode(level) + index, COUNT, scope)
   }
 
   /** The digest of the node, as {@link DIGEST_BYTES} bytes. */
   sum(level: number, index: number, scope: DigestScope = 'all'): Uint8Array {
-    const at = (firstNode(level) + index) * 2
-    const { sums } = this.#of(scope)
     const bytes = new DataView(new ArrayBuffer(DIGEST_BYTES))
-    bytes.setUint32(0, sums[at]!)
-    bytes.setUint32(4, sums[at + 1]!)
+    bytes.setUint32(0, this.#lane(firstNode(level) + index, HIGH, scope))
+    bytes.setUint32(4, this.#lane(firstNode(level) + index, LOW, scope))
     return new Uint8Array(bytes.buffer)
   }
 
   /** Digest and count of the root, as text: equal if and only if two stores hold the same. */
   root(scope: DigestScope = 'all'): string {
-    const { sums, counts } = this.#of(scope)
-    return `${hex32(sums[0]!)}${hex32(sums[1]!)}-${counts[0]!}`
+    const [high, low] = [this.#lane(0, HIGH, scope), this.#lane(0, LOW, scope)]
+    return `${hex32(high)}${hex32(low)}-${this.count(0, 0, scope)}`
   }
 
-  #of(scope: DigestScope): Sums {
-    return scope === 'all' ? this.#all : this.#live
+  #lane(node: number, lane: number, scope: DigestScope): number {
+    const deleted = scope === 'all' ? this.#deleted?.[LANES * node + lane] : undefined
+    return (this.#live[LANES * node + lane]! + (deleted ?? 0)) >>> 0
   }
 
   #change(entry: Entry, sign: 1 | -1): void {
@@ -75,24 +74,21 @@ export class Digest {
     const print = fingerprint(entry, this.#hash)
     const high = sign * parseInt(print.slice(0, 8), 16)
     const low = sign * parseInt(print.slice(8, 16), 16)
+    const sums = entry.data === null ? (this.#deleted ??= newSums()) : this.#live
     for (let level = 0; level <= DIGEST_LEVELS; level++) {
-      const node = firstNode(level) + (leaf >>> (4 * (DIGEST_LEVELS - level)))
-      this.#all.add(node, high, low, sign)
-      if (entry.data !== null) this.#live.add(node, high, low, sign)
+      const at = LANES * (firstNode(level) + (leaf >>> (4 * (DIGEST_LEVELS - level))))
+      sums[at + HIGH]! += high
+      sums[at + LOW]! += low
+      sums[at + COUNT]! += sign
     }
   }
 }
 
-/** Sum and count of each node. */
-class Sums {
-  readonly sums = new Uint32Array(firstNode(DIGEST_LEVELS + 1) * 2)
-  readonly counts = new Uint32Array(firstNode(DIGEST_LEVELS + 1))
+/** Each tree node has three lanes of 32 bits: two for the sum, and one for the count. */
+const [HIGH, LOW, COUNT, LANES] = [0, 1, 2, 3]
 
-  add(node: number, high: number, low: number, count: number): void {
-    this.sums[node * 2]! += high
-    this.sums[node * 2 + 1]! += low
-    this.counts[node]! += count
-  }
+function newSums(): Uint32Array {
+  return new Uint32Array(LANES * firstNode(DIGEST_LEVELS + 1))
 }
 
 /** The range of path hashes under a tree node; `to` is exclusive. */
