@@ -302,3 +302,17 @@ function without(model: Model, glob: string): Model {
 function sorted(model: Model): Record<string, string> {
   return Object.fromEntries([...model].sort(([a], [b]) => (a < b ? -1 : 1)))
 }
+
+test('few large entries are deleted in several commits, by glob or one by one', async () => {
+  const store = await LocalStore.open(new MemoryEngine(), new VirtualEnv())
+  const large = JSON.stringify('x'.repeat(9 * 1024 * 1024))
+  const paths = ['a/1', 'a/2', 'a/3', 'b/1', 'b/2', 'b/3']
+  for (const path of paths) await store.write([{ path, decide: () => large }])
+  const sizes: number[] = []
+  store.watch(({ changes }) => sizes.push(changes.length))
+  expect(await store.deleteAll('a/*', () => undefined)).toBe(3)
+  await store.digest('**')
+  await Promise.all(paths.slice(3).map((path) => store.write([{ path, decide: () => null }])))
+  expect(sizes).toEqual([0, 1, 1, 1, 2, 1])
+  await store.close()
+})

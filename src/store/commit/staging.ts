@@ -24,7 +24,7 @@ export class Staging {
   seq: number
   /** The store's epoch after this commit. */
   epoch: string
-  /** The size of the staged paths and data. */
+  /** The size of the staged entries, or of the replaced ones where those are larger. */
   characters = 0
   protected readonly withheld: Withheld[] = []
   /** The principal of the current write, if known. */
@@ -87,7 +87,8 @@ export class Staging {
     if (this.isCollected(entry.path)) this.set(this.collected, entry.path, undefined)
     const change = { seq, entry, before: visible(old), after: visible(held), from }
     this.changes.push(this.by === undefined ? change : { ...change, by: this.by })
-    this.characters += sizeOf(entry) * (entry.members === undefined ? 1 : MERGED_WEIGHT)
+    const size = sizeOf(entry) * (entry.members === undefined ? 1 : MERGED_WEIGHT)
+    this.characters += Math.max(size, old === undefined ? 0 : sizeOf(old.entry))
   }
 
   protected isCollected(path: string): boolean {

@@ -1,9 +1,9 @@
-import type { Entry } from '../../core/entry.ts'
+import { type Entry, sizeOf } from '../../core/entry.ts'
 import { matches } from '../../core/path.ts'
 import type { Feed } from '../feed/feed.ts'
 import type { Group } from '../commit/group.ts'
 import type { Submit } from '../commit/queue.ts'
-import type { RangeDeletes } from './range-deletes.ts'
+import { CHARACTERS_PER_STEP, type RangeDeletes } from './range-deletes.ts'
 import type { Change, Writer } from '../store.ts'
 
 /** Checks each path before anything is deleted; an error cancels the whole delete. */
@@ -16,7 +16,7 @@ interface GlobDeleteParts {
   readonly submit: Submit
 }
 
-/** Deletes all matches of a glob atomically, and counts them. Above `deletesPerStep` it makes a range delete. */
+/** Deletes all matches of a glob atomically, and counts them. More than fits into one commit becomes a range delete. */
 export async function deleteGlob(
   { feed, pages, ranges, submit }: GlobDeleteParts,
   glob: string,
@@ -24,29 +24,10 @@ export async function deleteGlob(
   by?: Writer,
 ): Promise<number> {
   const wasSettled = ranges.pending.length === 0
-  let count = 0
-  /** The matching paths, while they fit into one commit. */
-  let paths: Set<string> | undefined = new Set()
-  let refusal: { readonly error: unknown } | undefined
-  const add = ({ path }: Entry): void => {
-    allow(path)
-    count++
-    if (paths !== undefined && paths.add(path).size > ranges.deletesPerStep) paths = undefined
-  }
-  const follow = ({ entry, before, after }: Change): void => {
-    if (!matches(glob, entry.path)) return
-    if (before && !after) {
-      count--
-      paths?.delete(entry.path)
-    }
-    try {
-      if (!before && after) add(entry)
-    } catch (error) {
-      refusal = { error }
-    }
-  }
+  const found = new Matches(glob, allow, ranges.deletesPerStep)
   const remove = (group: Group): number | undefined => {
-    group.changes.forEach(follow)
+    found.follow(group.changes)
+    const { paths, count, refusal } = found
     if (refusal !== undefined) throw refusal.error
     const isDeleted = (path: string) => group.write({ path, by, decide: () => null }).changed
     if (paths !== undefined) return [...paths].filter(isDeleted).length
@@ -56,10 +37,52 @@ export async function deleteGlob(
     group.afterwards(() => ranges.add(range))
     return count
   }
-  const stop = feed.watch(({ changes }) => changes.forEach(follow))
-  const scanned = pages.visit(glob, add)
+  const stop = feed.watch(({ changes }) => found.follow(changes))
+  const scanned = pages.visit(glob, (entry) => found.add(entry))
   const deleted = await scanned.then(() => submit(remove)).finally(stop)
   if (deleted !== undefined) return deleted
   await ranges.settled()
   return deleteGlob({ feed, pages, ranges, submit }, glob, allow, by)
+}
+
+/** Counts the matches of a glob, and follows writes during the count. */
+class Matches {
+  count = 0
+  /** The matching paths, while their entries fit into one commit. */
+  paths: Set<string> | undefined = new Set()
+  /** The refusal of a path that was written during the count. */
+  refusal: { readonly error: unknown } | undefined
+  readonly #glob: string
+  readonly #allow: AllowDelete
+  readonly #maxPaths: number
+  #characters = 0
+
+  constructor(glob: string, allow: AllowDelete, maxPaths: number) {
+    this.#glob = glob
+    this.#allow = allow
+    this.#maxPaths = maxPaths
+  }
+
+  add(entry: Entry): void {
+    this.#allow(entry.path)
+    this.count++
+    this.#characters += sizeOf(entry)
+    const size = this.paths?.add(entry.path).size ?? 0
+    if (size > this.#maxPaths || this.#characters > CHARACTERS_PER_STEP) this.paths = undefined
+  }
+
+  follow(changes: readonly Change[]): void {
+    for (const { entry, before, after } of changes) {
+      if (!matches(this.#glob, entry.path)) continue
+      if (before && !after) {
+        this.count--
+        this.paths?.delete(entry.path)
+      }
+      try {
+        if (!before && after) this.add(after)
+      } catch (error) {
+        this.refusal = { error }
+      }
+    }
+  }
 }

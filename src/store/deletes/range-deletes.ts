@@ -1,3 +1,4 @@
+import { sizeOf } from '../../core/entry.ts'
 import type { CancelTimer, Env } from '../../core/env.ts'
 import type { Submit } from '../commit/queue.ts'
 import { rangeDeleteKey, recordsAt } from '../layout.ts'
@@ -6,6 +7,9 @@ import { deletedBy, type RangeDelete, unpackRangeDelete } from '../range-delete.
 
 /** Maximum tombstones that a glob delete writes per commit, so that other writes are barely delayed. */
 const DELETES_PER_STEP = 500
+
+/** Size of the deleted entries that ends a commit early: each is read, and listeners get its data. */
+export const CHARACTERS_PER_STEP = 4 * 1024 * 1024
 
 /** Wait before the work goes on after a write has failed. */
 const RETRY_MS = 1000
@@ -94,8 +98,10 @@ export class RangeDeletes {
 
   async #writeTombstones(range: RangeDelete): Promise<void> {
     const paths: string[] = []
+    let characters = 0
     const write = async (): Promise<void> => {
       const due = paths.splice(0)
+      characters = 0
       // Reading a covered path in a group writes its tombstone.
       await this.#submit((group) => due.forEach((path) => group.held(path)))
     }
@@ -103,7 +109,8 @@ export class RangeDeletes {
       for (const held of chunk) {
         if (deletedBy(held, [range]) === undefined) continue
         paths.push(held.entry.path)
-        if (paths.length === this.deletesPerStep) await write()
+        characters += sizeOf(held.entry)
+        if (paths.length === this.deletesPerStep || characters > CHARACTERS_PER_STEP) await write()
       }
       if (this.#isClosed) return
     }

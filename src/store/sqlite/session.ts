@@ -1,9 +1,10 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { messageOf, skerryError } from '../../core/errors.ts'
 import type { Loss } from '../engine.ts'
 import { FORMAT } from '../layout.ts'
-import type { StoreStep } from '../store-engine.ts'
+import { isHeldStep, type StoreStep } from '../store-engine.ts'
 import { assertPresent, isCutShort, missingWrites } from './check.ts'
 import { Commands } from './commands.ts'
 import { connect, createDatabase } from './driver.ts'
@@ -17,6 +18,9 @@ import { type Command, WriterThread } from './writer.ts'
 
 /** Operations per message to the writer thread, which executes one message while the next is encoded. */
 const MESSAGE_STEPS = 128
+
+/** Size from which a message is encoded in a turn of the event loop of its own. */
+const MESSAGE_BYTES = 1024 * 1024
 
 /** Write-ahead log sizes at which open cursors are spilled to files, and at which writes wait for the spill. */
 const EVICTING_BYTES = 4 * LOG_BYTES
@@ -89,9 +93,13 @@ export class Session {
       [COUNT, [this.writes]],
       ...this.#commands.sweep(this.snapshots.current),
     ]
-    for (let at = 0; at < steps.length; at += MESSAGE_STEPS) {
-      commands.push(...this.#commands.of(steps.slice(at, at + MESSAGE_STEPS)))
-      if (at + MESSAGE_STEPS < steps.length) this.writer.add(commands.splice(0))
+    for (let from = 0, to = 0; to < steps.length; from = to) {
+      let bytes = 0
+      const end = Math.min(from + MESSAGE_STEPS, steps.length)
+      while (to < end && bytes < MESSAGE_BYTES) bytes += sizeOfStep(steps[to++]!)
+      if (bytes >= MESSAGE_BYTES) await nextTurn()
+      commands.push(...this.#commands.of(steps.slice(from, to)))
+      if (to < steps.length) this.writer.add(commands.splice(0))
     }
     try {
       await this.#commit(commands, markText(this.writes + 1))
@@ -149,6 +157,10 @@ export class Session {
       throw new Error('the data directory was moved or removed: put it back')
     this.logBytes = result
   }
+}
+
+function sizeOfStep(step: StoreStep): number {
+  return (isHeldStep(step) ? step.held?.entry.data : step.value)?.length ?? 0
 }
 
 /** Creates the tables of a new database, or checks an existing database for lost acknowledged writes. */
