@@ -1,6 +1,6 @@
 import { withAuthor } from '../author.ts'
 import { crc32 } from '../crc32.ts'
-import { compareVersions, type Entry, type Hash, stampOf } from '../entry.ts'
+import { compareVersions, type Entry, type Hash, sizeOf, stampOf } from '../entry.ts'
 import { messageOf } from '../errors.ts'
 import { packMembers, unpackMembers } from './codec.ts'
 import { dataOf, join, lastWrite, type Member, type Version } from './version.ts'
@@ -17,9 +17,13 @@ const MERGED_ORIGIN = /^merged\.[0-9a-z]{6}$/
 
 const NO_MEMBERS: ReadonlyMap<string, Member> = new Map()
 
-/** The entries that were unpacked last: one commit looks at the same few several times. */
-const recent: (readonly [Entry, Version])[] = []
-const RECENT = 4
+/** The most entries in {@link unpacked}, and their most characters. */
+const MAX_UNPACKED = 128
+const MAX_UNPACKED_SIZE = 512 * 1024
+
+/** Recently unpacked entries by origin, oldest first. Links, commits and history each read the same version. */
+const unpacked = new Map<string, readonly [Entry, Version]>()
+let unpackedSize = 0
 
 /** The whole write and the changed members of any entry. */
 export function versionIn(entry: Entry): Version {
@@ -28,11 +32,30 @@ export function versionIn(entry: Entry): Version {
     const whole = { created, text, stamp: stampOf(entry), author: { origin, by, via } }
     return { whole, members: NO_MEMBERS }
   }
-  const found = recent.find(([known]) => known === entry)
-  if (found !== undefined) return found[1]
+  const found = unpacked.get(entry.origin)
+  if (found !== undefined && unpacksAlike(found[0], entry)) return found[1]
   const version = unpackMembers(entry)
-  if (recent.unshift([entry, version]) > RECENT) recent.pop()
+  forget(entry.origin)
+  // Two entries stay whatever their size, since a merge reads both sides more than once.
+  for (const origin of unpacked.keys()) {
+    const isFull = unpacked.size >= MAX_UNPACKED || unpackedSize > MAX_UNPACKED_SIZE
+    if (!isFull || unpacked.size <= 2) break
+    forget(origin)
+  }
+  unpacked.set(entry.origin, [entry, version])
+  unpackedSize += sizeOf(entry)
   return version
+}
+
+function forget(origin: string): void {
+  const found = unpacked.get(origin)
+  if (unpacked.delete(origin)) unpackedSize -= sizeOf(found![0])
+}
+
+function unpacksAlike(a: Entry, b: Entry): boolean {
+  if (a === b) return true
+  const isSameWrite = a.created === b.created && a.updated === b.updated && a.by === b.by
+  return isSameWrite && a.via === b.via && a.data === b.data && equalBytes(a.members!, b.members!)
 }
 
 /**
@@ -65,10 +88,10 @@ export function joinEntries(held: Entry, offered: Entry, hash: Hash): Entry {
   const older = isNewer ? held : offered
   if (newer.members === undefined) return isFlatCopy(newer, older) ? older : newer
   if (older.members === undefined && !isWholeWrite(older, newer)) return newer
-  const version = join(versionIn(newer), versionIn(older))
-  const stamp = stampOf(newer)
-  if (equalBytes(packMembers(version, stamp), newer.members)) return newer
-  const joined = mergedEntry(held.path, version, stamp + 1n)
+  const newerVersion = versionIn(newer)
+  const version = join(newerVersion, versionIn(older))
+  if (version === newerVersion) return newer
+  const joined = mergedEntry(held.path, version, stampOf(newer) + 1n)
   return newer.overrules ? { ...joined, overrules: true } : joined
 }
 
@@ -87,7 +110,9 @@ function isWholeWrite(entry: Entry, merged: Entry): boolean {
 }
 
 function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
-  return a.length === b.length && a.every((byte, at) => byte === b[at])
+  if (a.length !== b.length) return false
+  for (let at = 0; at < a.length; at++) if (a[at] !== b[at]) return false
+  return true
 }
 
 /** The stamp of the last whole write. Deletes are compared with it, so a member change resurrects nothing. */

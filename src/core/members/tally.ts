@@ -56,10 +56,9 @@ export function above(tally: Tally, floor: bigint): Tally | undefined {
   return steps.length === 0 ? undefined : { ...tally, steps }
 }
 
-/** The later of two copies. With the same additions in both, the one whose fast clock was corrected; else the first. */
-export function laterTally(a: Tally, b: Tally): Tally {
-  if (a.serial !== b.serial) return a.serial > b.serial ? a : b
-  return lastStamp(b) < lastStamp(a) ? b : a
+/** True if `a` has more additions than `b`, or the same ones after the correction of a fast clock. */
+export function isLaterCopy(a: Tally, b: Tally): boolean {
+  return a.serial === b.serial ? lastStamp(a) < lastStamp(b) : a.serial > b.serial
 }
 
 /**

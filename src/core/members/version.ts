@@ -1,7 +1,7 @@
 import { compare } from '../entry.ts'
 import { joinMembers, jsonKind, membersIn } from '../json.ts'
 import { plus } from './amount.ts'
-import { above, type Signature, lastStamp, laterTally, sumOf, type Tally } from './tally.ts'
+import { above, type Signature, isLaterCopy, lastStamp, sumOf, type Tally } from './tally.ts'
 
 // A version that merges member by member is the last whole write and the members that were changed since. It shows
 // what would be there if all writes had been made in one place, in the order of their stamps.
@@ -41,7 +41,8 @@ export const UNCHANGED: Member = { tallies: new Map() }
 
 /**
  * Merges two versions of a path: takes the newest of each part, and drops parts replaced by a wider write. The merge
- * is commutative, associative and idempotent. For equal stamp and origin, `a` wins.
+ * is commutative, associative and idempotent. For equal stamp and origin, `a` wins. Returns `a` itself if `b` adds
+ * nothing.
  */
 export function join(a: Version, b: Version): Version {
   const whole = compareWholes(a.whole, b.whole) >= 0 ? a.whole : b.whole
@@ -50,7 +51,7 @@ export function join(a: Version, b: Version): Version {
     const member = joinMember(whole, a.members.get(name), b.members.get(name))
     if (member.assignment !== undefined || member.tallies.size > 0) members.set(name, member)
   }
-  return { whole, members }
+  return whole === a.whole && hasSameValues(members, a.members) ? a : { whole, members }
 }
 
 function joinMember(whole: Whole, a = UNCHANGED, b = UNCHANGED): Member {
@@ -58,11 +59,22 @@ function joinMember(whole: Whole, a = UNCHANGED, b = UNCHANGED): Member {
   // The wider write wins a tie of stamps, since whole writes break theirs by more than the origin.
   const assignment = newest !== undefined && newest.stamp > whole.stamp ? newest : undefined
   const tallies = new Map<string, Tally>()
-  for (const [key, tally] of [...a.tallies, ...b.tallies]) {
+  const keep = (tally: Tally, key: string): void => {
     const rest = above(tally, (assignment ?? whole).stamp)
-    if (rest !== undefined) tallies.set(key, laterTally(tallies.get(key) ?? rest, rest))
+    const kept = tallies.get(key)
+    if (rest !== undefined && (kept === undefined || isLaterCopy(rest, kept)))
+      tallies.set(key, rest)
   }
-  return { assignment, tallies }
+  a.tallies.forEach(keep)
+  b.tallies.forEach(keep)
+  const isSame = assignment === a.assignment && hasSameValues(tallies, a.tallies)
+  return isSame ? a : { assignment, tallies }
+}
+
+function hasSameValues<T>(a: ReadonlyMap<string, T>, b: ReadonlyMap<string, T>): boolean {
+  if (a.size !== b.size) return false
+  for (const key of a.keys()) if (a.get(key) !== b.get(key)) return false
+  return true
 }
 
 /** The data that readers see. Changed members stay in their places, and new ones follow by name. */
