@@ -18,6 +18,8 @@ export interface DiskOptions {
   readonly scanMs: readonly [low: number, high: number]
   /** The most items of a chunk. */
   readonly chunk: number
+  /** The most writes that `loseTail` can take back; each costs a copy of the disk. Default: 8. */
+  readonly tailWrites?: number
 }
 
 /** The engine of a simulated disk. */
@@ -281,8 +283,9 @@ export class Disk {
   }
 
   #apply(steps: readonly StoreStep[], shown?: () => void): void {
-    this.#earlier.push(this.#contents.copy())
-    if (this.#earlier.length > MAX_TAIL) this.#earlier.shift()
+    const { tailWrites = MAX_TAIL } = this.#options
+    if (tailWrites > 0) this.#earlier.push(this.#contents.copy())
+    if (this.#earlier.length > tailWrites) this.#earlier.shift()
     void this.#contents.write(steps, shown)
   }
 

@@ -1,27 +1,29 @@
-import { fingerprint } from '../src/core/entry.ts'
-import { State } from '../src/state/state.ts'
+import { type Entry, fingerprint } from '../src/core/entry.ts'
 import { LocalStore } from '../src/store/local.ts'
-import type { MemoryEngine } from '../src/store/memory.ts'
-import { Sync } from '../src/sync/sync.ts'
-import { FAST_DISK } from './cluster.ts'
-import { Disk } from './disk.ts'
-import { sha256, simulatedEnv, WallClock } from './env.ts'
+import { sha256 } from './env.ts'
 import { CALM, Network } from './network.ts'
 import type { NodePlan } from './node.ts'
-import { Process } from './process.ts'
 import type { Scenario } from './scenario.ts'
+import { SeasonMachine } from './season-machine.ts'
 import type { World } from './world.ts'
 
-// Shops sell one article, and their office books deliveries and changes the price. Each week the machines run for one
-// spell of trade, with half of the shops cut off. `Node` is not used here: its checkers expect that every version was
-// written by one node.
+// Shops sell one article for 13 weeks, while their office books deliveries and changes the price. Half of the shops
+// are cut off at any time. All machines are suspended between two days of trade, so a week costs no pings.
 
 const PATH = 'stock/lamp'
 const WEEKS = 13
 const HOUR_MS = 3_600_000
 const WEEK_MS = 7 * 24 * HOUR_MS
-const OPENING_MS = 12_000
 const CLOCK_ERRORS_MS = [0, 30_000, HOUR_MS, 2 * WEEK_MS, 52 * WEEK_MS]
+
+/** The time over which the writes and cuts of one day are spread. */
+const TRADE_MS = 25
+
+/** One day is long enough for pings, which measure the clocks, and for saving acknowledgements. */
+const LULL_MS = 12_000
+
+/** The sales of a busy shop on one day: more than a tally has steps. */
+const RUSH = 10
 
 /** The longest that linked nodes may take to come into step. */
 const SETTLE_LIMIT_MS = 120_000
@@ -40,156 +42,156 @@ export function seasonScenario(name: string, plan: SeasonPlan): Scenario {
   }
 }
 
-interface Machine {
-  readonly name: string
-  readonly disk: Disk
-  readonly clock: WallClock
-  readonly backups: MemoryEngine[]
-  isNewEpochDue?: boolean
-  process?: Process
-  state?: State | undefined
-}
-
 class Season {
   readonly #world: World
-  readonly #network: Network
-  readonly #open: NonNullable<NodePlan['open']>
-  readonly #office: Machine
-  readonly #shops: readonly Machine[]
-  /** Deliveries less sales. */
-  #stock = 0
-  /** Either the office or the shops are put back by hand. The others begin an epoch, as after `skerry restore`. */
-  readonly #isOfficeByHand: boolean
-  #writing = 0
+  readonly #office: SeasonMachine
+  readonly #shops: readonly SeasonMachine[]
+  /** The last price, and deliveries less sales. */
+  readonly #expected = { price: 0, left: 0 }
+  #unansweredWrites = 0
 
   constructor(world: World, { shops, open }: SeasonPlan) {
     this.#world = world
-    this.#isOfficeByHand = world.random.chance(0.3)
-    this.#network = new Network(world, world.random.fork(), CALM)
-    this.#open = open ?? ((...args) => LocalStore.open(...args))
-    const machine = (name: string): Machine => {
-      const disk = new Disk(FAST_DISK, world.random.fork())
-      return { name, disk, clock: new WallClock(world), backups: [] }
-    }
-    this.#office = machine('office')
-    this.#shops = Array.from({ length: shops }, (_, i) => machine(`shop-${i}`))
-  }
-
-  async play(): Promise<void> {
-    await this.#start(this.#shops)
-    this.#write(this.#office, (state) => state.set(PATH, '{"price":0,"left":0}'))
-    // Until acknowledgements are on the disk, a correction of the clock could move this write past the first sales.
-    await this.#world.run(OPENING_MS)
-    await this.#finish(this.#shops)
-    for (let week = 0; week < WEEKS; week++) {
-      const linked = this.#half()
-      await this.#start(linked)
-      this.#trade()
-      await this.#finish(linked)
-      this.#mishaps(linked)
-    }
-    await this.#start(this.#shops)
-    await this.#finish(this.#shops)
-    const { left } = JSON.parse(this.#office.disk.shown(PATH)!.data!) as { left: number }
-    if (left !== this.#stock)
-      this.#world.fail('count', `all nodes show ${left}, not ${this.#stock}`)
-  }
-
-  #half(): Machine[] {
-    const shops = [...this.#shops]
-    while (2 * shops.length > this.#shops.length)
-      shops.splice(this.#world.random.below(shops.length), 1)
-    return shops
-  }
-
-  /** Writes while the links come up, so that some writes are ahead of the correction of a clock or a disk. */
-  #trade(): void {
-    const { random } = this.#world
-    const add = (machine: Machine, left: number): void => {
-      this.#stock += left
-      this.#write(machine, (state) => state.patch(PATH, `{"left":${left}}`, { form: 'add' }))
-    }
-    for (const shop of this.#shops) {
-      const sales = random.chance(0.05) ? 12 : random.below(2)
-      for (let sale = 0; sale < sales; sale++) add(shop, -1 - random.below(3))
-    }
-    add(this.#office, random.below(4 * this.#shops.length))
-    const price = random.below(100)
-    this.#write(this.#office, (state) => state.patch(PATH, `{"price":${price}}`))
-  }
-
-  #write({ name, state }: Machine, write: (state: State) => Promise<unknown>): void {
-    this.#writing++
-    this.#world.at(this.#world.random.within([0, 25]), `${name} writes`, () => {
-      void write(state!).then(() => this.#writing--)
+    const network = new Network(world, world.random.fork(), CALM)
+    const around = { world, network, open: open ?? ((...args) => LocalStore.open(...args)) }
+    this.#office = new SeasonMachine(around, 'office')
+    this.#shops = Array.from({ length: shops }, (_, i) => {
+      return new SeasonMachine(around, `shop-${i}`, 'office')
     })
   }
 
-  /** Sets clocks, and puts an old copy in the place of a disk. Others have all that it had. */
-  #mishaps(linked: readonly Machine[]): void {
+  get #machines(): SeasonMachine[] {
+    return [this.#office, ...this.#shops]
+  }
+
+  get #linked(): SeasonMachine[] {
+    return this.#shops.filter(({ isCutOff }) => !isCutOff)
+  }
+
+  get #cutOff(): SeasonMachine[] {
+    return this.#shops.filter(({ isCutOff }) => isCutOff)
+  }
+
+  async play(): Promise<void> {
+    await this.#open()
+    const officeRestoreWeek = this.#world.random.below(2 * WEEKS)
+    const lullWeek = this.#world.random.below(WEEKS)
+    for (let week = 0; week < WEEKS; week++) {
+      for (const machine of this.#machines) machine.suspend(WEEK_MS)
+      this.#misadjustClocks()
+      await this.#restart(week === officeRestoreWeek)
+      this.#trade()
+      if (week === lullWeek) await this.#world.run(LULL_MS)
+      await this.#converge()
+    }
+    for (const shop of this.#cutOff) shop.reconnect()
+    await this.#converge()
+    const expected = JSON.stringify(this.#expected)
+    const { data } = this.#office.disk.shown(PATH)!
+    if (data !== expected) this.#world.fail('count', `all nodes show ${data}, not ${expected}`)
+  }
+
+  /** Creates the article at the office. Shops without a line get it by an import. */
+  async #open(): Promise<void> {
+    for (const shop of this.#shops.slice(this.#shops.length / 2)) shop.cutOff()
+    await this.#start([this.#office])
+    await this.#start(this.#shops)
+    let article: Entry | undefined
+    this.#write(this.#office, async ({ state }) => {
+      article = await state.set(PATH, JSON.stringify(this.#expected))
+    })
+    await this.#converge()
+    for (const shop of this.#cutOff) {
+      this.#write(shop, ({ store }) => store.merge([article!], { peer: '' }))
+    }
+    await this.#converge()
+  }
+
+  #misadjustClocks(): void {
     const { random } = this.#world
-    for (const { clock } of this.#shops.filter(() => random.chance(0.1))) {
+    for (const { name, clock } of this.#some(this.#shops, 2)) {
       clock.set()
+      clock.step(this.#office.clock.offsetMs)
       clock.step(random.pick(CLOCK_ERRORS_MS) * random.pick([-1, 1]))
-    }
-    const restored = random.chance(0.1) ? [this.#office] : linked.filter(() => random.chance(0.15))
-    for (const machine of restored) {
-      const { name, disk, backups } = machine
-      machine.isNewEpochDue = (machine === this.#office) !== this.#isOfficeByHand
-      this.#world.note(`${name} is restored`)
-      disk.restore(backups.splice(random.below(backups.length), 1)[0]!)
+      this.#world.note(`${name} is off by ${clock.offsetMs - this.#office.clock.offsetMs} ms`)
     }
   }
 
-  async #start(linked: readonly Machine[]): Promise<void> {
-    this.#network.heal()
-    for (const shop of this.#shops)
-      if (!linked.includes(shop)) this.#network.block(shop.name, 'office')
-    for (const machines of [[this.#office], this.#shops]) {
-      for (const machine of machines) void this.#boot(machine)
-      await this.#until('start', () => machines.every(({ state }) => state !== undefined))
+  /** Cuts the power of some machines, and restores disks whose data another linked shop has too. */
+  async #restart(isOfficeRestored: boolean): Promise<void> {
+    const { random } = this.#world
+    const shop = random.pick(this.#linked)
+    const restored = random.chance(0.4) ? [shop] : []
+    if (isOfficeRestored) restored.unshift(this.#office)
+    const stopped = [...restored, ...this.#some(this.#cutOff, 1)]
+    for (const machine of stopped) machine.stop()
+    // Two disks put back by hand at once may go unnoticed, which the manual names as a limit.
+    const byHand = restored[random.below(restored.length + 1)]
+    for (const machine of restored) machine.restore({ isByHand: machine === byHand })
+    for (const machine of stopped) await this.#start([machine])
+  }
+
+  /** Writes while lines go and come, so that some writes are ahead of the correction of a clock or a disk. */
+  #trade(): void {
+    const { random } = this.#world
+    for (const shop of this.#some(this.#shops, this.#shops.length / 4 + 1)) {
+      const sales = random.chance(0.03) ? RUSH : 1
+      for (let sale = 0; sale < sales; sale++) this.#add(shop, -1 - random.below(3))
     }
+    // A shop that has just started is the most likely to count wrong.
+    for (const shop of this.#shops) if (shop.isJustStarted) this.#add(shop, -1)
+    this.#add(this.#office, random.below(this.#shops.length + 10))
+    const price = (this.#expected.price = random.below(100))
+    this.#write(this.#office, ({ state }) => state.patch(PATH, `{"price":${price}}`))
+    const [leaving, returning] = [random.pick(this.#linked), random.pick(this.#cutOff)]
+    this.#world.at(random.within([0, TRADE_MS]), `${returning.name} gets its line back`, () => {
+      leaving.cutOff()
+      returning.reconnect()
+    })
   }
 
-  async #boot(machine: Machine): Promise<void> {
-    const { name, disk, clock } = machine
-    const process = (machine.process = new Process(this.#world, name))
-    const env = simulatedEnv(this.#world, process, clock, this.#world.random.fork())
-    const store = await this.#open(disk.open(process), env, { nodeId: name })
-    if (machine.isNewEpochDue) await store.renewEpoch()
-    machine.isNewEpochDue = false
-    const transport = this.#network.transport(process)
-    const leader = machine === this.#office ? {} : { leader: 'sim://office' }
-    const sync = new Sync({ store, env, transport, ...leader })
-    this.#network.listen(`sim://${name}`, { process, accept: (channel) => sync.accept(channel) })
-    sync.start()
-    machine.state = new State({ store, env, merge: ['stock/*'] })
+  #add(machine: SeasonMachine, left: number): void {
+    this.#expected.left += left
+    this.#write(machine, ({ state }) => state.patch(PATH, `{"left":${left}}`, { form: 'add' }))
   }
 
-  /** Waits until the linked shops hold what the office holds. Then the power goes off until the next week. */
-  async #finish(linked: readonly Machine[]): Promise<void> {
-    const print = ({ disk }: Machine): string | undefined => {
+  #write(machine: SeasonMachine, write: (machine: SeasonMachine) => Promise<unknown>): void {
+    this.#unansweredWrites++
+    this.#world.at(this.#world.random.within([0, TRADE_MS]), `${machine.name} writes`, () => {
+      void write(machine).then(() => this.#unansweredWrites--)
+    })
+  }
+
+  /** Chooses machines at random, `mean` of them on average. */
+  #some(machines: readonly SeasonMachine[], mean: number): SeasonMachine[] {
+    return machines.filter(() => this.#world.random.chance(mean / machines.length))
+  }
+
+  async #start(machines: readonly SeasonMachine[]): Promise<void> {
+    let starting = machines.length
+    for (const machine of machines) void machine.start().then(() => starting--)
+    await this.#until('start', () => starting === 0)
+  }
+
+  /** Waits until the linked shops hold the version of the office, and backs these machines up. */
+  async #converge(): Promise<void> {
+    const print = ({ disk }: SeasonMachine): string | undefined => {
       const entry = disk.record(PATH)?.entry
       return entry && fingerprint(entry, sha256)
     }
-    await this.#until('writes', () => this.#writing === 0)
-    await this.#until('convergence', () =>
-      linked.every((shop) => print(shop) === print(this.#office)),
-    )
-    for (const machine of [this.#office, ...this.#shops]) {
-      machine.process!.kill()
-      machine.disk.crash()
-      machine.state = undefined
-      machine.backups.push(machine.disk.copy())
-      this.#network.abandon(machine.process!, false)
-    }
-    await this.#world.run(WEEK_MS)
+    await this.#world.run(TRADE_MS)
+    await this.#until('writes', () => this.#unansweredWrites === 0)
+    await this.#until('convergence', () => {
+      const wanted = print(this.#office)
+      return this.#linked.every((shop) => print(shop) === wanted && shop.hasLinked)
+    })
+    for (const machine of [this.#office, ...this.#linked]) machine.backUp()
   }
 
   async #until(rule: string, condition: () => boolean): Promise<void> {
-    for (let waitedMs = 0; !condition(); waitedMs += 1 + waitedMs / 4) {
+    for (let waitedMs = 0; !condition(); waitedMs += 5 + waitedMs / 4) {
       if (waitedMs > SETTLE_LIMIT_MS) this.#world.fail(rule, `not within ${SETTLE_LIMIT_MS} ms`)
-      await this.#world.run(1 + waitedMs / 4)
+      await this.#world.run(5 + waitedMs / 4)
     }
   }
 }

@@ -1,0 +1,143 @@
+import type { Env } from '../src/core/env.ts'
+import { State } from '../src/state/state.ts'
+import type { MemoryEngine } from '../src/store/memory.ts'
+import type { Store } from '../src/store/store.ts'
+import type { Transport } from '../src/sync/protocol/transport.ts'
+import { Sync } from '../src/sync/sync.ts'
+import { Disk, type DiskOptions } from './disk.ts'
+import { simulatedEnv, WallClock } from './env.ts'
+import type { Network } from './network.ts'
+import type { NodePlan } from './node.ts'
+import { Process } from './process.ts'
+import type { World } from './world.ts'
+
+const SHOP_DISK: DiskOptions = { writeMs: [0.1, 4], scanMs: [0, 1], chunk: 100, tailWrites: 0 }
+
+/** The office's disk is slow, so that one commit gathers the sales of many shops. */
+const OFFICE_DISK: DiskOptions = { ...SHOP_DISK, writeMs: [30, 90] }
+
+interface Surroundings {
+  readonly world: World
+  readonly network: Network
+  readonly open: NonNullable<NodePlan['open']>
+}
+
+/** A whole node of the scenario `season`. It is no `Node`, whose checkers expect one writer for each version. */
+export class SeasonMachine {
+  readonly name: string
+  readonly disk: Disk
+  readonly clock: WallClock
+  readonly #around: Surroundings
+  readonly #leader: string | undefined
+  readonly #backups: MemoryEngine[] = []
+  #run: { process: Process; store: Store; state: State; sync: Sync } | undefined
+  /** Dials that wait for the line; undefined while the line is up. */
+  #waitingDials: (() => void)[] | undefined
+  #suspendedMs = 0
+  #isNewEpochDue = false
+  #isJustStarted = false
+  #hasLinked = false
+
+  /** @param leader the name of its leader; none for the office */
+  constructor(around: Surroundings, name: string, leader?: string) {
+    this.name = name
+    this.disk = new Disk(leader ? SHOP_DISK : OFFICE_DISK, around.world.random.fork())
+    this.clock = new WallClock(around.world)
+    this.#around = around
+    this.#leader = leader
+  }
+
+  get store(): Store {
+    return this.#run!.store
+  }
+
+  get state(): State {
+    return this.#run!.state
+  }
+
+  get isCutOff(): boolean {
+    return this.#waitingDials !== undefined
+  }
+
+  /** True once a link has opened since the last start or cut. */
+  get hasLinked(): boolean {
+    return (this.#hasLinked ||= this.#run!.sync.status().links.some(({ open }) => open))
+  }
+
+  /** True from a start until the next suspension. */
+  get isJustStarted(): boolean {
+    return this.#isJustStarted
+  }
+
+  async start(): Promise<void> {
+    const { world, network, open } = this.#around
+    const process = new Process(world, this.name)
+    const env: Env = {
+      ...simulatedEnv(world, process, this.clock, world.random.fork()),
+      uptime: () => ({ boot: this.name, ms: world.nowMs + this.#suspendedMs }),
+    }
+    const store = await open(this.disk.open(process), env, { nodeId: this.name })
+    if (this.#isNewEpochDue) await store.renewEpoch()
+    this.#isNewEpochDue = false
+    const leader = this.#leader === undefined ? {} : { leader: `sim://${this.#leader}` }
+    const sync = new Sync({ store, env, transport: this.#line(process), ...leader })
+    network.listen(`sim://${this.name}`, { process, accept: (channel) => sync.accept(channel) })
+    sync.start()
+    this.#run = { process, store, sync, state: new State({ store, env, merge: ['stock/*'] }) }
+    this.#isJustStarted = true
+  }
+
+  /** Cuts the power. */
+  stop(): void {
+    const { process } = this.#run!
+    process.kill()
+    this.disk.crash()
+    this.#around.network.abandon(process, false)
+    this.#run = undefined
+    this.#hasLinked = false
+  }
+
+  /** Lets time pass as a suspended Linux machine does: wall clock and uptime advance, timers don't. */
+  suspend(durationMs: number): void {
+    this.clock.step(durationMs)
+    this.#suspendedMs += durationMs
+    this.#isJustStarted = false
+  }
+
+  cutOff(): void {
+    this.#waitingDials = []
+    this.#hasLinked = false
+    this.#around.network.reset(this.name, this.#leader!)
+  }
+
+  reconnect(): void {
+    for (const dial of this.#waitingDials!) dial()
+    this.#waitingDials = undefined
+  }
+
+  backUp(): void {
+    this.#backups.push(this.disk.copy())
+  }
+
+  /**
+   * Replaces the disk of a stopped machine with one of its backups.
+   * @param isByHand false to begin a new epoch, as `skerry restore` does
+   */
+  restore({ isByHand }: { isByHand: boolean }): void {
+    const { world } = this.#around
+    world.note(`${this.name} is restored${isByHand ? ' by hand' : ''}`)
+    this.disk.restore(world.random.pick(this.#backups))
+    this.#isNewEpochDue = !isByHand
+  }
+
+  #line(process: Process): Transport {
+    const transport = this.#around.network.transport(process)
+    return {
+      dial: async (url) => {
+        const waiting = this.#waitingDials
+        if (waiting) await new Promise<void>((resolve) => waiting.push(resolve))
+        return transport.dial(url)
+      },
+    }
+  }
+}
