@@ -8,6 +8,7 @@ import { startRedisCluster, startSentinel, startTls } from '../cluster/redis-kin
 import type { RedisKind } from '../cluster/redis-kinds.ts'
 import { registrySuite } from '../cluster/registry-suite.ts'
 import type { Opened } from '../cluster/registry-suite.ts'
+import { runningNode } from '../server/running.ts'
 
 // The other ways a Redis may stand: Redis Cluster, Sentinel with a real failover, TLS.
 
@@ -60,6 +61,13 @@ describe('Redis Cluster', () => {
   afterAll(() => kind?.stop())
 
   registrySuite('Redis Cluster', async () => opened(kind.options))
+
+  test('a node joins by an address that names several hosts', async () => {
+    const registry = `redis+cluster://${kind.options.cluster!.join()}`
+    const node = await runningNode({ id: 'north', cluster: { name: 'of-a-node', registry } })
+    expect(node.status().cluster?.lastError).toBeUndefined()
+    expect((await node.joined()).members().map(({ id }) => id)).toEqual(['north'])
+  })
 
   test('all keys of a cluster lie on one node, scripts and pipelines work', async () => {
     await expectItWorks(await startCluster(kind.options))

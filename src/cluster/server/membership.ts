@@ -211,13 +211,14 @@ export class Membership {
     const { registry, cluster: options } = this.#parts.options
     if (typeof registry !== 'string') return undefined
     const keepers = keepersIn(registry)
+    if (keepers.length === 1) return undefined
     const { address, port } = this.#address
     const host = new URL(address.includes('://') ? address : `http://${address}`).hostname
     const own = keepers.find((url) => {
       const { hostname, port: at, protocol } = new URL(url)
       return hostname === host && Number(at || (protocol === 'https:' ? 443 : 80)) === port
     })
-    if (keepers.length === 1 || own === undefined) return undefined
+    if (own === undefined) return undefined
     const failed = (error: unknown): void => this.#noteError(error)
     return Keeping.start({ ...this.#parts, options, failed }, own, keepers)
   }
