@@ -58,6 +58,16 @@ test('a node without a cluster says so, and one that is closed no longer waits',
   await joined
 })
 
+test.each(['sesame', 'open:sesame', 'open@sesame'])(
+  'the status shows no part of the password %s of a registry',
+  async (password) => {
+    const host = `127.0.0.1:${await freePort()}`
+    const node = await createServer(member('north', `redis://skerry:${password}@${host}`))
+    onTestFinished(() => node.close())
+    expect(node.status().cluster?.registry).toBe(`redis://skerry:…@${host}`)
+  },
+)
+
 test('a registry node that restarts within a lease takes no right from anybody, and takes newcomers at once', async () => {
   const { start, registry } = await registryNode()
   const first = await start()

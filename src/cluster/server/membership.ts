@@ -11,6 +11,7 @@ import type { ClusterStatus } from '../status.ts'
 import type { CancelTimer, Env } from '../../core/env.ts'
 import { messageOf, skerryError } from '../../core/errors.ts'
 import { Pledge } from '../../core/pledge.ts'
+import { withoutPassword } from '../../redis/address.ts'
 import type { DamageHealth } from '../../store/disk-health.ts'
 import type { Logger } from '../../server/log.ts'
 import type { PeerHeaders } from '../../server/trust/credentials.ts'
@@ -288,7 +289,7 @@ export class Membership {
 
 function describeRegistry(registry: ResolvedServerCluster['registry']): string {
   if (registry === undefined) return 'own'
-  if (typeof registry === 'string') return registry.replace(/:[^:@/]*@/, ':…@')
+  if (typeof registry === 'string') return withoutPassword(registry)
   const { url, cluster, sentinel } = registry
-  return (url ?? cluster?.join() ?? sentinel?.name ?? 'redis').replace(/:[^:@/]*@/, ':…@')
+  return withoutPassword(url ?? cluster?.join() ?? sentinel?.name ?? 'redis')
 }

@@ -1,4 +1,5 @@
 import { EmbeddedRegistry } from '../registry/embedded.ts'
+import { withoutPassword } from '../../redis/address.ts'
 import { RedisRegistry } from '../../redis/registry/registry.ts'
 import type { RedisOptions } from '../../redis/connection.ts'
 import { SeveralRegistry } from '../keepers/several.ts'
@@ -58,7 +59,7 @@ export function assertRegistryUrl(url: string): void {
   if (keepers.length > 1) return assertKeepers(url, keepers)
   if (/^(rediss?(\+sentinel|\+cluster)?|https?):\/\//.test(url)) return
   const why = 'give redis://…, rediss://…, or http(s)://host:port of the node that keeps it'
-  throw skerryError('OPTION_INVALID', 'registry', url.replace(/:[^:@/]*@/, ':…@'), why)
+  throw skerryError('OPTION_INVALID', 'registry', withoutPassword(url), why)
 }
 
 function assertKeepers(given: string, keepers: readonly string[]): void {
