@@ -24,6 +24,24 @@ registrySuite('embedded, on a store', async () => {
   return { registry: new EmbeddedRegistry(machineEnv, { openStore }), other: undefined }
 })
 
+test('no slot is granted until its epoch is reserved on the disk', async () => {
+  let isFull = true
+  const saved: unknown[] = []
+  const registry = new EmbeddedRegistry(machineEnv, {
+    write: async (rows) => {
+      if (isFull) throw new Error('the disk is full')
+      saved.push(...rows)
+    },
+  })
+  await registry.open(4)
+  await registry.openSession('session', 'a')
+  await expect(registry.claim('session', 0, [0])).rejects.toThrow('the disk is full')
+  await expect(registry.claim('session', 0, [0])).rejects.toThrow('the disk is full')
+  isFull = false
+  expect(await registry.claim('session', 0, [0])).toMatchObject({ granted: [{ slot: 0 }] })
+  expect(saved).toHaveLength(1)
+})
+
 test('on a disk, members, owners, keys and epochs outlive the process', async () => {
   const options = { registry: { directory: join(scratch, 'kept') }, slots: 64, leaseMs: 300 }
   const keys = Array.from({ length: 500 }, (_, index) => `key ${index} é`)

@@ -176,10 +176,10 @@ export class EmbeddedRegistry extends RegistryProxy {
       const answer = this.#state.claim(session, version, slots)
       const { data } = this.#state
       if (data.epoch <= this.#reservedEpoch) return answer
-      this.#reservedEpoch = data.epoch + EPOCHS_RESERVED
-      await this.#save([
-        set(TABLE, this.#tableRecord(data.version, data.tableVersion, data.owners)),
-      ])
+      const epoch = data.epoch + EPOCHS_RESERVED
+      const table = this.#tableRecord(data.version, data.tableVersion, data.owners)
+      await this.#save([set(TABLE, { ...table, epoch })])
+      this.#reservedEpoch = epoch
       return answer
     })
   }
