@@ -104,6 +104,25 @@ describe('Redis only', () => {
     expect(await client.keys('*')).toEqual(['skerry:test:head'])
   })
 
+  test.each(['addKeys', 'removeKeys'] as const)(
+    'workers learn of keys when %s is repeated after it failed halfway',
+    async (verb) => {
+      const registry = newRegistry()
+      const keys = new Map([[0, ['a']]])
+      await registry.open(2)
+      if (verb === 'removeKeys') await registry.addKeys(keys)
+      const { keysStamp } = await registry.head()
+      await client.acl('SETUSER', 'default', '-hincrby')
+      try {
+        await expect(registry[verb](keys)).rejects.toThrow(/NOPERM/)
+      } finally {
+        await client.acl('SETUSER', 'default', '+hincrby')
+      }
+      expect(await registry[verb](keys)).toBe(0)
+      expect((await registry.head()).keysStamp).not.toBe(keysStamp)
+    },
+  )
+
   test('a wrong password is said within the deadline', async () => {
     const registry = newRegistry({ password: 'wrong', timeoutMs: 500 })
     await expect(registry.open(2)).rejects.toMatchObject({

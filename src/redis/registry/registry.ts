@@ -40,6 +40,8 @@ export class RedisRegistry implements Registry {
   readonly #listeners = new NoticeListeners()
   readonly #closing = new AbortController()
   #slots = 0
+  /** True after a failed change of keys: it may have taken effect, so its retry finds nothing new. */
+  #hasUncountedChange = false
   #settingFaults: readonly Error[] = []
 
   constructor(options: RedisOptions, prefix: string, name: string) {
@@ -140,21 +142,24 @@ export class RedisRegistry implements Registry {
   }
 
   async addKeys(keys: ReadonlyMap<number, readonly string[]>): Promise<number> {
-    const added = await this.#overSets(keys, (pipeline, key, batch) => pipeline.sadd(key, ...batch))
-    return this.#countChange(added)
+    return this.#changeKeys(() =>
+      this.#overSets(keys, (pipeline, key, batch) => pipeline.sadd(key, ...batch)),
+    )
   }
 
   async removeKeys(keys: ReadonlyMap<number, readonly string[]>): Promise<number> {
-    const removed = await this.#overSets(keys, (pipeline, key, batch) =>
-      pipeline.srem(key, ...batch),
-    )
-    for (const names of keys.values()) {
-      for (let at = 0; at < names.length; at += SET_BATCH) {
-        const batch = names.slice(at, at + SET_BATCH)
-        await this.#try(() => this.#client.hdel(this.#key('checkpoints'), ...batch))
+    return this.#changeKeys(async () => {
+      const removed = await this.#overSets(keys, (pipeline, key, batch) =>
+        pipeline.srem(key, ...batch),
+      )
+      for (const names of keys.values()) {
+        for (let at = 0; at < names.length; at += SET_BATCH) {
+          const batch = names.slice(at, at + SET_BATCH)
+          await this.#try(() => this.#client.hdel(this.#key('checkpoints'), ...batch))
+        }
       }
-    }
-    return this.#countChange(removed)
+      return removed
+    })
   }
 
   async keysIn(slots: readonly number[]): Promise<Map<number, string[]>> {
@@ -293,12 +298,19 @@ export class RedisRegistry implements Registry {
     return sum
   }
 
-  /** Increments the counter by which other processes' workers detect added or removed keys. */
-  async #countChange(changed: number): Promise<number> {
-    if (changed > 0) {
-      await this.#try(() => this.#client.hincrby(this.#key('head'), 'keyChanges', 1))
+  /** Adds or removes keys, then increments the counter by which workers detect the change. */
+  async #changeKeys(change: () => Promise<number>): Promise<number> {
+    try {
+      const changed = await change()
+      if (changed > 0 || this.#hasUncountedChange) {
+        this.#hasUncountedChange = false
+        await this.#try(() => this.#client.hincrby(this.#key('head'), 'keyChanges', 1))
+      }
+      return changed
+    } catch (error) {
+      this.#hasUncountedChange = true
+      throw error
     }
-    return changed
   }
 
   async #script(name: ScriptName, ...given: (string | number)[]): Promise<unknown> {
