@@ -5,13 +5,8 @@ import { KeptRegistry } from '../../src/cluster/keepers/registry.ts'
 import { RowStore } from '../../src/cluster/keepers/row-store.ts'
 import { SeveralRegistry } from '../../src/cluster/keepers/several.ts'
 import type { RegistryStore } from '../../src/cluster/registry/embedded.ts'
-import {
-  type Given,
-  type StateVerb,
-  RegistryProxy,
-  type Result,
-} from '../../src/cluster/registry/proxy.ts'
-import type { Notice, Registry } from '../../src/cluster/registry/registry.ts'
+import { ForwardingRegistry } from '../../src/cluster/registry/proxy.ts'
+import type { Registry } from '../../src/cluster/registry/registry.ts'
 import type { Entry } from '../../src/core/entry.ts'
 import type { RegistryFaults } from './registry.ts'
 import { Host, type World } from './world.ts'
@@ -137,11 +132,10 @@ export class Keepers {
   }
 }
 
-class KeeperClient extends RegistryProxy {
+class KeeperClient extends ForwardingRegistry {
   readonly #keepers: Keepers
   readonly #host: Host
   readonly #keeper: string
-  readonly #listeners = new Set<(notice: Notice) => void>()
   #unsubscribe: () => void = () => {}
 
   constructor(keepers: Keepers, host: Host, keeper: string) {
@@ -152,11 +146,11 @@ class KeeperClient extends RegistryProxy {
   }
 
   open(slots: number): Promise<void> {
-    return this.#send(async (registry) => {
+    return this.forward(async (registry) => {
       await registry.open(slots)
       this.#unsubscribe = registry.subscribe((notice) => {
         if (this.#keepers.cut.has(this.#host.name)) return
-        this.#host.after(1, () => this.#listeners.forEach((listener) => listener(notice)))
+        this.#host.after(1, () => this.listeners.notify(notice))
       })
     })
   }
@@ -165,21 +159,7 @@ class KeeperClient extends RegistryProxy {
     this.#unsubscribe()
   }
 
-  publish(notice: Notice): Promise<void> {
-    return this.#send((registry) => registry.publish(notice))
-  }
-
-  subscribe(listener: (notice: Notice) => void): () => void {
-    this.#listeners.add(listener)
-    return () => void this.#listeners.delete(listener)
-  }
-
-  protected call<V extends StateVerb>(verb: V, ...given: Given<V>): Promise<Result<V>> {
-    type Verb = (...given: Given<V>) => Promise<Result<V>>
-    return this.#send((registry) => (registry[verb] as Verb).apply(registry, given))
-  }
-
-  #send<T>(ask: (registry: KeptRegistry) => Promise<T>): Promise<T> {
+  protected forward<T>(ask: (registry: KeptRegistry) => Promise<T>): Promise<T> {
     return this.#keepers.exchange(this.#host, this.#keeper, CALL_TIMEOUT_MS, ask)
   }
 }

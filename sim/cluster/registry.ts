@@ -1,13 +1,8 @@
 import { skerryError } from '../../src/core/errors.ts'
 import { RegistryState } from '../../src/cluster/registry/state.ts'
 import type { RegistryData, StateVerbs } from '../../src/cluster/registry/state.ts'
-import {
-  type Given,
-  type StateVerb,
-  RegistryProxy,
-  type Result,
-} from '../../src/cluster/registry/proxy.ts'
-import type { Notice } from '../../src/cluster/registry/registry.ts'
+import { RegistryProxy, type StateVerb } from '../../src/cluster/registry/proxy.ts'
+import type { Given, Notice, Result } from '../../src/cluster/registry/registry.ts'
 import type { Host, World } from './world.ts'
 
 const CALL_TIMEOUT_MS = 400
@@ -90,7 +85,6 @@ export class RegistryServer {
 class RegistryClient extends RegistryProxy {
   readonly #server: RegistryServer
   readonly #host: Host
-  readonly #listeners = new Set<(notice: Notice) => void>()
 
   constructor(server: RegistryServer, host: Host) {
     super()
@@ -113,16 +107,9 @@ class RegistryClient extends RegistryProxy {
     })
   }
 
-  subscribe(listener: (notice: Notice) => void): () => void {
-    this.#listeners.add(listener)
-    return () => void this.#listeners.delete(listener)
-  }
-
   #receive(notice: Notice): void {
     if (this.#lost()) return
-    this.#host.after(this.#delayMs(), () => {
-      for (const listener of this.#listeners) listener(notice)
-    })
+    this.#host.after(this.#delayMs(), () => this.listeners.notify(notice))
   }
 
   protected call<V extends StateVerb>(verb: V, ...given: Given<V>): Promise<Result<V>> {

@@ -59,15 +59,13 @@ export class Cluster extends EventStream<ClusterEvent> {
     super(env, (error) => errorEvent(options.id, error))
     this.#parts = parts
     this.#workload = new Workload(registry, options.slots)
-    this.#replica = new Replica(
-      env,
-      registry,
-      slotAssignerFor({ ...options, algorithm: options.ring }, () => this.#workload.usedSlots()),
-      {
-        event: (event) => this.publish(event),
-        view: (view) => this.#onView(view),
-      },
+    const assigner = slotAssignerFor({ ...options, algorithm: options.ring }, () =>
+      this.#workload.usedSlots(),
     )
+    this.#replica = new Replica(env, registry, assigner, {
+      event: (event) => this.publish(event),
+      view: (view) => this.#onView(view),
+    })
     this.#monitor = options.monitor ? this.#newMonitor() : undefined
   }
 
@@ -100,7 +98,7 @@ export class Cluster extends EventStream<ClusterEvent> {
     try {
       await Promise.race([this.#openRegistry(), destroyed])
     } catch (error) {
-      this.#failStart()
+      if (this.#isStarting) this.#state = 'new'
       throw error
     }
     this.#state = 'started'
@@ -108,8 +106,8 @@ export class Cluster extends EventStream<ClusterEvent> {
     this.publish({ type: 'started', nodeId: this.#parts.options.id })
   }
 
-  #failStart(): void {
-    if (this.#state === 'starting') this.#state = 'new'
+  get #isStarting(): boolean {
+    return this.#state === 'starting'
   }
 
   async #openRegistry(): Promise<void> {

@@ -1,7 +1,7 @@
 import { Cluster, Redis } from 'ioredis'
 import type { ChainableCommander, RedisOptions as ClientOptions } from 'ioredis'
 import type { ConnectionOptions } from 'node:tls'
-import { messageOf, skerryError } from '../core/errors.ts'
+import { messageOf, skerryError, SkerryError } from '../core/errors.ts'
 import { severalNodesIn, withoutPassword } from './address.ts'
 
 /** The address of a Redis or Valkey, and how to connect. */
@@ -138,6 +138,16 @@ export async function subscribe(
     // Reconnects after a failed subscription, which tries again.
     client.subscribe(channel).then(resubscribed, () => client.disconnect(true))
   })
+}
+
+export function mastersOf(client: Client): Redis[] {
+  return client instanceof Cluster ? client.nodes('master') : [client]
+}
+
+/** True if Redis replied with an error, so the command changed nothing. */
+export function isRefusal(error: unknown): boolean {
+  const cause = error instanceof SkerryError ? error.cause : error
+  return cause instanceof Error && cause.name === 'ReplyError'
 }
 
 function fromUrl(url = 'redis://127.0.0.1:6379'): ClientOptions {

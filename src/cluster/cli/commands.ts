@@ -35,53 +35,42 @@ export function addCluster(program: Command): void {
     .option('--zone <zone>', 'the zone of the member')
     .option('--region <region>', 'the region of the member')
     .option('--weight <number>', 'its share of the work compared with others', Number)
-    .action(actWith((control, flags: JoinFlags, id, address) => join(control, flags, id, address)))
+    .action(act((control, flags: JoinFlags, id, address) => join(control, flags, id, address)))
   add('leave [id]', 'remove a member, by default the node asked').action(
-    actWith(async (control, flags, id) => printResult(flags, { left: await control.leave(id) })),
+    act(async (control, flags, id) => printResult(flags, { left: await control.leave(id) })),
   )
   add('drain [id]', 'move all work away from a member, by default the node asked').action(
-    actWith(async (control, flags, id) => printResult(flags, { drained: await control.drain(id) })),
+    act(async (control, flags, id) => printResult(flags, { drained: await control.drain(id) })),
   )
   add('owner <key>', 'show whose work a key is')
     .option('--count <number>', 'show so many nodes for it', whole, 1)
     .action(
-      actWith((control, flags: ClusterFlags & { count: number }, key) =>
+      act((control, flags: ClusterFlags & { count: number }, key) =>
         showOwner(control, flags, key!),
       ),
     )
   add('keys <id>', 'list the keys distributed to a member').action(
-    actWith((control, flags, id) => showKeys(control, flags, id!)),
+    act((control, flags, id) => showKeys(control, flags, id!)),
   )
   add('events', 'follow what happens, a line of JSON each').action(
-    actWith((control) => follow((signal) => control.events(signal))),
+    act((control) => follow((signal) => control.events(signal))),
   )
-}
-
-function act(command: (control: ClusterControl, flags: ClusterFlags) => Promise<void>) {
-  return (flags: ClusterFlags) => using(flags, (control) => command(control, flags))
 }
 
 /** Wraps a command. Commander passes its arguments, then the flags, then itself. */
-function actWith<F extends ClusterFlags>(
+function act<F extends ClusterFlags>(
   command: (control: ClusterControl, flags: F, first?: string, second?: string) => Promise<void>,
 ) {
-  return (...given: unknown[]) => {
+  return async (...given: unknown[]) => {
     const parts = given.slice(0, -1)
     const flags = parts.pop() as F
     const [first, second] = parts as (string | undefined)[]
-    return using(flags, (control) => command(control, flags, first, second))
-  }
-}
-
-async function using(
-  flags: ClusterFlags,
-  command: (control: ClusterControl) => Promise<void>,
-): Promise<void> {
-  const control = await controlOf(flags)
-  try {
-    await command(control)
-  } finally {
-    await control.close()
+    const control = await controlOf(flags)
+    try {
+      await command(control, flags, first, second)
+    } finally {
+      await control.close()
+    }
   }
 }
 

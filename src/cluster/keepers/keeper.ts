@@ -4,28 +4,14 @@ import { Ballot } from './ballot.ts'
 import { Followers } from './followers.ts'
 import { comparePositions } from './messages.ts'
 import type { KeeperMessage, KeeperReply, LogEntry, Position } from './messages.ts'
+import type { KeeperRecord, RowStore } from './row-store.ts'
 import type { Row } from '../registry/embedded.ts'
-
-export interface KeeperRecord {
-  readonly term: number
-  /** The candidate voted for in this term; empty if none. */
-  readonly vote: string
-  readonly position: Position
-}
-
-/** Storage for the Raft state and the registry's rows. Each write is atomic, and durable when it resolves. */
-export interface KeeperStore {
-  read(): Promise<KeeperRecord>
-  rows(): Promise<readonly Row[]>
-  write(record: KeeperRecord, rows?: readonly Row[]): Promise<void>
-  replace(record: KeeperRecord, rows: readonly Row[]): Promise<void>
-}
 
 export interface KeeperParts {
   readonly env: Env
   readonly id: string
   readonly peers: readonly string[]
-  readonly store: KeeperStore
+  readonly store: RowStore
   /** Sends a Raft message. Rejects on timeout. */
   ask(peer: string, message: KeeperMessage): Promise<KeeperReply>
   /**
@@ -37,8 +23,8 @@ export interface KeeperParts {
 }
 
 /** Bounds of the random election timeout. */
-export const ELECTION_MIN_MS = 1_000
-export const ELECTION_MAX_MS = 2_000
+const ELECTION_MIN_MS = 1_000
+const ELECTION_MAX_MS = 2_000
 const HEARTBEAT_MS = 250
 
 /**

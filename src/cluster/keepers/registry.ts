@@ -2,14 +2,10 @@ import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { LEASE_MARGIN } from '../health/monitor.ts'
 import { EmbeddedRegistry } from '../registry/embedded.ts'
-import { NoticeListeners } from '../registry/notices.ts'
-import { type Given, type StateVerb, RegistryProxy, type Result } from '../registry/proxy.ts'
-import type { Notice } from '../registry/registry.ts'
+import { ForwardingRegistry } from '../registry/proxy.ts'
 import { Keeper } from './keeper.ts'
 import type { KeeperMessage, KeeperReply } from './messages.ts'
 import type { RowStore } from './row-store.ts'
-
-type Verb<V extends StateVerb> = (...given: Given<V>) => Promise<Result<V>>
 
 export interface KeptRegistryParts {
   readonly env: Env
@@ -26,10 +22,9 @@ export interface KeptRegistryParts {
  * One node of a Raft-replicated registry. The leader serves all calls from memory. Before it replies, changes are
  * durable on a majority, and a majority has confirmed its leadership. So a deposed leader can't grant a slot.
  */
-export class KeptRegistry extends RegistryProxy {
+export class KeptRegistry extends ForwardingRegistry {
   readonly #parts: KeptRegistryParts
   readonly #keeper: Keeper
-  readonly #listeners = new NoticeListeners()
   #leaderTerm: { readonly term: number; readonly registry: EmbeddedRegistry } | undefined
 
   /** @param KeeperClass lets tests substitute a faulty Raft implementation */
@@ -56,23 +51,11 @@ export class KeptRegistry extends RegistryProxy {
   }
 
   async open(slots: number): Promise<void> {
-    await this.#serve((registry) => registry.open(slots))
+    await this.forward((registry) => registry.open(slots))
   }
 
   async close(): Promise<void> {
     await this.#keeper.close()
-  }
-
-  async publish(notice: Notice): Promise<void> {
-    await this.#serve((registry) => registry.publish(notice))
-  }
-
-  subscribe(listener: (notice: Notice) => void): () => void {
-    return this.#listeners.subscribe(listener)
-  }
-
-  protected call<V extends StateVerb>(verb: V, ...given: Given<V>): Promise<Result<V>> {
-    return this.#serve((registry) => (registry[verb] as Verb<V>).apply(registry, given))
   }
 
   get #leading() {
@@ -80,7 +63,7 @@ export class KeptRegistry extends RegistryProxy {
     throw skerryError('REGISTRY_ELSEWHERE', this.#keeper.leader || 'nobody leads at the moment')
   }
 
-  async #serve<T>(verb: (registry: EmbeddedRegistry) => Promise<T>): Promise<T> {
+  protected async forward<T>(verb: (registry: EmbeddedRegistry) => Promise<T>): Promise<T> {
     const { term, registry } = this.#leading
     const answer = await verb(registry)
     await this.#keeper.confirm(term)
@@ -95,7 +78,7 @@ export class KeptRegistry extends RegistryProxy {
       ...{ shared: true, openStore: async () => rows.store },
       write: (changed) => this.#keeper.write(term, changed),
     })
-    registry.subscribe((notice) => this.#listeners.notify(notice))
+    registry.subscribe((notice) => this.listeners.notify(notice))
     await registry.open(slots)
     await this.#keeper.confirm(term)
     this.#leaderTerm = { term, registry }

@@ -1,5 +1,13 @@
 import { ROW_FOLDERS, type RegistryStore, type Row, TABLE } from '../registry/embedded.ts'
-import type { KeeperRecord, KeeperStore } from './keeper.ts'
+import type { Position } from './messages.ts'
+
+/** A Raft node's persistent state. */
+export interface KeeperRecord {
+  readonly term: number
+  /** The candidate voted for in this term; empty if none. */
+  readonly vote: string
+  readonly position: Position
+}
 
 const RECORD = 'cluster/keeper'
 
@@ -7,7 +15,8 @@ const EMPTY: KeeperRecord = { term: 0, vote: '', position: { term: 0, index: 0 }
 /** Initial Raft state for data from a single-node registry. Its log position wins elections against empty nodes. */
 const SINGLE_NODE: KeeperRecord = { term: 0, vote: '', position: { term: 0, index: 1 } }
 
-export class RowStore implements KeeperStore {
+/** Stores the Raft state with the registry's rows. Each write is atomic, and durable when it resolves. */
+export class RowStore {
   readonly store: RegistryStore
 
   constructor(store: RegistryStore) {

@@ -1,11 +1,8 @@
 import { type Env, elapsedMs } from '../../core/env.ts'
 import { skerryError, SkerryError } from '../../core/errors.ts'
 import { Pledge } from '../../core/pledge.ts'
-import { NoticeListeners } from '../registry/notices.ts'
-import { type Given, type StateVerb, RegistryProxy, type Result } from '../registry/proxy.ts'
-import type { Notice, Registry } from '../registry/registry.ts'
-
-type Verb<V extends StateVerb> = (...given: Given<V>) => Promise<Result<V>>
+import { ForwardingRegistry } from '../registry/proxy.ts'
+import type { Registry } from '../registry/registry.ts'
 
 /** Time limit for finding the leader. */
 const SEARCH_MS = 4_000
@@ -21,10 +18,9 @@ interface LeaderConnection {
 }
 
 /** Client of a Raft-replicated registry. Sends each call to the current leader. */
-export class SeveralRegistry extends RegistryProxy {
+export class SeveralRegistry extends ForwardingRegistry {
   readonly #env: Env
   readonly #connectors: readonly (() => Registry)[]
-  readonly #listeners = new NoticeListeners()
   #leader: LeaderConnection | undefined
   #search: Promise<void> | undefined
   #slots = 0
@@ -39,7 +35,7 @@ export class SeveralRegistry extends RegistryProxy {
 
   async open(slots: number): Promise<void> {
     this.#slots = slots
-    await this.#ask((registry) => registry.head())
+    await this.forward((registry) => registry.head())
   }
 
   async close(): Promise<void> {
@@ -48,20 +44,8 @@ export class SeveralRegistry extends RegistryProxy {
     await this.#leader?.registry.close()
   }
 
-  async publish(notice: Notice): Promise<void> {
-    await this.#ask((registry) => registry.publish(notice))
-  }
-
-  subscribe(listener: (notice: Notice) => void): () => void {
-    return this.#listeners.subscribe(listener)
-  }
-
-  protected call<V extends StateVerb>(verb: V, ...given: Given<V>): Promise<Result<V>> {
-    return this.#ask((registry) => (registry[verb] as Verb<V>).apply(registry, given))
-  }
-
   /** Sends a call to the leader, and again after a failure. All calls are safe to repeat. */
-  async #ask<T>(verb: (registry: Registry) => Promise<T>): Promise<T> {
+  protected async forward<T>(verb: (registry: Registry) => Promise<T>): Promise<T> {
     const until = elapsedMs(this.#env) + SEARCH_MS
     for (;;) {
       if (this.#isClosed) throw skerryError('CLUSTER_CLOSED')
@@ -123,7 +107,7 @@ export class SeveralRegistry extends RegistryProxy {
     for (const make of this.#connectors) void poll(make)
     const registry = await found.promise
     const lost = this.#leader
-    registry.subscribe((notice) => this.#listeners.notify(notice))
+    registry.subscribe((notice) => this.listeners.notify(notice))
     this.#leader = { registry, superseded: new Pledge() }
     lost?.superseded.reject(skerryError('REGISTRY_UNAVAILABLE', 'another node leads by now'))
     await lost?.registry.close()

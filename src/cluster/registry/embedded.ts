@@ -3,15 +3,16 @@ import type { DamageHealth } from '../../store/disk-health.ts'
 import type { Store } from '../../store/store.ts'
 import { RegistryState, type RegistryData, type StateVerbs } from './state.ts'
 import { type Member, parseMember } from '../member.ts'
-import { NoticeListeners } from './notices.ts'
-import { type Given, type StateVerb, RegistryProxy, type Result } from './proxy.ts'
+import { RegistryProxy, type StateVerb } from './proxy.ts'
 import type {
   Checkpoint,
   CheckpointAnswer,
   ClaimAnswer,
   CommitAnswer,
+  Given,
   Notice,
   Proposal,
+  Result,
   Right,
   Snapshot,
 } from './registry.ts'
@@ -54,9 +55,7 @@ export interface EmbeddedOptions {
  */
 export class EmbeddedRegistry extends RegistryProxy {
   readonly #env: Env
-  readonly #newState: (state?: RegistryData) => RegistryState
   readonly #options: EmbeddedOptions
-  readonly #listeners = new NoticeListeners()
   readonly #faults: Error[] = []
   #state: RegistryState
   #store: RegistryStore | undefined
@@ -70,17 +69,8 @@ export class EmbeddedRegistry extends RegistryProxy {
   constructor(env: Env, options: EmbeddedOptions = {}) {
     super()
     this.#env = env
-    const nowMs = (): number => Number(env.now() / NS_PER_MS)
-    this.#newState = (state) => {
-      // Only workers of other processes can hold rights from an earlier run, and only if rights were
-      // ever granted.
-      const mayBeHeld = state === undefined || this.#reservedEpoch > 0
-      const isWhole = state !== undefined && !this.#isRewound && this.#faults.length === 0
-      const recovering = options.shared === true && mayBeHeld && (isWhole ? 'whole' : true)
-      return new RegistryState(randomId(env), nowMs, recovering, state)
-    }
-    this.#state = this.#newState()
     this.#options = options
+    this.#state = this.#newState()
   }
 
   async open(slots: number): Promise<void> {
@@ -199,16 +189,21 @@ export class EmbeddedRegistry extends RegistryProxy {
   }
 
   async publish(notice: Notice): Promise<void> {
-    this.#listeners.notify(notice)
-  }
-
-  subscribe(listener: (notice: Notice) => void): () => void {
-    return this.#listeners.subscribe(listener)
+    this.listeners.notify(notice)
   }
 
   protected async call<V extends StateVerb>(verb: V, ...given: Given<V>): Promise<Result<V>> {
     const state: StateVerbs = this.#state
     return state[verb](...given)
+  }
+
+  #newState(data?: RegistryData): RegistryState {
+    // Other processes can hold slots from an earlier run only if slots were ever granted.
+    const mayBeHeld = data === undefined || this.#reservedEpoch > 0
+    const isWhole = data !== undefined && !this.#isRewound && this.#faults.length === 0
+    const recovering = this.#options.shared === true && mayBeHeld && (isWhole ? 'whole' : true)
+    const nowMs = (): number => Number(this.#env.now() / NS_PER_MS)
+    return new RegistryState(randomId(this.#env), nowMs, recovering, data)
   }
 
   async #inTurn<T>(step: () => Promise<T>): Promise<T> {

@@ -1,30 +1,35 @@
+import { NoticeListeners } from './notices.ts'
 import type {
   Checkpoint,
   CheckpointAnswer,
+  Given,
   Leadership,
   Notice,
   Proposal,
   Registry,
+  Result,
   Right,
   Session,
   Snapshot,
 } from './registry.ts'
 
 export type StateVerb = Exclude<keyof Registry, 'open' | 'close' | 'publish' | 'subscribe'>
-export type Given<V extends keyof Registry> = Parameters<Required<Registry>[V]>
-export type Result<V extends keyof Registry> = Awaited<ReturnType<Required<Registry>[V]>>
 
 /**
  * Base class that forwards registry methods to `call`. Subclasses implement `call` on in-memory state or over the
  * network, and override methods that need more.
  */
 export abstract class RegistryProxy implements Required<Registry> {
+  protected readonly listeners = new NoticeListeners()
+
   protected abstract call<V extends StateVerb>(verb: V, ...given: Given<V>): Promise<Result<V>>
 
   abstract open(slots: number): Promise<void>
   abstract close(): Promise<void>
   abstract publish(notice: Notice): Promise<void>
-  abstract subscribe(listener: (notice: Notice) => void): () => void
+  subscribe(listener: (notice: Notice) => void): () => void {
+    return this.listeners.subscribe(listener)
+  }
 
   head(): Promise<Result<'head'>> {
     return this.call('head')
@@ -116,5 +121,19 @@ export abstract class RegistryProxy implements Required<Registry> {
 
   saveCheckpoint(session: string, right: Right, checkpoint: Checkpoint): Promise<CheckpointAnswer> {
     return this.call('saveCheckpoint', session, right, checkpoint)
+  }
+}
+
+/** Base class of registries that pass every call to another registry, chosen by `forward`. */
+export abstract class ForwardingRegistry extends RegistryProxy {
+  protected abstract forward<T>(call: (registry: Registry) => Promise<T>): Promise<T>
+
+  publish(notice: Notice): Promise<void> {
+    return this.forward((registry) => registry.publish(notice))
+  }
+
+  protected call<V extends StateVerb>(verb: V, ...given: Given<V>): Promise<Result<V>> {
+    type Method = (...given: Given<V>) => Promise<Result<V>>
+    return this.forward((registry) => (registry[verb] as Method).apply(registry, given))
   }
 }

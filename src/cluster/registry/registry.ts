@@ -75,6 +75,9 @@ export interface Registry extends Partial<Checkpoints> {
   subscribe(listener: (notice: Notice) => void): () => void
 }
 
+export type Given<V extends keyof Registry> = Parameters<Required<Registry>[V]>
+export type Result<V extends keyof Registry> = Awaited<ReturnType<Required<Registry>[V]>>
+
 /** The progress of jobs, by key. Optional for a custom registry. */
 export interface Checkpoints {
   checkpoint(key: string): Promise<string | undefined>

@@ -4,10 +4,9 @@ import type { SecureContextOptions } from 'node:tls'
 import { addressAt } from '../../core/address.ts'
 import { errorCodes, messageOf, skerryError, SkerryError } from '../../core/errors.ts'
 import type { ErrorCode } from '../../core/errors.ts'
-import { Agents, exchange, type SignedRequest } from '../http-exchange.ts'
-import { NoticeListeners } from './notices.ts'
-import { type Given, type StateVerb, RegistryProxy, type Result } from './proxy.ts'
-import type { Notice } from './registry.ts'
+import { Agents, exchange, type Reply, type SignedRequest } from '../http-exchange.ts'
+import { RegistryProxy, type StateVerb } from './proxy.ts'
+import type { Given, Notice, Result } from './registry.ts'
 import { readResult, type RegistryVerb, requestText } from './verbs.ts'
 
 /** The address of a registry hosted by another Skerry server. */
@@ -38,7 +37,6 @@ const LINE_MAX = 65_536
 export class RemoteRegistry extends RegistryProxy {
   readonly #options: RemoteOptions
   readonly #agents = new Agents()
-  readonly #listeners = new NoticeListeners()
   #stream: http.ClientRequest | undefined
   #reconnect: NodeJS.Timeout | undefined
   #isClosed = false
@@ -90,37 +88,20 @@ export class RemoteRegistry extends RegistryProxy {
     await this.#ask('publish', notice)
   }
 
-  subscribe(listener: (notice: Notice) => void): () => void {
-    return this.#listeners.subscribe(listener)
-  }
-
   protected call<V extends StateVerb>(verb: V, ...given: Given<V>): Promise<Result<V>> {
     return this.#ask(verb, ...given)
   }
 
   async #ask<V extends RegistryVerb>(verb: V, ...given: Given<V>): Promise<Result<V>> {
-    const { url, name, timeoutMs = TIMEOUT_MS, headers, tls } = this.#options
-    const path = registryPath(name)
     const body = requestText(verb, given)
     try {
-      const reply = await exchange({
-        ...{
-          url: new URL(addressAt(url, path)),
-          method: 'POST',
-          body,
-          agents: this.#agents,
-          timeoutMs,
-        },
-        headers: headers?.({ url, method: 'POST', path, body }),
-        tls: tls?.(),
-        maxBytes: REPLY_BYTES_MAX,
-      })
+      const reply = await postToRegistry(this.#options, body, this.#agents, REPLY_BYTES_MAX)
       const answer: unknown = JSON.parse(reply.body)
       if (reply.status === 200 && Array.isArray(answer)) return readResult(verb, answer)
       throw refusal(answer, reply.status)
     } catch (error) {
       if (error instanceof SkerryError && PERMANENT_ERRORS.includes(error.code)) throw error
-      throw skerryError('REGISTRY_UNAVAILABLE', `${url}: ${messageOf(error)}`)
+      throw skerryError('REGISTRY_UNAVAILABLE', `${this.#options.url}: ${messageOf(error)}`)
     }
   }
 
@@ -177,7 +158,7 @@ export class RemoteRegistry extends RegistryProxy {
       const lines = (rest + chunk).split('\n')
       rest = lines.pop() ?? ''
       if (rest.length > LINE_MAX) response.destroy()
-      for (const line of lines) if (line !== '') this.#listeners.receive(line)
+      for (const line of lines) if (line !== '') this.listeners.receive(line)
     })
     response.on('error', () => undefined)
   }
@@ -196,8 +177,18 @@ function refusal(answer: unknown, status: number): Error {
   return isKnown ? new SkerryError(code as ErrorCode, status, text) : new Error(text)
 }
 
-export function registryPath(name: string): string {
-  return pathOf(REGISTRY_PATH, name)
+export function postToRegistry(
+  { url, name, timeoutMs = TIMEOUT_MS, headers, tls }: RemoteOptions,
+  body: string,
+  agents: Agents,
+  maxBytes: number,
+): Promise<Reply> {
+  const path = pathOf(REGISTRY_PATH, name)
+  return exchange({
+    ...{ url: new URL(addressAt(url, path)), method: 'POST', body, agents, timeoutMs, maxBytes },
+    headers: headers?.({ url, method: 'POST', path, body }),
+    tls: tls?.(),
+  })
 }
 
 function pathOf(path: string, name: string): string {

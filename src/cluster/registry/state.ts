@@ -1,6 +1,6 @@
 import { skerryError } from '../../core/errors.ts'
 import type { Member } from '../member.ts'
-import type { Given, StateVerb, Result } from './proxy.ts'
+import type { StateVerb } from './proxy.ts'
 import { LOG_LENGTH } from './registry.ts'
 import type {
   Change,
@@ -8,9 +8,11 @@ import type {
   CheckpointAnswer,
   ClaimAnswer,
   CommitAnswer,
+  Given,
   Head,
   Leadership,
   Proposal,
+  Result,
   Right,
   Session,
   SessionAnswer,

@@ -1,13 +1,14 @@
 import { skerryError } from '../../core/errors.ts'
 import { parseMember } from '../member.ts'
 import type { Member } from '../member.ts'
-import type { Given, Result } from './proxy.ts'
 import type {
   Checkpoint,
+  Given,
   Leadership,
   Notice,
   Proposal,
   Registry,
+  Result,
   Right,
   Session,
   Snapshot,

@@ -1,7 +1,7 @@
-import { crc32 } from './hash.ts'
+import { md5 } from '@noble/hashes/legacy.js'
+import { crc32, utf8 } from './hash.ts'
 import { NodeRing } from './ring.ts'
 import type { RingMember } from './ring.ts'
-import { digestPoints, keyPoint } from './ketama.ts'
 
 /** The hash functions of a ring. Points are unsigned 32-bit integers. */
 interface PointRule {
@@ -17,6 +17,28 @@ export const crc32Rule: PointRule = {
 
 /** The rule of libketama (Richard Jones, last.fm): four points from each MD5 of `"<id>-<i>"`. */
 export const ketamaRule: PointRule = { points: digestPoints, hash: keyPoint }
+
+const POINTS_PER_DIGEST = 4
+
+function digestPoints(id: string, count: number): number[] {
+  const points: number[] = []
+  for (let index = 0; points.length < count; index++) {
+    const digest = md5(utf8(`${id}-${index}`))
+    for (let part = 0; part < POINTS_PER_DIGEST && points.length < count; part++) {
+      points.push(littleEndian(digest, part * 4))
+    }
+  }
+  return points
+}
+
+function keyPoint(key: string): number {
+  return littleEndian(md5(utf8(key)), 0)
+}
+
+function littleEndian(bytes: Uint8Array, at: number): number {
+  const value = bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)
+  return value >>> 0
+}
 
 /** Number of upper hash bits that index the ring, to narrow the binary search. */
 const INDEX_BITS = 16

@@ -17,7 +17,7 @@ import type { Logger } from '../../server/log.ts'
 import type { PeerHeaders } from '../../server/trust/credentials.ts'
 import type { PeerTls } from '../../server/access/tls.ts'
 import { addressOf, type ResolvedServerCluster } from './options.ts'
-import { Keeping } from './keeping.ts'
+import { type Keeping, startKeeping } from './keeping.ts'
 import { distantRegistry, keepersIn, ownRegistry } from './registries.ts'
 
 export interface MembershipParts {
@@ -221,7 +221,7 @@ export class Membership {
     })
     if (own === undefined) return undefined
     const failed = (error: unknown): void => this.#noteError(error)
-    return Keeping.start({ ...this.#parts, options, failed }, own, keepers)
+    return startKeeping({ ...this.#parts, options, failed }, own, keepers)
   }
 
   #onJoined(): void {

@@ -9,9 +9,8 @@ import type { StoreEngine } from '../../store/store-engine.ts'
 import { supersedeEpochs } from '../registry/embedded.ts'
 import { Membership } from './membership.ts'
 import { clusterMetrics } from './metrics.ts'
-import { operations } from './operations.ts'
 import { resolveServerCluster, type ServerClusterOptions } from './options.ts'
-import { clusterRoutes } from './routes.ts'
+import { clusterRoutes, operations } from './routes.ts'
 
 /** The node's start waits this long for the join, which then continues in the background. */
 const JOIN_MS = 5000

@@ -2,6 +2,7 @@ import type { FastifyInstance, FastifyReply } from 'fastify'
 import type { ClusterEvent } from '../view/events.ts'
 import type { Member, MemberInput } from '../member.ts'
 import { messageOf, skerryError } from '../../core/errors.ts'
+import { act, look, NDJSON, type Operation } from '../../server/openapi/operations.ts'
 import type { LiveStream, Streams } from '../../server/streams.ts'
 import type { Membership } from './membership.ts'
 import { registryRoutes } from './registry.ts'
@@ -11,6 +12,30 @@ type Query = Readonly<Record<string, string | undefined>>
 /** Maximum number of nodes that an owner lookup may request for one key. */
 const NODES_MAX = 1_000
 const KEYS_BODY_LIMIT_BYTES = 32 * 1024 * 1024
+
+export const operations: Record<string, Operation> = {
+  'GET /_skerry/cluster': look('How the cluster is.'),
+  'GET /_skerry/cluster/members': look('Its members.'),
+  'GET /_skerry/cluster/owner': look('Who owns a key.', 'key', 'n'),
+  'GET /_skerry/cluster/health': look('How a member is.', 'id'),
+  'GET /_skerry/cluster/keys': look('Which keys a member has.', 'id'),
+  'GET /_skerry/cluster/events': {
+    summary: 'What happens, a line each.',
+    answers: { 200: NDJSON },
+  },
+  'POST /_skerry/cluster/join': act('Adds a member.'),
+  'POST /_skerry/cluster/leave': act('Removes a member.'),
+  'POST /_skerry/cluster/drain': act('Takes the work off a member.'),
+  'POST /_skerry/cluster/reset': act('Forgets the failures of a member.'),
+  'POST /_skerry/cluster/ping': act('Asks a member whether it lives.'),
+  'POST /_skerry/cluster/distribute': act('Adds keys to deal out.'),
+  'POST /_skerry/cluster/release': act('Removes keys.'),
+  'POST /_skerry/cluster/registry': act('One verb of the registry, for other nodes.'),
+  'GET /_skerry/cluster/registry/notices': {
+    summary: 'Notices of the registry, for other nodes.',
+    answers: { 200: NDJSON },
+  },
+}
 
 /** Serves the routes of `docs/features/cluster.md`, as a Fastify plugin. Any node answers for the whole cluster. */
 export function clusterRoutes(membership: Membership, streams: Streams) {
@@ -44,10 +69,10 @@ function memberRoutes(app: FastifyInstance, membership: Membership): void {
     drain: (id: string) => membership.cluster.drain(id),
     reset: (id: string) => membership.cluster.resetNodeFailures(id),
   }
-  for (const [verb, act] of Object.entries(verbs)) {
+  for (const [verb, change] of Object.entries(verbs)) {
     app.post<{ Body: unknown }>(`/_skerry/cluster/${verb}`, async ({ body }) => {
       const id = textOf(fieldsOf(body ?? {})['id'] ?? membership.cluster.options.id, 'id')
-      await act(id)
+      await change(id)
       return { id }
     })
   }

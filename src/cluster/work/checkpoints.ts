@@ -1,67 +1,88 @@
 import { type Env, elapsedMs } from '../../core/env.ts'
-import { skerryError } from '../../core/errors.ts'
+import { messageOf, skerryError } from '../../core/errors.ts'
 import type { Registry, Right } from '../registry/registry.ts'
 
+/** Maximum length of a checkpoint's JSON, in characters. */
+const CHECKPOINT_MAX = 65_536
 const RETRY_MS = 200
 
-export interface CheckpointsParts {
+/** A value that moves with a job from worker to worker, until the key is released. */
+export interface JobCheckpoint {
+  /** Reads the last saved value; undefined if there is none. */
+  get(): Promise<unknown>
+  /**
+   * Saves a value whose JSON has at most 65,536 characters.
+   *
+   * @throws SKERRY_JOB_MOVED if this worker no longer owns the key; nothing was written
+   * @throws SKERRY_CHECKPOINT_INVALID
+   */
+  set(value: unknown): Promise<void>
+}
+
+/** The parts of a worker that checkpoints use. */
+export interface CheckpointContext {
   readonly env: Env
   readonly registry: Registry
-  readonly options: { readonly leaseMs: number }
+  readonly leaseMs: number
+  /** The worker's session while it holds the slot, including during a handover. */
+  sessionFor(right: Right): string | undefined
+  /** Sends a heartbeat now, which re-registers the worker's slots after a registry restart. */
+  beatNow(): void
 }
 
-export interface CheckpointsHost {
-  session(): string | undefined
-  /** True while the worker holds the slot's lease, including during a handover. */
-  mayWrite(right: Right): boolean
-  /** Triggers an immediate heartbeat, which re-registers the worker's slots after a registry restart. */
-  look(): void
+export function checkpointOf(worker: CheckpointContext, key: string, right: Right): JobCheckpoint {
+  const { registry } = worker
+  return {
+    async get() {
+      const { text } = await retried(worker, async () => ({
+        text: await registry.checkpoint?.(key),
+      }))
+      return text === undefined ? undefined : (JSON.parse(text) as unknown)
+    },
+    async set(value) {
+      const text = textOf(value)
+      const answer = await retried(worker, async () => {
+        const session = worker.sessionFor(right)
+        if (session === undefined) return 'moved'
+        const saved = await registry.saveCheckpoint?.(session, right, { key, text })
+        if (saved !== 'unknown') return saved
+        worker.beatNow()
+        return undefined
+      })
+      if (answer === 'moved') throw skerryError('JOB_MOVED', key)
+    },
+  }
 }
 
-/** Reads and writes a worker's checkpoints. Retries for one lease period while the registry is unreachable. */
-export class WorkerCheckpoints {
-  readonly #parts: CheckpointsParts
-  readonly #host: CheckpointsHost
-
-  constructor(parts: CheckpointsParts, host: CheckpointsHost) {
-    this.#parts = parts
-    this.#host = host
+/** Retries a registry call until it returns a result, for at most one lease. */
+async function retried<T>(
+  { env, registry, leaseMs }: CheckpointContext,
+  call: () => Promise<T | undefined>,
+): Promise<T> {
+  if (!registry.checkpoint || !registry.saveCheckpoint) {
+    throw skerryError('REGISTRY_UNAVAILABLE', 'it keeps no checkpoints')
   }
-
-  read(key: string): Promise<string | undefined> {
-    return this.#withRetries(async (registry) => ({ text: await registry.checkpoint?.(key) })).then(
-      ({ text }) => text,
-    )
-  }
-
-  async write(key: string, right: Right, text: string): Promise<void> {
-    const answer = await this.#withRetries(async (registry) => {
-      const session = this.#host.session()
-      if (session === undefined || !this.#host.mayWrite(right)) return 'moved'
-      const saved = await registry.saveCheckpoint?.(session, right, { key, text })
-      if (saved !== 'unknown') return saved
-      this.#host.look()
-      return undefined
-    })
-    if (answer === 'moved') throw skerryError('JOB_MOVED', key)
-  }
-
-  /** Retries a registry call until it returns a result, for at most one lease period. */
-  async #withRetries<T>(step: (registry: Registry) => Promise<T | undefined>): Promise<T> {
-    const { env, registry, options } = this.#parts
-    if (!registry.checkpoint || !registry.saveCheckpoint) {
-      throw skerryError('REGISTRY_UNAVAILABLE', 'it keeps no checkpoints')
+  const until = elapsedMs(env) + leaseMs
+  for (;;) {
+    try {
+      const answer = await call()
+      if (answer !== undefined) return answer
+      if (elapsedMs(env) >= until) throw skerryError('REGISTRY_UNAVAILABLE', 'it recovers')
+    } catch (error) {
+      if (elapsedMs(env) >= until) throw error
     }
-    const until = elapsedMs(env) + options.leaseMs
-    for (;;) {
-      try {
-        const answer = await step(registry)
-        if (answer !== undefined) return answer
-        if (elapsedMs(env) >= until) throw skerryError('REGISTRY_UNAVAILABLE', 'it recovers')
-      } catch (error) {
-        if (elapsedMs(env) >= until) throw error
-      }
-      await new Promise<void>((resolve) => void env.setTimer(RETRY_MS, resolve))
-    }
+    await new Promise<void>((resolve) => void env.setTimer(RETRY_MS, resolve))
   }
+}
+
+function textOf(value: unknown): string {
+  let why = 'it has no JSON form'
+  try {
+    const text = JSON.stringify(value) as string | undefined
+    if (text !== undefined && text.length <= CHECKPOINT_MAX) return text
+    if (text !== undefined) why = `it has ${text.length} characters of at most ${CHECKPOINT_MAX}`
+  } catch (error) {
+    why = messageOf(error)
+  }
+  throw skerryError('CHECKPOINT_INVALID', why)
 }

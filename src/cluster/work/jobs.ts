@@ -1,10 +1,10 @@
 import { backoffMs } from '../../core/backoff.ts'
-import type { Env } from '../../core/env.ts'
 import { messageOf, skerryError } from '../../core/errors.ts'
 import type { Right } from '../registry/registry.ts'
 
-/** Maximum length of a checkpoint's JSON, in characters. */
-const CHECKPOINT_MAX = 65_536
+import { type CheckpointContext, checkpointOf, type JobCheckpoint } from './checkpoints.ts'
+
+export type { JobCheckpoint }
 
 export interface Job {
   /** Aborted once the job must end: its key moves or was released, or the worker stops. */
@@ -15,27 +15,12 @@ export interface Job {
   readonly checkpoint: JobCheckpoint
 }
 
-/** A value that moves with a job from worker to worker, until the key is released. */
-export interface JobCheckpoint {
-  /** Reads the last saved value; undefined if there is none. */
-  get(): Promise<unknown>
-  /**
-   * Saves a value whose JSON has at most 65,536 characters.
-   * @throws SKERRY_JOB_MOVED if this worker no longer owns the key; nothing was written
-   * @throws SKERRY_CHECKPOINT_INVALID
-   */
-  set(value: unknown): Promise<void>
-}
-
 /** Works on one key until `job.signal` is aborted. */
 export type JobFunction = (key: string, job: Job) => unknown
 
-export interface JobsHost {
-  readonly env: Env
+interface JobContext extends CheckpointContext {
   /** The worker's current keys, each with its slot and epoch. */
   keys(): ReadonlyMap<string, Right>
-  readCheckpoint(key: string): Promise<string | undefined>
-  writeCheckpoint(key: string, right: Right, text: string): Promise<void>
   failed(error: unknown): void
 }
 
@@ -46,18 +31,18 @@ interface Running {
 }
 
 export class Jobs {
-  readonly #host: JobsHost
+  readonly #worker: JobContext
   readonly #work: JobFunction
   readonly #running = new Map<string, Running>()
 
-  constructor(host: JobsHost, work: JobFunction) {
-    this.#host = host
+  constructor(worker: JobContext, work: JobFunction) {
+    this.#worker = worker
     this.#work = work
   }
 
   /** Starts jobs for new keys, and aborts those of lost keys. */
   reconcile(): void {
-    const keys = this.#host.keys()
+    const keys = this.#worker.keys()
     for (const [key, { right, abort }] of this.#running) {
       if (keys.get(key)?.epoch !== right.epoch) abort.abort()
     }
@@ -85,7 +70,7 @@ export class Jobs {
   /** Runs a job with retries. Resolves only after the abort, so that a finished job is not started again. */
   async #run(key: string, { right, abort }: Running): Promise<void> {
     const { signal } = abort
-    const job = { signal, epoch: right.epoch, checkpoint: this.#checkpoint(key, right) }
+    const job = { signal, epoch: right.epoch, checkpoint: checkpointOf(this.#worker, key, right) }
     for (let failures = 1; !signal.aborted; failures++) {
       try {
         await this.#work(key, job)
@@ -93,8 +78,8 @@ export class Jobs {
       } catch (error) {
         // Errors after an abort are expected.
         if (signal.aborted) return
-        this.#host.failed(skerryError('JOB_FAILED', key, messageOf(error)))
-        await this.#pause(backoffMs(failures, this.#host.env.random()), signal)
+        this.#worker.failed(skerryError('JOB_FAILED', key, messageOf(error)))
+        await this.#pause(backoffMs(failures, this.#worker.env.random()), signal)
       }
     }
     await aborted(signal)
@@ -107,19 +92,9 @@ export class Jobs {
         signal.removeEventListener('abort', end)
         resolve()
       }
-      const cancel = this.#host.env.setTimer(delayMs, end)
+      const cancel = this.#worker.env.setTimer(delayMs, end)
       signal.addEventListener('abort', end)
     })
-  }
-
-  #checkpoint(key: string, right: Right): JobCheckpoint {
-    return {
-      get: async () => {
-        const text = await this.#host.readCheckpoint(key)
-        return text === undefined ? undefined : (JSON.parse(text) as unknown)
-      },
-      set: async (value) => this.#host.writeCheckpoint(key, right, textOf(value)),
-    }
   }
 }
 
@@ -128,16 +103,4 @@ function aborted(signal: AbortSignal): Promise<void> {
     if (signal.aborted) resolve()
     else signal.addEventListener('abort', () => resolve(), { once: true })
   })
-}
-
-function textOf(value: unknown): string {
-  let why = 'it has no JSON form'
-  try {
-    const text = JSON.stringify(value) as string | undefined
-    if (text !== undefined && text.length <= CHECKPOINT_MAX) return text
-    if (text !== undefined) why = `it has ${text.length} characters of at most ${CHECKPOINT_MAX}`
-  } catch (error) {
-    why = messageOf(error)
-  }
-  throw skerryError('CHECKPOINT_INVALID', why)
 }

@@ -9,7 +9,6 @@ import type { Replica } from '../view/replica.ts'
 import { slotOf } from '../ring/slots.ts'
 import { HeldKeys } from './held-keys.ts'
 import { type JobFunction, Jobs } from './jobs.ts'
-import { WorkerCheckpoints } from './checkpoints.ts'
 import { Workforce, workersOf } from './workforce.ts'
 
 /** A slot newly granted to this worker, with its current keys. */
@@ -84,7 +83,6 @@ export class Worker extends EventStream<WorkerEvent> {
   readonly #unreleased = new Set<number>()
   readonly #workforce: Workforce
   readonly #keys: HeldKeys
-  readonly #checkpoints: WorkerCheckpoints
   #jobs: Jobs | undefined
   #flagging: Promise<void> | undefined
   #session: string | undefined
@@ -98,11 +96,6 @@ export class Worker extends EventStream<WorkerEvent> {
     this.#parts = parts
     this.#workforce = new Workforce(parts.env, parts.replica)
     this.#keys = new HeldKeys(parts.env, parts.registry, parts.options.leaseMs)
-    this.#checkpoints = new WorkerCheckpoints(parts, {
-      session: () => this.#session,
-      mayWrite: (right) => this.#mayFinish(right),
-      look: () => this.look(),
-    })
     const periodMs = parts.options.leaseMs / BEATS_PER_LEASE
     this.#task = new PeriodicTask(parts.env, periodMs, () => this.#step())
   }
@@ -137,13 +130,13 @@ export class Worker extends EventStream<WorkerEvent> {
    */
   async run(work: JobFunction): Promise<void> {
     if (this.#jobs) throw skerryError('OPTION_INVALID', 'run', 'a function', 'it runs one already')
-    const { env } = this.#parts
+    const { env, registry, options } = this.#parts
     this.#jobs = new Jobs(
       {
-        env,
+        ...{ env, registry, leaseMs: options.leaseMs },
         keys: () => this.#heldKeys(),
-        readCheckpoint: (key) => this.#checkpoints.read(key),
-        writeCheckpoint: (...given) => this.#checkpoints.write(...given),
+        sessionFor: (right) => (this.#mayFinish(right) ? this.#session : undefined),
+        beatNow: () => this.look(),
         failed: (error) => this.#fail(error),
       },
       work,

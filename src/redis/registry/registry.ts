@@ -20,9 +20,8 @@ import type {
 } from '../../cluster/registry/registry.ts'
 import { formatTable, readKeptTable } from '../../cluster/ring/table.ts'
 import { messageOf, skerryError, skerryErrorFrom, SkerryError } from '../../core/errors.ts'
-import { connect, newClient, subscribe } from '../connection.ts'
+import { connect, isRefusal, mastersOf, newClient, subscribe } from '../connection.ts'
 import type { ChainableCommander, Client, RedisOptions } from '../connection.ts'
-import { evictionFaults } from './eviction.ts'
 import { SCRIPT_KEYS, scripts } from './scripts.ts'
 import type { ScriptName } from './scripts.ts'
 
@@ -358,6 +357,20 @@ function changesIn(records: readonly string[]): Change[] | undefined {
   } catch {
     return undefined
   }
+}
+
+/** Reports a Redis that evicts keys without an expiry when its memory is full. */
+async function evictionFaults(client: Client): Promise<Error[]> {
+  for (const node of mastersOf(client)) {
+    try {
+      const [, policy = ''] = await node.config('GET', 'maxmemory-policy')
+      if (policy.startsWith('allkeys-')) return [skerryError('REGISTRY_EVICTS', policy)]
+    } catch (error) {
+      // Hosted servers often forbid `CONFIG GET`; the registry works without it.
+      if (!isRefusal(error)) throw error
+    }
+  }
+  return []
 }
 
 type Script = (...given: (string | number)[]) => Promise<unknown>

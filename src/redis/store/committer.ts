@@ -5,6 +5,7 @@ import { ClockCache } from '../../store/reads/cache.ts'
 import type { GroupContext } from '../../store/commit/group-context.ts'
 import type { Group } from '../../store/commit/group.ts'
 import type { Held } from '../../store/held.ts'
+import { isRefusal } from '../connection.ts'
 import {
   type Accepted,
   type Attempt,
@@ -14,13 +15,11 @@ import {
   type Work,
 } from './attempt.ts'
 import type { Grant } from './clock.ts'
-import { commitArguments } from './commit.ts'
+import { commitArguments, readOutcome } from './commit.ts'
 import type { Point } from './head.ts'
 import type { RedisHealth } from './health.ts'
-import { isRefusal, type Keyspace } from './keyspace.ts'
-import { Loader } from './loader.ts'
+import type { Keyspace } from './keyspace.ts'
 import type { CommitNotice } from './follower.ts'
-import { readOutcome } from './outcome.ts'
 import { packSteps, stepsOf } from './steps.ts'
 
 /** Limit of unfinished requests; further ones are refused. */
@@ -59,7 +58,8 @@ export interface CommitHost {
 export class Committer {
   readonly #keyspace: Keyspace
   readonly #host: CommitHost
-  readonly #loader: Loader
+  #toPrefetch = new Set<string>()
+  #prefetching: Promise<ReadonlyMap<string, Held | undefined>> | undefined
   #cache = new ClockCache<Held>(CACHE_CHARACTERS)
   #waiting: Request[] = []
   #draining: Promise<void> | undefined
@@ -73,7 +73,6 @@ export class Committer {
   constructor(keyspace: Keyspace, host: CommitHost) {
     this.#keyspace = keyspace
     this.#host = host
-    this.#loader = new Loader(keyspace)
   }
 
   /**
@@ -87,7 +86,7 @@ export class Committer {
     if (this.#unfinished >= MAX_QUEUED) throw skerryError('STORE_BUSY')
     this.#unfinished++
     try {
-      const records = await this.#loader.load(work.paths)
+      const records = await this.#prefetch(work.paths)
       const loaded = new Map(work.paths.map((path) => [path, records.get(path)]))
       return await new Promise<T>((resolve, reject) => {
         this.#waiting.push({ work, resolve, reject, loaded, attempts: 0 })
@@ -127,6 +126,18 @@ export class Committer {
   async close(): Promise<void> {
     this.#closed = true
     if (this.#unfinished > 0) await new Promise<void>((resolve) => (this.#finished = resolve))
+  }
+
+  /** Reads the paths of all calls of one turn in one round trip. Calls resolve in order. */
+  #prefetch(paths: readonly string[]): Promise<ReadonlyMap<string, Held | undefined>> {
+    for (const path of paths) this.#toPrefetch.add(path)
+    return (this.#prefetching ??= Promise.resolve().then(async () => {
+      const all = [...this.#toPrefetch]
+      this.#toPrefetch = new Set()
+      this.#prefetching = undefined
+      const records = all.length === 0 ? [] : await this.#keyspace.heldMany(all)
+      return new Map(all.map((path, i) => [path, records[i]]))
+    }))
   }
 
   async #drain(): Promise<void> {

@@ -1,6 +1,5 @@
-import { Cluster } from 'ioredis'
-import { messageOf, skerryError, SkerryError } from '../../core/errors.ts'
-import type { Client } from '../connection.ts'
+import { messageOf, skerryError } from '../../core/errors.ts'
+import { type Client, isRefusal, mastersOf } from '../connection.ts'
 
 /** The Redis settings that keep acknowledged writes through a power cut. */
 const REQUIRED: ReadonlyMap<string, (value: string) => boolean> = new Map([
@@ -28,23 +27,16 @@ export async function checkDurability(
 }
 
 async function faultOf(client: Client): Promise<string | undefined> {
-  const nodes = client instanceof Cluster ? client.nodes('master') : [client]
-  for (const node of nodes) {
+  for (const node of mastersOf(client)) {
     for (const [name, holds] of REQUIRED) {
       try {
         const [, value = ''] = await node.config('GET', name)
         if (!holds(value)) return `${name} is '${value}'`
       } catch (error) {
-        if (!(error instanceof SkerryError) && isForbidden(error)) {
-          return `CONFIG GET ${name} is not permitted: ${messageOf(error)}`
-        }
-        throw error
+        if (!isRefusal(error)) throw error
+        return `CONFIG GET ${name} is not permitted: ${messageOf(error)}`
       }
     }
   }
   return undefined
-}
-
-function isForbidden(error: unknown): boolean {
-  return error instanceof Error && error.name === 'ReplyError'
 }

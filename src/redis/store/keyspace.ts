@@ -1,5 +1,5 @@
 import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../core/errors.ts'
-import { type Client, connect, newClient } from '../connection.ts'
+import { type Client, connect, isRefusal, newClient } from '../connection.ts'
 import type { EngineItem, EngineRange } from '../../store/engine.ts'
 import type { Held } from '../../store/held.ts'
 import { escapePath, heldKey, prefixRange, unescapePath, unpackHeld } from '../../store/layout.ts'
@@ -211,12 +211,6 @@ type Script = (...given: (string | readonly Argument[])[]) => Promise<unknown>
 /** The smallest key above `key`. */
 export function afterKey(key: string): string {
   return `${key}\0`
-}
-
-/** True if Redis replied with an error, so the command changed nothing. */
-export function isRefusal(error: unknown): boolean {
-  const cause = error instanceof SkerryError ? error.cause : error
-  return cause instanceof Error && cause.name === 'ReplyError'
 }
 
 /** Decodes a stored record: a decimal sequence number, a space, and the output of `packHeld`. */

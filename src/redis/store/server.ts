@@ -1,6 +1,6 @@
 import { type Entry, stampOf } from '../../core/entry.ts'
 import { type Env, randomId } from '../../core/env.ts'
-import { SkerryError } from '../../core/errors.ts'
+import { SkerryError, skerryError } from '../../core/errors.ts'
 import { DEFAULT_MAX_CLOCK_DRIFT_MS, HybridClock } from '../../core/hlc.ts'
 import { DeferredVersions } from '../../store/clock/deferred.ts'
 import type { Group } from '../../store/commit/group.ts'
@@ -137,6 +137,13 @@ export class NodeServer {
 
   submitFenced<T>(run: (group: Group) => T, paths: readonly string[]): Promise<T> {
     return this.committer.submit({ paths, fenced: true, run })
+  }
+
+  /** @param mark a lower high-water mark for the clock, if it must change */
+  async renewEpoch(mark?: bigint): Promise<void> {
+    const { term } = this.lease
+    if (term === undefined) throw skerryError('LEASE_LOST')
+    await this.history.renew(term, mark)
   }
 
   #newDeferred(): DeferredVersions {

@@ -243,7 +243,7 @@ export class RedisStore implements port.Store {
 
   async renewEpoch(): Promise<void> {
     this.#assertOpen()
-    await this.#server.history.renew(this.#term())
+    await this.#server.renewEpoch()
   }
 
   collect(rule: CollectionRule): Promise<number> {
@@ -299,17 +299,7 @@ export class RedisStore implements port.Store {
   }
 
   restamp(): Promise<number> {
-    return restamp({
-      keyspace: this.#server.keyspace,
-      clock: this.#server.clock,
-      watch: (listener) => this.watch(listener),
-      knowledge: {
-        nodeId: this.nodeId,
-        acknowledged: (path, seq) => this.wasAcknowledged(path, seq),
-      },
-      renew: (mark) => this.#server.history.renew(this.#term(), mark),
-      submit: (work) => this.#server.committer.submit(work),
-    })
+    return restamp(this.#server)
   }
 
   async aside(limit: number): Promise<Entry[]> {
@@ -330,13 +320,7 @@ export class RedisStore implements port.Store {
     if (this.#server.closed) throw skerryError('STORE_CLOSED')
   }
 
-  #term(): string {
-    const { term } = this.#server.lease
-    if (term === undefined) throw skerryError('LEASE_LOST')
-    return term
-  }
-
   #keep(run: (group: Group) => void): Promise<void> {
-    return this.#server.committer.submit({ paths: [], fenced: true, run })
+    return this.#server.submitFenced(run, [])
   }
 }

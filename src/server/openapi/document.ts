@@ -1,10 +1,27 @@
 import type { FastifyInstance } from 'fastify'
+import { LINK_PATH, LIVE_PATH } from '../http/address.ts'
 import { type Answer, type Operation, operations } from './operations.ts'
 import { ref, type Schema, schemas } from './schemas.ts'
-import { webSockets } from './sockets.ts'
 
 /** Error statuses that any route may return. */
 const COMMON_ERRORS = [400, 401, 403, 429, 431, 500, 503]
+
+/** The WebSocket endpoints. OpenAPI can't describe them, so they go into the extension `x-websockets`. */
+const webSockets = {
+  '/': { summary: 'The time of the node, once a second.', manual: 'docs/reference/sockets.md' },
+  '/{path}': {
+    summary: 'A path or glob: a snapshot, then patches.',
+    manual: 'docs/reference/sockets.md',
+  },
+  [`/${LIVE_PATH}`]: {
+    summary: 'Many subscriptions, reads and writes on one socket.',
+    manual: 'docs/reference/sockets.md',
+  },
+  [`/${LINK_PATH}`]: {
+    summary: 'Where other nodes open their links.',
+    manual: 'docs/internals/link-protocol.md',
+  },
+} as const
 
 /** Collects the routes of a server, and generates their OpenAPI document. */
 export class Routes {
