@@ -14,7 +14,6 @@ export function pathHash(path: string, hash: Hash): string {
   return hash(path).slice(0, 16)
 }
 
-/** The scope of a digest: with or without tombstones. */
 export type DigestScope = 'all' | 'live'
 
 /**
@@ -45,7 +44,6 @@ export class Digest {
     this.#change(entry, -1)
   }
 
-  /** The number of entries below the node. */
   count(level: number, index: number, scope: DigestScope = 'all'): number {
     return this.#lane(firstNode(level) + index, COUNT, scope)
   }

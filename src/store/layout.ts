@@ -48,7 +48,6 @@ export function escapePath(path: string): string {
   return path.replace(/[^ -}]/g, (unit) => `~${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)
 }
 
-/** The reverse of {@link escapePath}. */
 export function unescapePath(escaped: string): string {
   if (!escaped.includes('~')) return escaped
   return escaped.replace(/~([0-9a-f]{4})/g, (_, unit: string) =>
@@ -136,7 +135,6 @@ export function peerAndKey(key: string): [peer: string, key: string] {
   return [key.slice(1, space), unescapePath(key.slice(space + 1))]
 }
 
-/** Every key that begins with `prefix`. */
 export function prefixRange(prefix: string): EngineRange {
   return { from: prefix, to: `${prefix}\x7f` }
 }
@@ -187,7 +185,6 @@ export function replacedTuple({ known, own }: Replaced): Packable {
   return own === undefined ? [known] : [known, own.seq, own.stamp]
 }
 
-/** @throws SKERRY_CODEC_INVALID */
 export function readReplaced(value: unknown): Replaced {
   const [known, seq, stamp] = readTuple(value, 'replaced')
   const replaced = { known: readStamp(known, 'stamp') }

@@ -90,7 +90,6 @@ export class LocalStore implements port.Store {
     }
   }
 
-  /** Use {@link LocalStore.open}. */
   constructor(engine: StoreEngine, env: Env, options: LocalStoreOptions, opened: Opened) {
     this.#env = env
     this.#engine = closable(engine)

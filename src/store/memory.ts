@@ -55,7 +55,6 @@ export class MemoryEngine implements StoreEngine {
     return this.#records.getRange(from, to) as EngineItem[]
   }
 
-  /** The versions of all paths. */
   get all(): readonly Held[] {
     return this.#paths.valuesArray()
   }

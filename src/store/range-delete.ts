@@ -29,7 +29,6 @@ export function deletedBy(
   return coveredBy(held, deletes)
 }
 
-/** The storage operation that saves a range delete. */
 export function rangeDeleteOp({ pattern, stamp, seq, by }: RangeDelete): EngineOp {
   return { key: rangeDeleteKey(stamp), value: pack([pattern, stamp, seq, by ?? null]) }
 }

@@ -7,7 +7,6 @@ import { releaseReserve } from './sqlite/reserve.ts'
 import { Session } from './sqlite/session.ts'
 import type { StoreEngine } from './store-engine.ts'
 
-/** Options for opening a data directory. */
 export interface EngineOptions {
   /** True reserves disk space, so that deletes still work when the disk is full. Default false. */
   readonly reserve?: boolean

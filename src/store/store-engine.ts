@@ -12,7 +12,6 @@ export interface HeldStep {
   readonly old: Held | undefined
 }
 
-/** One operation of a store's atomic write. */
 export type StoreStep = EngineOp | HeldStep
 
 /**
@@ -33,7 +32,6 @@ export type Order =
   | { readonly by: 'due' }
 
 export type Walk = Order & {
-  /** The most items to return; all of them by default. */
   readonly limit?: number
   /** Called with the storage key of each damaged record that the scan skips. */
   readonly damaged?: DamageListener | undefined

@@ -46,12 +46,10 @@ export class Archive {
     this.active = holds || policy.keepsSome
   }
 
-  /** True if versions of the path are to be kept. */
   keeps(path: string): boolean {
     return this.#parts.policy.versions(path) > 0
   }
 
-  /** The history changes for a replaced record. */
   changes(old: Held, record: Held): HistoryChange[] {
     const { path } = record.entry
     if (isInferred(record, old) && this.#parts.policy.expires(path))

@@ -2,7 +2,6 @@ import { type Entry, stampOf } from '../../core/entry.ts'
 import { type Held, visible } from '../held.ts'
 import type { KeptVersion } from '../store.ts'
 
-/** A change to the history of a path. */
 export type HistoryChange =
   | {
       readonly does: 'keep'

@@ -1,4 +1,3 @@
-/** The history that a store keeps, by path. */
 export interface HistoryPolicy {
   /** False if no path keeps a history. */
   readonly keepsSome: boolean
@@ -10,7 +9,6 @@ export interface HistoryPolicy {
   expires(path: string): boolean
 }
 
-/** Keeps nothing. */
 export const NO_HISTORY: HistoryPolicy = {
   keepsSome: false,
   versions: () => 0,
@@ -18,7 +16,6 @@ export const NO_HISTORY: HistoryPolicy = {
   expires: () => false,
 }
 
-/** The most versions of one path that can be kept. */
 export const MAX_HISTORY_VERSIONS = 1000
 
 /** Size limit of one path's history. The newest version is kept even if it is larger. */

@@ -24,7 +24,6 @@ export interface HistoryIndex {
   readonly first: number
   /** The history position to assign to the next version. */
   readonly next: number
-  /** The size of the kept versions. */
   readonly bytes: number
   /** The timestamp of the path's garbage-collected tombstone; 0 if the path may still have a record. */
   readonly gone: bigint
@@ -46,7 +45,6 @@ export function goneKey(stamp: bigint, path: string): string {
   return `y${stampKey(stamp)}${escapePath(path)}`
 }
 
-/** Extracts the path from the history key of a deleted path. */
 export function pathOfGone(key: string): string {
   return unescapePath(key.slice(GONE_KEY_PATH))
 }
@@ -61,7 +59,6 @@ export function packIndex({ first, next, bytes, gone, seen }: HistoryIndex): Uin
   return pack([first, next, bytes, gone, seen])
 }
 
-/** @throws SKERRY_CODEC_INVALID */
 export function unpackIndex(packed: Uint8Array): HistoryIndex {
   const [first, next, bytes, gone, seen] = readTuple(unpack(packed), 'history')
   return {
@@ -77,7 +74,6 @@ export function packKept({ entry, kind, keptAt }: Omit<KeptVersion, 'place'>): U
   return pack([kind, keptAt, entryTuple(entry)])
 }
 
-/** @throws SKERRY_CODEC_INVALID */
 export function unpackKept(place: number, bytes: Uint8Array): KeptVersion {
   const [kind, keptAt, entry] = readTuple(unpack(bytes), 'kept version')
   return {

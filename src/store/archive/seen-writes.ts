@@ -19,7 +19,6 @@ export class SeenWrites {
     this.seen = [...seen]
   }
 
-  /** @throws SKERRY_CODEC_INVALID */
   static read(value: unknown): Seen[] {
     return readTuple(value, 'writes').map((each) => {
       const [origin, stamp] = readTuple(each, 'write')

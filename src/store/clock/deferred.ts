@@ -11,13 +11,11 @@ import { MAX_OVERRULED } from '../store.ts'
 /** Maximum timer delay, because the clock may be corrected during the wait. */
 const MAX_WAIT_MS = 3_600_000
 
-/** Delay before retrying a failed attempt to make future-dated versions visible. */
 const RETRY_MS = 1000
 
 /** Number of new overruled versions that triggers a trim of their list. */
 const TRIM_AFTER = 1000
 
-/** Maximum number of future-dated versions made visible in one request. */
 const RELEASE_BATCH = 1000
 
 /** Runs a request in the next group commit. `paths` lists the entries that the request reads. */
@@ -31,7 +29,6 @@ export class DeferredVersions {
   readonly #engine: Reader
   readonly #clock: HybridClock
   readonly #submit: Submit
-  /** Number of overruled versions added since their list was last trimmed. */
   #listed = 0
   #soonest: bigint | undefined
   #cancel: CancelTimer | undefined
@@ -90,7 +87,6 @@ export class DeferredVersions {
     return items.map(([, value]) => readEntry(unpack(value)))
   }
 
-  /** Trims the list of overruled versions to its limit, dropping the oldest. */
   async trim(): Promise<void> {
     this.#listed = 0
     const old = (await recordsAt(this.#engine, 'o')).slice(0, -MAX_OVERRULED)

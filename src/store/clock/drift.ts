@@ -5,7 +5,6 @@ import type { HybridClock } from '../../core/hlc.ts'
 export class DriftSurvey {
   /** Paths that hold, or held, a version stamped too far ahead. */
   readonly ahead = new Set<string>()
-  /** The highest stamp that is not too far ahead. */
   highest = 0n
   readonly #clock: HybridClock
 

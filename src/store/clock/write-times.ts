@@ -43,7 +43,6 @@ export class WriteTimes {
     }
   }
 
-  /** Returns and clears the unsaved changes to the clock samples, for the next commit. */
   takeUnsaved(): readonly EngineOp[] {
     return this.#unsaved.splice(0)
   }

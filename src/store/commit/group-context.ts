@@ -5,7 +5,6 @@ import type { RangeDelete } from '../range-delete.ts'
 import type { Knowledge } from './replaced.ts'
 import type { WithholdingContext } from '../withheld/withholding.ts'
 
-/** The parts of the store that a group commit uses. */
 export interface GroupContext extends WithholdingContext, Knowledge {
   readonly epoch: string
   readonly clock: HybridClock
@@ -13,7 +12,6 @@ export interface GroupContext extends WithholdingContext, Knowledge {
   tallyScope(): string
   /** The highest timestamp that a garbage-collected tombstone of the path may have had. */
   horizon(path: string): bigint
-  /** The version history; absent if history is disabled. */
   readonly archive?: Archive
   /** The durable record of a path. */
   held(path: string): Held | undefined

@@ -29,7 +29,6 @@ import { suspicionOf, withholdingOps } from '../withheld/withholding.ts'
 /** A group commit: the writes that share one fsync. Each request sees the changes of earlier requests. */
 export class Group extends Staging {
   readonly #context: GroupContext
-  /** The durable records of the paths read so far. */
   readonly #durable = new Map<string, Held | undefined>()
   /** The hybrid clock's high-water mark when this commit began. */
   readonly mark: bigint
@@ -341,14 +340,12 @@ export class Group extends Staging {
     this.#replace(old, visibleEntry === undefined ? plain : { ...plain, visibleEntry })
   }
 
-  /** Stages a record, and moves the replaced version into the history. */
   #replace(old: Held | undefined, record: Held): void {
     const { archive } = this.#context
     if (archive && old) this.history.push(...archive.changes(old, record))
     this.record(record, old)
   }
 
-  /** Adds a version that lost on arrival to the history. */
   #recordLoser(entry: Entry, { entry: by }: Held): void {
     const { path } = entry
     if (!this.#context.archive?.keeps(path)) return

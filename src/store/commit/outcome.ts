@@ -5,7 +5,6 @@ import type { HybridClock } from '../../core/hlc.ts'
 import type { Held } from '../held.ts'
 import type { Written } from '../store.ts'
 
-/** Maximum attempts to generate an unused path. */
 const MAX_MINTS = 1000
 
 /** Generates an unused path from a fresh timestamp, and returns both. */
@@ -22,7 +21,6 @@ export function mint(
   throw skerryError('WRITE_FAILED', `${MAX_MINTS} paths were minted, and each was taken`)
 }
 
-/** The writer and stamp of a new version. */
 export interface Hand extends AuthorFields {
   readonly stamp: bigint
   readonly origin: string

@@ -23,7 +23,6 @@ interface Accepted {
 }
 
 export interface CommitTarget {
-  /** Starts an empty group commit on top of the committed state. */
   begin(): Group
   /** Checks the request just added to the commit, and throws to reject it. */
   admit(group: Group): void
@@ -39,7 +38,6 @@ export class CommitQueue {
   readonly #target: CommitTarget
   #waiting: Request[] = []
   #draining: Promise<void> | undefined
-  /** The requests of the group that is being committed. */
   #underWay: readonly Accepted[] = []
   #refusal: SkerryError | undefined
   #closed = false

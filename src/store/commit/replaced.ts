@@ -2,7 +2,6 @@ import { type Entry, stampOf } from '../../core/entry.ts'
 import { stampOrigin } from '../../core/members/entries.ts'
 import type { Held, Replaced } from '../held.ts'
 
-/** The store's knowledge of its peers' acknowledgements. */
 export interface Knowledge {
   readonly nodeId: string
   /** True if any peer has acknowledged the path's change with sequence number `seq`. */

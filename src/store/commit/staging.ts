@@ -22,7 +22,6 @@ export class Staging {
   rangeDeletes: readonly RangeDelete[]
   /** The store's newest sequence number after this commit. */
   seq: number
-  /** The store's epoch after this commit. */
   epoch: string
   /** The size of the staged entries, or of the replaced ones where those are larger. */
   characters = 0
@@ -60,12 +59,10 @@ export class Staging {
     }
   }
 
-  /** Adds a metadata write to the commit. */
   keep(op: EngineOp): void {
     this.set(this.metadata, op.key, op)
   }
 
-  /** The metadata keys with the prefix that this commit sets. */
   kept(prefix: string): string[] {
     const ops = [...this.metadata.values()]
     return ops.flatMap(({ key, value }) => (value && key.startsWith(prefix) ? key : []))

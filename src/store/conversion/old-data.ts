@@ -22,7 +22,6 @@ const CHUNK_BYTES = 1024 * 1024
 
 /** The data that an earlier release keeps in LevelDB. */
 export class OldData {
-  /** Keys of the damaged records that were read so far. */
   readonly damaged: string[] = []
   readonly #dir: string
   readonly #level: Level
@@ -44,7 +43,6 @@ export class OldData {
     return new OldData(dir, level)
   }
 
-  /** Use {@link OldData.open}. */
   constructor(dir: string, level: Level) {
     this.#dir = dir
     this.#level = level

@@ -11,7 +11,6 @@ const DELETES_PER_STEP = 500
 /** Size of the deleted entries that ends a commit early: each is read, and listeners get its data. */
 export const CHARACTERS_PER_STEP = 4 * 1024 * 1024
 
-/** Wait before the work goes on after a write has failed. */
 const RETRY_MS = 1000
 
 /**
@@ -42,7 +41,6 @@ export class RangeDeletes {
     return this.#pending
   }
 
-  /** Loads the pending range deletes of an earlier run. */
   async load(): Promise<void> {
     const items = await recordsAt(this.#engine, 'r')
     this.#pending = items.map(([, value]) => unpackRangeDelete(value))

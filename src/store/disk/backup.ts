@@ -27,7 +27,6 @@ const ONLY_PART = 'store'
 /** The longest frame that is read: more than a thousand records of the largest usual size. */
 const MAX_FRAME_BYTES = 512 * 1024 * 1024
 
-/** The size of a frame, in bytes of keys and values. */
 const FRAME_BYTES = 256 * 1024
 
 const LENGTH_BYTES = 4
@@ -176,7 +175,6 @@ async function* frames(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Ar
   if (length > 0) throw skerryError('BACKUP_INVALID', 'it ends within a record')
 }
 
-/** The size of the first frame, or of its length field while that is incomplete. */
 function frameBytes(bytes: Uint8Array): number {
   if (bytes.length < LENGTH_BYTES) return LENGTH_BYTES
   const length = new DataView(bytes.buffer, bytes.byteOffset).getUint32(0)

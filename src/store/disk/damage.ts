@@ -11,16 +11,13 @@ import type { StoreEngine } from '../store-engine.ts'
 /** Time for which damage is gathered, to be repaired in one go. */
 const GATHER_MS = 100
 
-/** Wait before a repair that failed is tried again. */
 const RETRY_MS = 5000
 
 /** Delay of the scrub after the start, so the first requests go ahead. */
 const SCRUB_AFTER_MS = 1000
 
-/** The most damaged records that are remembered one by one. */
 const MAX_REMEMBERED = 10_000
 
-/** The part of a store that the repair of damage needs. */
 export interface DamageParts {
   readonly env: Env
   readonly engine: Engine
@@ -69,7 +66,6 @@ export class Damage implements DamageHealth {
     return this.#lost
   }
 
-  /** The number of damaged records found so far. */
   get count(): number {
     return this.#keys.size
   }
@@ -78,7 +74,6 @@ export class Damage implements DamageHealth {
     return [...this.#keys].slice(0, limit).map((key) => pathOfHeldKey(key) ?? key)
   }
 
-  /** The keys of all damaged records. */
   get keys(): readonly string[] {
     return [...this.#keys]
   }
@@ -100,7 +95,6 @@ export class Damage implements DamageHealth {
     if (held === undefined && this.has(path)) throw skerryError('ENTRY_DAMAGED', path)
   }
 
-  /** True if the record of the path was found to be damaged. */
   has(path: string): boolean {
     return this.#keys.size > 0 && this.#keys.has(heldKey(path))
   }
@@ -120,7 +114,6 @@ export class Damage implements DamageHealth {
     for (const path of paths) this.#keys.delete(heldKey(path))
   }
 
-  /** Clears the list of damaged records. */
   forget(): void {
     this.#keys.clear()
   }

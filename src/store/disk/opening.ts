@@ -11,7 +11,6 @@ import { WithheldVersions } from '../withheld/withheld.ts'
 import type { StoreEngine } from '../store-engine.ts'
 import { CLOCK_KEY, FORMAT, FORMAT_KEY, IDENTITY_KEY, recordsAt } from '../layout.ts'
 
-/** The state that a store finds when it opens. */
 export type Opened = Awaited<ReturnType<typeof openStore>>
 
 /** Reads or makes the store's identity, and records the start of a new run. */

@@ -2,7 +2,6 @@ import { pack, readCount, readText, readTuple, unpack } from '../../core/codec.t
 import { type Env, randomId } from '../../core/env.ts'
 import type { Position } from '../store.ts'
 
-/** Number of store starts (runs) to remember. */
 const RUNS_KEPT = 50
 
 /** Limits on the earlier epochs remembered, and on the store starts (runs) remembered for each. */
@@ -16,25 +15,21 @@ interface Run {
   readonly firstSeq: number
 }
 
-/** An epoch that ended without any loss. */
 export interface FormerEpoch {
   readonly epoch: string
   /** The epoch's last store starts and final sequence number; absent in older data. */
   readonly ending?: { readonly runs: readonly Run[]; readonly seq: number } | undefined
 }
 
-/** A store's node id, epoch and most recent starts (runs), oldest first. */
 export interface Identity {
   readonly nodeId: string
   readonly epoch: string
   readonly runs: readonly Run[]
-  /** Epochs before this one that ended without any loss, newest first. */
   readonly formerly: readonly FormerEpoch[]
   /** Changes up to this sequence number count as acknowledged, since their acknowledgements may have been lost. */
   readonly acknowledgedTo: number
 }
 
-/** The identity of a new store. */
 export function newIdentity(env: Env, nodeId: string): Identity {
   return { nodeId, epoch: randomId(env), runs: [], formerly: [], acknowledgedTo: 0 }
 }

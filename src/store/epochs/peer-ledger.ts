@@ -25,7 +25,6 @@ export class PeerLedger {
     this.#floor = floor
   }
 
-  /** @param floor changes up to this sequence number count as acknowledged */
   static async load(engine: Pick<Engine, 'scan'>, floor: number): Promise<PeerLedger> {
     const ledger = new PeerLedger(floor)
     for (const [key, value] of await recordsAt(engine, 'c')) {
@@ -84,7 +83,6 @@ export class PeerLedger {
     return (this.#checkedScope = [epoch, ...[...epochs.values()].sort()].join())
   }
 
-  /** Counts all changes up to `seq` as acknowledged. */
   raiseFloor(seq: number): void {
     this.#floor = seq
   }
@@ -99,7 +97,6 @@ export class PeerLedger {
     }
   }
 
-  /** Adds peers' acknowledgements to the commit. */
   keepAcknowledgements(group: LedgerGroup, acknowledgements: readonly Acknowledgement[]): void {
     for (const ack of acknowledgements) {
       const { peer, key, epoch, seq, ever, ownEpoch } = this.#withHighestEver(ack)
@@ -120,7 +117,6 @@ export class PeerLedger {
     return [...this.#checkpoints.keys()].filter(endsWithEpoch)
   }
 
-  /** Drops the checkpoints that a new epoch of this store invalidates. */
   clearCheckpoints(): void {
     for (const key of this.checkpointKeys()) this.#checkpoints.delete(key)
   }

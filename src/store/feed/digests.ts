@@ -34,7 +34,6 @@ export class Digests {
     this.#digests.clear()
   }
 
-  /** Updates the digests after a commit. */
   apply(group: Group): void {
     if (this.#digests.size === 0) return
     for (const [path, { entry }] of group.collected) {

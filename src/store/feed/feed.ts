@@ -21,7 +21,6 @@ export class Feed {
   #last: number
   #characters = 0
 
-  /** @param seq the newest sequence number when the store opened */
   constructor(env: Pick<Env, 'setTimer'>, seq: number) {
     this.#env = env
     this.#first = seq + 1

@@ -10,7 +10,6 @@ export class ClockCache<Value> {
   #hand = 0
   #size = 0
 
-  /** @param maxSize the most that the sizes of all items may add up to */
   constructor(maxSize: number) {
     this.#maxSize = maxSize
   }
@@ -88,6 +87,5 @@ interface Item<Value> {
   size: number
   /** The CLOCK reference bit: true if the item was read or replaced since the last eviction sweep passed it. */
   isUsed: boolean
-  /** The item's index in the circular list. */
   place: number
 }

@@ -21,7 +21,6 @@ export class HeldRecords {
   readonly #ranges: RangeDeletes
   readonly #cache: ClockCache<Held>
 
-  /** @param characters bound of the cache, in characters of paths and data */
   constructor(engine: ClosableEngine, ranges: RangeDeletes, characters = DEFAULT_CHARACTERS) {
     this.#engine = engine
     this.#ranges = ranges
@@ -38,7 +37,6 @@ export class HeldRecords {
     return held
   }
 
-  /** The entry that readers see at the path. */
   visible(path: string): Entry | undefined {
     return this.isDeleted(path) ? undefined : visible(this.get(path))
   }
@@ -55,7 +53,6 @@ export class HeldRecords {
     return this.get(path)
   }
 
-  /** Updates the cache after a commit. */
   follow(group: Pick<Group, 'records' | 'collected' | 'replaced'>): void {
     const { records, collected } = group
     const isCopy = records.size >= COPY_RECORDS

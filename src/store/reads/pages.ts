@@ -65,7 +65,6 @@ export class Pages implements OrderedReads, CreationIndex {
     }
   }
 
-  /** A page of the newest versions that match `key`, starting after the path `mark`. */
   async after(key: string, mark: string): Promise<OrderedPage> {
     const placed: Held[] = []
     let characters = 0
@@ -103,7 +102,6 @@ export class Pages implements OrderedReads, CreationIndex {
     return { changes, upTo: newest }
   }
 
-  /** A page of the entries that match `key`, with `from` ≤ path hash < `to`. */
   async hashed(key: string, from: string, to: string, limit: number): Promise<HashedPage> {
     const entries: HashedEntry[] = []
     let characters = 0

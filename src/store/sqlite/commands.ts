@@ -27,7 +27,6 @@ export class Commands {
   /** Ids only rise while a database is open; the index by hash relies on that. */
   #lastId: number
   #outdated = 0
-  /** Rows of `versions` that were removed so far. */
   removed = 0
 
   constructor(connection: Connection) {

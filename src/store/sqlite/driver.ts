@@ -54,7 +54,6 @@ export function loadDriver(load: (name: string) => unknown): Driver {
 
 let driver: Driver | undefined
 
-/** Opens a database, or makes an empty one. */
 export function openDatabase(path: string, readOnly = false): Database {
   driver ??= loadDriver(createRequire(DRIVER_URL))
   return new driver.DatabaseSync(path, { readOnly })
@@ -71,7 +70,6 @@ export function connect(path: string, readOnly = false): Connection {
   return new Connection(openDatabase(':memory:', readOnly), settings, 'data')
 }
 
-/** Makes a new database with its tables. */
 export function createDatabase(path: string): void {
   new Connection(openDatabase(path), `${SETTINGS} ${FOUNDATION} BEGIN; ${TABLES} COMMIT`).close()
 }
@@ -143,7 +141,6 @@ export class Connection {
     this.#isInTransaction = false
   }
 
-  /** Ends the transaction, if one is open. */
   rollback(): void {
     if (!this.#isInTransaction) return
     this.#isInTransaction = false

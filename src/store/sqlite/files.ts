@@ -46,7 +46,6 @@ export async function readMark(file: string): Promise<number> {
   return text.startsWith(markText(writes)) ? writes : 0
 }
 
-/** The size of a file; 0 if it is missing. */
 export function sizeOfFile(path: string): number {
   return statSync(path, { throwIfNoEntry: false })?.size ?? 0
 }

@@ -37,7 +37,6 @@ export class Pages {
     this.#readLog()
   }
 
-  /** The numbers of all pages in the file or its log. */
   *numbers(): Generator<number, void> {
     const inFile = Math.floor(fstatSync(this.#file).size / PAGE_BYTES)
     for (let page = 1; page <= inFile; page++) yield page
@@ -152,7 +151,6 @@ function valueIn(bytes: Buffer, kind: bigint): Value {
   return BigInt.asIntN(8 * bytes.length, BigInt(`0x${bytes.toString('hex')}`))
 }
 
-/** Decodes a SQLite varint, and returns its value and end offset. */
 function varint(bytes: Buffer, start: number): [value: bigint, end: number] {
   let value = 0n
   for (let at = start; at < start + 8; at++) {

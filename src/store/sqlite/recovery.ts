@@ -12,7 +12,6 @@ import { Session } from './session.ts'
 const FIRST_WAIT_MS = 50
 const LONGEST_WAIT_MS = 2000
 
-/** Interval at which a full disk is checked. */
 const ROOM_CHECK_MS = 1000
 
 /** Disk space reserved for deletes. A full disk needs as much again before all writes are accepted. */

@@ -17,10 +17,8 @@ import type { Connection, Row } from './driver.ts'
 
 // Encodes records and versions as rows of the tables in `schema.ts`. The column `sum` is the CRC-32 of the others.
 
-/** Columns of `versions` that {@link heldOf} reads. */
 export const HELD = 'path, created, updated, origin, data, seq, source, more, sum, id'
 
-/** The columns read from the table `deferred` for a future-dated version. */
 const DEFERRED = 'created, updated, origin, data, overrules, sum'
 
 /** Codes for the version that is visible: the newest, none, or an older version. */
@@ -46,7 +44,6 @@ export function createdOf({ entry, visibleEntry }: Held): bigint {
   return shown === null || shown.data === null ? ~(shown?.created ?? 0n) : shown.created
 }
 
-/** Encodes a record as a row of the table `versions`. */
 export function versionRow(id: number, path: string, held: Held): Row {
   const { entry, seq, from, visibleEntry } = held
   const shown = visibleEntry === undefined ? entry : visibleEntry

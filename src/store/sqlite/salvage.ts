@@ -16,7 +16,6 @@ const SALVAGED = 'data.salvaged'
 /** The damaged database stays under this name, until a person or the next salvage removes it. */
 const DAMAGED = 'data.damaged'
 
-/** Pages that are read in one turn of the event loop. */
 const TURN_PAGES = 200
 
 /** The tables to copy, each with a test of its keys. Checksums find other damage. */

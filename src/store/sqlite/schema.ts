@@ -1,6 +1,5 @@
 import { FORMAT } from '../layout.ts'
 
-/** The name of the database in a data directory. */
 export const DATABASE = 'data.sqlite'
 
 /** Pages are small because each overwritten entry puts a whole page on the disk. */
@@ -21,7 +20,6 @@ PRAGMA application_id = ${APPLICATION};
 PRAGMA user_version = ${FORMAT};
 `
 
-/** The settings of the writer. */
 export const SETTINGS = `
 PRAGMA busy_timeout = 5000;
 PRAGMA synchronous = FULL;

@@ -70,7 +70,6 @@ export class Session {
     }
   }
 
-  /** Use {@link Session.open}. */
   constructor(dir: string, found: Awaited<ReturnType<typeof prepare>>) {
     this.loss = found.loss
     this.writes = found.writes

@@ -5,7 +5,6 @@ import { deserialize, serialize } from 'node:v8'
 import { PRIVATE_FILE } from '../../core/mode.ts'
 import { connect, type Connection } from './driver.ts'
 
-/** Idle connections that are kept for later readers. */
 const MAX_IDLE = 4
 
 /** Yields chunks, and returns the last chunk. An empty chunk only yields to the event loop. */

@@ -6,7 +6,6 @@ import { parentOf } from './schema.ts'
 
 const BATCH = { rows: 50, characters: 64 * 1024 }
 
-/** The highest stamp. */
 const HIGHEST = 2n ** 63n - 1n
 
 export const SELECT = `SELECT ${HELD} FROM versions`

@@ -6,7 +6,6 @@ import { MUST_REOPEN, sqliteError } from './failure.ts'
 import { MARK } from './files.ts'
 import { DATABASE, SETTINGS } from './schema.ts'
 
-/** A statement with the values of its parameters. */
 export type Command = readonly [sql: string, values: Row]
 
 /**

@@ -8,10 +8,8 @@ import type { CollectionRule } from '../collection-rule.ts'
 import type { Horizon } from '../store.ts'
 import type { StoreEngine } from '../store-engine.ts'
 
-/** Maximum number of tombstones collected per commit. */
 const BATCH = 1000
 
-/** A tombstone that is eligible for garbage collection. */
 interface Due {
   readonly path: string
   readonly seq: number
@@ -126,7 +124,6 @@ export function takeHorizonsOver(
   raiseHorizons(group, horizons, taken)
 }
 
-/** Raises garbage-collection horizons as part of the commit. */
 function raiseHorizons(group: Group, horizons: Horizons, to: readonly Horizon[]): void {
   const raised = to.flatMap(({ key, stamp, seq }) => horizons.raised(key, stamp, seq) ?? [])
   for (const horizon of raised) group.keep(horizonOp(horizon))

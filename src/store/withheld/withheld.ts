@@ -14,7 +14,6 @@ export class WithheldVersions {
     return new WithheldVersions(engine, count)
   }
 
-  /** Use {@link WithheldVersions.load}. */
   constructor(engine: Engine, count: number) {
     this.#engine = engine
     this.#count = count
@@ -35,13 +34,11 @@ export class WithheldVersions {
     return items.map(([, value]) => unpackWithheld(value))
   }
 
-  /** Adjusts the count of withheld versions after a commit. */
   changed(by: number): void {
     this.#count += by
   }
 }
 
-/** The range of withheld versions after a path. */
 export function withheldAfter(path: string | undefined): EngineRange {
   const all = prefixRange('w')
   return path === undefined ? all : { ...all, from: `${withheldKey(path)}\0` }

@@ -8,9 +8,7 @@ import { withheldOp } from './withheld.ts'
 
 export interface WithholdingContext {
   readonly hash: Hash
-  /** The stored version that is withheld at the path, if any. */
   withheld(path: string): Withheld | undefined
-  /** The number of withheld versions, if known. */
   readonly withheldCount?: number
 }
 
