@@ -86,43 +86,18 @@ function creationPrefix(path: string, segment: number): string {
   return `i${depthKey(depthOf(path))}${escapePath(path.slice(0, segment))}`
 }
 
-export function deferredKey(stamp: bigint, path: string): string {
-  return `a${stampKey(stamp)}${escapePath(path)}`
-}
-
-export function overruledKey(stamp: bigint, path: string): string {
-  return `o${stampKey(stamp)}${escapePath(path)}`
-}
-
-export function momentKey(seq: number): string {
-  return `p${seq.toString(16).padStart(14, '0')}`
-}
-
-export function horizonKey(key: string): string {
-  return `z${escapePath(key)}`
-}
-
-export function withheldKey(path: string): string {
-  return `w${escapePath(path)}`
-}
+export const deferredKey = (stamp: bigint, path: string) => `a${stampKey(stamp)}${escapePath(path)}`
+export const overruledKey = (stamp: bigint, path: string) =>
+  `o${stampKey(stamp)}${escapePath(path)}`
+export const checkpointKey = (peer: string, key: string) => `c${peer} ${escapePath(key)}`
+export const acknowledgementKey = (peer: string, key: string) => `k${peer} ${escapePath(key)}`
+export const noteKey = (name: string) => `n${escapePath(name)}`
+export const horizonKey = (key: string) => `z${escapePath(key)}`
+export const withheldKey = (path: string) => `w${escapePath(path)}`
+export const rangeDeleteKey = (stamp: bigint) => `r${stampKey(stamp)}`
+export const momentKey = (seq: number) => `p${seq.toString(16).padStart(14, '0')}`
 
 export const RANGE_DELETE_KEY = /^r[0-9a-f]{16}$/
-
-export function rangeDeleteKey(stamp: bigint): string {
-  return `r${stampKey(stamp)}`
-}
-
-export function checkpointKey(peer: string, key: string): string {
-  return `c${peer} ${escapePath(key)}`
-}
-
-export function acknowledgementKey(peer: string, key: string): string {
-  return `k${peer} ${escapePath(key)}`
-}
-
-export function noteKey(name: string): string {
-  return `n${escapePath(name)}`
-}
 
 /** Strips the one-letter type prefix from a storage key, and unescapes the rest. */
 export function nameInKey(key: string): string {

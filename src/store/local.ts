@@ -3,7 +3,7 @@ import type { Entry } from '../core/entry.ts'
 import type { Env } from '../core/env.ts'
 import { DEFAULT_MAX_CLOCK_DRIFT_MS, HybridClock } from '../core/hlc.ts'
 import type { Turns } from '../core/turns.ts'
-import { Archive } from './archive/archive.ts'
+import { Archive, deletionsIn } from './archive/archive.ts'
 import { NO_HISTORY } from './archive/policy.ts'
 import { DeferredVersions } from './clock/deferred.ts'
 import { backupBytes } from './disk/backup.ts'
@@ -16,7 +16,6 @@ import type { Loss } from './engine.ts'
 import { Feed } from './feed/feed.ts'
 import { type AllowDelete, deleteGlob } from './deletes/glob-delete.ts'
 import { Group } from './commit/group.ts'
-import { HeldRecords } from './reads/held.ts'
 import * as identities from './epochs/identity.ts'
 import * as layout from './layout.ts'
 import { Collection, takeHorizonsOver } from './tombstones/collection.ts'
@@ -24,8 +23,7 @@ import type { Horizons } from './tombstones/horizons.ts'
 import { endsWithEpoch, type PeerLedger } from './epochs/peer-ledger.ts'
 import { type Opened, openStore } from './disk/opening.ts'
 import { Disk } from './disk/disk.ts'
-import { deletionsIn } from './archive/deletions.ts'
-import { Pages } from './reads/pages.ts'
+import { Reader } from './reads/reader.ts'
 import { RangeDeletes } from './deletes/range-deletes.ts'
 import type { Knowledge } from './commit/replaced.ts'
 import { restamp } from './clock/restamp.ts'
@@ -47,16 +45,15 @@ export class LocalStore implements port.Store {
   readonly #feed: Feed
   readonly #digests: Digests
   readonly #ranges: RangeDeletes
-  readonly #records: HeldRecords
   readonly #queue: CommitQueue
   readonly disk: Disk
-  readonly pages: Pages
+  readonly pages: Reader
   readonly #deferred: DeferredVersions
   readonly #deliveries: Deliveries
   readonly #horizons: Horizons
   readonly #withheld: WithheldVersions
   readonly #archive: Archive
-  readonly creations: Pages
+  readonly creations: Reader
   readonly #knowledge: Knowledge
   readonly #submit: Submit = (run) => this.#queue.submit(run)
   #identity: identities.Identity
@@ -105,8 +102,7 @@ export class LocalStore implements port.Store {
     this.#digests = new Digests(this.#engine, env.hash)
     this.#deliveries = new Deliveries(this.#engine, this.#clock)
     this.#ranges = new RangeDeletes(env, this.#engine, this.#submit, options.deletesPerStep)
-    this.#records = new HeldRecords(this.#engine, this.#ranges, options.cacheCharacters)
-    this.pages = new Pages(this.#engine, env.hash, this.#records, this.#ranges)
+    this.pages = new Reader(this.#engine, env.hash, this.#ranges, options.cacheCharacters)
     this.creations = this.pages
     this.#queue = new CommitQueue({
       begin: () => this.#begin(),
@@ -158,16 +154,16 @@ export class LocalStore implements port.Store {
   }
 
   readNow(path: string): Entry | undefined {
-    this.disk.damage.assertWhole(path, this.#records.get(path))
-    return this.#records.visible(path)
+    this.disk.damage.assertWhole(path, this.pages.get(path))
+    return this.pages.visible(path)
   }
 
   async newest(path: string): Promise<Entry | undefined> {
-    return (await this.#records.settled(path))?.entry
+    return (await this.pages.settled(path))?.entry
   }
 
   placed(path: string): Promise<port.SequencedEntry | undefined> {
-    return this.#records.settled(path)
+    return this.pages.settled(path)
   }
 
   async list(pattern: string): Promise<port.Listing> {
@@ -215,7 +211,7 @@ export class LocalStore implements port.Store {
     this.#engine.assertOpen()
     const page = this.#feed.after(seq, limit) ?? (await this.pages.changes(seq, this.#seq, limit))
     if (this.#ranges.pending.length === 0) return page
-    const changes = page.changes.filter(({ entry }) => !this.#records.isDeleted(entry.path))
+    const changes = page.changes.filter(({ entry }) => !this.pages.isDeleted(entry.path))
     return { ...page, changes }
   }
 
@@ -329,7 +325,7 @@ export class LocalStore implements port.Store {
 
   async aside(limit: number): Promise<Entry[]> {
     const paths = await this.#deferred.list(limit)
-    return paths.flatMap((path) => this.#records.get(path)?.entry ?? [])
+    return paths.flatMap((path) => this.pages.get(path)?.entry ?? [])
   }
 
   overruled(limit: number): Promise<Entry[]> {
@@ -337,7 +333,7 @@ export class LocalStore implements port.Store {
   }
 
   async history(path: string, range: port.HistoryRange): Promise<port.HistoryPage> {
-    return this.#archive.page(path, await this.#records.settled(path), range)
+    return this.#archive.page(path, await this.pages.settled(path), range)
   }
 
   deletions() {
@@ -363,7 +359,7 @@ export class LocalStore implements port.Store {
   /** Starts a new epoch, which forces a full comparison with each peer and so restores missing entries. */
   async #mend(loss: Loss | undefined): Promise<void> {
     this.#digests.clear()
-    if (loss !== undefined) this.#records.forget()
+    if (loss !== undefined) this.pages.clearCache()
     await this.#submit((group) => this.#renew(group, loss !== undefined))
     this.#feed.publish({ changes: [], seq: this.#seq, ...(loss && { rewound: true }) })
   }
@@ -388,7 +384,7 @@ export class LocalStore implements port.Store {
       clock: this.#clock,
       tallyScope: () => this.#ledger.tallyScope(this),
       hash: this.#env.hash,
-      held: (path: string) => this.#records.get(path),
+      held: (path: string) => this.pages.get(path),
       isDamaged: (path: string) => this.disk.damage.has(path),
       ...this.#knowledge,
       rangeDeletes: this.#ranges.pending,
@@ -420,7 +416,7 @@ export class LocalStore implements port.Store {
 
   #publish(group: Group): void {
     this.#digests.apply(group)
-    this.#records.follow(group)
+    this.pages.follow(group)
     this.disk.damage.replaced(group.records.keys())
     for (const [path, { seq }] of group.collected) this.#feed.drop(path, seq)
     this.#seq = group.seq

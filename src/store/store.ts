@@ -2,38 +2,11 @@ import type { EntryStore } from './entry-store.ts'
 import type { HistoryStore } from './history.ts'
 import type { ReplicationStore } from './replication.ts'
 
-export type {
-  Change,
-  Commit,
-  Decide,
-  Delivered,
-  Delivery,
-  FeedPage,
-  Listing,
-  Write,
-  Writer,
-  Written,
-} from './entry-store.ts'
-export type { HistoryPage, HistoryRange, KeptVersion } from './history.ts'
-export {
-  HIGH_WATERMARK,
-  MAX_OVERRULED,
-  type AckRange,
-  type Acknowledgement,
-  type Beaten,
-  type Checkpoint,
-  type HashedEntry,
-  type HashedPage,
-  type Horizon,
-  type MergeSource,
-  type Merged,
-  type OrderedPage,
-  type OrderedReads,
-  type Position,
-  type SequencedEntry,
-  type StoredConflict,
-  type Withheld,
-} from './replication.ts'
+/* eslint-disable no-restricted-syntax -- These files are parts of one port; the package names its exports itself. */
+export type * from './entry-store.ts'
+export type * from './history.ts'
+export * from './replication.ts'
+/* eslint-enable no-restricted-syntax */
 
 /** A small, durable metadata record, such as another protocol's replication cursor. */
 export interface Note {

@@ -5,12 +5,9 @@ import { conflictsOf } from './conflict.ts'
 import { type Held, visible } from '../held.ts'
 import { nameInKey, prefixRange } from '../layout.ts'
 import type { PeerLedger } from '../epochs/peer-ledger.ts'
-import {
-  type HistoryPage,
-  type HistoryRange,
-  type KeptVersion,
-  MAX_PAGE_CHARACTERS,
-} from '../store.ts'
+import type { Deletion, HistoryPage, HistoryRange, KeptVersion } from '../history.ts'
+import { MAX_PAGE_CHARACTERS } from '../store.ts'
+import type { StoreEngine } from '../store-engine.ts'
 import { isInferred, type HistoryChange, historyChangesOf } from './change.ts'
 import { type HistoryPolicy, MAX_GONE_PATHS } from './policy.ts'
 import { keptKey, pathOfGone, indexKey, stampOfGone, unpackKept, unpackIndex } from './record.ts'
@@ -153,6 +150,18 @@ export class Archive {
     // Peers of the pivot protocol acknowledge nothing.
     if (entry.origin === '' || conflictsOf(entry, held, entry).length === 0) return false
     return !this.#ledger.wasAcknowledged(entry.path, held.seq)
+  }
+}
+
+/** Lists the paths that hold a tombstone, then those that have only their history left. */
+export async function* deletionsIn(engine: StoreEngine): AsyncGenerator<readonly Deletion[]> {
+  for await (const chunk of engine.walk({ by: 'deletion', after: 0 })) {
+    yield chunk.map(({ entry }) => ({ path: entry.path, stamp: stampOf(entry), tombstone: entry }))
+  }
+  for await (const chunk of engine.scan(prefixRange('y'))) {
+    const gone = chunk.map(([key]) => ({ path: pathOfGone(key), stamp: stampOfGone(key) }))
+    // The record stays when its path is written again.
+    yield gone.filter(({ path }) => engine.held(path) === undefined)
   }
 }
 

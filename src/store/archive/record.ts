@@ -10,7 +10,7 @@ import {
 } from '../../core/codec.ts'
 import { escapePath, stampKey, unescapePath } from '../layout.ts'
 import type { KeptVersion } from '../store.ts'
-import { type Seen, SeenWrites } from './seen-writes.ts'
+import type { Seen } from './seen-writes.ts'
 
 // The history of a path lies under three kinds of key:
 //
@@ -66,7 +66,10 @@ export function unpackIndex(packed: Uint8Array): HistoryIndex {
     next: readCount(next, 'place'),
     bytes: readCount(bytes, 'bytes'),
     gone: readStamp(gone, 'stamp'),
-    seen: SeenWrites.read(seen),
+    seen: readTuple(seen, 'writes').map((write) => {
+      const [origin, stamp] = readTuple(write, 'write')
+      return [readText(origin, 'origin'), readStamp(stamp, 'stamp')]
+    }),
   }
 }
 

@@ -14,7 +14,7 @@ import {
   unpackKept,
   unpackIndex,
 } from './record.ts'
-import { SeenWrites } from './seen-writes.ts'
+import { wasSeen, withSeen } from './seen-writes.ts'
 
 const NOTHING = new Uint8Array(0)
 
@@ -65,14 +65,10 @@ export class Step {
 
   #keep({ path, entry, kind, by, offered }: HistoryChange & { does: 'keep' }): void {
     const index = this.#index(path)
-    const writes = new SeenWrites(index.seen)
-    if (offered === true) {
-      writes.note(by)
-      if (writes.knows(entry)) return
-    }
-    writes.note(entry)
-    writes.note(by)
-    const added = this.#added(path, { ...index, seen: writes.seen }, { entry, kind })
+    const before = offered ? withSeen(index.seen, by) : index.seen
+    if (offered && wasSeen(before, entry)) return
+    const seen = withSeen(withSeen(before, entry), by)
+    const added = this.#added(path, { ...index, seen }, { entry, kind })
     this.#set(path, this.#trimmed(path, added))
   }
 

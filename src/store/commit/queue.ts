@@ -15,11 +15,7 @@ interface Request {
   readonly run: (group: Group) => unknown
   readonly resolve: (result: never) => void
   readonly reject: (error: unknown) => void
-}
-
-interface Accepted {
-  readonly request: Request
-  readonly result: unknown
+  result: unknown
 }
 
 export interface CommitTarget {
@@ -38,7 +34,7 @@ export class CommitQueue {
   readonly #target: CommitTarget
   #waiting: Request[] = []
   #draining: Promise<void> | undefined
-  #underWay: readonly Accepted[] = []
+  #underWay: readonly Request[] = []
   #refusal: SkerryError | undefined
   #closed = false
 
@@ -55,7 +51,7 @@ export class CommitQueue {
     if (this.#refusal !== undefined) return Promise.reject(this.#refusal)
     if (this.#waiting.length >= MAX_QUEUED) return Promise.reject(skerryError('STORE_BUSY'))
     return new Promise<T>((resolve, reject) => {
-      this.#waiting.push({ run, resolve, reject })
+      this.#waiting.push({ run, resolve, reject, result: undefined })
       this.#draining ??= this.#drain()
     })
   }
@@ -72,7 +68,7 @@ export class CommitQueue {
 
   /** Rejects the requests of the commit in flight. The commit itself continues, and may still succeed. */
   abandon(error: SkerryError): void {
-    for (const { request } of this.#underWay) request.reject(error)
+    for (const request of this.#underWay) request.reject(error)
   }
 
   /** Refuses further requests and finishes those that wait. */
@@ -90,33 +86,30 @@ export class CommitQueue {
 
   async #commit(): Promise<void> {
     const group = this.#target.begin()
-    const accepted = this.#gather(group)
-    this.#underWay = accepted
+    const accepted = (this.#underWay = this.#gather(group))
     try {
       if (!group.isEmpty) await this.#target.commit(group)
+      for (const { resolve, result } of accepted) resolve(result as never)
     } catch (error) {
       const known = error instanceof SkerryError
       const failure = known ? error : skerryErrorFrom(error, 'WRITE_FAILED', messageOf(error))
-      for (const { request } of accepted) request.reject(failure)
-      return
+      for (const { reject } of accepted) reject(failure)
     }
-    for (const { request, result } of accepted) request.resolve(result as never)
   }
 
   /** Runs as many queued requests as fit into one commit, and rejects each request that throws. */
-  #gather(group: Group): Accepted[] {
-    const accepted: Accepted[] = []
+  #gather(group: Group): Request[] {
+    const accepted: Request[] = []
     let taken = 0
     for (const request of this.#waiting) {
       if (taken === MAX_GROUP || group.characters >= MAX_GROUP_CHARACTERS) break
       taken++
       try {
-        const result = group.attempt((tried) => {
-          const made = request.run(tried)
-          this.#target.admit(tried)
-          return made
+        group.attempt(() => {
+          request.result = request.run(group)
+          this.#target.admit(group)
         })
-        accepted.push({ request, result })
+        accepted.push(request)
       } catch (error) {
         request.reject(error)
       }

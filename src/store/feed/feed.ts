@@ -42,7 +42,12 @@ export class Feed {
     // A deferred version that is released has its old number: it is news to readers only.
     for (const change of commit.changes) if (change.seq > this.#last) this.#remember(change)
     for (const listener of [...this.#listeners]) {
-      if (this.#listeners.has(listener)) this.#notify(listener, commit)
+      try {
+        if (this.#listeners.has(listener)) listener(commit)
+      } catch (error) {
+        // A failing listener affects neither the commit nor other listeners.
+        throwLater(this.#env, error)
+      }
     }
   }
 
@@ -79,15 +84,6 @@ export class Feed {
       characters += sizeOf(change.entry)
     }
     return { changes, upTo }
-  }
-
-  /** Calls a listener. An exception is rethrown later, so it affects neither the commit nor other listeners. */
-  #notify(listener: (commit: Commit) => void, commit: Commit): void {
-    try {
-      listener(commit)
-    } catch (error) {
-      throwLater(this.#env, error)
-    }
   }
 
   #remember({ seq, entry, from }: Change): void {

@@ -5,25 +5,80 @@ import type { CreationIndex, CreationRange } from '../creation-index.ts'
 import { pathHash } from '../digest.ts'
 import { SCAN_CHUNK } from '../engine.ts'
 import { type Held, visible } from '../held.ts'
-import type { StoreEngine, Walk } from '../store-engine.ts'
+import type { Walk } from '../store-engine.ts'
 import { deletedBy } from '../range-delete.ts'
 import type { RangeDeletes } from '../deletes/range-deletes.ts'
-import type { HeldRecords } from './held.ts'
+import type { Group } from '../commit/group.ts'
+import type { ClosableEngine } from '../disk/closable.ts'
+import { ClockCache } from './cache.ts'
 import type { HashedEntry, HashedPage, OrderedPage, OrderedReads } from '../replication.ts'
 import { type FeedPage, MAX_PAGE_CHARACTERS } from '../store.ts'
 
-/** Reads ranges of entries from an engine. */
-export class Pages implements OrderedReads, CreationIndex {
-  readonly #engine: StoreEngine
-  readonly #hash: Hash
-  readonly #records: HeldRecords
-  readonly #ranges: RangeDeletes
+/** The most characters of paths and data that the cache holds, by default. */
+const CACHE_CHARACTERS = 32 * 1024 * 1024
 
-  constructor(engine: StoreEngine, hash: Hash, records: HeldRecords, ranges: RangeDeletes) {
+/** The size of a record in the cache besides its path and data. */
+const OVERHEAD = 200
+
+/** A commit with at least this many records counts as a bulk load, and its new records are not cached. */
+const COPY_RECORDS = 512
+
+/** Reads committed records: by path through a cache, and in ranges. Hides the entries of pending range deletes. */
+export class Reader implements OrderedReads, CreationIndex {
+  readonly #engine: ClosableEngine
+  readonly #hash: Hash
+  readonly #ranges: RangeDeletes
+  readonly #cache: ClockCache<Held>
+
+  constructor(
+    engine: ClosableEngine,
+    hash: Hash,
+    ranges: RangeDeletes,
+    characters = CACHE_CHARACTERS,
+  ) {
     this.#engine = engine
     this.#hash = hash
-    this.#records = records
     this.#ranges = ranges
+    this.#cache = new ClockCache(characters)
+  }
+
+  /** The stored record, ignoring pending range deletes. */
+  get(path: string): Held | undefined {
+    this.#engine.assertOpen()
+    const cached = this.#cache.get(path)
+    if (cached !== undefined) return cached
+    const held = this.#engine.held(path)
+    if (held !== undefined) this.#keep(path, held)
+    return held
+  }
+
+  visible(path: string): Entry | undefined {
+    return this.isDeleted(path) ? undefined : visible(this.get(path))
+  }
+
+  /** True if a pending range delete covers the path, whose tombstone is not written yet. */
+  isDeleted(path: string): boolean {
+    const { pending } = this.#ranges
+    return pending.length > 0 && deletedBy(this.get(path), pending) !== undefined
+  }
+
+  /** The record after a pending range delete has written its tombstone. */
+  async settled(path: string): Promise<Held | undefined> {
+    if (this.isDeleted(path)) await this.#ranges.settle(path)
+    return this.get(path)
+  }
+
+  follow(group: Pick<Group, 'records' | 'collected' | 'replaced'>): void {
+    const { records, collected } = group
+    const isCopy = records.size >= COPY_RECORDS
+    for (const [path, held] of records) {
+      if (!isCopy || group.replaced(path) !== undefined) this.#keep(path, held)
+    }
+    for (const path of collected.keys()) this.#cache.delete(path)
+  }
+
+  clearCache(): void {
+    this.#cache.clear()
   }
 
   /** Visits the visible entries of a path or glob, in no particular order. */
@@ -36,11 +91,11 @@ export class Pages implements OrderedReads, CreationIndex {
 
   async *stream(pattern: string): AsyncGenerator<readonly Entry[]> {
     if (!isGlob(pattern)) {
-      const entry = this.#records.visible(pattern)
+      const entry = this.visible(pattern)
       if (entry !== undefined) yield [entry]
       return
     }
-    yield* this.#visible({ by: 'path', pattern }, pattern)
+    yield* this.#visibleIn({ by: 'path', pattern }, pattern)
   }
 
   covers(glob: string): boolean {
@@ -48,12 +103,12 @@ export class Pages implements OrderedReads, CreationIndex {
   }
 
   async *entries(glob: string, range: CreationRange = {}): AsyncGenerator<Entry, void> {
-    for await (const entries of this.#visible({ by: 'creation', glob, ...range }, glob)) {
+    for await (const entries of this.#visibleIn({ by: 'creation', glob, ...range }, glob)) {
       for (const entry of entries) yield entry
     }
   }
 
-  async *#visible(walk: Walk, pattern: string): AsyncGenerator<readonly Entry[]> {
+  async *#visibleIn(walk: Walk, pattern: string): AsyncGenerator<readonly Entry[]> {
     // The range deletes must be of the walk's own moment.
     const { pending } = this.#ranges
     for await (const chunk of this.#engine.walk(walk)) {
@@ -111,7 +166,7 @@ export class Pages implements OrderedReads, CreationIndex {
       for (const { entry, seq, from: peer } of chunk) {
         const { path } = entry
         // A pending range delete sends its tombstones later, by the feed.
-        if (!matches(key, path) || this.#records.isDeleted(path)) continue
+        if (!matches(key, path) || this.isDeleted(path)) continue
         const hashed = pathHash(path, hash)
         // Paths of one hash share a page: the next one begins above it.
         const last = entries.at(-1)?.hash
@@ -122,5 +177,9 @@ export class Pages implements OrderedReads, CreationIndex {
       }
     }
     return { entries, upTo: to }
+  }
+
+  #keep(path: string, held: Held): void {
+    this.#cache.set(path, held, sizeOf(held.entry) + OVERHEAD)
   }
 }
