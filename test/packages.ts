@@ -1,4 +1,8 @@
 import { spawnSync } from 'node:child_process'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+
+const APT_LOCK = join(tmpdir(), 'skerry-apt.lock')
 
 /** By command why it can't be used; undefined if it can. */
 const missing = new Map<string, string | undefined>()
@@ -22,10 +26,10 @@ export function pathOf(command: string): string {
 function install(command: string): string | undefined {
   if (pathOf(command) !== '') return undefined
   if (process.getuid?.() !== 0) return `${command} is not on PATH, and only root may install it`
-  const environment = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' }
-  for (const step of [['update'], ['install', '-y', '--no-install-recommends', command]]) {
-    spawnSync('apt-get', step, { env: environment, stdio: 'ignore', timeout: 600_000 })
-  }
+  const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' }
+  const script = `apt-get update; apt-get install -y --no-install-recommends ${command}`
+  // Test files run side by side, and apt fails while another apt is running.
+  spawnSync('flock', [APT_LOCK, '-c', script], { env, stdio: 'ignore', timeout: 600_000 })
   if (pathOf(command) !== '') return undefined
   return `${command} is not on PATH, and apt-get could not install it`
 }

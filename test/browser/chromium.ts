@@ -14,13 +14,20 @@ const FLAGS = [
   '--disable-sync',
 ]
 
+/** Chromium without its user interface. It opens a page in a fifth of the processor time. */
+const SHELL = 'chromium-headless-shell'
+
+function command(): string {
+  return whyMissing(SHELL) === undefined ? SHELL : 'chromium'
+}
+
 /** Why the tests that need Chromium must be skipped; undefined if they need not. */
 export function whyNoChromium(): string | undefined {
-  return whyMissing('chromium')
+  return whyMissing(command())
 }
 
 export function launchChromium(): Promise<Chromium> {
-  return chromium.launch({ executablePath: pathOf('chromium'), headless: true, args: FLAGS })
+  return chromium.launch({ executablePath: pathOf(command()), headless: true, args: FLAGS })
 }
 
 let shared: Promise<Chromium> | undefined
