@@ -10,6 +10,8 @@ export default function setup(): () => void {
   const { NODE_OPTIONS: options = '' } = env
   env['OUTSIDE_CALLS'] = join(folder, 'calls')
   env['NODE_OPTIONS'] = `${options} --require ${JSON.stringify(guard)}`.trim()
+  // Node reads these certificates at each start, for 60 ms, and no test calls a host that needs them.
+  delete env['NODE_EXTRA_CA_CERTS']
   return () => rmSync(folder, { recursive: true })
 }
 
