@@ -149,7 +149,7 @@ test('a node does not hand out its data as the backup of another directory', asy
   const directory = scratchDir()
   const [mine, other] = [join(directory, 'mine'), join(directory, 'other')]
   await serve('--data', mine)
-  const { url } = await serve('--data', other)
+  const { url } = await runningNode({ memory: false, data: other })
   const { code, stderr } = await run(['backup', join(directory, 'b'), '--data', mine, '--url', url])
   expect(stderr).toMatch(/^SKERRY_BACKUP_ELSEWHERE: /)
   expect(code).toBe(1)

@@ -1,15 +1,16 @@
 import { expect, test } from 'vitest'
 import { runningNode } from '../server/running.ts'
-import { run, scratchDir, serve, SkerryCommand } from './command.ts'
+import { run as runProcess, scratchDir, serve, SkerryCommand } from './command.ts'
+import { run } from './in-process.ts'
 
-async function node() {
+async function node(command = run) {
   const { url } = await runningNode()
-  const skerry = async (...args: string[]) => run([...args], { SKERRY_URL: url })
+  const skerry = async (...args: string[]) => command(args, { SKERRY_URL: url })
   return { url, skerry }
 }
 
 test('set, get, patch, delete: the data goes in and comes out as the very text', async () => {
-  const { skerry } = await node()
+  const { skerry } = await node(runProcess)
   expect(await skerry('set', 'settings', '{"n": 12345678901234567890}')).toMatchObject({
     code: 0,
     stdout: 'settings\n',
@@ -101,7 +102,7 @@ test('wrong usage: exit 2', async () => {
 })
 
 test('no node there: exit 1', async () => {
-  const { code, stderr } = await run(['get', 'a', '--url=http://127.0.0.1:9'])
+  const { code, stderr } = await runProcess(['get', 'a', '--url=http://127.0.0.1:9'])
   expect({ code, stderr }).toMatchObject({
     code: 1,
     stderr: expect.stringMatching(/^SKERRY_NODE_UNREACHABLE: /) as string,

@@ -9,14 +9,14 @@ import { scratchDir, serve } from './command.ts'
 import { run } from './in-process.ts'
 
 test('status --json prints what the node answers', async () => {
-  const { url } = await serve('--memory', '--id=reef')
+  const { url } = await runningNode({ id: 'reef' })
   const { code, stdout } = await run(['status', '--json', '--url', url])
   expect(code).toBe(0)
   expect(JSON.parse(stdout)).toMatchObject({ id: 'reef', ready: true, durable: false })
 })
 
 test('status tells people of the node, its links and the addresses it can not reach', async () => {
-  const leader = await serve('--memory', '--id=leader')
+  const leader = await runningNode({ id: 'leader' })
   const flags = ['--id=reef', `--leader=${leader.url}`, '--peer=http://127.0.0.1:9']
   const { url } = await serve('--memory', ...flags)
   const status = async () => (await run(['status'], { SKERRY_URL: url })).stdout

@@ -8,7 +8,8 @@ import { text as textOf } from 'node:stream/consumers'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { NODE_HEADER } from '../../src/core/transfer.ts'
 import { createServer, type Server } from '../../src/index.ts'
-import { type Ending, MAIN, run, scratchDir, SkerryCommand } from './command.ts'
+import { type Ending, MAIN, scratchDir, SkerryCommand } from './command.ts'
+import { run } from './in-process.ts'
 
 // The command line as people type it: slips must neither overwrite data nor call anybody else.
 
