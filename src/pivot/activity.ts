@@ -4,6 +4,7 @@ import { matches } from '../core/path.ts'
 import type { Change, SequencedEntry } from '../store/store.ts'
 import type { PivotKey } from './protocol/keys.ts'
 import { isForGo } from './protocol/wire.ts'
+import { feedPages, readNote } from '../store/reading.ts'
 
 const PAGE = 1000
 
@@ -43,17 +44,15 @@ export class Activity {
   /** Loads the saved state and catches up with the feed. The caller must already pass new changes to `note`. */
   async open(): Promise<void> {
     const { store } = this.#key
-    const [note] = (await store.notes(this.#noteName)).filter(({ name }) => name === this.#noteName)
+    const note = await readNote(store, this.#noteName)
     if (note !== undefined) {
-      const [last, seq, go] = readTuple(unpack(note.value), 'activity')
+      const [last, seq, go] = readTuple(unpack(note), 'activity')
       const all = readStamp(last, 'last entry')
       this.#last = { all, go: go === undefined ? all : readStamp(go, 'last entry for Go nodes') }
       this.#seq = readCount(seq, 'sequence')
       this.#saved = this.#last
     }
-    for (let read = -1; read < this.#seq && this.#seq < store.seq;) {
-      read = this.#seq
-      const page = await store.changesAfter(this.#seq, PAGE)
+    for await (const page of feedPages(store, this.#seq, PAGE)) {
       for (const change of page.changes) this.#count(change)
       this.#seq = Math.max(this.#seq, page.upTo)
     }

@@ -3,9 +3,6 @@ import type { RecordChange, Records } from './records.ts'
 /** The storage key of the log's retention cutoff. */
 const START = 'start/at'
 
-/** Number of expired events deleted per write. */
-const BATCH = 1_000
-
 /**
  * The retention cutoff of a log. The cutoff only advances, and is saved before events below it are deleted. So a
  * dropped event can't return, and an interrupted deletion resumes.
@@ -61,9 +58,7 @@ export class LogStart {
   async #clean(): Promise<number> {
     const range = { from: this.#prefix, below: this.#prefix + this.#key }
     let deleted = 0
-    for (;;) {
-      const found = await this.#records.range({ ...range, limit: BATCH })
-      if (found.length === 0) break
+    for await (const found of this.#records.pages(range)) {
       const gone = found.flatMap(([key, text]): RecordChange[] => [
         { key },
         ...this.#indexChanges(key.slice(this.#prefix.length), text),

@@ -7,9 +7,12 @@ export interface RecordChange {
 }
 
 /** Bounds of a scan: `from` is inclusive, `below` exclusive. */
-export interface RecordRange {
+export interface KeyRange {
   readonly from: string
   readonly below: string
+}
+
+interface RecordRange extends KeyRange {
   readonly limit: number
   /** True scans in descending key order. Default false. */
   readonly reverse?: boolean
@@ -26,6 +29,7 @@ interface Group {
 
 /** Limit on the changes in one group commit. */
 const MAX_GROUP = 1_000
+const PAGE = 1_000
 
 /**
  * A text key-value layer with group commit, used for the event log, hints and under-replicated events. Keys are
@@ -75,6 +79,17 @@ export class Records {
     return found
   }
 
+  /** Yields all committed records of a range, in pages. The caller may delete the records of each page. */
+  async *pages({ from, below }: KeyRange): AsyncGenerator<readonly TextRecord[], void> {
+    for (;;) {
+      const page = await this.range({ from, below, limit: PAGE })
+      const last = page.at(-1)
+      if (last === undefined) return
+      yield page
+      from = `${last[0]}\0`
+    }
+  }
+
   /** Applies changes atomically, in the order of the calls. Resolves once they are durable. */
   write(changes: readonly RecordChange[]): Promise<void> {
     let group = this.#waiting.at(-1)
@@ -93,7 +108,7 @@ export class Records {
   }
 
   /** Reclaims the disk space of deleted records, if the engine supports compaction. */
-  async compact({ from, below }: Omit<RecordRange, 'limit' | 'reverse'>): Promise<void> {
+  async compact({ from, below }: KeyRange): Promise<void> {
     await this.#engine.compact?.({ from: this.#prefix + from, to: this.#prefix + below })
   }
 
@@ -136,6 +151,6 @@ export function unsegment(part: string): string {
 }
 
 /** The range of all record keys that start with `prefix`, which must end in '/'. */
-export function under(prefix: string): { readonly from: string; readonly below: string } {
+export function under(prefix: string): KeyRange {
   return { from: prefix, below: `${prefix.slice(0, -1)}0` }
 }

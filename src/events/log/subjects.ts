@@ -4,8 +4,7 @@ const BY_SUBJECT = 'subject/by/'
 /** The storage key that records which JSON field is indexed. */
 const MEMBER = 'subject/of'
 /** Maximum subject length. An event with a longer subject is not indexed. */
-export const SUBJECT_MAX = 256
-const BATCH = 1_000
+const SUBJECT_MAX = 256
 
 /** An event's subject: the value of the JSON field `member`, if it is a string or number. */
 export function subjectOf(text: string, member: string): string | undefined {
@@ -34,10 +33,10 @@ export class SubjectIndex {
   async open(events: string): Promise<void> {
     if (this.#records.get(MEMBER) === this.#member) return
     await this.#records.write([{ key: MEMBER }])
-    for await (const batch of this.#pages(BY_SUBJECT)) {
+    for await (const batch of this.#records.pages(under(BY_SUBJECT))) {
       await this.#records.write(batch.map(([key]) => ({ key })))
     }
-    for await (const batch of this.#pages(events)) {
+    for await (const batch of this.#records.pages(under(events))) {
       const changes = batch.flatMap(([key, text]) => this.changes(key.slice(events.length), text))
       if (changes.length > 0) await this.#records.write(changes)
     }
@@ -55,17 +54,6 @@ export class SubjectIndex {
     const folder = folderOf(subject)
     const range = { from: folder + from, below: folder + below, limit }
     return (await this.#records.range(range)).map(([key]) => key.slice(folder.length))
-  }
-
-  async *#pages(prefix: string) {
-    const { below } = under(prefix)
-    for (let from = prefix; ;) {
-      const batch = await this.#records.range({ from, below, limit: BATCH })
-      const last = batch.at(-1)
-      if (last === undefined) return
-      yield batch
-      from = `${last[0]}\0`
-    }
   }
 }
 

@@ -1,9 +1,10 @@
 import { backoffMs } from '../../core/backoff.ts'
-import type { CancelTimer, Env } from '../../core/env.ts'
+import type { Env } from '../../core/env.ts'
 import { skerryError, SkerryError } from '../../core/errors.ts'
 import { keyAt, wallMs } from '../log/key.ts'
-import { type Records, segment, under } from '../log/records.ts'
+import { type Records, segment } from '../log/records.ts'
 import type { ScanOptions, StoredEvent, StoredText } from './reader.ts'
+import { sleep } from '../../core/sleep.ts'
 
 /** Handles one event. Events are delivered sequentially, and an event is redelivered if the handler fails. */
 export type EventHandler = (event: StoredEvent) => unknown
@@ -31,7 +32,6 @@ export interface ConsumerHost {
 const OVERLAP_MS = 10_000
 /** Pause between two scans for late events while a node is out of reach. */
 const INCOMPLETE_MS = 60_000
-const BATCH = 1_000
 
 /**
  * Passes each event of a cluster to a handler once, and resumes after a restart. Handled keys are recorded until their
@@ -50,9 +50,7 @@ export class Consumer {
   #from: string
   #recent = ''
   #lateScanAt = -Infinity
-  #cancel: CancelTimer = () => {}
-  #wake: () => void = () => {}
-  #isClosed = false
+  readonly #closing = new AbortController()
 
   /** @throws SKERRY_OPTION_INVALID */
   constructor(host: ConsumerHost, name: string, handler: EventHandler, options: ConsumeOptions) {
@@ -71,9 +69,7 @@ export class Consumer {
 
   /** Stops after the current handler has returned. The next consumer of this name resumes there. */
   async close(): Promise<void> {
-    this.#isClosed = true
-    this.#cancel()
-    this.#wake()
+    this.#closing.abort()
     await this.ended
   }
 
@@ -90,7 +86,7 @@ export class Consumer {
       } catch (error) {
         this.#host.failed(error)
       }
-      await this.#pause(this.#options.pollMs ?? 1_000)
+      await sleep(this.#host.env, this.#options.pollMs ?? 1_000, this.#closing.signal)
     }
   }
 
@@ -136,7 +132,8 @@ export class Consumer {
         return await this.#host.records.write([{ key: this.#handledPrefix + key, value: '' }])
       } catch (error) {
         this.#host.failed(error)
-        await this.#pause(backoffMs(failures, this.#host.env.random()))
+        const { env } = this.#host
+        await sleep(env, backoffMs(failures, env.random()), this.#closing.signal)
       }
     }
   }
@@ -145,20 +142,13 @@ export class Consumer {
     const { records } = this.#host
     await records.write([{ key: this.#position, value: from }])
     this.#from = from
-    const range = { ...under(this.#handledPrefix), below: this.#handledPrefix + from, limit: BATCH }
-    for (;;) {
-      const old = await records.range(range)
-      if (old.length === 0) return
-      await records.write(old.map(([key]) => ({ key })))
-    }
+    const handled = { from: this.#handledPrefix, below: this.#handledPrefix + from }
+    for await (const page of records.pages(handled))
+      await records.write(page.map(([key]) => ({ key })))
   }
 
-  #pause(delayMs: number): Promise<void> {
-    if (this.#isClosed) return Promise.resolve()
-    return new Promise((resolve) => {
-      this.#wake = resolve
-      this.#cancel = this.#host.env.setTimer(delayMs, resolve)
-    })
+  get #isClosed(): boolean {
+    return this.#closing.signal.aborted
   }
 }
 

@@ -1,6 +1,7 @@
-import type { CancelTimer, Env } from '../../core/env.ts'
+import type { Env } from '../../core/env.ts'
 import { keyAt, wallMs } from '../log/key.ts'
 import type { ScanOptions, StoredText } from './reader.ts'
+import { sleep } from '../../core/sleep.ts'
 
 export interface TailSource {
   scanTexts(options: ScanOptions): AsyncIterable<readonly StoredText[]>
@@ -32,9 +33,7 @@ export class Tail {
   readonly #options: TailOptions
   readonly #seen = new Set<string>()
   #from: string
-  #cancel: CancelTimer = () => {}
-  #wake: () => void = () => {}
-  #closed = false
+  readonly #closing = new AbortController()
 
   constructor(source: TailSource, options: TailOptions) {
     this.#source = source
@@ -44,8 +43,9 @@ export class Tail {
 
   /** Yields new events in batches until {@link close} is called. */
   async *batches(): AsyncGenerator<readonly StoredText[], void> {
-    const { env, overlapMs = 10_000, maxUnreachable, failed } = this.#options
-    while (!this.#closed) {
+    const { env, pollMs = 1_000, overlapMs = 10_000, maxUnreachable, failed } = this.#options
+    const { signal } = this.#closing
+    while (!signal.aborted) {
       const beganMs = wallMs(env)
       try {
         const range = { from: this.#from, maxUnreachable }
@@ -53,22 +53,20 @@ export class Tail {
           const fresh = batch.filter(({ key }) => !this.#seen.has(key))
           for (const { key } of fresh) this.#seen.add(key)
           if (fresh.length > 0) yield fresh
-          if (this.#closed) return
+          if (signal.aborted) return
         }
         this.#advance(keyAt(beganMs - overlapMs))
       } catch (error) {
         // The next poll covers the same range again.
         failed?.(error)
       }
-      await this.#pause()
+      await sleep(env, pollMs, signal)
     }
   }
 
   /** Stops following events, interrupting any wait between polls. */
   close(): void {
-    this.#closed = true
-    this.#cancel()
-    this.#wake()
+    this.#closing.abort()
   }
 
   #advance(horizon: string): void {
@@ -77,14 +75,5 @@ export class Tail {
     if (this.#seen.size <= SEEN_MAX) return
     for (const key of this.#seen) if (key >= this.#from) this.#from = `${key}\0`
     this.#seen.clear()
-  }
-
-  #pause(): Promise<void> {
-    if (this.#closed) return Promise.resolve()
-    const { env, pollMs = 1_000 } = this.#options
-    return new Promise((resolve) => {
-      this.#wake = resolve
-      this.#cancel = env.setTimer(pollMs, resolve)
-    })
   }
 }

@@ -2,6 +2,7 @@ import type { Env } from '../../core/env.ts'
 import type { Hint, Hints } from './hints.ts'
 import { wallMs } from '../log/key.ts'
 import { isConflict, isExpired } from '../peers/attempt.ts'
+import { sleep } from '../../core/sleep.ts'
 
 export interface HandoffHost {
   readonly env: Env
@@ -67,8 +68,7 @@ export class Handoff {
       }
       if (failed || page.length < PAGE) break
       after = last.key
-      const pauseMs = (page.length * 1_000) / hintsPerSecond
-      await new Promise<void>((resolve) => env.setTimer(pauseMs, resolve))
+      await sleep(env, (page.length * 1_000) / hintsPerSecond)
     }
     return taken
   }

@@ -33,9 +33,7 @@ export class Hints {
 
   /** Loads the stored hints. Await this before any other call. */
   async open(): Promise<void> {
-    const { below } = under(PREFIX)
-    for (let from = PREFIX; ;) {
-      const records = await this.#records.range({ from, below, limit: 1_000 })
+    for await (const records of this.#records.pages(under(PREFIX))) {
       for (const [record] of records) {
         const cut = record.indexOf('/', PREFIX.length)
         this.#remember(
@@ -43,9 +41,6 @@ export class Hints {
           unsegment(record.slice(cut + 1)),
         )
       }
-      const last = records.at(-1)
-      if (!last) return
-      from = `${last[0]}\0`
     }
   }
 

@@ -29,13 +29,8 @@ export class UnderReplicatedEvents {
 
   /** Loads the stored list. Await this before any other call. */
   async open(): Promise<void> {
-    const { below } = under(PREFIX)
-    for (let from = PREFIX; ;) {
-      const records = await this.#records.range({ from, below, limit: 1_000 })
+    for await (const records of this.#records.pages(under(PREFIX))) {
       for (const [record] of records) this.#keys.add(unsegment(record.slice(PREFIX.length)))
-      const last = records.at(-1)
-      if (!last) return
-      from = `${last[0]}\0`
     }
   }
 

@@ -1,4 +1,4 @@
-import type { CancelTimer } from '../../core/env.ts'
+import { PeriodicTask } from '../../core/periodic-task.ts'
 import { keyTimeMs, wallMs } from '../log/key.ts'
 import type { Nodes } from '../reading/nodes.ts'
 import type { ResolvedOptions } from '../options.ts'
@@ -46,19 +46,23 @@ const ABSENCE_SHARE = 0.1
 export class Retention {
   readonly #host: RetentionHost
   readonly #trusted: TrustedStart
+  readonly #task: PeriodicTask
   /** The key below which the `beforeDrop` hook has finished for all intervals. */
   #hookDoneBelow = ''
   /** The highest retention cutoff reported by a peer. */
   #peerStart = ''
   #waitingFor: readonly string[] = []
-  #isRunning = false
-  #isWanted = false
+
   #reportedStart = ''
-  #cancel: CancelTimer | undefined
 
   constructor(host: RetentionHost) {
     this.#host = host
     this.#trusted = new TrustedStart(host.options)
+    this.#task = new PeriodicTask(
+      host.options.env,
+      CHECK_INTERVAL_MS,
+      () => new Promise((resolve) => host.runInBackground(() => this.#run().finally(resolve))),
+    )
   }
 
   /** The highest retention cutoff of this node and its peers. */
@@ -75,23 +79,11 @@ export class Retention {
 
   /** Checks for expired events now, and periodically afterwards. */
   check(): void {
-    this.#isWanted = this.#isRunning
-    if (this.#host.options.retentionMs === undefined || this.#isRunning) return
-    this.#isRunning = true
-    this.#cancel?.()
-    this.#host.runInBackground(() => this.#run().finally(() => this.#scheduleNext()))
+    if (this.#host.options.retentionMs !== undefined) void this.#task.wake()
   }
 
   close(): void {
-    this.#cancel?.()
-  }
-
-  #scheduleNext(): void {
-    this.#isRunning = false
-    if (this.#host.isClosed()) return
-    const { env } = this.#host.options
-    const delayMs = this.#isWanted ? 0 : CHECK_INTERVAL_MS
-    this.#cancel = env.setTimer(delayMs, () => this.check())
+    void this.#task.stop()
   }
 
   async #run(): Promise<void> {

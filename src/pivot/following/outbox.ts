@@ -7,6 +7,7 @@ import { matches } from '../../core/path.ts'
 import type { PivotKey } from '../protocol/keys.ts'
 import { isDeferred } from '../protocol/receiver.ts'
 import { isSameWrite } from '../protocol/wire.ts'
+import { readNote } from '../../store/reading.ts'
 
 /** A version that the leader refused, or that can't be sent yet. It does not count as acknowledged. */
 export interface Undeliverable {
@@ -72,9 +73,8 @@ export class Outbox {
   }
 
   async open(): Promise<void> {
-    const cursors = await this.#key.store.notes(this.#cursorNote)
-    const cursor = cursors.find(({ name }) => name === this.#cursorNote)
-    if (cursor !== undefined) this.#cursor = readCount(unpack(cursor.value), 'cursor')
+    const cursor = await readNote(this.#key.store, this.#cursorNote)
+    if (cursor !== undefined) this.#cursor = readCount(unpack(cursor), 'cursor')
     this.#savedCursor = this.#cursor
     for (const { name, value } of await this.#key.store.notes(this.#notePrefix)) {
       const [seq, status, reason, since] = readTuple(unpack(value), 'undeliverable')

@@ -11,6 +11,7 @@ import type { RemovedEntries } from './removed.ts'
 import { Resends } from './resends.ts'
 import type { Remote } from './remote.ts'
 import { isSameWrite } from '../protocol/wire.ts'
+import { readNote } from '../../store/reading.ts'
 
 export interface PullerOptions {
   readonly env: Env
@@ -62,10 +63,9 @@ export class Puller {
   }
 
   async open(): Promise<void> {
-    const notes = await this.#options.key.store.notes(this.#noteName)
-    const note = notes.find(({ name }) => name === this.#noteName)
+    const note = await readNote(this.#options.key.store, this.#noteName)
     if (note === undefined) return
-    const [lastEntry, seq, cursor, rewound, incarnation] = readTuple(unpack(note.value), 'pull')
+    const [lastEntry, seq, cursor, rewound, incarnation] = readTuple(unpack(note), 'pull')
     this.#record = {
       lastEntry: readStamp(lastEntry, 'last entry'),
       seq: readCount(seq, 'sequence'),

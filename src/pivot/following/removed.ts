@@ -4,6 +4,7 @@ import { type Env, NS_PER_MS } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { matches } from '../../core/path.ts'
 import type { Change, Note, Store } from '../../store/store.ts'
+import { readNote } from '../../store/reading.ts'
 
 /** An entry deleted because the leader no longer listed it. */
 export interface RemovedEntry {
@@ -86,11 +87,9 @@ export class RemovedEntries {
 
   /** True if this node deleted the version only because the leader did not list it. */
   async wasRemoved(path: string, stamp: bigint): Promise<boolean> {
-    const [note] = (await this.#store.notes(PREFIX + path)).filter(
-      ({ name }) => name === PREFIX + path,
-    )
+    const note = await readNote(this.#store, PREFIX + path)
     if (note === undefined) return false
-    const { entry } = read(note.value)
+    const { entry } = read(note)
     return stampOf(entry) === stamp && this.#stamps.has(path)
   }
 

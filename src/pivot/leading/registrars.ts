@@ -2,6 +2,7 @@ import { pack, readText, readTuple, unpack } from '../../core/codec.ts'
 import { covers } from '../../core/path.ts'
 import type { Change, Store } from '../../store/store.ts'
 import { peerName } from '../protocol/address.ts'
+import { readNote } from '../../store/reading.ts'
 
 /** Name prefix of the stored rights of each registration. */
 const NOTES = 'pivot/registrar/'
@@ -46,9 +47,7 @@ export class Registrars {
         read?.map((key) => readText(key, 'key')),
       )
     }
-    const isRecording = (await store.notes(RECORDING_MARKER)).some(
-      ({ name }) => name === RECORDING_MARKER,
-    )
+    const isRecording = (await readNote(store, RECORDING_MARKER)) !== undefined
     const unrecorded = registered.filter((path) => !this.#rights.has(path))
     // A node that leads no key restricts nobody. It restores records lost in a crash, since it may lead later.
     if (isRecording && (this.#options.keys.length > 0 || unrecorded.length === 0)) return

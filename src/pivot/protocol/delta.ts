@@ -4,6 +4,7 @@ import { lastSegment, matches, pathFault, pathJson } from '../../core/path.ts'
 import type { Change } from '../../store/store.ts'
 import type { PivotKey } from './keys.ts'
 import { type Listed, parseList, pivotJson } from './wire.ts'
+import { feedPages } from '../../store/reading.ts'
 
 /** Limits on the changes and characters of a delta; beyond either, the full list is sent. */
 export const MAX_DELTA_CHANGES = 10_000
@@ -68,19 +69,16 @@ export class DeltaFeed {
   /** Reads the key's changes after a sequence number; undefined if they exceed the limits. */
   async #changes(after: number): Promise<Entry[] | undefined> {
     const { store, path } = this.#key
-    const { seq } = store
     const found: Entry[] = []
     let read = 0
     let characters = 0
-    for (let at = after; at < seq;) {
-      const { changes, upTo } = await store.changesAfter(at, PAGE)
+    for await (const { changes } of feedPages(store, after, PAGE)) {
       for (const { entry } of changes) {
         characters += sizeOf(entry)
         if (matches(path, entry.path)) found.push(entry)
       }
       read += changes.length
       if (read > MAX_DELTA_CHANGES || characters > MAX_DELTA_CHARACTERS) return undefined
-      at = upTo
     }
     return found
   }

@@ -1,0 +1,24 @@
+import type { EntryStore, FeedPage } from './entry-store.ts'
+import type { Store } from './store.ts'
+
+/** Yields the feed after the sequence number `after` in pages, at least up to the store's head at the first read. */
+export async function* feedPages(
+  store: Pick<EntryStore, 'seq' | 'changesAfter'>,
+  after: number,
+  limit: number,
+): AsyncGenerator<FeedPage, void> {
+  const head = store.seq
+  for (let at = after; at < head;) {
+    const page = await store.changesAfter(at, limit)
+    yield page
+    at = Math.max(page.upTo, at + 1)
+  }
+}
+
+/** Reads the metadata record with exactly this name; undefined if there is none. */
+export async function readNote(
+  store: Pick<Store, 'notes'>,
+  name: string,
+): Promise<Uint8Array | undefined> {
+  return (await store.notes(name)).find((note) => note.name === name)?.value
+}
