@@ -1,17 +1,16 @@
-import { type Env } from '../core/env.ts'
 import { type Entry, stampOf } from '../core/entry.ts'
 import { skerryError } from '../core/errors.ts'
+import { matches } from '../core/path.ts'
 import type { Commit, Store, Writer } from '../store/store.ts'
 import { Activity } from './activity.ts'
-import { type Caller, LOCAL_CALLER } from './protocol/caller.ts'
+import { type Caller, type HttpClient, LOCAL_CALLER } from './protocol/http.ts'
 import { ANONYMOUS, originatorName } from './protocol/address.ts'
-import { Follower, type FollowerStatus } from './following/follower.ts'
-import type { HttpClient } from './protocol/http.ts'
-import { type PivotKey, PivotKeys } from './protocol/keys.ts'
-import { Leader } from './leading/leader.ts'
+import { Follower, type FollowerOptions, type FollowerStatus } from './following/follower.ts'
+import { type PivotKey, polledKey, readKey } from './protocol/keys.ts'
+import { Leader, type LeaderOptions } from './leading/leader.ts'
 import { DeltaFeed } from './protocol/delta.ts'
 import type { NodeHealth } from './leading/nodes.ts'
-import { type PivotPeer, PivotPeers } from './protocol/peers.ts'
+import type { PivotPeer } from './protocol/peers.ts'
 import { Receiver, type PostResult, type Target } from './protocol/receiver.ts'
 import { Registrars } from './leading/registrars.ts'
 import { RemovedEntries, type RemovedEntry } from './following/removed.ts'
@@ -23,26 +22,19 @@ import {
   pivotJson,
 } from './protocol/wire.ts'
 
-export interface PivotOptions {
-  readonly env: Env
-  readonly peers: PivotPeers
+export interface PivotOptions
+  extends
+    Pick<
+      LeaderOptions,
+      'env' | 'peers' | 'keys' | 'nodesKey' | 'extraNodes' | 'own' | 'checkIntervalMs'
+    >,
+    Pick<FollowerOptions, 'pollIntervalMs' | 'syncAtStart'> {
   /** Client for calling nodes, whose registered addresses are untrusted. */
   readonly nodeHttp: HttpClient
   /** Client for calling leaders, whose addresses come from the configuration. */
   readonly leaderHttp: HttpClient
-  readonly keys: readonly PivotKey[]
-  readonly nodesKey: { readonly path: string; readonly store: Store } | undefined
   /** Returns the keys shared with a linked peer, which limit the nodes it registers. Default: none. */
   readonly sharedWith?: (peer: string) => readonly string[]
-  /** Further nodes, as `host:port`. */
-  readonly extraNodes: readonly string[]
-  /** This node's own `host:port`, once it is known. */
-  readonly own: () => string | undefined
-  /** Interval of health checks of nodes. */
-  readonly checkIntervalMs: number
-  /** Interval of polling leaders. */
-  readonly pollIntervalMs: number
-  readonly syncAtStart: boolean
   /** Retention of restorable copies of entries deleted for their absence at a leader. */
   readonly keepRemovedMs: number
   readonly changed?: () => void
@@ -91,7 +83,6 @@ const PRUNE_INTERVAL_MS = 3_600_000
  */
 export class Pivot {
   readonly #options: PivotOptions
-  readonly #keys: PivotKeys
   readonly #activities: ReadonlyMap<PivotKey, Activity>
   readonly #deltas: ReadonlyMap<PivotKey, DeltaFeed>
   readonly #receiver: Receiver
@@ -105,10 +96,9 @@ export class Pivot {
   #stopped = false
 
   constructor(options: PivotOptions) {
-    const { env, nodeHttp, leaderHttp, keys, own, checkIntervalMs, keepRemovedMs, peers } = options
+    const { env, nodeHttp, leaderHttp, keys, keepRemovedMs, peers } = options
     const changed = (): void => options.changed?.()
     this.#options = options
-    this.#keys = new PivotKeys(keys)
     this.#activities = new Map(keys.map((key) => [key, new Activity(key)]))
     this.#deltas = new Map(keys.map((key) => [key, new DeltaFeed(key)]))
     const stores = new Set(keys.map(({ store }) => store))
@@ -121,34 +111,22 @@ export class Pivot {
       bumpLastEntry(key)
       this.#leader.notifyAll(key)
     })
-    const { nodesKey, extraNodes, sharedWith = () => [] } = options
+    const { nodesKey, sharedWith = () => [] } = options
     const led = keys.filter(({ leader }) => leader === undefined).map(({ path }) => path)
     const registrars = nodesKey && new Registrars({ store: nodesKey.store, keys: led, sharedWith })
     this.#leader = new Leader({
-      registrars,
-      ...{
-        env,
-        http: nodeHttp,
-        keys,
-        nodesKey,
-        extraNodes,
-        own,
-        checkIntervalMs,
-        changed,
-        bumpLastEntry,
-        lastEntry: async (key) => (await this.#activities.get(key)!.lastEntry()).go,
-      },
-      peers,
+      ...options,
+      ...{ http: nodeHttp, registrars, changed, bumpLastEntry },
+      lastEntry: async (key) => (await this.#activities.get(key)!.lastEntry()).go,
     })
     const leaders = new Set(keys.flatMap(({ leader }) => leader ?? []))
     this.#followers = [...leaders].map(
       (url) =>
         new Follower({
-          ...{ env, http: leaderHttp, url, own, changed, peers },
+          ...options,
+          ...{ http: leaderHttp, url, changed },
           keys: keys.filter(({ leader }) => leader === url),
           removedOf: (store) => this.#removed.get(store)!,
-          pollIntervalMs: options.pollIntervalMs,
-          syncAtStart: options.syncAtStart,
         }),
     )
   }
@@ -218,7 +196,7 @@ export class Pivot {
    * @throws SKERRY_KEY_NOT_SHARED, SKERRY_KEY_HELD
    */
   async activity(base: string, caller = LOCAL_CALLER): Promise<LeaderActivity> {
-    const key = this.#keys.ofBase(base)
+    const key = polledKey(this.#options.keys, base) ?? notShared(base)
     if (await this.#leader.refuses(key, caller)) throw skerryError('KEY_HELD', key.path)
     const { place } = this.#deltas.get(key)!
     const { all, go } = await this.#activities.get(key)!.lastEntry()
@@ -227,12 +205,12 @@ export class Pivot {
 
   /** Returns the key that a `GET /pivot/{…}` reads; undefined if it is not shared. */
   keyOf(target: string): string | undefined {
-    return this.#keys.read(target)?.path
+    return readKey(this.#options.keys, target)?.path
   }
 
   /** Returns the key that a `GET /activity/{base}` polls; undefined if it is not shared. */
   keyOfBase(base: string): string | undefined {
-    return this.#keys.based(base)?.path
+    return polledKey(this.#options.keys, base)?.path
   }
 
   /**
@@ -244,7 +222,7 @@ export class Pivot {
     originator: unknown,
     { caller = LOCAL_CALLER, since, anyPath = false }: ListRequest = {},
   ): Promise<string | undefined> {
-    const key = this.#keys.ofRead(target)
+    const key = readKey(this.#options.keys, target) ?? notShared(target)
     const { isGlob, path, store } = key
     const { peers } = this.#options
     const reader = originatorName(originator)
@@ -337,7 +315,7 @@ export class Pivot {
    * @throws SKERRY_NOT_FOUND, SKERRY_KEY_NOT_SHARED
    */
   async restore(path: string): Promise<Entry> {
-    return this.#removed.get(this.#keys.ofPath(path).store)!.restore(path)
+    return this.#removed.get(this.#covering(path).store)!.restore(path)
   }
 
   /**
@@ -369,8 +347,12 @@ export class Pivot {
     await Promise.all(this.#followers.map((follower) => follower.stop()))
   }
 
+  #covering(path: string): PivotKey {
+    return this.#options.keys.find((key) => matches(key.path, path)) ?? notShared(path)
+  }
+
   #target(path: string, originator: unknown): Target {
-    return { key: this.#keys.ofPath(path), path, from: originatorName(originator) }
+    return { key: this.#covering(path), path, from: originatorName(originator) }
   }
 
   #prune(): void {
@@ -384,4 +366,8 @@ export class Pivot {
       )
     })
   }
+}
+
+function notShared(path: string): never {
+  throw skerryError('KEY_NOT_SHARED', path)
 }

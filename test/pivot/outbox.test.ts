@@ -15,7 +15,7 @@ test('what comes due, or is to go again, while a page is pushed is pushed after 
   const outbox = new Outbox(
     {
       ...{ env, leader: 'pivot:leader', hidden: () => undefined },
-      push: async (_key, { path }) => {
+      push: async ({ path }) => {
         pushed.push(path)
         await meanwhile()
         return { status: 'delivered', deleted: undefined }
@@ -57,7 +57,7 @@ test('a leader that refuses all it gets is unwell: the cursor stays, and nothing
     const outbox = new Outbox(
       {
         ...{ env, leader: 'pivot:leader', hidden: () => undefined },
-        push: async (_key, { path }) => {
+        push: async ({ path }) => {
           if (unwell || path === 'users/7')
             throw skerryError('PEER_REFUSED', 'leader', 'status 500')
           return { status: 'delivered', deleted: undefined }

@@ -1,6 +1,6 @@
 import type { Entry } from '../../core/entry.ts'
 import type { CancelTimer, Env } from '../../core/env.ts'
-import { messageOf, SkerryError } from '../../core/errors.ts'
+import { messageOf, type SkerryError } from '../../core/errors.ts'
 import { matches } from '../../core/path.ts'
 import type { Change, Store } from '../../store/store.ts'
 import { backoffMs } from '../../core/backoff.ts'
@@ -9,7 +9,7 @@ import { peerName } from '../protocol/address.ts'
 import type { HttpClient } from '../protocol/http.ts'
 import type { PivotKey } from '../protocol/keys.ts'
 import type { PivotPeers } from '../protocol/peers.ts'
-import { Outbox, type Undeliverable } from './outbox.ts'
+import { isRefusal, Outbox, type Undeliverable } from './outbox.ts'
 import { Puller } from './pull.ts'
 import { Remote } from './remote.ts'
 import type { RemovedEntries } from './removed.ts'
@@ -113,7 +113,7 @@ export class Follower {
     const leader = peerName(url)
     const remote = new Remote(http, url, own)
     this.#all = keys.map((key) => {
-      const push = (_key: PivotKey, entry: Entry) => remote.push(entry)
+      const push = (entry: Entry) => remote.push(entry)
       const hidden = (): void => void (this.#needsRestamp = true)
       const outbox = new Outbox({ env, leader, push, hidden }, key)
       const removed = removedOf(key.store)
@@ -350,7 +350,7 @@ export class Follower {
       try {
         await step()
       } catch (error) {
-        if (!(error instanceof SkerryError && error.code === 'SKERRY_PEER_REFUSED')) throw error
+        if (!isRefusal(error)) throw error
         failed.add(followed)
         refusal ??= error
       }

@@ -40,7 +40,7 @@ export interface OutboxHost {
   /** The leader's peer name, which marks the changes received from it. */
   readonly leader: string
   /** Sends a version to the leader. Rejects after a failure that is worth a retry. */
-  push(key: PivotKey, entry: Entry): Promise<Pushed>
+  push(entry: Entry): Promise<Pushed>
   /** Called when the leader stores a version but hides it, a sign that the local clock may be ahead. */
   hidden(): void
 }
@@ -153,7 +153,7 @@ export class Outbox {
         ({ entry, from }) => matches(this.#key.path, entry.path) && from !== this.#host.leader,
       )
       const failure = await this.#pushAll(due, listed)
-      this.#cursor = failure === undefined ? page.upTo : failure.seq - 1
+      this.#cursor = failure === undefined ? page.upTo : failure.placed.seq - 1
       this.#readUpTo = this.#cursor
       if (due.length > 0) await this.#saveCursor()
       if (failure !== undefined) throw failure.error
@@ -191,7 +191,7 @@ export class Outbox {
         try {
           await this.#push(placed, listed)
         } catch (error) {
-          failures.push({ placed, seq: placed.seq, error })
+          failures.push({ placed, error })
         }
         // Stop early if the leader seems to be down.
         if (failures.length >= PARALLEL) return
@@ -203,7 +203,7 @@ export class Outbox {
       for (const failure of failures) await this.#recordFailure(failure)
       return undefined
     }
-    return failures.sort((a, b) => a.seq - b.seq)[0]
+    return failures.sort((a, b) => a.placed.seq - b.placed.seq)[0]
   }
 
   /** Lists a version as undeliverable, to be retried periodically. */
@@ -232,7 +232,7 @@ export class Outbox {
     if (isDeferred(entry, shown)) {
       return this.#recordUndeliverable({ path: entry.path, seq, status: 0, reason: AHEAD_REASON })
     }
-    const pushed = await this.#host.push(this.#key, entry)
+    const pushed = await this.#host.push(entry)
     if (pushed.status === 'delivered') {
       if (pushed.deleted !== undefined) await this.#deleted(entry.path, pushed.deleted)
       return this.#delivered(entry.path)
@@ -276,12 +276,11 @@ export class Outbox {
 
 interface Failure {
   readonly placed: SequencedEntry
-  readonly seq: number
   readonly error: unknown
 }
 
 /** True for an error response, as opposed to a network failure. */
-function isRefusal(error: unknown): boolean {
+export function isRefusal(error: unknown): error is SkerryError {
   return error instanceof SkerryError && error.code === 'SKERRY_PEER_REFUSED'
 }
 

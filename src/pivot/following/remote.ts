@@ -1,18 +1,17 @@
-import type { Entry } from '../../core/entry.ts'
+import { type Entry, stampOf } from '../../core/entry.ts'
 import { messageOf, skerryErrorFrom, skerryError } from '../../core/errors.ts'
-import { stampOf } from '../../core/entry.ts'
 import { parseInt64 } from '../../core/json.ts'
 import {
-  REQUEST_TIMEOUT_MS,
   type HttpAnswer,
   type HttpClient,
   type HttpRequest,
   MAX_ANSWER_BYTES,
   MAX_LIST_BYTES,
   ORIGINATOR_HEADER,
+  REQUEST_TIMEOUT_MS,
+  SKERRY_AGENT,
 } from '../protocol/http.ts'
 import { urlPath } from '../../core/path.ts'
-import { SKERRY_AGENT } from '../protocol/caller.ts'
 import type { PivotKey } from '../protocol/keys.ts'
 import { type Delta, parseDeltaOrList } from '../protocol/delta.ts'
 import type { Pushed } from './outbox.ts'

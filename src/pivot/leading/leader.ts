@@ -3,10 +3,9 @@ import { stampOf } from '../../core/entry.ts'
 import { matches } from '../../core/path.ts'
 import type { Change, Store } from '../../store/store.ts'
 import { nodeAddress, peerName } from '../protocol/address.ts'
-import type { Caller } from '../protocol/caller.ts'
+import type { Caller, HttpClient } from '../protocol/http.ts'
 import { activityOf, collectFrom } from '../protocol/collect.ts'
 import { Holds } from './holds.ts'
-import type { HttpClient } from '../protocol/http.ts'
 import type { PivotKey } from '../protocol/keys.ts'
 import { type NodeHealth, type NodePeerOptions, NodePeer, UNKNOWN } from './nodes.ts'
 import type { PivotPeers } from '../protocol/peers.ts'
@@ -235,11 +234,11 @@ export class Leader {
   }
 
   #optionsFor(keys: readonly PivotKey[]): NodePeerOptions {
-    const { env, http, changed, peers, checkIntervalMs } = this.#options
     const barredKeys = this.#led.filter((key) => !keys.includes(key)).map(({ path }) => path)
     return {
-      ...{ env, http, keys, barredKeys, changed, peers, checkIntervalMs },
-      lastEntry: this.#options.lastEntry,
+      ...this.#options,
+      keys,
+      barredKeys,
       collect: (address, key, isFetching) => this.#collect(address, key, isFetching),
     }
   }

@@ -1,7 +1,7 @@
 import type { FastifyInstance } from 'fastify'
 import { entryJson } from '../../core/entry.ts'
 import { assertPattern, EVERYTHING } from '../../core/path.ts'
-import type { Pivot } from '../../pivot/pivot.ts'
+import type { Pivot } from '../pivot.ts'
 import type { Verb } from '../../server/access/access.ts'
 import { type Access, OPERATORS } from '../../server/access/policy.ts'
 import { targetQuery } from '../../server/http/address.ts'

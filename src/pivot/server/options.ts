@@ -1,6 +1,6 @@
 import { httpUrl } from '../../core/address.ts'
 import { EVERYTHING, isGlob } from '../../core/path.ts'
-import { isPivotPath } from '../../pivot/protocol/keys.ts'
+import { isPivotPath } from '../protocol/keys.ts'
 import type { KeyOptions, ResolvedKey } from '../../server/options/keys.ts'
 import { invalid } from '../../server/options/kinds.ts'
 import type { Checked } from '../../server/options/option.ts'

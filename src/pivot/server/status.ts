@@ -1,10 +1,9 @@
-import type { Env } from '../../core/env.ts'
-import { NS_PER_MS } from '../../core/env.ts'
+import { type Env, NS_PER_MS } from '../../core/env.ts'
 import { STATUS_PATH } from '../../core/path.ts'
 import { State } from '../../state/state.ts'
 import { LocalStore } from '../../store/local.ts'
 import { MemoryEngine } from '../../store/memory.ts'
-import type { PivotStatus as Status } from '../../pivot/pivot.ts'
+import type { PivotStatus as Status } from '../pivot.ts'
 import type { SyncStatus } from '../../sync/status.ts'
 
 /** Formats nanoseconds as RFC 3339; null for 0. */

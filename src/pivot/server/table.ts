@@ -1,6 +1,6 @@
 import { assertKey, EVERYTHING } from '../../core/path.ts'
-import type { HttpClient } from '../../pivot/protocol/http.ts'
-import { isPivotPath } from '../../pivot/protocol/keys.ts'
+import type { HttpClient } from '../protocol/http.ts'
+import { isPivotPath } from '../protocol/keys.ts'
 import { hostAndPort } from '../../server/options/addresses.ts'
 import { list, text, toggle, value, whole } from '../../server/options/kinds.ts'
 import { group } from '../../server/options/option.ts'
