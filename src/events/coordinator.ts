@@ -1,18 +1,21 @@
 import { skerryError, type SkerryError } from '../core/errors.ts'
 import type { LocalNode } from './peers/attempt.ts'
 import { ReplicaSender } from './put/replica-sender.ts'
-import { quorum, type CommitLevel } from './placement/commit.ts'
+import type { CommitLevel } from './placement/commit.ts'
 import { Emitter } from '../core/emitter.ts'
 import { quoted } from '../core/errors/excerpt.ts'
-import { type ConsumeOptions, type Consumer, Consumers } from './reading/consumer.ts'
-import type { EventHandler } from './reading/consumer.ts'
+import {
+  type ConsumeOptions,
+  type Consumer,
+  Consumers,
+  type EventHandler,
+} from './reading/consumer.ts'
 import { Nodes } from './reading/nodes.ts'
 import { wallMs } from './log/key.ts'
 import { Records } from './log/records.ts'
 import { MemoryEngine } from '../store/memory.ts'
 import { resolveOptions, type CoordinatorOptions, type ResolvedOptions } from './options.ts'
 import { PeerBook, type Peer, type PeerLocation, type PlacedPeer } from './peers/peers.ts'
-import { place } from './placement/placement.ts'
 import { assertBatch } from './put/batch.ts'
 import { Puts, type PutCounts } from './put/puts.ts'
 import { Reader, type ScanOptions, type StoredEvent, type StoredText } from './reading/reader.ts'
@@ -66,10 +69,9 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     super(options.env)
     this.#options = resolveOptions(options)
     this.#places = new ReplicaPlaces(this.#options, this.#peers)
-    this.#sender = new ReplicaSender(this.#options, storage, {
-      peer: (id) => this.#peers.get(id)?.peer,
-      listeners: () => this.listeners('_put'),
-    })
+    this.#sender = new ReplicaSender(this.#options, storage, this.#peers, () =>
+      this.listeners('_put'),
+    )
     this.#store = isReplicaStore(storage) ? storage : undefined
     const { id, transport } = this.#options
     this.#local = { id, zone: undefined, region: undefined, available: true }
@@ -80,8 +82,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
       nodes,
       places: this.#places,
       isDropped: (key) => this.#isDropped(key),
-      isKnown: (node) => node === id || this.#peers.get(node) !== undefined,
-      isAvailable: (node) => this.#isUp(node),
+      peers: this.#peers,
       deliver: (target, key, text) => this.#sender.deliver(target, { key, text }),
       conflict: (key, nodes) => this.#reportConflict(key, nodes),
       listed: (event) => this.emit('underReplicated', event),
@@ -91,7 +92,13 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
       },
       failed: (error) => this.#failed(error),
     })
-    this.#reader = nodes && this.#readerOf(nodes)
+    this.#reader =
+      nodes &&
+      new Reader({
+        ...{ options: this.#options, nodes, peers: this.#peers, places: this.#places },
+        conflict: (key, ids) => this.#reportConflict(key, ids),
+        list: (key, holders, reason) => this.#antiEntropy.list(key, holders, reason),
+      })
     this.#puts = new Puts({
       ...{ options: this.#options, peers: this.#peers, local: this.#local, store: this.#store },
       ...{ sender: this.#sender, antiEntropy: this.#antiEntropy },
@@ -356,17 +363,6 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     else this.#opening.then(() => this.#put(request)).catch(request.reject)
   }
 
-  #readerOf(nodes: Nodes): Reader {
-    const { replicationFactor, pageRows, subject } = this.#options
-    return new Reader({
-      ...{ nodes, replicationFactor, pageRows, subject, minReplicas: this.#minReplicas() },
-      rankedNodes: (key) => this.#rankedNodes(key),
-      places: this.#places,
-      conflict: (key, ids) => this.#reportConflict(key, ids),
-      list: (key, holders, reason) => this.#antiEntropy.list(key, holders, reason),
-    })
-  }
-
   #retentionOf(storage: EventStorage | ReplicaStore, nodes: Nodes | undefined) {
     if (!isDroppingStore(storage)) {
       if (this.#options.retentionMs === undefined) return undefined
@@ -389,25 +385,6 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
 
   #isDropped(key: string): boolean {
     return this.#retention !== undefined && key < this.#retention.start
-  }
-
-  /** The minimum number of replicas of an event acknowledged at the default commit level. */
-  #minReplicas(): number {
-    const { commitLevel, replicationFactor } = this.#options
-    if (commitLevel === 'QUORUM') return quorum(replicationFactor)
-    return commitLevel === 'ALL' ? replicationFactor : 1
-  }
-
-  /** All known nodes, in order of preference as replicas of the key. */
-  #rankedNodes(key: string): readonly string[] {
-    const { replicationFactor, replicationStrategy } = this.#options
-    const { list } = this.#peers
-    const { replicas, spares } = place(key, list, replicationFactor - 1, replicationStrategy)
-    return [this.#local, ...replicas, ...spares].map(({ id }) => id)
-  }
-
-  #isUp(id: string): boolean {
-    return id === this.#local.id || this.#peers.get(id)?.available === true
   }
 
   #readable(what: string): Reader {

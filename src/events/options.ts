@@ -4,7 +4,6 @@ import { isCommitLevel, type CommitLevel } from './placement/commit.ts'
 import type { Engine } from '../store/engine.ts'
 import type { ReplicationStrategy } from './placement/placement.ts'
 import type { Interval } from './log/interval.ts'
-import { durationMs } from './duration.ts'
 import type { PeerTransport } from './peers/transport.ts'
 
 export interface CoordinatorOptions {
@@ -164,4 +163,18 @@ function count(name: string, value: number | undefined, preset: number, least: n
     throw skerryError('OPTION_INVALID', name, chosen, `a whole number from ${least} is expected`)
   }
   return chosen
+}
+
+const HOUR_MS = 3_600_000
+const DAY_MS = 24 * HOUR_MS
+
+const DURATION = /^P(?:([1-9]\d{0,4})(D|W)|T([1-9]\d{0,5})H)$/
+
+/** Parses a duration such as `P400D`, `P52W` or `PT36H` into milliseconds; undefined if invalid. */
+function durationMs(text: unknown): number | undefined {
+  const match = typeof text === 'string' ? DURATION.exec(text) : null
+  if (!match) return undefined
+  const [, days, unit, hours] = match
+  if (hours !== undefined) return Number(hours) * HOUR_MS
+  return Number(days) * (unit === 'W' ? 7 : 1) * DAY_MS
 }

@@ -137,7 +137,7 @@ describe('handing over', () => {
     const done = () => Promise.resolve()
     const handoff = new Handoff({
       ...{ env, hints, hintWindowMs: 60_000, hintsPerSecond: 100_000 },
-      ...{ delivered: done, expired: done, refused: done, dropped: done, isClosed: () => false },
+      ...{ delivered: done, expired: done, refused: done, isClosed: () => false },
       deliver: async (_target, { key }) => {
         if (asked.push(key) === 100) throw new Error('the disk is full')
       },

@@ -2,7 +2,8 @@ import type { Command } from 'commander'
 import type { IntervalStatus, RepairReport } from '../../events.ts'
 import { skerryError } from '../../core/errors.ts'
 import { exportLines } from '../reading/export.ts'
-import { EventProgress } from './progress.ts'
+import { keyTimeMs } from '../log/key.ts'
+import { Progress } from '../../cli/progress.ts'
 import { fileFailure } from '../../cli/file.ts'
 import { count, follow, print } from '../../cli/output.ts'
 import {
@@ -183,4 +184,30 @@ async function printReport(report: RepairReport, { json }: EventFlags): Promise<
 
 function inRange(target: string, { from, to, maxUnreachable, subject }: RangeFlags): string {
   return withQuery(target, { from, to, maxUnreachable, subject })
+}
+
+const PROGRESS_FORMAT = '{bar} {percentage} % | {events} events | {duration_formatted}'
+
+/** Shows a progress bar for a scan, estimated from the times in the event keys. */
+class EventProgress {
+  readonly #progress = new Progress(PROGRESS_FORMAT, 100, { events: 0 })
+  readonly #endMs: number
+  #startMs: number | undefined
+
+  constructor({ from, to }: RangeFlags) {
+    this.#startMs = from === undefined ? undefined : keyTimeMs(from)
+    this.#endMs = (to === undefined ? undefined : keyTimeMs(to)) ?? Date.now()
+  }
+
+  update(events: number, key: string): void {
+    const atMs = keyTimeMs(key)
+    if (atMs === undefined) return
+    this.#startMs ??= atMs
+    const share = (atMs - this.#startMs) / Math.max(1, this.#endMs - this.#startMs)
+    this.#progress.reach(Math.round(100 * Math.min(1, Math.max(0, share))), { events })
+  }
+
+  stop(): void {
+    this.#progress.end()
+  }
 }

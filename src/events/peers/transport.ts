@@ -1,9 +1,7 @@
 import type { Peer } from './peers.ts'
-import type { ReplicaPage, ReplicaRange } from './storage.ts'
+import type { ReplicaPage, ReplicaRange, StoredReplica } from './storage.ts'
 
-export interface Replica {
-  readonly key: string
-  readonly text: string
+export interface Replica extends StoredReplica {
   /** The id of the intended peer, if the receiver is a substitute. */
   readonly onBehalfOf?: string | undefined
 }

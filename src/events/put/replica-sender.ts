@@ -1,7 +1,7 @@
 import { skerryError } from '../../core/errors.ts'
 import type { Listener } from '../../core/emitter.ts'
 import type { ResolvedOptions } from '../options.ts'
-import type { Peer } from '../peers/peers.ts'
+import type { Peer, PeerBook } from '../peers/peers.ts'
 import {
   answerOf,
   isReplicaStore,
@@ -14,25 +14,23 @@ import type { Replica } from '../peers/transport.ts'
 
 type PutListener = Listener<[peer: Peer, key: string, event: unknown, callback: Answer]>
 
-export interface ReplicaSenderHost {
-  peer(id: string): Peer | undefined
-  listeners(): readonly PutListener[]
-}
-
 /** Sends replicas to nodes: to the local storage, to `_put` listeners, or over a transport. */
 export class ReplicaSender {
   readonly #options: ResolvedOptions
   readonly #storage: EventStorage | ReplicaStore
-  readonly #host: ReplicaSenderHost
+  readonly #peers: PeerBook
+  readonly #listeners: () => readonly PutListener[]
 
   constructor(
     options: ResolvedOptions,
     storage: EventStorage | ReplicaStore,
-    host: ReplicaSenderHost,
+    peers: PeerBook,
+    listeners: () => readonly PutListener[],
   ) {
     this.#options = options
     this.#storage = storage
-    this.#host = host
+    this.#peers = peers
+    this.#listeners = listeners
   }
 
   /** Sends a replica to a node, and passes the answer to `recipient`. */
@@ -41,8 +39,8 @@ export class ReplicaSender {
       this.#store(replica, recipient)
       return
     }
-    const peer = this.#host.peer(id)
-    const listeners = this.#host.listeners()
+    const peer = this.#peers.get(id)?.peer
+    const listeners = this.#listeners()
     const { transport } = this.#options
     if (!peer) {
       recipient.answer(skerryError('EVENTS_PEER_INVALID', `'${id}' is not known (any more)`))
@@ -65,14 +63,14 @@ export class ReplicaSender {
     const storage = this.#storage
     if (!isReplicaStore(storage) || storage.writeReplicas === undefined) return false
     const { transport } = this.#options
-    return transport?.putMany !== undefined && this.#host.listeners().length === 0
+    return transport?.putMany !== undefined && this.#listeners().length === 0
   }
 
   /** Sends a batch of replicas to a node; requires {@link canBatch}. Resolves to an error or undefined for each. */
   async sendMany(id: string, replicas: readonly Replica[]): Promise<readonly unknown[]> {
     const storage = this.#storage as ReplicaStore
     if (id === this.#options.id) return storage.writeReplicas!(replicas)
-    const peer = this.#host.peer(id)
+    const peer = this.#peers.get(id)?.peer
     if (!peer) throw skerryError('EVENTS_PEER_INVALID', `'${id}' is not known (any more)`)
     return this.#options.transport!.putMany!(peer, replicas)
   }

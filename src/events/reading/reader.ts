@@ -6,6 +6,10 @@ import { planRepair } from '../placement/census.ts'
 import type { ReplicaPlaces } from '../placement/replica-places.ts'
 import { sameEvent } from '../peers/storage.ts'
 import { walk, type Held, type WalkedRow } from './walk.ts'
+import type { ResolvedOptions } from '../options.ts'
+import type { PeerBook } from '../peers/peers.ts'
+import { quorum } from '../placement/commit.ts'
+import { place } from '../placement/placement.ts'
 
 export interface StoredEvent {
   readonly key: string
@@ -91,13 +95,9 @@ function ask(nodes: Nodes, ids: readonly string[], lookup: Lookup): Promise<Read
 }
 
 export interface ReaderHost {
+  readonly options: ResolvedOptions
   readonly nodes: Nodes
-  readonly replicationFactor: number
-  readonly pageRows: number
-  readonly subject: string | undefined
-  /** The minimum number of replicas of an acknowledged event. */
-  readonly minReplicas: number
-  readonly rankedNodes: (key: string) => readonly string[]
+  readonly peers: PeerBook
   readonly places: ReplicaPlaces
   readonly conflict: ReportConflict
   list(key: string, holders: readonly string[], reason: string): Promise<void>
@@ -117,12 +117,15 @@ export class Reader {
    * @throws SKERRY_EVENTS_INCOMPLETE
    */
   async get(key: string, found: (text: string | undefined) => void): Promise<void> {
-    const { nodes, replicationFactor, minReplicas, rankedNodes, places } = this.#host
-    const asked = await takeCensus(nodes, { key, replicationFactor, ids: rankedNodes(key), found })
+    const { options, nodes, peers, places } = this.#host
+    const { replicationFactor, replicationStrategy } = options
+    const { replicas, spares } = place(key, peers.list, replicationFactor - 1, replicationStrategy)
+    const ids = [nodes.localId, ...[...replicas, ...spares].map(({ id }) => id)]
+    const asked = await takeCensus(nodes, { key, replicationFactor, ids, found })
     const { text, holders, unknown } = asked
     if (text === undefined) {
       nodes.assertKnown()
-      if (unknown.length < minReplicas) found(undefined)
+      if (unknown.length < minReplicas(options)) found(undefined)
       else throw skerryError('EVENTS_INCOMPLETE', unknown.join(', '))
     } else if (asked.conflict) {
       this.#host.conflict(key, holders)
@@ -141,9 +144,8 @@ export class Reader {
    * @throws SKERRY_EVENTS_INCOMPLETE if more than `maxUnreachable` nodes are unreachable
    */
   async *scan(options: ScanOptions): AsyncGenerator<readonly StoredText[], void> {
-    const { nodes, pageRows, minReplicas, conflict } = this.#host
-    const { from = '', to, maxUnreachable = minReplicas - 1 } = options
-    const { subject } = options
+    const { nodes, conflict } = this.#host
+    const { from = '', to, subject, maxUnreachable = minReplicas(this.#host.options) - 1 } = options
     const isWanted = this.#filterBy(subject)
     if (options.maxUnreachable === undefined) nodes.assertKnown()
     const { sources, down } = nodes.all()
@@ -154,7 +156,7 @@ export class Reader {
       throw skerryErrorFrom(cause, 'EVENTS_INCOMPLETE', [...missed].join(', '))
     }
     for (const id of down) unreachable(id)
-    const range = { from, below: to, limit: pageRows, subject }
+    const range = { from, below: to, limit: this.#host.options.pageRows, subject }
     for await (const batch of walk(sources, { ...range, unreachable })) {
       yield batch.map((row) => ({ key: row.key, text: agreedText(row, conflict) })).filter(isWanted)
     }
@@ -162,7 +164,7 @@ export class Reader {
 
   /** Builds a filter by subject, since nodes without an index also return other subjects' events. */
   #filterBy(subject: string | undefined): (event: StoredText) => boolean {
-    const { subject: member } = this.#host
+    const { subject: member } = this.#host.options
     if (subject === undefined) return () => true
     if (member !== undefined) return ({ text }) => subjectOf(text, member) === subject
     throw skerryError(
@@ -172,6 +174,12 @@ export class Reader {
       'set the option subject of events first',
     )
   }
+}
+
+/** The minimum number of replicas of an event acknowledged at the default commit level. */
+function minReplicas({ commitLevel, replicationFactor }: ResolvedOptions): number {
+  if (commitLevel === 'QUORUM') return quorum(replicationFactor)
+  return commitLevel === 'ALL' ? replicationFactor : 1
 }
 
 /** True if a repair write failed. A refusal because the event has expired is not a failure. */

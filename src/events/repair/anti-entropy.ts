@@ -11,17 +11,16 @@ import type { ReplicaPlaces } from '../placement/replica-places.ts'
 import { Records } from '../log/records.ts'
 import { UnderReplicatedEvents, type UnderReplicated } from './under-replicated.ts'
 import { Sweep, type RepairOptions } from './sweep.ts'
+import type { PeerBook } from '../peers/peers.ts'
 
 export interface AntiEntropyHost {
   readonly options: ResolvedOptions
   /** Access to all nodes' replicas; absent if the storage or transport is write-only. */
   readonly nodes: Nodes | undefined
+  readonly peers: PeerBook
   readonly places: ReplicaPlaces
   /** True if retention has dropped the event on any node. */
   isDropped(key: string): boolean
-  isKnown(id: string): boolean
-  /** True if a node is known and not down. */
-  isAvailable(id: string): boolean
   /** Sends a missing replica to a node. */
   deliver(target: string, key: string, text: string): Promise<void>
   readonly conflict: (key: string, nodes: readonly string[]) => void
@@ -71,7 +70,6 @@ export class AntiEntropy {
       delivered: (target, keys) => this.#noteDelivered(target, keys),
       expired: (target, hint) => this.#abandon(target, hint, TOO_LONG_AWAY),
       refused: (target, hint) => this.#abandon(target, hint, 'holds another event'),
-      dropped: (target, { key }) => this.hints.remove(target, [key]),
       isClosed: () => this.#isClosed,
     })
   }
@@ -108,7 +106,8 @@ export class AntiEntropy {
   /** Stores a hint for a node that missed an event. At the hint limit, records the event as under-replicated instead. */
   storeHint(target: string, key: string, text: string): void {
     this.runInBackground(async () => {
-      if (!this.#host.isKnown(target)) await this.list(key, [], `${target} was dropped`, text)
+      const isKnown = target === this.#host.options.id || this.#host.peers.get(target) !== undefined
+      if (!isKnown) await this.list(key, [], `${target} was dropped`, text)
       else if (!(await this.hints.add(target, key, text))) {
         await this.list(key, [], `no room for a hint to ${target}`, text)
       }
@@ -174,18 +173,12 @@ export class AntiEntropy {
    * @param shared true if all nodes repair concurrently, so that each event is left to a single node
    */
   async repair(options: RepairOptions, shared: boolean): Promise<RepairReport> {
-    const { nodes, places, conflict } = this.#host
+    const { nodes } = this.#host
     if (!nodes) throw skerryError('EVENTS_WRITE_ONLY', 'repair')
-    const { replicationFactor, pageRows } = this.#host.options
     const sweep = new Sweep({
-      ...{
-        nodes,
-        underReplicated: this.underReplicated,
-        replicationFactor,
-        pageRows,
-        places,
-        conflict,
-      },
+      ...this.#host,
+      nodes,
+      underReplicated: this.underReplicated,
       list: (key, holders, reason) => this.#relist(key, holders, reason),
       isClosed: () => this.#isClosed,
     })
@@ -258,7 +251,7 @@ export class AntiEntropy {
 
   async #retry(): Promise<void> {
     const work = this.hints.targets.map((target) =>
-      this.#host.isAvailable(target) ? this.#handOver(target) : this.#expire(target),
+      this.#isAvailable(target) ? this.#handOver(target) : this.#expire(target),
     )
     await Promise.all(work)
     if (this.underReplicated.size > 0) await this.#completeListed()
@@ -291,7 +284,7 @@ export class AntiEntropy {
     const { places } = this.#host
     const rule = places.ruleFor(key, known)
     const holders = [...known]
-    let untried = places.ids.filter((id) => !known.includes(id) && this.#host.isAvailable(id))
+    let untried = places.ids.filter((id) => !known.includes(id) && this.#isAvailable(id))
     while (rule.missing(holders) > 0) {
       const id = rule.next(holders, untried)
       if (id === undefined) return
@@ -304,6 +297,10 @@ export class AntiEntropy {
         await this.list(key, [], `${id}: ${messageOf(error)}`)
       }
     }
+  }
+
+  #isAvailable(id: string): boolean {
+    return id === this.#host.options.id || this.#host.peers.get(id)?.available === true
   }
 
   #scheduleSweep(): void {

@@ -16,8 +16,6 @@ export interface HandoffHost {
   expired(target: string, hint: Hint): Promise<void>
   /** Called if the target node has a different event under the same key. */
   refused(target: string, hint: Hint): Promise<void>
-  /** Called if the event is below the target node's retention cutoff. */
-  dropped(target: string, hint: Hint): Promise<void>
   isClosed(): boolean
 }
 
@@ -88,7 +86,7 @@ export class Handoff {
           keys.push(hint.key)
         } catch (error) {
           if (isConflict(error)) await this.#host.refused(target, hint)
-          else if (isExpired(error)) await this.#host.dropped(target, hint)
+          else if (isExpired(error)) await this.#host.hints.remove(target, [hint.key])
           else failed = true
         }
       }),

@@ -7,6 +7,7 @@ import type { ReplicaPlaces } from '../placement/replica-places.ts'
 import { sameEvent } from '../peers/storage.ts'
 import type { UnderReplicatedEvents } from './under-replicated.ts'
 import { walk, type WalkedRow } from '../reading/walk.ts'
+import type { ResolvedOptions } from '../options.ts'
 
 export interface RepairOptions {
   /** First key, inclusive. Default: the oldest event. */
@@ -20,8 +21,7 @@ export interface RepairOptions {
 export interface SweepHost {
   readonly nodes: Nodes
   readonly underReplicated: UnderReplicatedEvents
-  readonly replicationFactor: number
-  readonly pageRows: number
+  readonly options: ResolvedOptions
   readonly places: ReplicaPlaces
   readonly conflict: (key: string, nodes: readonly string[]) => void
   list(key: string, holders: readonly string[], reason: string): Promise<void>
@@ -44,8 +44,8 @@ export class Sweep {
 
   /** @param shared true if all nodes repair concurrently, so that each event is left to a single node */
   async run(options: RepairOptions, shared: boolean): Promise<RepairReport> {
-    const { nodes, pageRows } = this.#host
-    const { sources, down } = nodes.all()
+    const { pageRows } = this.#host.options
+    const { sources, down } = this.#host.nodes.all()
     for (const id of down) this.#unreachable.set(id, 'it is down')
     const range = { from: options.from ?? '', below: options.to, limit: pageRows, digests: true }
     const unreachable = (id: string, error: unknown) => {
@@ -90,7 +90,8 @@ export class Sweep {
 
   /** Creates an event's missing replicas, trying the next best node after a failure. Returns the remaining plan. */
   async #copy(key: string, holders: string[], reasons: string[]): Promise<RepairPlan> {
-    const { places, replicationFactor } = this.#host
+    const { places } = this.#host
+    const { replicationFactor } = this.#host.options
     const rule = places.ruleFor(key, holders)
     const others = places.ids.filter((id) => !holders.includes(id))
     const unknown = others.filter((id) => this.#unreachable.has(id))

@@ -52,11 +52,9 @@ export class UnderReplicatedEvents {
     return { ...event, sinceMs }
   }
 
-  /** Removes an event from the under-replicated list. @returns true if the event was listed */
-  async remove(key: string): Promise<boolean> {
-    if (!this.#keys.delete(key)) return false
+  async remove(key: string): Promise<void> {
+    if (!this.#keys.delete(key)) return
     await this.#records.write([{ key: PREFIX + segment(key) }])
-    return true
   }
 
   async removeBefore(start: string): Promise<void> {

@@ -4,7 +4,6 @@ import type { Nodes } from '../reading/nodes.ts'
 import type { ResolvedOptions } from '../options.ts'
 import type { PeerBook } from '../peers/peers.ts'
 import type { DroppingStore, LogExtent } from '../peers/storage.ts'
-import { TrustedStart } from './trusted-start.ts'
 
 export interface RetentionHost {
   readonly options: ResolvedOptions
@@ -32,6 +31,7 @@ export interface RetentionStatus {
 type PeerExtents = ReadonlyMap<string, LogExtent | undefined>
 
 const CHECK_INTERVAL_MS = 60_000
+const TRUST_MS = 3_600_000
 
 /** Fraction of the retention period by which an unreachable node delays a deletion, since it may still need to export. */
 const ABSENCE_SHARE = 0.1
@@ -45,19 +45,21 @@ const ABSENCE_SHARE = 0.1
  */
 export class Retention {
   readonly #host: RetentionHost
-  readonly #trusted: TrustedStart
+
   readonly #task: PeriodicTask
   /** The key below which the `beforeDrop` hook has finished for all intervals. */
   #hookDoneBelow = ''
   /** The highest retention cutoff reported by a peer. */
   #peerStart = ''
   #waitingFor: readonly string[] = []
-
   #reportedStart = ''
+  #trusted = ''
+  /** A cutoff that has yet to be trusted, and the monotonic time at which it became due. */
+  #candidate: { readonly start: string; readonly atMs: number } | undefined
 
   constructor(host: RetentionHost) {
     this.#host = host
-    this.#trusted = new TrustedStart(host.options)
+
     this.#task = new PeriodicTask(
       host.options.env,
       CHECK_INTERVAL_MS,
@@ -90,7 +92,7 @@ export class Retention {
     const { store, options } = this.#host
     const { env, retentionMs = Infinity } = options
     const due = store.startFor(wallMs(env) - retentionMs)
-    const trusted = this.#trusted.update(due)
+    const trusted = this.#trustedCutoff(due)
     const extents = await this.#fetchExtents()
     // Catch up with a deletion that peers have already made, as far as this node's clock confirms it.
     await this.#dropBefore(least(due, this.#peerStart))
@@ -99,6 +101,23 @@ export class Retention {
     store.agreeToDrop(droppable)
     const withoutAbsent = store.startFor(wallMs(env) - retentionMs * (1 + ABSENCE_SHARE))
     await this.#dropBefore(this.#agreed(extents, droppable, withoutAbsent))
+  }
+
+  /**
+   * Delays a new retention cutoff by an hour, or by a tenth of the retention period if that is shorter. So a briefly
+   * wrong clock deletes nothing.
+   */
+  #trustedCutoff(start: string): string {
+    const { env, retentionMs = 0 } = this.#host.options
+    const nowMs = env.monotonicMs()
+    const fresh = { start, atMs: nowMs }
+    if (this.#candidate === undefined || start < this.#candidate.start) this.#candidate = fresh
+    if (nowMs - this.#candidate.atMs >= Math.min(TRUST_MS, retentionMs / 10)) {
+      this.#trusted = this.#candidate.start
+      this.#candidate = fresh
+    }
+    if (start < this.#trusted) this.#trusted = start
+    return this.#trusted
   }
 
   /** Fetches the retention bounds of all reachable peers. The value is undefined for peers of older releases. */

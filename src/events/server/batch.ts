@@ -1,11 +1,11 @@
 import type { FastifyInstance } from 'fastify'
 import { messageOf, skerryError, SkerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { jsonElements, jsonMembers, splitMembers } from '../../core/json.ts'
-import { assertBatchLength, BATCH_CHARACTERS_MAX } from '../../events/put/batch.ts'
-import type { Coordinator } from '../../events/coordinator.ts'
-import type { KeyGenerator } from '../../events/log/key.ts'
-import { isCommitLevel } from '../../events/placement/commit.ts'
-import type { Replica } from '../../events/peers/transport.ts'
+import { assertBatchLength, BATCH_CHARACTERS_MAX } from '../put/batch.ts'
+import type { Coordinator } from '../coordinator.ts'
+import type { KeyGenerator } from '../log/key.ts'
+import { isCommitLevel } from '../placement/commit.ts'
+import type { Replica } from '../peers/transport.ts'
 
 export interface BatchOptions {
   readonly coordinator: Coordinator

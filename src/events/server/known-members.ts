@@ -1,5 +1,5 @@
-import type { EventMember } from '../../events/members.ts'
-import { Records } from '../../events/log/records.ts'
+import type { EventMember } from '../members.ts'
+import { Records } from '../log/records.ts'
 import type { Engine } from '../../store/engine.ts'
 
 const LATEST = 'latest'

@@ -1,7 +1,7 @@
 import { Counter, Gauge } from 'prom-client'
 import type { Registry } from 'prom-client'
-import type { Coordinator } from '../../events/coordinator.ts'
-import type { CoordinatorStatus } from '../../events/status.ts'
+import type { Coordinator } from '../coordinator.ts'
+import type { CoordinatorStatus } from '../status.ts'
 
 type StatusMetric = readonly [
   name: string,

@@ -1,16 +1,18 @@
+import { access, mkdir } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import type { FastifyInstance } from 'fastify'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Env } from '../../core/env.ts'
-import { Coordinator } from '../../events/coordinator.ts'
-import { eventLine } from '../../events/reading/export.ts'
-import { HttpTransport } from '../../events/http/transport.ts'
-import { createKeyGenerator, type KeyGenerator } from '../../events/log/key.ts'
-import { openEventLog, type EventLog } from '../../events/log/log.ts'
-import { followMembers } from '../../events/members.ts'
-import type { Interval } from '../../events/log/interval.ts'
-import { Tail } from '../../events/reading/tail.ts'
+import { PRIVATE_DIRECTORY } from '../../core/mode.ts'
+import { Coordinator } from '../coordinator.ts'
+import { eventLine, exportEvents } from '../reading/export.ts'
+import { HttpTransport } from '../http/transport.ts'
+import { createKeyGenerator, type KeyGenerator } from '../log/key.ts'
+import { openEventLog, type EventLog } from '../log/log.ts'
+import { followMembers } from '../members.ts'
+import type { Interval } from '../log/interval.ts'
+import { Tail } from '../reading/tail.ts'
 import { backupBytes } from '../../store/disk/backup.ts'
 import type { Engine } from '../../store/engine.ts'
 import { openEngine } from '../../store/sqlite.ts'
@@ -24,7 +26,6 @@ import type { Logger } from '../../server/log.ts'
 import type { PeerHeaders } from '../../server/trust/credentials.ts'
 import type { PeerTls } from '../../server/access/tls.ts'
 import type { Reach } from '../../cluster/http-exchange.ts'
-import { exportInterval } from './interval-export.ts'
 import type { LiveStream, Streams } from '../../server/streams.ts'
 import type { ResolvedServerEvents } from './options.ts'
 
@@ -193,4 +194,25 @@ export async function openEventNode(parts: EventNodeParts): Promise<EventNode> {
     for (const opened of engines) await opened.close()
     throw error
   }
+}
+
+/** Length of an event key's prefix up to the minute, such as `20260101T0000`. */
+const MINUTE = 13
+
+/** Exports an interval's events from all nodes to one file. Skips an existing file, which is always complete. */
+async function exportInterval(
+  coordinator: Coordinator,
+  { from, below }: Interval,
+  directory: string,
+): Promise<void> {
+  // Names both ends, so that files of different interval lengths can't collide.
+  const name = `${from.slice(0, MINUTE)}-${below.slice(0, MINUTE)}`
+  const file = join(directory, `${name}.ndjson.gz`)
+  const isThere = await access(file).then(
+    () => true,
+    () => false,
+  )
+  if (isThere) return
+  await mkdir(directory, { recursive: true, mode: PRIVATE_DIRECTORY })
+  await exportEvents(coordinator.scanTexts({ from, to: below }), file)
 }

@@ -1,7 +1,7 @@
 import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
-import { isIntervalLength, type IntervalLength } from '../../events/log/interval.ts'
-import { resolveOptions, type CoordinatorOptions } from '../../events/options.ts'
+import { isIntervalLength, type IntervalLength } from '../log/interval.ts'
+import { resolveOptions, type CoordinatorOptions } from '../options.ts'
 
 /** Event options of a node: those of `createCoordinator` and of the log. */
 export interface ServerEventsOptions extends Omit<
