@@ -45,7 +45,7 @@ const everywhere = {
 }
 
 const sizes = {
-  files: ['src/**/*.ts', 'sim/**/*.ts', 'tools/**/*.ts', 'dashboard/**/*.{ts,tsx}'],
+  files: ['src/**/*.{ts,tsx}', 'sim/**/*.ts', 'tools/**/*.ts', 'dashboard/**/*.{ts,tsx}'],
   // A conformance suite is a list of tests.
   ignores: ['**/*.test.ts', 'src/testing/**'],
   rules: {
@@ -56,7 +56,7 @@ const sizes = {
 }
 
 const library = {
-  files: ['src/**/*.ts', 'dashboard/**/*.{ts,tsx}'],
+  files: ['src/**/*.{ts,tsx}', 'dashboard/**/*.{ts,tsx}'],
   ignores: ['src/**/cli/**'],
   rules: {
     'no-console': 'error',

@@ -8,7 +8,6 @@ import { CutOff } from './fleet/cut-off.tsx'
 import { Fleet } from './fleet/fleet.tsx'
 import { Marks } from './fleet/marks.tsx'
 import { type PolledStatus, useStatusLoader, useVerdict } from './look.ts'
-import { Pivot } from './pivot.tsx'
 import { type Place, usePlace } from './place.ts'
 import { type Loaded, useLoaded, usePolled } from './poll.ts'
 import { Rights, RightsContext, rightsOf } from './rights.ts'
@@ -19,8 +18,7 @@ import { Rollouts } from './rollouts.tsx'
 import { Sync } from './sync.tsx'
 import { ThisNode } from './node.tsx'
 import { clockTime, shortMoment } from './time.ts'
-import { Events } from './work/events.tsx'
-import { Work } from './work/work.tsx'
+import { views } from './views.ts'
 
 /** The pause between two requests for the status, while the page is visible. */
 const STATUS_INTERVAL_MS = 2000
@@ -111,18 +109,11 @@ function tabsOf(status: Status | undefined, rights: Rights): string[] {
   if (rights.mayAny('read')) own.push('data')
   own.push('sync')
   if (rights.may('admin')) own.push('rules')
-  if (status.cluster !== undefined) own.push('work')
-  if (status.events !== undefined) own.push('events')
-  return own
+  return [...new Set([...own, ...viewsOf(status).map(({ tab }) => tab)])]
 }
 
-const TITLES: Readonly<Record<string, string>> = {
-  fleet: 'Fleet',
-  data: 'Data',
-  sync: 'Sync',
-  rules: 'Rules',
-  work: 'Work',
-  events: 'Events',
+function viewsOf(status: Status) {
+  return views.filter(({ isShown }) => isShown(status))
 }
 
 interface TabsProps {
@@ -143,7 +134,7 @@ function Tabs({ tabs, tab, verdict }: TabsProps) {
       <nav class="tabs" aria-label="Sections" ref={nav}>
         {tabs.map((name) => (
           <a key={name} href={`#${name}`} aria-current={name === tab ? 'page' : undefined}>
-            {TITLES[name]}
+            {name[0]!.toUpperCase() + name.slice(1)}
             {name === 'fleet' && <Badge verdict={verdict} />}
           </a>
         ))}
@@ -230,28 +221,21 @@ function Tab({ tab, session, place, look, verdict }: TabProps) {
     const withheld = status?.sync.withheld ?? 0
     return <Data {...{ session, place, change, withheld }} />
   }
-  switch (tab) {
-    case 'sync':
-      return (
+  return (
+    <>
+      {tab === 'fleet' && <Fleet session={session} place={place} verdict={verdict!} />}
+      {tab === 'rules' && <Rules session={session} tick={turn} />}
+      {tab === 'sync' && (
         <>
           <ThisNode status={status} />
           <Rollouts session={session} tick={turn} />
           <Sync status={status} />
-          <Pivot pivot={status.pivot} />
         </>
-      )
-    case 'rules':
-      return <Rules session={session} tick={turn} />
-    case 'work':
-      return <Work session={session} cluster={status.cluster!} />
-    case 'events':
-      return (
-        <Events
-          {...{ session, events: status.events!, members: status.cluster?.members ?? [] }}
-          tick={turn}
-        />
-      )
-    default:
-      return <Fleet session={session} place={place} verdict={verdict!} />
-  }
+      )}
+      {viewsOf(status).map(
+        ({ tab: own, Content }, at) =>
+          own === tab && <Content key={at} {...{ session, status }} tick={turn} />,
+      )}
+    </>
+  )
 }

@@ -1,7 +1,9 @@
 // The members of GET /_skerry/status that the dashboard reads. A node may be older or newer than its page, so
 // members of later versions are optional.
 
+import type { ComponentType } from 'preact'
 import type { FleetStatus } from '../src/core/fleet/survey.ts'
+import type { Session } from './session.ts'
 
 export interface KeyLag {
   readonly key: string
@@ -79,81 +81,7 @@ export interface SyncStatus {
   readonly waitingCommits?: number
 }
 
-export interface PivotNode {
-  readonly address: string
-  readonly healthy: boolean
-  readonly lastCheck: string | null
-  readonly protocol: string
-  readonly compatible: boolean
-  readonly reason: string
-  readonly lag?: readonly KeyLag[]
-}
-
-export interface PivotLeader {
-  readonly leader: string
-  /** False while a native link replaces the pivot protocol. */
-  readonly active: boolean
-  readonly failures: number
-  readonly lastError: string | null
-  readonly healthy?: boolean
-  readonly lastCheck?: string | null
-  readonly keys: readonly {
-    readonly lag?: KeyLag
-    readonly undeliverable: {
-      readonly count: number
-      readonly named: readonly { readonly path: string; readonly reason: string }[]
-    }
-  }[]
-}
-
-export interface PivotStatus {
-  readonly nodes: readonly PivotNode[]
-  readonly ignoredNodes: number
-  readonly leaders: readonly PivotLeader[]
-}
-
-export interface Member {
-  readonly id: string
-  readonly address: string
-  readonly port: number
-  readonly path: string
-  readonly zone: string
-  readonly region: string
-  readonly weight: number
-  readonly meta: unknown
-  readonly status: string
-  readonly ready: boolean
-  readonly draining: boolean
-  readonly failures: number
-  readonly slots: number
-  readonly hasWorker?: boolean
-}
-
-export interface ClusterStatus {
-  readonly name: string
-  readonly registry: string
-  readonly state: string
-  readonly lastError?: string
-  readonly leader?: string
-  readonly term?: number
-  readonly recovering?: boolean
-  readonly members?: readonly Member[]
-}
-
-export interface EventsStatus {
-  readonly peers: number
-  readonly inFlight: number
-  readonly hints: number
-  readonly underReplicated: number
-  readonly handedOff: number
-  readonly conflicts: number
-  readonly errors: number
-  readonly puts: Readonly<Record<string, number>>
-  readonly repair: Readonly<Record<string, number>>
-  /** The log's retention status; absent on nodes of version 0.1.0. */
-  readonly log?: { readonly oldestMs?: number; readonly waitingFor: readonly string[] }
-}
-
+/** The status of the node. Each feature's view adds its own member. */
 export interface Status extends FleetStatus {
   readonly id: string
   readonly version: string
@@ -184,7 +112,20 @@ export interface Status extends FleetStatus {
     }[]
   }
   readonly sync: SyncStatus
-  readonly pivot: PivotStatus
-  readonly cluster?: ClusterStatus
-  readonly events?: EventsStatus
+}
+
+export interface ViewProps {
+  readonly session: Session
+  readonly status: Status
+  /** The number of the poll that brought the status, to trigger reloads. */
+  readonly tick: number
+}
+
+/** A feature's part of the dashboard. */
+export interface FeatureView {
+  /** The name of the view's tab. If the dashboard has that tab already, the view is appended to it. */
+  readonly tab: string
+  /** True if the feature is enabled on the node. */
+  readonly isShown: (status: Status) => boolean
+  readonly Content: ComponentType<ViewProps>
 }

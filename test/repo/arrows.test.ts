@@ -48,6 +48,7 @@ const exceptions: Record<string, readonly string[]> = {
   // The only files that name the features.
   'src/assembly/plugins.ts': ['pivot', 'cluster', 'events'],
   'src/cli/commands.ts': ['cluster', 'events'],
+  'dashboard/views.ts': ['pivot', 'cluster', 'events'],
   // Backups for earlier releases have the index records that Redis still keeps.
   'src/server/data/format-2.ts': ['redis'],
   // The commands that run them.
@@ -63,9 +64,10 @@ function folderOf(path: string): string {
   return rest.length > 0 ? second : 'door'
 }
 
-/** The parts of a feature that plug it into a node or into the command line may import those. */
+/** The parts of a feature that plug it into a node, the command line or the dashboard may import those. */
 function plugsInto(path: string): readonly string[] {
   if (/^src\/\w+\/cli\//.test(path)) return ['cli', 'door']
+  if (/^src\/\w+\/dashboard\//.test(path)) return ['dashboard']
   return /^src\/\w+\/(server\/|plugin\.ts)/.test(path) ? ['server', 'state', 'store', 'redis'] : []
 }
 
@@ -110,8 +112,11 @@ test('what is published imports only packages it depends on', () => {
       const dependency = name.startsWith('@') ? `${scope}/${second}` : (scope ?? '')
       if (name.startsWith('node:') || dependency in dependencies) continue
       if (dependency in peerDependencies) continue
-      // The command line is published with the packages that it needs in it.
-      if (/^(src\/(\w+\/)?cli\/|sim\/main\.ts$)/.test(path) && dependency in devDependencies)
+      // The command line and the dashboard are bundled with their packages.
+      if (
+        /^(src\/(\w+\/)?(cli|dashboard)\/|sim\/main\.ts$)/.test(path) &&
+        dependency in devDependencies
+      )
         continue
       missing.push(`${path} imports ${name}, which is not in "dependencies"`)
     }

@@ -6,7 +6,12 @@ import { scratchDir } from '../cli/command.ts'
 import { read, root } from './sources.ts'
 
 /** The files that list the features, a line or a word for each. */
-const LISTS = ['src/index.ts', 'src/assembly/plugins.ts', 'src/cli/commands.ts']
+const LISTS = [
+  'src/index.ts',
+  'src/assembly/plugins.ts',
+  'src/cli/commands.ts',
+  'dashboard/views.ts',
+]
 
 /** Files outside a feature's folders that serve it alone. */
 const ADAPTERS: Record<string, string[]> = {
@@ -50,7 +55,7 @@ test.each(['pivot', 'events', 'cluster and events'])(
       }
     }
     const any = `(${features.join('|')})`
-    const mention = new RegExp(`^.*\\./${any}/.*\\n|\\b${any}(, |(?=\\]))`, 'gm')
+    const mention = new RegExp(`^.*(\\.|src)/${any}/.*\\n|\\b${any}(, |(?=\\]))`, 'gm')
     for (const list of LISTS) writeFileSync(join(copy, list), read(list).replace(mention, ''))
     if (features.includes('pivot')) {
       const scenarios = read('sim/scenarios.ts').replace(/^.*replacementScenario.*\n/gm, '')

@@ -1,11 +1,12 @@
-import { countOf, counted } from '../../src/core/fleet/words.ts'
-import { CopyEvents } from '../fleet/items.tsx'
-import { Facts, Failure, Panel, Table } from '../parts.tsx'
-import { useLoaded } from '../poll.ts'
-import { useRights } from '../rights.ts'
-import { bodyOf, type Session } from '../session.ts'
-import type { EventsStatus, Member } from '../status.ts'
-import { momentMs, shortMoment } from '../time.ts'
+import type { Member } from '../../cluster/dashboard/status.ts'
+import { countOf, counted } from '../../core/fleet/words.ts'
+import { CopyEvents } from '../../../dashboard/fleet/items.tsx'
+import { Facts, Failure, Panel, Table } from '../../../dashboard/parts.tsx'
+import { useLoaded } from '../../../dashboard/poll.ts'
+import { useRights } from '../../../dashboard/rights.ts'
+import { bodyOf, type Session } from '../../../dashboard/session.ts'
+import type { FeatureView, ViewProps } from '../../../dashboard/status.ts'
+import { momentMs, shortMoment } from '../../../dashboard/time.ts'
 import { EventCurve, LatestEvents } from './latest.tsx'
 import { useRate } from './rate.ts'
 
@@ -19,16 +20,35 @@ interface UnderReplicatedEvent {
   readonly sinceMs: number
 }
 
-export interface EventsProps {
-  readonly session: Session
-  readonly events: EventsStatus
-  readonly members: readonly Member[]
-  /** A value that changes with each poll, to trigger a reload. */
-  readonly tick: unknown
+interface EventsStatus {
+  readonly peers: number
+  readonly inFlight: number
+  readonly hints: number
+  readonly underReplicated: number
+  readonly handedOff: number
+  readonly conflicts: number
+  readonly errors: number
+  readonly puts: Readonly<Record<string, number>>
+  readonly repair: Readonly<Record<string, number>>
+  /** The log's retention status; absent on nodes of version 0.1.0. */
+  readonly log?: { readonly oldestMs?: number; readonly waitingFor: readonly string[] }
 }
 
-export function Events(props: EventsProps) {
-  const { session, events, members, tick } = props
+declare module '../../../dashboard/status.ts' {
+  interface Status {
+    readonly events?: EventsStatus
+  }
+}
+
+export const events: FeatureView = {
+  tab: 'events',
+  isShown: (status) => status.events !== undefined,
+  Content: Events,
+}
+
+function Events(props: ViewProps) {
+  const { session, status, tick } = props
+  const events = status.events!
   const isAdmin = useRights().may('admin')
   const { underReplicated, puts, repair } = events
   const { acknowledged = 0, ...failed } = puts
@@ -60,7 +80,7 @@ export function Events(props: EventsProps) {
       </section>
       {underReplicated > 0 && <UnderReplicated {...props} />}
       {isAdmin && <LatestEvents {...{ session, tick }} />}
-      <Places members={members} />
+      <Places members={status.cluster?.members ?? []} />
     </>
   )
 }
@@ -89,7 +109,8 @@ function Places({ members }: { members: readonly Member[] }) {
   )
 }
 
-function UnderReplicated({ session, events, tick }: EventsProps) {
+function UnderReplicated({ session, status, tick }: ViewProps) {
+  const { underReplicated } = status.events!
   const { value, error } = useLoaded(() => loadUnderReplicated(session), [session, tick])
   return (
     <Panel title="Too few copies">
@@ -113,9 +134,9 @@ function UnderReplicated({ session, events, tick }: EventsProps) {
           ))}
         </Table>
       )}
-      {events.underReplicated > MAX_LISTED && (
+      {underReplicated > MAX_LISTED && (
         <p class="quiet">
-          The first {MAX_LISTED} of {events.underReplicated}.
+          The first {MAX_LISTED} of {underReplicated}.
         </p>
       )}
     </Panel>

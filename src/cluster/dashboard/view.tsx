@@ -1,17 +1,19 @@
-import { countOf, counted, listed } from '../../src/core/fleet/words.ts'
-import { Failure } from '../parts.tsx'
-import { RequestError, type Session } from '../session.ts'
-import type { ClusterStatus, Member } from '../status.ts'
+import { countOf, counted, listed } from '../../core/fleet/words.ts'
+import { Failure } from '../../../dashboard/parts.tsx'
+import { RequestError } from '../../../dashboard/session.ts'
+import type { FeatureView, ViewProps } from '../../../dashboard/status.ts'
 import { Members, workforceOf } from './members.tsx'
 import { Owner } from './owner.tsx'
+import type { Member } from './status.ts'
 
-export interface WorkProps {
-  readonly session: Session
-  readonly cluster: ClusterStatus
+export const cluster: FeatureView = {
+  tab: 'work',
+  isShown: (status) => status.cluster !== undefined,
+  Content: Work,
 }
 
-export function Work({ session, cluster }: WorkProps) {
-  const { name, state, leader, recovering, members = [], lastError } = cluster
+function Work({ session, status }: ViewProps) {
+  const { name, state, leader, recovering, members = [], lastError } = status.cluster!
   return (
     <>
       <section class="panel" aria-labelledby="work-title">

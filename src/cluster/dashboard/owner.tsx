@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks'
-import { Failure } from '../parts.tsx'
-import { type RequestError, requestErrorOf, type Session } from '../session.ts'
+import { Failure } from '../../../dashboard/parts.tsx'
+import { type RequestError, requestErrorOf, type Session } from '../../../dashboard/session.ts'
 
 /** Number of fallback members shown after the owner. */
 const NEXT = 2

@@ -1,12 +1,12 @@
 import { useState } from 'preact/hooks'
-import { counted } from '../../src/core/fleet/words.ts'
-import { Ask } from '../ask.tsx'
-import { Icon, type Mark } from '../fleet/marks.tsx'
-import { Failure, Table } from '../parts.tsx'
-import { useLoaded } from '../poll.ts'
-import { useRights } from '../rights.ts'
-import { type RequestError, requestErrorOf, type Session } from '../session.ts'
-import type { Member } from '../status.ts'
+import { counted } from '../../core/fleet/words.ts'
+import { Ask } from '../../../dashboard/ask.tsx'
+import { Icon, type Mark } from '../../../dashboard/fleet/marks.tsx'
+import { Failure, Table } from '../../../dashboard/parts.tsx'
+import { useLoaded } from '../../../dashboard/poll.ts'
+import { useRights } from '../../../dashboard/rights.ts'
+import { type RequestError, requestErrorOf, type Session } from '../../../dashboard/session.ts'
+import type { Member } from './status.ts'
 
 const MAX_KEYS = 200
 

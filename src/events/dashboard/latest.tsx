@@ -1,12 +1,12 @@
-import { SAMPLE_MS } from '../../src/core/fleet/journal.ts'
-import { counted, spanOf } from '../../src/core/fleet/words.ts'
-import { Preview } from '../data/preview.tsx'
-import { Failure, Panel } from '../parts.tsx'
-import { Axis, Curve, type Point } from '../past/charts.tsx'
-import { useJournal } from '../past/journal.ts'
-import { useLoaded } from '../poll.ts'
-import type { Session } from '../session.ts'
-import { momentMs } from '../time.ts'
+import { SAMPLE_MS } from '../../core/fleet/journal.ts'
+import { counted, spanOf } from '../../core/fleet/words.ts'
+import { Preview } from '../../../dashboard/data/preview.tsx'
+import { Failure, Panel } from '../../../dashboard/parts.tsx'
+import { Axis, Curve, type Point } from '../../../dashboard/past/charts.tsx'
+import { useJournal } from '../../../dashboard/past/journal.ts'
+import { useLoaded } from '../../../dashboard/poll.ts'
+import type { Session } from '../../../dashboard/session.ts'
+import { momentMs } from '../../../dashboard/time.ts'
 
 /** A row of `GET /_skerry/events/latest`. */
 interface LatestEvent {

@@ -1,11 +1,56 @@
-import { visible } from './json.ts'
-import { Panel, Pill, Table } from './parts.tsx'
-import type { PivotLeader, PivotNode, PivotStatus } from './status.ts'
-import { Lags } from './sync.tsx'
+import { visible } from '../../../dashboard/json.ts'
+import { Panel, Pill, Table } from '../../../dashboard/parts.tsx'
+import type { FeatureView, KeyLag, ViewProps } from '../../../dashboard/status.ts'
+import { Lags } from '../../../dashboard/sync.tsx'
+
+interface PivotNode {
+  readonly address: string
+  readonly healthy: boolean
+  readonly lastCheck: string | null
+  readonly protocol: string
+  readonly compatible: boolean
+  readonly reason: string
+  readonly lag?: readonly KeyLag[]
+}
+
+interface PivotLeader {
+  readonly leader: string
+  /** False while a native link replaces the pivot protocol. */
+  readonly active: boolean
+  readonly failures: number
+  readonly lastError: string | null
+  readonly healthy?: boolean
+  readonly lastCheck?: string | null
+  readonly keys: readonly {
+    readonly lag?: KeyLag
+    readonly undeliverable: {
+      readonly count: number
+      readonly named: readonly { readonly path: string; readonly reason: string }[]
+    }
+  }[]
+}
+
+interface PivotStatus {
+  readonly nodes: readonly PivotNode[]
+  readonly ignoredNodes: number
+  readonly leaders: readonly PivotLeader[]
+}
+
+declare module '../../../dashboard/status.ts' {
+  interface Status {
+    readonly pivot?: PivotStatus
+  }
+}
+
+export const pivot: FeatureView = {
+  tab: 'sync',
+  isShown: (status) => status.pivot !== undefined,
+  Content: Pivot,
+}
 
 /** Shows the nodes and leaders of the pivot protocol, if there are any. */
-export function Pivot({ pivot }: { pivot: PivotStatus }) {
-  const { nodes, leaders, ignoredNodes } = pivot
+function Pivot({ status }: ViewProps) {
+  const { nodes, leaders, ignoredNodes } = status.pivot!
   return (
     <>
       {nodes.length > 0 && (
