@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { VirtualEnv } from '../../sim/events/env.ts'
 import type { SkerryError } from '../../src/core/errors.ts'
 import { Coordinator } from '../../src/events/coordinator.ts'
@@ -164,4 +164,33 @@ test('a peer that answers after it was given up has the event: its hint goes, an
   expect(coordinator.status()).toMatchObject({ hints: 0, underReplicated: 0 })
   await env.advance(60_000)
   expect(asked).toHaveLength(1)
+})
+
+describe('a failed write leaves the hints as they are on the disk', () => {
+  async function hintsOnFailingDisk() {
+    const engine = new MemoryEngine()
+    const hints = new Hints(new Records(engine), new VirtualEnv(), 1)
+    await hints.open()
+    const failOnce = () => vi.spyOn(engine, 'write').mockRejectedValueOnce(new Error('disk full'))
+    return { hints, failOnce, stored: () => hints.page('a', undefined, 10) }
+  }
+
+  test('a hint that was not stored takes no room, and can be stored later', async () => {
+    const { hints, failOnce, stored } = await hintsOnFailingDisk()
+    failOnce()
+    await expect(hints.add('a', 'key', '1')).rejects.toThrow('disk full')
+    expect(hints.total).toBe(0)
+    expect(await hints.add('a', 'key', '1')).toBe(true)
+    expect(await stored()).toMatchObject([{ key: 'key' }])
+  })
+
+  test('a hint that was not deleted still counts, and can be deleted later', async () => {
+    const { hints, failOnce, stored } = await hintsOnFailingDisk()
+    await hints.add('a', 'key', '1')
+    failOnce()
+    await expect(hints.remove('a', ['key'])).rejects.toThrow('disk full')
+    expect(hints.total).toBe(1)
+    await hints.remove('a', ['key'])
+    expect(await stored()).toEqual([])
+  })
 })

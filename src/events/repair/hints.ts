@@ -66,7 +66,12 @@ export class Hints {
     if (this.#total >= this.#max) return false
     this.#remember(target, key)
     const sinceMs = this.#env.now() / NS_PER_MS
-    await this.#records.write([{ key: recordKey(target, key), value: `${sinceMs} ${text}` }])
+    try {
+      await this.#records.write([{ key: recordKey(target, key), value: `${sinceMs} ${text}` }])
+    } catch (error) {
+      this.#forget(target, key)
+      throw error
+    }
     return true
   }
 
@@ -75,7 +80,12 @@ export class Hints {
     const held = keys.filter((key) => this.has(target, key))
     if (held.length === 0) return
     for (const key of held) this.#forget(target, key)
-    await this.#records.write(held.map((key) => ({ key: recordKey(target, key) })))
+    try {
+      await this.#records.write(held.map((key) => ({ key: recordKey(target, key) })))
+    } catch (error) {
+      for (const key of held) this.#remember(target, key)
+      throw error
+    }
   }
 
   /** Deletes the hints for all events with keys below `start`. */
@@ -103,6 +113,7 @@ export class Hints {
 
   #remember(target: string, key: string): void {
     const keys = this.#keys.get(target)
+    if (keys?.has(key)) return
     if (keys) keys.add(key)
     else this.#keys.set(target, new Set([key]))
     this.#total++
