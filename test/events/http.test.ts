@@ -216,3 +216,15 @@ test('an export is complete, in order, and the same each time', async () => {
       .map((line) => (JSON.parse(line) as { event: number }).event),
   ).toEqual([...Array(50).keys()])
 })
+
+test('a page of replicas is whole, even if its limit is negative or has a fraction', async () => {
+  const [{ url, log }] = await cluster(1)
+  for (let n = 0; n < 3; n++) await log.put(generateKey(), n)
+  const page = async (limit: string) => {
+    const response = await fetch(`${url}/_skerry/events/replicas?limit=${limit}`)
+    const { rows, more } = (await response.json()) as { rows: unknown[]; more: boolean }
+    return [rows.length, more]
+  }
+  for (const limit of ['-1', '-2', '0.5']) expect(await page(limit), limit).toEqual([3, false])
+  expect(await page('2.5')).toEqual([2, true])
+})

@@ -133,7 +133,8 @@ function replicaRoutes(app: FastifyInstance, { log }: EventRoutesOptions): void 
   })
   app.get<{ Querystring: Query }>('/replicas', async (request): Promise<ReplicaPage> => {
     const { from = '', below, digests, subject } = request.query
-    const limit = Math.min(Number(request.query['limit']) || MAX_PAGE_ROWS, MAX_PAGE_ROWS)
+    const asked = Math.floor(Number(request.query['limit']))
+    const limit = asked > 0 ? Math.min(asked, MAX_PAGE_ROWS) : MAX_PAGE_ROWS
     return log.rangeReplicas({ from, below, limit, digests: digests === '1', subject })
   })
 }
