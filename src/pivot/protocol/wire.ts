@@ -20,8 +20,8 @@ export function pivotJson(entry: Entry): string {
   return entry.overrules ? `${json.slice(0, -1)},"overrules":true}` : json
 }
 
-/** Matches numbers that may overflow a float64, whose maximum has 309 digits. */
-const LONG_NUMBER = /\d{309}|\de\+?\d{3}/i
+/** Matches numbers that may overflow a float64, which has up to 309 digits. The lookbehind keeps the scan linear. */
+const LONG_NUMBER = /(?<!\d)\d{309}|\de\+?\d{3}/i
 
 /** True if Go nodes can accept the entry. A single number that overflows makes them refuse the whole list. */
 export function isForGo({ path, data }: Entry): boolean {
