@@ -1,3 +1,4 @@
+import { backoffSpanMs } from '../../core/backoff.ts'
 import type { CancelTimer } from '../../core/env.ts'
 import { messageOf, skerryError } from '../../core/errors.ts'
 import { MemoryEngine } from '../../store/memory.ts'
@@ -53,7 +54,8 @@ export class AntiEntropy {
   readonly #tasks = new Set<Promise<unknown>>()
   #sweeps = 0
   #copied = 0
-  #retryFactor = 1
+  /** Retries in a row that made no progress. */
+  #fruitlessRetries = 0
   #cancelRetry: CancelTimer | undefined
   #cancelSweep: CancelTimer | undefined
   #isClosed = false
@@ -153,7 +155,7 @@ export class AntiEntropy {
 
   /** Starts handoff and repair for a peer that has joined or returned. */
   peerReturned(target: string): void {
-    this.#retryFactor = 1
+    this.#fruitlessRetries = 0
     if (this.hints.countFor(target) > 0) this.runInBackground(() => this.#handOver(target))
     if (this.underReplicated.size > 0) this.runInBackground(() => this.#completeListed())
   }
@@ -236,13 +238,15 @@ export class AntiEntropy {
     const isIdle = this.hints.total === 0 && this.underReplicated.size === 0
     if (this.#cancelRetry || this.#isClosed || isIdle) return
     const { env, retryIntervalMs } = this.#host.options
-    this.#cancelRetry = env.setTimer(retryIntervalMs * this.#retryFactor, () => {
+    const maxMs = retryIntervalMs * MAX_RETRY_FACTOR
+    const delayMs = backoffSpanMs(this.#fruitlessRetries, retryIntervalMs, maxMs)
+    this.#cancelRetry = env.setTimer(delayMs, () => {
       this.runInBackground(async () => {
         const before = this.hints.total + this.underReplicated.size
         await this.#retry().finally(() => {
           this.#cancelRetry = undefined
           const better = this.hints.total + this.underReplicated.size < before
-          this.#retryFactor = better ? 1 : Math.min(this.#retryFactor * 2, MAX_RETRY_FACTOR)
+          this.#fruitlessRetries = better ? 0 : this.#fruitlessRetries + 1
           this.#scheduleRetry()
         })
       })
