@@ -6,6 +6,7 @@ import type { PartDamage, Space } from '../../store/disk-health.ts'
 import type { Store } from '../../store/store.ts'
 import type { SyncStatus } from '../../sync/status.ts'
 import { MONITORS } from '../access/policy.ts'
+import { redactedStatus } from '../access/redaction.ts'
 import type { RefusedWrites } from '../sockets/refused.ts'
 import type { NegativeCount } from './below-zero.ts'
 import type { OverruledVersion } from './overruled.ts'
@@ -127,6 +128,6 @@ export function healthRoutes(
         state.isOpen(path, 'read') &&
         !state.inspector.isFiltered(path),
     )
-    return { ...all, belowZero }
+    return redactedStatus({ ...all, belowZero }, principal)
   })
 }

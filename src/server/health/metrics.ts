@@ -5,6 +5,7 @@ import { Counter, Gauge, Registry } from 'prom-client'
 import type { Commit } from '../../store/store.ts'
 import type { KeyLag } from '../../sync/peers/lag.ts'
 import { MONITORS } from '../access/policy.ts'
+import { redactedMetrics } from '../access/redaction.ts'
 import { VERSION } from '../version.ts'
 import { addFleetMetrics, MAX_NAMED_PEERS, type Series, worstOf } from './fleet-metrics.ts'
 import type { NodeStatus } from './health.ts'
@@ -70,10 +71,10 @@ export class Metrics {
         this.#closedBytes += socket.bytesWritten
       })
     })
-    app.get('/metrics', { config: { access: MONITORS } }, async (_request, reply) => {
+    app.get('/metrics', { config: { access: MONITORS } }, async ({ principal }, reply) => {
       await this.#source.fresh()
       void reply.type(this.registry.contentType)
-      return this.registry.metrics()
+      return redactedMetrics(await this.registry.metrics(), principal)
     })
   }
 

@@ -3,6 +3,7 @@ import { skerryError } from '../../core/errors.ts'
 import { keyPage } from '../../state/reads/keys.ts'
 import { grantedTo } from '../access/granted.ts'
 import { assertMay, type Principal } from '../access/access.ts'
+import { redactedStatus } from '../access/redaction.ts'
 import { browsePage } from './browse.ts'
 import { deletedPage, deletesPage } from './deleted.ts'
 import { copiesPage, differencesPage } from './differences.ts'
@@ -46,7 +47,7 @@ const pages: Readonly<Record<string, Page>> = {
   },
   pivot: (source, _query, principal) => {
     assertMay(principal, 'monitor', EVERYTHING)
-    return source.status().sync
+    return redactedStatus(source.status().sync, principal)
   },
 }
 
