@@ -1,4 +1,5 @@
 import { type SkerryError, skerryError } from './errors.ts'
+import { STEP_CHARACTERS, type Steps } from './turns.ts'
 
 /** The most members of all objects in the data of one entry. */
 export const MAX_MEMBERS = 100_000
@@ -29,7 +30,12 @@ const DATA_BOUNDS: JsonCounts = { members: MAX_MEMBERS, elements: MAX_ELEMENTS, 
  * @throws SKERRY_JSON_INVALID
  */
 export function scanJson(text: string): void {
-  new JsonScan(text, NO_BOUNDS).run()
+  new JsonScan(text, NO_BOUNDS).advance()
+}
+
+/** {@link scanJson} in steps. */
+export function scanningJson(text: string): Steps<void> {
+  return new JsonScan(text, NO_BOUNDS).steps()
 }
 
 /**
@@ -39,12 +45,17 @@ export function scanJson(text: string): void {
  * @throws SKERRY_JSON_INVALID, SKERRY_DATA_TOO_COMPLEX if it is nested deeper than data can be
  */
 export function scanRequest(text: string, tooLarge = tooManyParts): void {
-  new JsonScan(text, REQUEST_BOUNDS, tooLarge).run()
+  new JsonScan(text, REQUEST_BOUNDS, tooLarge).advance()
+}
+
+/** {@link scanRequest} in steps. */
+export function scanningRequest(text: string, tooLarge = tooManyParts): Steps<void> {
+  return new JsonScan(text, REQUEST_BOUNDS, tooLarge).steps()
 }
 
 /** Like {@link scanRequest}, for a peer's entry. Any depth is accepted, or the nodes would never converge. */
 export function scanEntry(text: string): void {
-  new JsonScan(text, NO_BOUNDS, tooManyParts).run()
+  new JsonScan(text, NO_BOUNDS, tooManyParts).advance()
 }
 
 function tooManyParts(): SkerryError {
@@ -58,11 +69,29 @@ function tooManyParts(): SkerryError {
  * @throws SKERRY_JSON_INVALID, SKERRY_DATA_TOO_COMPLEX
  */
 export function scanData(text: string): void {
-  new JsonScan(text, DATA_BOUNDS).run()
+  new JsonScan(text, DATA_BOUNDS).advance()
+}
+
+/** {@link scanData} in steps. */
+export function scanningData(text: string): Steps<void> {
+  return new JsonScan(text, DATA_BOUNDS).steps()
+}
+
+/** The length from which a regular expression skips characters faster than a loop. */
+export const LONG_RUN = 32
+
+/** Valid characters of a string. The repetitions are bounded, since each takes room on the stack. */
+const CHARACTERS = /(?:[ !#-[\]-\uffff]+|\\["\\/bfnrt]|\\u[\da-fA-F]{4}){0,1024}/y
+const BLANKS = /[ \t\r\n]*/y
+const DIGITS = /\d*/y
+
+/** The end of the match at an offset, for a sticky expression that also matches the empty text. */
+export function runEnd(run: RegExp, text: string, at: number): number {
+  run.lastIndex = at
+  return run.test(text) ? run.lastIndex : at
 }
 
 const SPACE = 32
-const BLANKS: ReadonlySet<number> = new Set(Array.from(' \t\r\n', (char) => char.charCodeAt(0)))
 const QUOTE = 34
 const PLUS = 43
 const COMMA = 44
@@ -90,6 +119,8 @@ class JsonScan {
   /** For each open object or array, the character that closes it. */
   readonly #open: number[] = []
   readonly #tooLarge: (() => SkerryError) | undefined
+  /** True directly after an opening bracket; undefined before the first value. */
+  #isOpened: boolean | undefined
   #isInData = false
   #envelopeParts = 0
   #members = 0
@@ -102,10 +133,19 @@ class JsonScan {
     this.#bounds = bounds
   }
 
-  run(): void {
+  *steps(): Steps<void> {
+    while (!this.advance(this.#at + STEP_CHARACTERS)) yield
+  }
+
+  /** Scans up to the first value that ends behind the offset. Returns true at the end of the text. */
+  advance(to = this.#text.length): boolean {
     const open = this.#open
-    let isOpened = this.#value()
+    let isOpened = this.#isOpened ?? this.#value()
     while (open.length > 0) {
+      if (this.#at > to) {
+        this.#isOpened = isOpened
+        return false
+      }
       const close = open.at(-1)!
       const char = this.#next()
       if (char === close) {
@@ -125,6 +165,7 @@ class JsonScan {
     }
     this.#next()
     if (this.#at < this.#text.length) this.#fail()
+    return true
   }
 
   /** Counts the next member or element of a request, unless it lies within `data`. */
@@ -144,10 +185,8 @@ class JsonScan {
     const text = this.#text
     const char = text.charCodeAt(this.#at)
     if (char > SPACE) return char
-    let at = this.#at
-    while (BLANKS.has(text.charCodeAt(at))) at++
-    this.#at = at
-    return text.charCodeAt(at)
+    this.#at = runEnd(BLANKS, text, this.#at)
+    return text.charCodeAt(this.#at)
   }
 
   #name(): void {
@@ -184,6 +223,7 @@ class JsonScan {
     for (let char = text.charCodeAt(at); char !== QUOTE; char = text.charCodeAt(++at)) {
       if (char === BACKSLASH) at = this.#escapeEnd(at)
       else if (!(char >= SPACE)) this.#fail(at)
+      if (at - this.#at > LONG_RUN) at = runEnd(CHARACTERS, text, at + 1) - 1
     }
     this.#at = at + 1
   }
@@ -217,7 +257,9 @@ class JsonScan {
   #digits(): void {
     const text = this.#text
     let at = this.#at
-    while (isDigit(text.charCodeAt(at))) at++
+    while (isDigit(text.charCodeAt(at))) {
+      at = at - this.#at < LONG_RUN ? at + 1 : runEnd(DIGITS, text, at)
+    }
     if (at === this.#at) this.#fail()
     this.#at = at
   }

@@ -1,5 +1,6 @@
 import { messageOf, skerryError } from './errors.ts'
-import { scanJson } from './json-scan.ts'
+import { LONG_RUN, runEnd, scanJson } from './json-scan.ts'
+import { atOnce, type Steps } from './turns.ts'
 
 // `JSON.parse` rounds integers beyond 2^53, and stamps are int64 nanoseconds. So JSON that carries
 // stamps is checked as a whole and then cut into the texts of its parts; data is never parsed and
@@ -44,7 +45,7 @@ export function membersIn(text: string): Map<string, string> {
   while (text[at] === '"') {
     const nameEnd = stringEnd(text, at)
     const name = nameIn(text, at, nameEnd)
-    const start = skipSpace(text, skipSpace(text, nameEnd) + 1)
+    const start = valueStart(text, nameEnd)
     const end = valueEnd(text, start)
     members.set(name, text.slice(start, end))
     at = nextPart(text, end)
@@ -60,7 +61,7 @@ export function countMembers(text: string, most: number): number {
     text[at] === '"' && count <= most;
     count++
   ) {
-    const start = skipSpace(text, skipSpace(text, stringEnd(text, at)) + 1)
+    const start = valueStart(text, stringEnd(text, at))
     at = nextPart(text, valueEnd(text, start))
   }
   return count
@@ -136,6 +137,11 @@ export function nameIn(text: string, start: number, end: number): string {
   return name.includes('\\') ? (JSON.parse(text.slice(start, end)) as string) : name
 }
 
+/** The offset of a member's value, from the end of its name. */
+export function valueStart(text: string, nameEnd: number): number {
+  return skipSpace(text, skipSpace(text, nameEnd) + 1)
+}
+
 /** From the end of one member or element to the start of the next, or to the closing bracket. */
 export function nextPart(text: string, end: number): number {
   const at = skipSpace(text, end)
@@ -176,9 +182,12 @@ export function nestsDeeper(text: string, most: number): boolean {
   return false
 }
 
+const NO_BRACKET_OR_QUOTE = /[^"[\]{}]*/y
+
 /** The end offset of the value that starts at `at` in valid JSON. */
 export function valueEnd(text: string, at: number): number {
   let depth = 0
+  let lastMark = at
   do {
     const char = text.charCodeAt(at)
     if (char === QUOTE) {
@@ -192,8 +201,10 @@ export function valueEnd(text: string, at: number): number {
     } else if (depth === 0) {
       return scalarEnd(text, at)
     } else {
-      at++
+      at = at - lastMark < LONG_RUN ? at + 1 : runEnd(NO_BRACKET_OR_QUOTE, text, at)
+      continue
     }
+    lastMark = at
   } while (depth > 0 && at < text.length)
   return at
 }
@@ -228,59 +239,80 @@ export function equalJson(a: string, b: string): boolean {
   if (a === b) return true
   assertJson(a)
   assertJson(b)
-  return equalValues(JSON.parse(tagged(a)) as Tagged, JSON.parse(tagged(b)) as Tagged)
+  return atOnce(comparing(a, b))
 }
 
-const NUMBER = /-?\d[\d.eE+-]*/y
+/** The number of members and elements that are built or compared between two pauses. */
+const PARTS_IN_STEP = 128
 
-/** Turns numbers into strings to keep their digits. A prefix distinguishes them from real strings. */
-function tagged(text: string): string {
-  const parts: string[] = []
-  let at = 0
-  while (at < text.length) {
-    const char = text[at]!
-    let end = at + 1
-    if (char === '"') {
-      end = stringEnd(text, at)
-      parts.push('"s', text.slice(at + 1, end))
-    } else if (char === '-' || (char >= '0' && char <= '9')) {
-      NUMBER.lastIndex = at
-      NUMBER.test(text)
-      end = NUMBER.lastIndex
-      parts.push('"n', numberText(text.slice(at, end)), '"')
-    } else {
-      parts.push(char)
-    }
-    at = end
-  }
-  return parts.join('')
-}
+type Container = unknown[] | Record<string, unknown>
 
-function numberText(literal: string): string {
-  const value = Number(literal)
-  return /^-?\d+$/.test(literal) && !Number.isSafeInteger(value) ? literal : String(value)
-}
-
-type Tagged = null | boolean | string | Tagged[] | { [name: string]: Tagged }
-
-/** Without recursion: values may be nested as deep as bodies are long. */
-function equalValues(left: Tagged, right: Tagged): boolean {
-  const pairs: [Tagged, Tagged][] = [[left, right]]
-  for (let pair = pairs.pop(); pair !== undefined; pair = pairs.pop()) {
-    const [a, b] = pair
-    if (a === b) continue
-    if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return false
+/** {@link equalJson} in steps, for valid JSON. It does not recurse: values of peers may have any depth. */
+export function* comparing(left: string, right: string): Steps<boolean> {
+  const pending = [yield* parsing(left, comparable), yield* parsing(right, comparable)]
+  while (pending.length > 0) {
+    const [a, b] = pending.splice(-2) as [Container | string, Container | string]
+    if (typeof a === 'string' || typeof b === 'string') return a === b
     if (Array.isArray(a) !== Array.isArray(b)) return false
-    const names = Object.keys(a)
-    if (names.length !== Object.keys(b).length) return false
-    for (const name of names) {
+    const names = Array.isArray(a) ? undefined : Object.keys(a)
+    yield
+    const count = (names ?? (a as unknown[])).length
+    if (count !== (Array.isArray(b) ? b : Object.keys(b)).length) return false
+    for (let at = 0; at < count; at++) {
+      if (at % PARTS_IN_STEP === 0) yield
+      const name = names?.[at] ?? at
       if (!Object.hasOwn(b, name)) return false
-      pairs.push([memberOf(a, name), memberOf(b, name)])
+      const one: unknown = Reflect.get(a, name)
+      const other: unknown = Reflect.get(b, name)
+      if (typeof one === 'object' && typeof other === 'object') pending.push(one, other)
+      else if (one !== other) return false
     }
   }
   return true
 }
 
-function memberOf(value: Tagged[] | { [name: string]: Tagged }, name: string): Tagged {
-  return (value as { [name: string]: Tagged })[name]!
+/** Normalises the JSON text of a scalar. Long integers keep their digits. */
+function comparable(json: string): string {
+  const kind = jsonKind(json)
+  if (kind === 'string') return `"${nameIn(json, 0, json.length)}`
+  if (kind !== 'number') return json
+  const value = Number(json)
+  return !Number.isSafeInteger(value) && /^-?\d+$/.test(json) ? json : String(value)
+}
+
+/**
+ * Parses valid JSON in steps.
+ * @param scalarOf makes the value of a string, number or literal from its JSON text
+ */
+export function* parsing(
+  text: string,
+  scalarOf: (json: string) => unknown = JSON.parse,
+): Steps<unknown> {
+  const root: unknown[] = []
+  const open: Container[] = [root]
+  for (let at = skipSpace(text, 0), parts = 1; at < text.length; parts++) {
+    if (parts % PARTS_IN_STEP === 0) yield
+    const parent = open.at(-1)!
+    if (text[at] === '}' || text[at] === ']') {
+      open.pop()
+      at = nextPart(text, at + 1)
+      continue
+    }
+    const nameEnd = Array.isArray(parent) ? at : stringEnd(text, at)
+    const start = nameEnd === at ? at : valueStart(text, nameEnd)
+    const child = text[start] === '{' ? {} : text[start] === '[' ? [] : undefined
+    const end = child === undefined ? valueEnd(text, start) : start + 1
+    const value = child ?? scalarOf(text.slice(start, end))
+    if (Array.isArray(parent)) parent.push(value)
+    else setMember(parent, nameIn(text, at, nameEnd), value)
+    if (child !== undefined) open.push(child)
+    at = nextPart(text, end)
+  }
+  return root[0]
+}
+
+/** Sets a member as `JSON.parse` does: `__proto__` is a name like any other. */
+function setMember(object: Record<string, unknown>, name: string, value: unknown): void {
+  if (name !== '__proto__') object[name] = value
+  else Object.defineProperty(object, name, { value, enumerable: true, configurable: true })
 }

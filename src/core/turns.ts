@@ -3,6 +3,25 @@ import type { Env } from './env.ts'
 /** The time slice after which long work yields. */
 const TURN_MS = 8
 
+/** A pass over a long text pauses once in so many characters. */
+export const STEP_CHARACTERS = 32 * 1024
+
+/** Synchronous work that can pause at each `yield`. Run it by {@link Turns.run} or {@link atOnce}. */
+export type Steps<T> = Generator<void, T, void>
+
+/** Runs all steps without a pause. */
+export function atOnce<T>(steps: Steps<T>): T {
+  for (;;) {
+    const step = steps.next()
+    if (step.done) return step.value
+  }
+}
+
+/** True if a pass over a text should pause after it has moved between these offsets. */
+export function endsStep(from: number, to: number): boolean {
+  return (from ^ to) >= STEP_CHARACTERS
+}
+
 /** Yields to the event loop during long work. */
 export class Turns {
   readonly #env: Pick<Env, 'monotonicMs' | 'setTimer'>
@@ -23,6 +42,15 @@ export class Turns {
     for (const item of items) {
       visitor(item)
       if (this.isOver) await this.next()
+    }
+  }
+
+  /** Runs all steps, in as many turns as that takes. */
+  async run<T>(steps: Steps<T>): Promise<T> {
+    for (;;) {
+      const step = steps.next()
+      if (this.isOver) await this.next()
+      if (step.done) return step.value
     }
   }
 

@@ -1,6 +1,7 @@
 import type { Entry } from '../core/entry.ts'
 import { skerryError } from '../core/errors.ts'
 import { assertPattern, EVERYTHING } from '../core/path.ts'
+import type { Turns } from '../core/turns.ts'
 import type { EntryStore } from '../store/entry-store.ts'
 import {
   type CommitOptions,
@@ -259,9 +260,16 @@ export class State extends Queries {
     return reached(await this.performAll(requests, options))
   }
 
-  /** Performs one write, and resolves once it is durable locally. The commit level can be awaited separately. */
-  perform(request: WriteRequest, options: CommitOptions = {}): Promise<Performed<WriteResult>> {
-    return this.#writer.perform(request, options)
+  /**
+   * Performs one write, and resolves once it is durable locally. The commit level can be awaited separately.
+   * @param turns slices the work of a large write; later writes may then overtake it
+   */
+  perform(
+    request: WriteRequest,
+    options: CommitOptions = {},
+    turns?: Turns,
+  ): Promise<Performed<WriteResult>> {
+    return this.#writer.perform(request, options, turns)
   }
 
   /** The approximate cost of a write in characters; a patch rewrites the whole entry. */
@@ -273,8 +281,9 @@ export class State extends Queries {
   performAll(
     requests: readonly WriteRequest[],
     options: CommitOptions = {},
+    turns?: Turns,
   ): Promise<Performed<WriteResult[]>> {
-    return this.#writer.performAll(requests, options)
+    return this.#writer.performAll(requests, options, turns)
   }
 
   /**
@@ -285,8 +294,12 @@ export class State extends Queries {
    * @returns the outcome or error of each write, in order; a refused one does not block the others
    * @throws SKERRY_REQUEST_INVALID for an invalid id or stamps; SKERRY_WRITE_FAILED
    */
-  async deliver(client: string, writes: readonly DeliveryItem[]): Promise<DeliveryResult[]> {
-    const results = await deliver(this.#uniqueness, this.#planner, client, writes)
+  async deliver(
+    client: string,
+    writes: readonly DeliveryItem[],
+    turns = this.#planner.turns(),
+  ): Promise<DeliveryResult[]> {
+    const results = await deliver(this.#uniqueness, this.#planner, { client, turns }, writes)
     for (const path of writtenPaths(writes, results)) this.#rules.afterWrite(path)
     return results
   }

@@ -3,7 +3,7 @@ import { createServer } from '../../src/index.ts'
 import { EVERYONE } from '../../src/server/access/access.ts'
 import { Capacity } from '../../src/server/access/capacity.ts'
 import { parseRequest, perform } from '../../src/server/sockets/operations.ts'
-import { TurnOrder } from '../../src/server/sockets/order.ts'
+import { TurnOrder } from '../../src/server/http/order.ts'
 import { runningNode } from './running.ts'
 
 const CALLER = {

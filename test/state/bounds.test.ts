@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { atOnce } from '../../src/core/turns.ts'
 import { MAX_PATH_LENGTH } from '../../src/core/path.ts'
 import { commitAsked } from '../../src/state/writes/commitment.ts'
 import { resolveOptions } from '../../src/assembly/options.ts'
@@ -47,13 +48,14 @@ const bounds: readonly [string, number, (size: number) => unknown, string][] = [
   [
     'operations of a JSON Patch',
     1000,
-    (size) => applyOperations('{}', patch(size, { op: 'test', path: '', value: {} }), 9),
+    (size) => atOnce(applyOperations('{}', patch(size, { op: 'test', path: '', value: {} }), 9)),
     'PATCH_INVALID',
   ],
   [
     'names in the pointer of an operation',
     64,
-    (size) => applyOperations(nested(size), patch(1, { op: 'remove', path: '/a'.repeat(size) }), 9),
+    (size) =>
+      atOnce(applyOperations(nested(size), patch(1, { op: 'remove', path: '/a'.repeat(size) }), 9)),
     'PATCH_INVALID',
   ],
   [
@@ -61,12 +63,22 @@ const bounds: readonly [string, number, (size: number) => unknown, string][] = [
     100,
     (size) => {
       const data = JSON.stringify({ a: 'x'.repeat(size - 2) })
-      return applyOperations(data, patch(1, { op: 'copy', from: '/a', path: '/b' }), 100)
+      return atOnce(applyOperations(data, patch(1, { op: 'copy', from: '/a', path: '/b' }), 100))
     },
     'DATA_TOO_LARGE',
   ],
-  ['levels of a merge patch', 64, (size) => applyMergePatch('{}', nested(size)), 'PATCH_INVALID'],
-  ['levels of a merge', 64, (size) => mergeData(nested(size), nested(size)), 'PATCH_INVALID'],
+  [
+    'levels of a merge patch',
+    64,
+    (size) => atOnce(applyMergePatch('{}', nested(size))),
+    'PATCH_INVALID',
+  ],
+  [
+    'levels of a merge',
+    64,
+    (size) => atOnce(mergeData(nested(size), nested(size))),
+    'PATCH_INVALID',
+  ],
   ['filters', 1024, (size) => rulesOf(patterns(size, { ttlMs: 1 })), 'OPTION_INVALID'],
   [
     'milliseconds that an entry stays',

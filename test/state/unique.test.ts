@@ -13,8 +13,8 @@ test.each([
 ])('a schema with uniqueItems finds that the elements of %s differ: %s', (data, isUnique) => {
   for (const $schema of [undefined, 'http://json-schema.org/draft-07/schema#']) {
     const schema = new Schema('it', { ...($schema && { $schema }), uniqueItems: true })
-    const check = () => schema.assert('a', data)
-    if (isUnique) check()
-    else expect(check).toThrow('must NOT have duplicate items')
+    expect(schema.faultOf(data)).toBe(
+      isUnique ? undefined : 'the data must NOT have duplicate items',
+    )
   }
 })

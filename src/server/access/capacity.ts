@@ -3,6 +3,9 @@ import type { ServerResponse } from 'node:http'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { getHeapStatistics } from 'node:v8'
 import { type Entry, sizeOf } from '../../core/entry.ts'
+import { atOnce, type Steps, Turns } from '../../core/turns.ts'
+import { TurnOrder } from '../http/order.ts'
+import { turnEnd } from '../http/turn.ts'
 import { clientOf } from './client.ts'
 import { Shares } from './shares.ts'
 
@@ -11,6 +14,23 @@ export const SMALL_BYTES = 64 * 1024
 
 /** Writes of this size or more run one at a time, so a small write waits for at most one of them. */
 const LARGE_BYTES = 1024 * 1024
+
+/** Writes below this size are not counted: a socket has too few of them in flight to fill a turn. */
+const TINY_BYTES = 1024
+
+/** The total size of the small writes that may be in flight without time slices. A patch counts several times. */
+const MAX_UNSLICED_BYTES = 1024 * 1024
+const PATCH_COST = 4
+
+/** The size of a write or batch, in characters. */
+export interface Load {
+  readonly weight: number
+  /** The path of a single patch. */
+  readonly patched?: string | undefined
+}
+
+/** Performs a write; in time slices if it gets a slicer. */
+type Perform<T> = (turns?: Turns) => Promise<T>
 
 /** Fractions of the heap for large requests, in total and per caller. Large responses get as much again. */
 const ALL_CALLERS = 1 / 4
@@ -46,6 +66,9 @@ export class Capacity {
   readonly #holding = new WeakSet<ServerResponse>()
   /** Callers that have just read a large entry, with the turn of their next read. */
   readonly #pauses = new Map<string, Promise<unknown>>()
+  /** Sliced patches of one path run in order: each is computed from the result of the last. */
+  readonly #patches = new TurnOrder()
+  #unslicedBytes = 0
   #lastTurn: Promise<unknown> = Promise.resolve()
 
   /** @param heap bytes that the process may use */
@@ -117,34 +140,79 @@ export class Capacity {
     }
   }
 
-  /** Runs expensive work in its own event-loop turn, after reserving memory for it. */
-  async perform<T>(client: string, characters: number, run: () => Promise<T>): Promise<T> {
-    const release = await this.answers.take(client, characters)
-    const leave = characters < LARGE_BYTES ? undefined : await this.#writes.take(client, 1)
+  /** True if {@link write} would hand the write to the store at the end of this turn. */
+  isLight(load: Load): boolean {
+    if (load.weight < TINY_BYTES) return true
+    return load.weight < SMALL_BYTES && this.#unslicedBytes + costOf(load) <= MAX_UNSLICED_BYTES
+  }
+
+  /** Runs a light write at the end of this turn, and any other in time slices, after reserving memory for it. */
+  write<T>(client: () => string, load: Load, perform: Perform<T>): Promise<T> {
+    if (!this.isLight(load)) return this.#writeInTurns(client(), load, perform)
+    const done = turnEnd().then(perform as () => Promise<T>)
+    if (load.weight < TINY_BYTES) return done
+    this.#unslicedBytes += costOf(load)
+    return done.finally(() => (this.#unslicedBytes -= costOf(load)))
+  }
+
+  async #writeInTurns<T>(
+    client: string,
+    { weight, patched }: Load,
+    perform: Perform<T>,
+  ): Promise<T> {
+    const write = async (): Promise<T> => {
+      const leave = weight < LARGE_BYTES ? undefined : await this.#writes.take(client, 1)
+      try {
+        return await perform(await this.#ownTurns())
+      } finally {
+        leave?.()
+      }
+    }
+    const release = await this.answers.take(client, weight)
     try {
-      await this.#ownTurn()
-      return await run()
+      return await (patched === undefined ? write() : this.#patches.run(patched, write, false))
     } finally {
-      leave?.()
       release()
     }
   }
 
-  /** Parses a long socket message in its own event-loop turn, after reserving memory for it. */
-  async read(client: string, bytes: number, read: () => void): Promise<void> {
+  /** Parses a long socket message in time slices, after reserving memory for it. */
+  async read(client: string, bytes: number, steps: Steps<void>): Promise<void> {
     const release = await this.requests.take(client, COPIES * bytes)
     try {
-      await this.#ownTurn()
-      read()
+      await this.run(bytes, steps)
     } finally {
       release()
     }
   }
 
+  /** Runs the steps of work on so many bytes: at once if they are few, otherwise in time slices. */
+  async run<T>(bytes: number, steps: Steps<T>): Promise<T> {
+    return bytes < SMALL_BYTES ? atOnce(steps) : (await this.#ownTurns()).run(steps)
+  }
+
+  /** Makes a slicer and waits for its first slice. All slicers share one queue, so a turn has one slice at most. */
+  async #ownTurns(): Promise<Turns> {
+    const turns = new Turns({
+      monotonicMs: () => performance.now(),
+      setTimer: (_delayMs, resume) => {
+        void this.#ownTurn().then(resume)
+        return () => undefined
+      },
+    })
+    await turns.next()
+    return turns
+  }
+
+  /** Resolves after the next poll for requests. One immediate may still run before that poll, so it takes two. */
   #ownTurn(): Promise<unknown> {
-    this.#lastTurn = this.#lastTurn.then(() => nextTurn())
+    this.#lastTurn = this.#lastTurn.then(() => nextTurn()).then(() => nextTurn())
     return this.#lastTurn
   }
+}
+
+function costOf({ weight, patched }: Load): number {
+  return patched === undefined ? weight : PATCH_COST * weight
 }
 
 /** Calls back when a response is finished or aborted. */

@@ -1,17 +1,17 @@
 import type { FastifyInstance } from 'fastify'
 import { type SkerryError, skerryError } from '../../core/errors.ts'
 import { jsonKind, splitElements, splitMembers } from '../../core/json.ts'
-import { scanRequest } from '../../core/json-scan.ts'
+import { scanningRequest } from '../../core/json-scan.ts'
 import { lastSegment } from '../../core/path.ts'
+import type { Steps } from '../../core/turns.ts'
 import { MAX_BATCH_WRITES, ofItem } from '../../state/writes/batch.ts'
 import type { State } from '../../state/state.ts'
 import type { PatchForm, WriteRequest, WriteResult } from '../../state/writes/writing.ts'
 import { assertMay, type Principal } from '../access/access.ts'
-import { SMALL_BYTES } from '../access/capacity.ts'
+import type { Load } from '../access/capacity.ts'
 import { clientOf } from '../access/client.ts'
 import { writerIn } from '../access/policy.ts'
 import { shownBatchRefusal } from '../access/refusal.ts'
-import { turnEnd } from '../http/turn.ts'
 import { bodyText, JSON_TYPE } from './body.ts'
 import { commitAskedBy, shortOf } from './commit.ts'
 
@@ -30,14 +30,13 @@ const FORMS: readonly string[] = ['merge', 'merge-patch', 'json-patch', 'add'] s
 export function batchRoute(app: FastifyInstance, state: State): void {
   app.post('/_skerry/batch', { config: { access: 'within' } }, async (request, reply) => {
     const body = bodyText(request.body as Buffer | undefined)
-    scanRequest(body, tooLarge)
-    await turnEnd()
-    const requests = allowedBatch(body, request.principal)
+    const requests = await app.capacity.run(body.length, allowedBatch(body, request.principal))
     const options = commitAskedBy(request)
-    const weight = requests.reduce((sum, write) => sum + state.weightOf(write), 0)
-    const perform = () => state.performAll(requests, options)
-    const client = clientOf(request.principal, request.ip)
-    const doing = weight < SMALL_BYTES ? perform() : app.capacity.perform(client, weight, perform)
+    const doing = app.capacity.write(
+      () => clientOf(request.principal, request.ip),
+      loadOfAll(state, requests),
+      (turns) => state.performAll(requests, options, turns),
+    )
     const done = await doing.catch((error: unknown) => {
       throw shownBatchRefusal(request.principal, requests, error)
     })
@@ -48,12 +47,25 @@ export function batchRoute(app: FastifyInstance, state: State): void {
   })
 }
 
+/** Weighs a single write. */
+export function loadOf(state: State, request: WriteRequest): Load {
+  return {
+    weight: state.weightOf(request),
+    patched: request.op === 'patch' ? request.path : undefined,
+  }
+}
+
+/** Weighs the writes of a batch or delivery. */
+export function loadOfAll(state: State, requests: readonly WriteRequest[]): Load {
+  return { weight: requests.reduce((sum, request) => sum + state.weightOf(request), 0) }
+}
+
 /**
  * Reads a batch as writes of the principal.
  * @throws what {@link readBatch} throws, and SKERRY_FORBIDDEN
  */
-export function allowedBatch(body: string, principal: Principal): WriteRequest[] {
-  const requests = readBatch(body)
+export function* allowedBatch(body: string, principal: Principal): Steps<WriteRequest[]> {
+  const requests = yield* readBatch(body)
   for (const [item, write] of requests.entries()) assertRight(principal, write, item)
   const by = writerIn({ principal })
   return by === undefined ? requests : requests.map((write) => ({ ...write, by }))
@@ -90,16 +102,20 @@ function resultOf(state: State, result: WriteResult, { path }: WriteRequest): ob
  * Reads the body of a batch; data keeps the very text it came as.
  * @throws SKERRY_JSON_INVALID, SKERRY_BATCH_INVALID, SKERRY_BATCH_TOO_LARGE
  */
-function readBatch(body: string): WriteRequest[] {
+function* readBatch(body: string): Steps<WriteRequest[]> {
+  yield* scanningRequest(body, tooLarge)
   const items = splitElements(body)
   if (items.length > MAX_BATCH_WRITES) throw tooLarge()
-  return items.map((text, item) => {
+  const requests: WriteRequest[] = []
+  for (const [item, text] of items.entries()) {
+    yield
     try {
-      return readWrite(text)
+      requests.push(readWrite(text))
     } catch (error) {
       throw ofItem(item, error)
     }
-  })
+  }
+  return requests
 }
 
 function readWrite(text: string): WriteRequest {

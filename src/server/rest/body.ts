@@ -1,6 +1,6 @@
 import type { FastifyRequest } from 'fastify'
 import type { IncomingMessage } from 'node:http'
-import { isUtf8 } from 'node:buffer'
+import { isAscii, isUtf8, transcode } from 'node:buffer'
 import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { scanData } from '../../core/json-scan.ts'
 
@@ -47,7 +47,16 @@ function brokenOff(error: Error): Error {
 export function bodyText(body: Buffer | undefined): string {
   if (body === undefined) throw skerryError('JSON_INVALID', 'it is empty')
   if (!isUtf8(body)) throw skerryError('JSON_INVALID', 'it is not UTF-8')
-  return body.toString('utf8')
+  return textOf(body)
+}
+
+/** The size from which ICU's decoder pays. It takes a third of the time of V8's for text beyond ASCII. */
+const TRANSCODED_BYTES = 256 * 1024
+
+/** Decodes UTF-8 as `toString` does. */
+export function textOf(bytes: Buffer): string {
+  if (bytes.length < TRANSCODED_BYTES || isAscii(bytes) || !isUtf8(bytes)) return bytes.toString()
+  return transcode(bytes, 'utf8', 'utf16le').toString('utf16le')
 }
 
 /**

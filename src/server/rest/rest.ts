@@ -8,14 +8,13 @@ import type { State } from '../../state/state.ts'
 import type { Performed } from '../../state/writes/commitment.ts'
 import type { PatchForm, WriteRequest, WriteResult } from '../../state/writes/writing.ts'
 import { assertMay, EVERYONE } from '../access/access.ts'
-import { SMALL_BYTES } from '../access/capacity.ts'
 import { clientOf } from '../access/client.ts'
 import { onTarget, writerIn } from '../access/policy.ts'
 import { shownRefusal } from '../access/refusal.ts'
 import { targetPath, targetQuery } from '../http/address.ts'
 import { turnEnd } from '../http/turn.ts'
 import { Answers } from './answers.ts'
-import { assertMayTest, batchRoute } from './batch.ts'
+import { assertMayTest, batchRoute, loadOf } from './batch.ts'
 import { bodyReader, bodyText, JSON_TYPE } from './body.ts'
 import { commitAskedBy, shortOf } from './commit.ts'
 import { sendPieces, sendText } from './compression.ts'
@@ -167,14 +166,13 @@ function performed(
   request: FastifyRequest,
   asked: WriteRequest,
 ): Promise<Performed<WriteResult>> {
-  const { raw, server, principal, ip } = request
+  const { raw, server, principal } = request
   const options = raw.url!.includes('?') ? commitAskedBy(request) : undefined
-  const weight = state.weightOf(asked)
-  const perform = () => state.perform(asked, options)
-  const done =
-    weight < SMALL_BYTES
-      ? turnEnd().then(perform)
-      : server.capacity.perform(clientOf(principal, ip), weight, perform)
+  const done = server.capacity.write(
+    () => clientOf(principal, request.ip),
+    loadOf(state, asked),
+    (turns) => state.perform(asked, options, turns),
+  )
   if (principal === EVERYONE) return done
   return done.catch((error: unknown) => {
     throw shownRefusal(principal, asked, error)

@@ -9,6 +9,7 @@ import { separated } from '../../core/joined.ts'
 import { optionsIn } from '../../core/query/parse.ts'
 import { patternOf } from '../../core/query/target.ts'
 import { invalidRange } from '../../core/query/words.ts'
+import type { Steps } from '../../core/turns.ts'
 import type { State } from '../../state/state.ts'
 import type { EndReason, Subscriber, Subscription } from '../../state/live/subscription.ts'
 import type { Store } from '../../store/store.ts'
@@ -22,12 +23,13 @@ import type { LeaderStanding } from '../links/standing.ts'
 import { failureOf, logFailure } from '../http/failure.ts'
 import { Heartbeat } from './heartbeat.ts'
 import type { Logger } from '../log.ts'
-import { parseRequest, perform, type LiveRequest } from './operations.ts'
+import { parseRequest, parsingRequest, perform, type LiveRequest } from './operations.ts'
 import type { Applied } from '../../core/rollout.ts'
 import { readApplied } from '../../sync/rollout/receipt.ts'
 import { assertMayReport } from '../access/reporting.ts'
 import { Line } from './line.ts'
-import { TurnOrder } from './order.ts'
+import { TurnOrder } from '../http/order.ts'
+import { textOf } from '../rest/body.ts'
 import { Outbox } from './outbox.ts'
 import { closeReason } from './reason.ts'
 import type { RefusedWrites } from './refused.ts'
@@ -185,35 +187,48 @@ class LiveSocket {
   async #readReceived(): Promise<void> {
     this.#applyBackpressure()
     for (let [message] = this.#received; message !== undefined; [message] = this.#received) {
-      const next = message
-      if (next.length < SMALL_BYTES) this.#read(next)
+      const { length } = message
+      if (length < SMALL_BYTES) this.#read(message)
       else
-        await this.#context.capacity.read(this.#connection.caller, next.length, () =>
-          this.#read(next),
-        )
+        await this.#context.capacity.read(this.#connection.caller, length, this.#reading(message))
       this.#received.shift()
     }
     this.#applyBackpressure()
   }
 
   #read(message: Buffer): void {
-    const requests = separated(message.toString())
-    if (requests.length > 1) this.#outbox.joins = true
-    for (const request of requests) this.#request(request)
+    try {
+      for (const text of this.#separated(message)) this.#waiting.push(parseRequest(text))
+    } catch (error) {
+      this.#refuse(error)
+    }
     this.#begin()
     this.#applyBackpressure()
   }
 
-  #request(text: string): void {
-    let request: LiveRequest
+  *#reading(message: Buffer): Steps<void> {
     try {
-      request = parseRequest(text)
+      for (const text of this.#separated(message)) {
+        yield
+        const request = yield* parsingRequest(text)
+        this.#waiting.push(request)
+      }
     } catch (error) {
-      // Without a request id, no error response is possible.
-      this.#peer.socket.close(CLOSED_FOR_NONSENSE, closeReason(messageOf(error)))
-      return
+      this.#refuse(error)
     }
-    this.#waiting.push(request)
+    yield
+    this.#begin()
+  }
+
+  #separated(message: Buffer): string[] {
+    const texts = separated(textOf(message))
+    if (texts.length > 1) this.#outbox.joins = true
+    return texts
+  }
+
+  /** Closes the socket after a malformed request: without its id, no error response is possible. */
+  #refuse(error: unknown): void {
+    this.#peer.socket.close(CLOSED_FOR_NONSENSE, closeReason(messageOf(error)))
   }
 
   /** Starts queued requests in order, as long as the client keeps up. */

@@ -2,16 +2,17 @@ import type { Connection } from '../../core/commitment.ts'
 import { type Entry, entryJson } from '../../core/entry.ts'
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import { assertJson, splitMembers } from '../../core/json.ts'
-import { scanRequest } from '../../core/json-scan.ts'
+import { scanningJson, scanningRequest, scanRequest } from '../../core/json-scan.ts'
 import { isGlob, lastSegment, pathJson } from '../../core/path.ts'
 import { optionsIn } from '../../core/query/parse.ts'
 import { exactJson, patternOf } from '../../core/query/target.ts'
 import { invalidRange } from '../../core/query/words.ts'
+import type { Steps, Turns } from '../../core/turns.ts'
 import type { CommitOptions } from '../../state/writes/commitment.ts'
 import {
   type ClientWrite,
   type DeliveryResult,
-  readDelivery,
+  readingDelivery,
   resultsJson,
 } from '../../state/writes/client-write.ts'
 import { requestOf } from '../../state/writes/delivery.ts'
@@ -19,13 +20,13 @@ import type { State } from '../../state/state.ts'
 import { reached } from '../../state/writes/writer.ts'
 import type { WriteRequest, WriteResult } from '../../state/writes/writing.ts'
 import { assertMay, type Principal, type Verb } from '../access/access.ts'
-import { type Capacity, SMALL_BYTES } from '../access/capacity.ts'
+import type { Capacity } from '../access/capacity.ts'
 import { writerIn } from '../access/policy.ts'
 import { shownBatchRefusal, shownRefusal } from '../access/refusal.ts'
+import type { TurnOrder } from '../http/order.ts'
 import { turnEnd } from '../http/turn.ts'
-import { allowedBatch } from '../rest/batch.ts'
+import { allowedBatch, loadOf, loadOfAll } from '../rest/batch.ts'
 import { charactersOf, listJson, listPieces } from '../rest/lists.ts'
-import type { TurnOrder } from './order.ts'
 
 export const OPERATIONS = [
   ...(['ping', 'watch', 'unwatch', 'get', 'list', 'set', 'push', 'patch', 'delete'] as const),
@@ -53,24 +54,43 @@ export interface LiveRequest {
   readonly commit: CommitOptions
 }
 
-/** The beginning of a write as our own client sends it, without a commit level, to a path without escapes. */
-const WRITE = /^\{"id":(\d{1,15}),"op":"(set|push|patch|add)","path":"([ !#-[\]-~]*)","data":/
+/** The beginning of a read or write as Skerry's client sends it: no commit level, and a path without escapes. */
+const PLAIN =
+  /^\{"id":(\d{1,15}),"op":"(get|set|push|patch|add)","path":"([ !#-[\]-~]*)"(?:,"data":(?!\}$)|(?=\}$))/
 
 /**
  * Reads a request. Data stays text: it is never parsed and printed again.
  * @throws SKERRY_LIVE_MESSAGE_INVALID, SKERRY_JSON_INVALID
  */
 export function parseRequest(text: string): LiveRequest {
-  return plainWrite(text) ?? requestIn(text)
+  const plain = plainRequest(text)
+  if (plain !== undefined && (plain.data === '' || isJson(plain.data))) return plain
+  scanRequest(text)
+  return requestIn(text)
 }
 
-/** A fast path for simple writes, in a third of the time. Undefined for other requests. */
-function plainWrite(text: string): LiveRequest | undefined {
-  const found = WRITE.exec(text)
+/** {@link parseRequest} in steps, for a long text. */
+export function* parsingRequest(text: string): Steps<LiveRequest> {
+  const plain = plainRequest(text)
+  try {
+    if (plain !== undefined) {
+      yield* scanningJson(plain.data)
+      return plain
+    }
+  } catch {
+    // More members may follow the data; the scan below decides.
+  }
+  yield* scanningRequest(text)
+  return requestIn(text)
+}
+
+/** A fast path for simple requests, in a third of the time. The result counts only if its data is JSON. */
+function plainRequest(text: string): LiveRequest | undefined {
+  const found = PLAIN.exec(text)
   if (found === null) return undefined
   const [head, id, op, path] = found as unknown as [string, string, LiveRequest['op'], string]
   const data = text.slice(head.length, -1)
-  if (!text.endsWith('}') || data.trim() !== data || !isJson(data)) return undefined
+  if (!text.endsWith('}') || data.trim() !== data) return undefined
   return { id: Number(id), op, path, data, version: undefined, client: '', commit: {} }
 }
 
@@ -84,11 +104,10 @@ function isJson(text: string): boolean {
 }
 
 function requestIn(text: string): LiveRequest {
-  scanRequest(text)
   const members = splitMembers(text)
   const member = (name: string): unknown => {
     const value = members.get(name)
-    return value === undefined ? '' : (JSON.parse(value) as unknown)
+    return value === undefined ? '' : scalarOf(value)
   }
   const id = member('id')
   if (typeof id !== 'number' || !Number.isSafeInteger(id) || id < 0)
@@ -119,10 +138,15 @@ function commitIn(members: ReadonlyMap<string, string>): CommitOptions {
   const [level, timeoutMs] = [members.get('commit'), members.get('timeoutMs')]
   return {
     ...(level !== undefined && {
-      commit: JSON.parse(level) as NonNullable<CommitOptions['commit']>,
+      commit: scalarOf(level) as NonNullable<CommitOptions['commit']>,
     }),
-    ...(timeoutMs !== undefined && { commitTimeoutMs: JSON.parse(timeoutMs) as number }),
+    ...(timeoutMs !== undefined && { commitTimeoutMs: scalarOf(timeoutMs) as number }),
   }
+}
+
+/** Parses a member of a request. No valid one is an object or array, and a large one would take long to parse. */
+function scalarOf(json: string): unknown {
+  return json[0] === '{' || json[0] === '[' ? {} : JSON.parse(json)
 }
 
 function invalid(why: string): never {
@@ -141,9 +165,9 @@ export interface Performer {
 
 /** Performs a read or write, and resolves to the result as JSON text. */
 export async function perform(request: LiveRequest, performer: Performer): Promise<string> {
-  const { op, path, data } = request
+  const { op, path } = request
   const { state, principal, order } = performer
-  if (op === 'deliver') return deliver(request, performer)
+  if (op === 'deliver') return order.runAlone(() => deliver(request, performer))
   if (op === 'batch') return batch(request, performer)
   if (op === 'list') return list(path, performer)
   assertMay(principal, verbOf(op), path)
@@ -164,27 +188,38 @@ export async function perform(request: LiveRequest, performer: Performer): Promi
     case 'push':
     case 'patch':
     case 'add':
-    case 'set': {
-      const by = writerIn(performer)
-      const asked = op === 'push' ? { op, path, data, by } : requestOf({ kind: op, path, data, by })
-      const commit = commitOf(request, performer)
-      const perform = () => state.perform(asked, commit)
-      const weight = state.weightOf(asked)
-      const isSmall = weight < SMALL_BYTES
-      const write = () =>
-        isSmall
-          ? turnEnd().then(perform)
-          : performer.capacity.perform(performer.connection.caller, weight, perform)
-      const done = await order
-        .run(path, write, isSmall && isPlain(request))
-        .catch((error: unknown) => {
-          throw shownRefusal(principal, asked, error)
-        })
-      return written(done.commitment === undefined ? done.result : await reached(done))
-    }
+    case 'set':
+      return write(op, request, performer)
     default:
       return invalid('its op is unknown')
   }
+}
+
+async function write(
+  op: 'set' | 'push' | 'patch' | 'add',
+  request: LiveRequest,
+  performer: Performer,
+): Promise<string> {
+  const { path, data } = request
+  const { state, principal, order, capacity, connection } = performer
+  const by = writerIn(performer)
+  const asked = op === 'push' ? { op, path, data, by } : requestOf({ kind: op, path, data, by })
+  const commit = commitOf(request, performer)
+  const load = loadOf(state, asked)
+  let hasWaited = false
+  const start = () =>
+    capacity.write(
+      () => connection.caller,
+      // The writes before it may have changed the size of the entry.
+      hasWaited ? loadOf(state, asked) : load,
+      (turns) => state.perform(asked, commit, turns),
+    )
+  const running = order.run(path, start, capacity.isLight(load) && isPlain(request))
+  hasWaited = true
+  const done = await running.catch((error: unknown) => {
+    throw shownRefusal(principal, asked, error)
+  })
+  return written(done.commitment === undefined ? done.result : await reached(done))
 }
 
 /** Builds a list as one message, yielding to other work and within the memory budget. */
@@ -240,12 +275,17 @@ async function deliver(
   { data, client, receipts }: LiveRequest,
   performer: Performer,
 ): Promise<string> {
-  const { state, principal } = performer
-  const items = readDelivery(data, writerIn(performer), receipts)
+  const { state, principal, capacity } = performer
+  const items = await capacity.run(
+    data.length,
+    readingDelivery(data, writerIn(performer), receipts),
+  )
   const refusals = items.map((item) => refusalOf(principal, [item].flat()))
   const allowed = items.filter((_item, at) => refusals[at] === undefined)
   const requests = allowed.flat().map(requestOf)
-  const delivered = await writeAlone(performer, requests, () => state.deliver(client, allowed))
+  const delivered = await writeAll(performer, requests, (turns) =>
+    state.deliver(client, allowed, turns),
+  )
   const results = items.map((item, at) => {
     const result = refusals[at] ?? delivered.shift()!
     return Array.isArray(item)
@@ -258,12 +298,15 @@ async function deliver(
 
 /** Does the writes of a batch, all or none; the answer has the path of each. */
 async function batch(request: LiveRequest, performer: Performer): Promise<string> {
-  const { state, principal } = performer
-  scanRequest(request.data)
-  const requests = allowedBatch(request.data, principal)
-  const perform = () => state.performAll(requests, commitOf(request, performer))
-  const done = await writeAlone(performer, requests, perform).catch((error: unknown) => {
-    throw shownBatchRefusal(principal, requests, error)
+  const { state, principal, order, capacity } = performer
+  const { requests, done } = await order.runAlone(async () => {
+    const requests = await capacity.run(request.data.length, allowedBatch(request.data, principal))
+    const perform = (turns?: Turns) =>
+      state.performAll(requests, commitOf(request, performer), turns)
+    const done = await writeAll(performer, requests, perform).catch((error: unknown) => {
+      throw shownBatchRefusal(principal, requests, error)
+    })
+    return { requests, done }
   })
   const results = await reached(done)
   return JSON.stringify(
@@ -271,18 +314,12 @@ async function batch(request: LiveRequest, performer: Performer): Promise<string
   )
 }
 
-/** Runs writes to several paths after all earlier ones of the socket, once there is room for them. */
-function writeAlone<T>(
-  { state, order, capacity, connection }: Performer,
+function writeAll<T>(
+  { state, capacity, connection }: Performer,
   requests: readonly WriteRequest[],
-  write: () => Promise<T>,
+  perform: (turns?: Turns) => Promise<T>,
 ): Promise<T> {
-  const weight = requests.reduce((sum, request) => sum + state.weightOf(request), 0)
-  return order.runAlone(() =>
-    weight < SMALL_BYTES
-      ? turnEnd().then(write)
-      : capacity.perform(connection.caller, weight, write),
-  )
+  return capacity.write(() => connection.caller, loadOfAll(state, requests), perform)
 }
 
 function refusalOf(principal: Principal, writes: readonly ClientWrite[]): SkerryError | undefined {

@@ -9,7 +9,7 @@ const MAX_DEPTH = 8
  * @param after the filter's result, from `JSON.stringify`
  */
 export function restated(text: string, after: string, depth = 0): string {
-  if (JSON.stringify(JSON.parse(text)) === after) return text
+  if (text === after || JSON.stringify(JSON.parse(text)) === after) return text
   const kind = jsonKind(after)
   if (depth === MAX_DEPTH || kind !== jsonKind(text)) return after
   if (kind === 'object') {

@@ -1,5 +1,6 @@
 import { skerryError } from '../../core/errors.ts'
 import { covers, intersect } from '../../core/path.ts'
+import type { Steps } from '../../core/turns.ts'
 import { type Change, principalName, type Writer } from '../../store/entry-store.ts'
 import { restated } from './exact.ts'
 import { type Filter, type Filters, valueOf } from './filters.ts'
@@ -35,6 +36,13 @@ const OPENING: Readonly<Record<StateVerb, readonly Kind[]>> = {
 }
 
 const VERBS: readonly StateVerb[] = ['read', 'write', 'delete']
+
+/** The result of a schema for the data of a write, found before the commit. */
+export interface Verdict {
+  readonly schema: Schema
+  readonly data: string
+  readonly fault: string | undefined
+}
 
 export interface RulesOptions {
   /** True closes everything that no filter opens. */
@@ -100,7 +108,7 @@ export class Rules {
    * Applies the `write` filter and the schema, and returns the JSON text to store.
    * @throws SKERRY_FILTER_REFUSED, SKERRY_SCHEMA_VIOLATED
    */
-  write(path: string, data: string, by: Writer | undefined): string {
+  write(path: string, data: string, by: Writer | undefined, verdict?: Verdict): string {
     const write = this.#of('write').of(path)?.filter.write
     let text = data
     if (write !== undefined) {
@@ -111,9 +119,24 @@ export class Rules {
       })
       if (after !== undefined) text = restated(data, after)
     }
-    const rule = this.#of('schema').of(path)
-    if (rule !== undefined) this.#schemas.get(rule)!.assert(path, text)
+    const schema = this.#schemaOf(path)
+    if (schema === undefined) return text
+    const isKnown = verdict?.schema === schema && verdict.data === text
+    const fault = isKnown ? verdict.fault : schema.faultOf(text)
+    if (fault !== undefined) throw skerryError('SCHEMA_VIOLATED', path, fault)
     return text
+  }
+
+  /** Applies the schema in steps, for a later {@link Rules.write}. Undefined if a `write` filter comes first. */
+  *checking(path: string, data: string): Steps<Verdict | undefined> {
+    const schema = this.#schemaOf(path)
+    if (schema === undefined || this.#of('write').of(path)?.filter.write) return undefined
+    return { schema, data, fault: yield* schema.checking(data) }
+  }
+
+  #schemaOf(path: string): Schema | undefined {
+    const rule = this.#of('schema').of(path)
+    return rule && this.#schemas.get(rule)
   }
 
   /** @throws SKERRY_FILTER_REFUSED */

@@ -1,5 +1,7 @@
 import type { FuncKeywordDefinition, Options, ValidateFunction } from 'ajv'
 import { messageOf, skerryError } from '../../core/errors.ts'
+import { parsing } from '../../core/json.ts'
+import { atOnce, STEP_CHARACTERS, type Steps } from '../../core/turns.ts'
 
 const OPTIONS: Options = {
   strict: true,
@@ -7,23 +9,38 @@ const OPTIONS: Options = {
   strictTuples: false,
   strictRequired: false,
   logger: false,
+  passContext: true,
 }
+
+/** Decides `uniqueItems` for one array. Ajv passes it to the keyword as `this`. */
+type UniqueTest = (items: readonly unknown[]) => boolean
 
 const UNIQUE_ITEMS: FuncKeywordDefinition = {
   keyword: 'uniqueItems',
   type: 'array',
   schemaType: 'boolean',
   error: { message: 'must NOT have duplicate items' },
-  validate: (isAsked: boolean, items: readonly unknown[]) => !isAsked || areUnique(items),
+  validate(this: UniqueTest | object | undefined, isAsked: boolean, items: readonly unknown[]) {
+    // Ajv passes no test when it checks a schema against the meta-schema.
+    const isUnique = typeof this === 'function' ? (this as UniqueTest) : testAtOnce
+    return !isAsked || items.length < 2 || isUnique(items)
+  },
 }
 
+const testAtOnce: UniqueTest = (items) => atOnce(areUnique(items))
+
+/** The number of elements that `uniqueItems` compares between two pauses. */
+const ITEMS_IN_STEP = 256
+
 /** Compares elements deeply, ignoring the order of members. */
-function areUnique(items: readonly unknown[]): boolean {
-  // Sorting numbers is faster than putting them into a set.
-  const numbers = new Float64Array(items.filter((item) => typeof item === 'number')).sort()
-  if (numbers.some((number, at) => number === numbers[at + 1])) return false
-  const others = items.filter((item) => typeof item !== 'number')
-  return new Set(others.map(sortedJson)).size === others.length
+function* areUnique(items: readonly unknown[]): Steps<boolean> {
+  const seen = new Set<unknown>()
+  for (const item of items) {
+    const { size } = seen
+    if (seen.add(typeof item === 'number' ? item : sortedJson(item)).size === size) return false
+    if (size % ITEMS_IN_STEP === 0) yield
+  }
+  return true
 }
 
 function sortedJson(value: unknown): string {
@@ -66,11 +83,32 @@ export class Schema {
     }
   }
 
-  /** @throws SKERRY_SCHEMA_VIOLATED */
-  assert(path: string, data: string): void {
-    if (this.#validate(JSON.parse(data))) return
+  /** Describes the first violation in valid JSON; undefined if there is none. */
+  faultOf(data: string): string | undefined {
+    return this.#faultIn(JSON.parse(data), testAtOnce)
+  }
+
+  /**
+   * {@link Schema.faultOf} in steps. Ajv can't pause, so it first takes all arrays as unique. They are compared
+   * afterwards, and Ajv runs again if one has duplicates.
+   */
+  *checking(data: string): Steps<string | undefined> {
+    if (data.length < STEP_CHARACTERS) return this.faultOf(data)
+    const value = yield* parsing(data)
+    const assumed = new Set<readonly unknown[]>()
+    yield
+    const fault = this.#faultIn(value, (items) => assumed.add(items).size > 0)
+    const results = new Map<readonly unknown[], boolean>()
+    for (const items of assumed) results.set(items, yield* areUnique(items))
+    if (![...results.values()].includes(false)) return fault
+    yield
+    return this.#faultIn(value, (items) => results.get(items) ?? testAtOnce(items))
+  }
+
+  #faultIn(value: unknown, isUnique: UniqueTest): string | undefined {
+    if (this.#validate.call(isUnique, value)) return undefined
     const [error] = this.#validate.errors!
     const where = error!.instancePath === '' ? 'the data' : `'${error!.instancePath}'`
-    throw skerryError('SCHEMA_VIOLATED', path, `${where} ${error!.message}`)
+    return `${where} ${error!.message}`
   }
 }

@@ -1,6 +1,7 @@
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import { jsonKind, parseInt64, splitElements, splitMembers } from '../../core/json.ts'
-import { scanRequest } from '../../core/json-scan.ts'
+import { scanningRequest } from '../../core/json-scan.ts'
+import { atOnce, type Steps } from '../../core/turns.ts'
 import type { Delivery, Writer } from '../../store/store.ts'
 import { MAX_BATCH_WRITES } from './batch.ts'
 import { CLIENT_ORIGIN } from './version.ts'
@@ -36,12 +37,23 @@ export type DeliveryResult = 'written' | 'overruled' | 'known' | SkerryError
  * @throws SKERRY_LIVE_MESSAGE_INVALID, SKERRY_JSON_INVALID
  */
 export function readDelivery(json: string, by?: Writer, receiptsJson = '{}'): DeliveryItem[] {
+  return atOnce(readingDelivery(json, by, receiptsJson))
+}
+
+/** {@link readDelivery} in steps. */
+export function* readingDelivery(
+  json: string,
+  by?: Writer,
+  receiptsJson = '{}',
+): Steps<DeliveryItem[]> {
   const receipts = readReceipts(receiptsJson)
-  scanRequest(json)
+  yield* scanningRequest(json)
   const texts = splitElements(json)
   if (texts.length > MAX_DELIVERED) invalid(`a delivery has at most ${MAX_DELIVERED} writes`)
   let room = MAX_BATCH_WRITES
-  return texts.map((text) => {
+  const items: DeliveryItem[] = []
+  for (const text of texts) {
+    yield
     const members = splitMembers(text)
     const place = placeIn(members)
     const placed = (write: ClientWrite) => ({
@@ -50,15 +62,22 @@ export function readDelivery(json: string, by?: Writer, receiptsJson = '{}'): De
       place,
       receipts: receipts.get(write.path),
     })
-    if (members.get('kind') !== '"batch"') return placed(readWrite(members))
+    if (members.get('kind') !== '"batch"') {
+      items.push(placed(readWrite(members)))
+      continue
+    }
     const data = members.get('data') ?? 'null'
-    scanRequest(data)
+    yield* scanningRequest(data)
     const parts = jsonKind(data) === 'array' ? splitElements(data) : []
     if ((room -= parts.length) < 0) invalid(`its batches have more than ${MAX_BATCH_WRITES} writes`)
+    yield
     const writes = parts.map((part) => placed(readWrite(splitMembers(part))))
-    if (place !== undefined && place.span[1] === writes.at(-1)?.stamp) return writes
-    return invalid('a batch has an outbox, and the stamp of its last write')
-  })
+    if (place === undefined || place.span[1] !== writes.at(-1)?.stamp) {
+      invalid('a batch has an outbox, and the stamp of its last write')
+    }
+    items.push(writes)
+  }
+  return items
 }
 
 function readWrite(members: ReadonlyMap<string, string>): ClientWrite {

@@ -1,6 +1,7 @@
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import { isGlob } from '../../core/path.ts'
 import { joinMembers } from '../../core/json.ts'
+import { STEP_CHARACTERS, type Turns } from '../../core/turns.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
 import type { Decide, Delivered, Delivery, Write } from '../../store/store.ts'
 import { BatchError, itemWrites, ofItem } from './batch.ts'
@@ -30,18 +31,17 @@ interface Prepared {
 export async function deliver(
   store: Pick<EntryStore, 'deliver'>,
   planner: Planner,
-  client: string,
+  { client, turns }: { client: string; turns: Turns },
   items: readonly DeliveryItem[],
 ): Promise<DeliveryResult[]> {
   assertClient(client, items.flat())
   const origin = CLIENT_ORIGIN + client
   const results: DeliveryResult[] = []
-  const turns = planner.turns()
   let batch: ClientWrite[] = []
   let characters = 0
   const flush = async (): Promise<void> => {
     if (batch.length === 0) return
-    results.push(...(await deliverBatch(store, planner, { origin, writes: batch })))
+    results.push(...(await deliverBatch(store, planner, { origin, turns, writes: batch })))
     batch = []
     characters = 0
   }
@@ -49,12 +49,14 @@ export async function deliver(
     if (turns.isOver) await turns.next()
     if (Array.isArray(item)) {
       await flush()
-      results.push(await deliverAtomically(store, planner, { origin, writes: item }))
+      results.push(await deliverAtomically(store, planner, { origin, turns, writes: item }))
       continue
     }
     const weight = planner.workOf(requestOf(item))
-    // A glob can be expanded only after the preceding writes are stored.
-    if (isGlob(item.path) || characters + weight > MAX_BATCH_CHARACTERS) await flush()
+    // A glob is expanded, and a long patch applied in advance, only after the preceding writes are stored.
+    const goesFirst =
+      isGlob(item.path) || (item.kind === 'patch' && item.data.length > STEP_CHARACTERS)
+    if (goesFirst || characters + weight > MAX_BATCH_CHARACTERS) await flush()
     batch.push(item)
     characters += weight
   }
@@ -88,16 +90,22 @@ export async function receiptsOf(
 /** Writes of one client that the store decides on together. */
 interface Batch {
   readonly origin: string
+  readonly turns: Turns
   readonly writes: readonly ClientWrite[]
 }
 
 async function deliverBatch(
   store: Pick<EntryStore, 'deliver'>,
   planner: Planner,
-  { origin, writes }: Batch,
+  { origin, turns, writes }: Batch,
 ): Promise<DeliveryResult[]> {
   const prepared: (Prepared | SkerryError)[] = []
-  for (const write of writes) prepared.push(await prepare(planner, write))
+  const paths = new Set<string>()
+  for (const write of writes) {
+    // The stored data is the base only for the first write to a path.
+    prepared.push(await prepare(planner, write, paths.has(write.path) ? undefined : turns))
+    paths.add(write.path)
+  }
   const all = prepared.flatMap((each) => (each instanceof SkerryError ? [] : each.deliveries))
   const outcomes = await store.deliver(origin, all)
   let at = 0
@@ -117,15 +125,14 @@ async function deliverBatch(
 async function deliverAtomically(
   store: Pick<EntryStore, 'deliver'>,
   planner: Planner,
-  { origin, writes }: Batch,
+  { origin, turns, writes }: Batch,
 ): Promise<DeliveryResult> {
   const rewriting = planner.rewriting()
-  const turns = planner.turns()
   const deliveries: Delivery[][] = []
   for (const [item, write] of writes.entries()) {
     if (turns.isOver) await turns.next()
     try {
-      const plan = await planner.plan(requestOf(write), rewriting)
+      const plan = await planner.planInTurns(requestOf(write), turns, rewriting)
       deliveries.push(itemWrites(item, plan.writes).map((planned) => deliveryOf(write, planned)))
     } catch (error) {
       return refusalOf(ofItem(item, error))
@@ -164,7 +171,11 @@ function assertClient(client: string, writes: readonly ClientWrite[]): void {
 }
 
 /** Plans a client's write. An error refuses only this write, and not the rest of the delivery. */
-async function prepare(planner: Planner, write: ClientWrite): Promise<Prepared | SkerryError> {
+async function prepare(
+  planner: Planner,
+  write: ClientWrite,
+  turns: Turns | undefined,
+): Promise<Prepared | SkerryError> {
   let failure: SkerryError | undefined
   const caught = (decide: Decide): Decide => {
     return (seen) => {
@@ -177,7 +188,8 @@ async function prepare(planner: Planner, write: ClientWrite): Promise<Prepared |
     }
   }
   try {
-    const { writes } = await planner.plan(requestOf(write))
+    const request = requestOf(write)
+    const { writes } = await (turns ? planner.planInTurns(request, turns) : planner.plan(request))
     const deliveries = writes.map((planned) => {
       return { ...deliveryOf(write, planned), decide: caught(planned.decide) }
     })

@@ -7,7 +7,9 @@ import {
   skipSpace,
   stringEnd,
   valueEnd,
+  valueStart,
 } from '../../core/json.ts'
+import { endsStep, type Steps } from '../../core/turns.ts'
 
 // Merges JSON as text, in one pass. Untouched parts are copied verbatim, so numbers keep their exact digits.
 
@@ -29,7 +31,7 @@ interface Merged<Text = string | undefined> {
 }
 
 /** Merges a patch into the value that begins at `at`. */
-type Merge = (data: string, at: number, patch: Patch, pointer: string) => Merged
+type Merge = (data: string, at: number, patch: Patch, pointer: string) => Steps<Merged>
 
 /**
  * Merges an object into data, as ooo's PATCH does: objects member by member, arrays by index where an
@@ -41,20 +43,21 @@ type Merge = (data: string, at: number, patch: Patch, pointer: string) => Merged
  * @param patch valid JSON
  * @throws SKERRY_PATCH_INVALID
  */
-export function mergeData(data: string, patch: string): string {
+export function* mergeData(data: string, patch: string): Steps<string> {
   if (jsonKind(patch) !== 'object') throw invalid('the body must be an object')
   const kind = jsonKind(data)
   if (kind !== 'object' && kind !== 'array') {
     throw invalid(`an object can't be merged into the ${kind} at ''`)
   }
-  return mergeValue(data, skipSpace(data, 0), readPatch(patch), '').text!
+  return (yield* mergeValue(data, skipSpace(data, 0), yield* readPatch(patch), '')).text!
 }
 
-const mergeValue: Merge = (data, at, patch, pointer) => {
+function* mergeValue(data: string, at: number, patch: Patch, pointer: string): Steps<Merged> {
   const kind = jsonKind(data, at)
   if (jsonKind(patch.text) === 'object') {
-    if (kind === 'object') return mergeMembers(data, at, patch, { pointer, merge: mergeValue })
-    if (kind === 'array') return mergeElements(data, at, patch, pointer)
+    if (kind === 'object')
+      return yield* mergeMembers(data, at, patch, { pointer, merge: mergeValue })
+    if (kind === 'array') return yield* mergeElements(data, at, patch, pointer)
   }
   if (kind === 'object') throw invalid(`only an object can be merged into '${pointer}'`)
   return { text: patch.text, end: valueEnd(data, at) }
@@ -67,42 +70,59 @@ const mergeValue: Merge = (data, at, patch, pointer) => {
  * @param patch valid JSON
  * @throws SKERRY_PATCH_INVALID if the patch reaches too deep
  */
-export function applyMergePatch(data: string, patch: string): string {
+export function* applyMergePatch(data: string, patch: string): Steps<string> {
   if (jsonKind(patch) !== 'object') return patch
   if (nestsDeeper(patch, MAX_MERGE_DEPTH)) throw tooDeep()
-  return replaceValue(data, skipSpace(data, 0), readPatch(patch), '').text!
+  yield
+  return (yield* replaceValue(data, skipSpace(data, 0), yield* readPatch(patch), '')).text!
 }
 
-const replaceValue: Merge = (data, at, patch, pointer) => {
+function* replaceValue(data: string, at: number, patch: Patch, pointer: string): Steps<Merged> {
   if (jsonKind(patch.text) !== 'object' || jsonKind(data, at) !== 'object') {
-    return { text: withoutNulls(patch), end: valueEnd(data, at) }
+    return { text: yield* withoutNulls(patch), end: valueEnd(data, at) }
   }
-  return mergeMembers(data, at, patch, { pointer, merge: replaceValue, added: withoutNulls })
+  return yield* mergeMembers(data, at, patch, { pointer, merge: replaceValue, dropsNulls: true })
 }
 
 /** The value that a merge patch adds for a new member: its nulls are dropped. */
-function withoutNulls(patch: Patch): string | undefined {
+function* withoutNulls(patch: Patch): Steps<string | undefined> {
   const kind = jsonKind(patch.text)
   if (kind === 'null') return undefined
   if (kind !== 'object') return patch.text
   const members = new Joined()
-  for (const [name, value] of membersOf(patch)) members.addNamed(name, withoutNulls(value))
+  yield* addMembers(members, membersOf(patch), true)
   return `{${members.text}}`
 }
+
+function* addMembers(
+  members: Joined,
+  added: Iterable<[string, Patch]>,
+  dropsNulls: boolean,
+  merged?: ReadonlySet<string>,
+): Steps<void> {
+  let count = 0
+  for (const [name, value] of added) {
+    if (++count % ADDED_IN_STEP === 0 || value.members !== undefined) yield
+    if (merged?.has(name)) continue
+    members.addNamed(name, dropsNulls ? yield* withoutNulls(value) : value.text)
+  }
+}
+
+const ADDED_IN_STEP = 1024
 
 interface Place {
   readonly pointer: string
   readonly merge: Merge
-  /** Makes the value of a new member. Default: the patch's text. */
-  readonly added?: (patch: Patch) => string | undefined
+  /** True drops the nulls of new members, as RFC 7396 does. */
+  readonly dropsNulls?: boolean
 }
 
-function mergeMembers(
+function* mergeMembers(
   data: string,
   start: number,
   patch: Patch,
-  { pointer, merge, added = ({ text }) => text }: Place,
-): Merged<string> {
+  { pointer, merge, dropsNulls = false }: Place,
+): Steps<Merged<string>> {
   const changes = membersOf(patch)
   const merged = new Set<string>()
   const members = new Joined(data)
@@ -110,25 +130,32 @@ function mergeMembers(
   while (data[at] !== '}') {
     const nameEnd = stringEnd(data, at)
     const name = nameIn(data, at, nameEnd)
-    const valueAt = skipSpace(data, skipSpace(data, nameEnd) + 1)
+    const valueAt = valueStart(data, nameEnd)
     const change = changes.get(name)
     let end: number
     if (change === undefined) {
       end = valueEnd(data, valueAt)
       members.keep(at, end)
     } else {
-      const value = merge(data, valueAt, change, `${pointer}/${name}`)
+      const value = yield* merge(data, valueAt, change, `${pointer}/${name}`)
       ;({ end } = value)
       merged.add(name)
       members.addNamed(name, value.text)
     }
+    const from = at
     at = nextPart(data, end)
+    if (endsStep(from, at)) yield
   }
-  for (const [name, value] of changes) if (!merged.has(name)) members.addNamed(name, added(value))
+  if (merged.size < changes.size) yield* addMembers(members, changes, dropsNulls, merged)
   return { text: `{${members.text}}`, end: at + 1 }
 }
 
-function mergeElements(data: string, start: number, patch: Patch, pointer: string): Merged<string> {
+function* mergeElements(
+  data: string,
+  start: number,
+  patch: Patch,
+  pointer: string,
+): Steps<Merged<string>> {
   const changes = membersOf(patch)
   const elements = new Joined(data)
   let merged = 0
@@ -141,13 +168,15 @@ function mergeElements(data: string, start: number, patch: Patch, pointer: strin
       end = valueEnd(data, at)
       elements.keep(at, end)
     } else {
-      const value = mergeValue(data, at, change, `${pointer}/${index}`)
+      const value = yield* mergeValue(data, at, change, `${pointer}/${index}`)
       ;({ end } = value)
       merged++
       elements.add(value.text!)
     }
     index++
+    const from = at
     at = nextPart(data, end)
+    if (endsStep(from, at)) yield
   }
   if (merged < changes.size) {
     const name = [...changes.keys()].find((each) => !INDEX.test(each) || Number(each) >= index)!
@@ -200,11 +229,15 @@ class Joined {
 }
 
 /** Reads a patch in one pass. */
-function readPatch(text: string): Patch {
-  return patchAt(text, skipSpace(text, 0), 0).patch
+function* readPatch(text: string): Steps<Patch> {
+  return (yield* patchAt(text, skipSpace(text, 0), 0)).patch
 }
 
-function patchAt(text: string, start: number, depth: number): { patch: Patch; end: number } {
+function* patchAt(
+  text: string,
+  start: number,
+  depth: number,
+): Steps<{ patch: Patch; end: number }> {
   if (text[start] !== '{' || depth === MAX_MERGE_DEPTH) {
     const end = valueEnd(text, start)
     return { patch: { text: text.slice(start, end), members: undefined }, end }
@@ -213,10 +246,12 @@ function patchAt(text: string, start: number, depth: number): { patch: Patch; en
   let at = skipSpace(text, start + 1)
   while (text[at] !== '}') {
     const nameEnd = stringEnd(text, at)
-    const valueAt = skipSpace(text, skipSpace(text, nameEnd) + 1)
-    const { patch, end } = patchAt(text, valueAt, depth + 1)
+    const valueAt = valueStart(text, nameEnd)
+    const { patch, end } = yield* patchAt(text, valueAt, depth + 1)
     members.set(nameIn(text, at, nameEnd), patch)
+    const from = at
     at = nextPart(text, end)
+    if (endsStep(from, at)) yield
   }
   return { patch: { text: text.slice(start, at + 1), members }, end: at + 1 }
 }

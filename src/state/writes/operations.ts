@@ -1,7 +1,7 @@
 import jsonPatch, { type Operation } from 'fast-json-patch'
 import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import {
-  equalJson,
+  comparing,
   jsonKind,
   nameIn,
   nextPart,
@@ -10,7 +10,9 @@ import {
   splitMembers,
   stringEnd,
   valueEnd,
+  valueStart,
 } from '../../core/json.ts'
+import { endsStep, type Steps } from '../../core/turns.ts'
 
 // JSON Patch (RFC 6902) as clients send it. A library applies the operations, to a tree that is unfolded only
 // where they reach: everything else in it is a leaf, the JSON text as it was written.
@@ -60,15 +62,24 @@ interface PatchOperation {
  * @param maxCharacters how much may be copied in all: copies of copies grow fast
  * @throws SKERRY_PATCH_INVALID, SKERRY_PATCH_TEST_FAILED, SKERRY_DATA_TOO_LARGE
  */
-export function applyOperations(data: string, patch: string, maxCharacters: number): string {
+export function* applyOperations(
+  data: string,
+  patch: string,
+  maxCharacters: number,
+): Steps<string> {
   if (jsonKind(patch) !== 'array') throw skerryError('PATCH_INVALID', 'an array is expected')
   const texts = splitElements(patch)
   if (texts.length > MAX_OPERATIONS) {
     throw skerryError('PATCH_INVALID', `it has more than ${MAX_OPERATIONS} operations`)
   }
+  yield
   const operations = texts.map(readOperation)
   const patching = new Patching(data, operations, maxCharacters)
-  for (const operation of operations) patching.apply(operation)
+  for (const operation of operations) {
+    yield
+    yield* patching.apply(operation)
+  }
+  yield
   return patching.text
 }
 
@@ -95,36 +106,36 @@ class Patching {
     return textOf(this.#tree)
   }
 
-  apply(operation: PatchOperation): void {
+  *apply(operation: PatchOperation): Steps<void> {
     const { at, op, pointer, from, value } = operation
     switch (op) {
       case 'copy': {
-        const copy = this.#textAt(from!, at)
+        const copy = yield* this.#textAt(from!, at)
         this.#copied += copy.length
         if (this.#copied > this.#maxCharacters) this.#refuse()
-        return this.#change({ ...operation, op: 'add' }, copy)
+        return yield* this.#change({ ...operation, op: 'add' }, copy)
       }
       case 'move': {
-        const moved = this.#find(from!, at)
+        const moved = yield* this.#find(from!, at)
         if (from === pointer) return
-        this.#change({ ...operation, op: 'remove', pointer: from! })
-        return this.#change({ ...operation, op: 'add' }, moved)
+        yield* this.#change({ ...operation, op: 'remove', pointer: from! })
+        return yield* this.#change({ ...operation, op: 'add' }, moved)
       }
       case 'test':
-        if (this.#equals(this.#textAt(pointer, at), value!)) return
+        if (yield* this.#equals(yield* this.#textAt(pointer, at), value!)) return
         throw skerryError('PATCH_TEST_FAILED', at, pointer)
       default:
-        this.#change(operation, value)
+        yield* this.#change(operation, value)
     }
   }
 
   /** Adds, replaces or removes. */
-  #change({ at, op, pointer }: PatchOperation, value?: Tree): void {
+  *#change({ at, op, pointer }: PatchOperation, value?: Tree): Steps<void> {
     // An entry must have a value.
     if (op === 'remove' && pointer === '') {
       throw invalid(at, 'the whole can not be removed; delete the entry instead')
     }
-    const parent = this.#unfold(pointer, at)
+    const parent = yield* this.#unfold(pointer, at)
     if (Array.isArray(parent)) this.#spend(parent.length / ELEMENTS_MOVED)
     const operation = { op, path: pointer, value } as Operation
     try {
@@ -136,47 +147,50 @@ class Patching {
     }
   }
 
-  #equals(text: string, value: string): boolean {
+  *#equals(text: string, value: string): Steps<boolean> {
     if (text === value) return true
     this.#spend(COMPARE_COST * Math.min(text.length, value.length))
-    return equalJson(text, value)
+    return yield* comparing(text, value)
   }
 
   /** Resolves a pointer. */
-  #find(pointer: string, at: number): Tree {
-    const parent = this.#unfold(pointer, at)
+  *#find(pointer: string, at: number): Steps<Tree> {
+    const parent = yield* this.#unfold(pointer, at)
     const found = pointer === '' ? this.#tree : childOf(parent, namesIn(pointer, at).at(-1)!)
     if (found === undefined) throw invalid(at, `nothing is at '${pointer}'`)
     return found
   }
 
-  #textAt(pointer: string, at: number): string {
-    const found = this.#find(pointer, at)
+  *#textAt(pointer: string, at: number): Steps<string> {
+    const found = yield* this.#find(pointer, at)
     const text = textOf(found)
     if (typeof found !== 'string') this.#spend(text.length)
     return text
   }
 
   /** Unfolds the tree down to the parent of the pointer's target, and returns it. */
-  #unfold(pointer: string, at: number): Tree {
+  *#unfold(pointer: string, at: number): Steps<Tree> {
     const names = namesIn(pointer, at)
     if (names.length === 0) return this.#tree
-    this.#tree = this.#opened(this.#tree, names)
+    this.#tree = yield* this.#opened(this.#tree, names)
     let parent = this.#tree
     for (const [depth, name] of names.entries()) {
       assertContainer(parent, name, at)
       if (depth === names.length - 1) break
       const child = childOf(parent, name)
       if (child === undefined) throw invalid(at, `nothing is at '${pointer}'`)
-      parent = (parent as Record<string, Tree>)[name] = this.#opened(child, names.slice(depth + 1))
+      parent = (parent as Record<string, Tree>)[name] = yield* this.#opened(
+        child,
+        names.slice(depth + 1),
+      )
     }
     return parent
   }
 
-  #opened(tree: Tree, names: readonly string[]): Tree {
+  *#opened(tree: Tree, names: readonly string[]): Steps<Tree> {
     if (typeof tree !== 'string') return tree
     this.#spend(tree.length)
-    return unfoldAt({ text: tree, start: skipSpace(tree, 0) }, names, this.#names).tree
+    return (yield* unfoldAt({ text: tree, start: skipSpace(tree, 0) }, names, this.#names)).tree
   }
 
   #spend(characters: number): void {
@@ -230,7 +244,10 @@ function namesIn(pointer: string, at: number): string[] {
   if (!pointer.startsWith('/') || /~(?![01])/.test(pointer)) {
     throw invalid(at, `'${pointer}' is not a JSON Pointer`)
   }
-  const names = pointer.slice(1).split('/').map(unescapeName)
+  const names = pointer
+    .slice(1)
+    .split('/', MAX_POINTER_DEPTH + 1)
+    .map(unescapeName)
   if (names.length > MAX_POINTER_DEPTH) throw invalid(at, 'its pointer is too deep')
   for (const [depth, name] of names.entries()) {
     if (name === '__proto__' || (name === 'prototype' && names[depth - 1] === 'constructor')) {
@@ -261,19 +278,23 @@ interface Unfolded {
  * @param names the rest of the pointer
  * @param all names that are ever looked for
  */
-function unfoldAt(place: Place, names: readonly string[], all: ReadonlySet<string>): Unfolded {
+function* unfoldAt(
+  place: Place,
+  names: readonly string[],
+  all: ReadonlySet<string>,
+): Steps<Unfolded> {
   const { text, start } = place
-  if (names.length > 0 && text[start] === '{') return unfoldMembers(place, names, all)
-  if (names.length > 0 && text[start] === '[') return unfoldElements(place, names, all)
+  if (names.length > 0 && text[start] === '{') return yield* unfoldMembers(place, names, all)
+  if (names.length > 0 && text[start] === '[') return yield* unfoldElements(place, names, all)
   const end = valueEnd(text, start)
   return { tree: text.slice(start, end), end }
 }
 
-function unfoldMembers(
+function* unfoldMembers(
   { text, start }: Place,
   [next, ...rest]: readonly string[],
   all: ReadonlySet<string>,
-): Unfolded {
+): Steps<Unfolded> {
   // Without a prototype every name is just a name.
   const tree = Object.create(null) as Members
   const order: Part[] = []
@@ -283,12 +304,13 @@ function unfoldMembers(
     if (to > from) order.push({ text: text.slice(from, to) })
   }
   while (text[at] !== '}') {
+    const memberAt = at
     const nameEnd = stringEnd(text, at)
     const name = nameIn(text, at, nameEnd)
-    const valueAt = skipSpace(text, skipSpace(text, nameEnd) + 1)
+    const valueAt = valueStart(text, nameEnd)
     if (all.has(name)) {
       pass()
-      const value = unfoldAt({ text, start: valueAt }, name === next ? rest : [], all)
+      const value = yield* unfoldAt({ text, start: valueAt }, name === next ? rest : [], all)
       if (!Object.hasOwn(tree, name)) order.push({ name })
       tree[name] = value.tree
       at = from = to = nextPart(text, value.end)
@@ -296,24 +318,28 @@ function unfoldMembers(
       to = valueEnd(text, valueAt)
       at = nextPart(text, to)
     }
+    if (endsStep(memberAt, at)) yield
   }
   pass()
   tree[ORDER] = order
   return { tree, end: at + 1 }
 }
 
-function unfoldElements(
+function* unfoldElements(
   { text, start }: Place,
   [next, ...rest]: readonly string[],
   all: ReadonlySet<string>,
-): Unfolded {
+): Steps<Unfolded> {
   const tree: Tree[] = []
+  const index = Number(next)
   let at = skipSpace(text, start + 1)
   while (text[at] !== ']') {
-    const inner = String(tree.length) === next ? rest : []
-    const element = unfoldAt({ text, start: at }, inner, all)
+    const inner = tree.length === index ? rest : []
+    const element = yield* unfoldAt({ text, start: at }, inner, all)
     tree.push(element.tree)
+    const from = at
     at = nextPart(text, element.end)
+    if (endsStep(from, at)) yield
   }
   return { tree, end: at + 1 }
 }

@@ -7,12 +7,6 @@ const MAX_ENTRIES = 2
 const MAX_MERGED_MEMBERS = 25_000
 const MAX_MERGES_OF_PATH = 200
 
-/** Data before and after a patch. */
-export interface Patched {
-  readonly base: string
-  readonly text: string
-}
-
 /**
  * Limits the data rewritten by a batch's patches. Each patch makes a full copy of its entry, which stays in memory
  * until the commit, so many small patches of a large entry are expensive.
@@ -34,34 +28,21 @@ export class Rewriting {
     this.#limit = MAX_ENTRIES * maxDataCharacters
   }
 
-  /** Records the data of a set in the batch. */
+  /** Records the data that a write of the batch leaves at its path. */
   sets(path: string, text: string): void {
     this.#texts.set(path, text)
   }
 
   /**
-   * Applies a patch in advance.
+   * Counts a patch, and returns the data that it will find.
    * @param held returns the stored data, if it is available
-   * @param apply throws if the patch is invalid
-   * @returns undefined if the patch fails; the commit tries it again and reports the error
    * @throws SKERRY_BATCH_TOO_HEAVY
    */
-  patches(
-    path: string,
-    held: () => string | undefined,
-    apply: (base: string) => string,
-  ): Patched | undefined {
+  baseOf(path: string, held: () => string | undefined): string | undefined {
     const base = this.#texts.get(path) ?? held()
-    if (base === undefined) return undefined
-    this.#expected += base.length
+    this.#expected += base?.length ?? 0
     assertWithin(this.#expected, this.#limit, 'characters')
-    try {
-      const text = apply(base)
-      this.#texts.set(path, text)
-      return { base, text }
-    } catch {
-      return undefined
-    }
+    return base
   }
 
   /**

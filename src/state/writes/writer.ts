@@ -1,5 +1,6 @@
 import type { CommitAsked, Committer } from '../../core/commitment.ts'
 import { skerryError } from '../../core/errors.ts'
+import type { Turns } from '../../core/turns.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
 import type { Write, Written } from '../../store/store.ts'
 import { itemWrites, MAX_BATCH_WRITES, ofItem } from './batch.ts'
@@ -11,7 +12,6 @@ import {
   type Performed,
 } from './commitment.ts'
 import type { Rules } from '../rules/rules.ts'
-import type { Rewriting } from './rewriting.ts'
 import type { Plan, Planner, WriteRequest, WriteResult } from './writing.ts'
 
 export interface WriterParts {
@@ -29,16 +29,21 @@ export class Writer {
     this.#parts = parts
   }
 
-  /** Does one write; resolves once it is durable here. */
-  perform(request: WriteRequest, options: CommitOptions): Promise<Performed<WriteResult>> {
+  /** See `State.perform`. */
+  perform(
+    request: WriteRequest,
+    options: CommitOptions,
+    turns?: Turns,
+  ): Promise<Performed<WriteResult>> {
     // Deliberately not async: most writes are planned synchronously, and each await costs microtasks.
     try {
       const asked = commitAsked(options)
-      const deleting = asked === undefined ? this.#parts.planner.deleteAll(request) : undefined
+      const { planner } = this.#parts
+      const deleting = asked === undefined ? planner.deleteAll(request) : undefined
       if (deleting !== undefined) {
         return deleting.then((deleted) => ({ result: { deleted }, commitment: undefined }))
       }
-      const plan = this.#parts.planner.plan(request)
+      const plan = turns === undefined ? planner.plan(request) : planner.planInTurns(request, turns)
       return plan instanceof Promise
         ? plan.then((made) => this.#carryOut(made, asked))
         : this.#carryOut(plan, asked)
@@ -66,16 +71,19 @@ export class Writer {
   async performAll(
     requests: readonly WriteRequest[],
     options: CommitOptions,
+    turns = this.#parts.planner.turns(),
   ): Promise<Performed<WriteResult[]>> {
     const asked = commitAsked(options)
     if (requests.length > MAX_BATCH_WRITES) throw skerryError('BATCH_TOO_LARGE', MAX_BATCH_WRITES)
     const plans: Plan[] = []
     const writes: Write[] = []
-    const rewriting = this.#parts.planner.rewriting()
-    const turns = this.#parts.planner.turns()
+    const { planner } = this.#parts
+    const rewriting = planner.rewriting()
     for (const [item, request] of requests.entries()) {
+      const plan = await planner.planInTurns(request, turns, rewriting).catch((error: unknown) => {
+        throw ofItem(item, error)
+      })
       if (turns.isOver) await turns.next()
-      const plan = await this.#planOf(item, request, rewriting)
       plans.push(plan)
       for (const write of itemWrites(item, plan.writes)) writes.push(write)
     }
@@ -83,14 +91,6 @@ export class Writer {
       let at = 0
       return plans.map((plan) => plan.result(written.slice(at, (at += plan.writes.length))))
     })
-  }
-
-  async #planOf(item: number, request: WriteRequest, rewriting: Rewriting): Promise<Plan> {
-    try {
-      return await this.#parts.planner.plan(request, rewriting)
-    } catch (error) {
-      throw ofItem(item, error)
-    }
   }
 
   /** Writes, after reserving a slot if there is a commit level. */

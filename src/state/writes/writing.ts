@@ -1,16 +1,16 @@
 import type { Entry } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
-import { MAX_DEPTH, scanData } from '../../core/json-scan.ts'
+import { MAX_DEPTH, scanData, scanningData } from '../../core/json-scan.ts'
 import { assertWritable, isGlob, matches, MAX_PATH_LENGTH, pathFault } from '../../core/path.ts'
-import { Turns } from '../../core/turns.ts'
+import { atOnce, type Steps, Turns } from '../../core/turns.ts'
 import type { Edit } from '../../core/members/edit.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
 import type { Decide, Write, Writer, Written } from '../../store/store.ts'
 import { applyMergePatch, mergeData } from './merge.ts'
 import { applyOperations } from './operations.ts'
 import type { Uniqueness } from '../indexes/uniqueness.ts'
-import type { Rules } from '../rules/rules.ts'
+import type { Rules, Verdict } from '../rules/rules.ts'
 import { Rewriting } from './rewriting.ts'
 import { type Condition, isUnconditional, type Versions } from './version.ts'
 import {
@@ -59,6 +59,23 @@ export interface Plan {
   readonly writes: readonly Write[]
   /** Makes the request's result from those of its writes. */
   result(written: readonly Written[]): WriteResult
+}
+
+/** A write with data. */
+type DataRequest = Exclude<WriteRequest, { op: 'delete' }>
+
+/** The result of a patch for one version of the data, or its error. */
+interface Patched {
+  readonly base: string
+  readonly text?: string
+  readonly error?: unknown
+}
+
+/** Work that was done before the commit. The commit repeats it only if the data has changed meanwhile. */
+interface Precomputed {
+  readonly patched?: Patched | undefined
+  readonly verdict?: Verdict | undefined
+  readonly rewriting?: Rewriting | undefined
 }
 
 export interface PlannerOptions {
@@ -130,23 +147,44 @@ export class Planner {
 
   /**
    * Plans a write, at once except for a delete by glob.
-   * @param rewriting of the batch that it belongs to
    * @throws SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED, SKERRY_JSON_INVALID, SKERRY_DATA_TOO_LARGE,
    * SKERRY_CONDITION_INVALID, SKERRY_ROUTE_CLOSED
    */
-  plan(request: WriteRequest, rewriting?: Rewriting): Plan | Promise<Plan> {
+  plan(request: WriteRequest): Plan | Promise<Plan> {
     if (request.op === 'delete') return this.#delete(request)
-    assertWritable(request.path)
-    this.#rules.assertOpen(request.path, 'write')
-    switch (request.op) {
-      case 'set':
-        rewriting?.sets(request.path, request.data)
-        return this.#set(request)
-      case 'push':
-        return this.#push(request)
-      case 'patch':
-        return this.#patch(request, rewriting)
+    this.#assertWrites(request)
+    scanData(request.data)
+    return this.#planOf(request, NOTHING_PRECOMPUTED)
+  }
+
+  /**
+   * Like {@link Planner.plan}, but also applies the patch and the schema, in time slices. The commit can't pause.
+   * @param rewriting of the batch that the write belongs to
+   */
+  async planInTurns(request: WriteRequest, turns: Turns, rewriting?: Rewriting): Promise<Plan> {
+    if (request.op === 'delete') return this.#delete(request)
+    this.#assertWrites(request)
+    return this.#planOf(request, await turns.run(this.#precomputing(request, rewriting)))
+  }
+
+  *#precomputing(request: DataRequest, rewriting: Rewriting | undefined): Steps<Precomputed> {
+    const { op, path, data } = request
+    yield* scanningData(data)
+    let patched: Patched | undefined
+    if (op === 'patch') {
+      const held = () => this.#heldAt(path)?.data ?? undefined
+      const base = rewriting === undefined ? held() : rewriting.baseOf(path, held)
+      if (base !== undefined) patched = yield* this.#patching(base, request)
     }
+    const text = op === 'patch' ? patched?.text : data
+    if (text === undefined) return { patched, rewriting }
+    if (op !== 'push') rewriting?.sets(path, text)
+    return { patched, rewriting, verdict: yield* this.#rules.checking(path, text) }
+  }
+
+  #planOf(request: DataRequest, precomputed: Precomputed): Plan {
+    if (request.op === 'patch') return this.#patch(request, precomputed)
+    return request.op === 'set' ? this.#set(request, precomputed) : this.#push(request, precomputed)
   }
 
   /**
@@ -160,19 +198,15 @@ export class Planner {
     return this.#store.deleteAll?.(path, (at) => this.#rules.delete(at, by), by)
   }
 
-  #set(request: WriteRequest & { op: 'set' }): Plan {
-    const { path, data } = request
-    assertSingle(path, 'a glob names many; push to it')
-    this.#assertData(data)
-    return entryPlan({ path, by: request.by }, (...seen) => {
+  #set(request: WriteRequest & { op: 'set' }, { verdict }: Precomputed): Plan {
+    const { path, data, by } = request
+    return entryPlan({ path, by }, (...seen) => {
       this.#assertCondition(request, ...seen)
-      return this.#admitted(path, data, request.by)
+      return this.#admitted(path, data, by, verdict)
     })
   }
 
-  #push({ path: glob, data, by }: WriteRequest & { op: 'push' }): Plan {
-    if (!isGlob(glob)) throw skerryError('PATH_INVALID', glob, 'a push goes to a glob like users/*')
-    this.#assertData(data)
+  #push({ path: glob, data, by }: WriteRequest & { op: 'push' }, { verdict }: Precomputed): Plan {
     const base = glob.slice(0, -1)
     if (base.length + INDEX_LENGTH > MAX_PATH_LENGTH) {
       throw skerryError('PATH_INVALID', glob, 'no index fits behind it; use a shorter glob')
@@ -181,28 +215,28 @@ export class Planner {
     let path = glob
     const mint = (stamp: bigint): string =>
       (path = base + stamp.toString(16).padStart(16, '0') + suffix)
-    return entryPlan({ path: mint, by }, () => this.#admitted(path, data, by))
+    return entryPlan({ path: mint, by }, () => this.#admitted(path, data, by, verdict))
   }
 
-  #patch(request: WriteRequest & { op: 'patch' }, rewriting: Rewriting | undefined): Plan {
+  #patch(request: WriteRequest & { op: 'patch' }, precomputed: Precomputed): Plan {
     const { path, data, form = 'merge' } = request
-    assertSingle(path, 'a glob names many; patch one by one')
-    this.#assertData(data)
-    const apply = (base: string): string => this.#patched(base, data, form)
-    const made = rewriting?.patches(path, () => this.#heldAt(path)?.data ?? undefined, apply)
+    const { patched: early, verdict, rewriting } = precomputed
     const count = rewriting?.counter(path)
-    const edit = (seen: Entry) => (this.#merges(request, seen) ? edits[form](data) : undefined)
+    const edit = (seen: Entry) =>
+      this.#merges(request, seen) ? edits[form](data, seen) : undefined
     // The store may ask for the edit first, which must not throw.
     if (form === 'add') amountsIn(data)
     return entryPlan({ path, by: request.by, edit }, (held, isDamaged) => {
       if (isDamaged) throw skerryError('ENTRY_DAMAGED', path)
       this.#assertCondition(request, held)
       if (held === undefined) throw skerryError('NOT_FOUND', path)
-      const patched = made?.base === held.data ? made.text : apply(held.data!)
+      const { text: patched, error } =
+        early?.base === held.data ? early : atOnce(this.#patching(held.data!, request))
+      if (patched === undefined) throw error
       const changes = edit(held)
       const members = changes === undefined ? 0 : checkEdit(held, patched, changes)
       count?.(patched.length + membersWeight(held), members)
-      return this.#admitted(path, patched, request.by)
+      return this.#admitted(path, patched, request.by, verdict)
     })
   }
 
@@ -212,11 +246,25 @@ export class Planner {
     return this.#merge.some((key) => matches(key, path))
   }
 
-  #patched(base: string, patch: string, form: PatchForm): string {
-    const patched = patches[form](base, patch, this.#maxDataCharacters)
-    this.#assertSize(patched)
-    if (patched.length > SHORT) scanData(patched)
-    return patched
+  /** Applies a patch. An error is kept for the commit, which checks the conditions first. */
+  *#patching(
+    base: string,
+    { data, form = 'merge' }: WriteRequest & { op: 'patch' },
+  ): Steps<Patched> {
+    try {
+      const text =
+        form === 'add'
+          ? applyAddition(base, data)
+          : yield* patches[form](base, data, this.#maxDataCharacters)
+      this.#assertSize(text)
+      if (text.length > SHORT) {
+        yield
+        yield* scanningData(text)
+      }
+      return { base, text }
+    } catch (error) {
+      return { base, error }
+    }
   }
 
   #delete(request: WriteRequest & { op: 'delete' }): Plan | Promise<Plan> {
@@ -264,17 +312,26 @@ export class Planner {
   }
 
   /** Applies filters, size limit and uniqueness, and returns the data to store. */
-  #admitted(path: string, data: string, by: Writer | undefined): string {
-    const admitted = this.#rules.write(path, data, by)
+  #admitted(
+    path: string,
+    data: string,
+    by: Writer | undefined,
+    verdict: Verdict | undefined,
+  ): string {
+    const admitted = this.#rules.write(path, data, by, verdict)
     this.#assertSize(admitted)
     this.#uniqueness.claim(path, admitted)
     return admitted
   }
 
-  #assertData(data: string): void {
+  /** Checks all but the syntax of the data. */
+  #assertWrites({ op, path, data }: DataRequest): void {
+    assertWritable(path)
+    this.#rules.assertOpen(path, 'write')
+    if (isGlob(path) !== (op === 'push')) throw skerryError('PATH_INVALID', path, WRONG_TARGET[op])
     this.#assertSize(data)
-    scanData(data)
-    if (SURROGATE.test(data) && LONE_SURROGATE.test(data)) {
+    // Data must survive being encoded as UTF-8.
+    if (!(data as string & { isWellFormed(): boolean }).isWellFormed()) {
       throw skerryError('JSON_INVALID', 'it holds half of a surrogate pair; escape it as \\ud8…')
     }
   }
@@ -301,14 +358,23 @@ function entryPlan({ path, by, edit }: Omit<Write, 'decide'>, decide: Write['dec
   }
 }
 
-const patches: Record<PatchForm, (data: string, patch: string, max: number) => string> = {
-  merge: mergeData,
-  'merge-patch': (data, patch) => applyMergePatch(data, patch),
-  'json-patch': applyOperations,
-  add: applyAddition,
+const NOTHING_PRECOMPUTED: Precomputed = {}
+
+const WRONG_TARGET = {
+  set: 'a glob names many; push to it',
+  push: 'a push goes to a glob like users/*',
+  patch: 'a glob names many; patch one by one',
 }
 
-const edits: Record<PatchForm, (patch: string) => Edit | undefined> = {
+type Patch = (data: string, patch: string, maxCharacters: number) => Steps<string>
+
+const patches: Record<Exclude<PatchForm, 'add'>, Patch> = {
+  merge: mergeData,
+  'merge-patch': applyMergePatch,
+  'json-patch': applyOperations,
+}
+
+const edits: Record<PatchForm, (patch: string, held: Entry) => Edit | undefined> = {
   merge: mergeEdit,
   'merge-patch': mergeEdit,
   'json-patch': operationsEdit,
@@ -318,14 +384,5 @@ const edits: Record<PatchForm, (patch: string) => Edit | undefined> = {
 /** Data up to this length can't exceed a limit on complexity. */
 const SHORT = 2 * MAX_DEPTH
 
-/** Checks a path that names one entry to write to. */
-function assertSingle(path: string, whyNoGlob: string): void {
-  if (isGlob(path)) throw skerryError('PATH_INVALID', path, whyNoGlob)
-}
-
 /** Characters of a fresh index: 16 of the stamp, 8 of the store. */
 const INDEX_LENGTH = 24
-
-/** Data must survive being encoded as UTF-8. */
-const SURROGATE = /[\ud800-\udfff]/
-const LONE_SURROGATE = /\p{Surrogate}/u

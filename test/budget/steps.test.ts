@@ -1,0 +1,117 @@
+import { once } from 'node:events'
+import fc from 'fast-check'
+import { expect, onTestFinished, test } from 'vitest'
+import { WebSocket } from 'ws'
+import { scanningData, scanningJson } from '../../src/core/json-scan.ts'
+import { comparing, parsing, valueEnd } from '../../src/core/json.ts'
+import { atOnce, type Steps } from '../../src/core/turns.ts'
+import { textOf } from '../../src/server/rest/body.ts'
+import { loadValidators, Schema } from '../../src/state/rules/schema.ts'
+import { applyMergePatch, mergeData } from '../../src/state/writes/merge.ts'
+import { applyOperations } from '../../src/state/writes/operations.ts'
+import { runningNode } from '../server/running.ts'
+import { members } from './node.ts'
+
+const WIDE = members(20_000)
+const LONG = JSON.stringify(Array.from({ length: 50_000 }, (_, at) => at))
+
+function isAccepted(check: () => unknown): boolean {
+  try {
+    check()
+    return true
+  } catch {
+    return false
+  }
+}
+
+test.each<[string, () => Steps<unknown>]>([
+  ['a scan', () => scanningData(WIDE)],
+  ['parsing', () => parsing(LONG)],
+  ['a comparison', () => comparing(WIDE, ` ${WIDE}`)],
+  ['a merge into many members', () => mergeData(WIDE, '{"a":1}')],
+  ['a merge into many elements', () => mergeData(LONG, '{"7":1}')],
+  ['a merge patch of many members', () => applyMergePatch('{}', WIDE)],
+  ['a JSON Patch of a member', () => applyOperations(WIDE, '[{"op":"remove","path":"/m7"}]', 1e6)],
+  ['a JSON Patch of an element', () => applyOperations(LONG, '[{"op":"remove","path":"/7"}]', 1e6)],
+])('%s pauses on its way through 200 kB', (_, steps) => {
+  expect([...steps()].length).toBeGreaterThan(5)
+})
+
+test('parsing in steps builds the same value as JSON.parse', () => {
+  const same = (text: string) => {
+    expect(JSON.stringify(atOnce(parsing(text)))).toBe(JSON.stringify(JSON.parse(text)))
+  }
+  fc.assert(
+    fc.property(fc.jsonValue(), fc.nat(2), (value, indent) => {
+      same(` ${JSON.stringify(value, null, indent)}\n`)
+    }),
+  )
+  same('{"__proto__":{"a":1},"b":1,"b":[],"__proto__":{"a":2}}')
+})
+
+test('long strings, numbers and blanks are judged as JSON.parse judges them', () => {
+  const piece = fc.constantFrom(
+    ...['x'.repeat(40), '1'.repeat(40), ' '.repeat(40), '\\n'.repeat(1100)],
+    ...['"', '\\', '\\"', '\\u00e9', '\\u00g9', '\\x', '\n', 'é😀', ']', '[', ',', '.', 'e'],
+  )
+  const texts = fc.tuple(fc.constantFrom('"', ''), fc.array(piece, { maxLength: 5 }))
+  fc.assert(
+    fc.property(texts, ([quote, pieces]) => {
+      const text = `[${quote}${pieces.join('')}${quote}]`
+      const isJson = isAccepted(() => JSON.parse(text))
+      expect(isAccepted(() => atOnce(scanningJson(text)))).toBe(isJson)
+      if (isJson) expect(valueEnd(`${text},[]`, 0)).toBe(text.length)
+    }),
+    { numRuns: 2000 },
+  )
+})
+
+test('long bodies are decoded as short ones are', () => {
+  const bytes = Buffer.from(`\ufeff${'aé€😀'.repeat(30_000)}`)
+  for (const body of [bytes, bytes.subarray(0, -1)]) {
+    expect(textOf(body) === body.toString()).toBe(true)
+  }
+})
+
+test.each([
+  { items: { uniqueItems: true } },
+  { items: { not: { uniqueItems: true } } },
+  { contains: { uniqueItems: true }, maxContains: 1 },
+  { type: ['array', 'null'], uniqueItems: true, items: { maxItems: 50_000 } },
+])('the schema %j gives the same result in steps', async (definition) => {
+  await loadValidators()
+  const schema = new Schema('it', definition)
+  const arrays = [LONG, LONG.replace('[', '[7,')]
+  for (const data of arrays.flatMap((first) => arrays.map((second) => `[${first},${second}]`))) {
+    expect(atOnce(schema.checking(data))).toBe(schema.faultOf(data))
+  }
+})
+
+test('sliced writes keep their order, lose no patch, and meet their schema', async () => {
+  const filters = { 'box/*': { schema: { properties: { n0: { type: 'number' } } } } }
+  const { url, state } = await runningNode({ filters })
+  const socket = new WebSocket(`${url.replace('http', 'ws')}/_skerry/live`)
+  onTestFinished(() => socket.terminate())
+  await once(socket, 'message')
+  let answers = 0
+  socket.on('message', () => answers++)
+  for (const request of [
+    `"op":"set","path":"box/a","data":${WIDE}`,
+    '"op":"patch","path":"box/a","data":{"m0":2}',
+    `"op":"batch","data":[{"op":"set","path":"box/b","data":${WIDE}}]`,
+    '"op":"set","path":"box/b","data":"last"',
+  ]) {
+    socket.send(`{"id":1,${request}}`)
+  }
+  await expect.poll(() => answers).toBe(4)
+  expect((await state.get('box/b'))?.data).toBe('last')
+  const patch = async (body: string) =>
+    (await fetch(`${url}/box/a`, { method: 'PATCH', body })).status
+  await Promise.all([
+    ...[0, 1, 2].map((n) => patch(`{"n${n}":${n}}`)),
+    ...[3, 4].map((n) => state.patch('box/a', { [`n${n}`]: n })),
+  ])
+  expect(await patch('{"n0":"text"}')).toBe(400)
+  const patched = { m0: 2, n0: 0, n1: 1, n2: 2, n3: 3, n4: 4 }
+  expect((await state.get('box/a'))?.data).toMatchObject(patched)
+})
