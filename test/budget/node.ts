@@ -5,14 +5,14 @@ import { WebSocket } from 'ws'
 import type { ServerOptions } from '../../src/index.ts'
 import { bundledProgram } from '../programs.ts'
 
-/**
- * The most work between two turns, in times that of parsing 100,000 names: 6 are 250 ms on a quiet machine. Runs by
- * hand are held to that. Others get a margin, since processor time too varies on a busy machine.
- */
-const MOST = process.env['BUDGET_REQUESTS'] === undefined ? 10 : 6
+/** The longest turn that any valid request may cause, in milliseconds of the processor. */
+const MAX_TURN_MS = 250
 
-/** The deadline of tests at the limits, where other programs have most of the machine. */
-export const PATIENCE = { timeout: 300_000 }
+/**
+ * The options of tests at the limits. A busy machine stretches processor time too, through shared cores and caches.
+ * That only ever adds time, so a test gets three attempts: a real fault fails all of them.
+ */
+export const PATIENCE = { timeout: 300_000, retry: 2 }
 
 /** An object with so many members. */
 export function members(count: number, prefix = 'm'): string {
@@ -30,14 +30,21 @@ export class CappedNode {
     this.url = url
   }
 
-  static async start(options: ServerOptions = {}): Promise<CappedNode> {
+  /** @param options `entries` fills `small/*` with so many entries before the node listens or links */
+  static async start(options: ServerOptions & { entries?: number } = {}): Promise<CappedNode> {
     const program = await bundledProgram('test/budget/processes/capped.ts')
     const child = fork(program, [JSON.stringify(options)], {
       execArgv: ['--max-old-space-size=256'],
     })
     onTestFinished(() => void child.kill('SIGKILL'))
-    const [url] = (await once(child, 'message')) as [string]
+    const [url] = (await Promise.race([once(child, 'message'), once(child, 'exit')])) as [unknown]
+    if (typeof url !== 'string') throw new Error('the node did not start')
     return new CappedNode(child, url)
+  }
+
+  async kill(): Promise<void> {
+    this.#child.kill('SIGKILL')
+    await once(this.#child, 'exit')
   }
 
   /** Sends a request; resolves to its status and the beginning of the answer. */
@@ -69,7 +76,7 @@ export class CappedNode {
     return said.join(' ')
   }
 
-  /** The most work that its event loop did between two turns since the last call. */
+  /** The longest turn of its event loop since the last call, in milliseconds of the processor. */
   async longestTurn(): Promise<number> {
     return new Promise((resolve, reject) => {
       const ended = () => reject(new Error('the node has ended'))
@@ -83,9 +90,10 @@ export class CappedNode {
   }
 
   /** Fails if the process has ended, or if others had to wait for their turn for too long. */
-  async assertShared(what: string, most = MOST): Promise<void> {
-    const longest = await this.longestTurn()
-    if (process.env['BUDGET_SHOW']) console.log(what, longest.toFixed(1))
-    expect(longest, what).toBeLessThan(most)
+  async assertShared(what: string, mostMs = MAX_TURN_MS): Promise<number> {
+    const longestMs = await this.longestTurn()
+    if (process.env['BUDGET_SHOW']) console.log(`${Math.round(longestMs)} ms: ${what}`)
+    expect(longestMs, what).toBeLessThan(mostMs)
+    return longestMs
   }
 }

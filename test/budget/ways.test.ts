@@ -49,7 +49,7 @@ test('a watched entry whose members all change is sent whole', PATIENCE, async (
   const other = members(100_000, 'other')
   await node.send('POST', 'wide', other)
   await expect.poll(() => last.includes(other)).toBe(true)
-  await node.assertShared('watch', 4)
+  await node.assertShared('watch', 150)
 })
 
 test('large answers that nobody reads do not fill the heap, on any way out', PATIENCE, async () => {

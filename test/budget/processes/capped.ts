@@ -1,51 +1,44 @@
 /**
- * A node in a process of its own, which tells how much work its event loop did between two turns. That is counted as
- * time of the processor, which a busy machine does not stretch, and in units that are measured in the same process.
+ * A node in a process of its own, which reports the longest turn of its event loop. Turns are measured in processor
+ * time, so waiting for a busy machine does not count.
  */
 import { existsSync, readFileSync } from 'node:fs'
 import { createServer, type ServerOptions } from '../../../src/index.ts'
-
-/** The interval between two looks at what was done. */
-const LOOK_MS = 5
 
 /** Linux counts the time of each thread. The threads that collect garbage or write to the disk hold up no caller. */
 const THREAD_TIMES = '/proc/thread-self/schedstat'
 const hasThreadTimes = existsSync(THREAD_TIMES)
 
-const options = JSON.parse(process.argv[2] ?? '{}') as ServerOptions
-const unit = Math.min(...Array.from({ length: 3 }, parsing))
+const { entries = 0, ...options } = JSON.parse(process.argv[2]!) as ServerOptions & {
+  entries?: number
+}
 const server = await createServer({ port: 0, memory: true, ...options })
+for (let from = 0; from < entries; from += 1000) {
+  const paths = Array.from({ length: 1000 }, (_, at) => `small/${from + at}`)
+  await server.state.text.batch(paths.map((path) => ({ op: 'set', path, data: `"${server.id}"` })))
+}
 await server.listen()
 
-let last = worked()
-let longest = 0
-setInterval(look, LOOK_MS)
+let last = { workedMs: workedMs(), atMs: performance.now() }
+let longestMs = 0
+setInterval(endTurn, 2)
 process.on('message', () => {
-  look()
-  if (process.env['BUDGET_SHOW']) console.log(`${Math.round(longest / 1000)} ms`)
-  process.send!(longest / unit)
-  longest = 0
+  endTurn()
+  process.send!(longestMs)
+  longestMs = 0
 })
 process.on('disconnect', () => process.exit())
 process.send!(server.url)
 
-function look(): void {
-  const now = worked()
-  longest = Math.max(longest, now - last)
+function endTurn(): void {
+  const now = { workedMs: workedMs(), atMs: performance.now() }
+  // The time of all threads together may exceed the time that has passed.
+  longestMs = Math.max(longestMs, Math.min(now.workedMs - last.workedMs, now.atMs - last.atMs))
   last = now
 }
 
-/** Microseconds of the processor until now. */
-function worked(): number {
-  if (hasThreadTimes) return parseInt(readFileSync(THREAD_TIMES, 'latin1')) / 1000
+function workedMs(): number {
+  if (hasThreadTimes) return parseInt(readFileSync(THREAD_TIMES, 'latin1')) / 1e6
   const { user, system } = process.cpuUsage()
-  return user + system
-}
-
-/** The unit: parsing an object of 100,000 names, which takes about 40 ms on a quiet machine. */
-function parsing(): number {
-  const text = `{${Array.from({ length: 100_000 }, (_, at) => `"name${at}":${at}`).join()}}`
-  const before = worked()
-  JSON.parse(text)
-  return worked() - before
+  return (user + system) / 1000
 }
