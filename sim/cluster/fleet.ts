@@ -40,7 +40,6 @@ export interface Process {
   readonly events: { at: number; event: ClusterEvent }[]
 }
 
-/** All current and past processes, and the network between them. */
 export class Fleet<Place extends RegistryPlace = RegistryServer> {
   readonly world: World
   readonly server: Place

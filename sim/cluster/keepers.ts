@@ -25,7 +25,6 @@ export interface KeepersOptions {
   readonly names: readonly string[]
   readonly slots: number
   readonly leaseMs: number
-  /** A deliberately broken keeper, to test the checkers. */
   readonly KeeperClass?: typeof Keeper | undefined
 }
 
@@ -33,7 +32,6 @@ export interface KeepersOptions {
 export class Keepers {
   readonly world: World
   readonly faults: RegistryFaults = { loss: 0, slow: 0 }
-  /** Names of processes that are cut off from all others. */
   readonly cut = new Set<string>()
   /** Names of the keepers whose disk is full. */
   readonly full = new Set<string>()

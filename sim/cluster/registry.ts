@@ -8,7 +8,6 @@ import type { Host, World } from './world.ts'
 const CALL_TIMEOUT_MS = 400
 
 export interface RegistryFaults {
-  /** Probability that a request or response is lost. */
   loss: number
   /** Probability that a message is delayed, perhaps beyond the timeout. */
   slow: number
@@ -61,7 +60,6 @@ export class RegistryServer {
     })
   }
 
-  /** Wipes the registry while the server keeps running. */
   empty(): void {
     if (!this.up) return
     this.#runs++
@@ -81,7 +79,6 @@ export class RegistryServer {
   }
 }
 
-/** One process's registry client, over an unreliable network. */
 class RegistryClient extends RegistryProxy {
   readonly #server: RegistryServer
   readonly #host: Host

@@ -9,11 +9,8 @@ const TROUBLE_MS = 50_000
 /** Time for a takeover, a recovery, a detection and a handover in sequence. */
 const QUIET_MS = LEASE_MS * 5 + INTERVAL_MS * (MAX_FAILURES + 2) * 2
 const HOUR_MS = 3_600_000
-/** Every nth seed also has members that step aside. */
 const ASIDE_EVERY = 5
-/** Every nth seed also empties the registry. */
 const EMPTIED_EVERY = 4
-/** Every nth seed has few keys. */
 const FEW_KEYS_EVERY = 3
 
 export interface Outcome {
@@ -220,7 +217,6 @@ class Scenario {
     this.#world.after(QUIET_MS / 2, () => void this.#rejoinDrained())
   }
 
-  /** Rejoins drained members, which would otherwise stay drained. */
   async #rejoinDrained(): Promise<void> {
     for (const { host, worker, cluster } of this.#fleet.processes) {
       if (host.crashed || worker === undefined) continue

@@ -43,7 +43,6 @@ export class World {
     return items[Math.floor(this.random() * items.length)]!
   }
 
-  /** Runs `run` in `delayMs` of virtual time. */
   after(delayMs: number, run: () => void): void {
     const item = { at: this.now + Math.max(0, delayMs), order: this.#order++, run }
     const queue = this.#queue

@@ -31,7 +31,6 @@ export interface ClusterParts {
   readonly waiting?: (() => Error) | undefined
 }
 
-/** Polls per lease while waiting for a drain. */
 const POLLS_PER_LEASE = 10
 
 /**
@@ -394,7 +393,6 @@ export class Cluster extends EventStream<ClusterEvent> {
     })
   }
 
-  /** Reports an error unless it repeats the previous one. */
   #report(error: unknown): void {
     const event = errorEvent(this.#parts.options.id, error)
     if (this.#state === 'destroyed' || event.error.message === this.#lastError) return
@@ -424,7 +422,6 @@ export class Cluster extends EventStream<ClusterEvent> {
   }
 }
 
-/** True while a recovering registry refuses changes. */
 function refusesChanges(head: Head | undefined): boolean {
   return head?.recovering === true && !head.isWhole
 }

@@ -106,10 +106,6 @@ export function assertFieldsKnown(input: unknown): asserts input is object {
   }
 }
 
-/**
- * Validates a joining member, and fills in defaults.
- * @throws SKERRY_MEMBER_INVALID naming the invalid field
- */
 export function newMember(input: MemberInput, incarnation: number): Member {
   const { id, address, port, path = '/', zone = '', region = '', weight = 1, meta = null } = input
   assertId(id)
@@ -137,10 +133,6 @@ export function probeUrl({
   return `${scheme}://${bracketed}:${port}${path}`
 }
 
-/**
- * Parses and validates a row of the registry.
- * @throws SKERRY_REGISTRY_ROW_INVALID
- */
 export function parseMember(id: string, text: string): Member {
   try {
     const row = JSON.parse(text) as Member

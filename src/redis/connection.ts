@@ -1,6 +1,7 @@
 import { Cluster, Redis } from 'ioredis'
 import type { ChainableCommander, RedisOptions as ClientOptions } from 'ioredis'
 import type { ConnectionOptions } from 'node:tls'
+import { backoffSpanMs } from '../core/backoff.ts'
 import { messageOf, skerryError, SkerryError } from '../core/errors.ts'
 import { severalNodesIn, withoutPassword } from './address.ts'
 
@@ -185,7 +186,6 @@ function behaviour({ timeoutMs = TIMEOUT_MS }: RedisOptions): ClientOptions {
     lazyConnect: true,
     enableOfflineQueue: false,
     autoResendUnfulfilledCommands: false,
-    // See `subscribe`.
     autoResubscribe: false,
     maxRetriesPerRequest: 0,
     connectTimeout: timeoutMs,
@@ -197,7 +197,7 @@ function behaviour({ timeoutMs = TIMEOUT_MS }: RedisOptions): ClientOptions {
 }
 
 function backoff(attempt: number): number {
-  return Math.min(RECONNECT_MAX_MS, 50 * 2 ** Math.min(attempt, 10))
+  return backoffSpanMs(attempt, 50, RECONNECT_MAX_MS)
 }
 
 function endpoint(text: string): { host: string; port: number } {

@@ -3,7 +3,6 @@ import { liveLines, Remote, type RemoteFlags, withQuery } from '../../cli/remote
 
 export type MemberRow = Member & { readonly slots: number }
 
-/** The owner of a key, if any, and its fallback nodes. */
 export interface Ownership {
   readonly key: string
   readonly node: string | null
@@ -12,7 +11,6 @@ export interface Ownership {
 
 type Joining = { [Field in keyof MemberInput]: MemberInput[Field] | undefined }
 
-/** The operations of the commands, answered by a node or by the registry. */
 export interface ClusterControl {
   members(): Promise<readonly MemberRow[]>
   /** Adds a member. Without `member`, the contacted node itself rejoins. */

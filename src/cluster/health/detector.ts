@@ -101,7 +101,6 @@ export class Detector {
     return this.#takeEffects()
   }
 
-  /** Records the result of a probe, and returns the resulting actions. */
   recordProbe(
     id: string,
     incarnation: number,

@@ -204,7 +204,6 @@ class LeaderTerm {
     this.detector.watch(watched, this.#parts.env.monotonicMs())
   }
 
-  /** Ends expired leases and commits pending health changes, once per poll. */
   async supervise(head: Head): Promise<void> {
     await this.#endRecovery(head)
     const working = await this.#fenceSilent()
@@ -216,7 +215,6 @@ class LeaderTerm {
     await this.#commitHealth()
   }
 
-  /** Reassigns the slots of members whose restart grace period has expired. */
   async #expireRestartGraces(): Promise<void> {
     const now = this.#parts.env.monotonicMs()
     const restarting = [...this.#parts.replica.view.members.values()].filter(isRestarting)

@@ -7,7 +7,10 @@ export interface Electorate {
 
 /** Counts the votes of one election, that of the candidate included. */
 export class Ballot {
-  /** The shortest time since any voter heard a leader; undefined if the election is lost. */
+  /**
+   * Resolves with the shortest time since any voter's contact with a leader; undefined if the
+   * election is lost.
+   */
   readonly result: Promise<number | undefined>
   readonly #electorate: Electorate
   #end: (silentMs: number | undefined) => void = () => {}

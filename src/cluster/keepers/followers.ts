@@ -37,7 +37,6 @@ interface Waiter {
   readonly reject: (error: Error) => void
 }
 
-/** The Raft leader's replication state for its followers. */
 export class Followers {
   readonly #parts: FollowersParts
   #followers: Follower[] = []
@@ -97,7 +96,6 @@ export class Followers {
     })
   }
 
-  /** True if the leader and the followers that satisfy `isDone` form a majority. */
   #isMajority(isDone: (follower: Follower) => boolean): boolean {
     return (this.#followers.filter(isDone).length + 1) * 2 > this.#parts.peers.length + 1
   }
@@ -136,7 +134,6 @@ export class Followers {
           await this.#parts.ask(follower.id, await this.#nextMessage(follower)),
         )
       } catch {
-        // The next heartbeat tries again.
         break
       }
     }

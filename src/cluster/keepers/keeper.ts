@@ -22,7 +22,6 @@ export interface KeeperParts {
   deposed(): void
 }
 
-/** Bounds of the random election timeout. */
 const ELECTION_MIN_MS = 1_000
 const ELECTION_MAX_MS = 2_000
 const HEARTBEAT_MS = 250
@@ -43,7 +42,6 @@ export class Keeper {
   #leader = ''
   /** Time of the last message from a leader, or of this node's start. */
   #lastContactAt: number
-  /** True if the leader has announced its shutdown. */
   #hasLeaderResigned = false
   #cancelTimer: CancelTimer = () => {}
   #isClosed = false
@@ -129,7 +127,6 @@ export class Keeper {
     })
   }
 
-  /** Steps down, since no majority has answered recently. */
   protected lostQuorum(): void {
     this.#stepDown()
   }

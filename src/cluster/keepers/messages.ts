@@ -7,7 +7,6 @@ export interface Position {
   readonly index: number
 }
 
-/** A Raft log entry: the rows changed between two log positions. */
 export interface LogEntry {
   readonly after: Position
   readonly position: Position

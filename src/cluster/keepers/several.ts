@@ -4,11 +4,9 @@ import { Pledge } from '../../core/pledge.ts'
 import { ForwardingRegistry } from '../registry/proxy.ts'
 import type { Registry } from '../registry/registry.ts'
 
-/** Time limit for finding the leader. */
 const SEARCH_MS = 4_000
 /** Time without a reply from the leader before searching for a new leader. */
 const SILENCE_MS = 500
-/** Pause between two polls of a node during the search for the leader. */
 const PAUSE_MS = 200
 
 interface LeaderConnection {
@@ -115,7 +113,6 @@ export class SeveralRegistry extends ForwardingRegistry {
   }
 }
 
-/** True if retrying on another registry node would fail with the same error. */
 function isPermanent(error: unknown): boolean {
   return error instanceof SkerryError && error.code === 'SKERRY_CLUSTER_MISMATCH'
 }

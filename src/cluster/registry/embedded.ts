@@ -26,7 +26,6 @@ const MEMBERS = 'cluster/members'
 const KEYS = 'cluster/keys'
 const CHECKPOINTS = 'cluster/checkpoints'
 export const ROW_FOLDERS: readonly string[] = [MEMBERS, KEYS, CHECKPOINTS]
-/** Maximum number of slots whose key sets are saved in one atomic write. */
 const WRITES_MAX = 500
 /** Fencing epochs reserved per disk write, so that none is reused even if the clock goes back. */
 const EPOCHS_RESERVED = 3_600_000
@@ -124,7 +123,6 @@ export class EmbeddedRegistry extends RegistryProxy {
     })
   }
 
-  /** Restores members and slot owners from a snapshot, if this registry may have lost them. */
   override async restore(snapshot: Snapshot): Promise<void> {
     await this.#inTurn(async () => {
       const before = this.#state.data
@@ -236,7 +234,6 @@ export class EmbeddedRegistry extends RegistryProxy {
     return changed
   }
 
-  /** The row deletes for the checkpoints of removed work keys. */
   #dropCheckpoints(
     part: readonly (readonly [slot: number, names: readonly string[]])[],
     after: KeyChange,
@@ -338,7 +335,6 @@ interface TableRecord {
   readonly isRewound?: boolean
 }
 
-/** @param value undefined deletes */
 function set(path: string, value: unknown): Row {
   return [path, value === undefined ? null : JSON.stringify(value)]
 }

@@ -136,7 +136,6 @@ export interface Change {
 }
 
 export interface Proposal extends Omit<Change, 'version'> {
-  /** The registry version that the proposal is based on. */
   readonly base: number
   /** The leader's term, for changes that only the leader may make. */
   readonly term?: number

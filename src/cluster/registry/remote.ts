@@ -14,7 +14,6 @@ export interface RemoteOptions {
   readonly url: string
   /** The cluster's name; the server refuses other names. */
   readonly name: string
-  /** Timeout of a call, in milliseconds; default 5,000. */
   readonly timeoutMs?: number | undefined
   readonly headers?: ((request: SignedRequest) => Readonly<Record<string, string>>) | undefined
   readonly tls?: (() => SecureContextOptions) | undefined
@@ -24,13 +23,11 @@ export const REGISTRY_PATH = '/_skerry/cluster/registry'
 
 const TIMEOUT_MS = 5_000
 const REPLY_BYTES_MAX = 64 * 1024 * 1024
-/** Batch sizes per request: keys to add or remove, and slots to list. */
 const KEYS_BATCH = 20_000
 const SLOTS_BATCH = 512
 /** Idle timeout of the notice stream. The server sends keep-alives more often. */
 const SILENCE_MAX_MS = 15_000
 const RECONNECT_MS = 500
-/** The longest line of notices, in characters. */
 const LINE_MAX = 65_536
 
 /** HTTP client of a registry hosted by another Skerry server. */
@@ -195,7 +192,6 @@ function pathOf(path: string, name: string): string {
   return `${path}?name=${encodeURIComponent(name)}`
 }
 
-/** Splits keys into batches of bounded size, one per request. */
 function* batchesOf(
   keys: ReadonlyMap<number, readonly string[]>,
 ): Generator<Map<number, string[]>> {

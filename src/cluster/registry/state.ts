@@ -23,7 +23,6 @@ import { NOBODY } from '../ring/table.ts'
 /** The registry's persistent data. */
 export interface RegistryData {
   version: number
-  /** The version of the latest change of `owners`. */
   tableVersion: number
   members: Map<string, Member>
   owners: string[]
@@ -79,7 +78,6 @@ export class RegistryState implements StateVerbs {
     this.#writable = this.#isWhole || (recovering === true && data.version === 0)
   }
 
-  /** @throws SKERRY_CLUSTER_MISMATCH if there is a table of another size */
   agreeOnSlots(slots: number): void {
     const { owners } = this.data
     if (owners.length === 0) this.data.owners = new Array<string>(slots).fill(NOBODY)

@@ -30,7 +30,6 @@ type ReadEach<Parts extends readonly unknown[]> = { readonly [At in keyof Parts]
 /** Length limit of lists in a request. */
 const LIST_MAX = 1_000_000
 
-/** Argument parsers for each registry method. */
 const argumentParsers: { readonly [V in RegistryVerb]: ReadEach<Given<V>> } = {
   open: [count],
   head: [],
@@ -96,7 +95,6 @@ export async function perform(registry: Registry, request: Json): Promise<Json[]
   return result === undefined ? [] : [asJson(result)]
 }
 
-/** Converts an argument or result to its JSON wire form. */
 function asJson(value: unknown): Json {
   if (value instanceof Map) return [...value]
   if (typeof value !== 'object' || value === null || !('owners' in value)) return value

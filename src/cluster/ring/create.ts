@@ -74,13 +74,11 @@ export function createRing(options: RingOptions = {}): Ring {
   }
 }
 
-/** @throws SKERRY_OPTION_INVALID unless `value` is a whole number from 1 to `max` */
 export function assertCount(name: string, value: unknown, max: number): asserts value is number {
   if (Number.isInteger(value) && (value as number) >= 1 && (value as number) <= max) return
   throw skerryError('OPTION_INVALID', name, value, `give a whole number from 1 to ${max}`)
 }
 
-/** @throws SKERRY_OPTION_INVALID unless `value` is a number from 1 to 10 */
 export function assertBalanceFactor(value: unknown): asserts value is number {
   if (typeof value === 'number' && value >= 1 && value <= 10) return
   throw skerryError('OPTION_INVALID', 'balanceFactor', value, 'give a number from 1 to 10')

@@ -66,7 +66,6 @@ class Walk {
     this.#skip = (avalanche(hash ^ 0x9e3779b9) % (TABLE_SIZE - 1)) + 1
   }
 
-  /** The node's next preferred table position that is still free. */
   next(owners: Int32Array): number {
     while (owners[this.#at] !== -1) this.#at = (this.#at + this.#skip) % TABLE_SIZE
     this.taken++

@@ -1,6 +1,5 @@
 import { messageOf, skerryError } from '../../core/errors.ts'
 
-/** A node and its weight. Slots are assigned in proportion to weight. */
 export interface Share {
   readonly id: string
   readonly weight: number
@@ -8,7 +7,6 @@ export interface Share {
 
 export const NOBODY = ''
 
-/** Tolerance for comparing floating-point slot quotas. */
 const ROUNDING = 1e-9
 
 /**

@@ -8,6 +8,7 @@ import { type Member, probeUrl } from '../member.ts'
 import type { Registry } from '../registry/registry.ts'
 import { RenewedRegistry } from '../registry/renewed.ts'
 import type { ClusterStatus } from '../status.ts'
+import { backoffSpanMs } from '../../core/backoff.ts'
 import type { CancelTimer, Env } from '../../core/env.ts'
 import { messageOf, skerryError } from '../../core/errors.ts'
 import { Pledge } from '../../core/pledge.ts'
@@ -42,7 +43,6 @@ export interface MembershipStatus extends Partial<ClusterStatus> {
   readonly lastError?: string
 }
 
-/** Bounds of the pause between two attempts to join. */
 const RETRY_MIN_MS = 250
 const RETRY_MAX_MS = 10_000
 
@@ -57,7 +57,6 @@ const HEARTBEAT_PATH = '/readyz'
  * that stops stays a member, since it is expected back.
  */
 export class Membership {
-  /** Counts of events by type since the node joined. */
   readonly eventCounts = new Map<ClusterEventType, number>(COUNTED.map((type) => [type, 0]))
   readonly #own: EmbeddedRegistry | undefined
   #keeping: Keeping | undefined
@@ -119,7 +118,6 @@ export class Membership {
     return own
   }
 
-  /** @throws SKERRY_REGISTRY_ELSEWHERE, SKERRY_CLUSTER_MISMATCH */
   async receive(name: string, message: KeeperMessage): Promise<KeeperReply> {
     this.registryFor(name)
     if (this.#keeping) return this.#keeping.registry.receive(message)
@@ -153,7 +151,6 @@ export class Membership {
     return this.#attempt
   }
 
-  /** Rejoins the cluster after this node left or was drained. */
   async rejoin(): Promise<Member> {
     return this.#join(this.cluster)
   }
@@ -198,7 +195,7 @@ export class Membership {
     } catch (error) {
       if (this.#closed) return
       this.#noteError(error)
-      const delayMs = Math.min(RETRY_MAX_MS, RETRY_MIN_MS * 2 ** this.#attempts)
+      const delayMs = backoffSpanMs(this.#attempts, RETRY_MIN_MS, RETRY_MAX_MS)
       this.#cancelRetry = env.setTimer(delayMs * (0.5 + env.random() / 2), () => {
         this.#attempt = this.#tryToJoin()
       })

@@ -8,7 +8,6 @@ import type { Membership } from './membership.ts'
 const CONDITIONS = ['alive', 'unready', 'draining', 'suspect', 'stopped', 'dead'] as const
 type Condition = (typeof CONDITIONS)[number]
 
-/** Adds the cluster metrics of `docs/reference/metrics.md`. */
 export function clusterMetrics(registry: Registry, membership: Membership): void {
   const registers = [registry]
   const gauge = (name: string, help: string, value: () => number): void => {

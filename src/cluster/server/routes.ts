@@ -9,7 +9,6 @@ import { registryRoutes } from './registry.ts'
 
 type Query = Readonly<Record<string, string | undefined>>
 
-/** Maximum number of nodes that an owner lookup may request for one key. */
 const NODES_MAX = 1_000
 const KEYS_BODY_LIMIT_BYTES = 32 * 1024 * 1024
 
@@ -40,7 +39,6 @@ export const operations: Record<string, Operation> = {
 /** Serves the routes of `docs/features/cluster.md`, as a Fastify plugin. Any node answers for the whole cluster. */
 export function clusterRoutes(membership: Membership, streams: Streams) {
   return async function cluster(app: FastifyInstance): Promise<void> {
-    // Parses every body as JSON, whatever its content type.
     app.removeAllContentTypeParsers()
     app.addContentTypeParser('*', { parseAs: 'string' }, (_request, body, done) => {
       try {

@@ -54,7 +54,7 @@ export class EventStream<E extends Typed> extends Emitter<ByType<E>> {
   }
 
   protected override listenerFailed(type: E['type'], error: unknown): void {
-    // Drops the failure of an error listener, to avoid a loop.
+    // Rethrows the failure of an error listener, since another `error` event would loop.
     if (type === 'error') super.listenerFailed(type, error)
     else this.publish(this.#asError(error))
   }

@@ -65,7 +65,6 @@ function memberEvents(was: Member | undefined, is: Member | undefined): MemberEv
   const [stopped, stops] = [was?.stopped === true, is.stopped === true]
   if (was === undefined || (stopped && !stops)) types.push('joined')
   if (!stopped && stops) types.push('stopped')
-  // A planned stop emits neither `died` nor `revived`.
   if (!stopped && !stops) types.push(...changeOfHealth(was?.status ?? 'alive', is.status))
   if (is.draining && was?.draining !== true) types.push('draining')
   if (types.length === 0 && was !== undefined && hasNewAddress(was, is)) types.push('joined')
@@ -80,7 +79,6 @@ function changeOfHealth(before: MemberStatus, now: MemberStatus): MemberEventTyp
   return types
 }
 
-/** True if a member rejoined with a different address, zone or region. */
 function hasNewAddress(was: Member, is: Member): boolean {
   return (['address', 'port', 'path', 'zone', 'region'] as const).some(
     (field) => was[field] !== is[field],

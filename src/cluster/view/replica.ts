@@ -1,3 +1,4 @@
+import { backoffSpanMs } from '../../core/backoff.ts'
 import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import type { SlotAssigner } from '../ring/assigner.ts'
@@ -14,7 +15,6 @@ const BACKOFF_MAX_MS = 200
 /** Fraction of an attempt that a retry costs during a recovery, which lasts up to two leases. */
 const RECOVERY_COST = 0.2
 
-/** This process's cache of the registry's members and slot owners. */
 export class Replica {
   readonly #env: Env
   readonly #registry: Registry
@@ -180,7 +180,7 @@ export class Replica {
   }
 
   async #pause(attempts: number): Promise<void> {
-    const delayMs = Math.min(BACKOFF_MAX_MS, 2 ** attempts) * this.#env.random()
+    const delayMs = backoffSpanMs(attempts, 1, BACKOFF_MAX_MS) * this.#env.random()
     await new Promise<void>((resolve) => void this.#env.setTimer(delayMs, resolve))
   }
 }

@@ -40,7 +40,6 @@ export class Jobs {
     this.#work = work
   }
 
-  /** Starts jobs for new keys, and aborts those of lost keys. */
   reconcile(): void {
     const keys = this.#worker.keys()
     for (const [key, { right, abort }] of this.#running) {
@@ -76,7 +75,6 @@ export class Jobs {
         await this.#work(key, job)
         break
       } catch (error) {
-        // Errors after an abort are expected.
         if (signal.aborted) return
         this.#worker.failed(skerryError('JOB_FAILED', key, messageOf(error)))
         await this.#pause(backoffMs(failures, this.#worker.env.random()), signal)

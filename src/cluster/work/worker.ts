@@ -36,7 +36,6 @@ export type WorkerEvent =
 export interface WorkerOptions {
   readonly slots: number
   readonly leaseMs: number
-  /** Maximum number of slots that one worker hands over concurrently. */
   readonly moveConcurrency: number
   /** Time after which slots are released even if `waitUntil` has not settled. */
   readonly handoverTimeoutMs: number
@@ -53,7 +52,6 @@ export interface WorkerParts {
 const BEATS_PER_LEASE = 4
 /** Interval of the lease expiry check, which bounds the delay after the machine wakes from sleep. */
 const EXPIRY_POLL_MS = 250
-/** Maximum number of slots per registry call. */
 const BATCH = 256
 
 /**
@@ -237,7 +235,6 @@ export class Worker extends EventStream<WorkerEvent> {
     else this.#expire()
   }
 
-  /** Sets `hasWorker` for this member and all others with a session. */
   async #flagWorkers(): Promise<void> {
     const { registry, replica } = this.#parts
     const member = replica.view.members.get(this.id)
@@ -395,7 +392,6 @@ export class Worker extends EventStream<WorkerEvent> {
     })
   }
 
-  /** Expires the lease on all slots. The next heartbeat opens a new session. */
   #expire(): void {
     this.#validUntil = 0
     void this.#task.wake()

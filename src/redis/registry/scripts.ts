@@ -32,7 +32,7 @@ do
     redis.call('DEL', sessions, rights)
     local fresh = (known[2] and known[2] ~= '0') and '0' or '1'
     redis.call('HSET', head, 'run', run, 'recovering', '1', 'fresh', fresh)
-    -- Versions begin anew, and the stream takes no entry below its last one.
+    -- Versions restart at 0, and a stream refuses ids below its last one.
     if not known[2] then redis.call('DEL', log) end
   end
   local life = known[3]
@@ -48,7 +48,7 @@ local function field(name) return redis.call('HGET', head, name) or '' end
 local function number(name) return tonumber(redis.call('HGET', head, name) or '0') end
 local function whole(value) return string.format('%.0f', value) end
 local recovering = field('recovering') == '1'
--- Redis has no empty hashes: only this tells that there were members.
+-- Redis deletes empty hashes, so this flag tells an evicted hash from an empty one.
 local function notePopulated()
   redis.call('HSET', head, 'populated', redis.call('EXISTS', members))
 end
@@ -178,7 +178,7 @@ if redis.call('HEXISTS', sessions, ARGV[1]) == 0 then return 'unknown' end
 if recovering then return 'recovering' end
 if tonumber(ARGV[2]) < number('tableVersion') then return 'stale' end
 local time = redis.call('TIME')
--- One for all of them: epochs that ran ahead of the clock could come again after a loss.
+-- One epoch for all slots, since epochs ahead of the clock could repeat after data loss.
 local epoch = math.max(number('epoch') + 1, time[1] * 1000 + math.floor(time[2] / 1000))
 local granted, writes, lives = {}, {}, { [ARGV[1]] = 0 }
 for at = 3, #ARGV do

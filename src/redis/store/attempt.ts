@@ -25,7 +25,6 @@ export interface Work<T> {
   renumbered?(result: T, renumber: (seq: number) => number): T
 }
 
-/** A queued store operation, with the callbacks that settle its promise. */
 export interface Request {
   readonly work: Work<unknown>
   readonly resolve: (result: never) => void
@@ -43,7 +42,6 @@ export interface Accepted {
   readonly to: number
 }
 
-/** One attempt at an optimistic commit of several requests. */
 export interface Attempt {
   readonly group: Group
   readonly accepted: readonly Accepted[]
@@ -51,7 +49,6 @@ export interface Attempt {
   readonly readSet: ReadonlyMap<string, Held | undefined>
   readonly provisional: number
   readonly remains: number
-  /** Requests postponed to the next commit. */
   readonly postponed: readonly Request[]
 }
 
@@ -99,7 +96,6 @@ export function mayTryAgain(request: Request): boolean {
   return false
 }
 
-/** Runs a request. If it throws, rejects it and returns undefined. */
 function run(request: Request, group: Group): Accepted | 'postponed' | undefined {
   const from = group.changes.length
   const before = countChanges(group)

@@ -1,6 +1,5 @@
 import { HybridClock } from '../../core/hlc.ts'
 
-/** A range of timestamps that Redis reserved for one commit. */
 export interface Grant {
   readonly first: bigint
   readonly count: number

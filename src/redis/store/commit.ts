@@ -11,11 +11,11 @@ import { parseHeld } from './keyspace.ts'
 export interface Commit {
   readonly hash: Hash
   readonly group: Group
-  /** The read set: the commit fails if any of these records has changed. */
+  /** The records read; the commit fails if any of them has changed. */
   readonly readSet: ReadonlyMap<string, Held | undefined>
   /** The sequence number from which the commit's changes were provisionally numbered. */
   readonly provisional: number
-  /** The highest sequence number that this server has seen: a lower one in Redis proves a rewind. */
+  /** The highest sequence number seen by this server. A lower one in Redis proves data loss. */
   readonly seen: number
   /** The lease term if the commit requires the lease, else empty. */
   readonly term: string
@@ -73,7 +73,6 @@ export function commitArguments(commit: Commit): Argument[] {
   ]
 }
 
-/** Encodes the commit's metadata and index writes as script arguments. */
 function bookkeeping({ group, provisional, hash }: Commit): Argument[] {
   const ops: Argument[] = []
   const steps = group.steps().flatMap((step) => (isHeldStep(step) ? indexOps(step, hash) : step))

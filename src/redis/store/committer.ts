@@ -44,11 +44,10 @@ export interface CommitHost {
   remains(): number
   /** Reloads the GC metadata after Redis has reported another revision. */
   reloadGcMetadata(): Promise<void>
-  /** The context for a new group commit, without records and clock. */
   context(): Omit<GroupContext, 'held' | 'clock'>
   committed(group: Group, reached: CommitNotice, remains: number): void
   /** Called when the store's epoch in Redis has changed, or Redis has lost writes. */
-  turned(): Promise<void>
+  syncEpoch(): Promise<void>
 }
 
 /**
@@ -243,7 +242,6 @@ export class Committer {
     }
   }
 
-  /** Postpones requests on conflicting paths, and returns the others. */
   #withoutConflicts(
     { group, accepted }: Attempt,
     records: ReadonlyMap<string, Held | undefined>,
@@ -271,7 +269,7 @@ export class Committer {
     what: 'turned' | 'remains',
   ): Promise<readonly Request[]> {
     try {
-      await (what === 'remains' ? this.#host.reloadGcMetadata() : this.#host.turned())
+      await (what === 'remains' ? this.#host.reloadGcMetadata() : this.#host.syncEpoch())
     } catch (error) {
       for (const { reject } of requests) reject(error)
       return []

@@ -17,7 +17,6 @@ export class RedisCreations implements CreationIndex {
   readonly #isWritable: () => boolean
   #completing: Promise<void> | undefined
 
-  /** @param isWritable false while Redis rejects writes, so the index can't be backfilled */
   constructor(keyspace: Keyspace, isWritable: () => boolean) {
     this.#keyspace = keyspace
     this.#isWritable = isWritable

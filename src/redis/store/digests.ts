@@ -21,7 +21,6 @@ class CachedDigest {
   readonly ready: Promise<Digest>
   /** Key ranges read so far; dropped once the feed has passed them. */
   scanned: ScannedRange[] = []
-  /** Changes received while the current page is being fetched. */
   waiting: Step[] = []
   building = true
 

@@ -15,7 +15,6 @@ const GAP_MS = 50
 /** Limit of buffered out-of-order commits. Beyond it, changes are read from the feed. */
 const MAX_WAITING = 1000
 
-/** The pub/sub notification of a commit. */
 export interface CommitNotice {
   readonly from: Point
   readonly to: Point
@@ -40,7 +39,7 @@ export interface FollowerHost {
   /** Called with the notification of this server's own commit. The script's reply may arrive later, or never. */
   ownCommitNotice(commit: number, reached: Omit<CommitNotice, 'steps'>): void
   /** Called when the store's epoch or the lease has changed. */
-  turned(what: 'epoch' | 'lease'): void
+  headChanged(what: 'epoch' | 'lease'): void
   /** Called with a request to the leading server, or with the reply to such a request. */
   relayed(text: string): Promise<void>
   /** Called when a background read fails. The next heartbeat retries the read. */
@@ -118,7 +117,6 @@ export class Follower {
     this.#takeWaiting()
   }
 
-  /** Reads unpublished changes from the feed. */
   catchUp(): Promise<void> {
     this.#readAgain = true
     this.#reading ??= this.#readFeed().finally(() => {
@@ -163,7 +161,7 @@ export class Follower {
       return void this.#host.relayed(text).catch((error: unknown) => this.#host.failed(error))
     }
     const [what, ...parts] = line.split(' ')
-    if (what === 'epoch' || what === 'lease') return this.#host.turned(what)
+    if (what === 'epoch' || what === 'lease') return this.#host.headChanged(what)
     const [fromSeq, fromReleased, seq, released] = parts.slice(0, 4).map(Number)
     const [server, commit, epoch] = parts.slice(4)
     const from = { seq: fromSeq!, released: fromReleased! }
@@ -171,7 +169,7 @@ export class Follower {
     if (server === this.#host.server)
       return this.#host.ownCommitNotice(Number(commit), { from, to })
     // The message belongs to a newer epoch, or comes from a deposed master.
-    if (epoch !== this.#host.epoch()) return this.#host.turned('epoch')
+    if (epoch !== this.#host.epoch()) return this.#host.headChanged('epoch')
     const payload = message.subarray(end + 1)
     try {
       this.take({
@@ -243,7 +241,7 @@ export class Follower {
         // Redis may have lost data. Keeps the changes in memory until the new epoch is known: they
         // may be the only copy.
         if (page.seq < from.seq || page.epoch !== this.#host.epoch()) {
-          if (this.#at === from) this.#host.turned('epoch')
+          if (this.#at === from) this.#host.headChanged('epoch')
           break
         }
         seq = page.changes.at(-1)?.seq ?? page.seq

@@ -2,7 +2,6 @@ import { skerryError } from '../../core/errors.ts'
 import { FORMAT } from './layout.ts'
 import type { Identity } from '../../store/epochs/identity.ts'
 
-/** The lease that lets one server run replication and tombstone collection. */
 export interface Lease {
   /** The id of the server that holds the lease; empty if the lease is free. */
   readonly holder: string
@@ -118,7 +117,6 @@ function parseFormer(text: string): Identity['formerly'] {
     })
 }
 
-/** Formats a timestamp as 19 digits, for comparison in Lua. */
 export function stampDigits(stamp: bigint): string {
   return stamp.toString().padStart(19, '0')
 }

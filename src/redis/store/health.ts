@@ -31,7 +31,6 @@ export class RedisHealth implements DiskHealth {
     this.#listeners.push(listener)
   }
 
-  /** Updates health from the memory figures of a successful heartbeat. */
   noteMemory({ isFull, usedBytes, maxBytes }: Memory): void {
     const freeBytes = Math.max(0, maxBytes - usedBytes)
     this.space = maxBytes === 0 ? undefined : { usedBytes, freeBytes }

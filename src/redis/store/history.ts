@@ -85,7 +85,6 @@ export class History {
     return this.#identity.nodeId
   }
 
-  /** Changes up to this sequence number count as acknowledged. */
   get acknowledgedTo(): number {
     return this.#identity.acknowledgedTo
   }
@@ -199,7 +198,6 @@ export class History {
     const lost = new Map<string, Entry>()
     for (let seq = rewoundTo; seq < follower.seq;) {
       const page = follower.recent(seq, LOST_PAGE)
-      // Skips to the oldest change in memory.
       if (page === undefined) {
         seq = Math.max(seq + 1, follower.oldest - 1)
         continue

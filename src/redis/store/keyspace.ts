@@ -179,7 +179,6 @@ export class Keyspace {
     return (await this.#run(`${name}Buffer`, given)) as Buffer[]
   }
 
-  /** @throws SKERRY_STORE_CLOSED, SKERRY_REDIS_UNAVAILABLE */
   async try<T>(step: () => Promise<T>): Promise<T> {
     if (this.#closed) throw skerryError('STORE_CLOSED')
     try {

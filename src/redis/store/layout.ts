@@ -19,7 +19,6 @@ export function hashAndPath(key: string): { hash: string; path: string } {
   return { hash: key.slice(1, HASH_KEY_PATH), path: unescapePath(key.slice(HASH_KEY_PATH)) }
 }
 
-/** The key range of the path hash index for `from` ≤ hash < `to`. */
 export function hashRange(from: string, to: string): EngineRange {
   return { from: `h${from}`, to: `h${to}`, keysOnly: true }
 }

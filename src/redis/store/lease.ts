@@ -48,7 +48,6 @@ export class Lease {
     return this.#holds
   }
 
-  /** Acquires the lease if it is free, and starts the heartbeats. */
   async open(head: Head): Promise<void> {
     if (head.lease.holder === '') await this.#campaign(head.lease)
     this.#schedule()

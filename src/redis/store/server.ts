@@ -52,7 +52,6 @@ export class NodeServer {
   #available = true
   /** Redis's sequence number at the last heartbeat. If this server is still behind it, a notification was missed. */
   #seqAtLastBeat = 0
-  /** Entries that Redis has lost, to be written again. */
   #lost: readonly Entry[] = []
   /** True while listeners may hold entries that Redis has lost. */
   #isRewound = false
@@ -176,7 +175,7 @@ export class NodeServer {
       remains: () => this.gcMetadata.version,
       reloadGcMetadata: () => this.gcMetadata.load(),
       committed: (group, reached, remains) => this.#committed(group, reached, remains),
-      turned: () => this.history.syncEpoch(),
+      syncEpoch: () => this.history.syncEpoch(),
     }
   }
 
@@ -207,7 +206,7 @@ export class NodeServer {
           this.follower.take({ ...reached, steps: undefined })
         }
       },
-      turned: () => this.#beatNow(),
+      headChanged: () => this.#beatNow(),
       // The next heartbeat retries the read.
       failed: () => undefined,
     }

@@ -27,7 +27,6 @@ export interface Step {
   readonly replaced: Replaced | undefined
   /** True if a deferred version became visible. Its sequence number is unchanged. */
   readonly release: boolean
-  /** True if the change is the garbage collection of a tombstone. */
   readonly collected: boolean
 }
 
@@ -60,7 +59,6 @@ export function packSteps(group: Group, provisional: number): Buffer {
   return pack(stepsOf(group, provisional, 0).map(packStep)) as Buffer
 }
 
-/** @throws SKERRY_CODEC_INVALID */
 export function unpackSteps(bytes: Buffer, seq: number): Step[] {
   return readTuple(unpack(bytes), 'steps').map((step) => {
     const [place, from, entryPart, beforePart, oldPart, replacedPart, ...flags] = readTuple(
@@ -92,7 +90,6 @@ export function unpackSteps(bytes: Buffer, seq: number): Step[] {
   })
 }
 
-/** The path's stored record after a change. */
 export function heldAfter({ change, isDeferred, replaced }: Step): Held {
   const { entry, seq, from, before } = change
   const held = { entry, seq, from, ...(replaced && { replaced }) }

@@ -13,7 +13,7 @@ const COMPRESSIBLE = /^text\/|json|xml|wasm|ttf/
 const BROTLI = { params: { [constants.BROTLI_PARAM_QUALITY]: 9 } }
 
 export class Asset {
-  /** SHA-256 in base64url. */
+  /** The file's SHA-256, in base64url. */
   readonly hash: string
   readonly #type: string
   readonly #bytes: Buffer

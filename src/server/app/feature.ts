@@ -69,7 +69,7 @@ function secretsOf(options: NodeContext['options']): string[] {
   return paths.filter((path) => path !== undefined)
 }
 
-/** Makes browsers drop an app that this address served before. */
+/** Answers 410 for the service worker, so that browsers drop an app served here earlier. */
 const withoutApp: BuiltInFeature = {
   name: 'app',
   operations,

@@ -17,7 +17,6 @@ const MIN_OUTAGE_MS = 1000
 
 /** The record that one run of the node leaves for the next. */
 interface Run {
-  /** The last time at which the node is known to have run. */
   readonly aliveMs: number
   readonly stopped: boolean
   readonly nodes: readonly (readonly [id: string, Tracked])[]
@@ -32,7 +31,7 @@ interface Tracked {
 
 const LAST_RUN = 'last'
 
-/** Finds outages, restarts and full disks by comparing one survey of the fleet with the next. */
+/** Detects outages, restarts and full disks by comparing successive surveys of the fleet. */
 export class Incidents {
   readonly #log: NoteLog<Incident>
   readonly #runs: NoteLog<Run>
@@ -61,7 +60,6 @@ export class Incidents {
     }
   }
 
-  /** Records the downtime since the last run. */
   begin(node: string, nowMs: number): void {
     this.#startedMs = this.#observedMs = nowMs
     this.#linkedInThisRun.clear()

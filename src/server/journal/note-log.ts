@@ -33,7 +33,6 @@ export class NoteLog<T> {
     return this.#unsaved.size > 0
   }
 
-  /** Reads the stored records. Unsaved changes are kept. */
   async load(): Promise<void> {
     const records = new Map<string, T>()
     for (const { name, value } of await this.#store.notes(this.#prefix)) {

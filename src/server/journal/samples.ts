@@ -6,7 +6,9 @@ import { NoteLog, type NoteStore, sortable } from './note-log.ts'
 /** Limit of sampled nodes: this node, then the others by name. */
 const MAX_SAMPLED_NODES = 250
 
-/** Sums up writes, lag, disk and clock of each node, in one record for every ten minutes. */
+/**
+ * Aggregates writes, lag, disk use and clock offset of each node into one record per ten minutes.
+ */
 export class Samples extends NoteLog<Sample> {
   /** Writes since the last survey, counted by the node that accepted them. */
   #writes = new Map<string, number>()

@@ -7,7 +7,7 @@ export interface MachineClocks {
   readonly uptimeMs: () => number
 }
 
-/** Smaller differences are noise from reading the clocks one after another. */
+/** Jumps below this are noise from reading the clocks one after another. */
 const MIN_SLEEP_MS = 100
 
 /**

@@ -205,7 +205,6 @@ export function look(summary: string, ...query: string[]): Operation {
   return { summary, answers: { 200: ref('Any') }, errors: [404], query }
 }
 
-/** The routes of the core, by method and pattern. */
 export const operations: Readonly<Record<string, Operation>> = {
   ...state,
   ...node,

@@ -2,7 +2,7 @@ import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { assertKey } from '../../core/path.ts'
 import { MEMBER } from '../../core/query/key.ts'
 
-/** The type of an option: it is given as `In`, and the node gets it as `Out`. */
+/** The type of an option: users give an `In`, and the node gets an `Out`. */
 export interface Kind<In = never, Out = unknown> {
   /**
    * Validates a value of any run-time type. Accepts its own results too.
@@ -171,7 +171,6 @@ export const membersByGlob = byPath<string | readonly string[], readonly string[
   },
 )
 
-/** An object with these members and no others. */
 export function object<T extends object>(
   members: { readonly [Name in keyof T]-?: Kind },
   required: readonly (keyof T & string)[],

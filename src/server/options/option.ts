@@ -21,7 +21,6 @@ export interface Option {
   readonly into?: string
   /** Options that must be given with this one. */
   readonly needs?: readonly string[]
-  /** The heading in help and manual; see {@link group}. */
   readonly group?: string
 }
 
@@ -111,7 +110,6 @@ function hasMember(outer: unknown, [name, ...rest]: string[]): boolean {
   return outer !== undefined && (name === undefined || hasMember((outer as Values)[name], rest))
 }
 
-/** @throws SKERRY_OPTION_INVALID if more than one of the named options is set */
 export function assertOneOf(
   names: readonly string[],
   checked: Values,

@@ -45,7 +45,6 @@ export interface ResolvedOptions extends Omit<AllOptions, 'data' | 'keys' | 'lea
   readonly data: string | undefined
   /** The shared keys in the store of the node. */
   readonly keys: readonly string[]
-  /** All shared keys, with their stores and leaders. */
   readonly allKeys: readonly ResolvedKey[]
   readonly leader: string | undefined
 }
@@ -101,7 +100,6 @@ function keysOf(options: Completed<OptionTable>): readonly KeyOptions[] {
   return [...(keys ?? []).filter((key) => !isRepeated(key)), ...special]
 }
 
-/** Adds a filter for each path of `open` and `openRead`. */
 function filtersOf({ filters, open, openRead }: AllOptions): Filters {
   const all: Record<string, Filter> = { ...filters }
   for (const path of openRead) all[path] = { read: (_path, entry) => entry, ...filters[path] }
