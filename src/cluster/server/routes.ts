@@ -13,25 +13,25 @@ const NODES_MAX = 1_000
 const KEYS_BODY_LIMIT_BYTES = 32 * 1024 * 1024
 
 export const operations: Record<string, Operation> = {
-  'GET /_skerry/cluster': look('How the cluster is.'),
-  'GET /_skerry/cluster/members': look('Its members.'),
-  'GET /_skerry/cluster/owner': look('Who owns a key.', 'key', 'n'),
-  'GET /_skerry/cluster/health': look('How a member is.', 'id'),
-  'GET /_skerry/cluster/keys': look('Which keys a member has.', 'id'),
+  'GET /_skerry/cluster': look('Shows the status of the cluster.'),
+  'GET /_skerry/cluster/members': look('Lists the members.'),
+  'GET /_skerry/cluster/owner': look('Names the owner of a key.', 'key', 'n'),
+  'GET /_skerry/cluster/health': look('Shows the health of a member.', 'id'),
+  'GET /_skerry/cluster/keys': look('Lists the keys of a member.', 'id'),
   'GET /_skerry/cluster/events': {
-    summary: 'What happens, a line each.',
+    summary: 'Streams the events of the cluster, one a line.',
     answers: { 200: NDJSON },
   },
   'POST /_skerry/cluster/join': act('Adds a member.'),
   'POST /_skerry/cluster/leave': act('Removes a member.'),
-  'POST /_skerry/cluster/drain': act('Takes the work off a member.'),
-  'POST /_skerry/cluster/reset': act('Forgets the failures of a member.'),
-  'POST /_skerry/cluster/ping': act('Asks a member whether it lives.'),
-  'POST /_skerry/cluster/distribute': act('Adds keys to deal out.'),
-  'POST /_skerry/cluster/release': act('Removes keys.'),
-  'POST /_skerry/cluster/registry': act('One verb of the registry, for other nodes.'),
+  'POST /_skerry/cluster/drain': act('Moves all work off a member.'),
+  'POST /_skerry/cluster/reset': act('Clears the failed health checks of a member.'),
+  'POST /_skerry/cluster/ping': act('Checks the health of a member now.'),
+  'POST /_skerry/cluster/distribute': act('Adds work keys.'),
+  'POST /_skerry/cluster/release': act('Removes work keys.'),
+  'POST /_skerry/cluster/registry': act('Runs one registry call, for other nodes.'),
   'GET /_skerry/cluster/registry/notices': {
-    summary: 'Notices of the registry, for other nodes.',
+    summary: 'Streams the notices of the registry, for other nodes.',
     answers: { 200: NDJSON },
   },
 }
