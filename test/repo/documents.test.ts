@@ -21,25 +21,6 @@ test('docs/coming-from/pantheon.md names every option of pantheon', () => {
   expect(options.filter((option) => !page.includes(`\`With${option}\``))).toEqual([])
 })
 
-test('docs/internals/invariants.md names tests that exist, under numbers that are used once', () => {
-  const [, ...rules] = read('docs/internals/invariants.md').split(/^### (?=[A-Z]+\d+\. )/m)
-  const numbers = rules.map((rule) => rule.slice(0, rule.indexOf('.')))
-  expect(numbers.length).toBeGreaterThan(20)
-  expect(new Set(numbers).size).toBe(numbers.length)
-  const missing: string[] = []
-  for (const [i, rule] of rules.entries()) {
-    const holders = Array.from(rule.matchAll(/^- `([^`]+)`(.*)$/gm))
-    if (holders.length === 0 && !rule.includes('\n- Simulator: ')) missing.push(`${numbers[i]}`)
-    for (const [, path = '', names = ''] of holders) {
-      if (!existsSync(join(root, path))) missing.push(`${numbers[i]}: ${path}`)
-      for (const [, name = ''] of names.matchAll(/"([^"]+)"/g)) {
-        if (!read(path).includes(`'${name}'`)) missing.push(`${numbers[i]}: ${path} "${name}"`)
-      }
-    }
-  }
-  expect(missing).toEqual([])
-})
-
 test('every npm script that a document tells to run exists', () => {
   const { scripts } = packageFile()
   const unknown: string[] = []

@@ -96,8 +96,8 @@ describe('another part that is broken on purpose is found out by its rule', () =
     )
     const rules = new Set([...found.values()].flatMap((each) => [...each]))
     for (let number = 1; number <= 11; number++) {
-      const [, rule = ''] = document.split(`\n### I${number}. `)
-      const [, said = ''] = rule.split('\n### ')[0]!.match(/^- Simulator: (.*)$/m) ?? []
+      const [, rule = ''] = document.split(`\n- **I${number}. `)
+      const [, said = ''] = rule.split('\n')[0]!.match(/ Simulator: (.*)$/) ?? []
       expect(said, `I${number}`).not.toBe('')
       expect([...(found.get(`I${number}`) ?? [])], `I${number}`).not.toEqual([])
       for (const [list] of said.matchAll(/rules? `\w+`(?:(?:, | and )`\w+`)*/g)) {
