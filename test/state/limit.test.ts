@@ -1,9 +1,12 @@
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Env } from '../../src/core/env.ts'
 import type { Entry, Filters, Store } from '../../src/index.ts'
 import type { Limit } from '../../src/state/retention/limit.ts'
 import type { HookFailure } from '../../src/state/hooks.ts'
 import { State } from '../../src/state/state.ts'
+import { LocalStore } from '../../src/store/local.ts'
+import { MemoryEngine } from '../../src/store/memory.ts'
+import { ManualEnv } from './manual-env.ts'
 import { Loop, type LoopNode, loopNode, rootOf } from '../sync/loop.ts'
 
 interface Limited extends LoopNode {
@@ -212,6 +215,36 @@ test('however often entries fall due, no two looks at them are closer than clean
   expect(Math.min(...pauses)).toBeGreaterThanOrEqual(5000)
   expect(await node.store.list('log/*')).toMatchObject({ entries: [] })
 })
+
+test.each([2000, 5000])(
+  'one scan finds 3,000 expired entries, and writes from log/%i on stay until they expire',
+  async (first) => {
+    const env = new ManualEnv()
+    const store = await LocalStore.open(new MemoryEngine(), env)
+    const writeAll = (from: number, length: number) =>
+      store.write(
+        Array.from({ length }, (_, n) => ({
+          path: `log/${from + n}`,
+          decide: () => `${env.now()}`,
+        })),
+      )
+    await writeAll(1000, 3000)
+    env.advance(2000)
+    const visit = vi.spyOn(store, 'visit')
+    const state = new State({ store, env, filters: { 'log/*': { ttlMs: 1000 } } })
+    onTestFinished(() => state.close())
+    // If these overwrite expired entries, whole steps find nothing to evict.
+    await writeAll(first, 1200)
+    const size = async () => {
+      let count = 0
+      await store.pages.visit('log/*', () => count++)
+      return count
+    }
+    await expect.poll(size).toBe(1200)
+    expect(visit).toHaveBeenCalledOnce()
+    await expect.poll(() => (env.advance(20_000), size())).toBe(0)
+  },
+)
 
 test('the most specific limit holds, and what it is for does not count for another one', async () => {
   const a = await limited(new Loop(), 'a', {

@@ -13,6 +13,8 @@ export interface Due {
   readonly removals: readonly Removal[]
   /** True if further evictions are already due. */
   readonly more: boolean
+  /** True if the next call returns other entries, even if none of these was evicted. */
+  readonly advances?: boolean
 }
 
 /** Finds the entries that exceed a filter's limit or TTL. */

@@ -120,13 +120,13 @@ export class Evictor {
     this.#sweepRequested = false
     this.#cancel?.()
     this.#dueMs = Infinity
-    const { removals, more } = await this.#entries.at(store.time(), this.#count())
+    const { removals, more, advances = false } = await this.#entries.at(store.time(), this.#count())
     const written = removals.length === 0 ? [] : await store.write(removals.map(writeOf))
     const removed = removals.filter((_, at) => written[at]!.changed)
     for (const removal of removed) this.#entries.removed(removal)
     // A deferred version can block an eviction: retry later instead of spinning.
     if (removed.length < removals.length) this.#scheduleSweep(store.time())
-    this.#sweepRequested ||= removed.length > 0 && more
+    this.#sweepRequested ||= more && (advances || removed.length > 0)
     const { soonest } = this.#entries
     if (soonest !== undefined) this.#scheduleSweep(soonest)
   }

@@ -5,12 +5,19 @@ import { endOf, MAX_REMOVED_PER_STEP, type Retention } from './limit.ts'
 /** Goes through all entries. */
 export type Visit = (visitor: (entry: Entry) => void) => Promise<void>
 
-/** Finds expired entries by a full scan, and keeps none in memory between scans. */
+/** The most expired entries that one scan collects. They take about 20 MB. */
+const MAX_COLLECTED = 100_000
+
+/** Finds expired entries by a full scan, and keeps only these in memory until they are evicted. */
 export class Survey implements ExpiryQueue {
   readonly size = 0
   readonly #visit: Visit
   readonly #retention: Retention
   #soonest: bigint | undefined
+  /** The evictions that are left from the last scan. */
+  #collected: Removal[] = []
+  /** True if the last scan found more than it collected. */
+  #isCutOff = false
 
   constructor(visit: Visit, retention: Retention) {
     this.#visit = visit
@@ -21,31 +28,42 @@ export class Survey implements ExpiryQueue {
     return this.#soonest
   }
 
-  changed(): void {
-    // The next scan finds the change.
+  changed(_path: string, after: Entry | undefined): void {
+    const end = after && endOf(after, this.#retention)
+    if (end !== undefined) this.#expect(end)
   }
 
   removed(): void {
-    // Nothing is kept between scans.
+    // `at` has handed the eviction out already.
   }
 
   async at(now: bigint): Promise<Due> {
-    const removals: Removal[] = []
-    let soonest: bigint | undefined
-    let more = false
+    if (this.#collected.length === 0) await this.#scan(now)
+    const removals = this.#collected.splice(-MAX_REMOVED_PER_STEP)
+    const advances = this.#collected.length > 0
+    return { removals, more: advances || this.#isCutOff, advances }
+  }
+
+  async #scan(now: bigint): Promise<void> {
+    const collected: Removal[] = []
+    this.#soonest = undefined
+    this.#isCutOff = false
     await this.#visit((entry) => {
       const end = endOf(entry, this.#retention)
       if (end === undefined) return
       if (end > now) {
-        if (soonest === undefined || end < soonest) soonest = end
-      } else if (removals.length < MAX_REMOVED_PER_STEP) {
-        removals.push(removalOf(entry))
+        this.#expect(end)
+      } else if (collected.length < MAX_COLLECTED) {
+        collected.push(removalOf(entry))
       } else {
-        more = true
+        this.#isCutOff = true
       }
     })
-    this.#soonest = soonest
-    return { removals, more }
+    this.#collected = collected
+  }
+
+  #expect(end: bigint): void {
+    if (this.#soonest === undefined || end < this.#soonest) this.#soonest = end
   }
 }
 
