@@ -189,6 +189,22 @@ export class Audience {
         `who watches ${pattern} at ${node.name} holds ${held} at ${watcher.version}, it has ${truth}`,
       )
     }
+    for (const member of members)
+      if (member.query !== WHOLE) void this.#compareList(member, entries)
+  }
+
+  /** Repeats the query of a subscriber as a list. A list that overlaps a commit or a fault proves nothing. */
+  async #compareList({ node, state, pattern, query }: Member, entries: Entry[]): Promise<void> {
+    let isOverlapped = false
+    const unwatch = node.store.watch(() => (isOverlapped = true))
+    const listed = await state.list(pattern, query.range).catch((error: unknown) => {
+      if (node.state === state && node.store.available !== false) throw error
+    })
+    unwatch()
+    if (listed === undefined || isOverlapped) return
+    const [json, truth] = [`[${listed.map(entryJson).join(',')}]`, shown(pattern, query, entries)]
+    if (json === truth) return
+    this.#cluster.world.fail('views', `${node.name} lists ${json} of ${pattern}, it has ${truth}`)
   }
 }
 
