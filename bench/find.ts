@@ -19,7 +19,7 @@ const SIZES = given.length > 0 ? given : [100_000, 1_000_000]
 const GLOB = 'articles/*'
 const WRITERS = 64
 const WRITES_PER_ROUND = 1024
-const ROUNDS = 40
+const ROUNDS = 100
 
 setFlagsFromString('--expose-gc')
 const collect = runInNewContext('gc') as () => void
@@ -27,6 +27,7 @@ const collect = runInNewContext('gc') as () => void
 const barcodeOf = (n: number) => `400${String(Math.imul(n, 2654435761) >>> 0).padStart(10, '0')}`
 const articleOf = (n: number, stock = 0, barcode = barcodeOf(n)) =>
   JSON.stringify({ name: `Article ${n}`, group: `g${n % 50}`, stock, barcode })
+const median = (all: number[]) => all.sort((a, b) => a - b)[all.length >> 1]!
 const below = (limit: number) => Math.floor(Math.random() * limit)
 
 /** Processor time of all threads, in milliseconds. */
@@ -46,8 +47,18 @@ async function memoryBytes(): Promise<number> {
   return heapUsed + arrayBuffers
 }
 
+let listenersMs = 0
+
 async function open(dir: string) {
   const store = await LocalStore.open(await openEngine(dir), env)
+  // The listeners of the store are timed: the index does all its work for a write there.
+  const watch = store.watch.bind(store)
+  store.watch = (listener) =>
+    watch((commit) => {
+      listenersMs -= performance.now()
+      listener(commit)
+      listenersMs += performance.now()
+    })
   const failed = (error: unknown): never => {
     throw error
   }
@@ -80,29 +91,33 @@ async function medianFindMs(state: State, size: number): Promise<number> {
     await find(state, below(size))
     times.push(performance.now() - startMs)
   }
-  return Number(times.sort((a, b) => a - b)[times.length >> 1]!.toFixed(3))
+  return Number(median(times).toFixed(3))
 }
 
 /**
- * Makes the same durable writes in two copies of a store, in turns, and compares the sums of their processor time. So
- * splits of pages and garbage collection count too.
+ * Makes the same durable writes in two copies of a store, in turns, and compares their processor time. The median of
+ * the rounds is steady. The sums include rare work of the index, but also checkpoints that fall into a round by chance.
  */
 async function writeCost(states: readonly State[], next: () => [number, string]): Promise<string> {
-  const sumsMs = [0, 0]
+  const rounds: [plainMs: number, indexedMs: number][] = []
   // The first rounds warm up the compiler.
   for (let round = -4; round < ROUNDS; round++) {
+    if (round === 0) listenersMs = 0
     const writes = Array.from({ length: WRITES_PER_ROUND }, next)
+    const times: [number, number] = [0, 0]
     for (const side of round % 2 === 0 ? [0, 1] : [1, 0]) {
       const left = writes.values()
       const writer = async () => {
         for (const [n, data] of left) await states[side]!.set(`articles/${n}`, data)
       }
-      const ms = await cpuMs(() => Promise.all(Array.from({ length: WRITERS }, writer)))
-      if (round >= 0) sumsMs[side]! += ms
+      times[side] = await cpuMs(() => Promise.all(Array.from({ length: WRITERS }, writer)))
     }
+    if (round >= 0) rounds.push(times)
   }
-  const [plain, indexed] = sumsMs.map((ms) => (1000 * ms) / (ROUNDS * WRITES_PER_ROUND))
-  return `${(indexed! / plain!).toFixed(2)} (${indexed!.toFixed(1)} µs against ${plain!.toFixed(1)})`
+  const ratio = median(rounds.map(([plain, indexed]) => indexed / plain)).toFixed(2)
+  const each = (ms: number) => ((1000 * ms) / (ROUNDS * WRITES_PER_ROUND)).toFixed(1)
+  const mean = (side: number) => each(rounds.reduce((sum, times) => sum + times[side]!, 0))
+  return `median ${ratio}; mean ${mean(1)} µs against ${mean(0)}; ${each(listenersMs)} µs in the index`
 }
 
 async function measure(dir: string, size: number): Promise<object> {

@@ -15,8 +15,9 @@ const unique = { 'x/*': ['code'] }
 const snapshotsIn = (dir: string) => readdirSync(dir).filter((name) => name.startsWith('index-'))
 
 /** Starts a state whose scan waits for `release`. `crash` ends it without a last snapshot. */
-async function start(dir: string, env: ManualEnv) {
+async function start(dir: string, env: ManualEnv, prepare?: (store: LocalStore) => void) {
   const store = await LocalStore.open(await openEngine(dir), env, { deletesPerStep: 100 })
+  prepare?.(store)
   let release!: () => void
   const released = new Promise<void>((resolve) => (release = resolve))
   const visit = store.visit.bind(store)
@@ -81,19 +82,46 @@ test('after a crash, lists and unique members are right before the scan begins, 
   expect(node.state.indexes()).toMatchObject([{ state: 'ready', entries: SIZE, duplicateCount: 0 }])
 })
 
-test('a version that was deferred when the snapshot was saved is found once it is due', async () => {
+test('a restored index has deferred versions once they are due, and no sooner', async () => {
   const env = new ManualEnv()
   const DAY_MS = 86_400_000
-  const { dir, crash, find } = await saved(undefined, env, async (store) => {
-    const entry = (await store.read('x/1'))!
-    const updated = stampOf(entry) + BigInt(DAY_MS) * 1_000_000n
-    await store.merge([{ ...entry, updated, origin: 'b', data: '{"code":-1}' }], { peer: 'b' })
-  })
+  const defer = async (store: LocalStore, n: number, days: number) => {
+    const entry = (await store.read(`x/${n}`))!
+    const updated = stampOf(entry) + BigInt(days * DAY_MS) * 1_000_000n
+    await store.merge([{ ...entry, updated, origin: 'b', data: `{"code":${-n}}` }], { peer: 'b' })
+  }
+  const { dir, store, crash, find } = await saved(undefined, env, (store) => defer(store, 1, 1))
+  await defer(store, 2, 3)
   expect(await find(-1)).toBe('')
   await crash()
   env.advance(2 * DAY_MS)
   const node = await start(dir, env)
-  expect([node.status(), await node.find(-1)]).toEqual(['checking', 'x/1'])
+  expect([node.status(), await node.find(-1), await node.find(2)]).toEqual([
+    'checking',
+    'x/1',
+    'x/2',
+  ])
+})
+
+test('writes during the restore are not undone by the feed', async () => {
+  const { dir, env, state, crash } = await saved()
+  await state.set('x/1', '{"code":-1}')
+  await state.set('x/2', '{"code":-2}')
+  await crash()
+  const node = await start(dir, env, (store) => {
+    const changesAfter = store.changesAfter.bind(store)
+    store.changesAfter = async (seq, limit) => {
+      await store.write([{ path: 'x/2', decide: () => '{"code":-2,"same":true}' }])
+      const page = await changesAfter(seq, limit)
+      await store.write([{ path: 'x/1', decide: () => '{"code":-3}' }])
+      return page
+    }
+  })
+  expect([node.status(), await node.find(-3), await node.find(-2)]).toEqual([
+    'checking',
+    'x/1',
+    'x/2',
+  ])
 })
 
 test('an index goes on answering during a large delete', async () => {

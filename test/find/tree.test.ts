@@ -18,7 +18,7 @@ const recordOf = (key: Key, value: Key = 0) => new RecordWriter().key(key).endKe
 test('keys sort as words as they do as values, and come back the same', () => {
   const check = (keys: Key[]): void => {
     const tree = new RecordTree()
-    for (const key of keys) tree.set(recordOf(key, key ?? null))
+    tree.apply(keys.map((key) => recordOf(key, key ?? null)))
     const records = [...tree.from(recordOf(undefined), false)]
     const sorted = [...new Set(keys)].map((key) => [key, key ?? null] as const)
     sorted.sort(([a], [b]) => compareKeys(a, b))
@@ -48,12 +48,20 @@ test.each([
     const model = new Map<string, string>()
     const seen = steps.map(({ first, count, stride, isSet, isReloaded }, step) => {
       if (isReloaded) tree = RecordTree.of(Array.from(tree.leaves(), (leaf) => leaf.tail(0, 0)))
-      for (let n = 0; n < count; n++) {
-        const [key, value] = [keyAt((first + n * stride) % size), 'v'.repeat(3 * step)]
-        const old = isSet ? tree.set(recordOf(key, value)) : tree.delete(recordOf(key))
-        if ((old?.key() && old.key()) !== model.get(key)) expect.fail(`${key} had another value`)
-        if (isSet) model.set(key, value)
-        else model.delete(key)
+      const value = 'v'.repeat(3 * step)
+      for (let n = 0; n < count;) {
+        const length = Math.min(count - n, 1 + (n % 70))
+        const keys = Array.from({ length }, () => keyAt((first + n++ * stride) % size))
+        const olds: Key[] = []
+        tree.apply(
+          keys.map((key) => (isSet ? recordOf(key, value) : new RecordWriter().key(key).endKey())),
+          (at, old) => (olds[at] = old.key()),
+        )
+        for (const [at, key] of keys.entries()) {
+          if (olds[at] !== model.get(key)) expect.fail(`${key} had another value`)
+          if (isSet) model.set(key, value)
+          else model.delete(key)
+        }
       }
       const lines = [...model.keys()].sort().map((key) => [key, `${key}=${model.get(key)}`])
       return { snapshot: tree.snapshot(), lines, from: keyAt(first) }

@@ -5,7 +5,7 @@ import { intersect, matches } from '../../core/path.ts'
 import type { Key } from '../../core/query/key.ts'
 import { Turns } from '../../core/turns.ts'
 import type { Commit, EntryStore } from '../../store/entry-store.ts'
-import { Rows, take } from './rows.ts'
+import { BATCH, Rows, take, type Update } from './rows.ts'
 import { IndexSnapshot, type SnapshotOptions } from './snapshots.ts'
 
 /** The most duplicate values per member, and paths per value, listed in the status. */
@@ -65,7 +65,7 @@ export class Index {
   #error = ''
   /** The running restore or scan. */
   #work: Promise<void>
-  /** Paths that changed during the build, whose scan may show older versions. */
+  /** Paths that changed during the restore or scan, which may show older versions. */
   #changed: Set<string> | undefined
 
   constructor(definition: IndexDefinition, options: IndexContext, hasRoom: () => boolean) {
@@ -112,12 +112,19 @@ export class Index {
       this.#rebuild(this.isUsable && store.readNow !== undefined ? 'checking' : 'building')
     }
     if (this.state === 'failed' || this.state === 'too-large') return
+    const updates: Update[] = []
     for (const { entry, before, after } of changes) {
       const { path } = entry
       if (before === after || !matches(pattern, path)) continue
-      if (this.#scanned.set(path, after, summarized ? undefined : before)) this.#changed?.add(path)
-      if (this.rows !== this.#scanned) this.rows.set(path, after)
+      // Restored rows may be older than `before`.
+      const isKnown = !summarized && this.rows === this.#scanned
+      const update = this.rows.updateOf(path, after, isKnown ? before : undefined)
+      if (update === undefined) continue
+      updates.push(update)
+      this.#changed?.add(path)
     }
+    this.#scanned.apply(updates)
+    if (this.rows !== this.#scanned) this.rows.apply(updates)
     if (!this.#hasRoom()) this.#reset('too-large')
     this.snapshot?.refresh()
   }
@@ -154,7 +161,9 @@ export class Index {
 
   async #restore(scanned: Rows): Promise<void> {
     const isRestored = await this.snapshot?.restore((rows) => {
-      if (this.#scanned === scanned) this.rows = rows
+      if (this.#scanned !== scanned) return new Set()
+      this.rows = rows
+      return (this.#changed = new Set())
     })
     if (this.#scanned !== scanned) return
     this.#rebuild(isRestored && this.#epoch === this.#options.store.epoch ? 'checking' : 'building')
@@ -162,15 +171,20 @@ export class Index {
 
   async #scan(rows: Rows): Promise<void> {
     const { store, env } = this.#options
-    const add = (entry: Entry): void => {
+    const batch: Update[] = []
+    const flush = (): void => {
       if (this.#scanned !== rows) throw new Error('this build was given up')
-      if (!this.#changed!.has(entry.path)) rows.set(entry.path, entry)
+      rows.apply(batch.splice(0).filter(({ path }) => !this.#changed!.has(path)))
       if (!this.#hasRoom()) this.#reset('too-large')
+    }
+    const add = (entry: Entry): void => {
+      if (batch.push(rows.updateOf(entry.path, entry)!) === BATCH) flush()
     }
     try {
       // Lets the other listeners of a commit finish first.
       await Promise.resolve()
       await store.visit(this.definition.pattern, add, new Turns(env))
+      flush()
       if (this.#scanned !== rows) return
       this.rows = rows
       this.#changed = undefined

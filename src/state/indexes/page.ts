@@ -12,8 +12,8 @@ const GROWTH = 3
 /** The fewest records of a page that is split, so that the tree stays shallow with long records. */
 const MIN_SPLIT = 4
 
-/** The words of a line of the processor's cache. */
-const LINE_WORDS = 16
+/** The words of two cache lines, which processors load together. */
+const LINE_WORDS = 32
 
 /** A node of a B+ tree. In an inner page, each record but the first is the lower bound of the child at its position. */
 export class Page {
@@ -25,8 +25,6 @@ export class Page {
   readonly children: Page[] | undefined
   /** A page may change only in the generation that made it, since snapshots may hold older pages. */
   readonly generation: number
-  /** Keeps the compiler from dropping the reads of {@link Page.prefetch}. */
-  prefetched = 0
 
   constructor(words: Int32Array, count: number, generation: number, children?: Page[]) {
     this.words = words
@@ -40,20 +38,23 @@ export class Page {
     return this.count >= MIN_SPLIT && this.used + this.count > PAGE_WORDS
   }
 
-  /** Loads all cache lines at once. A binary search would wait for one after the other. */
-  prefetch(): void {
+  /** Reads a word of each pair of cache lines that a search or change may need. */
+  touch(): number {
     const { words, used, count } = this
     let any = 0
     for (let at = words.length - count; at < words.length; at += LINE_WORDS) any |= words[at]!
     for (let at = 0; at < used; at += LINE_WORDS) any |= words[at]!
-    this.prefetched = any & 1
+    return any
   }
 
   /** The number of records before the key. Records that begin with the key count only if `isInclusive`. */
-  rank({ words: key, keyLength }: RecordWriter, isInclusive: boolean): number {
+  rank(
+    { words: key, keyLength }: RecordWriter,
+    isInclusive: boolean,
+    low = this.children === undefined ? 0 : 1,
+    high = this.count,
+  ): number {
     const { words } = this
-    let low = this.children === undefined ? 0 : 1
-    let high = this.count
     while (low < high) {
       const middle = (low + high) >> 1
       const start = middle === 0 ? 0 : words[words.length - middle]!
@@ -65,14 +66,24 @@ export class Page {
     return low
   }
 
+  /** True if a record of this length fits without a split. */
+  hasRoom(length: number): boolean {
+    return this.used + this.count + length < PAGE_WORDS
+  }
+
+  /** True if the key has this inclusive rank in an inner page. Two comparisons replace a search. */
+  hasRank(key: RecordWriter, rank: number): boolean {
+    return this.rank(key, true, Math.max(1, rank - 1), Math.min(this.count, rank + 1)) === rank
+  }
+
   beginsWith(at: number, { words: key, keyLength }: RecordWriter): boolean {
     const start = this.#start(at)
     for (let n = 0; n < keyLength; n++) if (this.words[start + n] !== key[n]) return false
     return true
   }
 
-  reader(at: number): RecordReader {
-    return new RecordReader(this.words, this.#start(at))
+  reader(at: number, skipped = 0): RecordReader {
+    return new RecordReader(this.words, this.#start(at) + skipped)
   }
 
   insert(at: number, record: Int32Array, length: number): void {
@@ -89,12 +100,24 @@ export class Page {
     this.count++
   }
 
-  /** @param into receives the removed record */
-  remove(at: number, into?: RecordWriter): void {
+  copyTo(writer: RecordWriter, at: number): void {
+    writer.reset().copy(this.words, this.#start(at), this.#start(at + 1))
+  }
+
+  replace(at: number, record: Int32Array, length: number): void {
+    const start = this.#start(at)
+    if (this.#start(at + 1) - start === length) {
+      for (let n = 0; n < length; n++) this.words[start + n] = record[n]!
+    } else {
+      this.remove(at)
+      this.insert(at, record, length)
+    }
+  }
+
+  remove(at: number): void {
     const { words, used, count } = this
     const start = this.#start(at)
     const end = this.#start(at + 1)
-    into?.reset().copy(words, start, end)
     words.copyWithin(start, end, used)
     for (let n = words.length - 1 - at; n > words.length - count; n--) {
       words[n] = words[n - 1]! - (end - start)

@@ -24,12 +24,25 @@ const FEW = 64
 /** The memory for each word of a record or its offset, with the usual free room and overhead of pages. */
 const BYTES_PER_WORD = 6.4
 
+/** The most updates that are applied together. The pages of more would not stay in the processor's cache. */
+export const BATCH = 32
+
 const writer = new RecordWriter()
+
+/** The records of one batch for one tree: each update may delete one, and add one. */
+const records = Array.from({ length: 2 * BATCH }, () => new RecordWriter())
 
 /** An entry in an index. */
 export interface Row extends Place {
   /** The keys of the indexed members, by position. A walk may leave out the keys that its query does not name. */
   readonly keys: readonly Key[]
+}
+
+/** The new row of a path. */
+export interface Update {
+  readonly path: string
+  /** Undefined if the entry is deleted. */
+  readonly row: Row | undefined
 }
 
 /** Keys from one to another, both included. */
@@ -98,26 +111,26 @@ export class Rows {
   }
 
   /**
-   * Applies a change of a path.
-   * @param before the replaced version, if it is known. Most overwrites keep their keys, and then need no search.
-   * @returns false if the change was skipped for that reason
+   * Reads the indexed members of a change.
+   * @param before the replaced version, if it is known
+   * @returns undefined if the row stays the same, as after most overwrites
    */
-  set(path: string, entry: Entry | undefined, before?: Entry): boolean {
-    const byPath = this.trees[0]!
-    if (entry === undefined) {
-      this.#move(path, this.#rowIn(byPath.delete(writer.reset().key(path).endKey())), undefined)
-      return true
-    }
+  updateOf(path: string, entry: Entry | undefined, before?: Entry): Update | undefined {
+    if (entry === undefined) return { path, row: undefined }
     const { created, data } = entry
     const texts = this.#names.map((names) => memberJson(data!, names))
-    const isKept = (names: readonly string[], at: number): boolean =>
-      memberJson(before!.data!, names) === texts[at]
-    if (before?.created === created && this.#names.every(isKept)) return false
-    const keys = texts.map(keyOfMember)
-    writer.reset().key(path).endKey().time(created)
-    for (const key of keys) writer.key(key)
-    this.#move(path, this.#rowIn(byPath.set(writer)), { path, created, keys })
-    return true
+    const isKept =
+      before?.created === created &&
+      this.#names.every((names, at) => memberJson(before.data!, names) === texts[at])
+    return isKept ? undefined : { path, row: { path, created, keys: texts.map(keyOfMember) } }
+  }
+
+  apply(updates: readonly Update[]): void {
+    for (let from = 0; from < updates.length; from += BATCH) {
+      const batch = updates.slice(from, from + BATCH)
+      const oldRows = this.#applyByPath(batch)
+      for (let at = 0; at < this.#members.length; at++) this.#applyByMember(at, batch, oldRows)
+    }
   }
 
   /** The paths at which the member has this value. Read them before the next change. */
@@ -151,24 +164,40 @@ export class Rows {
     return { rows: { [Symbol.iterator]: () => snapshot.#walk(walk) }, isOrdered }
   }
 
-  /** Updates the trees of the members whose keys differ between two rows. */
-  #move(path: string, old: Row | undefined, row: Row | undefined): void {
-    for (let at = 0; at < this.#members.length; at++) {
-      if (old?.created === row?.created && old?.keys[at] === row?.keys[at]) continue
-      const tree = this.trees[at + 1]!
-      if (old) tree.delete(writer.reset().key(old.keys[at]).key(path).endKey())
-      if (row) tree.set(writer.reset().key(row.keys[at]).key(path).endKey().time(row.created))
-      if (this.duplicates.size === 0) continue
-      if (old) this.#checkDuplicate(this.#members[at]!, old.keys[at])
-      if (row) this.#checkDuplicate(this.#members[at]!, row.keys[at])
-    }
+  /** @returns the replaced rows, by the position of their update */
+  #applyByPath(updates: readonly Update[]): (Row | undefined)[] {
+    const changes = updates.map(({ path, row }, n) => {
+      const record = records[n]!.reset().key(path).endKey()
+      if (row === undefined) return record
+      record.time(row.created)
+      for (const key of row.keys) record.key(key)
+      return record
+    })
+    const oldRows = new Array<Row | undefined>(updates.length)
+    this.trees[0]!.apply(changes, (n, old) => (oldRows[n] = this.#rowIn(updates[n]!.path, old)))
+    return oldRows
   }
 
-  #checkDuplicate(member: string, key: Key): void {
-    const keys = this.duplicates.get(member)
-    if (keys === undefined || !isClaimable(key)) return
-    if (take(this.holders(member, key), 2).length === 2) keys.add(key)
-    else keys.delete(key)
+  /** Updates the tree of the member at this position, where its key has changed. */
+  #applyByMember(at: number, updates: readonly Update[], oldRows: (Row | undefined)[]): void {
+    const keys: Key[] = []
+    const recordOf = ({ path, keys: { [at]: key } }: Row): RecordWriter =>
+      records[keys.push(key) - 1]!.reset().key(key).key(path).endKey()
+    for (let n = 0; n < updates.length; n++) {
+      const old = oldRows[n]
+      const { row } = updates[n]!
+      if (old?.created === row?.created && old?.keys[at] === row?.keys[at]) continue
+      if (old !== undefined) recordOf(old)
+      if (row !== undefined) recordOf(row).time(row.created)
+    }
+    this.trees[at + 1]!.apply(records.slice(0, keys.length))
+    const member = this.#members[at]!
+    const duplicates = this.duplicates.get(member)
+    if (duplicates === undefined) return
+    for (const key of keys.filter(isClaimable)) {
+      if (take(this.holders(member, key), 2).length === 2) duplicates.add(key)
+      else duplicates.delete(key)
+    }
   }
 
   #estimate(member: string, clauses: readonly Clause[]): number {
@@ -184,7 +213,7 @@ export class Rows {
       writer.reset().key(isResumed ? after.key : first)
       if (isResumed && at !== -1) writer.key(after.path)
       for (const record of this.trees[at + 1]!.from(writer.endKey(), isDescending)) {
-        const row = at === -1 ? this.#rowIn(record)! : memberRowIn(record, at)
+        const row = at === -1 ? this.#rowIn(record.text(), record) : memberRowIn(record, at)
         if (sign * compareKeys(at === -1 ? row.path : row.keys[at], last) > 0) break
         yield needsAllKeys && at !== -1 ? this.#rowAt(row.path) : row
       }
@@ -192,13 +221,11 @@ export class Rows {
   }
 
   #rowAt(path: string): Row {
-    return this.#rowIn(this.trees[0]!.get(writer.reset().key(path).endKey()))!
+    return this.#rowIn(path, this.trees[0]!.get(writer.reset().key(path).endKey())!)
   }
 
-  /** Decodes a record of the first tree. */
-  #rowIn(record: RecordReader | undefined): Row | undefined {
-    if (record === undefined) return undefined
-    const path = record.text()
+  /** Decodes a record of the first tree, from behind its path. */
+  #rowIn(path: string, record: RecordReader): Row {
     return { path, created: record.time(), keys: this.#members.map(() => record.key()) }
   }
 }

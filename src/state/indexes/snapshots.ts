@@ -24,11 +24,11 @@ const LAG_USELESS = 1 / 2
 const PAUSE_MS_PER_ROW = 0.03
 const MIN_PAUSE_MS = 1000
 
-/** With this many deferred versions in the store, nothing is saved. */
+/** With more deferred versions in the store, no snapshot is saved or restored. */
 const MAX_DEFERRED = 10_000
 
 const CHUNK_WORDS = 256 * 1024
-const FEED_PAGE = 1000
+const FEED_PAGE = 500
 
 /** The port to the files that keep snapshots. */
 export interface SnapshotFiles {
@@ -90,15 +90,14 @@ export class IndexSnapshot {
 
   /**
    * Loads the rows and catches them up from the feed.
-   * @param attach must apply all further commits to the rows
+   * @param attach must apply all further commits to the rows, and returns the growing set of their paths
    * @returns false if there is no snapshot that fits the store
    */
-  async restore(attach: (rows: Rows) => void): Promise<boolean> {
+  async restore(attach: (rows: Rows) => ReadonlySet<string>): Promise<boolean> {
     try {
       const loaded = await this.#load()
       if (loaded === undefined) return false
-      attach(loaded.rows)
-      await this.#catchUp(loaded.rows, loaded.header)
+      await this.#catchUp(loaded.rows, loaded.header, attach(loaded.rows))
       this.#saved = loaded.header
       return true
     } catch (error) {
@@ -145,8 +144,8 @@ export class IndexSnapshot {
     // A failed attempt counts too, so that a full disk is not tried again and again.
     this.#saved = { epoch, seq }
     try {
-      const deferred = (await store.aside(MAX_DEFERRED)).map(({ path }) => path)
-      if (deferred.length === MAX_DEFERRED || !this.#index.isUsable) return
+      const deferred = await this.#deferredPaths()
+      if (!this.#index.isUsable) return
       const rows = this.#index.rows.snapshot()
       await files.write(this.name, chunksOf({ epoch, run, seq, size: rows.size, deferred }, rows))
     } catch (error) {
@@ -175,19 +174,32 @@ export class IndexSnapshot {
     return isRecent && store.remembers(header) && store.knows(header)
   }
 
-  async #catchUp(rows: Rows, { seq, deferred }: Header): Promise<void> {
+  async #catchUp(rows: Rows, header: Header, followed: ReadonlySet<string>): Promise<void> {
     const { store } = this.#options
     const turns = new Turns(this.#env)
-    // Reading without a wait keeps an older version from overtaking a commit.
-    const update = (path: string): unknown =>
-      matches(this.#index.definition.pattern, path) && rows.set(path, store.readNow!(path))
+    const isBehind = (path: string): boolean =>
+      matches(this.#index.definition.pattern, path) && !followed.has(path)
     const end = store.seq
-    await turns.each(deferred, update)
-    for (let after = seq; after < end;) {
+    for (let after = header.seq; after < end;) {
       const { changes, upTo } = await store.changesAfter(after, FEED_PAGE)
-      await turns.each(changes, ({ entry }) => update(entry.path))
+      const entries = changes.map(({ entry }) => entry).filter(({ path }) => isBehind(path))
+      rows.apply(
+        entries.map((entry) => rows.updateOf(entry.path, entry.data === null ? undefined : entry)!),
+      )
       after = upTo
+      if (turns.isOver) await turns.next()
     }
+    // The feed has the newest version of a path, also where readers see an older one.
+    const deferred = await this.#deferredPaths()
+    await turns.each([...header.deferred, ...deferred], (path) => {
+      if (isBehind(path)) rows.apply([rows.updateOf(path, store.readNow!(path))!])
+    })
+  }
+
+  async #deferredPaths(): Promise<string[]> {
+    const entries = await this.#options.store.aside(MAX_DEFERRED + 1)
+    if (entries.length > MAX_DEFERRED) throw new Error(`over ${MAX_DEFERRED} versions are deferred`)
+    return entries.map(({ path }) => path)
   }
 }
 
