@@ -4,12 +4,11 @@ import { clusterErrors } from './errors/cluster.ts'
 import { commandErrors } from './errors/commands.ts'
 import { eventErrors } from './errors/events.ts'
 import { excerpt, naming } from './errors/excerpt.ts'
-import { findErrors } from './errors/find.ts'
-import { leaderErrors } from './errors/leader.ts'
 import { limitErrors } from './errors/limits.ts'
-import { liveErrors } from './errors/live.ts'
+import { linkErrors } from './errors/links.ts'
 import { pivotErrors } from './errors/pivot.ts'
 import { redisErrors } from './errors/redis.ts'
+import { stateErrors } from './errors/state.ts'
 
 /**
  * The table of errors: code → HTTP status and message. A message names the fault and its remedy.
@@ -156,73 +155,6 @@ const table = {
     status: 500,
     message: (why: string) => `the write did not reach the disk and did not take effect: ${why}`,
   },
-  LINK_PROTOCOL: {
-    status: 400,
-    message: (why: string) => `the peer broke the link protocol: ${why}`,
-  },
-  LINK_VERSION: {
-    status: 426,
-    message: (theirs: string, ours: string) =>
-      `the peer speaks link protocol ${theirs}, this node ${ours}; upgrade the older one`,
-  },
-  LINK_GAP: {
-    status: 400,
-    message: (expected: number, got: number) =>
-      `frame ${got} came where ${expected} was due; the link starts over and loses nothing`,
-  },
-  LINK_TIMEOUT: {
-    status: 504,
-    message: (ms: number) => `the peer has been silent for ${ms} ms`,
-  },
-  LINK_CLOSED: {
-    status: 503,
-    message: (why: string) => `the link is closed: ${why}`,
-  },
-  LINK_REPLACED: {
-    status: 409,
-    message: (peer: string) => `another link with node '${peer}' takes the place of this one`,
-  },
-  LINK_UNTRUSTED: {
-    status: 403,
-    message: (why: string) =>
-      `the peer is not trusted: ${why}; give both nodes the same secret in their --secret-file`,
-  },
-  NODE_ID_FOREIGN: {
-    status: 403,
-    message: (id: string) =>
-      `the peer's token is not for a node called '${excerpt(id)}'; use its own, or add the id to the token's 'nodes'`,
-  },
-  NODE_SELF: {
-    status: 409,
-    message: (id: string) => `node '${id}' can't be its own peer; check --id, --leader and --peer`,
-  },
-  NODE_CLONED: {
-    status: 409,
-    message: (id: string, other: string | undefined) =>
-      `node '${id}' runs twice, maybe from a copied data directory` +
-      `${other === undefined ? '' : `: the other one is at ${excerpt(other)}`}; ` +
-      'start one of them with another --id and keep its --data',
-  },
-  NODE_REWOUND: {
-    status: 409,
-    message: () =>
-      "this node's disk was rewound or its clock put right, so it starts a new epoch; it will link again and repair",
-  },
-  PEER_UNKNOWN: {
-    status: 404,
-    message: (nodeId: string) =>
-      `no node '${excerpt(nodeId)}' was ever linked here; /_skerry/status lists those that were`,
-  },
-  PEER_LINKED: {
-    status: 409,
-    message: (nodeId: string) =>
-      `'${excerpt(nodeId)}' is linked at this moment; stop it, then forget it`,
-  },
-  PEERS_TOO_MANY: {
-    status: 503,
-    message: (most: number) =>
-      `${most} nodes are known already; forget those that won't come back, with 'skerry forget'`,
-  },
   COMMITS_TOO_MANY: {
     status: 503,
     message: (most: number) =>
@@ -356,12 +288,11 @@ const table = {
   ...commandErrors,
   ...clusterErrors,
   ...eventErrors,
-  ...findErrors,
-  ...leaderErrors,
   ...limitErrors,
-  ...liveErrors,
+  ...linkErrors,
   ...pivotErrors,
   ...redisErrors,
+  ...stateErrors,
 } as const
 
 type Table = typeof table
