@@ -1,6 +1,7 @@
 import { type Env, NS_PER_MS } from '../core/env.ts'
 import { skerryError } from '../core/errors.ts'
 import { Pledge } from '../core/pledge.ts'
+import { sleep } from '../core/sleep.ts'
 import { slotAssignerFor } from './ring/assigner.ts'
 import { EventStream } from './view/event-stream.ts'
 import { type ClusterEvent, errorEvent } from './view/events.ts'
@@ -164,7 +165,7 @@ export class Cluster extends EventStream<ClusterEvent> {
       return member.draining ? undefined : { members: [{ ...member, draining: true }] }
     })
     while (this.#state === 'started' && (await this.#holdsRights(id))) {
-      await this.#pause(this.#parts.options.leaseMs / POLLS_PER_LEASE)
+      await sleep(this.#parts.env, this.#parts.options.leaseMs / POLLS_PER_LEASE)
     }
     this.#assertStarted()
   }
@@ -398,10 +399,6 @@ export class Cluster extends EventStream<ClusterEvent> {
     if (this.#state === 'destroyed' || event.error.message === this.#lastError) return
     this.#lastError = event.error.message
     this.publish(event)
-  }
-
-  async #pause(delayMs: number): Promise<void> {
-    await new Promise<void>((resolve) => void this.#parts.env.setTimer(delayMs, resolve))
   }
 
   #assertNotDestroyed(): void {

@@ -1,5 +1,6 @@
 import { type Env, elapsedMs } from '../../core/env.ts'
 import { skerryError, SkerryError } from '../../core/errors.ts'
+import { sleep } from '../../core/sleep.ts'
 import { Pledge } from '../../core/pledge.ts'
 import { ForwardingRegistry } from '../registry/proxy.ts'
 import type { Registry } from '../registry/registry.ts'
@@ -98,7 +99,7 @@ export class SeveralRegistry extends ForwardingRegistry {
           await registry.close()
           if (isPermanent(error) || elapsedMs(this.#env) >= until) found.reject(error as Error)
         }
-        await new Promise<void>((resolve) => void this.#env.setTimer(PAUSE_MS, resolve))
+        await sleep(this.#env, PAUSE_MS)
       }
       found.reject(skerryError('CLUSTER_CLOSED'))
     }

@@ -1,6 +1,7 @@
 import { backoffSpanMs } from '../../core/backoff.ts'
 import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
+import { sleep } from '../../core/sleep.ts'
 import type { SlotAssigner } from '../ring/assigner.ts'
 import { eventsBetween } from './events.ts'
 import type { ClusterEvent } from './events.ts'
@@ -93,7 +94,9 @@ export class Replica {
         return true
       }
       attempts += answer === 'recovering' ? RECOVERY_COST : 1
-      await this.#pause(answer === 'recovering' ? ATTEMPTS_MAX : attempts)
+      const spanMs =
+        answer === 'recovering' ? BACKOFF_MAX_MS : backoffSpanMs(attempts, 1, BACKOFF_MAX_MS)
+      await sleep(this.#env, spanMs * this.#env.random())
     }
     throw skerryError('CLUSTER_CONTENDED', ATTEMPTS_MAX)
   }
@@ -177,10 +180,5 @@ export class Replica {
     for (const error of faults) {
       if (!before.has(error.message)) this.#onEvent({ type: 'error', nodeId: '', error })
     }
-  }
-
-  async #pause(attempts: number): Promise<void> {
-    const delayMs = backoffSpanMs(attempts, 1, BACKOFF_MAX_MS) * this.#env.random()
-    await new Promise<void>((resolve) => void this.#env.setTimer(delayMs, resolve))
   }
 }

@@ -1,5 +1,6 @@
 import { type Env, elapsedMs } from '../../core/env.ts'
 import { messageOf, skerryError } from '../../core/errors.ts'
+import { sleep } from '../../core/sleep.ts'
 import type { Registry, Right } from '../registry/registry.ts'
 
 /** Maximum length of a checkpoint's JSON, in characters. */
@@ -71,7 +72,7 @@ async function retried<T>(
     } catch (error) {
       if (elapsedMs(env) >= until) throw error
     }
-    await new Promise<void>((resolve) => void env.setTimer(RETRY_MS, resolve))
+    await sleep(env, RETRY_MS)
   }
 }
 

@@ -1,4 +1,5 @@
 import { type Env, elapsedMs } from '../../core/env.ts'
+import { sleep } from '../../core/sleep.ts'
 import type { Head, Registry } from '../registry/registry.ts'
 
 const RENEW_TIMEOUT_MS = 500
@@ -55,14 +56,10 @@ export class HeldKeys {
 
   /** Tries {@link read}, and keeps the known keys after a timeout or failure. */
   async renew(slots: readonly number[]): Promise<void> {
-    await new Promise<void>((resolve) => {
-      const cancel = this.#env.setTimer(RENEW_TIMEOUT_MS, resolve)
-      const done = (): void => {
-        cancel()
-        resolve()
-      }
-      this.read(slots).then(done, done)
-    })
+    const settled = new AbortController()
+    const end = (): void => settled.abort()
+    this.read(slots).then(end, end)
+    await sleep(this.#env, RENEW_TIMEOUT_MS, settled.signal)
   }
 
   /** Reloads the keys if the registry's key set may have changed. @returns true if they were reloaded */

@@ -1,5 +1,6 @@
 import { backoffMs } from '../../core/backoff.ts'
 import { messageOf, skerryError } from '../../core/errors.ts'
+import { sleep } from '../../core/sleep.ts'
 import type { Right } from '../registry/registry.ts'
 
 import { type CheckpointContext, checkpointOf, type JobCheckpoint } from './checkpoints.ts'
@@ -77,22 +78,11 @@ export class Jobs {
       } catch (error) {
         if (signal.aborted) return
         this.#worker.failed(skerryError('JOB_FAILED', key, messageOf(error)))
-        await this.#pause(backoffMs(failures, this.#worker.env.random()), signal)
+        const { env } = this.#worker
+        await sleep(env, backoffMs(failures, env.random()), signal)
       }
     }
     await aborted(signal)
-  }
-
-  #pause(delayMs: number, signal: AbortSignal): Promise<void> {
-    return new Promise((resolve) => {
-      const end = (): void => {
-        cancel()
-        signal.removeEventListener('abort', end)
-        resolve()
-      }
-      const cancel = this.#worker.env.setTimer(delayMs, end)
-      signal.addEventListener('abort', end)
-    })
   }
 }
 
