@@ -28,6 +28,11 @@ export async function* thinLinks(): AsyncGenerator<Row> {
     goal: { bound: '≤', value: 10 },
   }
   yield {
+    ...{ question: 'metered link at rest, its rollout watched', unit: 'MB a month' },
+    ours: (await watchedMonth()) / 1e6,
+    goal: { bound: '≤', value: 10 },
+  }
+  yield {
     ...{ question: 'thin link: 2,000 first prices behind old sales', entries: BACKLOG, unit: 's' },
     ours: await behindBacklog(),
     goal: { bound: '≤', value: 60 },
@@ -50,6 +55,14 @@ async function singleSale(compress: CompressMode): Promise<number> {
   }
   const [office] = line.sync('shop').status().traffic
   return office!.today.find(({ key }) => key === 'sales/**')!.sent / SINGLE_SALES
+}
+
+/** The first hours use up the budget of probes, which costs 0.1 MB once. */
+async function watchedMonth(): Promise<number> {
+  const line = await ThinLine.withSetting()
+  const ask = () => void line.sync('office').rollouts.all()
+  await line.monthAtRest(3, ask)
+  return line.monthAtRest(24, ask)
 }
 
 async function behindBacklog(): Promise<number> {

@@ -49,16 +49,7 @@ test('a metered link costs less than 10 MB a month at rest, and carries changes 
   expect((await line.arrival('shop', 'prices', 1)).seconds).toBeLessThan(1)
 })
 
-/** An office whose metered shop has applied a setting. */
-async function withSetting(): Promise<ThinLine> {
-  const line = await ThinLine.linked({ metered: true, keys: ['setting'] })
-  await line.store('office').write([{ path: 'setting', decide: () => '1' }])
-  await line.arrival('shop', 'setting', 1)
-  await line.sync('shop').rollouts.report('setting', {})
-  return line
-}
-
-/** Cuts the line without a sign, and returns the office's answer 30 s later. */
+/** Cuts the line without a sign, and returns the answer that the office has 30 s later. */
 async function askAfterCut(line: ThinLine) {
   line.network.block('shop', 'office')
   await line.world.run(25_000)
@@ -70,7 +61,7 @@ async function askAfterCut(line: ThinLine) {
 test.each([0, 60_000, 120_000, 180_000])(
   'one question shows a metered shop as away within 30 s, after hours at rest and %i ms',
   async (ms) => {
-    const line = await withSetting()
+    const line = await ThinLine.withSetting()
     await line.world.run(2 * 3_600_000 + ms)
     const away = { state: 'applied', linked: false, awaySinceMs: expect.any(Number) as number }
     expect(await askAfterCut(line)).toMatchObject([away])
@@ -78,7 +69,7 @@ test.each([0, 60_000, 120_000, 180_000])(
 )
 
 test('questions without end keep a metered link below 10 MB a month, and a new version is still watched', async () => {
-  const line = await withSetting()
+  const line = await ThinLine.withSetting()
   const ask = () => void line.sync('office').rollouts.all()
   await line.monthAtRest(3, ask)
   expect(await line.monthAtRest(4, ask)).toBeLessThan(10e6)
@@ -162,15 +153,21 @@ test('the traffic by key adds up to the bytes on the line, and outlives a restar
   expect(line.sync('shop').status().traffic).toEqual(traffic)
 })
 
-test('traffic is counted by day, and forgotten after 31 days', async () => {
+test('traffic is counted by key and day, and forgotten after 31 days', async () => {
   const { store, env } = await loopNode(new Loop(), 'office')
   const traffic = new Traffic(store, env)
   const count = traffic.counter('shop', ['**'])
-  count('sent', 5)
+  const entries = [{ path: 'sales/1', created: 1n, updated: 0n, origin: 'shop', data: '1' }]
+  count('sent', 2)
+  count('received', 3, { kind: 'changes', since: 0, upTo: 1, entries })
   env.stepClock(2 * 86_400_000)
   count('received', 7)
   await traffic.save()
   expect(traffic.status[0]?.days).toEqual([7, 0, 5])
+  expect(traffic.status[0]?.keys).toEqual([
+    { key: '(link)', days: [7, 0, 2] },
+    { key: 'sales/**', days: [0, 0, 3] },
+  ])
   env.stepClock(31 * 86_400_000)
   await traffic.save()
   expect([traffic.status, await store.notes('traffic/')]).toEqual([[], []])

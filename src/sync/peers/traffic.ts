@@ -25,14 +25,19 @@ export interface PeerTraffic {
   readonly today: readonly ({ readonly key: string } & Readonly<Record<Way, number>>)[]
   /** Both ways together on each of the last 31 days, today first. */
   readonly days: readonly number[]
+  /** The same days for each key. */
+  readonly keys: readonly { readonly key: string; readonly days: readonly number[] }[]
 }
+
+/** The bytes of one day by key, both ways together. */
+type DayTotals = readonly (readonly [key: string, bytes: number])[]
 
 interface Account {
   /** Days since 1970. */
   day: number
   today: ({ readonly key: string } & Record<Way, number>)[]
-  /** The sums of the days before, yesterday first. */
-  earlier: number[]
+  /** The days before today, yesterday first. */
+  past?: readonly DayTotals[]
 }
 
 /** Counts the cost of links by peer, key and day. A crash loses the counts since the last {@link Traffic.save}. */
@@ -73,7 +78,9 @@ export class Traffic {
     return [...this.#accounts.keys()].map((peer) => {
       const account = this.#accountOf(peer)
       const today = account.today.map((counts) => ({ ...counts }))
-      return { peer, today, days: [sumOf(account), ...account.earlier] }
+      const totals = totalsOf(account)
+      const days = totals.map((day) => day.reduce((sum, [, bytes]) => sum + bytes, 0))
+      return { peer, today, days, keys: byKey(totals) }
     })
   }
 
@@ -92,9 +99,9 @@ export class Traffic {
 
   #accountOf(peer: string): Account {
     const day = Math.floor(Number(this.#env.now() / NS_PER_MS) / DAY_MS)
-    const account = this.#accounts.get(peer) ?? { day, today: [], earlier: [] }
+    const account = this.#accounts.get(peer) ?? { day, today: [] }
     for (let passed = Math.min(day - account.day, DAYS_KEPT); passed > 0; passed--) {
-      account.earlier = [sumOf(account), ...account.earlier].slice(0, DAYS_KEPT - 1)
+      account.past = totalsOf(account).slice(0, DAYS_KEPT - 1)
       account.today = []
     }
     account.day = day
@@ -103,8 +110,20 @@ export class Traffic {
   }
 }
 
-function sumOf({ today }: Account): number {
-  return today.reduce((sum, { sent, received }) => sum + sent + received, 0)
+/** The totals of all days, today first. */
+function totalsOf({ today, past = [] }: Account): DayTotals[] {
+  return [today.map(({ key, sent, received }) => [key, sent + received] as const), ...past]
+}
+
+function byKey(totals: readonly DayTotals[]): PeerTraffic['keys'] {
+  const keys = new Map<string, number[]>()
+  for (const [day, counts] of totals.entries()) {
+    for (const [key, bytes] of counts) {
+      if (!keys.has(key)) keys.set(key, Array<number>(totals.length).fill(0))
+      keys.get(key)![day] = bytes
+    }
+  }
+  return [...keys].map(([key, days]) => ({ key, days }))
 }
 
 function countsOf(account: Account, key: string): Record<Way, number> {
