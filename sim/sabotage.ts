@@ -216,9 +216,9 @@ const lingering = replaced({
 })
 
 /** Links that take reports from the holder of a token as from a peer with all rights. */
-const gullible = withTokens(({ fleet }) => {
-  const receive = fleet.heard.bind(fleet)
-  fleet.heard = ({ peer }, reports) => receive({ peer, restricted: false } as Link, reports)
+const gullible = withTokens(({ fleet: { gossip } }) => {
+  const receive = gossip.heard.bind(gossip)
+  gossip.heard = ({ peer }, reports) => receive({ peer, restricted: false } as Link, reports)
 })
 
 const star = topologyScene('star')

@@ -155,7 +155,8 @@ export function repairStatus({ peer, session }: Link): RepairStatus {
 }
 
 export function linkStatus(link: Link, dialer: Dialer | undefined): LinkStatus {
-  const { session, peer, clockOffsetNs, bytesSent, bytesReceived } = link
+  const { session, peer, clockOffsetNs } = link
+  const { terms, compresses, bytesSent, bytesReceived } = link.wire
   const { keys = [], sent = [], taken = [], unsent = [] } = session?.sharing ?? {}
   return {
     peer: peer?.nodeId,
@@ -172,14 +173,14 @@ export function linkStatus(link: Link, dialer: Dialer | undefined): LinkStatus {
     repairing: session?.repairing,
     doubted: session?.doubted ?? [],
     clockOffsetMs: clockOffsetNs === undefined ? undefined : offsetMs(clockOffsetNs),
-    compressed: link.compresses,
-    metered: link.terms.metered,
-    first: link.terms.first,
+    compressed: compresses,
+    metered: terms.metered,
+    first: terms.first,
     bytesSent,
     bytesReceived,
     refused: session?.refused ?? { count: 0, named: [] },
-    unaccepted: session?.unaccepted ?? { count: 0, named: [] },
-    oversized: session?.waiting.oversized ?? { count: 0, named: [] },
-    unsupportedPaths: session?.waiting.unsupportedPaths ?? { count: 0, named: [] },
+    unaccepted: session?.reports.unaccepted ?? { count: 0, named: [] },
+    oversized: session?.carrier.oversized ?? { count: 0, named: [] },
+    unsupportedPaths: session?.carrier.unsupportedPaths ?? { count: 0, named: [] },
   }
 }

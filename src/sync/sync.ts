@@ -6,11 +6,10 @@ import type { CollectionRule } from '../store/collection-rule.ts'
 import type { StoredConflict } from '../store/store.ts'
 import { Addresses } from './addresses/addresses.ts'
 import { offsetMs, PeerClocks } from './clock/clocks.ts'
+import type { SyncEvent } from './event.ts'
 import { Collector } from './tombstones/collector.ts'
-import { Clones } from './fleet/clones.ts'
 import { Admission } from './fleet/admission.ts'
-import { CommitNodes } from './commits/commit-nodes.ts'
-import { Commits } from './commits/commits.ts'
+import { commitGroups, Commits } from './commits/commits.ts'
 import { type DialedNode, dialedNodes } from './addresses/dialed.ts'
 import { Dialer } from './link/dialer.ts'
 import { FirstSync } from './addresses/first-sync.ts'
@@ -44,12 +43,9 @@ import {
   type SyncStatus,
   waitingStatus,
 } from './status.ts'
-import { thinLinks } from './thin-links.ts'
 import type { Channel } from './protocol/transport.ts'
 import { SealedChannel } from './trust/channel.ts'
-import { asSkerryError } from './link/wire.ts'
-import { UnlinkedWaiters } from './link/unlinked.ts'
-import { Unsettled } from './link/unsettled.ts'
+import { asSkerryError, LONGEST_METERED_SILENCE_MS } from './link/wire.ts'
 import { WithheldCounts } from './tombstones/withheld-counts.ts'
 
 /**
@@ -65,14 +61,13 @@ export class Sync {
   readonly rollouts: Rollouts
   readonly #options: SyncOptions
   readonly #keys: readonly string[]
+  readonly #tombstoneTtlMs: number
   /** Every link, from its first frame on. */
   readonly #links = new Map<Link, Dialer | undefined>()
   /** Admitted links by peer id. */
   readonly #admitted = new Map<string, Link>()
   readonly #clocks: PeerClocks
   readonly #host: LinkHost
-  readonly #unsettled = new Unsettled()
-  readonly #unlinked = new UnlinkedWaiters()
   #unwatch: () => void = () => undefined
   readonly #known: KnownPeers
   readonly #addresses: Addresses
@@ -81,7 +76,6 @@ export class Sync {
   readonly #commits: Commits
   readonly #survey: LagSurvey
   readonly #forgetting: Forgetting
-  readonly #clones: Clones
   readonly #admission: Admission
   readonly #reporter: Reporter
   #conflicts = 0
@@ -92,54 +86,43 @@ export class Sync {
   constructor(options: SyncOptions) {
     this.#options = options
     this.#reporter = new Reporter(options.onEvent)
-    this.#clones = new Clones(options.env)
     this.#keys = options.keys ?? [EVERYTHING]
     this.#keys.forEach(assertKey)
+    this.#tombstoneTtlMs = options.tombstoneTtlMs ?? DEFAULT_TOMBSTONE_TTL_MS
     const { store, env } = options
     this.#epoch = store.epoch
     this.#known = new KnownPeers(store, this.#keys)
-    const session = (nodeId: string) => this.#admitted.get(nodeId)?.session
-    this.positions = new ReplicationPositions(store, this.#known, session)
+    const emit = (event: SyncEvent) => this.#reporter.tell(event)
+    const context = { store, env, known: this.#known, admitted: this.#admitted, emit }
+    this.positions = new ReplicationPositions(context)
     this.#survey = new LagSurvey(env, () => this.positions.all)
     this.#unlinkedPeers = options.unlinkedPeers ?? NO_UNLINKED_PEERS
     this.#addresses = new Addresses(store, env, this.#unlinkedPeers)
     this.firstSync = new FirstSync(store, this.#addresses, this.#admitted)
-    const nodes = { store, known: this.#known, admitted: this.#admitted }
-    const lag = (peer: KnownPeer) => this.#lagOf(peer)
-    this.fleet = new Fleet({ ...nodes, env, about: options.about, lag })
-    const { fleet } = this
-    this.rollouts = new Rollouts({ ...nodes, env, fleet, positions: this.positions })
-    this.#forgetting = new Forgetting({ ...nodes, fleet, unlinked: this.#unlinkedPeers })
-    this.leadership = new Leadership({
-      ...nodes,
-      trust: { sealed: options.secrets !== undefined, tokenHosts: options.tokenHosts },
-      tell: (event) => this.#reporter.tell(event),
-    })
-    this.#admission = new Admission({
-      ...{ nodeId: store.nodeId, admitted: this.#admitted, unsettled: this.#unsettled },
-      ...{ clones: this.#clones, tell: (event) => this.#reporter.tell(event) },
-      isUp: (link) => this.#links.has(link),
-      url: (link) => this.#links.get(link)?.url,
-      begin: (nodeId) => this.positions.begin(nodeId),
-    })
-    this.#clocks = new PeerClocks(options, (event) => this.#reporter.tell(event))
+    this.fleet = new Fleet(context, options.about, (peer) => this.#lagOf(peer))
+    this.rollouts = new Rollouts(context, this.fleet, this.positions)
+    this.#forgetting = new Forgetting(context, this.fleet.gossip, this.#unlinkedPeers)
+    const { secrets, tokenHosts, collectIntervalMs = DEFAULT_COLLECT_INTERVAL_MS } = options
+    this.leadership = new Leadership(context, { sealed: secrets !== undefined, tokenHosts })
+    this.#admission = new Admission(context, this.#links)
+    this.#clocks = new PeerClocks(options, emit)
     this.#commits = new Commits(env, (...asked) => this.#has(...asked))
-    this.#collector = new Collector({
-      store,
-      env,
-      intervalMs: options.collectIntervalMs ?? DEFAULT_COLLECT_INTERVAL_MS,
-      rule: () => this.#collectionRule(),
-    })
+    this.#collector = new Collector(store, env, collectIntervalMs, () => this.#collectionRule())
     this.#host = this.#linkHost()
     for (const node of dialedNodes(options, this.#keys)) this.#addDialer(node)
   }
 
   #linkHost(): LinkHost {
     const options = this.#options
-    const { store, env } = options
+    const { store, env, zlib, compress = 'auto', metered = false, first = [], leader } = options
     return {
-      ...{ store, env, traffic: this.fleet.traffic },
-      ...thinLinks(options),
+      ...{ store, env, zlib, traffic: this.fleet.traffic },
+      mayPingRarely: this.#tombstoneTtlMs >= 2 * LONGEST_METERED_SILENCE_MS,
+      wishes: (leads) => ({
+        compress: zlib === undefined ? 'never' : compress,
+        metered: metered && (leads || leader === undefined),
+        first,
+      }),
       partials: new Partials(env.hash),
       partsFrom: options.partsFrom ?? DEFAULT_PARTS_FROM,
       offer: offerToOthers(this.#keys, options.directions),
@@ -151,7 +134,7 @@ export class Sync {
       opened: (link) => this.#opened(link),
       forget: (link, nodes) => this.#forgetting.heard(link, nodes),
       reports: options.about !== undefined,
-      reported: (link, reports) => this.fleet.heard(link, reports),
+      reported: (link, reports) => this.fleet.gossip.heard(link, reports),
       applied: (link, receipts) => this.rollouts.heard(link, receipts),
       relocated: (link, message) => this.leadership.heard(link, message),
       precedence: new Precedence(
@@ -173,7 +156,7 @@ export class Sync {
     this.#unwatch = this.#options.store.watch(() => {
       // A new epoch may also begin outside a link.
       this.#renewed()
-      for (const link of this.#admitted.values()) link.wake()
+      for (const link of this.#admitted.values()) link.session?.wake()
     })
     this.#addresses.start()
     this.#collector.start()
@@ -206,9 +189,7 @@ export class Sync {
       ...this.leadership.status,
       collection: { collected, lastError },
       withheld: withheldCount,
-      clones: this.#clones.status(
-        [...this.#admitted.values()].map((link) => this.#admission.claimOf(link)),
-      ),
+      clones: this.#admission.clones,
       conflicts: this.#conflicts,
       waitingCommits: this.#commits.waiting,
     }
@@ -263,10 +244,10 @@ export class Sync {
     await this.#addresses.load()
     const release = this.#commits.reserve(asked.from?.caller)
     const wait: CommitPlace['wait'] = async (changes) => {
-      const nodes = new CommitNodes(this.#options.store, this.#known, this.#addresses.unreached)
-      const { seq } = this.#options.store
-      for (const link of this.#admitted.values()) link.session?.ask(seq)
-      const commitment = await this.#commits.wait(asked, nodes.groups(changes))
+      const { store } = this.#options
+      const groups = commitGroups(changes, store, this.#known, this.#addresses.unreached)
+      for (const link of this.#admitted.values()) link.session?.ask(store.seq)
+      const commitment = await this.#commits.wait(asked, groups)
       release()
       return commitment
     }
@@ -289,8 +270,7 @@ export class Sync {
     await this.#known.load()
     await this.#unlinkedPeers.load()
     await this.#addresses.load()
-    const ttlMs = this.#options.tombstoneTtlMs ?? DEFAULT_TOMBSTONE_TTL_MS
-    const expired = this.#options.store.time() - BigInt(ttlMs) * NS_PER_MS
+    const expired = this.#options.store.time() - BigInt(this.#tombstoneTtlMs) * NS_PER_MS
     const peers = this.#unlinkedPeers
     const others = { waitFor: peers.waitFor(expired), linked: peers.any }
     const rule = this.#known.rule(expired, this.#addresses.nodes, others)
@@ -316,10 +296,8 @@ export class Sync {
         this.#links.set(link, dialer)
         return link
       },
-      whenUnlinked: (nodeId: string, callback: () => void) => {
-        if (this.#admitted.has(nodeId)) this.#unlinked.add(nodeId, callback)
-        else callback()
-      },
+      whenUnlinked: (nodeId: string, callback: () => void) =>
+        this.#admission.whenUnlinked(nodeId, callback),
       unreached: (dialer: Dialer, reason: string) => {
         if (!this.#addresses.isOwn(dialer))
           this.#reporter.tell({ type: 'unreached', url: dialer.url, reason })
@@ -361,7 +339,7 @@ export class Sync {
   /** Admits and records a peer, unless it is a clone or the link is a duplicate. */
   async #admit(link: Link, hello: Hello): Promise<KnownPeer | undefined> {
     await this.fleet.load()
-    await this.#admission.takePlace(link, hello)
+    await this.#admission.takePlace(link, hello, () => this.positions.begin(hello.nodeId))
     this.#clocks.note(link)
     // Record only the shared keys, so that nothing waits for acknowledgements of others.
     const sharing = link.sharing(hello)
@@ -396,7 +374,7 @@ export class Sync {
     const peer = link.peer!.nodeId
     const dialer = this.#links.get(link)
     dialer?.opened()
-    this.fleet.changed()
+    this.fleet.gossip.changed()
     link.session!.forget(this.#known.forgotten)
     this.leadership.opened(link)
     this.rollouts.opened(link).catch((error: unknown) => link.close(asSkerryError(error)))
@@ -409,7 +387,7 @@ export class Sync {
     const dialer = this.#links.get(link)
     this.#links.delete(link)
     const nodeId = link.peer?.nodeId
-    if (nodeId !== undefined) this.#unsettled.add(nodeId, link)
+    if (nodeId !== undefined) this.#admission.awaitMerges(nodeId, link)
     if (nodeId !== undefined && this.#admitted.get(nodeId) === link) {
       this.positions.end(nodeId, link.peer!.epoch, link.session)
       this.#admitted.delete(nodeId)
@@ -417,7 +395,7 @@ export class Sync {
       if (link.session?.open === true) {
         this.#reporter.tell({ type: 'unlinked', peer: nodeId, url: dialer?.url, reason: error })
       }
-      this.#unlinked.call(nodeId)
+      this.#admission.unlinked(nodeId)
     }
     dialer?.ended(error)
   }

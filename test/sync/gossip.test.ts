@@ -1,17 +1,21 @@
 import { expect, test } from 'vitest'
+import { LocalStore } from '../../src/store/local.ts'
+import { MemoryEngine } from '../../src/store/memory.ts'
 import { Gossip } from '../../src/sync/fleet/gossip.ts'
 import type { Link } from '../../src/sync/link/link.ts'
+import { KnownPeers } from '../../src/sync/peers/known.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
 
-test('one shop can not report for another', () => {
-  const gossip = new Gossip({
-    env: new VirtualEnv(1),
-    nodeId: 'office',
-    about: () => ({}) as never,
-    peers: () => [],
-    links: () => [],
-    forgotten: () => undefined,
-  })
+test('one shop can not report for another', async () => {
+  const env = new VirtualEnv(1)
+  const store = await LocalStore.open(new MemoryEngine(), env, { nodeId: 'office' })
+  const known = new KnownPeers(store, [])
+  const context = { store, env, known, admitted: new Map(), emit: () => undefined }
+  const gossip = new Gossip(
+    context,
+    () => ({ version: '1' }),
+    () => [],
+  )
   const link = { peer: { nodeId: 'shop1' }, restricted: true } as Link
   const report = (id: string) => JSON.stringify({ id, madeMs: 1, peers: [] })
   gossip.heard(link, [report('shop1'), report('shop2')])

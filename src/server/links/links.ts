@@ -71,7 +71,7 @@ export class Links {
 
   /** Signals that this node's fleet report has changed. */
   tell(): void {
-    if (this.#running) this.#sync.fleet.changed()
+    if (this.#running) this.#sync.fleet.gossip.changed()
   }
 
   /** Signals that somebody is reading the fleet status; see `Fleet.look`. */

@@ -1,6 +1,9 @@
 import { type CommitAsked, type Commitment, neededFor } from '../../core/commitment.ts'
 import type { CancelTimer, Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
+import { matches } from '../../core/path.ts'
+import type { Store } from '../../store/store.ts'
+import type { KnownPeers } from '../peers/known.ts'
 
 /** The most writes that wait for other nodes at the same time. */
 export const MAX_WAITING_COMMITS = 10_000
@@ -140,6 +143,29 @@ export class Commits {
     const committed = [...nodes].filter((node) => !missing.has(node))
     waiting.resolve({ reached: isReached(waiting), committed, missing: [...missing] })
   }
+}
+
+/**
+ * Groups a write's changes by the nodes that count towards its commit level: this one, and the peers that share the path.
+ * @param unreached addresses that were never reached; they count for every path
+ */
+export function commitGroups(
+  changes: ReadonlyMap<string, number>,
+  { durable, nodeId }: Pick<Store, 'durable' | 'nodeId'>,
+  { sharing }: Pick<KnownPeers, 'sharing'>,
+  unreached: readonly string[],
+): CommitGroup[] {
+  const always = durable ? [nodeId, ...unreached] : unreached
+  const groups = new Map<string, { nodes: readonly string[]; changes: Map<string, number> }>()
+  for (const [path, seq] of changes) {
+    const peers = sharing.filter(({ keys }) => keys.some((key) => matches(key, path)))
+    const nodes = [...always, ...peers.map((peer) => peer.nodeId)]
+    const name = nodes.join('\n')
+    const group = groups.get(name)
+    if (group === undefined) groups.set(name, { nodes, changes: new Map([[path, seq]]) })
+    else group.changes.set(path, seq)
+  }
+  return [...groups.values()]
 }
 
 function counted(group: CommitGroup): Counted {

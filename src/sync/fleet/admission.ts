@@ -1,35 +1,38 @@
 import { skerryError } from '../../core/errors.ts'
-import type { SyncEvent } from '../event.ts'
+import type { SyncContext } from '../link/context.ts'
+import type { Dialer } from '../link/dialer.ts'
 import type { Link } from '../link/link.ts'
-import type { Unsettled } from '../link/unsettled.ts'
 import { PING_INTERVAL_MS } from '../link/wire.ts'
 import type { Hello } from '../protocol/messages.ts'
-import type { Claim, Clones } from './clones.ts'
+import { type Claim, Clones, type CloneStatus } from './clones.ts'
 
 /** An old link has this long to show that its peer is still there, before a newcomer takes its place. */
 const PROBE_MS = 2_000
 
-interface AdmissionParts {
-  readonly nodeId: string
-  /** Admitted links by peer id. */
-  readonly admitted: Map<string, Link>
-  readonly unsettled: Unsettled
-  readonly clones: Clones
-  readonly tell: (event: SyncEvent) => void
-  /** False once the link has ended. */
-  readonly isUp: (link: Link) => boolean
-  /** The address that this node dialed; undefined if the peer opened the link. */
-  readonly url: (link: Link) => string | undefined
-  /** Called when a peer's link is admitted. */
-  readonly begin: (nodeId: string) => void
-}
-
 /** Keeps one link with each peer: decides which one stays if there are several. */
 export class Admission {
-  readonly #parts: AdmissionParts
+  readonly #context: SyncContext
+  readonly #admitted: Map<string, Link>
+  readonly #links: ReadonlyMap<Link, Dialer | undefined>
+  readonly #clones: Clones
+  /** Running merges of ended links, by peer id. */
+  readonly #merging = new Map<string, Promise<void>>()
+  /** Callbacks that wait for the end of a peer's link, by peer id. */
+  readonly #waiters = new Map<string, (() => void)[]>()
 
-  constructor(parts: AdmissionParts) {
-    this.#parts = parts
+  /** @param links all links that have not ended, each with its dialer */
+  constructor(
+    context: SyncContext & { readonly admitted: Map<string, Link> },
+    links: ReadonlyMap<Link, Dialer | undefined>,
+  ) {
+    this.#context = context
+    this.#admitted = context.admitted
+    this.#links = links
+    this.#clones = new Clones(context.env)
+  }
+
+  get clones(): CloneStatus[] {
+    return this.#clones.status([...this.#admitted.values()].map((link) => this.#claimOf(link)))
   }
 
   /**
@@ -38,53 +41,75 @@ export class Admission {
    */
   assertFirst(link: Link): void {
     const { nodeId, run } = link.peer!
-    const old = this.#parts.admitted.get(nodeId)
+    const old = this.#admitted.get(nodeId)
     if (!link.dialed || old?.dialed !== true || old.peer?.run !== run) return
-    if (old.silentMs < PING_INTERVAL_MS + PROBE_MS) throw skerryError('LINK_REPLACED', nodeId)
+    if (old.wire.silentMs < PING_INTERVAL_MS + PROBE_MS) throw skerryError('LINK_REPLACED', nodeId)
   }
 
   /** Admits a link and closes the peer's previous one, or throws if that one stays. */
-  async takePlace(link: Link, hello: Hello): Promise<void> {
+  async takePlace(link: Link, hello: Hello, onAdmitted: () => void): Promise<void> {
     for (;;) {
       // Wait for the old link's merges before the new one compares or resumes: changes from a peer are never streamed
       // back to it.
-      await this.#parts.unsettled.of(hello.nodeId)
-      const old = this.#parts.admitted.get(hello.nodeId)
+      await this.#merging.get(hello.nodeId)
+      const old = this.#admitted.get(hello.nodeId)
       if (old === undefined) {
-        if (this.#parts.unsettled.has(hello.nodeId)) continue
+        if (this.#merging.has(hello.nodeId)) continue
         break
       }
-      if (old.peer?.run !== hello.run && (await old.probe(PROBE_MS))) {
+      if (old.peer?.run !== hello.run && (await old.wire.probe(PROBE_MS))) {
         this.#refuseClone(old, link)
-        throw skerryError('NODE_CLONED', hello.nodeId, this.claimOf(old).address)
+        throw skerryError('NODE_CLONED', hello.nodeId, this.#claimOf(old).address)
       }
       if (this.#keepsOld(old, link, hello)) throw skerryError('LINK_REPLACED', hello.nodeId)
       old.close(skerryError('LINK_REPLACED', hello.nodeId))
     }
-    if (!this.#parts.isUp(link)) throw skerryError('LINK_CLOSED', 'it ended while it was let in')
-    this.#parts.admitted.set(hello.nodeId, link)
-    this.#parts.clones.admit(this.claimOf(link))
-    this.#parts.begin(hello.nodeId)
+    if (!this.#links.has(link)) throw skerryError('LINK_CLOSED', 'it ended while it was let in')
+    this.#admitted.set(hello.nodeId, link)
+    this.#clones.admit(this.#claimOf(link))
+    onAdmitted()
+  }
+
+  /** Makes the peer's next link wait for the merges of an ended one. */
+  awaitMerges(nodeId: string, link: Link): void {
+    const before = this.#merging.get(nodeId)
+    const settled = Promise.all([before, link.session?.settled()]).then(() => {
+      if (this.#merging.get(nodeId) === settled) this.#merging.delete(nodeId)
+    })
+    this.#merging.set(nodeId, settled)
+  }
+
+  /** Calls back once the peer has no admitted link, possibly at once. */
+  whenUnlinked(nodeId: string, callback: () => void): void {
+    if (!this.#admitted.has(nodeId)) return callback()
+    this.#waiters.set(nodeId, [...(this.#waiters.get(nodeId) ?? []), callback])
+  }
+
+  /** Runs the callbacks that wait for the end of a peer's link. */
+  unlinked(nodeId: string): void {
+    const waiters = this.#waiters.get(nodeId) ?? []
+    this.#waiters.delete(nodeId)
+    for (const callback of waiters) callback()
   }
 
   /** Two nodes that dial each other keep the link that the lower id opened; both decide alike. */
   #keepsOld(old: Link, link: Link, hello: Hello): boolean {
     if (old.peer?.run !== hello.run || old.dialed === link.dialed) return false
-    const mineIsLower = this.#parts.nodeId < hello.nodeId
+    const mineIsLower = this.#context.store.nodeId < hello.nodeId
     return old.dialed === mineIsLower
   }
 
   /** Records a refused clone. It keeps dialing, so it is reported only once. */
   #refuseClone(old: Link, link: Link): void {
-    const claims = [old, link].map((each) => this.claimOf(each))
-    if (!this.#parts.clones.refuse(claims[1]!)) return
+    const claims = [old, link].map((each) => this.#claimOf(each))
+    if (!this.#clones.refuse(claims[1]!)) return
     const addresses = claims.flatMap(({ address }) => address ?? [])
-    this.#parts.tell({ type: 'cloned', peer: claims[0]!.peer, addresses })
+    this.#context.emit({ type: 'cloned', peer: claims[0]!.peer, addresses })
   }
 
   /** The node at the other end of a link that has introduced itself, and its address. */
-  claimOf(link: Link): Claim {
+  #claimOf(link: Link): Claim {
     const { nodeId: peer, run } = link.peer!
-    return { peer, run, address: this.#parts.url(link) ?? link.remoteAddress }
+    return { peer, run, address: this.#links.get(link)?.url ?? link.remoteAddress }
   }
 }

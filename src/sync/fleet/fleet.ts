@@ -1,15 +1,15 @@
 import { untilDone } from '../../core/once.ts'
-import { type CancelTimer, type Env, NS_PER_MS } from '../../core/env.ts'
+import { type CancelTimer, NS_PER_MS } from '../../core/env.ts'
 import type { SkerryError } from '../../core/errors.ts'
 import { type NodeReport, type PeerReport, readReport } from '../../core/fleet/report.ts'
-import type { Store } from '../../store/store.ts'
 import { offsetMs } from '../clock/clocks.ts'
 import { type Departure, Departures } from '../peers/departures.ts'
 import { Gossip, type OwnFacts } from './gossip.ts'
 import { LinkQuality } from './link-quality.ts'
-import type { KnownPeer, KnownPeers } from '../peers/known.ts'
+import type { KnownPeer } from '../peers/known.ts'
 import type { KeyLag } from '../peers/lag.ts'
 import { Traffic } from '../peers/traffic.ts'
+import type { SyncContext } from '../link/context.ts'
 import type { Link } from '../link/link.ts'
 
 /** Interval of saving that links are up, which dates their end after a power cut. */
@@ -25,66 +25,58 @@ const DISK_STATES: ReadonlyMap<string, 'full' | 'failed'> = new Map([
   ['SKERRY_STORE_FAILED', 'failed'],
 ])
 
-export interface FleetHost {
-  readonly store: Store
-  readonly env: Env
-  readonly about: (() => OwnFacts) | undefined
-  readonly known: KnownPeers
-  /** Admitted links by peer id. */
-  readonly admitted: ReadonlyMap<string, Link>
-  lag(peer: KnownPeer): readonly KeyLag[]
-}
-
 /** This node's view of all nodes: their health, their links, and the last known state of those away. */
 export class Fleet {
   readonly quality: LinkQuality
   readonly traffic: Traffic
-  readonly #host: FleetHost
+  readonly gossip: Gossip
+  readonly #context: SyncContext
+  /** False if this node neither sends nor keeps reports. */
+  readonly #isReporting: boolean
+  readonly #lagOf: (peer: KnownPeer) => readonly KeyLag[]
   readonly #departures: Departures
-  readonly #gossip: Gossip
   #cancel: CancelTimer = () => undefined
 
-  constructor(host: FleetHost) {
-    this.#host = host
-    this.quality = new LinkQuality(host.env)
-    this.traffic = new Traffic(host.store, host.env)
-    this.#departures = new Departures(host.store)
-    const { env, store, about, known, admitted } = host
-    this.#gossip = new Gossip({
-      ...{ env, nodeId: store.nodeId, about },
-      peers: () => this.#peers,
-      links: () => admitted.values(),
-      forgotten: (nodeId) => {
-        const peer = known.get(nodeId)
-        return peer?.forgotten === true ? peer.since : undefined
-      },
-    })
+  /** @param about supplies this node's report; undefined turns reports off */
+  constructor(
+    context: SyncContext,
+    about: (() => OwnFacts) | undefined,
+    lagOf: (peer: KnownPeer) => readonly KeyLag[],
+  ) {
+    const { store, env } = context
+    this.#context = context
+    this.#isReporting = about !== undefined
+    this.#lagOf = lagOf
+    this.quality = new LinkQuality(env)
+    this.traffic = new Traffic(store, env)
+    this.#departures = new Departures(store)
+    this.gossip = new Gossip(context, about, () => this.#peers)
   }
 
   /** Loads the saved state; does nothing after the first success. */
   readonly load = untilDone(() => this.#load())
 
   start(): void {
-    this.#gossip.start()
+    this.gossip.start()
     this.#noteLinkedLater()
   }
 
   async stop(): Promise<void> {
-    this.#gossip.stop()
+    this.gossip.stop()
     this.#cancel()
     await this.#noteLinked()
   }
 
   /** The nodes' reports, this node's first; empty if reporting is off. */
   get reports(): readonly NodeReport[] {
-    const [own, ...others] = this.#gossip.reports
+    const [own, ...others] = this.gossip.reports
     if (own === undefined) return []
     return [{ ...own, peers: own.peers.map((peer) => this.#answering(peer)) }, ...others]
   }
 
   /** Pings quiet peers, to freshen the status. */
   look(): void {
-    for (const link of this.#host.admitted.values()) link.look()
+    for (const link of this.#context.admitted.values()) link.wire.look()
   }
 
   /** Shows an unresponsive peer as unlinked, long before its link times out. */
@@ -95,36 +87,23 @@ export class Fleet {
 
   /** The last sign of life of a linked peer with an overdue pong, in Unix milliseconds; undefined for other nodes. */
   silentSinceMs(nodeId: string): number | undefined {
-    const link = this.#host.admitted.get(nodeId)
-    if (link === undefined || link.unansweredMs < UNANSWERED_MS) return undefined
-    return Math.round(Number(this.#host.env.now() / NS_PER_MS) - link.silentMs)
-  }
-
-  /** True if a report of the node is known. */
-  has(nodeId: string): boolean {
-    return this.#gossip.textOf(nodeId) !== undefined
+    const link = this.#context.admitted.get(nodeId)
+    if (link === undefined || link.wire.unansweredMs < UNANSWERED_MS) return undefined
+    return Math.round(Number(this.#context.env.now() / NS_PER_MS) - link.wire.silentMs)
   }
 
   /** Notes which linked peers are late, now that the lag was counted. */
   noteLag(): void {
-    const { known, admitted } = this.#host
+    const { known, admitted } = this.#context
     for (const peer of known.all) {
-      if (admitted.has(peer.nodeId)) this.quality.noteLag(peer.nodeId, this.#host.lag(peer))
+      if (admitted.has(peer.nodeId)) this.quality.noteLag(peer.nodeId, this.#lagOf(peer))
     }
   }
 
-  /** Schedules gossip after a change of this node's state. */
-  changed(): void {
-    this.#gossip.changed()
-  }
-
-  /** Receives node reports from a peer. */
-  heard(link: Link, reports: readonly string[]): void {
-    this.#gossip.heard(link, reports)
-  }
-
   get #peers(): readonly PeerReport[] {
-    return this.#host.known.all.filter(({ forgotten }) => !forgotten).map((peer) => this.#of(peer))
+    return this.#context.known.all
+      .filter(({ forgotten }) => !forgotten)
+      .map((peer) => this.#of(peer))
   }
 
   /** The end of the last link with a node, in Unix milliseconds; undefined if unknown. */
@@ -138,13 +117,13 @@ export class Fleet {
    */
   ended({ peer, clockOffsetNs }: Link, error: SkerryError): void {
     this.quality.noteEnd(peer!.nodeId, error)
-    if (this.#host.about === undefined) return
+    if (!this.#isReporting) return
     const disk = DISK_STATES.get((error.cause as Partial<SkerryError> | undefined)?.code ?? '')
-    if (disk !== undefined) this.#gossip.diskRefuses(peer!.nodeId, disk)
-    this.changed()
-    const report = this.#gossip.textOf(peer!.nodeId)
+    if (disk !== undefined) this.gossip.diskRefuses(peer!.nodeId, disk)
+    this.gossip.changed()
+    const report = this.gossip.textOf(peer!.nodeId)
     const noted = this.#departures.note(peer!.nodeId, {
-      ended: this.#host.env.now(),
+      ended: this.#context.env.now(),
       replacedBy: undefined,
       ...(clockOffsetNs !== undefined && { clockOffset: clockOffsetNs }),
       ...(report !== undefined && { report }),
@@ -155,48 +134,47 @@ export class Fleet {
 
   /** Records that another node took over a node's address. */
   async replaced(nodeId: string, replacedBy: string): Promise<void> {
-    const { store, about } = this.#host
-    if (about !== undefined && nodeId !== store.nodeId)
+    if (this.#isReporting && nodeId !== this.#context.store.nodeId)
       await this.#departures.note(nodeId, { replacedBy })
   }
 
   #noteLinkedLater(): void {
-    if (this.#host.about === undefined) return
-    this.#cancel = this.#host.env.setTimer(NOTE_LINKED_MS, () => {
+    if (!this.#isReporting) return
+    this.#cancel = this.#context.env.setTimer(NOTE_LINKED_MS, () => {
       void this.#noteLinked()
       this.#noteLinkedLater()
     })
   }
 
   async #noteLinked(): Promise<void> {
-    const { about, admitted, env } = this.#host
-    if (about === undefined) return
+    const { admitted, env } = this.#context
+    if (!this.#isReporting) return
     const noted = admitted.size > 0 ? [this.#departures.noteLinked(env.now())] : []
     // A disk failure is reported elsewhere.
     await Promise.allSettled([...noted, this.traffic.save()])
   }
 
   async #load(): Promise<void> {
-    const { known } = this.#host
+    const { known } = this.#context
     await known.load()
-    if (this.#host.about !== undefined) await this.traffic.load()
+    if (this.#isReporting) await this.traffic.load()
     await this.#departures.load((nodeId) => known.get(nodeId)?.forgotten === false)
     const peers = known.all.filter(({ forgotten }) => !forgotten)
     await this.#departures.endAll(peers.map(({ nodeId, since }) => [nodeId, since]))
     for (const [, { report: text }] of this.#departures.all) {
       const report = text === undefined ? undefined : readReport(text)
-      if (report !== undefined) this.#gossip.keep({ report, text: text! })
+      if (report !== undefined) this.gossip.keep({ report, text: text! })
     }
   }
 
   #of(peer: KnownPeer): PeerReport {
     const { nodeId: id, durable } = peer
-    const link = this.#host.admitted.get(id)
+    const link = this.#context.admitted.get(id)
     const departure = this.#departures.get(id)
     return {
       ...{ id, durable, linked: link !== undefined },
       ...(link === undefined ? awayOf(departure) : linkedOf(link, peer, departure)),
-      ...this.#behind(this.#host.lag(peer)),
+      ...this.#behind(this.#lagOf(peer)),
     }
   }
 
@@ -205,7 +183,7 @@ export class Fleet {
     const more = lag.some((one) => one.more)
     if (missing === 0) return more ? { missing, more } : { missing }
     const seconds = Math.max(...lag.map((one) => one.seconds))
-    const behindSinceMs = Math.round(Number(this.#host.env.now() / NS_PER_MS) - seconds * 1000)
+    const behindSinceMs = Math.round(Number(this.#context.env.now() / NS_PER_MS) - seconds * 1000)
     return { missing, behindSinceMs, ...(more && { more }) }
   }
 }

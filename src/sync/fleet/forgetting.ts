@@ -1,38 +1,32 @@
 import { NODE_ID } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
-import type { Store } from '../../store/store.ts'
-import type { Fleet } from './fleet.ts'
-import type { KnownPeers } from '../peers/known.ts'
+import type { Gossip } from './gossip.ts'
+import type { SyncContext } from '../link/context.ts'
 import type { Link } from '../link/link.ts'
 import type { Forget } from '../protocol/messages.ts'
 import type { UnlinkedPeers } from '../peers/unlinked.ts'
 import { asSkerryError } from '../link/wire.ts'
 
-export interface ForgettingHost {
-  readonly store: Store
-  readonly known: KnownPeers
-  readonly unlinked: UnlinkedPeers
-  /** Admitted links by peer id. */
-  readonly admitted: ReadonlyMap<string, Link>
-  readonly fleet: Fleet
-}
-
 /** Forgets nodes that an operator has declared gone, and spreads that to all peers. */
 export class Forgetting {
-  readonly #host: ForgettingHost
+  readonly #context: SyncContext
+  readonly #gossip: Gossip
+  readonly #unlinked: UnlinkedPeers
 
-  constructor(host: ForgettingHost) {
-    this.#host = host
+  constructor(context: SyncContext, gossip: Gossip, unlinked: UnlinkedPeers) {
+    this.#context = context
+    this.#gossip = gossip
+    this.#unlinked = unlinked
   }
 
   /** @throws SKERRY_PEER_UNKNOWN, SKERRY_PEER_LINKED; see `Sync.forget` */
   async forget(nodeId: string): Promise<void> {
-    const { store, known, unlinked, admitted } = this.#host
-    if (await unlinked.drop(nodeId)) return
+    const { store, known, admitted } = this.#context
+    if (await this.#unlinked.drop(nodeId)) return
     await known.load()
     if (admitted.has(nodeId)) throw skerryError('PEER_LINKED', nodeId)
     const peer = known.get(nodeId)
-    if (peer === undefined && !this.#host.fleet.has(nodeId)) {
+    if (peer === undefined && this.#gossip.textOf(nodeId) === undefined) {
       throw skerryError('PEER_UNKNOWN', nodeId)
     }
     const now = store.time()
@@ -42,7 +36,7 @@ export class Forgetting {
 
   /** Applies a peer's list of forgotten nodes, and forwards the new ones. */
   heard(link: Link, nodes: Forget['nodes']): void {
-    const { store, known, admitted } = this.#host
+    const { store, known, admitted } = this.#context
     const news = async (): Promise<void> => {
       for (const [nodeId, since] of nodes) {
         const here = nodeId === store.nodeId || admitted.has(nodeId)
@@ -54,7 +48,7 @@ export class Forgetting {
   }
 
   #broadcast(nodes: Forget['nodes']): void {
-    for (const link of this.#host.admitted.values()) link.session?.forget(nodes)
-    this.#host.fleet.changed()
+    for (const link of this.#context.admitted.values()) link.session?.forget(nodes)
+    this.#gossip.changed()
   }
 }

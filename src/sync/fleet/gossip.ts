@@ -1,6 +1,6 @@
-import type { CancelTimer, Env } from '../../core/env.ts'
-import { NS_PER_MS } from '../../core/env.ts'
+import { type CancelTimer, NS_PER_MS } from '../../core/env.ts'
 import { type NodeReport, type PeerReport, readReport } from '../../core/fleet/report.ts'
+import type { SyncContext } from '../link/context.ts'
 import type { Link } from '../link/link.ts'
 
 /** The most nodes whose reports are kept. */
@@ -30,19 +30,6 @@ const TOLD_LAG_MS = 10_000
 /** A node's report of itself, without its links. */
 export type OwnFacts = Omit<NodeReport, 'id' | 'madeMs' | 'peers'>
 
-export interface GossipHost {
-  readonly env: Env
-  readonly nodeId: string
-  /** Supplies this node's report; undefined turns gossip off. */
-  readonly about: (() => OwnFacts) | undefined
-  /** The known peers, except forgotten ones. */
-  peers(): readonly PeerReport[]
-  /** The admitted links. */
-  links(): Iterable<Link>
-  /** The time at which a node was forgotten, in nanoseconds; undefined if it was not. */
-  forgotten(nodeId: string): bigint | undefined
-}
-
 /** A report with its wire text. */
 interface EncodedReport {
   readonly report: NodeReport
@@ -54,7 +41,9 @@ interface EncodedReport {
  * are sent, and only to peers that accept them.
  */
 export class Gossip {
-  readonly #host: GossipHost
+  readonly #context: SyncContext
+  readonly #about: (() => OwnFacts) | undefined
+  readonly #peers: () => readonly PeerReport[]
   readonly #reports = new Map<string, EncodedReport>()
   /** The times of the reports that each link's peer has, by node id. */
   readonly #had = new WeakMap<Link, Map<string, number>>()
@@ -68,13 +57,23 @@ export class Gossip {
   /** Earliest monotonic time of the next round. */
   #nextRoundMs = 0
 
-  constructor(host: GossipHost) {
-    this.#host = host
+  /**
+   * @param about supplies this node's report; undefined turns gossip off
+   * @param peers supplies the reports of its peers, except forgotten ones
+   */
+  constructor(
+    context: SyncContext,
+    about: (() => OwnFacts) | undefined,
+    peers: () => readonly PeerReport[],
+  ) {
+    this.#context = context
+    this.#about = about
+    this.#peers = peers
   }
 
   start(): void {
-    if (this.#host.about === undefined) return
-    this.#cancelLook = this.#host.env.setTimer(FIGURES_INTERVAL_MS, () => {
+    if (this.#about === undefined) return
+    this.#cancelLook = this.#context.env.setTimer(FIGURES_INTERVAL_MS, () => {
       this.changed()
       this.start()
     })
@@ -87,7 +86,7 @@ export class Gossip {
 
   /** The reports of all nodes, this node's first. */
   get reports(): readonly NodeReport[] {
-    const { about } = this.#host
+    const about = this.#about
     if (about === undefined) return []
     return [this.#report(about()), ...this.#others().map(({ report }) => report)]
   }
@@ -99,7 +98,8 @@ export class Gossip {
 
   /** Schedules a round of gossip. */
   changed(): void {
-    const { env, about } = this.#host
+    const { env } = this.#context
+    const about = this.#about
     if (about === undefined || this.#isDue) return
     this.#isDue = true
     const delayMs = Math.max(NEWS_DELAY_MS, this.#nextRoundMs - env.monotonicMs())
@@ -123,7 +123,7 @@ export class Gossip {
   /** Stores a report if it is newer than the known one. */
   keep({ report, text }: EncodedReport): void {
     const { id, madeMs } = report
-    if (id === this.#host.nodeId) {
+    if (id === this.#context.store.nodeId) {
       // This node's own report from a run with a fast clock: the next one must be newer.
       if (madeMs <= this.#madeMs) return
       this.#own = undefined
@@ -145,15 +145,15 @@ export class Gossip {
   diskRefuses(nodeId: string, state: 'full' | 'failed'): void {
     const report = this.#reports.get(nodeId)?.report
     if (report === undefined || report.disk?.state === state) return
-    const refusingSinceMs = Number(this.#host.env.now() / NS_PER_MS)
+    const refusingSinceMs = Number(this.#context.env.now() / NS_PER_MS)
     const disk = { ...report.disk, state, refusingSinceMs }
     this.keep(encoded({ ...report, madeMs: report.madeMs + 1, disk }))
   }
 
   #others(): EncodedReport[] {
     for (const [id, { report }] of this.#reports) {
-      const forgotten = this.#host.forgotten(id)
-      if (forgotten !== undefined && BigInt(Math.floor(report.madeMs)) * NS_PER_MS <= forgotten) {
+      const peer = this.#context.known.get(id)
+      if (peer?.forgotten === true && BigInt(Math.floor(report.madeMs)) * NS_PER_MS <= peer.since) {
         this.#reports.delete(id)
       }
     }
@@ -161,35 +161,38 @@ export class Gossip {
   }
 
   #report(facts: OwnFacts): NodeReport {
-    const { env, nodeId } = this.#host
+    const { env, store } = this.#context
     const madeMs = Number(env.now() / NS_PER_MS)
-    return { id: nodeId, madeMs, ...facts, peers: this.#host.peers() }
+    return { id: store.nodeId, madeMs, ...facts, peers: this.#peers() }
   }
 
   #broadcast(facts: OwnFacts): void {
     const own = this.#ownReport(facts)
     const others = this.#others()
     let characters = 0
-    for (const link of this.#host.links()) {
+    for (const link of this.#context.admitted.values()) {
       if (link.peer?.reports !== true || link.session?.open !== true) continue
-      const isCheap = !link.terms.metered && others.length < MAX_TOLD_REPORTS
+      const isCheap = !link.wire.terms.metered && others.length < MAX_TOLD_REPORTS
       const isWhole = !link.restricted && (link.dialed || isCheap)
       characters += this.#send(link, isWhole ? [own, ...others] : [withoutPeers(own)])
     }
-    this.#nextRoundMs = this.#host.env.monotonicMs() + (characters / CHARACTERS_PER_SECOND) * 1000
+    this.#nextRoundMs =
+      this.#context.env.monotonicMs() + (characters / CHARACTERS_PER_SECOND) * 1000
   }
 
   /** Sends the reports that the peer lacks; returns their length in characters. */
   #send(link: Link, all: readonly EncodedReport[]): number {
-    const nowMs = this.#host.env.monotonicMs()
+    const nowMs = this.#context.env.monotonicMs()
     if (nowMs < (this.#pausedUntilMs.get(link) ?? nowMs)) return 0
     const had = this.#hadBy(link)
     const news = all.filter(({ report }) => report.madeMs > (had.get(report.id) ?? -Infinity))
     for (const { report } of news) had.set(report.id, report.madeMs)
-    if (link.terms.metered && news.length > 0) {
+    if (link.wire.terms.metered && news.length > 0) {
       this.#pausedUntilMs.set(link, nowMs + METERED_PAUSE_MS[link.dialed ? 'up' : 'down'])
     }
-    return link.tellReports(news.map(({ text }) => text))
+    const reports = news.map(({ text }) => text)
+    if (reports.length > 0) link.wire.send({ kind: 'reports', reports })
+    return reports.reduce((sum, { length }) => sum + length, 0)
   }
 
   /** This node's report; the previous one is reused if nothing changed. */

@@ -1,6 +1,6 @@
-import type { Store } from '../../store/store.ts'
-import type { KnownPeer, KnownPeers } from '../peers/known.ts'
+import type { KnownPeer } from '../peers/known.ts'
 import type { ReplicationPosition } from '../peers/lag.ts'
+import type { SyncContext } from '../link/context.ts'
 import type { Session } from '../link/session.ts'
 
 /** The final positions of an ended link. */
@@ -14,16 +14,11 @@ interface FinalPositions {
  * since startup it is the saved position, which may lag slightly.
  */
 export class ReplicationPositions {
-  readonly #store: Store
-  readonly #known: KnownPeers
-  readonly #session: (nodeId: string) => Session | undefined
+  readonly #context: SyncContext
   readonly #ofEndedLinks = new Map<string, FinalPositions>()
 
-  /** @param session returns the session of a linked node */
-  constructor(store: Store, known: KnownPeers, session: (nodeId: string) => Session | undefined) {
-    this.#store = store
-    this.#known = known
-    this.#session = session
+  constructor(context: SyncContext) {
+    this.#context = context
   }
 
   /** Drops the last link's positions when a peer is admitted again. */
@@ -43,24 +38,24 @@ export class ReplicationPositions {
 
   get all(): ReplicationPosition[] {
     for (const nodeId of this.#ofEndedLinks.keys()) {
-      if (this.#known.get(nodeId)?.forgotten !== false) this.#ofEndedLinks.delete(nodeId)
+      if (this.#context.known.get(nodeId)?.forgotten !== false) this.#ofEndedLinks.delete(nodeId)
     }
-    return this.#known.all.flatMap((peer) => this.of(peer))
+    return this.#context.known.all.flatMap((peer) => this.of(peer))
   }
 
   /** A peer's position for each shared key; none if it is forgotten, or away and not durable. */
   of(peer: KnownPeer): ReplicationPosition[] {
-    const session = this.#session(peer.nodeId)
+    const session = this.#context.admitted.get(peer.nodeId)?.session
     if (peer.forgotten || (!peer.durable && session === undefined)) return []
-    const keys = session?.sharing.sent ?? this.#known.sharedWith(peer)
+    const keys = session?.sharing.sent ?? this.#context.known.sharedWith(peer)
     return keys.map((key) => {
       const position = session?.position(key) ?? this.#lastAcked(peer, key)
-      return { store: this.#store, peer: peer.nodeId, key, position }
+      return { store: this.#context.store, peer: peer.nodeId, key, position }
     })
   }
 
   #lastAcked({ nodeId, epoch }: KnownPeer, key: string): number {
-    const said = this.#store.acknowledged(nodeId, key)
+    const said = this.#context.store.acknowledged(nodeId, key)
     const kept = said?.epoch === epoch ? said.seq : 0
     const left = this.#ofEndedLinks.get(nodeId)
     return left?.epoch === epoch ? Math.max(kept, left.positions.get(key) ?? 0) : kept

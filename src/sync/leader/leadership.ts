@@ -1,9 +1,7 @@
 import { NODE_ID } from '../../core/entry.ts'
 import { type SkerryError, skerryError } from '../../core/errors.ts'
-import type { Store } from '../../store/store.ts'
+import type { SyncContext } from '../link/context.ts'
 import type { Dialer } from '../link/dialer.ts'
-import type { SyncEvent } from '../event.ts'
-import type { KnownPeers } from '../peers/known.ts'
 import type { Link } from '../link/link.ts'
 import type { Relocation, RelocationAnswer } from '../protocol/messages.ts'
 import { httpUrl } from '../../core/address.ts'
@@ -23,26 +21,19 @@ export interface LeaderStatus {
   readonly told: string | undefined
 }
 
-export interface LeadershipHost {
-  readonly store: Store
-  readonly known: KnownPeers
-  /** Admitted links by peer id. */
-  readonly admitted: ReadonlyMap<string, Link>
-  readonly trust: LeaderTrust
-  tell(event: SyncEvent): void
-}
-
 /** Follows a leader that moves, and announces moves of this node. */
 export class Leadership {
-  readonly #host: LeadershipHost
+  readonly #context: SyncContext
+  readonly #trust: LeaderTrust
   readonly #announcement: Announcement
   #leader: { readonly dialer: Dialer; readonly addresses: LeaderAddresses } | undefined
   /** The stamp of a refused announcement, which the leader repeats on every link. */
   #refused: Relocation['stamp'] | undefined
 
-  constructor(host: LeadershipHost) {
-    this.#host = host
-    this.#announcement = new Announcement(host.store)
+  constructor(context: SyncContext, trust: LeaderTrust) {
+    this.#context = context
+    this.#trust = trust
+    this.#announcement = new Announcement(context.store)
   }
 
   /**
@@ -50,7 +41,7 @@ export class Leadership {
    * @param urls the addresses in the options
    */
   follow(dialer: Dialer, urls: readonly string[]): LeaderAddresses {
-    const addresses = new LeaderAddresses(this.#host.store, urls)
+    const addresses = new LeaderAddresses(this.#context.store, urls)
     this.#leader = { dialer, addresses }
     return addresses
   }
@@ -61,7 +52,7 @@ export class Leadership {
   } {
     const { urls: addresses, told } = this.#leader?.addresses ?? {}
     const leader = addresses && { addresses, told }
-    return { leader, relocation: this.#announcement.status(this.#host.known.all) }
+    return { leader, relocation: this.#announcement.status(this.#context.known.all) }
   }
 
   /**
@@ -69,7 +60,7 @@ export class Leadership {
    * @param node the leader's id at that address; by default this node's
    * @throws SKERRY_OPTION_INVALID for an invalid address or id
    */
-  async announce(url: string, node = this.#host.store.nodeId): Promise<void> {
+  async announce(url: string, node = this.#context.store.nodeId): Promise<void> {
     assertAddress('movesTo', url)
     if (!NODE_ID.test(node)) {
       throw skerryError('OPTION_INVALID', 'node', node, 'use 1 to 64 of A-Z a-z 0-9 _ . -')
@@ -81,7 +72,7 @@ export class Leadership {
   async withdraw(): Promise<void> {
     await this.#announcement.load()
     if (this.#announcement.said?.url === undefined) return
-    await this.#publish(undefined, this.#host.store.nodeId)
+    await this.#publish(undefined, this.#context.store.nodeId)
   }
 
   /**
@@ -123,14 +114,14 @@ export class Leadership {
 
   async #publish(url: string | undefined, node: string): Promise<void> {
     await this.#announcement.say(url, node)
-    for (const link of this.#host.admitted.values()) this.#sendAnnouncement(link)
+    for (const link of this.#context.admitted.values()) this.#sendAnnouncement(link)
   }
 
   #sendAnnouncement(link: Link): void {
     const { said } = this.#announcement
-    const { known } = this.#host
+    const { known } = this.#context
     if (said === undefined || link.session?.open !== true) return
-    if (known.get(link.peer!.nodeId)?.follows === true) link.tellRelocation(said)
+    if (known.get(link.peer!.nodeId)?.follows === true) link.wire.send(said)
   }
 
   async #follow(link: Link, message: Relocation): Promise<void> {
@@ -141,23 +132,23 @@ export class Leadership {
     const { dialer, addresses } = this.#leader
     if (dialer.link !== link) return
     const { stamp, url } = message
-    const why = refusalOf(url, dialer.url, addresses.named, this.#host.trust)
+    const why = refusalOf(url, dialer.url, addresses.named, this.#trust)
     const refusal = why === undefined ? undefined : textOf(skerryError('RELOCATION_REFUSED', why))
     if (stamp !== this.#refused && (await addresses.isNews(message))) {
       if (refusal === undefined) {
         await addresses.take(message, dialer.url)
         dialer.readdress(addresses.urls)
       } else this.#refused = stamp
-      this.#host.tell({ type: 'relocation', peer, url, refusal })
+      this.#context.emit({ type: 'relocation', peer, url, refusal })
     }
-    link.tellRelocation({ kind: 'relocation-answer', stamp, refusal })
+    link.wire.send({ kind: 'relocation-answer', stamp, refusal })
   }
 
   async #answered(link: Link, answer: RelocationAnswer): Promise<void> {
     const peer = link.peer!.nodeId
     if (!(await this.#announcement.note(peer, answer))) return
     const { url } = this.#announcement.said!
-    this.#host.tell({ type: 'relocation-known', peer, url, refusal: answer.refusal })
+    this.#context.emit({ type: 'relocation-known', peer, url, refusal: answer.refusal })
   }
 }
 

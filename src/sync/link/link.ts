@@ -27,7 +27,7 @@ import {
   Sharing,
 } from '../protocol/sharing.ts'
 import type { Traffic } from '../peers/traffic.ts'
-import { type LinkTerms, type LinkWishes, termsOf } from '../protocol/terms.ts'
+import { type LinkWishes, termsOf } from '../protocol/terms.ts'
 import type { Channel } from '../protocol/transport.ts'
 import { asSkerryError, Wire, type WireHost } from './wire.ts'
 import type { WithheldCounts } from '../tombstones/withheld-counts.ts'
@@ -111,10 +111,11 @@ export class Link {
   readonly remoteAddress: string | undefined
   /** True if the peer is this node's leader. */
   readonly leads: boolean
+  /** The epoch in this node's hello. */
+  readonly epoch: string
+  readonly wire: Wire
   readonly #host: LinkHost
   readonly #clock: PeerClock
-  readonly #wire: Wire
-  readonly #epoch: string
   readonly #rights: PeerRights | undefined
   #offer: Offer
   readonly #nodes: readonly string[] | undefined
@@ -142,10 +143,10 @@ export class Link {
     this.#rights = rights
     this.#offer = host.offer
     const { env, store } = host
-    this.#epoch = store.epoch
+    this.epoch = store.epoch
     this.#clock = new PeerClock({ env, leads, time: () => store.time() })
     const peer = { clock: this.#clock, dialed }
-    this.#wire = new Wire(host, channel, peer, {
+    this.wire = new Wire(host, channel, peer, {
       message: (message, bytes) => this.#arrived(message, bytes),
       measured: () => this.#host.measured(this),
       carried: (way, bytes, message) => this.#count?.(way, bytes, message),
@@ -164,11 +165,6 @@ export class Link {
     return this.#peer
   }
 
-  /** The epoch in this node's hello. */
-  get epoch(): string {
-    return this.#epoch
-  }
-
   /** Undefined until the peer is admitted. */
   get session(): Session | undefined {
     return this.#session
@@ -184,68 +180,6 @@ export class Link {
     return this.#clock.offsetNs
   }
 
-  get terms(): LinkTerms {
-    return this.#wire.terms
-  }
-
-  /** True while this node compresses its frames. */
-  get compresses(): boolean {
-    return this.#wire.compresses
-  }
-
-  get bytesSent(): number {
-    return this.#wire.bytesSent
-  }
-
-  get bytesReceived(): number {
-    return this.#wire.bytesReceived
-  }
-
-  /** Time since anything was received from the peer. */
-  get silentMs(): number {
-    return this.#wire.silentMs
-  }
-
-  /** Age of an unanswered ping; 0 if there is none. */
-  get unansweredMs(): number {
-    return this.#wire.unansweredMs
-  }
-
-  /** Pings the peer if it has been quiet. */
-  look(): void {
-    this.#wire.look()
-  }
-
-  /** True if the peer responds within `timeoutMs`. */
-  probe(timeoutMs: number): Promise<boolean> {
-    return this.#wire.probe(timeoutMs)
-  }
-
-  /** Resolves once all that the peer sent is merged, or could not be. */
-  async settled(): Promise<void> {
-    await this.#session?.settled()
-  }
-
-  /** Signals new changes in the store. */
-  wake(): void {
-    this.#session?.wake()
-  }
-
-  /** Sends node reports; returns their length in characters. */
-  tellReports(reports: readonly string[]): number {
-    if (reports.length > 0) this.#wire.send({ kind: 'reports', reports })
-    return reports.reduce((sum, { length }) => sum + length, 0)
-  }
-
-  /** Sends the announcement of a move, or the answer to one. */
-  tellRelocation(message: Relocation | RelocationAnswer): void {
-    this.#wire.send(message)
-  }
-
-  tellReceipts(receipts: ReceiptsTold['receipts']): void {
-    this.#wire.send({ kind: 'receipts', receipts })
-  }
-
   /** Saves the replication progress, then closes the link. */
   async stop(): Promise<void> {
     // A failing disk must not block shutdown: the next handshake recovers the progress.
@@ -255,7 +189,7 @@ export class Link {
 
   /** Ends the link, telling the peer why. */
   close(error: SkerryError): void {
-    this.#wire.close(error)
+    this.wire.close(error)
   }
 
   #arrived(message: Message, bytes: number): void {
@@ -307,21 +241,24 @@ export class Link {
       this.#introduce()
     }
     const own = this.#greeting!
-    this.#wire.terms = this.dialed ? termsOf(own, hello) : termsOf(hello, own)
+    this.wire.terms = this.dialed ? termsOf(own, hello) : termsOf(hello, own)
     await this.#host.greeted(this)
     // Whether anything is stamped too far ahead can be judged only now.
-    await this.#wire.measureClock()
+    await this.wire.measureClock()
     if (this.#closed) return
     const known = await this.#host.admit(this, hello)
     // Restamp writes made with a clock far ahead, before they are sent.
     await store.restamp()
-    if (store.epoch !== this.#epoch) this.#host.renewed()
+    if (store.epoch !== this.epoch) this.#host.renewed()
     if (this.#closed) return
     const link = this.#sessionLink(hello.nodeId, known?.forgotten === true)
     const sharing = this.sharing(hello)
-    this.#count = this.#host.traffic.counter(hello.nodeId, [...this.terms.first, ...sharing.keys])
-    this.#count('sent', this.bytesSent)
-    this.#count('received', this.bytesReceived)
+    this.#count = this.#host.traffic.counter(hello.nodeId, [
+      ...this.wire.terms.first,
+      ...sharing.keys,
+    ])
+    this.#count('sent', this.wire.bytesSent)
+    this.#count('received', this.wire.bytesReceived)
     this.#session = new Session(link, hello, sharing)
   }
 
@@ -336,7 +273,7 @@ export class Link {
       wishes: this.#host.wishes(this.leads),
       isRemote: this.#isRemote,
     })
-    this.#wire.send(this.#greeting)
+    this.wire.send(this.#greeting)
   }
 
   /** Computes the shared keys from the peer's hello. */
@@ -352,13 +289,13 @@ export class Link {
       partsFrom,
       forgotten,
       env,
-      repairIntervalMs: repairIntervalMs * (this.terms.metered ? METERED_REPAIR_FACTOR : 1),
-      first: this.terms.first,
+      repairIntervalMs: repairIntervalMs * (this.wire.terms.metered ? METERED_REPAIR_FACTOR : 1),
+      first: this.wire.terms.first,
       dialed: this.dialed,
       leads: this.leads,
       precedence: this.#host.precedence,
-      send: (message) => this.#wire.send(message),
-      bring: (entries) => this.#wire.bring(entries),
+      send: (message) => this.wire.send(message),
+      bring: (entries) => this.wire.bring(entries),
       failed: (error) => this.close(asSkerryError(error)),
       renewed: () => this.#host.renewed(),
       opened: () => {

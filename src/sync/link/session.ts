@@ -10,7 +10,7 @@ import { WINDOW_BYTES } from '../protocol/greeting.ts'
 import { HadEntries } from '../stream/had.ts'
 import { Handover } from '../tombstones/handover.ts'
 import { Incoming } from '../stream/incoming.ts'
-import { KeptAcknowledgements } from '../stream/kept-acknowledgements.ts'
+import { KeptAcknowledgements } from '../stream/acknowledged.ts'
 import type {
   Ack,
   Changes,
@@ -32,7 +32,6 @@ import type { SessionLink } from './session-link.ts'
 import type { Sharing } from '../protocol/sharing.ts'
 import { NotShown } from '../stream/shown.ts'
 import { ProgressReports } from './progress.ts'
-import type { WithheldFromPeer } from '../tombstones/withheld-counts.ts'
 
 const NOTHING_KNOWN: Knows = () => false
 
@@ -42,6 +41,9 @@ const NOTHING_KNOWN: Knows = () => false
  */
 export class Session {
   readonly sharing: Sharing
+  readonly refused = new Refused()
+  readonly carrier: EntryCarrier
+  readonly reports: ProgressReports
   readonly #following: Following
   readonly #link: SessionLink
   readonly #peer: Hello
@@ -50,12 +52,9 @@ export class Session {
   readonly #handover: Handover
   /** Keys whose repair has exchanged all entries; only the GC horizon is left to settle. */
   readonly #settling = new Set<string>()
-  readonly #refused = new Refused()
-  readonly #carrier: EntryCarrier
   readonly #conflicts: Conflicts
   readonly #merges: RepairMerges
   readonly #notShown = new NotShown()
-  readonly #reports: ProgressReports
   readonly #savedAcks: KeptAcknowledgements
   /** Undefined until the peer's `resume` arrives. */
   #had: HadEntries | undefined
@@ -72,13 +71,13 @@ export class Session {
     this.#ownEpoch = link.store.epoch
     const { store, env, repairIntervalMs } = link
     const resume = resumeOf(store, peer, keys)
-    this.#reports = new ProgressReports(link, peer, keys)
+    this.reports = new ProgressReports(link, peer, keys)
     this.#handover = new Handover(store, keys)
     this.#savedAcks = new KeptAcknowledgements(store, peer)
     this.#conflicts = new Conflicts((contest) => link.conflict(contest))
-    this.#carrier = new EntryCarrier(link, peer)
+    this.carrier = new EntryCarrier(link, peer)
     this.#merges = new RepairMerges({
-      ...{ store, sharing, peerId: peer.nodeId, refused: this.#refused, contests: this.#conflicts },
+      ...{ store, sharing, peerId: peer.nodeId, refused: this.refused, contests: this.#conflicts },
       ...{ leads: link.leads, precedence: link.precedence, staleKeys: this.#handover.staleKeys },
       known: () => this.#known,
       resumes: (key) => resume.positions[keys.indexOf(key)] !== undefined,
@@ -91,14 +90,14 @@ export class Session {
       following: this.#following,
       ...{ intervalMs: repairIntervalMs, peer, first: link.first },
       send: (message) => this.#send(message),
-      carrier: this.#carrier,
+      carrier: this.carrier,
       failed: (error) => link.failed(error),
       merge: (brought, of) => this.#merge(brought, of),
       isSettled: ({ seq }, key) => hasAcknowledged(store, peer, key, seq),
       repaired: (key) => this.#repaired(key),
       // Needed only if the peer treats this node as stale.
       had: async (found, key) => this.#handover.doubted.of(key) && this.#had?.places(found, key),
-      progress: (progress) => this.#reports.tellProgress(progress),
+      progress: (progress) => this.reports.tellProgress(progress),
     })
     link.send(resume)
   }
@@ -142,26 +141,12 @@ export class Session {
 
   /** Progress of the repair, whichever side drives it. */
   get repairing(): RepairProgress | undefined {
-    return this.#repairs.progress ?? this.#reports.progress
-  }
-
-  /** This node's versions that the peer withholds. */
-  get unaccepted(): WithheldFromPeer {
-    return this.#reports.unaccepted
+    return this.#repairs.progress ?? this.reports.progress
   }
 
   /** Keys for which the peer treats this node as stale, and withholds versions that may undo deletes. */
   get doubted(): readonly string[] {
     return this.#handover.doubted.at(this.#outgoing?.acknowledged.latest ?? 0)
-  }
-
-  get refused(): Pick<Refused, 'count' | 'named'> {
-    return this.#refused
-  }
-
-  /** Entries held back because the peer's release can't accept their size or path. */
-  get waiting(): Pick<EntryCarrier, 'oversized' | 'unsupportedPaths'> {
-    return this.#carrier
   }
 
   /** Handles a message; returns a promise if the next one must wait. */
@@ -193,9 +178,9 @@ export class Session {
       case 'forget':
         return this.#link.forget(message.nodes)
       case 'withheld':
-        return this.#reports.hearWithheld(message)
+        return this.reports.hearWithheld(message)
       case 'progress':
-        return this.#reports.hearProgress(message, this.#key(message))
+        return this.reports.hearProgress(message, this.#key(message))
       default:
         throw skerryError('LINK_PROTOCOL', `'${message.kind}' is out of place`)
     }
@@ -229,7 +214,7 @@ export class Session {
     this.#sendHorizons()
     if (!isQuiet) this.#outgoing?.reportProgress()
     if (this.#settle()) await this.#saveAcknowledged()
-    await this.#reports.tellWithheld()
+    await this.reports.tellWithheld()
   }
 
   /** Resolves once all that the peer sent is merged, or could not be. */
@@ -282,7 +267,7 @@ export class Session {
       sharing: this.sharing,
       unrepaired: this.#repairs.open,
       isDoubted: () => this.doubted.length > 0,
-      carrier: this.#carrier,
+      carrier: this.carrier,
       send: (message) => this.#send(message),
       failed: (error) => this.#link.failed(error),
     }
@@ -318,7 +303,7 @@ export class Session {
     if (this.#bytesMerging > WINDOW_BYTES) throw skerryError('LINK_PROTOCOL', 'the window is full')
     this.#bytesMerging += bytes
     const { upTo } = message
-    const entries = this.#refused.acceptable(message.entries, this.sharing.taken)
+    const entries = this.refused.acceptable(message.entries, this.sharing.taken)
     const known = this.#known
     const doubted = (): string[] => {
       this.#sendHorizons()
@@ -370,7 +355,7 @@ export class Session {
   #answer(answer: Promise<Message>): void {
     answer
       .then(async (message) => {
-        const brought = message.kind === 'entries' && this.#carrier.bring(message.entries)
+        const brought = message.kind === 'entries' && this.carrier.bring(message.entries)
         const release = brought && (await brought)
         this.#send(message)
         if (release) release()
@@ -380,7 +365,7 @@ export class Session {
 
   /** Finishes a key's repair; the first one also adopts the peer's GC horizon. */
   async #repaired(key: string): Promise<void> {
-    this.#reports.repaired(key)
+    this.reports.repaired(key)
     if (this.#repairs.open.has(key)) await this.#settleHorizon(key)
     else await this.#incoming?.repaired(key)
   }
@@ -408,7 +393,7 @@ export class Session {
     await this.#saveAcknowledged([key])
     this.#handover.doubted.end(key, store.seq)
     this.#send({ kind: 'settled', key: this.keys.indexOf(key), seq: store.seq, stamp })
-    await this.#reports.tellWithheld()
+    await this.reports.tellWithheld()
   }
 
   /** Sends a message, preceded by any raised GC horizons, which the peer must apply first. */

@@ -30,8 +30,8 @@ export class Probes {
    * @param isUrgent true to probe regardless of the budget
    */
   async probe(link: Link, isUrgent: boolean): Promise<void> {
-    if (link.silentMs < QUIET_MS || link.unansweredMs >= UNANSWERED_MS) return
-    if (isUrgent || this.#spend(link.peer!.nodeId)) await link.probe(PROBE_MS)
+    if (link.wire.silentMs < QUIET_MS || link.wire.unansweredMs >= UNANSWERED_MS) return
+    if (isUrgent || this.#spend(link.peer!.nodeId)) await link.wire.probe(PROBE_MS)
   }
 
   /** Takes one probe from a peer's budget; false if the budget is used up. */

@@ -1,5 +1,5 @@
 import { type Entry, stampOf } from '../../core/entry.ts'
-import { type Env, NS_PER_MS } from '../../core/env.ts'
+import { NS_PER_MS } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { untilDone } from '../../core/once.ts'
 import { matches, pathFault } from '../../core/path.ts'
@@ -10,11 +10,11 @@ import {
   type RolloutNode,
   trialPath,
 } from '../../core/rollout.ts'
-import type { SequencedEntry, Store } from '../../store/store.ts'
+import type { SequencedEntry } from '../../store/store.ts'
 import type { Fleet } from '../fleet/fleet.ts'
 import type { ReplicationPositions } from '../fleet/positions.ts'
+import type { SyncContext } from '../link/context.ts'
 import type { Link } from '../link/link.ts'
-import type { KnownPeers } from '../peers/known.ts'
 import { FOLLOWS } from '../protocol/messages.ts'
 import { MAX_RECEIPTS, type Receipt, type SettingVersion } from '../protocol/receipt-codec.ts'
 import { Probes } from './probes.ts'
@@ -25,33 +25,28 @@ import { Trials } from './trials.ts'
 /** The age up to which a version is being rolled out, so that questions about it are worth any number of probes. */
 const FRESH_VERSION_NS = 3_600_000n * NS_PER_MS
 
-interface RolloutsOptions {
-  readonly store: Store
-  readonly env: Env
-  readonly known: KnownPeers
-  readonly admitted: ReadonlyMap<string, Link>
-  readonly fleet: Fleet
-  readonly positions: ReplicationPositions
-}
-
 /** The versions of settings that programs have applied. A node tells only its own, to its leaders and peers. */
 export class Rollouts {
-  readonly #options: RolloutsOptions
+  readonly #context: SyncContext
+  readonly #fleet: Fleet
+  readonly #positions: ReplicationPositions
   readonly #receipts: Receipts
   readonly #trials: Trials
   readonly #probes: Probes
   #turn: Promise<unknown> = Promise.resolve()
 
-  constructor(options: RolloutsOptions) {
-    this.#options = options
-    this.#receipts = new Receipts(options.store)
-    this.#trials = new Trials(options.store, options.env.hash, this.#receipts)
-    this.#probes = new Probes(options.env)
+  constructor(context: SyncContext, fleet: Fleet, positions: ReplicationPositions) {
+    this.#context = context
+    this.#fleet = fleet
+    this.#positions = positions
+    this.#receipts = new Receipts(context.store)
+    this.#trials = new Trials(context.store, context.env.hash, this.#receipts)
+    this.#probes = new Probes(context.env)
   }
 
   readonly #load = untilDone(async () => {
-    const { fleet, known, store } = this.#options
-    await fleet.load()
+    const { known, store } = this.#context
+    await this.#fleet.load()
     await this.#receipts.load((id) => id === store.nodeId || known.get(id)?.forgotten === false)
     await this.#trials.load()
   })
@@ -65,7 +60,7 @@ export class Rollouts {
     await this.#inTurn(async () => {
       await this.#amend(
         path,
-        namedVersion(await this.#setting(path), report, this.#options.env.hash),
+        namedVersion(await this.#setting(path), report, this.#context.env.hash),
         report,
       )
     })
@@ -145,7 +140,7 @@ export class Rollouts {
 
   /** Probes each linked peer that shares one of the settings. */
   async #probe(paths: readonly string[]): Promise<void> {
-    const { store, admitted } = this.#options
+    const { store, admitted } = this.#context
     const isUrgentByPeer = new Map<string, boolean>()
     for (const path of paths) {
       const entry = await store.read(path)
@@ -163,7 +158,7 @@ export class Rollouts {
   }
 
   async #rollout(path: string): Promise<Rollout> {
-    const { store, env } = this.#options
+    const { store, env } = this.#context
     const own = this.#receipts.find(store.nodeId, path)
     const placed = await store.placed(path)
     const stored = placed?.entry.data ? versionOf(placed.entry, env.hash) : undefined
@@ -179,8 +174,8 @@ export class Rollouts {
     version?: SettingVersion,
     placed?: SequencedEntry,
   ): RolloutNode {
-    const { store, admitted, fleet } = this.#options
-    const silentSinceMs = fleet.silentSinceMs(node)
+    const { store, admitted } = this.#context
+    const silentSinceMs = this.#fleet.silentSinceMs(node)
     const linked = node === store.nodeId || (admitted.has(node) && silentSinceMs === undefined)
     const told = version && stateOf(receipt, version)
     return {
@@ -190,21 +185,21 @@ export class Rollouts {
       sinceMs: receipt?.applied?.sinceMs,
       error: told === 'refused' ? receipt?.refused?.error : undefined,
       linked,
-      awaySinceMs: linked ? undefined : (silentSinceMs ?? fleet.endedMs(node)),
+      awaySinceMs: linked ? undefined : (silentSinceMs ?? this.#fleet.endedMs(node)),
     }
   }
 
   #hasReceived(node: string, { entry, seq, from }: SequencedEntry): boolean {
-    const { store, known, positions } = this.#options
+    const { store, known } = this.#context
     if (node === store.nodeId || node === from) return true
-    return positions
+    return this.#positions
       .of(known.get(node)!)
       .some(({ key, position }) => position >= seq && matches(key, entry.path))
   }
 
   /** Peers that get the path from this node, except its leaders. For the app: those that serve one. */
   #peersOf(path: string): string[] {
-    const { known, admitted } = this.#options
+    const { known, admitted } = this.#context
     return known.all
       .filter(({ nodeId, forgotten, keys }) => {
         if (forgotten || admitted.get(nodeId)?.leads) return false
@@ -215,13 +210,13 @@ export class Rollouts {
   }
 
   async #setting(path: string): Promise<Entry> {
-    const entry = await this.#options.store.read(path)
+    const entry = await this.#context.store.read(path)
     if (entry === undefined) throw skerryError('NOT_FOUND', path)
     return entry
   }
 
   async #amend(path: string, version: SettingVersion, report: Applied): Promise<void> {
-    const { store, env } = this.#options
+    const { store, env } = this.#context
     const before = this.#receipts.find(store.nodeId, path)
     const after = amended(before ?? { path }, version, report, Number(env.now() / NS_PER_MS))
     if (JSON.stringify(after) === JSON.stringify(before)) return
@@ -239,11 +234,11 @@ export class Rollouts {
   }
 
   #ownBesides(path: string): Receipt[] {
-    return this.#receipts.of(this.#options.store.nodeId).filter((one) => one.path !== path)
+    return this.#receipts.of(this.#context.store.nodeId).filter((one) => one.path !== path)
   }
 
   async #publish(receipts: readonly Receipt[]): Promise<void> {
-    const { store, admitted } = this.#options
+    const { store, admitted } = this.#context
     if (!(await this.#receipts.replace(store.nodeId, receipts))) return
     for (const link of admitted.values()) this.#tell(link)
   }
@@ -251,7 +246,8 @@ export class Rollouts {
   #tell(link: Link): void {
     const features = link.peer?.features ?? []
     if (!link.session?.open || !features.includes('receipts') || features.includes(FOLLOWS)) return
-    link.tellReceipts(sharedBy(link, this.#receipts.of(this.#options.store.nodeId)))
+    const receipts = sharedBy(link, this.#receipts.of(this.#context.store.nodeId))
+    link.wire.send({ kind: 'receipts', receipts })
   }
 
   /** Makes one change at a time, and then looks whether it decides a trial. */

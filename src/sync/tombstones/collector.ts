@@ -6,24 +6,23 @@ import type { Store } from '../../store/store.ts'
 /** Limit on the batches of one round; the rest waits for the next. */
 const MAX_STEPS = 100
 
-export interface CollectorHost {
-  readonly store: Store
-  readonly env: Env
-  readonly intervalMs: number
-  /** Returns the current rule for which tombstones may be collected. */
-  rule(): Promise<CollectionRule>
-}
-
 /** Collects unneeded tombstones periodically. */
 export class Collector {
-  readonly #host: CollectorHost
+  readonly #store: Store
+  readonly #env: Env
+  readonly #intervalMs: number
+  readonly #rule: () => Promise<CollectionRule>
   #cancel: CancelTimer = () => undefined
   #stopped = false
   #collected = 0
   #lastError: string | undefined
 
-  constructor(host: CollectorHost) {
-    this.#host = host
+  /** @param rule returns the current rule for which tombstones may be collected */
+  constructor(store: Store, env: Env, intervalMs: number, rule: () => Promise<CollectionRule>) {
+    this.#store = store
+    this.#env = env
+    this.#intervalMs = intervalMs
+    this.#rule = rule
   }
 
   /** Tombstones collected since startup. */
@@ -37,9 +36,9 @@ export class Collector {
   }
 
   start(): void {
-    const { env, intervalMs } = this.#host
     if (this.#stopped) return
-    this.#cancel = env.setTimer(intervalMs * (0.5 + env.random()), () => void this.#round())
+    const delayMs = this.#intervalMs * (0.5 + this.#env.random())
+    this.#cancel = this.#env.setTimer(delayMs, () => void this.#round())
   }
 
   stop(): void {
@@ -59,9 +58,8 @@ export class Collector {
   }
 
   async #collect(): Promise<void> {
-    const { store } = this.#host
     for (let step = 0; step < MAX_STEPS && !this.#stopped; step++) {
-      const gone = await store.collect(await this.#host.rule())
+      const gone = await this.#store.collect(await this.#rule())
       this.#collected += gone
       if (gone === 0) return
     }
