@@ -217,8 +217,8 @@ const lingering = replaced({
 
 /** Links that take reports from the holder of a token as from a peer with all rights. */
 const gullible = withTokens(({ fleet: { gossip } }) => {
-  const receive = gossip.heard.bind(gossip)
-  gossip.heard = ({ peer }, reports) => receive({ peer, restricted: false } as Link, reports)
+  const receive = gossip.receive.bind(gossip)
+  gossip.receive = ({ peer }, reports) => receive({ peer, restricted: false } as Link, reports)
 })
 
 const star = topologyScene('star')

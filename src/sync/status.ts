@@ -135,7 +135,7 @@ type PeerFigures = Pick<
 
 export function peerStatus(known: KnownPeer, figures: PeerFigures): PeerStatus {
   const { nodeId, durable, forgotten, since } = known
-  const keys = [...known.keys, ...known.taken]
+  const keys = [...known.keys, ...known.receiveOnlyKeys]
   const sinceMs = Number(since / NS_PER_MS)
   return { peer: nodeId, durable, forgotten, sinceMs, keys, ...figures }
 }

@@ -74,7 +74,7 @@ export class Sync {
   readonly #unlinkedPeers: UnlinkedPeers
   readonly #collector: Collector
   readonly #commits: Commits
-  readonly #survey: LagSurvey
+  readonly #lag: LagSurvey
   readonly #forgetting: Forgetting
   readonly #admission: Admission
   readonly #reporter: Reporter
@@ -92,10 +92,10 @@ export class Sync {
     const { store, env } = options
     this.#epoch = store.epoch
     this.#known = new KnownPeers(store, this.#keys)
-    const emit = (event: SyncEvent) => this.#reporter.tell(event)
+    const emit = (event: SyncEvent) => this.#reporter.emit(event)
     const context = { store, env, known: this.#known, admitted: this.#admitted, emit }
     this.positions = new ReplicationPositions(context)
-    this.#survey = new LagSurvey(env, () => this.positions.all)
+    this.#lag = new LagSurvey(env, () => this.positions.all)
     this.#unlinkedPeers = options.unlinkedPeers ?? NO_UNLINKED_PEERS
     this.#addresses = new Addresses(store, env, this.#unlinkedPeers)
     this.firstSync = new FirstSync(store, this.#addresses, this.#admitted)
@@ -106,7 +106,7 @@ export class Sync {
     this.leadership = new Leadership(context, { sealed: secrets !== undefined, tokenHosts })
     this.#admission = new Admission(context, this.#links)
     this.#clocks = new PeerClocks(options, emit)
-    this.#commits = new Commits(env, (...asked) => this.#has(...asked))
+    this.#commits = new Commits(env, (...asked) => this.#isCommittedAt(...asked))
     this.#collector = new Collector(store, env, collectIntervalMs, () => this.#collectionRule())
     this.#host = this.#linkHost()
     for (const node of dialedNodes(options, this.#keys)) this.#addDialer(node)
@@ -118,7 +118,7 @@ export class Sync {
     return {
       ...{ store, env, zlib, traffic: this.fleet.traffic },
       mayPingRarely: this.#tombstoneTtlMs >= 2 * LONGEST_METERED_SILENCE_MS,
-      wishes: (leads) => ({
+      preferences: (leads) => ({
         compress: zlib === undefined ? 'never' : compress,
         metered: metered && (leads || leader === undefined),
         first,
@@ -128,15 +128,15 @@ export class Sync {
       offer: offerToOthers(this.#keys, options.directions),
       measured: (link) => this.#measured(link),
       acknowledged: (nodeId) => this.#commits.progressed(nodeId),
-      conflict: (contest) => this.#conflict(contest),
+      conflict: (conflict) => this.#conflict(conflict),
       withheldCounts: new WithheldCounts(store, env),
-      withheld: (event) => this.#reporter.tellWithheld(event),
+      withheld: (event) => this.#reporter.emitWithheld(event),
       opened: (link) => this.#opened(link),
-      forget: (link, nodes) => this.#forgetting.heard(link, nodes),
+      forget: (link, nodes) => this.#forgetting.receive(link, nodes),
       reports: options.about !== undefined,
-      reported: (link, reports) => this.fleet.gossip.heard(link, reports),
-      applied: (link, receipts) => this.rollouts.heard(link, receipts),
-      relocated: (link, message) => this.leadership.heard(link, message),
+      reported: (link, reports) => this.fleet.gossip.receive(link, reports),
+      applied: (link, receipts) => this.rollouts.receive(link, receipts),
+      relocated: (link, message) => this.leadership.receive(link, message),
       precedence: new Precedence(
         options.leaderWins ?? [],
         (id) => this.#known.get(id) !== undefined,
@@ -219,7 +219,7 @@ export class Sync {
   async measureLag(): Promise<void> {
     await this.fleet.load()
     await this.#addresses.load()
-    await this.#survey.measure()
+    await this.#lag.measure()
     this.fleet.noteLag()
   }
 
@@ -283,7 +283,7 @@ export class Sync {
   }
 
   #lagOf(peer: KnownPeer): KeyLag[] {
-    return this.positions.of(peer).map((position) => this.#survey.of(position))
+    return this.positions.of(peer).map((position) => this.#lag.of(position))
   }
 
   #addDialer({ urls, leads, offer }: DialedNode): void {
@@ -300,7 +300,7 @@ export class Sync {
         this.#admission.whenUnlinked(nodeId, callback),
       unreached: (dialer: Dialer, reason: string) => {
         if (!this.#addresses.isOwn(dialer))
-          this.#reporter.tell({ type: 'unreached', url: dialer.url, reason })
+          this.#reporter.emit({ type: 'unreached', url: dialer.url, reason })
       },
     }
     const dialer = new Dialer(host, urls, leads)
@@ -339,7 +339,7 @@ export class Sync {
   /** Admits and records a peer, unless it is a clone or the link is a duplicate. */
   async #admit(link: Link, hello: Hello): Promise<KnownPeer | undefined> {
     await this.fleet.load()
-    await this.#admission.takePlace(link, hello, () => this.positions.begin(hello.nodeId))
+    await this.#admission.admit(link, hello, () => this.positions.begin(hello.nodeId))
     this.#clocks.note(link)
     // Record only the shared keys, so that nothing waits for acknowledgements of others.
     const sharing = link.sharing(hello)
@@ -350,7 +350,7 @@ export class Sync {
   }
 
   /** True if the changes are durable and visible at the node. */
-  #has(nodeId: string, changes: ReadonlyMap<string, number>, seq: number): boolean {
+  #isCommittedAt(nodeId: string, changes: ReadonlyMap<string, number>, seq: number): boolean {
     if (nodeId === this.#options.store.nodeId) return true
     return this.#admitted.get(nodeId)?.session?.has(changes, seq) === true
   }
@@ -380,7 +380,7 @@ export class Sync {
     this.rollouts.opened(link).catch((error: unknown) => link.close(asSkerryError(error)))
     const { keys } = link.session!
     const clockOffsetMs = offsetMs(link.clockOffsetNs ?? 0n)
-    this.#reporter.tell({ type: 'linked', peer, url: dialer?.url, keys, clockOffsetMs })
+    this.#reporter.emit({ type: 'linked', peer, url: dialer?.url, keys, clockOffsetMs })
   }
 
   #ended(link: Link, error: SkerryError): void {
@@ -393,7 +393,7 @@ export class Sync {
       this.#admitted.delete(nodeId)
       if (!this.#stopped) this.fleet.ended(link, error)
       if (link.session?.open === true) {
-        this.#reporter.tell({ type: 'unlinked', peer: nodeId, url: dialer?.url, reason: error })
+        this.#reporter.emit({ type: 'unlinked', peer: nodeId, url: dialer?.url, reason: error })
       }
       this.#admission.unlinked(nodeId)
     }
@@ -405,7 +405,7 @@ export class Sync {
     const { epoch } = this.#options.store
     if (epoch === this.#epoch) return
     this.#epoch = epoch
-    this.#reporter.tell({ type: 'renewed', epoch })
+    this.#reporter.emit({ type: 'renewed', epoch })
     for (const link of this.#links.keys()) {
       if (link.epoch !== epoch) link.close(skerryError('NODE_REWOUND'))
     }

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { stampOf } from '../../src/core/entry.ts'
 import { NS_PER_MS } from '../../src/core/env.ts'
 import type { SyncEvent } from '../../src/sync/event.ts'
-import { MAX_ASKED_AGAIN, PING_INTERVAL_MS } from '../../src/sync/link/wire.ts'
+import { MAX_CLOCK_RETRIES, PING_INTERVAL_MS } from '../../src/sync/link/wire.ts'
 import { HandPeer, hello, streamFrom } from './hand.ts'
 import { Loop, type LoopNode, loopNode, put } from './loop.ts'
 
@@ -100,8 +100,8 @@ test('a peer whose answers say nothing about its clock is asked again so many ti
   }
   peer.clock = answer
   await peer.say(hello)
-  for (let i = 0; i < 10 * MAX_ASKED_AGAIN; i++) await peer.say({ kind: 'pong', clock: answer() })
-  expect(peer.all('ping')).toHaveLength(1 + MAX_ASKED_AGAIN)
+  for (let i = 0; i < 10 * MAX_CLOCK_RETRIES; i++) await peer.say({ kind: 'pong', clock: answer() })
+  expect(peer.all('ping')).toHaveLength(1 + MAX_CLOCK_RETRIES)
   expect(peer.all('resume')).toEqual([])
   await pass(loop, PING_INTERVAL_MS, node)
   expect(peer.bye).toBe('SKERRY_LINK_TIMEOUT')
@@ -116,7 +116,7 @@ test('a peer whose answer says something at last is let in, however many said no
     return node.env.now()
   }
   await peer.say(hello)
-  for (let i = 1; i < MAX_ASKED_AGAIN; i++) {
+  for (let i = 1; i < MAX_CLOCK_RETRIES; i++) {
     await peer.say({ kind: 'pong', clock: peer.clock() })
   }
   await peer.say({ kind: 'pong', clock: node.env.now() })

@@ -8,7 +8,7 @@ import { decodeFrame } from '../../src/sync/protocol/frame.ts'
 import type { Changes } from '../../src/sync/protocol/messages.ts'
 import { Outgoing } from '../../src/sync/stream/outgoing.ts'
 import { bothWays, Sharing } from '../../src/sync/protocol/sharing.ts'
-import { NotShown } from '../../src/sync/stream/shown.ts'
+import { HiddenChanges } from '../../src/sync/stream/hidden.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
 import { Loop, loopNode } from './loop.ts'
 
@@ -18,7 +18,7 @@ const small = {
   env: new VirtualEnv(),
   first: [],
   isDoubted: () => false,
-  carrier: new EntryCarrier({ partsFrom: Infinity, bring: () => undefined }, { parts: true }),
+  carrier: new EntryCarrier({ partsFrom: Infinity, upload: () => undefined }, { parts: true }),
 }
 
 const ALL: CommitAsked = { level: 'ALL', timeoutMs: 1000 }
@@ -118,7 +118,7 @@ test('what a repair is to bring does not count as streamed', async () => {
 })
 
 test('what a peer does not show counts as hidden, also beyond what is remembered of it', () => {
-  const notShown = new NotShown()
+  const notShown = new HiddenChanges()
   notShown.note(['a'], 5)
   expect(notShown.hides(new Map([['a', 5]]))).toBe(true)
   expect(notShown.hides(new Map([['a', 6]]))).toBe(false)

@@ -2,18 +2,18 @@ import { expect, test } from 'vitest'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import {
   FIGURES_INTERVAL_MS,
-  MAX_TOLD_REPORTS,
-  NEWS_DELAY_MS,
+  MAX_RELAYED_REPORTS,
+  BATCH_DELAY_MS,
 } from '../../src/sync/fleet/gossip.ts'
 import { UNANSWERED_MS } from '../../src/sync/fleet/fleet.ts'
 import type { Sync } from '../../src/sync/sync.ts'
-import { LOOKED_AT_MS } from '../../src/sync/link/wire.ts'
+import { QUIET_BEFORE_PING_MS } from '../../src/sync/link/wire.ts'
 import { HandPeer, hello, streamFrom } from './hand.ts'
 import { Loop, type LoopNode, loopNode, put } from './loop.ts'
 
 const about = () => ({ version: '1.2.3' })
 
-async function passing(loop: Loop, nodes: readonly LoopNode[], ms = NEWS_DELAY_MS): Promise<void> {
+async function passing(loop: Loop, nodes: readonly LoopNode[], ms = BATCH_DELAY_MS): Promise<void> {
   await loop.settled()
   for (const { env } of nodes) env.advance(ms)
   await loop.settled()
@@ -58,7 +58,7 @@ test('a fleet in which nothing changes says nothing', async () => {
   for (let round = 0; round < 4; round++) await passing(loop, nodes)
   const kinds: number[] = []
   loop.watcher = (frame) => kinds.push(frame.length)
-  await passing(loop, nodes, FIGURES_INTERVAL_MS + NEWS_DELAY_MS)
+  await passing(loop, nodes, FIGURES_INTERVAL_MS + BATCH_DELAY_MS)
   // Pings and their answers are all.
   expect(Math.max(...kinds)).toBeLessThan(40)
 })
@@ -116,7 +116,7 @@ test('a node that hangs counts as away for who looks, until it answers', async (
     return peerOf(office.sync, 'office', 'peer')
   }
   const heardMs = Number(office.env.now() / 1_000_000n)
-  expect(await seen(LOOKED_AT_MS)).toMatchObject({ linked: true })
+  expect(await seen(QUIET_BEFORE_PING_MS)).toMatchObject({ linked: true })
   expect(await seen(UNANSWERED_MS)).toMatchObject({ linked: false, sinceMs: heardMs })
   await shop.say({ kind: 'pong', clock: shop.clock() })
   expect(await seen(0)).toMatchObject({ linked: true })
@@ -204,9 +204,9 @@ test('in a large fleet those who link to a node learn of that node only', async 
   const loop = new Loop()
   const office = await loopNode(loop, 'office', { about })
   const shop = await loopNode(loop, 'shop', { about, leader: 'office' })
-  const many = Array.from({ length: MAX_TOLD_REPORTS }, (_, at) => report(`n${at}`))
+  const many = Array.from({ length: MAX_RELAYED_REPORTS }, (_, at) => report(`n${at}`))
   await (await greeted(new HandPeer(loop, office))).say({ kind: 'reports', reports: many })
   for (let round = 0; round < 3; round++) await passing(loop, [office, shop])
-  expect(namesOf(office.sync)).toHaveLength(MAX_TOLD_REPORTS + 2)
+  expect(namesOf(office.sync)).toHaveLength(MAX_RELAYED_REPORTS + 2)
   expect(namesOf(shop.sync)).toEqual(['office', 'shop'])
 })

@@ -18,7 +18,7 @@ test('one shop can not report for another', async () => {
   )
   const link = { peer: { nodeId: 'shop1' }, restricted: true } as Link
   const report = (id: string) => JSON.stringify({ id, madeMs: 1, peers: [] })
-  gossip.heard(link, [report('shop1'), report('shop2')])
+  gossip.receive(link, [report('shop1'), report('shop2')])
   expect(gossip.textOf('shop1')).toBeDefined()
   expect(gossip.textOf('shop2')).toBeUndefined()
   gossip.stop()

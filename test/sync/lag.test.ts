@@ -2,7 +2,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import type { Store } from '../../src/store/store.ts'
-import { type KeyLag, LagSurvey, LOOK_PAUSE_MS, MAX_LAG_CHANGES } from '../../src/sync/peers/lag.ts'
+import { type KeyLag, LagSurvey, MIN_PAUSE_MS, MAX_LAG_CHANGES } from '../../src/sync/peers/lag.ts'
 import type { Message } from '../../src/sync/protocol/messages.ts'
 import { VirtualEnv } from '../../src/testing/env.ts'
 import { RedisServer, whyNoRedis } from '../redis-server.ts'
@@ -14,7 +14,7 @@ const NONE = { entries: 0, seconds: 0, more: false }
 
 /** What the node says, once it has counted anew. */
 async function lagOf(node: LoopNode, peer: string): Promise<readonly KeyLag[] | undefined> {
-  node.env.advance(LOOK_PAUSE_MS)
+  node.env.advance(MIN_PAUSE_MS)
   await node.sync.measureLag()
   return node.sync.status().peers.find((one) => one.peer === peer)?.lag
 }
@@ -42,7 +42,7 @@ test('a peer that hangs lacks each path that changed, as old as the oldest of th
   await put(node, 'users/2', 2)
   await put(node, 'users/2', 3)
   await put(node, 'other/1', 1)
-  const seconds = 10 + LOOK_PAUSE_MS / 1000
+  const seconds = 10 + MIN_PAUSE_MS / 1000
   expect(await lagOf(node, 'peer')).toEqual([{ key: 'users/*', entries: 2, seconds, more: false }])
   await peer.say(ack(1))
   const later = { key: 'users/*', entries: 1, more: false }
@@ -60,7 +60,7 @@ test('a peer that went away lacks what was written since, and nothing once it is
   await peer.hangUp()
   expect(await lagOf(node, 'peer')).toEqual([{ key: 'users/*', ...NONE }])
   await put(node, 'users/2', 2)
-  node.env.advance(60_000 - LOOK_PAUSE_MS)
+  node.env.advance(60_000 - MIN_PAUSE_MS)
   expect(node.sync.status().peers).toMatchObject([{ peer: 'peer', linked: false }])
   expect(await lagOf(node, 'peer')).toEqual([
     { key: 'users/*', entries: 1, seconds: 60, more: false },
@@ -163,7 +163,7 @@ async function surveyed(key = '**', peer = 'peer', given?: Store) {
   const write = (paths: readonly string[]) =>
     store.write(paths.map((path) => ({ path, decide: () => '1' })))
   const look = async () => {
-    env.advance(LOOK_PAUSE_MS)
+    env.advance(MIN_PAUSE_MS)
     await survey.measure()
     return survey.of(standing)
   }
@@ -200,7 +200,7 @@ test('however often somebody asks, the feed is read no more often than the pause
   expect(counted.reads).toBe(1)
   await write(['rows/4'])
   for (let i = 0; i < 100; i++) await survey.measure()
-  env.advance(LOOK_PAUSE_MS - 1)
+  env.advance(MIN_PAUSE_MS - 1)
   await survey.measure()
   expect(counted.reads).toBe(1)
   await look()
@@ -246,7 +246,7 @@ test('a feed that can not be read leaves the figures as they were', async () => 
   expect(await look()).toMatchObject({ entries: 1, more: false })
   await write(['rows/2'])
   await store.close()
-  env.advance(LOOK_PAUSE_MS)
+  env.advance(MIN_PAUSE_MS)
   await expect(survey.measure()).rejects.toMatchObject({ code: 'SKERRY_STORE_CLOSED' })
   expect(survey.of(standing)).toMatchObject({ entries: 1, more: true })
 })

@@ -68,8 +68,8 @@ export class LinkLog {
             'the leader moves, and is not followed',
           )
         }
-        const says = url === undefined ? 'the leader stays where it is' : 'the leader will move'
-        return logger.info({ peer, url }, says)
+        const message = url === undefined ? 'the leader stays where it is' : 'the leader will move'
+        return logger.info({ peer, url }, message)
       }
       case 'relocation-known': {
         const { peer, url, refusal } = event
@@ -94,8 +94,8 @@ export class LinkLog {
     }
     for (const [peer, repair] of this.#repairs) {
       const { key, done, total } = repair
-      const told = before.get(peer)
-      if (told?.key === key && told.done === done && told.total === total) continue
+      const logged = before.get(peer)
+      if (logged?.key === key && logged.done === done && logged.total === total) continue
       this.#logger.info({ peer, key, done, total }, 'repairing')
     }
   }

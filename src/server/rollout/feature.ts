@@ -69,7 +69,7 @@ export function rolloutFeature(
   const reportApp = async (): Promise<void> => {
     if (links.running) await links.rollouts.reportApp(site?.version()).catch(failed)
   }
-  const looking = new PeriodicTask(env, APP_INTERVAL_MS, reportApp)
+  const appPolling = new PeriodicTask(env, APP_INTERVAL_MS, reportApp)
   return {
     name: 'rollouts',
     operations,
@@ -87,8 +87,8 @@ export function rolloutFeature(
       )
     },
     routes: (app, node) => rolloutRoutes(app, node, links),
-    start: () => void (site === undefined ? reportApp() : looking.wake()),
-    stop: () => looking.stop(),
+    start: () => void (site === undefined ? reportApp() : appPolling.wake()),
+    stop: () => appPolling.stop(),
   }
 }
 

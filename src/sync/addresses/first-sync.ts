@@ -27,14 +27,14 @@ export class FirstSync {
     if (this.#isOver || this.#addresses.linked.length === 0) return true
     const notes = await this.#store.notes(NOTE)
     if (notes.length === 0) {
-      if (!this.#isWhole) return false
+      if (!this.#hasRepairedLink) return false
       await this.#store.saveNotes([{ name: NOTE, value: pack(true) }])
     }
     this.#isOver = true
     return true
   }
 
-  get #isWhole(): boolean {
+  get #hasRepairedLink(): boolean {
     const follows = this.#addresses.linked.some(({ leads }) => leads)
     return [...this.#links.values()].some(({ leads, session }) => {
       return (leads || !follows) && session?.open === true && session.unrepaired.length === 0

@@ -39,10 +39,10 @@ export class PeerClocks {
   readonly #drifted = new Set<string>()
   #restamping: Promise<unknown> | undefined
 
-  constructor(options: ClockOptions, tell: (event: SyncEvent) => void) {
+  constructor(options: ClockOptions, emit: (event: SyncEvent) => void) {
     this.#store = options.store
     this.#maxDriftMs = options.maxClockDriftMs ?? DEFAULT_MAX_CLOCK_DRIFT_MS
-    this.#emit = tell
+    this.#emit = emit
     this.#measured = options.onClockMeasured ?? (() => 0n)
   }
 

@@ -6,7 +6,7 @@ import type { Ping, Pong } from '../protocol/messages.ts'
 const MAX_UNANSWERED = 16
 
 /** The send time of a ping. */
-interface Asked {
+interface SentPing {
   readonly wallNs: bigint
   readonly atMs: number
 }
@@ -31,7 +31,7 @@ export class PeerClock {
   roundTripMs = 0
   readonly #reader: ClockReader
   readonly #filter = new ClockFilter()
-  readonly #asked: Asked[] = []
+  readonly #unanswered: SentPing[] = []
 
   constructor(reader: ClockReader) {
     this.#reader = reader
@@ -44,10 +44,10 @@ export class PeerClock {
 
   /** Makes a ping; undefined while too many are unanswered. */
   ask(): Ping | undefined {
-    if (this.#asked.length >= MAX_UNANSWERED) return undefined
+    if (this.#unanswered.length >= MAX_UNANSWERED) return undefined
     const { env } = this.#reader
     const wallNs = env.now()
-    this.#asked.push({ wallNs, atMs: env.monotonicMs() })
+    this.#unanswered.push({ wallNs, atMs: env.monotonicMs() })
     return { kind: 'ping', clock: wallNs }
   }
 
@@ -58,7 +58,7 @@ export class PeerClock {
   /** Records a pong; false if it is unsolicited or the local clock was set meanwhile. */
   note({ clock, time = clock }: Pong): boolean {
     const { env, leads } = this.#reader
-    const asked = this.#asked.shift()
+    const asked = this.#unanswered.shift()
     if (asked === undefined) return false
     const wallNs = env.now()
     const atMs = env.monotonicMs()

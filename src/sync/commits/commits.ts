@@ -20,14 +20,14 @@ export interface CommitGroup {
 }
 
 /** A group with the nodes that have acknowledged it. */
-interface Counted extends CommitGroup {
+interface CountedGroup extends CommitGroup {
   /** The highest sequence number in the group. */
   readonly seq: number
-  readonly had: Set<string>
+  readonly acknowledgedBy: Set<string>
 }
 
-interface Waiting extends CommitAsked {
-  readonly groups: readonly Counted[]
+interface WaitingWrite extends CommitAsked {
+  readonly groups: readonly CountedGroup[]
   readonly resolve: (commitment: Commitment) => void
   readonly cancel: CancelTimer
 }
@@ -42,7 +42,7 @@ export type Has = (nodeId: string, changes: ReadonlyMap<string, number>, seq: nu
 export class Commits {
   readonly #env: Env
   readonly #has: Has
-  readonly #waiting = new Set<Waiting>()
+  readonly #waiting = new Set<WaitingWrite>()
   #reserved = 0
   /** Reserved slots by caller. */
   readonly #slotsByCaller = new Map<string, number>()
@@ -91,7 +91,7 @@ export class Commits {
   /** Resolves when the commit level is reached or unreachable, on a timeout, or when the caller leaves. */
   wait(asked: CommitAsked, groups: readonly CommitGroup[]): Promise<Commitment> {
     return new Promise((resolve) => {
-      const answer = (): void => this.#answer(waiting)
+      const answer = (): void => this.#finish(waiting)
       const cancelTimer = this.#env.setTimer(asked.timeoutMs, answer)
       const { ended } = asked.from ?? {}
       ended?.add(answer)
@@ -99,12 +99,12 @@ export class Commits {
         cancelTimer()
         ended?.delete(answer)
       }
-      const waiting: Waiting = { ...asked, groups: groups.map(counted), resolve, cancel }
+      const waiting: WaitingWrite = { ...asked, groups: groups.map(counted), resolve, cancel }
       this.#waiting.add(waiting)
       for (const group of waiting.groups)
         for (const node of group.nodes) this.#checkNode(group, node)
-      if (this.#stopped || !isReachable(waiting)) this.#answer(waiting)
-      else this.#answerIfReached(waiting)
+      if (this.#stopped || !isReachable(waiting)) this.#finish(waiting)
+      else this.#finishIfReached(waiting)
     })
   }
 
@@ -114,30 +114,32 @@ export class Commits {
       for (const group of waiting.groups) {
         if (group.nodes.includes(nodeId)) this.#checkNode(group, nodeId)
       }
-      this.#answerIfReached(waiting)
+      this.#finishIfReached(waiting)
     }
   }
 
   /** Resolves all waiting and future writes with their current result. */
   stop(): void {
     this.#stopped = true
-    for (const waiting of this.#waiting) this.#answer(waiting)
+    for (const waiting of this.#waiting) this.#finish(waiting)
   }
 
-  #checkNode({ changes, seq, had }: Counted, nodeId: string): void {
-    if (!had.has(nodeId) && this.#has(nodeId, changes, seq)) had.add(nodeId)
+  #checkNode({ changes, seq, acknowledgedBy }: CountedGroup, nodeId: string): void {
+    if (!acknowledgedBy.has(nodeId) && this.#has(nodeId, changes, seq)) acknowledgedBy.add(nodeId)
   }
 
-  #answerIfReached(waiting: Waiting): void {
-    if (isReached(waiting)) this.#answer(waiting)
+  #finishIfReached(waiting: WaitingWrite): void {
+    if (isReached(waiting)) this.#finish(waiting)
   }
 
-  #answer(waiting: Waiting): void {
+  #finish(waiting: WaitingWrite): void {
     if (!this.#waiting.delete(waiting)) return
     waiting.cancel()
     const { groups } = waiting
     const missing = new Set(
-      groups.flatMap(({ nodes, had }) => nodes.filter((node) => !had.has(node))),
+      groups.flatMap(({ nodes, acknowledgedBy }) =>
+        nodes.filter((node) => !acknowledgedBy.has(node)),
+      ),
     )
     const nodes = new Set(groups.flatMap((group) => group.nodes))
     const committed = [...nodes].filter((node) => !missing.has(node))
@@ -168,17 +170,19 @@ export function commitGroups(
   return [...groups.values()]
 }
 
-function counted(group: CommitGroup): Counted {
+function counted(group: CommitGroup): CountedGroup {
   let seq = 0
   for (const number of group.changes.values()) seq = Math.max(seq, number)
-  return { ...group, seq, had: new Set() }
+  return { ...group, seq, acknowledgedBy: new Set() }
 }
 
-function isReached({ level, groups }: Waiting): boolean {
-  return groups.every(({ nodes, had }) => had.size >= neededFor(level, nodes.length))
+function isReached({ level, groups }: WaitingWrite): boolean {
+  return groups.every(
+    ({ nodes, acknowledgedBy }) => acknowledgedBy.size >= neededFor(level, nodes.length),
+  )
 }
 
 /** False if fewer nodes count than the level asks for, so that waiting is in vain. */
-function isReachable({ level, groups }: Waiting): boolean {
+function isReachable({ level, groups }: WaitingWrite): boolean {
   return groups.every(({ nodes }) => nodes.length >= neededFor(level, nodes.length))
 }

@@ -47,7 +47,7 @@ export class Admission {
   }
 
   /** Admits a link and closes the peer's previous one, or throws if that one stays. */
-  async takePlace(link: Link, hello: Hello, onAdmitted: () => void): Promise<void> {
+  async admit(link: Link, hello: Hello, onAdmitted: () => void): Promise<void> {
     for (;;) {
       // Wait for the old link's merges before the new one compares or resumes: changes from a peer are never streamed
       // back to it.

@@ -20,7 +20,7 @@ export interface CloneStatus {
   readonly holders: readonly CloneHolder[]
 }
 
-interface Refused {
+interface RefusedProcess {
   readonly address: string | undefined
   readonly atMs: number
 }
@@ -37,7 +37,7 @@ export interface Claim {
 export class Clones {
   readonly #env: Env
   /** Refused processes by node id and run. */
-  readonly #refused = new Map<string, Map<string, Refused>>()
+  readonly #refused = new Map<string, Map<string, RefusedProcess>>()
 
   constructor(env: Env) {
     this.#env = env
@@ -45,13 +45,13 @@ export class Clones {
 
   /** Records a refused process; true if it is the first recent one with that id. */
   refuse({ peer, run, address }: Claim): boolean {
-    const known = this.#of(peer)
-    const isNews = known.size === 0
+    const known = this.#refusedAs(peer)
+    const isFirst = known.size === 0
     if (known.size < MAX_HOLDERS || known.has(run)) {
       known.set(run, { address, atMs: this.#env.monotonicMs() })
     }
     this.#refused.set(peer, known)
-    return isNews
+    return isFirst
   }
 
   /** Clears an earlier refusal of a process that is now admitted. */
@@ -62,7 +62,7 @@ export class Clones {
   /** @param linked the admitted processes */
   status(linked: readonly Claim[]): CloneStatus[] {
     return [...this.#refused.keys()].flatMap((peer) => {
-      const others = [...this.#of(peer).values()]
+      const others = [...this.#refusedAs(peer).values()]
       const first = linked.find((claim) => claim.peer === peer)
       if (others.length === 0) {
         this.#refused.delete(peer)
@@ -77,8 +77,8 @@ export class Clones {
   }
 
   /** The recently refused processes with a node id. */
-  #of(peer: string): Map<string, Refused> {
-    const refused = this.#refused.get(peer) ?? new Map<string, Refused>()
+  #refusedAs(peer: string): Map<string, RefusedProcess> {
+    const refused = this.#refused.get(peer) ?? new Map<string, RefusedProcess>()
     for (const [run, { atMs }] of refused) {
       if (this.#env.monotonicMs() - atMs >= REFUSED_FOR_MS) refused.delete(run)
     }

@@ -13,7 +13,7 @@ import type { SyncContext } from '../link/context.ts'
 import type { Link } from '../link/link.ts'
 
 /** Interval of saving that links are up, which dates their end after a power cut. */
-const NOTE_LINKED_MS = 600_000
+const SAVE_INTERVAL_MS = 600_000
 
 /** A peer is shown as away when a ping is unanswered for this long. */
 export const UNANSWERED_MS = 4000
@@ -58,20 +58,20 @@ export class Fleet {
 
   start(): void {
     this.gossip.start()
-    this.#noteLinkedLater()
+    this.#scheduleSave()
   }
 
   async stop(): Promise<void> {
     this.gossip.stop()
     this.#cancel()
-    await this.#noteLinked()
+    await this.#saveLinkedUntil()
   }
 
   /** The nodes' reports, this node's first; empty if reporting is off. */
   get reports(): readonly NodeReport[] {
     const [own, ...others] = this.gossip.reports
     if (own === undefined) return []
-    return [{ ...own, peers: own.peers.map((peer) => this.#answering(peer)) }, ...others]
+    return [{ ...own, peers: own.peers.map((peer) => this.#withSilence(peer)) }, ...others]
   }
 
   /** Pings quiet peers, to freshen the status. */
@@ -80,7 +80,7 @@ export class Fleet {
   }
 
   /** Shows an unresponsive peer as unlinked, long before its link times out. */
-  #answering(peer: PeerReport): PeerReport {
+  #withSilence(peer: PeerReport): PeerReport {
     const sinceMs = this.silentSinceMs(peer.id)
     return sinceMs === undefined ? peer : { ...peer, linked: false, sinceMs }
   }
@@ -103,7 +103,7 @@ export class Fleet {
   get #peers(): readonly PeerReport[] {
     return this.#context.known.all
       .filter(({ forgotten }) => !forgotten)
-      .map((peer) => this.#of(peer))
+      .map((peer) => this.#peerReport(peer))
   }
 
   /** The end of the last link with a node, in Unix milliseconds; undefined if unknown. */
@@ -119,17 +119,17 @@ export class Fleet {
     this.quality.noteEnd(peer!.nodeId, error)
     if (!this.#isReporting) return
     const disk = DISK_STATES.get((error.cause as Partial<SkerryError> | undefined)?.code ?? '')
-    if (disk !== undefined) this.gossip.diskRefuses(peer!.nodeId, disk)
+    if (disk !== undefined) this.gossip.markDisk(peer!.nodeId, disk)
     this.gossip.changed()
     const report = this.gossip.textOf(peer!.nodeId)
-    const noted = this.#departures.note(peer!.nodeId, {
+    const saved = this.#departures.note(peer!.nodeId, {
       ended: this.#context.env.now(),
       replacedBy: undefined,
       ...(clockOffsetNs !== undefined && { clockOffset: clockOffsetNs }),
       ...(report !== undefined && { report }),
     })
     // A disk failure is reported elsewhere, and the record stays in memory.
-    noted.catch(() => undefined)
+    saved.catch(() => undefined)
   }
 
   /** Records that another node took over a node's address. */
@@ -138,20 +138,20 @@ export class Fleet {
       await this.#departures.note(nodeId, { replacedBy })
   }
 
-  #noteLinkedLater(): void {
+  #scheduleSave(): void {
     if (!this.#isReporting) return
-    this.#cancel = this.#context.env.setTimer(NOTE_LINKED_MS, () => {
-      void this.#noteLinked()
-      this.#noteLinkedLater()
+    this.#cancel = this.#context.env.setTimer(SAVE_INTERVAL_MS, () => {
+      void this.#saveLinkedUntil()
+      this.#scheduleSave()
     })
   }
 
-  async #noteLinked(): Promise<void> {
+  async #saveLinkedUntil(): Promise<void> {
     const { admitted, env } = this.#context
     if (!this.#isReporting) return
-    const noted = admitted.size > 0 ? [this.#departures.noteLinked(env.now())] : []
+    const saved = admitted.size > 0 ? [this.#departures.noteLinked(env.now())] : []
     // A disk failure is reported elsewhere.
-    await Promise.allSettled([...noted, this.traffic.save()])
+    await Promise.allSettled([...saved, this.traffic.save()])
   }
 
   async #load(): Promise<void> {
@@ -167,18 +167,18 @@ export class Fleet {
     }
   }
 
-  #of(peer: KnownPeer): PeerReport {
+  #peerReport(peer: KnownPeer): PeerReport {
     const { nodeId: id, durable } = peer
     const link = this.#context.admitted.get(id)
     const departure = this.#departures.get(id)
     return {
       ...{ id, durable, linked: link !== undefined },
       ...(link === undefined ? awayOf(departure) : linkedOf(link, peer, departure)),
-      ...this.#behind(this.#lagOf(peer)),
+      ...this.#lagFigures(this.#lagOf(peer)),
     }
   }
 
-  #behind(lag: readonly KeyLag[]): Partial<PeerReport> {
+  #lagFigures(lag: readonly KeyLag[]): Partial<PeerReport> {
     const missing = lag.reduce((sum, { entries }) => sum + entries, 0)
     const more = lag.some((one) => one.more)
     if (missing === 0) return more ? { missing, more } : { missing }

@@ -35,16 +35,16 @@ export class Forgetting {
   }
 
   /** Applies a peer's list of forgotten nodes, and forwards the new ones. */
-  heard(link: Link, nodes: Forget['nodes']): void {
+  receive(link: Link, nodes: Forget['nodes']): void {
     const { store, known, admitted } = this.#context
-    const news = async (): Promise<void> => {
+    const apply = async (): Promise<void> => {
       for (const [nodeId, since] of nodes) {
-        const here = nodeId === store.nodeId || admitted.has(nodeId)
-        if (here || !NODE_ID.test(nodeId)) continue
+        const isPresent = nodeId === store.nodeId || admitted.has(nodeId)
+        if (isPresent || !NODE_ID.test(nodeId)) continue
         if (await known.forget(nodeId, since)) this.#broadcast([[nodeId, since]])
       }
     }
-    news().catch((error: unknown) => link.close(asSkerryError(error)))
+    apply().catch((error: unknown) => link.close(asSkerryError(error)))
   }
 
   #broadcast(nodes: Forget['nodes']): void {

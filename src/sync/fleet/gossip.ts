@@ -10,10 +10,10 @@ const MAX_REPORTS = 1000
  * Fleet size up to which inbound peers get all reports. Beyond it they get only this node's, so that a leader's
  * traffic grows linearly with its nodes.
  */
-export const MAX_TOLD_REPORTS = 100
+export const MAX_RELAYED_REPORTS = 100
 
 /** Delay for batching changes before they are sent. */
-export const NEWS_DELAY_MS = 1000
+export const BATCH_DELAY_MS = 1000
 
 /** Interval of refreshing figures such as lag and disk space. */
 export const FIGURES_INTERVAL_MS = 30_000
@@ -25,7 +25,7 @@ const CHARACTERS_PER_SECOND = 50_000
 const METERED_PAUSE_MS = { up: 600_000, down: 3_600_000 }
 
 /** Shorter lag is not reported. */
-const TOLD_LAG_MS = 10_000
+const MIN_REPORTED_LAG_MS = 10_000
 
 /** A node's report of itself, without its links. */
 export type OwnFacts = Omit<NodeReport, 'id' | 'madeMs' | 'peers'>
@@ -46,13 +46,13 @@ export class Gossip {
   readonly #peers: () => readonly PeerReport[]
   readonly #reports = new Map<string, EncodedReport>()
   /** The times of the reports that each link's peer has, by node id. */
-  readonly #had = new WeakMap<Link, Map<string, number>>()
-  #own: { readonly body: string; readonly told: EncodedReport } | undefined
+  readonly #sentMs = new WeakMap<Link, Map<string, number>>()
+  #own: { readonly body: string; readonly encoded: EncodedReport } | undefined
   /** Rate limit for links paid by the byte: the earliest time at which each link may send its next report. */
   readonly #pausedUntilMs = new WeakMap<Link, number>()
   #madeMs = 0
-  #cancel: CancelTimer = () => undefined
-  #cancelLook: CancelTimer = () => undefined
+  #cancelRound: CancelTimer = () => undefined
+  #cancelRefresh: CancelTimer = () => undefined
   #isDue = false
   /** Earliest monotonic time of the next round. */
   #nextRoundMs = 0
@@ -73,15 +73,15 @@ export class Gossip {
 
   start(): void {
     if (this.#about === undefined) return
-    this.#cancelLook = this.#context.env.setTimer(FIGURES_INTERVAL_MS, () => {
+    this.#cancelRefresh = this.#context.env.setTimer(FIGURES_INTERVAL_MS, () => {
       this.changed()
       this.start()
     })
   }
 
   stop(): void {
-    this.#cancel()
-    this.#cancelLook()
+    this.#cancelRound()
+    this.#cancelRefresh()
   }
 
   /** The reports of all nodes, this node's first. */
@@ -102,20 +102,20 @@ export class Gossip {
     const about = this.#about
     if (about === undefined || this.#isDue) return
     this.#isDue = true
-    const delayMs = Math.max(NEWS_DELAY_MS, this.#nextRoundMs - env.monotonicMs())
-    this.#cancel = env.setTimer(delayMs, () => {
+    const delayMs = Math.max(BATCH_DELAY_MS, this.#nextRoundMs - env.monotonicMs())
+    this.#cancelRound = env.setTimer(delayMs, () => {
       this.#isDue = false
       this.#broadcast(about())
     })
   }
 
   /** Receives reports. A peer with restricted rights may report only itself. */
-  heard(link: Link, texts: readonly string[]): void {
+  receive(link: Link, texts: readonly string[]): void {
     const peer = link.peer!.nodeId
     for (const text of texts) {
       const report = readReport(text)
       if (report === undefined || (link.restricted && report.id !== peer)) continue
-      this.#hadBy(link).set(report.id, report.madeMs)
+      this.#sentMsOf(link).set(report.id, report.madeMs)
       this.keep({ report, text })
     }
   }
@@ -142,12 +142,12 @@ export class Gossip {
    * Updates a peer's report with its disk state. A peer with a full or failed disk closes its links, so it can't
    * report that itself.
    */
-  diskRefuses(nodeId: string, state: 'full' | 'failed'): void {
+  markDisk(nodeId: string, state: 'full' | 'failed'): void {
     const report = this.#reports.get(nodeId)?.report
     if (report === undefined || report.disk?.state === state) return
     const refusingSinceMs = Number(this.#context.env.now() / NS_PER_MS)
     const disk = { ...report.disk, state, refusingSinceMs }
-    this.keep(encoded({ ...report, madeMs: report.madeMs + 1, disk }))
+    this.keep(encode({ ...report, madeMs: report.madeMs + 1, disk }))
   }
 
   #others(): EncodedReport[] {
@@ -172,9 +172,9 @@ export class Gossip {
     let characters = 0
     for (const link of this.#context.admitted.values()) {
       if (link.peer?.reports !== true || link.session?.open !== true) continue
-      const isCheap = !link.wire.terms.metered && others.length < MAX_TOLD_REPORTS
-      const isWhole = !link.restricted && (link.dialed || isCheap)
-      characters += this.#send(link, isWhole ? [own, ...others] : [withoutPeers(own)])
+      const isCheap = !link.wire.terms.metered && others.length < MAX_RELAYED_REPORTS
+      const getsAll = !link.restricted && (link.dialed || isCheap)
+      characters += this.#send(link, getsAll ? [own, ...others] : [withoutPeers(own)])
     }
     this.#nextRoundMs =
       this.#context.env.monotonicMs() + (characters / CHARACTERS_PER_SECOND) * 1000
@@ -184,13 +184,13 @@ export class Gossip {
   #send(link: Link, all: readonly EncodedReport[]): number {
     const nowMs = this.#context.env.monotonicMs()
     if (nowMs < (this.#pausedUntilMs.get(link) ?? nowMs)) return 0
-    const had = this.#hadBy(link)
-    const news = all.filter(({ report }) => report.madeMs > (had.get(report.id) ?? -Infinity))
-    for (const { report } of news) had.set(report.id, report.madeMs)
-    if (link.wire.terms.metered && news.length > 0) {
+    const sentMs = this.#sentMsOf(link)
+    const unsent = all.filter(({ report }) => report.madeMs > (sentMs.get(report.id) ?? -Infinity))
+    for (const { report } of unsent) sentMs.set(report.id, report.madeMs)
+    if (link.wire.terms.metered && unsent.length > 0) {
       this.#pausedUntilMs.set(link, nowMs + METERED_PAUSE_MS[link.dialed ? 'up' : 'down'])
     }
-    const reports = news.map(({ text }) => text)
+    const reports = unsent.map(({ text }) => text)
     if (reports.length > 0) link.wire.send({ kind: 'reports', reports })
     return reports.reduce((sum, { length }) => sum + length, 0)
   }
@@ -200,33 +200,33 @@ export class Gossip {
     const report = this.#report(facts)
     const peers = report.peers.map((peer) => coarse(peer, report.madeMs))
     const body = JSON.stringify({ ...report, madeMs: 0, peers })
-    if (this.#own?.body === body) return this.#own.told
+    if (this.#own?.body === body) return this.#own.encoded
     this.#madeMs = Math.max(report.madeMs, this.#madeMs + 1)
-    const told = encoded({ ...report, madeMs: this.#madeMs, peers })
-    this.#own = { body, told }
-    return told
+    const encoded = encode({ ...report, madeMs: this.#madeMs, peers })
+    this.#own = { body, encoded }
+    return encoded
   }
 
-  #hadBy(link: Link): Map<string, number> {
-    const had = this.#had.get(link) ?? new Map<string, number>()
-    this.#had.set(link, had)
-    return had
+  #sentMsOf(link: Link): Map<string, number> {
+    const sentMs = this.#sentMs.get(link) ?? new Map<string, number>()
+    this.#sentMs.set(link, sentMs)
+    return sentMs
   }
 }
 
-function encoded(report: NodeReport): EncodedReport {
+function encode(report: NodeReport): EncodedReport {
   return { report, text: JSON.stringify(report) }
 }
 
 function withoutPeers({ report }: EncodedReport): EncodedReport {
-  return encoded({ ...report, peers: [] })
+  return encode({ ...report, peers: [] })
 }
 
 /** Rounds volatile figures and omits defaults, so that a report rarely changes. */
 function coarse(peer: PeerReport, nowMs: number): PeerReport {
   const { id, linked, sinceMs, durable, leads, replacedBy } = peer
   const { clockOffsetMs = 0, missing = 0, behindSinceMs = nowMs, more } = peer
-  const isBehind = missing > 0 && nowMs - behindSinceMs >= TOLD_LAG_MS
+  const isBehind = missing > 0 && nowMs - behindSinceMs >= MIN_REPORTED_LAG_MS
   return {
     ...{ id, linked, sinceMs, replacedBy },
     ...(leads === true && { leads }),

@@ -10,7 +10,7 @@ const MAX_LOSSES = 100
 const LATE_SECONDS = 30
 
 /** Close codes that do not indicate a network problem. */
-const NOT_THE_LINE = /^SKERRY_(LINK_REPLACED|NODE_REWOUND|STORE_|REDIS_)/
+const NOT_A_NETWORK_FAULT = /^SKERRY_(LINK_REPLACED|NODE_REWOUND|STORE_|REDIS_)/
 
 /** Tracks each peer's recent link losses, and for how long it has lagged. */
 export class LinkQuality {
@@ -38,7 +38,7 @@ export class LinkQuality {
   noteEnd(nodeId: string, error: SkerryError): void {
     this.#lateSinceMs.delete(nodeId)
     const { code: peerCode = '' } = (error.cause ?? {}) as { code?: string }
-    if (NOT_THE_LINE.test(error.code) || NOT_THE_LINE.test(peerCode)) return
+    if (NOT_A_NETWORK_FAULT.test(error.code) || NOT_A_NETWORK_FAULT.test(peerCode)) return
     const losses = [...this.#recent(nodeId), this.#env.monotonicMs()].slice(-MAX_LOSSES)
     this.#lossesMs.delete(nodeId)
     this.#lossesMs.set(nodeId, losses)

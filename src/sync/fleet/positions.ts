@@ -55,9 +55,9 @@ export class ReplicationPositions {
   }
 
   #lastAcked({ nodeId, epoch }: KnownPeer, key: string): number {
-    const said = this.#context.store.acknowledged(nodeId, key)
-    const kept = said?.epoch === epoch ? said.seq : 0
-    const left = this.#ofEndedLinks.get(nodeId)
-    return left?.epoch === epoch ? Math.max(kept, left.positions.get(key) ?? 0) : kept
+    const ack = this.#context.store.acknowledged(nodeId, key)
+    const saved = ack?.epoch === epoch ? ack.seq : 0
+    const final = this.#ofEndedLinks.get(nodeId)
+    return final?.epoch === epoch ? Math.max(saved, final.positions.get(key) ?? 0) : saved
   }
 }

@@ -6,20 +6,20 @@ import type { Relocation } from '../protocol/messages.ts'
 const NOTE = 'leader'
 
 /** Limit on the announced addresses kept. */
-const MAX_TOLD = 8
+const MAX_ANNOUNCED = 8
 
 /** An address announced by the leader. */
-interface ToldAddress {
+interface AnnouncedAddress {
   readonly url: string
   /** The leader's id at that address; no other node is followed there. */
   readonly node: string
 }
 
-interface Kept {
+interface SavedAddresses {
   /** The addresses last set by an operator, in the options or at runtime. */
   readonly named: readonly string[]
   /** The addresses announced by the leader, newest first. */
-  readonly told: readonly ToldAddress[]
+  readonly announced: readonly AnnouncedAddress[]
   /** The stamp of the latest announcement; 0 if none. */
   readonly stamp: bigint
   /** True if the first of `told` is a current announcement, not withdrawn. */
@@ -33,13 +33,13 @@ interface Kept {
 export class LeaderAddresses {
   readonly #store: Store
   readonly #configured: readonly string[]
-  #kept: Kept
+  #saved: SavedAddresses
 
   /** @param configured the addresses in the options */
   constructor(store: Store, configured: readonly string[]) {
     this.#store = store
     this.#configured = configured
-    this.#kept = { named: configured, told: [], stamp: 0n, moves: false }
+    this.#saved = { named: configured, announced: [], stamp: 0n, moves: false }
   }
 
   /** Loads the saved state; does nothing after the first success. */
@@ -47,37 +47,37 @@ export class LeaderAddresses {
 
   /** All addresses, in dialing order. */
   get urls(): readonly string[] {
-    const { told, named } = this.#kept
-    return [...new Set([...told.map(({ url }) => url), ...named])]
+    const { announced, named } = this.#saved
+    return [...new Set([...announced.map(({ url }) => url), ...named])]
   }
 
   /** The addresses set by an operator. */
   get named(): readonly string[] {
-    return this.#kept.named
+    return this.#saved.named
   }
 
   /** The address of the leader's announced move, if any. */
-  get told(): string | undefined {
-    const { told, moves } = this.#kept
-    return moves ? told[0]?.url : undefined
+  get announced(): string | undefined {
+    const { announced, moves } = this.#saved
+    return moves ? announced[0]?.url : undefined
   }
 
   /** The leader id expected at an announced address; undefined if any node is accepted. */
   nodeAt(url: string): string | undefined {
-    const { told, named } = this.#kept
-    return named.includes(url) ? undefined : told.find((each) => each.url === url)?.node
+    const { announced, named } = this.#saved
+    return named.includes(url) ? undefined : announced.find((each) => each.url === url)?.node
   }
 
   /** Replaces all addresses with an operator's. */
   async name(urls: readonly string[]): Promise<void> {
     await this.load()
-    await this.#keep({ ...this.#kept, named: urls, told: [], moves: false })
+    await this.#save({ ...this.#saved, named: urls, announced: [], moves: false })
   }
 
   /** True if the announcement is not the one already applied. */
-  async isNews({ stamp }: Relocation): Promise<boolean> {
+  async isNew({ stamp }: Relocation): Promise<boolean> {
     await this.load()
-    return stamp !== this.#kept.stamp
+    return stamp !== this.#saved.stamp
   }
 
   /**
@@ -85,34 +85,35 @@ export class LeaderAddresses {
    * @param linked the leader's current address, which is kept
    */
   async take({ stamp, url, node }: Relocation, linked: string): Promise<void> {
-    const before = this.#kept.told.filter((each) => {
-      return each.url !== url && (each.url !== this.told || each.url === linked)
+    const before = this.#saved.announced.filter((each) => {
+      return each.url !== url && (each.url !== this.announced || each.url === linked)
     })
-    const told = url === undefined ? before : [{ url, node }, ...before].slice(0, MAX_TOLD)
-    await this.#keep({ ...this.#kept, told, stamp, moves: url !== undefined })
+    const announced =
+      url === undefined ? before : [{ url, node }, ...before].slice(0, MAX_ANNOUNCED)
+    await this.#save({ ...this.#saved, announced, stamp, moves: url !== undefined })
   }
 
-  async #keep(kept: Kept): Promise<void> {
-    const { named, told, stamp, moves } = kept
-    const pairs = told.map(({ url, node }) => [url, node])
+  async #save(saved: SavedAddresses): Promise<void> {
+    const { named, announced, stamp, moves } = saved
+    const pairs = announced.map(({ url, node }) => [url, node])
     const value = pack([this.#configured, named, pairs, stamp, moves])
     await this.#store.saveNotes([{ name: NOTE, value }])
-    this.#kept = kept
+    this.#saved = saved
   }
 
   async #load(): Promise<void> {
     const note = (await this.#store.notes(NOTE)).find(({ name }) => name === NOTE)
     if (note === undefined) return
-    const [configured, named, told, stamp, moves] = readTuple(unpack(note.value), 'leader')
+    const [configured, named, announced, stamp, moves] = readTuple(unpack(note.value), 'leader')
     const before = readUrls(configured)
     const isSame =
       before.length === this.#configured.length &&
       before.every((url, i) => url === this.#configured[i])
     // Delete the note, or it would apply again if the old options returned.
     if (!isSame) return this.#store.saveNotes([{ name: NOTE }])
-    this.#kept = {
+    this.#saved = {
       named: readUrls(named),
-      told: readTuple(told, 'told').map((pair) => {
+      announced: readTuple(announced, 'told').map((pair) => {
         const [url, node] = readTuple(pair, 'address')
         return { url: readText(url, 'address'), node: readText(node, 'node id') }
       }),

@@ -45,12 +45,12 @@ export class Announcement {
   readonly load = untilDone(() => this.#load())
 
   /** The latest announcement, if any. */
-  get said(): Relocation | undefined {
+  get current(): Relocation | undefined {
     return this.#current
   }
 
   /** Saves an announcement; an undefined `url` withdraws the move. */
-  async say(url: string | undefined, node: string): Promise<Relocation> {
+  async announce(url: string | undefined, node: string): Promise<Relocation> {
     await this.load()
     const stamp = this.#store.time()
     const value = pack([stamp, url ?? null, node])

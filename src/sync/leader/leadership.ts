@@ -28,7 +28,7 @@ export class Leadership {
   readonly #announcement: Announcement
   #leader: { readonly dialer: Dialer; readonly addresses: LeaderAddresses } | undefined
   /** The stamp of a refused announcement, which the leader repeats on every link. */
-  #refused: Relocation['stamp'] | undefined
+  #refusedStamp: Relocation['stamp'] | undefined
 
   constructor(context: SyncContext, trust: LeaderTrust) {
     this.#context = context
@@ -50,7 +50,7 @@ export class Leadership {
     readonly leader: LeaderStatus | undefined
     readonly relocation: RelocationStatus | undefined
   } {
-    const { urls: addresses, told } = this.#leader?.addresses ?? {}
+    const { urls: addresses, announced: told } = this.#leader?.addresses ?? {}
     const leader = addresses && { addresses, told }
     return { leader, relocation: this.#announcement.status(this.#context.known.all) }
   }
@@ -71,7 +71,7 @@ export class Leadership {
   /** Withdraws the announced move. */
   async withdraw(): Promise<void> {
     await this.#announcement.load()
-    if (this.#announcement.said?.url === undefined) return
+    if (this.#announcement.current?.url === undefined) return
     await this.#publish(undefined, this.#context.store.nodeId)
   }
 
@@ -101,27 +101,29 @@ export class Leadership {
 
   /** Sends the current announcement to a newly linked follower. */
   opened(link: Link): void {
-    const told = this.#announcement.load().then(() => this.#sendAnnouncement(link))
-    told.catch((error: unknown) => link.close(asSkerryError(error)))
+    const sent = this.#announcement.load().then(() => this.#sendAnnouncement(link))
+    sent.catch((error: unknown) => link.close(asSkerryError(error)))
   }
 
   /** Handles a leader's announcement or a follower's answer. */
-  heard(link: Link, message: Relocation | RelocationAnswer): void {
-    const taken =
-      message.kind === 'relocation' ? this.#follow(link, message) : this.#answered(link, message)
-    taken.catch((error: unknown) => link.close(asSkerryError(error)))
+  receive(link: Link, message: Relocation | RelocationAnswer): void {
+    const handled =
+      message.kind === 'relocation'
+        ? this.#follow(link, message)
+        : this.#recordAnswer(link, message)
+    handled.catch((error: unknown) => link.close(asSkerryError(error)))
   }
 
   async #publish(url: string | undefined, node: string): Promise<void> {
-    await this.#announcement.say(url, node)
+    await this.#announcement.announce(url, node)
     for (const link of this.#context.admitted.values()) this.#sendAnnouncement(link)
   }
 
   #sendAnnouncement(link: Link): void {
-    const { said } = this.#announcement
+    const { current } = this.#announcement
     const { known } = this.#context
-    if (said === undefined || link.session?.open !== true) return
-    if (known.get(link.peer!.nodeId)?.follows === true) link.wire.send(said)
+    if (current === undefined || link.session?.open !== true) return
+    if (known.get(link.peer!.nodeId)?.follows === true) link.wire.send(current)
   }
 
   async #follow(link: Link, message: Relocation): Promise<void> {
@@ -134,20 +136,20 @@ export class Leadership {
     const { stamp, url } = message
     const why = refusalOf(url, dialer.url, addresses.named, this.#trust)
     const refusal = why === undefined ? undefined : textOf(skerryError('RELOCATION_REFUSED', why))
-    if (stamp !== this.#refused && (await addresses.isNews(message))) {
+    if (stamp !== this.#refusedStamp && (await addresses.isNew(message))) {
       if (refusal === undefined) {
         await addresses.take(message, dialer.url)
         dialer.readdress(addresses.urls)
-      } else this.#refused = stamp
+      } else this.#refusedStamp = stamp
       this.#context.emit({ type: 'relocation', peer, url, refusal })
     }
     link.wire.send({ kind: 'relocation-answer', stamp, refusal })
   }
 
-  async #answered(link: Link, answer: RelocationAnswer): Promise<void> {
+  async #recordAnswer(link: Link, answer: RelocationAnswer): Promise<void> {
     const peer = link.peer!.nodeId
     if (!(await this.#announcement.note(peer, answer))) return
-    const { url } = this.#announcement.said!
+    const { url } = this.#announcement.current!
     this.#context.emit({ type: 'relocation-known', peer, url, refusal: answer.refusal })
   }
 }

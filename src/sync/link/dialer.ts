@@ -115,8 +115,8 @@ export class Dialer {
     const heldMs = this.#host.env.monotonicMs() - this.#linkedAtMs
     this.#link = undefined
     // Don't report these as unreached: an open link's end has its own event, and a duplicate is no loss.
-    const isTold = session?.open === true || error.code === 'SKERRY_LINK_REPLACED'
-    if (isTold) this.#reported.set(this.url, error.message)
+    const isReported = session?.open === true || error.code === 'SKERRY_LINK_REPLACED'
+    if (isReported) this.#reported.set(this.url, error.message)
     if (heldMs >= STEADY_MS) this.#failures = 0
     const [attempt, isLost] = [this.#attempt, session?.open === true]
     // The peer may have dialed this node at the same time; one link of the two is enough.

@@ -8,7 +8,7 @@ import type {
   Forget,
   Hello,
   Message,
-  ReceiptsTold,
+  ReceiptList,
   Relocation,
   RelocationAnswer,
 } from '../protocol/messages.ts'
@@ -27,7 +27,7 @@ import {
   Sharing,
 } from '../protocol/sharing.ts'
 import type { Traffic } from '../peers/traffic.ts'
-import { type LinkWishes, termsOf } from '../protocol/terms.ts'
+import { type LinkPreferences, termsOf } from '../protocol/terms.ts'
 import type { Channel } from '../protocol/transport.ts'
 import { asSkerryError, Wire, type WireHost } from './wire.ts'
 import type { WithheldCounts } from '../tombstones/withheld-counts.ts'
@@ -48,7 +48,7 @@ export interface LinkHost extends WireHost {
   readonly repairIntervalMs: number
   readonly traffic: Traffic
   /** This node's preferred link settings, towards its leader or another node. */
-  wishes(leads: boolean): LinkWishes
+  preferences(leads: boolean): LinkPreferences
   /** Called when this node has dialed itself. */
   metSelf(link: Link): void
   /** Throws if the peer has another link. Runs synchronously on its hello, so that the peer keeps that link. */
@@ -62,7 +62,7 @@ export interface LinkHost extends WireHost {
   /** Called when an admitted peer acknowledges more changes. */
   acknowledged(nodeId: string): void
   /** Called when a merge finds concurrent writes to a path. */
-  conflict(contest: StoredConflict): void
+  conflict(conflict: StoredConflict): void
   readonly withheldCounts: WithheldCounts
   /** Called when the count of withheld versions changes on either side. */
   withheld(event: WithheldEvent): void
@@ -75,7 +75,7 @@ export interface LinkHost extends WireHost {
   /** Called with node reports from an admitted peer. */
   reported(link: Link, reports: readonly string[]): void
   /** A peer tells which settings it has applied. Its later messages wait until that is kept. */
-  applied(link: Link, receipts: ReceiptsTold['receipts']): Promise<void>
+  applied(link: Link, receipts: ReceiptList['receipts']): Promise<void>
   /** Called with a leader's announced move, or a follower's answer. */
   relocated(link: Link, message: Relocation | RelocationAnswer): void
   /** Called when the store begins a new epoch; links of the old one must end. */
@@ -119,11 +119,11 @@ export class Link {
   readonly #rights: PeerRights | undefined
   #offer: Offer
   readonly #nodes: readonly string[] | undefined
-  readonly #waiting: { message: Message; bytes: number }[] = []
+  readonly #queue: { message: Message; bytes: number }[] = []
   readonly #cancelHandshake: CancelTimer
   readonly #isRemote: boolean
   #greeting: Hello | undefined
-  #count: ReturnType<Traffic['counter']> | undefined
+  #countTraffic: ReturnType<Traffic['counter']> | undefined
   #handling = false
   #peer: Hello | undefined
   #session: Session | undefined
@@ -147,9 +147,9 @@ export class Link {
     this.#clock = new PeerClock({ env, leads, time: () => store.time() })
     const peer = { clock: this.#clock, dialed }
     this.wire = new Wire(host, channel, peer, {
-      message: (message, bytes) => this.#arrived(message, bytes),
+      message: (message, bytes) => this.#enqueue(message, bytes),
       measured: () => this.#host.measured(this),
-      carried: (way, bytes, message) => this.#count?.(way, bytes, message),
+      carried: (way, bytes, message) => this.#countTraffic?.(way, bytes, message),
       tick: (isQuiet) => this.#saveProgress(isQuiet),
       closed: (error) => this.#end(error),
     })
@@ -157,7 +157,7 @@ export class Link {
       this.close(skerryError('LINK_TIMEOUT', HANDSHAKE_LIMIT_MS)),
     )
     // A restricted peer must send its hello first, and learns only of keys within its rights.
-    if (rights === undefined) this.#introduce()
+    if (rights === undefined) this.#sendHello()
   }
 
   /** The peer's hello, once received. */
@@ -192,17 +192,17 @@ export class Link {
     this.wire.close(error)
   }
 
-  #arrived(message: Message, bytes: number): void {
-    if (this.#waiting.length >= MAX_WAITING) throw skerryError('LINK_PROTOCOL', 'it does not wait')
-    this.#waiting.push({ message, bytes })
+  #enqueue(message: Message, bytes: number): void {
+    if (this.#queue.length >= MAX_WAITING) throw skerryError('LINK_PROTOCOL', 'it does not wait')
+    this.#queue.push({ message, bytes })
     if (this.#handling) return
-    this.#handleWaiting().catch((error: unknown) => this.close(asSkerryError(error)))
+    this.#handleQueue().catch((error: unknown) => this.close(asSkerryError(error)))
   }
 
-  async #handleWaiting(): Promise<void> {
+  async #handleQueue(): Promise<void> {
     this.#handling = true
     try {
-      for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
+      for (let next = this.#queue.shift(); next !== undefined; next = this.#queue.shift()) {
         if (this.#closed) return
         const pending = this.#handle(next.message, next.bytes)
         if (pending !== undefined) await pending
@@ -223,11 +223,11 @@ export class Link {
       }
       return this.#session.handle(message, bytes)
     }
-    if (message.kind === 'hello') return this.#greeted(message)
+    if (message.kind === 'hello') return this.#handleHello(message)
     throw skerryError('LINK_PROTOCOL', `'${message.kind}' came before hello`)
   }
 
-  async #greeted(hello: Hello): Promise<void> {
+  async #handleHello(hello: Hello): Promise<void> {
     const { store } = this.#host
     if (hello.nodeId === store.nodeId && hello.run === store.run) this.#host.metSelf(this)
     checkGreeting(hello, store.nodeId)
@@ -238,7 +238,7 @@ export class Link {
     this.#host.assertFirst(this)
     if (this.#rights !== undefined) {
       this.#offer = offerWithin(this.#offer, offerOf(hello), this.#rights)
-      this.#introduce()
+      this.#sendHello()
     }
     const own = this.#greeting!
     this.wire.terms = this.dialed ? termsOf(own, hello) : termsOf(hello, own)
@@ -253,16 +253,16 @@ export class Link {
     if (this.#closed) return
     const link = this.#sessionLink(hello.nodeId, known?.forgotten === true)
     const sharing = this.sharing(hello)
-    this.#count = this.#host.traffic.counter(hello.nodeId, [
+    this.#countTraffic = this.#host.traffic.counter(hello.nodeId, [
       ...this.wire.terms.first,
       ...sharing.keys,
     ])
-    this.#count('sent', this.wire.bytesSent)
-    this.#count('received', this.wire.bytesReceived)
+    this.#countTraffic('sent', this.wire.bytesSent)
+    this.#countTraffic('received', this.wire.bytesReceived)
     this.#session = new Session(link, hello, sharing)
   }
 
-  #introduce(): void {
+  #sendHello(): void {
     const { store, reports } = this.#host
     const bounded = this.#rights !== undefined
     this.#greeting = greeting(store, {
@@ -270,7 +270,7 @@ export class Link {
       bounded,
       reports,
       follows: this.leads,
-      wishes: this.#host.wishes(this.leads),
+      preferences: this.#host.preferences(this.leads),
       isRemote: this.#isRemote,
     })
     this.wire.send(this.#greeting)
@@ -295,7 +295,7 @@ export class Link {
       leads: this.leads,
       precedence: this.#host.precedence,
       send: (message) => this.wire.send(message),
-      bring: (entries) => this.wire.bring(entries),
+      upload: (entries) => this.wire.upload(entries),
       failed: (error) => this.close(asSkerryError(error)),
       renewed: () => this.#host.renewed(),
       opened: () => {
@@ -303,7 +303,7 @@ export class Link {
         this.#host.opened(this)
       },
       acknowledged: () => this.#host.acknowledged(nodeId),
-      conflict: (contest) => this.#host.conflict(contest),
+      conflict: (conflict) => this.#host.conflict(conflict),
       withheldCounts: this.#host.withheldCounts,
       withheld: (event) => this.#host.withheld(event),
       forget: (nodes) => this.#host.forget(this, nodes),

@@ -1,4 +1,4 @@
-import type { Feature, Hello, ProgressTold, WithheldTold } from '../protocol/messages.ts'
+import type { Feature, Hello, ProgressReport, WithheldReport } from '../protocol/messages.ts'
 import type { RepairProgress } from '../repair/repairs.ts'
 import type { SessionLink } from './session-link.ts'
 import type { WithheldFromPeer } from '../tombstones/withheld-counts.ts'
@@ -7,7 +7,7 @@ import type { WithheldFromPeer } from '../tombstones/withheld-counts.ts'
 const PROGRESS_STEP = 0.01
 
 /** Smaller repairs end too soon to report progress. */
-const MIN_TOLD_ENTRIES = 1000
+const MIN_REPORTED_ENTRIES = 1000
 
 /** Exchanges repair progress and withheld counts with a peer that supports them, for the status. */
 export class ProgressReports {
@@ -37,7 +37,7 @@ export class ProgressReports {
   }
 
   /** Reports the peer's versions withheld here, if they changed. */
-  async tellWithheld(): Promise<void> {
+  async sendWithheld(): Promise<void> {
     const { withheldCounts } = this.#link
     await withheldCounts.refresh()
     const { nodeId: peer } = this.#peer
@@ -49,19 +49,19 @@ export class ProgressReports {
   }
 
   /** Sends the progress of a long repair. */
-  tellProgress({ key, done, total }: RepairProgress): void {
-    if (total < MIN_TOLD_ENTRIES || !this.#peerSupports('progress')) return
+  sendProgress({ key, done, total }: RepairProgress): void {
+    if (total < MIN_REPORTED_ENTRIES || !this.#peerSupports('progress')) return
     if (Math.abs(done - this.#reportedDone) < total * PROGRESS_STEP) return
     this.#reportedDone = done
     this.#link.send({ kind: 'progress', key: this.#keys.indexOf(key), done, total })
   }
 
-  hearWithheld({ count, named }: WithheldTold): void {
+  receiveWithheld({ count, named }: WithheldReport): void {
     this.#unaccepted = { count, named }
     this.#link.withheld({ type: 'unaccepted', peer: this.#peer.nodeId, count })
   }
 
-  hearProgress({ done, total }: ProgressTold, key: string): void {
+  receiveProgress({ done, total }: ProgressReport, key: string): void {
     this.#progress = { key, done, total }
   }
 

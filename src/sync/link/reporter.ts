@@ -14,14 +14,14 @@ export class Reporter {
     this.#listener = listener
   }
 
-  tell(event: SyncEvent): void {
+  emit(event: SyncEvent): void {
     if (!this.#stopped) this.#listener?.(event)
   }
 
   /** Reports a withheld count only when it grows, since every new link repeats it. */
-  tellWithheld(event: WithheldEvent): void {
+  emitWithheld(event: WithheldEvent): void {
     const of = `${event.type} ${event.peer}`
-    if (event.count > (this.#withheld.get(of) ?? 0)) this.tell(event)
+    if (event.count > (this.#withheld.get(of) ?? 0)) this.emit(event)
     this.#withheld.set(of, event.count)
   }
 

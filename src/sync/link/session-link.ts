@@ -31,7 +31,7 @@ export interface SessionLink extends CarrierLink {
   /** The peer has acknowledged more. */
   acknowledged(): void
   /** Called when a merge finds concurrent writes to a path. */
-  conflict(contest: StoredConflict): void
+  conflict(conflict: StoredConflict): void
   readonly withheldCounts: WithheldCounts
   /** Called when the count of withheld versions changes on either side. */
   withheld(event: WithheldEvent): void

@@ -2,7 +2,7 @@ import type { Entry } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { matches } from '../../core/path.ts'
 import type { Merged } from '../../store/store.ts'
-import { type Arrival, arrivalOf, takeBack } from '../stream/arrival.ts'
+import { type Arrival, arrivalOf, lowerAcknowledgements } from '../stream/arrival.ts'
 import { EntryCarrier } from '../protocol/carrier.ts'
 import { Conflicts } from '../stream/conflicts.ts'
 import { Following } from '../repair/following.ts'
@@ -10,7 +10,7 @@ import { WINDOW_BYTES } from '../protocol/greeting.ts'
 import { HadEntries } from '../stream/had.ts'
 import { Handover } from '../tombstones/handover.ts'
 import { Incoming } from '../stream/incoming.ts'
-import { KeptAcknowledgements } from '../stream/acknowledged.ts'
+import { SavedAcknowledgements } from '../stream/acknowledged.ts'
 import type {
   Ack,
   Changes,
@@ -22,18 +22,18 @@ import type {
   Resume,
   Stream,
 } from '../protocol/messages.ts'
-import { type Knows, Outgoing, type OutgoingLink } from '../stream/outgoing.ts'
+import { type HasSeen, Outgoing, type OutgoingLink } from '../stream/outgoing.ts'
 import { Refused } from '../stream/refused.ts'
-import type { Brought } from '../repair/repair.ts'
+import type { RepairEntries } from '../repair/repair.ts'
 import { RepairMerges } from '../repair/merges.ts'
 import { type RepairProgress, Repairs } from '../repair/repairs.ts'
 import { hasAcknowledged, provesRewind, resumeOf } from '../protocol/epochs.ts'
 import type { SessionLink } from './session-link.ts'
 import type { Sharing } from '../protocol/sharing.ts'
-import { NotShown } from '../stream/shown.ts'
+import { HiddenChanges } from '../stream/hidden.ts'
 import { ProgressReports } from './progress.ts'
 
-const NOTHING_KNOWN: Knows = () => false
+const NOTHING_SEEN: HasSeen = () => false
 
 /**
  * Replication over one link: a stream of changes in each direction, and the repair of keys without a usable
@@ -54,8 +54,8 @@ export class Session {
   readonly #settling = new Set<string>()
   readonly #conflicts: Conflicts
   readonly #merges: RepairMerges
-  readonly #notShown = new NotShown()
-  readonly #savedAcks: KeptAcknowledgements
+  readonly #hidden = new HiddenChanges()
+  readonly #savedAcks: SavedAcknowledgements
   /** Undefined until the peer's `resume` arrives. */
   #had: HadEntries | undefined
   #outgoing: Outgoing | undefined
@@ -73,13 +73,13 @@ export class Session {
     const resume = resumeOf(store, peer, keys)
     this.reports = new ProgressReports(link, peer, keys)
     this.#handover = new Handover(store, keys)
-    this.#savedAcks = new KeptAcknowledgements(store, peer)
-    this.#conflicts = new Conflicts((contest) => link.conflict(contest))
+    this.#savedAcks = new SavedAcknowledgements(store, peer)
+    this.#conflicts = new Conflicts((conflict) => link.conflict(conflict))
     this.carrier = new EntryCarrier(link, peer)
     this.#merges = new RepairMerges({
-      ...{ store, sharing, peerId: peer.nodeId, refused: this.refused, contests: this.#conflicts },
+      ...{ store, sharing, peerId: peer.nodeId, refused: this.refused, conflicts: this.#conflicts },
       ...{ leads: link.leads, precedence: link.precedence, staleKeys: this.#handover.staleKeys },
-      known: () => this.#known,
+      known: () => this.#peerHasSeen,
       resumes: (key) => resume.positions[keys.indexOf(key)] !== undefined,
       saw: (seq) => this.#incoming!.saw(seq),
     })
@@ -92,12 +92,12 @@ export class Session {
       send: (message) => this.#send(message),
       carrier: this.carrier,
       failed: (error) => link.failed(error),
-      merge: (brought, of) => this.#merge(brought, of),
+      merge: (received, of) => this.#merge(received, of),
       isSettled: ({ seq }, key) => hasAcknowledged(store, peer, key, seq),
       repaired: (key) => this.#repaired(key),
       // Needed only if the peer treats this node as stale.
       had: async (found, key) => this.#handover.doubted.of(key) && this.#had?.places(found, key),
-      progress: (progress) => this.reports.tellProgress(progress),
+      progress: (progress) => this.reports.sendProgress(progress),
     })
     link.send(resume)
   }
@@ -124,8 +124,8 @@ export class Session {
   }
 
   /** A snapshot of which local changes the peer has seen. */
-  get #known(): Knows {
-    const acknowledged = this.#outgoing?.known ?? NOTHING_KNOWN
+  get #peerHasSeen(): HasSeen {
+    const acknowledged = this.#outgoing?.known ?? NOTHING_SEEN
     const open = this.unrepaired
     return (path, seq) => acknowledged(path, seq) && this.#had?.lacks(path, seq, open) !== true
   }
@@ -164,7 +164,7 @@ export class Session {
       case 'copy':
       case 'items':
       case 'push':
-        return this.#answer(this.#repairs.answer(message))
+        return this.#sendAnswer(this.#repairs.answer(message))
       case 'compared':
       case 'entries':
       case 'pushed':
@@ -178,9 +178,9 @@ export class Session {
       case 'forget':
         return this.#link.forget(message.nodes)
       case 'withheld':
-        return this.reports.hearWithheld(message)
+        return this.reports.receiveWithheld(message)
       case 'progress':
-        return this.reports.hearProgress(message, this.#key(message))
+        return this.reports.receiveProgress(message, this.#key(message))
       default:
         throw skerryError('LINK_PROTOCOL', `'${message.kind}' is out of place`)
     }
@@ -201,7 +201,7 @@ export class Session {
    * @param seq their highest sequence number
    */
   has(changes: ReadonlyMap<string, number>, seq: number): boolean {
-    return this.#outgoing?.has(changes, seq) === true && !this.#notShown.hides(changes)
+    return this.#outgoing?.has(changes, seq) === true && !this.#hidden.hides(changes)
   }
 
   /** Requests a prompt acknowledgement up to `seq`. */
@@ -214,7 +214,7 @@ export class Session {
     this.#sendHorizons()
     if (!isQuiet) this.#outgoing?.reportProgress()
     if (this.#settle()) await this.#saveAcknowledged()
-    await this.reports.tellWithheld()
+    await this.reports.sendWithheld()
   }
 
   /** Resolves once all that the peer sent is merged, or could not be. */
@@ -240,7 +240,12 @@ export class Session {
     }
     const { forgotten } = this.#link
     const arrival = arrivalOf(store, this.#peer, { keys: this.keys, forgotten }, positions)
-    await takeBack(store, this.#peer, { keys: this.keys, ownEpoch: this.#ownEpoch }, arrival)
+    await lowerAcknowledgements(
+      store,
+      this.#peer,
+      { keys: this.keys, ownEpoch: this.#ownEpoch },
+      arrival,
+    )
     this.#had = new HadEntries(store, this.#peer, this.keys, arrival)
     this.#begin(arrival)
   }
@@ -250,7 +255,7 @@ export class Session {
     const floors = known.map((at) => at?.seq ?? store.seq)
     this.#outgoing = new Outgoing(store, this.#streamLink(), floors, this.#peer.window)
     for (const key of this.keys.filter((_, i) => known[i] === undefined)) this.#repairs.need(key)
-    this.#outgoing.hear()
+    this.#outgoing.recordAcks()
     const resumed = known.map((at) => at !== undefined)
     const horizons = this.#handover.begin(resumed, staleKeys)
     const doubted = staleKeys.map((staleness) => staleness !== undefined)
@@ -279,7 +284,7 @@ export class Session {
     if (this.#incoming !== undefined || lengths.some((length) => length !== this.keys.length)) {
       throw skerryError('LINK_PROTOCOL', 'stream does not fit the shared keys')
     }
-    this.#handover.hear(horizons, doubted)
+    this.#handover.receive(horizons, doubted)
     const fresh = this.keys.filter((_, i) => !resumed[i])
     for (const key of fresh) this.#repairs.need(key)
     const { nodeId, epoch, run } = this.#peer
@@ -304,7 +309,7 @@ export class Session {
     this.#bytesMerging += bytes
     const { upTo } = message
     const entries = this.refused.acceptable(message.entries, this.sharing.taken)
-    const known = this.#known
+    const known = this.#peerHasSeen
     const doubted = (): string[] => {
       this.#sendHorizons()
       const paths = this.#merges.doubted(message, entries)
@@ -317,7 +322,7 @@ export class Session {
         this.#bytesMerging -= bytes
         const paths = new Set(entries.map(({ path }) => path))
         this.#conflicts.report(merged, known, paths)
-        this.#sendAgain(merged, known, entries)
+        this.#resendNewer(merged, known, entries)
         const aside = merged?.aside.filter((path) => paths.has(path)) ?? []
         this.#send({ kind: 'ack', upTo, seq: this.#link.store.seq, aside })
       })
@@ -328,35 +333,35 @@ export class Session {
    * Resends newer versions that the peer once had: it has collected a tombstone and now offers an older version. The
    * stream would not repeat them.
    */
-  #sendAgain(merged: Merged | undefined, known: Knows, offered: readonly Entry[]): void {
+  #resendNewer(merged: Merged | undefined, known: HasSeen, offered: readonly Entry[]): void {
     // Ignore other frames merged with this one: `known` applies only to this frame.
     const mine = new Set(offered)
     const forgotten = (merged?.beaten ?? []).filter(
       ({ entry, by: { seq, from } }) =>
         mine.has(entry) && (known(entry.path, seq) || from === this.#peer.nodeId),
     )
-    if (forgotten.length > 0) this.#outgoing?.again(forgotten.map(({ entry }) => entry.path))
+    if (forgotten.length > 0) this.#outgoing?.resend(forgotten.map(({ entry }) => entry.path))
   }
 
   #acknowledge({ upTo, seq, aside }: Ack): void {
     if (this.#outgoing === undefined) return
     this.#outgoing.acknowledge(upTo, seq)
-    this.#notShown.note(aside, Math.max(upTo, this.#outgoing.reached))
+    this.#hidden.note(aside, Math.max(upTo, this.#outgoing.reached))
     this.#link.acknowledged()
   }
 
   /** Merges entries from a repair, after sending the GC horizons that they are checked against. */
-  #merge(brought: Brought, key: string): Promise<void> {
+  #merge(received: RepairEntries, key: string): Promise<void> {
     this.#sendHorizons()
-    return this.#merges.merge(brought, key)
+    return this.#merges.merge(received, key)
   }
 
   /** Sends an answer when it is ready. */
-  #answer(answer: Promise<Message>): void {
+  #sendAnswer(answer: Promise<Message>): void {
     answer
       .then(async (message) => {
-        const brought = message.kind === 'entries' && this.carrier.bring(message.entries)
-        const release = brought && (await brought)
+        const uploaded = message.kind === 'entries' && this.carrier.upload(message.entries)
+        const release = uploaded && (await uploaded)
         this.#send(message)
         if (release) release()
       })
@@ -393,7 +398,7 @@ export class Session {
     await this.#saveAcknowledged([key])
     this.#handover.doubted.end(key, store.seq)
     this.#send({ kind: 'settled', key: this.keys.indexOf(key), seq: store.seq, stamp })
-    await this.reports.tellWithheld()
+    await this.reports.sendWithheld()
   }
 
   /** Sends a message, preceded by any raised GC horizons, which the peer must apply first. */

@@ -8,7 +8,7 @@ import { PartReceiver } from '../parts/receiver.ts'
 import { PartSender } from '../parts/sender.ts'
 import type { PeerClock } from '../clock/peer-clock.ts'
 import type { Channel } from '../protocol/transport.ts'
-import type { Way } from '../peers/traffic.ts'
+import type { TrafficDirection } from '../peers/traffic.ts'
 import { PLAIN_TERMS } from '../protocol/terms.ts'
 import { Compression, isWorthDeflating, type Zlib } from './compression.ts'
 
@@ -22,7 +22,7 @@ const NEXT_PING_MS = 100
 export const SILENCE_LIMIT_MS = 30_000
 
 /** A status request pings peers that have been silent this long. */
-export const LOOKED_AT_MS = 2000
+export const QUIET_BEFORE_PING_MS = 2000
 
 /** The longest life of a silent link, since silence is checked only at pings. */
 export const LONGEST_SILENCE_MS = SILENCE_LIMIT_MS + PING_INTERVAL_MS
@@ -43,7 +43,7 @@ const BUSY_BYTES = 512
 const SLOW_ROUND_TRIP_MS = 10
 
 /** Limit on immediate retries of an unusable clock measurement. */
-export const MAX_ASKED_AGAIN = 8
+export const MAX_CLOCK_RETRIES = 8
 
 /** Callbacks of a {@link Wire}. */
 export interface WireListener {
@@ -51,7 +51,7 @@ export interface WireListener {
   /** The peer's clock was measured. */
   measured(): void
   /** A frame of so many bytes has crossed the channel. */
-  carried(way: Way, bytes: number, message: Message): void
+  carried(way: TrafficDirection, bytes: number, message: Message): void
   /** Called at each ping interval; `isQuiet` if a metered link skips reporting its position. */
   tick(isQuiet: boolean): void
   /** Called once, whichever side ended it. */
@@ -87,7 +87,7 @@ export class Wire {
   /** True from the sending of changes or receipts until the peer is heard. */
   #awaitsAck = false
   /** The counts at the end of the last interval. */
-  #before = { framesSent: 0, heardBytes: 0 }
+  #atLastTick = { framesSent: 0, channelBytes: 0 }
   readonly #env: Env
   readonly #channel: Channel
   readonly #clock: PeerClock
@@ -97,11 +97,11 @@ export class Wire {
   #framesReceived = 0
   #bytesSent = 0
   #bytesReceived = 0
-  #lastHeardMs: number
-  #cancelPing: CancelTimer
+  #lastAliveMs: number
+  #cancelTick: CancelTimer
   #probes: (() => void)[] = []
-  #measuring: (() => void)[] = []
-  #askedAgain = 0
+  #clockWaiters: (() => void)[] = []
+  #clockRetries = 0
   #ticks = 0
   #lastPingMs: number
   /** True if the ping of this interval went with an answer to that of the peer. */
@@ -112,7 +112,7 @@ export class Wire {
   readonly #sender: PartSender
   readonly #receiver: PartReceiver
   /** Bytes that the channel had received at the last check. */
-  #heardBytes: number | undefined
+  #channelBytes: number | undefined
 
   constructor(host: WireHost, channel: Channel, peer: WirePeer, listener: WireListener) {
     const { env, partials, partsFrom } = host
@@ -125,9 +125,9 @@ export class Wire {
     this.#dialed = peer.dialed
     this.#channel = channel
     this.#listener = listener
-    this.#lastHeardMs = env.monotonicMs()
-    this.#lastPingMs = this.#lastHeardMs
-    this.#cancelPing = this.#pingLater()
+    this.#lastAliveMs = env.monotonicMs()
+    this.#lastPingMs = this.#lastAliveMs
+    this.#cancelTick = this.#scheduleTick()
     channel.listen({
       frame: (bytes) => this.#receive(bytes),
       closed: (reason) => this.#end(skerryError('LINK_CLOSED', reason)),
@@ -155,7 +155,7 @@ export class Wire {
 
   get silentMs(): number {
     this.#checkReceivedBytes()
-    return this.#env.monotonicMs() - this.#lastHeardMs
+    return this.#env.monotonicMs() - this.#lastAliveMs
   }
 
   /** Age of the oldest unanswered ping; 0 if there is none. */
@@ -169,7 +169,8 @@ export class Wire {
   /** Pings a quiet peer, to freshen the status. */
   look(): void {
     if (this.terms.metered) return
-    if (this.silentMs >= LOOKED_AT_MS && this.#unansweredSinceMs === undefined) this.#sendPing()
+    if (this.silentMs >= QUIET_BEFORE_PING_MS && this.#unansweredSinceMs === undefined)
+      this.#sendPing()
   }
 
   /** Sends a message; returns its uncompressed size in bytes, including parts sent ahead. */
@@ -187,9 +188,9 @@ export class Wire {
     return frame.length + this.#sender.takeReferred()
   }
 
-  /** Uploads large entry data ahead of its frame; see `PartSender.bring`. */
-  bring(entries: readonly Entry[]): Promise<() => void> | undefined {
-    return this.#sender.bring(entries)
+  /** Uploads large entry data ahead of its frame; see `PartSender.upload`. */
+  upload(entries: readonly Entry[]): Promise<() => void> | undefined {
+    return this.#sender.upload(entries)
   }
 
   /** Pings the peer; true if it responds within `timeoutMs`. */
@@ -209,7 +210,7 @@ export class Wire {
   measureClock(): Promise<void> {
     return new Promise((resolve) => {
       if (this.#closed) return resolve()
-      this.#measuring.push(resolve)
+      this.#clockWaiters.push(resolve)
       this.#sendPing()
     })
   }
@@ -225,7 +226,7 @@ export class Wire {
   #receive(bytes: Uint8Array): void {
     if (this.#closed) return
     this.#noteAlive()
-    this.#heardBytes = this.#channel.receivedBytes
+    this.#channelBytes = this.#channel.receivedBytes
     this.#bytesReceived += bytes.length
     try {
       const opened = openFrame(bytes)
@@ -251,16 +252,16 @@ export class Wire {
   }
 
   #deliver(message: Message, bytes: number): void {
-    if (message.kind === 'ping') this.#answer()
-    else if (message.kind === 'bye') this.#bye(message)
-    else if (message.kind === 'pong') this.#measured(message)
+    if (message.kind === 'ping') this.#answerPing()
+    else if (message.kind === 'bye') this.#handleBye(message)
+    else if (message.kind === 'pong') this.#handlePong(message)
     else if (message.kind === 'part') this.send(this.#receiver.take(message))
     else if (message.kind === 'part-received') this.#sender.received(message)
     else this.#listener.message(message, bytes)
   }
 
   /** Answers a ping. The dialing side adds its own ping, so that a node with many links wakes once for all. */
-  #answer(): void {
+  #answerPing(): void {
     this.send(this.#clock.answer())
     if (!this.#dialed || this.#hasPinged) return
     const intervalMs = this.#pingsRarely ? METERED_PING_MS : PING_INTERVAL_MS
@@ -269,17 +270,17 @@ export class Wire {
     this.#sendPing()
   }
 
-  #measured(pong: Pong): void {
+  #handlePong(pong: Pong): void {
     if (this.#clock.note(pong)) {
       this.#endMeasuring()
       this.#listener.measured()
-    } else if (this.#measuring.length > 0) this.#askAgain()
+    } else if (this.#clockWaiters.length > 0) this.#retryMeasuring()
   }
 
   /** Repeats an unusable clock measurement; beyond the limit, the regular pings take over. */
-  #askAgain(): void {
-    if (this.#askedAgain === MAX_ASKED_AGAIN) return
-    this.#askedAgain++
+  #retryMeasuring(): void {
+    if (this.#clockRetries === MAX_CLOCK_RETRIES) return
+    this.#clockRetries++
     this.#sendPing()
   }
 
@@ -292,13 +293,13 @@ export class Wire {
   }
 
   #endMeasuring(): void {
-    const measuring = this.#measuring
-    this.#measuring = []
-    this.#askedAgain = 0
-    for (const resolve of measuring) resolve()
+    const waiters = this.#clockWaiters
+    this.#clockWaiters = []
+    this.#clockRetries = 0
+    for (const resolve of waiters) resolve()
   }
 
-  #bye({ code, message }: Extract<Message, { kind: 'bye' }>): void {
+  #handleBye({ code, message }: Extract<Message, { kind: 'bye' }>): void {
     const { message: prefix } = skerryError('LINK_CLOSED', '')
     const why = message.startsWith(prefix) ? message.slice(prefix.length) : `${code} ${message}`
     this.#end(skerryErrorFrom({ code }, 'LINK_CLOSED', why))
@@ -308,26 +309,26 @@ export class Wire {
   /** Counts any received byte as a sign of life, since on a slow link one frame may outlast the timeout. */
   #checkReceivedBytes(): void {
     const { receivedBytes } = this.#channel
-    if (receivedBytes !== this.#heardBytes) this.#noteAlive()
-    this.#heardBytes = receivedBytes
+    if (receivedBytes !== this.#channelBytes) this.#noteAlive()
+    this.#channelBytes = receivedBytes
   }
 
   #noteAlive(): void {
-    this.#lastHeardMs = this.#env.monotonicMs()
+    this.#lastAliveMs = this.#env.monotonicMs()
     this.#unansweredSinceMs = undefined
     this.#awaitsAck = false
   }
 
-  #ping(): void {
+  #tick(): void {
     if (this.#overdueMs >= SILENCE_LIMIT_MS) {
       this.close(skerryError('LINK_TIMEOUT', SILENCE_LIMIT_MS))
       return
     }
-    this.#cancelPing = this.#pingLater()
+    this.#cancelTick = this.#scheduleTick()
     if (!this.#hasPinged && (!this.#pingsRarely || this.#isMeteredPingDue)) this.#sendPing()
     this.#hasPinged = false
     this.#listener.tick(this.#pingsRarely && this.#ticks++ % METERED_PROGRESS_TICKS > 0)
-    this.#before = { framesSent: this.#framesSent, heardBytes: this.#heardBytes ?? 0 }
+    this.#atLastTick = { framesSent: this.#framesSent, channelBytes: this.#channelBytes ?? 0 }
   }
 
   /** The time for which the peer has owed a sign of life. */
@@ -337,31 +338,31 @@ export class Wire {
   }
 
   get #isMeteredPingDue(): boolean {
-    const { framesSent, heardBytes } = this.#before
+    const { framesSent, channelBytes } = this.#atLastTick
     // The peer's ping is queued behind its long frame, so ping it to keep it from timing out.
     const isInLongFrame =
-      framesSent === this.#framesSent && (this.#heardBytes ?? 0) - heardBytes > BUSY_BYTES
+      framesSent === this.#framesSent && (this.#channelBytes ?? 0) - channelBytes > BUSY_BYTES
     const isTime = this.#env.monotonicMs() - this.#lastPingMs >= METERED_PING_MS
     return isTime || isInLongFrame || this.#awaitsAck
   }
 
   /** All links ping at the same moments, so that the node wakes once for them. */
-  #pingLater(): CancelTimer {
+  #scheduleTick(): CancelTimer {
     const restMs = PING_INTERVAL_MS - (this.#env.monotonicMs() % PING_INTERVAL_MS)
     const delayMs = restMs < NEXT_PING_MS ? restMs + PING_INTERVAL_MS : restMs
-    return this.#env.setTimer(delayMs, () => this.#ping())
+    return this.#env.setTimer(delayMs, () => this.#tick())
   }
 
   #answerProbes(): void {
     const probes = this.#probes
     this.#probes = []
-    for (const heard of probes) heard()
+    for (const answer of probes) answer()
   }
 
   #end(error: SkerryError): void {
     if (this.#closed) return
     this.#closed = true
-    this.#cancelPing()
+    this.#cancelTick()
     this.#answerProbes()
     this.#endMeasuring()
     this.#sender.close(error)

@@ -8,17 +8,17 @@ import { MAX_TEXT_BYTES } from './text.ts'
 const MAX_ABANDONED_BYTES = 64 * 1024 * 1024
 
 /** A receiver of texts sent in parts. */
-export interface PartTaker {
+export interface PartListener {
   /** Called when a text is complete, whichever link brought the last part. */
   whole(id: string, text: string, bytes: number): void
 }
 
 /** A partly received text. */
-interface Partial {
+interface PartialText {
   readonly total: number
   readonly pieces: Uint8Array[]
   bytes: number
-  readonly takers: Set<PartTaker>
+  readonly listeners: Set<PartListener>
 }
 
 /**
@@ -28,7 +28,7 @@ interface Partial {
 export class Partials {
   readonly #hash: Hash
   /** Partial texts by hash, the most recently abandoned last. */
-  readonly #texts = new Map<string, Partial>()
+  readonly #texts = new Map<string, PartialText>()
 
   constructor(hash: Hash) {
     this.#hash = hash
@@ -38,12 +38,12 @@ export class Partials {
    * Adds a part; returns the number of bytes received so far.
    * @throws SKERRY_LINK_PROTOCOL, SKERRY_CODEC_INVALID for a wrong size or hash
    */
-  take({ id, total, at, bytes }: Part, taker: PartTaker): number {
+  take({ id, total, at, bytes }: Part, listener: PartListener): number {
     if (total > MAX_TEXT_BYTES) throw skerryError('LINK_PROTOCOL', 'a text is too large')
-    const text = this.#texts.get(id) ?? { total, pieces: [], bytes: 0, takers: new Set() }
+    const text = this.#texts.get(id) ?? { total, pieces: [], bytes: 0, listeners: new Set() }
     if (text.total !== total) throw skerryError('LINK_PROTOCOL', 'a text has changed its size')
     this.#texts.set(id, text)
-    text.takers.add(taker)
+    text.listeners.add(listener)
     const end = at + bytes.length
     if (at <= text.bytes && end > text.bytes && end <= total) {
       // Copy, so that the socket's larger buffer can be freed.
@@ -55,27 +55,27 @@ export class Partials {
   }
 
   /** Detaches a receiver whose link has ended. */
-  leave(taker: PartTaker): void {
+  leave(listener: PartListener): void {
     for (const [id, text] of [...this.#texts]) {
-      if (!text.takers.delete(taker) || text.takers.size > 0) continue
+      if (!text.listeners.delete(listener) || text.listeners.size > 0) continue
       this.#texts.delete(id)
       this.#texts.set(id, text)
     }
     this.#trim()
   }
 
-  #finish(id: string, { total, pieces, takers }: Partial): void {
+  #finish(id: string, { total, pieces, listeners }: PartialText): void {
     this.#texts.delete(id)
     const text = readText(unpack(joined(pieces, total)), 'text')
     if (this.#hash(text) !== id) throw skerryError('CODEC_INVALID', 'a text came damaged')
-    for (const taker of takers) taker.whole(id, text, total)
+    for (const listener of listeners) listener.whole(id, text, total)
   }
 
   #trim(): void {
-    const resting = [...this.#texts].filter(([, { takers }]) => takers.size === 0)
-    resting.pop()
-    let bytes = resting.reduce((sum, [, text]) => sum + text.bytes, 0)
-    for (const [id, text] of resting) {
+    const abandoned = [...this.#texts].filter(([, { listeners }]) => listeners.size === 0)
+    abandoned.pop()
+    let bytes = abandoned.reduce((sum, [, text]) => sum + text.bytes, 0)
+    for (const [id, text] of abandoned) {
       if (bytes <= MAX_ABANDONED_BYTES) return
       this.#texts.delete(id)
       bytes -= text.bytes

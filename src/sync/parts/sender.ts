@@ -17,7 +17,7 @@ interface Transfer {
   readonly bytes: Uint8Array
   sent: number
   /** Bytes acknowledged by the peer. */
-  there: number
+  acknowledged: number
   readonly done: () => void
   readonly failed: (error: SkerryError) => void
 }
@@ -60,7 +60,7 @@ export class PartSender {
    * Uploads the entries' large data. Frames refer to it, and other uploads wait, until the returned function is
    * called. Undefined if no data is large.
    */
-  bring(entries: readonly Entry[]): Promise<() => void> | undefined {
+  upload(entries: readonly Entry[]): Promise<() => void> | undefined {
     const texts = largeTexts(entries, this.#minLength)
     if (texts.length === 0) return undefined
     const before = this.#queue
@@ -76,9 +76,9 @@ export class PartSender {
 
   async #uploadAll(texts: readonly string[], release: () => void): Promise<() => void> {
     try {
-      const brought = new Map<string, Uploaded>()
-      for (const text of texts) brought.set(text, await this.#upload(text, this.#env.hash))
-      this.#uploaded = brought
+      const uploaded = new Map<string, Uploaded>()
+      for (const text of texts) uploaded.set(text, await this.#uploadText(text, this.#env.hash))
+      this.#uploaded = uploaded
       return release
     } catch (error) {
       release()
@@ -90,9 +90,9 @@ export class PartSender {
   refer(data: string): string | undefined {
     // Skip the lookup, which hashes the whole text.
     if (this.#uploaded === NONE) return undefined
-    const brought = this.#uploaded.get(data)
-    this.#referred += brought?.bytes ?? 0
-    return brought?.id
+    const uploaded = this.#uploaded.get(data)
+    this.#referred += uploaded?.bytes ?? 0
+    return uploaded?.id
   }
 
   /** Returns and resets the count of bytes referred to. */
@@ -108,8 +108,8 @@ export class PartSender {
     if (transfer?.id !== id || upTo > transfer.bytes.length) return
     this.#adapt(upTo)
     // The peer may have more from another link, or less if it dropped an abandoned transfer.
-    if (upTo < transfer.there) transfer.sent = upTo
-    transfer.there = upTo
+    if (upTo < transfer.acknowledged) transfer.sent = upTo
+    transfer.acknowledged = upTo
     transfer.sent = Math.max(transfer.sent, upTo)
     this.#fill(transfer)
   }
@@ -121,13 +121,13 @@ export class PartSender {
     this.#transfer = undefined
   }
 
-  #upload(text: string, hash: Hash): Promise<Uploaded> {
+  #uploadText(text: string, hash: Hash): Promise<Uploaded> {
     const bytes = pack(text)
     const id = hash(text)
     return new Promise((resolve, reject) => {
       if (this.#closed !== undefined) return reject(this.#closed)
       const done = (): void => resolve({ id, bytes: bytes.length })
-      const transfer = { id, bytes, sent: 0, there: 0, done, failed: reject }
+      const transfer = { id, bytes, sent: 0, acknowledged: 0, done, failed: reject }
       this.#transfer = transfer
       this.#timed = undefined
       this.#fill(transfer)
@@ -138,7 +138,7 @@ export class PartSender {
   #fill(transfer: Transfer): void {
     const { id, bytes } = transfer
     const total = bytes.length
-    while (transfer.sent < total && transfer.sent - transfer.there < this.#window.bytes) {
+    while (transfer.sent < total && transfer.sent - transfer.acknowledged < this.#window.bytes) {
       const at = transfer.sent
       const part = bytes.subarray(at, at + partBytes(this.#minLength))
       transfer.sent += part.length

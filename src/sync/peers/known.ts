@@ -21,7 +21,7 @@ export interface KnownPeer {
   /** The keys sent to the peer on its last link. */
   readonly keys: readonly string[]
   /** The keys only received from the peer. */
-  readonly taken: readonly string[]
+  readonly receiveOnlyKeys: readonly string[]
   /** True if this node's rights at the peer limited the shared keys. */
   readonly bounded: boolean
   /** False if the peer keeps data in memory only; tombstones and commits then don't wait for it. */
@@ -83,12 +83,14 @@ export class KnownPeers {
    * A test for tombstones that must stay: a send-only peer never receives the delete, and would offer the entry
    * again. Undefined if there is no such peer.
    */
-  get staying(): CollectionRule['stays'] {
+  get tombstonesThatStay(): CollectionRule['stays'] {
     // In-memory peers count too, since they offer the entry again while they run.
-    const senders = this.all.filter(({ taken, forgotten }) => taken.length > 0 && !forgotten)
+    const senders = this.all.filter((peer) => peer.receiveOnlyKeys.length > 0 && !peer.forgotten)
     if (senders.length === 0) return undefined
     return async (path) => {
-      const sending = senders.filter(({ taken }) => taken.some((key) => matches(key, path)))
+      const sending = senders.filter(({ receiveOnlyKeys }) =>
+        receiveOnlyKeys.some((key) => matches(key, path)),
+      )
       if (sending.length === 0) return false
       const placed = await this.#store.placed(path)
       return sending.some(({ nodeId }) => nodeId !== placed?.from)
@@ -111,7 +113,7 @@ export class KnownPeers {
     })
     if (this.#peers.size < addresses)
       mine.push({ peer: '', epoch: '', keys: [EVERYTHING], takes: undefined })
-    const stays = this.staying
+    const stays = this.tombstonesThatStay
     return {
       waitFor: [...mine, ...others.waitFor],
       expired,
@@ -129,7 +131,7 @@ export class KnownPeers {
     const known = this.#peers.get(nodeId)
     await this.save({
       ...{ nodeId, epoch, durable, keys: sent, forgotten: false },
-      taken: taken.filter((key) => !sent.includes(key)),
+      receiveOnlyKeys: taken.filter((key) => !sent.includes(key)),
       bounded: hello.bounded === true,
       anyPath: takesAnyPath(hello),
       follows: hello.features?.includes(FOLLOWS),
@@ -143,17 +145,17 @@ export class KnownPeers {
    * @throws SKERRY_PEERS_TOO_MANY if there is no room
    */
   async save(peer: KnownPeer): Promise<void> {
-    const { nodeId, epoch, keys, durable, since, forgotten, taken, bounded, anyPath } = peer
-    const { follows = null } = peer
-    const leaving = this.#peers.has(nodeId) ? undefined : this.#makeRoom()
+    const { nodeId, epoch, keys, durable, since, forgotten, bounded, anyPath } = peer
+    const { receiveOnlyKeys, follows = null } = peer
+    const evicted = this.#peers.has(nodeId) ? undefined : this.#makeRoom()
     const value = pack([
       ...[epoch, keys, durable, since, forgotten],
-      ...[taken, bounded, anyPath, follows],
+      ...[receiveOnlyKeys, bounded, anyPath, follows],
     ])
     const notes = [{ name: `${NOTES}${nodeId}`, value }]
-    const gone = leaving === undefined ? [] : [{ name: `${NOTES}${leaving}` }]
+    const gone = evicted === undefined ? [] : [{ name: `${NOTES}${evicted}` }]
     await this.#store.saveNotes([...gone, ...notes])
-    if (leaving !== undefined) this.#peers.delete(leaving)
+    if (evicted !== undefined) this.#peers.delete(evicted)
     this.#peers.set(nodeId, peer)
   }
 
@@ -169,7 +171,7 @@ export class KnownPeers {
     const known = this.#peers.get(nodeId)
     if (known !== undefined && (known.forgotten || known.since >= since)) return false
     if (known === undefined && this.#peers.size >= MAX_KNOWN_PEERS) return false
-    const nothing = { keys: [], taken: [], bounded: false, anyPath: true }
+    const nothing = { keys: [], receiveOnlyKeys: [], bounded: false, anyPath: true }
     const unknown = { nodeId, epoch: '', durable: true, ...nothing }
     await this.save({ ...(known ?? unknown), since, forgotten: true })
     return true
@@ -204,7 +206,7 @@ function unpackPeer(nodeId: string, bytes: Uint8Array): KnownPeer {
     since: readStamp(since, 'since'),
     forgotten: forgotten === true,
     // Older versions don't note these.
-    taken: readTuple(taken, 'keys').map((key) => readText(key, 'key')),
+    receiveOnlyKeys: readTuple(taken, 'keys').map((key) => readText(key, 'key')),
     bounded: bounded === true,
     anyPath: anyPath === true,
     follows: typeof follows === 'boolean' ? follows : undefined,

@@ -7,10 +7,10 @@ import type { Store } from '../../store/store.ts'
 export const MAX_LAG_CHANGES = 10_000
 
 /** Limit on the changes scanned in one measurement, split evenly among peers and keys. */
-const MAX_LOOKED_CHANGES = 100_000
+const MAX_SCANNED_CHANGES = 100_000
 
 /** Limit on the characters of paths and data read in one measurement, split likewise. */
-const MAX_LOOKED_CHARACTERS = 64 * 1024 * 1024
+const MAX_SCANNED_CHARACTERS = 64 * 1024 * 1024
 
 /** Limit on the pairs of peer and key measured; others are reported as not counted. */
 const MAX_POSITIONS = 10_000
@@ -18,7 +18,7 @@ const MAX_POSITIONS = 10_000
 const PAGE_CHANGES = 256
 
 /** Minimum interval between measurements. */
-export const LOOK_PAUSE_MS = 500
+export const MIN_PAUSE_MS = 500
 
 /** The pause after a measurement as a multiple of its duration, up to {@link MAX_PAUSE_MS}. */
 const PAUSE_FACTOR = 50
@@ -93,7 +93,7 @@ export class LagSurvey {
     this.#scanning ??= this.#scan().finally(() => {
       const nowMs = this.#env.monotonicMs()
       const pauseMs = Math.min((nowMs - beganMs) * PAUSE_FACTOR, MAX_PAUSE_MS)
-      this.#nextMs = nowMs + Math.max(pauseMs, LOOK_PAUSE_MS)
+      this.#nextMs = nowMs + Math.max(pauseMs, MIN_PAUSE_MS)
       this.#scanning = undefined
     })
     return this.#scanning
@@ -121,8 +121,8 @@ export class LagSurvey {
       if (known !== undefined) this.#counts.set(nameOf(reached), known)
     }
     const due = positions.filter((reached) => this.#isDue(reached))
-    const changes = Math.max(1, Math.floor(MAX_LOOKED_CHANGES / due.length))
-    const characters = MAX_LOOKED_CHARACTERS / due.length
+    const changes = Math.max(1, Math.floor(MAX_SCANNED_CHANGES / due.length))
+    const characters = MAX_SCANNED_CHARACTERS / due.length
     for (const reached of due) {
       const share = { changes: Math.min(MAX_LAG_CHANGES, changes), characters }
       this.#counts.set(nameOf(reached), await this.#count(reached, share))

@@ -16,13 +16,13 @@ const MAX_KEYS = 32
 const LINK_ITSELF = '(link)'
 const LARGE_VALUES = '(large values)'
 
-export type Way = 'sent' | 'received'
+export type TrafficDirection = 'sent' | 'received'
 
 /** The bytes of the frames between this node and a peer: after compression, without seals and network headers. */
 export interface PeerTraffic {
   readonly peer: string
   /** Since midnight UTC. */
-  readonly today: readonly ({ readonly key: string } & Readonly<Record<Way, number>>)[]
+  readonly today: readonly ({ readonly key: string } & Readonly<Record<TrafficDirection, number>>)[]
   /** Both ways together on each of the last 31 days, today first. */
   readonly days: readonly number[]
   /** The same days for each key. */
@@ -35,7 +35,7 @@ type DayTotals = readonly (readonly [key: string, bytes: number])[]
 interface Account {
   /** Days since 1970. */
   day: number
-  today: ({ readonly key: string } & Record<Way, number>)[]
+  today: ({ readonly key: string } & Record<TrafficDirection, number>)[]
   /** The days before today, yesterday first. */
   past?: readonly DayTotals[]
 }
@@ -86,7 +86,7 @@ export class Traffic {
 
   /** Returns the counter of one link. It divides a frame among the keys by the size of its entries. */
   counter(peer: string, keys: readonly string[]) {
-    return (way: Way, bytes: number, message?: Message): void => {
+    return (way: TrafficDirection, bytes: number, message?: Message): void => {
       const account = this.#accountOf(peer)
       this.#unsaved.add(peer)
       const entries = message !== undefined && 'entries' in message ? message.entries : []
@@ -126,7 +126,7 @@ function byKey(totals: readonly DayTotals[]): PeerTraffic['keys'] {
   return [...keys].map(([key, days]) => ({ key, days }))
 }
 
-function countsOf(account: Account, key: string): Record<Way, number> {
+function countsOf(account: Account, key: string): Record<TrafficDirection, number> {
   const { today } = account
   const known = today.find((counts) => counts.key === key)
   if (known !== undefined) return known

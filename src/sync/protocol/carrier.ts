@@ -30,8 +30,8 @@ export function takesAnyPath({ features }: Pick<Hello, 'features'>): boolean {
 export interface CarrierLink {
   /** Data of at least this many characters is sent in parts, if the peer supports that. */
   readonly partsFrom: number
-  /** Uploads large entry data ahead of its frame; see `PartSender.bring`. */
-  bring(entries: readonly Entry[]): Promise<() => void> | undefined
+  /** Uploads large entry data ahead of its frame; see `PartSender.upload`. */
+  upload(entries: readonly Entry[]): Promise<() => void> | undefined
 }
 
 /** Decides which entries a peer's release can accept, and whether their data is sent in parts. */
@@ -92,7 +92,7 @@ export class EntryCarrier {
    * Uploads the entries' large data. Send their frame, then call the returned function. Undefined if there is nothing
    * to upload.
    */
-  bring(entries: readonly Entry[]): Promise<() => void> | undefined {
-    return this.#takesParts ? this.#link.bring(entries) : undefined
+  upload(entries: readonly Entry[]): Promise<() => void> | undefined {
+    return this.#takesParts ? this.#link.upload(entries) : undefined
   }
 }

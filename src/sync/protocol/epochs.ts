@@ -26,20 +26,20 @@ export function isOwnEpoch({ epoch, formerly }: Store, other: string): boolean {
  * The peer's saved acknowledgement, from its current or a former epoch; undefined if there is none. The position is 0
  * if this store has since lost that history.
  */
-export function heardOf(
+export function savedAckOf(
   store: Store,
   peer: Hello,
   key: string,
 ): Pick<Acknowledgement, 'epoch' | 'seq'> | undefined {
-  const said = store.acknowledged(peer.nodeId, key)
-  if (said === undefined || !isItsEpoch(peer, said.epoch)) return undefined
-  return { epoch: said.epoch, seq: isOwnEpoch(store, said.ownEpoch) ? said.seq : 0 }
+  const saved = store.acknowledged(peer.nodeId, key)
+  if (saved === undefined || !isItsEpoch(peer, saved.epoch)) return undefined
+  return { epoch: saved.epoch, seq: isOwnEpoch(store, saved.ownEpoch) ? saved.seq : 0 }
 }
 
 /** True of a change that the peer has acknowledged under the key, in its present epoch. */
 export function hasAcknowledged(store: Store, peer: Hello, key: string, seq: number): boolean {
-  const heard = heardOf(store, peer, key)
-  return heard?.epoch === peer.epoch && heard.seq >= seq
+  const ack = savedAckOf(store, peer, key)
+  return ack?.epoch === peer.epoch && ack.seq >= seq
 }
 
 /**
@@ -51,7 +51,7 @@ export function resumeOf(store: Store, peer: Hello, keys: readonly string[]): Re
     const position = store.checkpoint(peer.nodeId, key)
     return position !== undefined && isItsEpoch(peer, position.epoch) ? position : undefined
   }
-  const later = epochLeft(store, peer, keys)
+  const later = laterEpochSeen(store, peer, keys)
   const positions = keys.map((key) => {
     // An impossible position makes the peer detect that it was rolled back to an ended epoch.
     if (later !== undefined) return { epoch: peer.epoch, run: later, seq: Number.MAX_SAFE_INTEGER }
@@ -67,7 +67,7 @@ export function provesRewind(store: Store, position: Position | undefined): bool
 }
 
 /** A later epoch in which the peer was already seen, if any. Only a rollback returns a store to an earlier one. */
-function epochLeft(store: Store, peer: Hello, keys: readonly string[]): string | undefined {
+function laterEpochSeen(store: Store, peer: Hello, keys: readonly string[]): string | undefined {
   const seen = store.checkpoint(peer.nodeId, HIGH_WATERMARK)
   if (seen === undefined || isItsEpoch(peer, seen.epoch)) return undefined
   const wasThere = keys.some(

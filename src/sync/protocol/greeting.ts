@@ -4,7 +4,7 @@ import { NODE_ID } from '../../core/entry.ts'
 import type { Store } from '../../store/store.ts'
 import { FEATURES, FOLLOWS, type Hello, OLDEST_PROTOCOL, PROTOCOL } from './messages.ts'
 import { type Offer, offerOf, plainKeys } from './sharing.ts'
-import { firstWithin, type LinkWishes, MAX_FIRST_KEYS, wishedFeatures } from './terms.ts'
+import { firstWithin, type LinkPreferences, MAX_FIRST_KEYS, preferredFeatures } from './terms.ts'
 
 /** Bytes of changes that a peer may have on their way to this node, not yet merged. */
 export const WINDOW_BYTES = 1024 * 1024
@@ -24,7 +24,7 @@ export interface GreetingOptions {
   readonly reports: boolean
   /** True if this node follows the peer. */
   readonly follows: boolean
-  readonly wishes: LinkWishes
+  readonly preferences: LinkPreferences
   /** True if the peer is on another machine. */
   readonly isRemote: boolean
 }
@@ -32,7 +32,7 @@ export interface GreetingOptions {
 /** The first message of this node on a link. */
 export function greeting(
   store: Store,
-  { offer, bounded, reports, follows, wishes, isRemote }: GreetingOptions,
+  { offer, bounded, reports, follows, preferences, isRemote }: GreetingOptions,
 ): Hello {
   return {
     kind: 'hello',
@@ -48,10 +48,14 @@ export function greeting(
     previousEpochs: store.formerly,
     parts: true,
     reports,
-    features: [...FEATURES, ...(follows ? [FOLLOWS] : []), ...wishedFeatures(wishes, isRemote)],
+    features: [
+      ...FEATURES,
+      ...(follows ? [FOLLOWS] : []),
+      ...preferredFeatures(preferences, isRemote),
+    ],
     offer,
     bounded,
-    first: firstWithin(wishes.first, offer),
+    first: firstWithin(preferences.first, offer),
   }
 }
 

@@ -241,7 +241,7 @@ export interface Reports {
 }
 
 /** The receiver's versions that the sender withholds until an operator decides. */
-export interface WithheldTold {
+export interface WithheldReport {
   readonly kind: 'withheld'
   readonly count: number
   /** The first paths. */
@@ -249,7 +249,7 @@ export interface WithheldTold {
 }
 
 /** Progress of the repair driven by the sender, in entries. */
-export interface ProgressTold {
+export interface ProgressReport {
   readonly kind: 'progress'
   readonly key: number
   readonly done: number
@@ -276,7 +276,7 @@ export interface RelocationAnswer {
 }
 
 /** All that the sender's own programs have said of shared settings; for peers with the feature `receipts`. */
-export interface ReceiptsTold {
+export interface ReceiptList {
   readonly kind: 'receipts'
   readonly receipts: readonly Receipt[]
 }
@@ -316,10 +316,10 @@ export type Message =
   | Part
   | PartReceived
   | Reports
-  | WithheldTold
-  | ProgressTold
+  | WithheldReport
+  | ProgressReport
   | Relocation
   | RelocationAnswer
   | Copy
   | Deflated
-  | ReceiptsTold
+  | ReceiptList

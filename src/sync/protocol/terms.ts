@@ -10,7 +10,7 @@ export const COMPRESS_MODES = ['auto', 'always', 'never'] as const
 export type CompressMode = (typeof COMPRESS_MODES)[number]
 
 /** One side's preferred link settings, sent in its hello. */
-export interface LinkWishes {
+export interface LinkPreferences {
   readonly compress: CompressMode
   readonly metered: boolean
   readonly first: readonly string[]
@@ -31,7 +31,10 @@ export const PLAIN_TERMS: LinkTerms = { compress: 'never', metered: false, first
  * Encodes preferred settings as features of a hello.
  * @param isRemote the peer is on another machine; behind a proxy, only the dialing side knows
  */
-export function wishedFeatures({ compress, metered }: LinkWishes, isRemote: boolean): string[] {
+export function preferredFeatures(
+  { compress, metered }: LinkPreferences,
+  isRemote: boolean,
+): string[] {
   return [
     ...(compress === 'never' ? [] : ['deflate']),
     ...(compress === 'always' ? ['deflate-always'] : []),

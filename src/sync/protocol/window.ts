@@ -8,14 +8,14 @@ const SLOW_MS = 2000
  * After: the congestion window of TCP (double while answers are quick, halve when they are slow).
  */
 export class SendWindow {
-  readonly #least: number
-  readonly #most: number
+  readonly #minBytes: number
+  readonly #maxBytes: number
   #bytes: number
 
-  constructor(least: number, most: number) {
-    this.#least = Math.min(least, most)
-    this.#most = most
-    this.#bytes = this.#least
+  constructor(minBytes: number, maxBytes: number) {
+    this.#minBytes = Math.min(minBytes, maxBytes)
+    this.#maxBytes = maxBytes
+    this.#bytes = this.#minBytes
   }
 
   get bytes(): number {
@@ -24,7 +24,7 @@ export class SendWindow {
 
   /** Adjusts the window by a measured round trip. */
   adapt(tookMs: number): void {
-    if (tookMs < QUICK_MS) this.#bytes = Math.min(this.#bytes * 2, this.#most)
-    else if (tookMs > SLOW_MS) this.#bytes = Math.max(Math.ceil(this.#bytes / 2), this.#least)
+    if (tookMs < QUICK_MS) this.#bytes = Math.min(this.#bytes * 2, this.#maxBytes)
+    else if (tookMs > SLOW_MS) this.#bytes = Math.max(Math.ceil(this.#bytes / 2), this.#minBytes)
   }
 }

@@ -3,10 +3,10 @@ import type { Checkpoint, Store } from '../../store/store.ts'
 import type { Conflicts } from '../stream/conflicts.ts'
 import type { StaleKeys } from '../tombstones/stale-peer.ts'
 import type { Changes } from '../protocol/messages.ts'
-import type { Knows } from '../stream/outgoing.ts'
+import type { HasSeen } from '../stream/outgoing.ts'
 import type { Precedence, Ruling } from '../tombstones/precedence.ts'
 import type { Refused } from '../stream/refused.ts'
-import type { Brought } from './repair.ts'
+import type { RepairEntries } from './repair.ts'
 import type { Sharing } from '../protocol/sharing.ts'
 
 export interface RepairMergesSession {
@@ -17,10 +17,10 @@ export interface RepairMergesSession {
   readonly precedence: Precedence
   readonly refused: Refused
   readonly staleKeys: StaleKeys
-  readonly contests: Conflicts
+  readonly conflicts: Conflicts
   readonly sharing: Sharing
   /** A snapshot of which local changes the peer has seen. */
-  known(): Knows
+  known(): HasSeen
   /** True if this node sent the peer a checkpoint for the key. */
   resumes(key: string): boolean
   /** Raises the peer's high watermark to `seq`; returns the checkpoint to save with the merge. */
@@ -47,17 +47,17 @@ export class RepairMerges {
     await Promise.allSettled(this.#merges)
   }
 
-  async merge({ entries, fresh, had, seq }: Brought, key: string): Promise<void> {
-    const { store, peerId, refused, staleKeys, contests, sharing } = this.#session
-    const news = new Set(fresh.map((place) => entries[place]))
-    const once = had && new Set(had.map((place) => entries[place]))
+  async merge({ entries, fresh, had, seq }: RepairEntries, key: string): Promise<void> {
+    const { store, peerId, refused, staleKeys, conflicts, sharing } = this.#session
+    const freshEntries = new Set(fresh.map((place) => entries[place]))
+    const hadEntries = had && new Set(had.map((place) => entries[place]))
     const acceptable = refused.acceptable(entries, sharing.taken.includes(key) ? [key] : [])
     if (acceptable.length === 0) return
     const staleness = sharing.follows(key) ? undefined : staleKeys.of(key)
     const rulings = { withheld: new Set<string>(), deleted: new Set<string>(), merged: new Set() }
     for (const entry of staleness === undefined ? [] : acceptable) {
-      const isNews = staleness !== 'rewound' && news.has(entry)
-      const ruling = isNews ? 'merged' : this.#rule(entry, key, once?.has(entry))
+      const isFresh = staleness !== 'rewound' && freshEntries.has(entry)
+      const ruling = isFresh ? 'merged' : this.#rule(entry, key, hadEntries?.has(entry))
       rulings[ruling].add(entry.path)
     }
     const known = this.#session.known()
@@ -69,7 +69,7 @@ export class RepairMerges {
       deleted: rulings.deleted,
     })
     this.#merges.add(merge)
-    contests.report(await merge, known)
+    conflicts.report(await merge, known)
     this.#merges.delete(merge)
   }
 

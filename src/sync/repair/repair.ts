@@ -24,13 +24,13 @@ const MERGES_AHEAD = 8
 
 /** Hash ranges exchanged concurrently. */
 const CONCURRENCY = 8
-const CONCURRENCY_LEAVING_ROOM = 2
+const CONCURRENCY_WITH_FIRST_KEYS = 2
 
 /** A question before it has got its id. */
 type Question<M> = Omit<M, 'id' | 'kind'>
 
 /** Entries received in a repair, with their marks. */
-export type Brought = Pick<Entries, 'entries' | 'fresh' | 'had' | 'seq'>
+export type RepairEntries = Pick<Entries, 'entries' | 'fresh' | 'had' | 'seq'>
 
 /** The link's services for one repair. */
 export interface RepairLink {
@@ -39,14 +39,14 @@ export interface RepairLink {
   /** Omitted if the peer does not support full copies. */
   copy?(question: Question<Copy>): Promise<Entries>
   push(question: Question<Push>): Promise<Pushed>
-  merge(brought: Brought): Promise<void>
+  merge(received: RepairEntries): Promise<void>
   /** Set if the peer's versions always win under the key. */
   readonly following?: Following
   /** True of a tombstone that the peer has acknowledged. */
   readonly isSettled: IsSettled
   readonly carrier: EntryCarrier
   /** True if urgent changes must not wait behind many pages. */
-  readonly leavesRoom: boolean
+  readonly yieldsToFirstKeys: boolean
   /** Indexes of the entries that the peer once had; undefined if unneeded or unknown. */
   had(found: readonly SequencedEntry[]): Promise<readonly number[] | undefined>
   /** Reports that about `done` of the peer's `total` entries are here. */
@@ -54,7 +54,7 @@ export interface RepairLink {
 }
 
 /** A stretch of path hashes: `from` ≤ hash < `to`. */
-interface Stretch {
+interface HashRange {
   readonly from: string
   readonly to: string
 }
@@ -99,21 +99,21 @@ export class Repair {
       const differing = await this.#compare(digest, level, parents)
       if (level === 0) this.#total = differing[0]?.[1] ?? 0
       const deeper: number[] = []
-      const stretches: Stretch[] = []
+      const ranges: HashRange[] = []
       for (const [index, theirs] of differing) {
         const mine = digest.count(level, index, this.#scope)
         const few = mine <= FEW_ITEMS || theirs === 0 || level === DIGEST_LEVELS
         if (!few) deeper.push(index)
         else if (theirs <= MANY_ITEMS || level === DIGEST_LEVELS) {
-          stretches.push(hashRange(level, index))
+          ranges.push(hashRange(level, index))
         } else {
           for (const child of childrenOf(level + 1, [index])) {
-            stretches.push(hashRange(level + 1, child))
+            ranges.push(hashRange(level + 1, child))
           }
         }
       }
-      const concurrency = this.#link.leavesRoom ? CONCURRENCY_LEAVING_ROOM : CONCURRENCY
-      await eachOf(stretches, concurrency, (stretch) => this.#exchange(digest, stretch))
+      const concurrency = this.#link.yieldsToFirstKeys ? CONCURRENCY_WITH_FIRST_KEYS : CONCURRENCY
+      await eachOf(ranges, concurrency, (range) => this.#exchange(digest, range))
       if (deeper.length === 0) return
       parents = deeper
     }
@@ -160,14 +160,14 @@ export class Repair {
   }
 
   /** Exchanges what either side lacks in a stretch of hashes, page by page. */
-  async #exchange(digest: Digest, { from, to }: Stretch): Promise<void> {
+  async #exchange(digest: Digest, { from, to }: HashRange): Promise<void> {
     let next = from
     while (next < to) {
       const page = await this.#store.hashed(this.#key, next, to, MAX_PAGE_ENTRIES)
       const items = packItems(page.entries, this.#hash, this.#link.isSettled)
       const question = { key: this.#index, from: next, to: page.upTo, items }
       const answer = await this.#link.items(question)
-      await Promise.all([this.#link.merge(answer), this.#give(page.entries, answer)])
+      await Promise.all([this.#link.merge(answer), this.#reconcile(page.entries, answer)])
       this.#report(digest, this.#total)
       next = answer.upTo
     }
@@ -179,7 +179,7 @@ export class Repair {
   }
 
   /** Sends what the peer lacks. If the peer leads, adopts its state. */
-  async #give(here: readonly HashedEntry[], answer: Entries): Promise<void> {
+  async #reconcile(here: readonly HashedEntry[], answer: Entries): Promise<void> {
     const { following, carrier } = this.#link
     if (following !== undefined) return following.takeAnswer(here, answer.entries)
     const wanted = new Set(answer.wanted)

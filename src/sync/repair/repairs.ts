@@ -16,7 +16,7 @@ import type {
   Push,
   Pushed,
 } from '../protocol/messages.ts'
-import { type Brought, Repair, type RepairLink } from './repair.ts'
+import { type RepairEntries, Repair, type RepairLink } from './repair.ts'
 import { repairOrder, type RepairTarget } from './order.ts'
 import { Requests } from './requests.ts'
 import type { Following } from './following.ts'
@@ -41,7 +41,7 @@ export interface RepairsSession {
   send(message: Message): void
   readonly carrier: EntryCarrier
   failed(error: unknown): void
-  merge(brought: Brought, key: string): Promise<void>
+  merge(received: RepairEntries, key: string): Promise<void>
   /** True of a tombstone that the peer has acknowledged. */
   isSettled(placed: SequencedEntry, key: string): boolean
   /** Indexes of the entries that the peer once had; undefined if unneeded or unknown. */
@@ -62,7 +62,7 @@ export class Repairs {
   /** Keys whose repair is under way. */
   readonly #active = new Set<string>()
   /** The page of a copy that the peer will ask for next. */
-  #ahead:
+  #prefetched:
     { readonly key: string; readonly after: string; readonly page: Promise<Entries> } | undefined
   #progress: RepairProgress | undefined
   #cancel: CancelTimer = () => undefined
@@ -114,13 +114,13 @@ export class Repairs {
   answer(question: Compare | Items | Copy | Push): Promise<Message> {
     const target = this.#targets.find(({ index }) => index === question.key)
     if (target === undefined) throw skerryError('LINK_PROTOCOL', 'there is no such shared key')
-    if (question.kind === 'push') return this.#push(question, target.key)
-    if (question.kind !== 'compare') return this.#items(question, target)
+    if (question.kind === 'push') return this.#answerPush(question, target.key)
+    if (question.kind !== 'compare') return this.#answerEntries(question, target)
     this.#active.add(target.key)
     return answerCompare(this.#session.store, target.paths, question)
   }
 
-  #items(message: Items | Copy, target: RepairTarget): Promise<Message> {
+  #answerEntries(message: Items | Copy, target: RepairTarget): Promise<Message> {
     const { key, paths } = target
     const hash: Hash = this.#session.env.hash
     const isSettled = (placed: SequencedEntry): boolean => this.#session.isSettled(placed, key)
@@ -128,31 +128,31 @@ export class Repairs {
     const had: AnswerRules['had'] = (found) => this.#session.had(found, key)
     const rules = { hash, isSettled, carrier, sharing, had }
     if (message.kind === 'items') return answerItems(store, target, message, rules)
-    return this.#page(paths, message, (after) =>
+    return this.#copyPage(paths, message, (after) =>
       answerCopy(store, target, { ...message, after }, rules),
     )
   }
 
   /** A page of a copy; the next one is read while the peer takes this one. */
-  async #page(
+  async #copyPage(
     key: string,
     { id, after }: Copy,
     read: (after: string) => Promise<Entries>,
   ): Promise<Entries> {
-    const ahead = this.#ahead
-    this.#ahead = undefined
-    const isNext = ahead?.key === key && ahead.after === after
-    const page = await (isNext ? ahead.page : read(after))
+    const prefetched = this.#prefetched
+    this.#prefetched = undefined
+    const isNext = prefetched?.key === key && prefetched.after === after
+    const page = await (isNext ? prefetched.page : read(after))
     if (page.upTo !== '' && !this.#closed) {
       const next = read(page.upTo)
       // The error surfaces when the page is requested.
       next.catch(() => undefined)
-      this.#ahead = { key, after: page.upTo, page: next }
+      this.#prefetched = { key, after: page.upTo, page: next }
     }
     return { ...page, id }
   }
 
-  async #push(message: Push, key: string): Promise<Message> {
+  async #answerPush(message: Push, key: string): Promise<Message> {
     await this.#session.merge(message, key)
     return { kind: 'pushed', id: message.id }
   }
@@ -204,14 +204,14 @@ export class Repairs {
           this.#requests.ask('entries', (id) => ({ ...question, kind: 'copy', id })),
       }),
       push: async (question) => {
-        const release = await carrier.bring(question.entries)
+        const release = await carrier.upload(question.entries)
         const pushed = this.#requests.ask('pushed', (id) => ({ ...question, kind: 'push', id }))
         release?.()
         return pushed
       },
       carrier,
-      leavesRoom: this.#session.first.length > 0,
-      merge: (brought) => this.#session.merge(brought, key),
+      yieldsToFirstKeys: this.#session.first.length > 0,
+      merge: (received) => this.#session.merge(received, key),
       ...(sharing.follows(key) && { following }),
       isSettled: (hashed) => this.#session.isSettled(hashed, key),
       had: (found) => this.#session.had(found, key),

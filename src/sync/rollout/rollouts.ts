@@ -33,7 +33,7 @@ export class Rollouts {
   readonly #receipts: Receipts
   readonly #trials: Trials
   readonly #probes: Probes
-  #turn: Promise<unknown> = Promise.resolve()
+  #queue: Promise<unknown> = Promise.resolve()
 
   constructor(context: SyncContext, fleet: Fleet, positions: ReplicationPositions) {
     this.#context = context
@@ -57,7 +57,7 @@ export class Rollouts {
    */
   async report(path: string, report: Applied): Promise<void> {
     assertApplied(report)
-    await this.#inTurn(async () => {
+    await this.#enqueue(async () => {
       await this.#amend(
         path,
         namedVersion(await this.#setting(path), report, this.#context.env.hash),
@@ -68,9 +68,9 @@ export class Rollouts {
 
   /** Reports the version of the page that this node serves; undefined if it serves none. */
   reportApp(name: string | undefined): Promise<void> {
-    return this.#inTurn(() =>
+    return this.#enqueue(() =>
       name === undefined
-        ? this.#publish(this.#ownBesides(APP_PATH))
+        ? this.#publish(this.#ownExcept(APP_PATH))
         : this.#amend(APP_PATH, { id: name, name }, {}),
     )
   }
@@ -78,11 +78,11 @@ export class Rollouts {
   /** Tells a new link all receipts, even if there are none: the peer may remember those of a lost disk. */
   async opened(link: Link): Promise<void> {
     await this.#load()
-    this.#tell(link)
+    this.#sendReceipts(link)
   }
 
-  heard(link: Link, receipts: readonly Receipt[]): Promise<void> {
-    return this.#inTurn(() => this.#receipts.replace(link.peer!.nodeId, sharedBy(link, receipts)))
+  receive(link: Link, receipts: readonly Receipt[]): Promise<void> {
+    return this.#enqueue(() => this.#receipts.replace(link.peer!.nodeId, sharedBy(link, receipts)))
   }
 
   /**
@@ -90,7 +90,7 @@ export class Rollouts {
    * @throws SKERRY_NOT_FOUND, SKERRY_REQUEST_INVALID
    */
   beginTrial(path: string, data: string, nodes: readonly string[]): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       const setting = await this.#setting(path)
       if (nodes.length === 0) throw skerryError('REQUEST_INVALID', 'a trial needs a node')
       for (const node of nodes) {
@@ -106,7 +106,7 @@ export class Rollouts {
   }
 
   cancelTrial(path: string): Promise<void> {
-    return this.#inTurn(() => this.#trials.takeBack(path, 'it was cancelled'))
+    return this.#enqueue(() => this.#trials.takeBack(path, 'it was cancelled'))
   }
 
   /** The rollouts of the settings that nodes report on. Quiet peers are pinged first, which takes up to 4 s. */
@@ -164,11 +164,11 @@ export class Rollouts {
     const stored = placed?.entry.data ? versionOf(placed.entry, env.hash) : undefined
     const version = path === APP_PATH ? own?.applied : stored
     const ids = [...(own ? [store.nodeId] : []), ...this.#peersOf(path).sort()]
-    const nodes = ids.map((id) => this.#node(id, this.#receipts.find(id, path), version, placed))
+    const nodes = ids.map((id) => this.#nodeOf(id, this.#receipts.find(id, path), version, placed))
     return { path, version: version?.name, nodes, trial: this.#trials.of(path) }
   }
 
-  #node(
+  #nodeOf(
     node: string,
     receipt?: Receipt,
     version?: SettingVersion,
@@ -177,13 +177,13 @@ export class Rollouts {
     const { store, admitted } = this.#context
     const silentSinceMs = this.#fleet.silentSinceMs(node)
     const linked = node === store.nodeId || (admitted.has(node) && silentSinceMs === undefined)
-    const told = version && stateOf(receipt, version)
+    const reported = version && stateOf(receipt, version)
     return {
       node,
-      state: told ?? (placed && this.#hasReceived(node, placed) ? 'received' : 'waiting'),
+      state: reported ?? (placed && this.#hasReceived(node, placed) ? 'received' : 'waiting'),
       version: receipt?.applied?.name,
       sinceMs: receipt?.applied?.sinceMs,
-      error: told === 'refused' ? receipt?.refused?.error : undefined,
+      error: reported === 'refused' ? receipt?.refused?.error : undefined,
       linked,
       awaySinceMs: linked ? undefined : (silentSinceMs ?? this.#fleet.endedMs(node)),
     }
@@ -221,7 +221,7 @@ export class Rollouts {
     const after = amended(before ?? { path }, version, report, Number(env.now() / NS_PER_MS))
     if (JSON.stringify(after) === JSON.stringify(before)) return
     const others: Receipt[] = []
-    for (const other of this.#ownBesides(path)) {
+    for (const other of this.#ownExcept(path)) {
       if (other.path === APP_PATH || (await store.read(other.path))) others.push(other)
     }
     if (others.length >= MAX_RECEIPTS) {
@@ -233,17 +233,17 @@ export class Rollouts {
     await this.#publish([...others, after])
   }
 
-  #ownBesides(path: string): Receipt[] {
+  #ownExcept(path: string): Receipt[] {
     return this.#receipts.of(this.#context.store.nodeId).filter((one) => one.path !== path)
   }
 
   async #publish(receipts: readonly Receipt[]): Promise<void> {
     const { store, admitted } = this.#context
     if (!(await this.#receipts.replace(store.nodeId, receipts))) return
-    for (const link of admitted.values()) this.#tell(link)
+    for (const link of admitted.values()) this.#sendReceipts(link)
   }
 
-  #tell(link: Link): void {
+  #sendReceipts(link: Link): void {
     const features = link.peer?.features ?? []
     if (!link.session?.open || !features.includes('receipts') || features.includes(FOLLOWS)) return
     const receipts = sharedBy(link, this.#receipts.of(this.#context.store.nodeId))
@@ -251,13 +251,13 @@ export class Rollouts {
   }
 
   /** Makes one change at a time, and then looks whether it decides a trial. */
-  #inTurn(change: () => Promise<unknown>): Promise<void> {
-    const done = this.#turn
+  #enqueue(change: () => Promise<unknown>): Promise<void> {
+    const done = this.#queue
       .then(this.#load)
       .then(change)
       .then(() => this.#trials.judge())
     // The caller gets the error.
-    this.#turn = done.catch(() => undefined)
+    this.#queue = done.catch(() => undefined)
     return done
   }
 }

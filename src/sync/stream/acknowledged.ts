@@ -13,7 +13,7 @@ interface Ack {
  */
 export class Acknowledged {
   #latest: Ack
-  #waiting: Ack | undefined
+  #unsettled: Ack | undefined
   #settled: number
 
   /** @param start the peer's position at the start of the stream */
@@ -35,27 +35,27 @@ export class Acknowledged {
   /** Records an acknowledgement up to `upTo`, sent at the peer's sequence number `seq`. */
   note(upTo: number, seq: number): void {
     if (upTo >= this.#latest.upTo) this.#latest = { upTo, seq }
-    this.#waiting ??= this.#latest
+    this.#unsettled ??= this.#latest
   }
 
   /** Settles acknowledgements once the peer's feed is durable here up to `merged`. No repair may be running. */
   settle(merged: number): void {
-    if (this.#waiting === undefined || this.#waiting.seq > merged) return
-    this.#settled = this.#waiting.upTo
-    this.#waiting = this.#latest.upTo > this.#settled ? this.#latest : undefined
-    if (this.#waiting !== undefined) this.settle(merged)
+    if (this.#unsettled === undefined || this.#unsettled.seq > merged) return
+    this.#settled = this.#unsettled.upTo
+    this.#unsettled = this.#latest.upTo > this.#settled ? this.#latest : undefined
+    if (this.#unsettled !== undefined) this.settle(merged)
   }
 }
 
-type Reached = Pick<Acknowledged, 'settled' | 'latest'>
+type AckPositions = Pick<Acknowledged, 'settled' | 'latest'>
 
 /** Saves a linked peer's acknowledgements in the store. */
-export class KeptAcknowledgements {
+export class SavedAcknowledgements {
   readonly #store: Store
   readonly #peer: Hello
   /** This store's epoch when the link began. */
   readonly #ownEpoch: string
-  #kept: Reached = { settled: 0, latest: 0 }
+  #saved: AckPositions = { settled: 0, latest: 0 }
 
   constructor(store: Store, peer: Hello) {
     this.#store = store
@@ -64,15 +64,15 @@ export class KeptAcknowledgements {
   }
 
   /** True if there are unsaved acknowledgements. */
-  lacks({ settled, latest }: Reached): boolean {
-    return settled > this.#kept.settled || latest > this.#kept.latest
+  lacks({ settled, latest }: AckPositions): boolean {
+    return settled > this.#saved.settled || latest > this.#saved.latest
   }
 
   /** Saves the positions for the given keys. */
-  async save({ settled, latest }: Reached, keys: readonly string[]): Promise<void> {
-    this.#kept = { settled, latest }
+  async save({ settled, latest }: AckPositions, keys: readonly string[]): Promise<void> {
+    this.#saved = { settled, latest }
     const { nodeId: peer, epoch } = this.#peer
-    const said = { peer, epoch, seq: settled, ever: latest, ownEpoch: this.#ownEpoch }
-    await this.#store.saveAcknowledgements(keys.map((key) => ({ ...said, key })))
+    const ack = { peer, epoch, seq: settled, ever: latest, ownEpoch: this.#ownEpoch }
+    await this.#store.saveAcknowledgements(keys.map((key) => ({ ...ack, key })))
   }
 }

@@ -1,7 +1,7 @@
 import type { Position, Store } from '../../store/store.ts'
 import { collectedTo, type Staleness } from '../tombstones/stale-peer.ts'
 import type { Hello, Resume } from '../protocol/messages.ts'
-import { heardOf, isItsEpoch, isOwnEpoch } from '../protocol/epochs.ts'
+import { savedAckOf, isItsEpoch, isOwnEpoch } from '../protocol/epochs.ts'
 import { judgeResumption, type ResumptionFacts } from './resumption.ts'
 
 /** The state of a peer as the link begins, for each shared key. */
@@ -38,13 +38,13 @@ function factsOf(
   key: string,
   named: Position | undefined,
 ): Omit<ResumptionFacts, 'isForgotten'> {
-  const heard = heardOf(store, peer, key)
+  const ack = savedAckOf(store, peer, key)
   const merged = store.checkpoint(peer.nodeId, key)
   return {
     named: named?.seq,
     isRemembered: named !== undefined && store.remembers(named),
-    acknowledged: heard?.seq,
-    acknowledgedIn: heard && epochOf(peer, heard.epoch),
+    acknowledged: ack?.seq,
+    acknowledgedIn: ack && epochOf(peer, ack.epoch),
     mergedOf: merged && epochOf(peer, merged.epoch),
     collected: collectedTo(store.horizons(), key),
   }
@@ -57,15 +57,15 @@ function epochOf(peer: Hello, epoch: string): 'present' | 'former' | undefined {
 }
 
 /** Lowers the saved acknowledgements of a peer that was rolled back. */
-export async function takeBack(
+export async function lowerAcknowledgements(
   store: Store,
   { nodeId: peer, epoch }: Hello,
   { keys, ownEpoch }: { readonly keys: readonly string[]; readonly ownEpoch: string },
   { named, staleKeys }: Arrival,
 ): Promise<void> {
-  const back = keys.flatMap((key, i) => {
+  const lowered = keys.flatMap((key, i) => {
     const seq = named[i]?.seq ?? 0
     return staleKeys[i] === 'rewound' ? [{ peer, key, epoch, seq, ever: seq, ownEpoch }] : []
   })
-  if (back.length > 0) await store.saveAcknowledgements(back)
+  if (lowered.length > 0) await store.saveAcknowledgements(lowered)
 }

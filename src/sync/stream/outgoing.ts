@@ -6,7 +6,7 @@ import type { FeedPage, SequencedEntry, Store } from '../../store/store.ts'
 import { Acknowledged } from './acknowledged.ts'
 import type { EntryCarrier } from '../protocol/carrier.ts'
 import type { Changes } from '../protocol/messages.ts'
-import { type Passed, PassedEntries } from './passed.ts'
+import { type PostponedVersion, PostponedEntries } from './postponed.ts'
 import type { Sharing } from '../protocol/sharing.ts'
 import { SendWindow } from '../protocol/window.ts'
 import { type LanePage, Lanes, MAX_FRAME_CHARACTERS, MAX_FRAME_ENTRIES } from './lanes.ts'
@@ -38,7 +38,7 @@ export interface OutgoingLink {
 }
 
 /** Tests a change, by path and sequence number, against a snapshot of what a peer has seen. */
-export type Knows = (path: string, seq: number) => boolean
+export type HasSeen = (path: string, seq: number) => boolean
 
 /** A frame that the peer has yet to acknowledge. */
 interface SentFrame {
@@ -48,7 +48,7 @@ interface SentFrame {
   readonly complete: number
   readonly bytes: number
   /** The frame's versions at paths with a postponed entry. */
-  readonly late: readonly Passed[]
+  readonly outstanding: readonly PostponedVersion[]
   readonly ahead: LanePage | undefined
   /** The time of sending, if the frame filled the window: only those tell the speed of the line. */
   readonly filledMs: number | undefined
@@ -66,14 +66,14 @@ export class Outgoing {
   /** The position from which each shared key is streamed. */
   readonly #floors: ReadonlyMap<string, number>
   /** The sequence number when the link began; older writes may have been deleted elsewhere. */
-  readonly #began: number
+  readonly #seqAtStart: number
   /** The last position read from the feed. */
   #cursor: number
   /** The last position sent to the peer. */
   #sent: number
   readonly acknowledged: Acknowledged
   /** The highest position for which a prompt acknowledgement was requested. */
-  #asked = 0
+  #ackRequested = 0
   /** Paths to resend, since the peer no longer has their newest version. */
   readonly #resends = new Set<string>()
   /**
@@ -88,12 +88,12 @@ export class Outgoing {
   #reachedAcked = 0
   /** Frames not yet acknowledged, oldest first. */
   #inFlight: SentFrame[] = []
-  readonly #postponed = new PassedEntries()
+  readonly #postponed = new PostponedEntries()
   #sendingLarge = false
   /** Called once there is room in the window, or the link has ended. */
   #windowWaiters: (() => void)[] = []
   #bytesInFlight = 0
-  #pumping = false
+  #isSending = false
   #closed = false
 
   /** @param floors where the stream of each shared key begins; the lowest is its start */
@@ -101,7 +101,7 @@ export class Outgoing {
     this.#store = store
     this.#link = link
     this.#floors = new Map(link.sharing.keys.map((key, i) => [key, floors[i]!]))
-    this.#began = store.seq
+    this.#seqAtStart = store.seq
     this.#window = new SendWindow(link.first.length > 0 ? LEAST_WINDOW_BYTES : window, window)
     this.#lanes = new Lanes(store, link.first, (change) => this.#mayOvertake(change))
     this.#cursor = Math.min(...floors, store.seq)
@@ -124,8 +124,8 @@ export class Outgoing {
 
   /** Sends what there is to send. Called after each commit. */
   wake(): void {
-    if (this.#pumping || this.#closed) return
-    this.#pump().catch((error: unknown) => this.#link.failed(error))
+    if (this.#isSending || this.#closed) return
+    this.#sendLoop().catch((error: unknown) => this.#link.failed(error))
   }
 
   /** Handles an acknowledgement up to `upTo`, sent at the peer's sequence number `seq`. */
@@ -135,7 +135,7 @@ export class Outgoing {
       this.#bytesInFlight -= frame.bytes
       this.#completeAcked = frame.complete
       this.#reachedAcked = Math.max(frame.reached, this.#reachedAcked)
-      this.#postponed.acknowledged(frame.late)
+      this.#postponed.acknowledged(frame.outstanding)
       if (frame.ahead) this.#lanes.acknowledge(frame.ahead)
       if (frame.filledMs) this.#window.adapt(this.#link.env.monotonicMs() - frame.filledMs)
       // Several frames may share a position, and each gets its own acknowledgement.
@@ -143,13 +143,13 @@ export class Outgoing {
     }
     this.#wakeWindowWaiters()
     this.acknowledged.note(Math.min(upTo, this.#sent), seq)
-    this.hear()
-    this.#answerAsked()
+    this.recordAcks()
+    this.#sendRequestedFrame()
     this.wake()
   }
 
   /** Passes acknowledgements to the store at once, since restamping may need them at any moment. */
-  hear(): void {
+  recordAcks(): void {
     const { peerId: peer, peerEpoch, sharing, unrepaired } = this.#link
     sharing.sent.forEach((key) => {
       const after = unrepaired.has(key) ? this.#floorOf(key) : 0
@@ -158,14 +158,14 @@ export class Outgoing {
   }
 
   /** A snapshot of which changes the peer has acknowledged. */
-  get known(): Knows {
+  get known(): HasSeen {
     const upTo = Math.max(this.#reachedAcked, this.acknowledged.latest)
-    const lacking = this.#postponed.lackingNow
+    const unacknowledged = this.#postponed.unacknowledgedNow
     const { sharing, carrier } = this.#link
     const carries = (path: string) => sharing.sends(path) && carrier.takes(path)
     const ahead = this.#lanes.acknowledgedNow
     return (path, seq) =>
-      (seq <= upTo || seq <= ahead(path)) && seq > (lacking.get(path) ?? 0) && carries(path)
+      (seq <= upTo || seq <= ahead(path)) && seq > (unacknowledged.get(path) ?? 0) && carries(path)
   }
 
   /** The peer's acknowledged position for a shared key. */
@@ -182,19 +182,19 @@ export class Outgoing {
     // This stream can vouch only for changes that it carried itself.
     for (const [path, number] of changes) {
       if (!this.#link.carrier.takes(path)) return false
-      if (!this.#lacks(path, number) || this.#postponed.lacks(path, number)) return false
+      if (!this.#isStreamed(path, number) || this.#postponed.lacks(path, number)) return false
     }
     return true
   }
 
   /** Requests a prompt acknowledgement up to `seq`, with an empty frame if need be. */
   ask(seq: number): void {
-    this.#asked = Math.max(this.#asked, seq)
-    this.#answerAsked()
+    this.#ackRequested = Math.max(this.#ackRequested, seq)
+    this.#sendRequestedFrame()
   }
 
   /** Resends the newest versions of paths for which the peer offers older ones than it once had. */
-  again(paths: readonly string[]): void {
+  resend(paths: readonly string[]): void {
     const sent = paths.filter((path) => this.#link.sharing.sends(path))
     for (const path of sent) if (this.#resends.size < MAX_RESENDS) this.#resends.add(path)
     this.wake()
@@ -211,8 +211,8 @@ export class Outgoing {
     this.#wakeWindowWaiters()
   }
 
-  #answerAsked(): void {
-    if (this.#completeSent >= this.#asked || this.#complete < this.#asked) return
+  #sendRequestedFrame(): void {
+    if (this.#completeSent >= this.#ackRequested || this.#complete < this.#ackRequested) return
     if (this.#inFlight.length === 0) this.#send([], this.#cursor)
   }
 
@@ -235,29 +235,29 @@ export class Outgoing {
 
   #wakeWindowWaiters(): void {
     if (!this.#hasRoom && !this.#closed) return
-    for (const tell of this.#windowWaiters.splice(0)) tell()
+    for (const wake of this.#windowWaiters.splice(0)) wake()
   }
 
-  async #room(): Promise<void> {
+  async #waitForRoom(): Promise<void> {
     while (!this.#hasRoom && !this.#closed) {
       await new Promise<void>((resolve) => this.#windowWaiters.push(resolve))
     }
   }
 
-  async #pump(): Promise<void> {
-    this.#pumping = true
+  async #sendLoop(): Promise<void> {
+    this.#isSending = true
     try {
       while (this.#hasWork()) {
-        if (this.#resends.size > 0) await this.#sendAgain()
+        if (this.#resends.size > 0) await this.#sendResends()
         if (this.#closed || this.#cursor >= this.#store.seq) continue
         if (this.#isOvertaken && (await this.#sendAhead())) continue
         const page = await this.#store.changesAfter(this.#cursor, MAX_FRAME_ENTRIES)
         if (this.#closed) return
         this.#sendPage(page)
       }
-      this.#answerAsked()
+      this.#sendRequestedFrame()
     } finally {
-      this.#pumping = false
+      this.#isSending = false
     }
   }
 
@@ -269,7 +269,7 @@ export class Outgoing {
 
   #mayOvertake({ entry, from, seq }: SequencedEntry): boolean {
     const { peerId, carrier } = this.#link
-    const isDue = from !== peerId && this.#lacks(entry.path, seq)
+    const isDue = from !== peerId && this.#isStreamed(entry.path, seq)
     return isDue && carrier.fits(entry) && !carrier.isLarge(entry)
   }
 
@@ -279,30 +279,30 @@ export class Outgoing {
     if (!this.#hasWork()) return true
     if (page === undefined || !this.#isOvertaken) return false
     this.#lanes.sent(page)
-    this.#sendPlaced(page.changes, this.#sent, page)
+    this.#sendVersions(page.changes, this.#sent, page)
     return true
   }
 
   /** Sends a frame of the paths to resend, without moving the stream's position. */
-  async #sendAgain(): Promise<void> {
-    const again: SequencedEntry[] = []
+  async #sendResends(): Promise<void> {
+    const resend: SequencedEntry[] = []
     let characters = 0
     for (const path of this.#resends) {
-      if (again.length === MAX_FRAME_ENTRIES || characters > MAX_FRAME_CHARACTERS) break
+      if (resend.length === MAX_FRAME_ENTRIES || characters > MAX_FRAME_CHARACTERS) break
       this.#resends.delete(path)
       const placed = await this.#store.placed(path)
-      if (placed === undefined || this.#goesBeside(placed)) continue
-      again.push(placed)
+      if (placed === undefined || this.#postpones(placed)) continue
+      resend.push(placed)
       characters += sizeOf(placed.entry)
     }
-    if (again.length > 0 && !this.#closed) this.#send(again, this.#sent)
+    if (resend.length > 0 && !this.#closed) this.#send(resend, this.#sent)
   }
 
   /** Postpones a large entry, or skips one that the peer can't accept; false for any other. */
-  #goesBeside({ entry, seq }: SequencedEntry): boolean {
+  #postpones({ entry, seq }: SequencedEntry): boolean {
     const { carrier } = this.#link
     if (!carrier.fits(entry)) {
-      if (carrier.takes(entry.path)) this.#postponed.leaveOut(entry.path, seq)
+      if (carrier.takes(entry.path)) this.#postponed.skip(entry.path, seq)
       return true
     }
     if (!carrier.isLarge(entry)) return false
@@ -319,7 +319,7 @@ export class Outgoing {
       for (let next = this.#postponed.next; next !== undefined; next = this.#postponed.next) {
         const [path, seq] = next
         const placed = await this.#store.placed(path)
-        if (placed?.seq === seq) await this.#sendBeside(placed)
+        if (placed?.seq === seq) await this.#sendPostponed(placed)
         if (this.#closed) return
         // A newer version is on its way through the feed.
         this.#postponed.drop(path, seq)
@@ -330,18 +330,18 @@ export class Outgoing {
     this.wake()
   }
 
-  async #sendBeside(placed: SequencedEntry): Promise<void> {
+  async #sendPostponed(placed: SequencedEntry): Promise<void> {
     const { path } = placed.entry
-    const release = await this.#link.carrier.bring([placed.entry])
+    const release = await this.#link.carrier.upload([placed.entry])
     try {
-      await this.#room()
+      await this.#waitForRoom()
       const newest = await this.#store.placed(path)
       if (this.#closed || !this.#postponed.isDue(path)) return
       // Send an uploaded version even if superseded, or a frequently written large value would never arrive.
-      const isOfUse = newest?.seq === placed.seq || (newest && this.#isForPeer(newest))
+      const isOfUse = newest?.seq === placed.seq || (newest && this.#isLargeForPeer(newest))
       if (!isOfUse) return
       this.#postponed.drop(path, placed.seq)
-      this.#sendPlaced([placed], this.#cursor)
+      this.#sendVersions([placed], this.#cursor)
     } finally {
       release?.()
     }
@@ -355,7 +355,7 @@ export class Outgoing {
     for (const change of changes) {
       const { seq, entry, from } = change
       if (characters > MAX_FRAME_CHARACTERS) {
-        this.#sendPlaced([...entries.values()], this.#cursor)
+        this.#sendVersions([...entries.values()], this.#cursor)
         entries.clear()
         characters = 0
       }
@@ -365,10 +365,10 @@ export class Outgoing {
       }
       this.#cursor = seq
       this.#postponed.replaced(entry.path)
-      if (from === this.#link.peerId || !this.#lacks(entry.path, seq)) continue
+      if (from === this.#link.peerId || !this.#isStreamed(entry.path, seq)) continue
       const wentAhead = this.#lanes.hasSent(change) && !this.#postponed.lacks(entry.path, 0)
       hasSkipped ||= wentAhead
-      if (wentAhead || this.#goesBeside(change)) {
+      if (wentAhead || this.#postpones(change)) {
         entries.delete(entry.path)
         continue
       }
@@ -379,25 +379,25 @@ export class Outgoing {
     }
     this.#cursor = end
     if (end === this.#store.seq) this.#complete = end
-    if (entries.size > 0 || hasSkipped) this.#sendPlaced([...entries.values()], end)
+    if (entries.size > 0 || hasSkipped) this.#sendVersions([...entries.values()], end)
   }
 
-  #isForPeer({ entry, from }: SequencedEntry): boolean {
+  #isLargeForPeer({ entry, from }: SequencedEntry): boolean {
     return from !== this.#link.peerId && this.#link.carrier.isLarge(entry)
   }
 
-  #sendPlaced(placed: readonly SequencedEntry[], upTo: number, ahead?: LanePage): void {
+  #sendVersions(placed: readonly SequencedEntry[], upTo: number, ahead?: LanePage): void {
     const heard = placed.flatMap((each, place) => (this.#wasReplicated(each) ? [place] : []))
     this.#send(placed, upTo, heard, ahead)
   }
 
   /** True for a local write from before the link that some peer acknowledged: it may have been deleted since. */
   #wasReplicated({ entry, seq }: SequencedEntry): boolean {
-    if (seq > this.#began || wholeOrigin(entry) !== this.#store.nodeId) return false
+    if (seq > this.#seqAtStart || wholeOrigin(entry) !== this.#store.nodeId) return false
     return this.#store.wasAcknowledged(entry.path, seq)
   }
 
-  #lacks(path: string, seq: number): boolean {
+  #isStreamed(path: string, seq: number): boolean {
     return this.#link.sharing.sent.some((key) => matches(key, path) && seq > this.#floorOf(key))
   }
 
@@ -420,11 +420,19 @@ export class Outgoing {
       ...(heard.length > 0 && { heard }),
       ...(newest > upTo && { reached: newest }),
     })
-    const late = this.#postponed.lackingOf(placed)
+    const outstanding = this.#postponed.outstandingAmong(placed)
     this.#sent = upTo
     this.#completeSent = this.#complete
     this.#bytesInFlight += bytes
     const filledMs = this.#hasRoom ? undefined : this.#link.env.monotonicMs()
-    this.#inFlight.push({ upTo, reached, complete: this.#complete, bytes, late, ahead, filledMs })
+    this.#inFlight.push({
+      upTo,
+      reached,
+      complete: this.#complete,
+      bytes,
+      outstanding,
+      ahead,
+      filledMs,
+    })
   }
 }

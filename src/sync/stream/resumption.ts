@@ -38,9 +38,9 @@ export function judgeResumption(facts: ResumptionFacts): Resumption {
 function judgeStaleness(facts: ResumptionFacts): Staleness | undefined {
   const { named, acknowledged, acknowledgedIn, mergedOf, collected, isForgotten } = facts
   if (acknowledged === undefined && mergedOf === undefined) return 'unknown'
-  const said = acknowledged ?? 0
+  const acked = acknowledged ?? 0
   // A peer drops its checkpoints with a new epoch, so a missing one proves a loss only in the same epoch.
-  const has = named ?? (acknowledgedIn === 'present' ? 0 : said)
-  if (has < said) return 'rewound'
-  return has < collected || isForgotten ? 'fenced' : undefined
+  const position = named ?? (acknowledgedIn === 'present' ? 0 : acked)
+  if (position < acked) return 'rewound'
+  return position < collected || isForgotten ? 'fenced' : undefined
 }

@@ -2,7 +2,7 @@ import type { Horizon, Store } from '../../store/store.ts'
 import { collectedTo, type Staleness, StaleKeys, horizonOf } from './stale-peer.ts'
 
 /** The GC horizon of a shared key, by the key's index. */
-export interface Raised {
+export interface RaisedHorizon {
   readonly key: number
   readonly stamp: bigint
 }
@@ -16,11 +16,11 @@ export class Handover {
   readonly #store: Store
   readonly #keys: readonly string[]
   /** The horizon sent for adoption, for each shared key; negative if none. */
-  #sent: bigint[] = []
+  #sentHorizons: bigint[] = []
   /** The store's horizons at the last check. */
   #lastChecked: readonly Horizon[] = []
   /** For each shared key the horizon of the peer. */
-  #theirs: bigint[] = []
+  #peerHorizons: bigint[] = []
 
   constructor(store: Store, keys: readonly string[]) {
     this.#store = store
@@ -34,7 +34,7 @@ export class Handover {
   begin(resumed: readonly boolean[], staleKeys: readonly (Staleness | undefined)[]): bigint[] {
     this.#lastChecked = this.#store.horizons()
     const horizons = this.#keys.map((key) => horizonOf(this.#lastChecked, key))
-    this.#sent = horizons.map((stamp, i) => (resumed[i] ? -1n : stamp))
+    this.#sentHorizons = horizons.map((stamp, i) => (resumed[i] ? -1n : stamp))
     this.#keys.forEach((key, i) => {
       const staleness = staleKeys[i]
       if (staleness !== undefined) this.staleKeys.begin(key, staleness, horizons[i])
@@ -43,22 +43,22 @@ export class Handover {
   }
 
   /** Records the horizons and stale keys of the peer's `stream` message. */
-  hear(horizons: readonly bigint[], doubted: readonly boolean[]): void {
-    this.#theirs = [...horizons]
+  receive(horizons: readonly bigint[], doubted: readonly boolean[]): void {
+    this.#peerHorizons = [...horizons]
     for (const key of this.#keys.filter((_, i) => doubted[i])) this.doubted.begin(key)
   }
 
   /** Records a raised horizon of the peer. */
-  raise({ key, stamp }: Raised): void {
-    if (stamp > this.#theirs[key]!) this.#theirs[key] = stamp
+  raise({ key, stamp }: RaisedHorizon): void {
+    if (stamp > this.#peerHorizons[key]!) this.#peerHorizons[key] = stamp
     this.doubted.begin(this.#keys[key]!)
   }
 
   /** Returns the peer's horizon for adoption, and keeps it from being sent back. */
   take(key: string): bigint {
     const place = this.#keys.indexOf(key)
-    const stamp = this.#theirs[place] ?? 0n
-    if (stamp > this.#sent[place]!) this.#sent[place] = stamp
+    const stamp = this.#peerHorizons[place] ?? 0n
+    if (stamp > this.#sentHorizons[place]!) this.#sentHorizons[place] = stamp
     return stamp
   }
 
@@ -67,18 +67,18 @@ export class Handover {
    * adopts them.
    * @param has returns the peer's position for a key; undefined until the key is repaired
    */
-  due(has: (key: string) => number | undefined): Raised[] {
+  due(has: (key: string) => number | undefined): RaisedHorizon[] {
     const horizons = this.#store.horizons()
     // Fast path, since this runs for every message.
     if (horizons === this.#lastChecked) return []
     this.#lastChecked = horizons
-    const due: Raised[] = []
+    const due: RaisedHorizon[] = []
     for (const [i, key] of this.#keys.entries()) {
       const stamp = horizonOf(horizons, key)
       const at = has(key)
-      if (stamp === 0n || stamp <= this.#sent[i]!) continue
+      if (stamp === 0n || stamp <= this.#sentHorizons[i]!) continue
       if (at !== undefined && at >= collectedTo(horizons, key)) continue
-      this.#sent[i] = stamp
+      this.#sentHorizons[i] = stamp
       this.staleKeys.begin(key, this.staleKeys.of(key) ?? 'fenced', stamp)
       due.push({ key: i, stamp })
     }

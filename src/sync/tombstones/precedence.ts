@@ -13,7 +13,7 @@ export type Ruling =
   | 'deleted'
 
 /** The peer that offers the entry. */
-export interface Offerer {
+export interface OfferingPeer {
   readonly nodeId: string
   /** True if it is this node's leader. */
   readonly leads: boolean
@@ -39,7 +39,7 @@ export class Precedence {
     this.#isKnown = isKnown
   }
 
-  rule(entry: Entry, { nodeId, leads, staleness, had }: Offerer): Ruling {
+  rule(entry: Entry, { nodeId, leads, staleness, had }: OfferingPeer): Ruling {
     if (!this.#keys.some((key) => matches(key, entry.path))) return 'withheld'
     if (leads) return 'merged'
     // A rolled-back peer no longer knows which entries this node had.

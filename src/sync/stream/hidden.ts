@@ -2,7 +2,7 @@
 const MAX_PATHS = 1000
 
 /** Tracks local changes that the peer has stored but deferred or withheld. */
-export class NotShown {
+export class HiddenChanges {
   /** The acknowledged position at which each path was hidden, most recent last. */
   readonly #paths = new Map<string, number>()
   /** Changes up to this number count as hidden, since their paths may have been evicted. */

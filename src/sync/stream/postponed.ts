@@ -1,7 +1,7 @@
 import type { SequencedEntry } from '../../store/store.ts'
 
 /** A version, by its path and its number in the feed. */
-export interface Passed {
+export interface PostponedVersion {
   readonly path: string
   readonly seq: number
 }
@@ -15,7 +15,7 @@ const NOTHING: ReadonlyMap<string, number> = new Map()
  * Large entries postponed by a stream. They are sent in parts while later changes overtake them. The stream's
  * position stays until they are sent, so a broken link loses none.
  */
-export class PassedEntries {
+export class PostponedEntries {
   /** Paths whose large version is yet to be sent, each with its number. */
   readonly #due = new Map<string, number>()
   /** Paths whose version the peer has yet to acknowledge, sent or not. */
@@ -37,7 +37,7 @@ export class PassedEntries {
   }
 
   /** Skips a version that the peer can't accept. */
-  leaveOut(path: string, seq: number): void {
+  skip(path: string, seq: number): void {
     this.#due.delete(path)
     this.#unacknowledged.set(path, seq)
   }
@@ -64,7 +64,7 @@ export class PassedEntries {
   }
 
   /** Selects the versions whose acknowledgement will settle a postponed or skipped one. */
-  lackingOf(versions: readonly SequencedEntry[]): Passed[] {
+  outstandingAmong(versions: readonly SequencedEntry[]): PostponedVersion[] {
     if (this.#unacknowledged.size === 0) return []
     return versions.flatMap(({ entry: { path }, seq }) =>
       this.#lacksUpTo(path, seq) ? { path, seq } : [],
@@ -72,25 +72,25 @@ export class PassedEntries {
   }
 
   /** Records acknowledged versions; a later postponed one of a path stays outstanding. */
-  acknowledged(versions: readonly Passed[]): void {
+  acknowledged(versions: readonly PostponedVersion[]): void {
     for (const { path, seq } of versions)
       if (this.#lacksUpTo(path, seq)) this.#unacknowledged.delete(path)
   }
 
   /** A snapshot of the unacknowledged versions. */
-  get lackingNow(): ReadonlyMap<string, number> {
+  get unacknowledgedNow(): ReadonlyMap<string, number> {
     return this.#unacknowledged.size === 0 ? NOTHING : new Map(this.#unacknowledged)
   }
 
   /** True if the path's unacknowledged version is at or before `seq`. */
   #lacksUpTo(path: string, seq: number): boolean {
-    const lacking = this.#unacknowledged.get(path)
-    return lacking !== undefined && lacking <= seq
+    const outstanding = this.#unacknowledged.get(path)
+    return outstanding !== undefined && outstanding <= seq
   }
 
   /** True if the path's unacknowledged version is at or after `seq`. */
   lacks(path: string, seq: number): boolean {
-    const lacking = this.#unacknowledged.get(path)
-    return lacking !== undefined && lacking >= seq
+    const outstanding = this.#unacknowledged.get(path)
+    return outstanding !== undefined && outstanding >= seq
   }
 }

@@ -1,0 +1,18 @@
+import { expect, test } from 'vitest'
+import type { SequencedEntry } from '../../src/store/store.ts'
+import { PostponedEntries } from '../../src/sync/stream/postponed.ts'
+
+test('an acknowledged version does not stand for a later one of its path that is still on its way', () => {
+  const version = (seq: number) => ({ entry: { path: 'a' }, seq }) as SequencedEntry
+  const postponed = new PostponedEntries()
+  postponed.add('a', 1)
+  const first = postponed.outstandingAmong([version(1)])
+  postponed.drop('a', 1)
+  postponed.add('a', 2)
+  const second = postponed.outstandingAmong([version(2)])
+  postponed.drop('a', 2)
+  postponed.acknowledged(first)
+  expect(postponed.lacks('a', 2)).toBe(true)
+  postponed.acknowledged(second)
+  expect(postponed.lacks('a', 2)).toBe(false)
+})
