@@ -3,7 +3,7 @@ import type { SkerryError } from '../core/errors.ts'
 /** A replication event for operators. Repeats are reported once. */
 export type SyncEvent =
   | {
-      /** Changes flow in both directions. */
+      /** The link has opened, and changes flow in both directions. */
       readonly type: 'linked'
       readonly peer: string
       /** The address, if this node opened the link. */
@@ -20,7 +20,7 @@ export type SyncEvent =
       readonly clockOffsetMs: number
     }
   | {
-      /** The two clocks are together again. */
+      /** The peer's clock offset is back within the allowed drift. */
       readonly type: 'steadied'
       readonly peer: string
       /** The peer's clock minus this node's, in milliseconds. */
@@ -46,7 +46,7 @@ export type SyncEvent =
       readonly addresses: readonly string[]
     }
   | {
-      /** More of the peer's versions are withheld here, since they may undo a delete. An operator must decide. */
+      /** This node withholds more of the peer's versions, since they may undo a delete. An operator must decide. */
       readonly type: 'withheld'
       readonly peer: string
       readonly count: number

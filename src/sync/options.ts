@@ -22,10 +22,9 @@ export const MIN_TOMBSTONE_TTL_MS = 60_000
 /** The default of `tombstoneTtlMs`: 30 days. */
 export const DEFAULT_TOMBSTONE_TTL_MS = 2_592_000_000
 
-/** Two versions of a path that were written concurrently, as far as a node can detect. */
+/** A detected conflict: two versions of a path that were written concurrently. */
 export type Conflict = Pick<StoredConflict, 'winner' | 'loser' | 'members'>
 
-/** Options of replication. */
 export interface SyncOptions {
   readonly store: Store
   readonly env: Env
@@ -38,17 +37,17 @@ export interface SyncOptions {
   readonly otherLeaders?: readonly string[]
   /** The keys shared with the leader. Default: `keys`. */
   readonly leaderKeys?: readonly string[]
-  /** Further leaders, each of some of the keys. */
+  /** Further leaders, each with the keys that it leads. */
   readonly branches?: readonly { readonly url: string; readonly keys: readonly string[] }[]
-  /** Keys that go one way only, between this node and its leaders. Default: all go both ways. */
+  /** Keys that replicate in one direction only between this node and its leaders. Default: none. */
   readonly directions?: Directions
   /** Addresses of further nodes to link with. */
   readonly peers?: readonly string[]
   /** Secrets that encrypt and authenticate links. Default: links are not sealed. */
   readonly secrets?: Secrets
   /**
-   * Hosts that may get the token of this node if its leader moves there, besides those in its addresses; `*.example.com`
-   * stands for all below it. Default: this node shows no token.
+   * Further hosts that may get this node's token if the leader moves there; `*.example.com` matches subdomains.
+   * Default: this node sends no token.
    */
   readonly tokenHosts?: readonly string[]
   /** Interval between repairs of all keys, with ±50% jitter. Default 600,000 ms. */
@@ -60,18 +59,18 @@ export interface SyncOptions {
    * MIN_TOMBSTONE_TTL_MS}.
    */
   readonly tombstoneTtlMs?: number
-  /**
-   * Paths and globs where the leader's state wins over a node that was away longer than tombstones live. Default: an
-   * operator decides.
-   */
+  /** Paths and globs where the leader's state wins over that of a stale peer. Default: an operator decides. */
   readonly leaderWins?: readonly string[]
   /** Data of at least this many characters is sent in parts, beside the stream. Default 131,072. */
   readonly partsFrom?: number
   /** Compresses frames. Default: links are not compressed. */
   readonly zlib?: Zlib
-  /** Default `auto`. */
+  /** The compression mode. Default `auto`. */
   readonly compress?: CompressMode
-  /** True if links with leaders are paid by the byte; on a node without a leader, all links. Default false. */
+  /**
+   * True if the link with the leader is paid by the byte. On a node without a leader, it marks all links. Default
+   * false.
+   */
   readonly metered?: boolean
   /** Paths and globs to replicate first, highest priority first. Default: none. */
   readonly first?: readonly string[]
@@ -83,7 +82,9 @@ export interface SyncOptions {
   readonly onConflict?: (conflict: Conflict) => void
   /** Supplies this node's report to the fleet. Default: no reports are sent or received. */
   readonly about?: () => OwnFacts
-  /** See `ClockOptions`. */
+  /**
+   * Called on each measurement of a peer's clock; returns the local clock's jump since the last call, in nanoseconds.
+   */
   readonly onClockMeasured?: () => bigint
   /** Called with events for operators. */
   readonly onEvent?: (event: SyncEvent) => void

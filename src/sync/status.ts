@@ -13,14 +13,13 @@ import type { RefusedEntry } from './stream/refused.ts'
 import type { RepairProgress } from './repair/repairs.ts'
 import type { WithheldFromPeer } from './tombstones/withheld-counts.ts'
 
-/** Status of one link. */
 export interface LinkStatus {
   /** The peer's id; undefined before it has introduced itself. */
   readonly peer: string | undefined
   /** The address, if this node opened the link. */
   readonly url: string | undefined
   readonly leads: boolean
-  /** Both sides have agreed what they share, and changes flow. */
+  /** True once the handshake is complete and changes flow. */
   readonly open: boolean
   readonly keys: readonly string[]
   /** Shared keys that this node only receives. */
@@ -41,13 +40,13 @@ export interface LinkStatus {
    * epoch, this lasts until the first repair is done and the peer has caught up to that point.
    */
   readonly doubted: readonly string[]
-  /** The peer's clock minus this node's, in milliseconds, measured every 10 s; undefined before that was done once. */
+  /** The peer's clock minus this node's, in milliseconds, measured with each ping; undefined before the first pong. */
   readonly clockOffsetMs: number | undefined
   /** True while this node compresses its frames. */
   readonly compressed: boolean
   /** True if either side pays for the link by the byte. */
   readonly metered: boolean
-  /** Keys that go before all others, named by either side. */
+  /** Keys that replicate before all others, named by either side. */
   readonly first: readonly string[]
   readonly bytesSent: number
   readonly bytesReceived: number
@@ -66,17 +65,17 @@ export interface LinkStatus {
 /** The progress of a link's repair. */
 export type RepairStatus = Pick<LinkStatus, 'peer' | 'open' | 'unrepaired' | 'repairing'>
 
-/** An address that no link reaches now. */
+/** A dialed address that has no link at the moment. */
 export interface WaitingStatus {
   readonly url: string
-  /** The node that was found there last; undefined if none ever was. */
+  /** The id of the node last found at the address, if any. */
   readonly peer: string | undefined
   readonly leads: boolean
   readonly failures: number
   readonly lastError: string | undefined
 }
 
-/** A node that this one has been linked with. */
+/** The status of a known peer, linked or not. */
 export interface PeerStatus {
   readonly peer: string
   readonly linked: boolean
@@ -93,13 +92,12 @@ export interface PeerStatus {
   readonly lag: readonly KeyLag[]
   /** Number of the peer's versions withheld here. */
   readonly withheld: number
-  /** Losses of its link in the last 15 minutes; at most 100. */
+  /** Number of lost links with the peer in the last 15 minutes; at most 100. */
   readonly recentLosses: number
-  /** Time for which the linked peer has lagged by more than 30 s. */
+  /** Duration for which the linked peer's lag has exceeded 30 s. */
   readonly lateMs: number
 }
 
-/** Status of this node's replication. */
 export interface SyncStatus {
   readonly nodeId: string
   readonly epoch: string
@@ -109,7 +107,7 @@ export interface SyncStatus {
   readonly links: readonly LinkStatus[]
   readonly waiting: readonly WaitingStatus[]
   readonly peers: readonly PeerStatus[]
-  /** The cost of the links with each peer. */
+  /** The bytes exchanged with each peer. */
   readonly traffic: readonly PeerTraffic[]
   /** The leader's addresses; undefined without a leader. */
   readonly leader: LeaderStatus | undefined
@@ -123,11 +121,10 @@ export interface SyncStatus {
   readonly clones: readonly CloneStatus[]
   /** Versions overruled by concurrent writes since startup. */
   readonly conflicts: number
-  /** Writes that wait until enough nodes have them. */
+  /** Number of writes that wait for their commit level. */
   readonly waitingCommits: number
 }
 
-/** Derived figures of a peer. */
 type PeerFigures = Pick<
   PeerStatus,
   'linked' | 'endedMs' | 'lag' | 'withheld' | 'recentLosses' | 'lateMs'

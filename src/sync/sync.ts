@@ -62,7 +62,7 @@ export class Sync {
   readonly #options: SyncOptions
   readonly #keys: readonly string[]
   readonly #tombstoneTtlMs: number
-  /** Every link, from its first frame on. */
+  /** All links, also during their handshake, each with its dialer. */
   readonly #links = new Map<Link, Dialer | undefined>()
   /** Admitted links by peer id. */
   readonly #admitted = new Map<string, Link>()
@@ -79,7 +79,7 @@ export class Sync {
   readonly #admission: Admission
   readonly #reporter: Reporter
   #conflicts = 0
-  /** The epoch last reported. */
+  /** The store's epoch at the last check, to detect a new one. */
   #epoch: string
   #stopped = false
 
@@ -151,7 +151,7 @@ export class Sync {
     }
   }
 
-  /** Begins to dial. Links that others open are taken from now on. */
+  /** Starts dialing, tombstone collection and gossip. */
   start(): void {
     this.#unwatch = this.#options.store.watch(() => {
       // A new epoch may also begin outside a link.
@@ -165,7 +165,7 @@ export class Sync {
 
   /**
    * Accepts a channel opened by another node.
-   * @param holder the rights of its token; without one it must know the secret, if there is one
+   * @param holder the rights in the peer's token; a peer without a token needs the cluster secret, if one is set
    */
   accept(channel: Channel, holder?: TokenHolder): void {
     if (this.#stopped) return channel.close('stopped')
@@ -173,7 +173,6 @@ export class Sync {
     this.#links.set(new Link(this.#host, opened, { ...holder, dialed: false }), undefined)
   }
 
-  /** The current status of replication. */
   status(): SyncStatus {
     const { store } = this.#options
     const links = [...this.#links].map(([link, dialer]) => linkStatus(link, dialer))
@@ -195,7 +194,7 @@ export class Sync {
     }
   }
 
-  /** The nodes that this one has been linked with. */
+  /** The status of all known peers, linked or not. */
   get peers(): PeerStatus[] {
     return this.#known.all.map((peer) => {
       const { nodeId: id } = peer
@@ -344,7 +343,7 @@ export class Sync {
     // Record only the shared keys, so that nothing waits for acknowledgements of others.
     const sharing = link.sharing(hello)
     const { store } = this.#options
-    // Whatever is shared once has a horizon from then on, even while it is not shared.
+    // A key keeps its GC horizon once it was shared, even while no link shares it.
     await store.raiseHorizons(sharing.keys.map((key) => ({ key, stamp: 0n })))
     return this.#known.note(hello, sharing, store.time())
   }
@@ -400,7 +399,7 @@ export class Sync {
     dialer?.ended(error)
   }
 
-  /** A new epoch makes every link that was greeted with the old one start over. */
+  /** Closes the links of an earlier epoch, so that they repeat their handshake with the new one. */
   #renewed(): void {
     const { epoch } = this.#options.store
     if (epoch === this.#epoch) return

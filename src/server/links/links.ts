@@ -8,12 +8,12 @@ import type { PeerStatus, RepairStatus, SyncStatus } from '../../sync/status.ts'
 import type { Rollouts } from '../../sync/rollout/rollouts.ts'
 import type { Sync } from '../../sync/sync.ts'
 
-/** The most deferred versions that are counted. */
+/** Limit on the deferred versions counted. */
 const MAX_DEFERRED = 1000
 
 /**
- * Runs the node's links. Of several servers on one store only the lease holder does, so links start and stop with the
- * lease.
+ * Runs the node's links. If several servers share one store, only the lease holder runs them, so links start and stop
+ * with the lease.
  */
 export class Links {
   readonly #store: Store
@@ -44,12 +44,12 @@ export class Links {
     return this.#sync.status()
   }
 
-  /** The nodes that this one has been linked with. */
+  /** The status of all known peers, linked or not. */
   get peers(): readonly PeerStatus[] {
     return this.#sync.peers
   }
 
-  /** The place in this node's feed that each peer has reached, by shared key. */
+  /** Each peer's acknowledged position in this node's feed, by shared key. */
   get positions(): readonly ReplicationPosition[] {
     return this.#sync.positions.all
   }
@@ -96,7 +96,7 @@ export class Links {
     else this.#unwatch = this.#store.lead((leads) => (leads ? this.#run() : this.#end()))
   }
 
-  /** Takes a channel that another node has opened. */
+  /** Accepts a channel opened by another node. */
   accept(...[channel, holder]: Parameters<Sync['accept']>): void {
     if (this.#running) this.#sync.accept(channel, holder)
     else channel.close('another server of this node runs its links')

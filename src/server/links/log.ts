@@ -105,7 +105,7 @@ function repairOf({ peer, repairing }: RepairStatus): [string, RepairProgress][]
   return peer === undefined || repairing === undefined ? [] : [[peer, repairing]]
 }
 
-/** True if this is the link with the peer `of`, its handshake is done, and the key is repaired. */
+/** True if the link belongs to the peer `of`, is open, and has repaired the key. */
 function isRepaired({ peer, open, unrepaired }: RepairStatus, of: string, key: string): boolean {
   return peer === of && open && !unrepaired.includes(key)
 }

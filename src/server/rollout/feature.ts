@@ -32,7 +32,7 @@ declare module '../feature.ts' {
   }
 }
 
-/** The interval for polling the version of the app. */
+/** Interval of polling the app's version. */
 const APP_INTERVAL_MS = 5000
 
 const ANSWERED = { answers: { 200: ref('Any') }, errors: [404, 409] }
@@ -58,7 +58,7 @@ export const operations: NonNullable<BuiltInFeature['operations']> = {
   'DELETE /_skerry/rollout/*': { summary: 'Takes a running trial back.', ...ANSWERED },
 }
 
-/** Routes, methods and the metric of rollouts. */
+/** Adds the routes, methods and metric of rollouts to a node. */
 export function rolloutFeature(
   { env, options }: NodeContext,
   links: Links,

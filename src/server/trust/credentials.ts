@@ -6,7 +6,7 @@ import { CALLED_HEADER, calledSignature, signature } from './signature.ts'
 
 /** The signed parts of a request to another node. */
 export interface PeerRequest {
-  /** The address that is called, or any below it. */
+  /** The destination's base URL, or any URL below it. */
   readonly url: string
   readonly method: string
   /** Path and query. */
@@ -54,7 +54,7 @@ function tokens(env: Env, file: string): PeerHeaders {
   }
 }
 
-/** @throws Error that names the option, since many files may be wrong where a link fails */
+/** @throws Error that names the option, since a failing link may involve several files */
 function tokenIn(file: string): string {
   try {
     return readSecretFile(file).trim()

@@ -6,7 +6,7 @@ import { hostAndPort, isWildcard } from '../http/address.ts'
 export interface NamesOptions {
   /** The listening address. */
   readonly host: string
-  /** `host:port`, or with a scheme before it, as other nodes know it. */
+  /** The addresses by which other nodes know this one: `host:port`, optionally with a scheme. */
   readonly advertised: readonly (string | undefined)[]
   /** Host names that match on any port, such as a proxy's. */
   readonly allowedHosts: readonly string[]
@@ -29,7 +29,7 @@ export class OwnNames {
     this.#port = port
   }
 
-  /** @param address as it was called, with its port */
+  /** @param address the destination of a request, with its port */
   has(address: string): boolean {
     const { advertised, allowedHosts } = this.#options
     const at = splitAddress(address)
@@ -68,13 +68,13 @@ function splitAddress(address: string): Address {
   }
 }
 
-/** The names in addresses that may have a scheme and a port, and that of this machine. */
+/** Extracts the host names from addresses, and adds this machine's name. */
 export function namesIn(addresses: readonly (string | undefined)[]): string[] {
   const given = addresses.filter((address) => address !== undefined)
   return [...given.map((address) => splitAddress(address).host), hostname()]
 }
 
-/** The address that a URL calls, with its port, as it is signed. */
+/** The `host:port` of a URL, in the form that signatures cover. */
 export function calledAddress(url: string): string {
   const { host, port } = splitAddress(url)
   return hostAndPort(host, port)

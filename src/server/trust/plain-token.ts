@@ -2,7 +2,7 @@ import type { PeerHeaders } from '../trust/credentials.ts'
 import { isLoopback } from '../access/host.ts'
 import type { Logger } from '../log.ts'
 
-/** The most origins remembered as logged; beyond it, warnings repeat. */
+/** Limit on the origins remembered as warned about; beyond it, warnings repeat. */
 const MAX_WARNED = 1_024
 
 /**

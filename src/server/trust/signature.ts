@@ -16,21 +16,21 @@ export const SIGNATURE_SCHEME = 'Skerry-HMAC'
 /** The validity of a signature before and after its timestamp, and so the allowed clock skew. */
 export const SIGNATURE_WINDOW_MS = 60_000
 
-/** The most nonces that are remembered; beyond it, signed requests are refused for a while. */
+/** Limit on the remembered nonces; beyond it, signed requests are refused for a while. */
 const MAX_NONCES = 1_000_000
 
 const NONCE_BYTES = 12
 const FORM =
   /^Skerry-HMAC ([0-9a-f]{16})\.(\d{1,16})\.([0-9a-f]{24})\.([0-9a-f]{64})\.([0-9a-f]{64})$/
 
-/** The digest of a body that is signed: SHA-256 in hex. */
+/** Hashes a request body for its signature: SHA-256 in hex. */
 export function bodyDigest(body: string): string {
   return hash('sha256', body, 'hex')
 }
 
 /**
- * The header `Authorization` of a request that a node signs: HMAC-SHA-256 over method, target, digest of the
- * body, time and a nonce.
+ * Makes the `Authorization` header of a signed request: HMAC-SHA-256 over method, target, digest of the body, time and
+ * a nonce.
  */
 export function signature(secret: Secret, signed: Signed, nowMs: number): string {
   const digest = bodyDigest(signed.body ?? '')
@@ -56,7 +56,7 @@ export function calledSignature(secret: Secret, authorization: string, address: 
 export class SignatureCheck {
   readonly #secrets: Secrets
   readonly #nowMs: () => number
-  /** Nonces of this window and the one before it. */
+  /** Nonces of the current period and the previous one. */
   #recent = new Set<string>()
   #older = new Set<string>()
   #rotatedMs = -Infinity

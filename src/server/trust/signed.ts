@@ -4,7 +4,7 @@ import type { FastifyInstance } from 'fastify'
 import { skerryError } from '../../core/errors.ts'
 import type { Principal } from '../access/access.ts'
 
-/** A node of the cluster, known by its signature: it may do everything, if the request was meant for this node. */
+/** A cluster node, authenticated by its signature. It has all rights if the request was signed for this node. */
 export class ClusterPrincipal implements Principal {
   readonly name = 'cluster'
   readonly anonymous = false
@@ -28,7 +28,10 @@ export class ClusterPrincipal implements Principal {
   }
 }
 
-/** Refuses a signed request whose body is not the one that was signed, before a route sees it whole. */
+/**
+ * Rejects a signed request if its body does not match the signed digest. The check ends before a route gets the whole
+ * body.
+ */
 export function checkSignedBodies(app: FastifyInstance): void {
   app.addHook('preParsing', (request, _reply, payload, done) => {
     const { principal } = request

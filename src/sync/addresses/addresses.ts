@@ -12,7 +12,7 @@ export class Addresses {
   readonly #dialers: Dialer[] = []
   /** Dialers whose address turned out to be this node's own. */
   readonly #own = new Set<Dialer>()
-  /** Each node is sought once, so that two nodes can't keep each other dialing. */
+  /** Ids already searched for. Each is searched once, so that two nodes can't keep triggering each other's dials. */
   readonly #sought = new Set<string>()
   #leader: { readonly dialer: Dialer; readonly addresses: LeaderAddresses } | undefined
 
@@ -68,7 +68,10 @@ export class Addresses {
     return this.linked.filter(({ urls }) => !urls.some((url) => this.#reached.has(url)))
   }
 
-  /** Looks for a node that has dialed this one at the addresses never reached. Until it is found, commits count it twice. */
+  /**
+   * Redials the unreached addresses, since an inbound peer may be at one of them. Until then, commit levels count that
+   * peer twice.
+   */
   async seek(nodeId: string): Promise<void> {
     if (this.#dialers.length === 0 || this.#sought.has(nodeId)) return
     await this.load()
@@ -83,7 +86,7 @@ export class Addresses {
     return this.#reached.at(url)
   }
 
-  /** Number of other nodes at the addresses, as far as is known. */
+  /** Number of distinct other nodes at the addresses; an unreached address counts as one. */
   get nodes(): number {
     const found = this.linked.map(({ urls }) => {
       return urls.find((url) => this.#reached.has(url)) ?? urls[0]!

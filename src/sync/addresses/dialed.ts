@@ -1,16 +1,19 @@
 import type { SyncOptions } from '../options.ts'
 import { type Offer, offerToLeader, offerToOthers } from '../protocol/sharing.ts'
 
-/** A node to open a link to. */
+/** A leader or peer that this node dials. */
 export interface DialedNode {
   readonly urls: readonly string[]
-  /** True of the leader, whose clock is the reference. */
+  /** True for the leader, whose clock is the reference. */
   readonly leads: boolean
   /** The keys offered to that node. */
   readonly offer: Offer
 }
 
-/** The nodes that the options name. @param keys all that the node shares */
+/**
+ * Lists the leaders and peers in the options.
+ * @param keys this node's shared keys
+ */
 export function dialedNodes(options: SyncOptions, keys: readonly string[]): DialedNode[] {
   const { leader, otherLeaders = [], leaderKeys = keys, directions } = options
   const { branches = [], peers = [] } = options

@@ -3,7 +3,7 @@ import type { Store } from '../../store/store.ts'
 import type { Addresses } from './addresses.ts'
 import type { Link } from '../link/link.ts'
 
-/** Marker note: the initial sync has completed. */
+/** The name of a note that exists once the initial sync has completed. */
 const NOTE = 'synced'
 
 /** Tracks whether the initial sync has completed: with the leader, or else with any peer. */
@@ -20,7 +20,7 @@ export class FirstSync {
   }
 
   /**
-   * True once the initial sync has completed, also after restarts, or if the node dials nobody.
+   * True once the initial sync has completed, in this run or an earlier one. Also true if the node dials no address.
    * @throws errors of the store
    */
   async isOver(): Promise<boolean> {

@@ -5,7 +5,7 @@ import type { Store } from '../../store/store.ts'
 const NOTES = 'reached/'
 
 /**
- * The durable record of which node was found at each dialed address. An address never reached may be any node, with
+ * The durable record of which node was found at each dialed address. An unreached address may belong to any node, with
  * any keys.
  */
 export class ReachedAddresses {
@@ -67,7 +67,7 @@ export class ReachedAddresses {
     for (const { name, value } of await this.#store.notes(NOTES)) {
       const node = unpack(value)
       if (!configured.has(name)) gone.push({ name })
-      // A note that was made meanwhile is newer.
+      // A record made during loading is newer.
       else if (!this.#nodes.has(name)) this.#nodes.set(name, typeof node === 'string' ? node : '')
     }
     if (gone.length > 0) await this.#store.saveNotes(gone)

@@ -9,13 +9,13 @@ export interface ClockSample {
   readonly atMs: number
 }
 
-/** Samples kept: 80 s at one ping every 10 s. */
+/** Number of samples kept: 80 s at one ping every 10 s. */
 const MAX_SAMPLES = 8
 
-/** A slower sample was queued, usually in one direction. It only bounds the offset. */
+/** A longer round trip means queueing, usually in one direction. Such a sample gives only bounds for the offset. */
 const SLOW_ROUND_TRIP_MS = 2000
 
-/** Two wall clocks that are read in whole milliseconds are together off by less than this. */
+/** The combined rounding error of two wall clocks that count whole milliseconds. */
 export const RESOLUTION_MS = 2
 
 /** Maximum relative drift of two clocks: 500 ppm each, the most that NTP corrects. */
@@ -51,7 +51,7 @@ export class ClockFilter {
   }
 }
 
-/** Keeps the known offset if the sample allows it. Otherwise takes 0 if that is allowed, or else the nearest bound. */
+/** Picks an offset within a slow sample's error bounds: the known offset, else 0, else the nearest bound. */
 function boundedBy({ offsetNs, roundTripMs }: ClockSample, knownNs: bigint): bigint {
   const errorNs = BigInt(Math.ceil(roundTripMs / 2)) * NS_PER_MS
   const [least, most] = [offsetNs - errorNs, offsetNs + errorNs]

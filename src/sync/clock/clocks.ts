@@ -4,13 +4,13 @@ import type { Store } from '../../store/store.ts'
 import type { SyncEvent } from '../event.ts'
 import { ClockOffsets } from './offsets.ts'
 
-/** Hysteresis: a drifted clock counts as right again below this share of the limit. */
+/** A drifted clock counts as right again below this fraction of the limit, so that the warning does not flap. */
 const STEADY_SHARE = 0.5
 
 interface ClockOptions {
   /** The store whose clock is corrected. */
   readonly store: Store
-  /** The most that a clock may be off. Default 60,000 ms. */
+  /** Clock offset above which drift is reported. Default 60,000 ms. */
   readonly maxClockDriftMs?: number | undefined
   /**
    * Called on each measurement, before the store's clock is corrected. Returns the local clock's jump since the last
@@ -19,7 +19,7 @@ interface ClockOptions {
   readonly onClockMeasured?: (() => bigint) | undefined
 }
 
-/** A peer's clock, as a link to it measured. */
+/** A link's measurement of its peer's clock. */
 interface MeasuredClock {
   readonly peer: { readonly nodeId: string } | undefined
   /** True if the peer is the leader, whose time is the reference. */

@@ -1,7 +1,7 @@
 /** Clock offsets of the peers, theirs minus ours, in nanoseconds. */
 export class ClockOffsets {
   readonly #offsets = new Map<string, bigint>()
-  /** The offsets in order, with this node's 0. Kept sorted, since every ping needs the median. */
+  /** The offsets in ascending order, including 0 for this node. Kept sorted, since every ping needs the median. */
   readonly #sorted = [0n]
   #leader: string | undefined
 
@@ -35,7 +35,7 @@ export class ClockOffsets {
     return magnitude(lower) <= magnitude(upper) ? lower : upper
   }
 
-  /** Binary search for the lower bound. */
+  /** Finds the first index with at least this offset, by binary search. */
   #placeOf(offset: bigint): number {
     let [from, to] = [0, this.#sorted.length]
     while (from < to) {

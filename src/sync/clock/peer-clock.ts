@@ -23,11 +23,10 @@ export interface ClockReader {
  * Measures one peer's clock by pings. Round trips use the monotonic clock, so setting a wall clock does not affect
  * them.
  *
- * Ordinary peers are measured by their raw clocks; with corrected ones, all could agree on a wrong time. A leader is
- * measured by its corrected time.
+ * Ordinary peers are measured by their raw clocks, since corrected clocks could all drift to a wrong time together. A
+ * leader is measured by its corrected time.
  */
 export class PeerClock {
-  /** The latest round trip. */
   roundTripMs = 0
   readonly #reader: ClockReader
   readonly #filter = new ClockFilter()

@@ -5,13 +5,13 @@ import { matches } from '../../core/path.ts'
 import type { Store } from '../../store/store.ts'
 import type { KnownPeers } from '../peers/known.ts'
 
-/** The most writes that wait for other nodes at the same time. */
+/** Limit on the writes that wait for their commit level at once. */
 export const MAX_WAITING_COMMITS = 10_000
 
 /** Limit for one caller, so that it can't starve others. */
 export const MAX_WAITING_OF_CALLER = 2_500
 
-/** Changes of one write whose paths the same nodes share. */
+/** The changes of one write that replicate to the same set of nodes. */
 export interface CommitGroup {
   /** The nodes that count towards the commit level. */
   readonly nodes: readonly string[]
@@ -35,10 +35,7 @@ interface WaitingWrite extends CommitAsked {
 /** True if the node has these changes or newer ones; `seq` is their highest sequence number. */
 export type Has = (nodeId: string, changes: ReadonlyMap<string, number>, seq: number) => boolean
 
-/**
- * Tracks writes that wait for their commit level. It knows nothing of links: `progressed` makes it check a node
- * again.
- */
+/** Tracks writes that wait for their commit level. The owner calls `progressed` after each acknowledgement. */
 export class Commits {
   readonly #env: Env
   readonly #has: Has
@@ -182,7 +179,7 @@ function isReached({ level, groups }: WaitingWrite): boolean {
   )
 }
 
-/** False if fewer nodes count than the level asks for, so that waiting is in vain. */
+/** False if the commit level needs more nodes than share the paths. */
 function isReachable({ level, groups }: WaitingWrite): boolean {
   return groups.every(({ nodes }) => nodes.length >= neededFor(level, nodes.length))
 }

@@ -6,10 +6,10 @@ import { PING_INTERVAL_MS } from '../link/wire.ts'
 import type { Hello } from '../protocol/messages.ts'
 import { type Claim, Clones, type CloneStatus } from './clones.ts'
 
-/** An old link has this long to show that its peer is still there, before a newcomer takes its place. */
+/** Time for an existing link to answer a ping, before a new link with the same peer id replaces it. */
 const PROBE_MS = 2_000
 
-/** Keeps one link with each peer: decides which one stays if there are several. */
+/** Keeps one link for each peer, and refuses duplicates and clones. */
 export class Admission {
   readonly #context: SyncContext
   readonly #admitted: Map<string, Link>
@@ -46,7 +46,7 @@ export class Admission {
     if (old.wire.silentMs < PING_INTERVAL_MS + PROBE_MS) throw skerryError('LINK_REPLACED', nodeId)
   }
 
-  /** Admits a link and closes the peer's previous one, or throws if that one stays. */
+  /** Admits a link and closes the peer's previous one, or throws if the previous link has precedence. */
   async admit(link: Link, hello: Hello, onAdmitted: () => void): Promise<void> {
     for (;;) {
       // Wait for the old link's merges before the new one compares or resumes: changes from a peer are never streamed
@@ -92,7 +92,7 @@ export class Admission {
     for (const callback of waiters) callback()
   }
 
-  /** Two nodes that dial each other keep the link that the lower id opened; both decide alike. */
+  /** Breaks the tie when two nodes dial each other: both keep the link opened by the lower id. */
   #keepsOld(old: Link, link: Link, hello: Hello): boolean {
     if (old.peer?.run !== hello.run || old.dialed === link.dialed) return false
     const mineIsLower = this.#context.store.nodeId < hello.nodeId
@@ -107,7 +107,7 @@ export class Admission {
     this.#context.emit({ type: 'cloned', peer: claims[0]!.peer, addresses })
   }
 
-  /** The node at the other end of a link that has introduced itself, and its address. */
+  /** The peer's id, run and address. The link must have received its hello. */
   #claimOf(link: Link): Claim {
     const { nodeId: peer, run } = link.peer!
     return { peer, run, address: this.#links.get(link)?.url ?? link.remoteAddress }

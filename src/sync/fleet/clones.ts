@@ -3,7 +3,7 @@ import type { Env } from '../../core/env.ts'
 /** A refused clone redials at least every 30 s, so after this silence it is gone. */
 const REFUSED_FOR_MS = 120_000
 
-/** The most processes that are named under one id. */
+/** Limit on the refused processes listed for one node id. */
 const MAX_HOLDERS = 10
 
 /** A process that claims a node id. */
@@ -28,12 +28,12 @@ interface RefusedProcess {
 /** The identity that a process presents on a link. */
 export interface Claim {
   readonly peer: string
-  /** Random; new at each start. */
+  /** The run, which tells two processes with one id apart. */
   readonly run: string
   readonly address: string | undefined
 }
 
-/** Ids that several processes have at once: one is linked, and the others are refused. */
+/** Tracks node ids claimed by several processes at once. One process is linked, and the others are refused. */
 export class Clones {
   readonly #env: Env
   /** Refused processes by node id and run. */

@@ -12,7 +12,10 @@ import { Traffic } from '../peers/traffic.ts'
 import type { SyncContext } from '../link/context.ts'
 import type { Link } from '../link/link.ts'
 
-/** Interval of saving that links are up, which dates their end after a power cut. */
+/**
+ * Interval of saving the traffic counts and the current time. After a crash, that time stands in for the end of the
+ * links.
+ */
 const SAVE_INTERVAL_MS = 600_000
 
 /** A peer is shown as away when a ping is unanswered for this long. */
@@ -92,7 +95,7 @@ export class Fleet {
     return Math.round(Number(this.#context.env.now() / NS_PER_MS) - link.wire.silentMs)
   }
 
-  /** Notes which linked peers are late, now that the lag was counted. */
+  /** Records which linked peers are late. Call it after each measurement of the lag. */
   noteLag(): void {
     const { known, admitted } = this.#context
     for (const peer of known.all) {

@@ -3,7 +3,7 @@ import { type NodeReport, type PeerReport, readReport } from '../../core/fleet/r
 import type { SyncContext } from '../link/context.ts'
 import type { Link } from '../link/link.ts'
 
-/** The most nodes whose reports are kept. */
+/** Limit on the nodes whose reports are kept. */
 const MAX_REPORTS = 1000
 
 /**
@@ -21,10 +21,10 @@ export const FIGURES_INTERVAL_MS = 30_000
 /** Rate limit of gossip over all links: a larger round is followed by a longer pause. */
 const CHARACTERS_PER_SECOND = 50_000
 
-/** The least time between two reports over a metered link: from the node that dialed, and to it. */
+/** Minimum interval between reports on a metered link: `up` from the dialing node, `down` to it. */
 const METERED_PAUSE_MS = { up: 600_000, down: 3_600_000 }
 
-/** Shorter lag is not reported. */
+/** Lag below this is left out of reports, so that they rarely change. */
 const MIN_REPORTED_LAG_MS = 10_000
 
 /** A node's report of itself, without its links. */
@@ -45,10 +45,10 @@ export class Gossip {
   readonly #about: (() => OwnFacts) | undefined
   readonly #peers: () => readonly PeerReport[]
   readonly #reports = new Map<string, EncodedReport>()
-  /** The times of the reports that each link's peer has, by node id. */
+  /** For each link, the time of the newest report that its peer has, by node id. */
   readonly #sentMs = new WeakMap<Link, Map<string, number>>()
   #own: { readonly body: string; readonly encoded: EncodedReport } | undefined
-  /** Rate limit for links paid by the byte: the earliest time at which each link may send its next report. */
+  /** The earliest time at which each metered link may send its next report. */
   readonly #pausedUntilMs = new WeakMap<Link, number>()
   #madeMs = 0
   #cancelRound: CancelTimer = () => undefined
@@ -124,7 +124,7 @@ export class Gossip {
   keep({ report, text }: EncodedReport): void {
     const { id, madeMs } = report
     if (id === this.#context.store.nodeId) {
-      // This node's own report from a run with a fast clock: the next one must be newer.
+      // A peer has this node's report from a run with a fast clock. The next report must be dated after it.
       if (madeMs <= this.#madeMs) return
       this.#own = undefined
       this.#madeMs = madeMs

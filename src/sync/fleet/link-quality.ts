@@ -29,7 +29,10 @@ export class LinkQuality {
     return { recentLosses: this.#recent(nodeId).length, lateMs }
   }
 
-  /** Takes the lag of a linked peer. Its age alone won't do, since imported and relayed changes are old from the start. */
+  /**
+   * Records since when a linked peer is late. The age of a change does not show that, since imported and relayed
+   * changes are old on arrival.
+   */
   noteLag(nodeId: string, lag: readonly KeyLag[]): void {
     if (lag.every(({ seconds }) => seconds < LATE_SECONDS)) this.#lateSinceMs.delete(nodeId)
     else if (!this.#lateSinceMs.has(nodeId)) this.#lateSinceMs.set(nodeId, this.#env.monotonicMs())

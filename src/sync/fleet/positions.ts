@@ -3,7 +3,6 @@ import type { ReplicationPosition } from '../peers/lag.ts'
 import type { SyncContext } from '../link/context.ts'
 import type { Session } from '../link/session.ts'
 
-/** The final positions of an ended link. */
 interface FinalPositions {
   readonly epoch: string
   readonly positions: ReadonlyMap<string, number>

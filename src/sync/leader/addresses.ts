@@ -22,13 +22,13 @@ interface SavedAddresses {
   readonly announced: readonly AnnouncedAddress[]
   /** The stamp of the latest announcement; 0 if none. */
   readonly stamp: bigint
-  /** True if the first of `told` is a current announcement, not withdrawn. */
+  /** True if the first of `announced` is a move that was not withdrawn. */
   readonly moves: boolean
 }
 
 /**
- * The durable list of a node's leader addresses. The latest update wins, whether by the leader or an operator.
- * Changed options at a restart reset the list.
+ * The durable list of the leader's addresses. The latest update wins, whether by the leader or an operator. Changed
+ * options at a restart reset the list.
  */
 export class LeaderAddresses {
   readonly #store: Store

@@ -22,7 +22,7 @@ export interface FollowerStatus {
 /** A leader's announced move, and its followers' responses. */
 export interface RelocationStatus {
   readonly url: string
-  /** The id that the leader has there. */
+  /** The leader's id at the new address. */
   readonly node: string
   /** Time of the announcement, in Unix milliseconds. */
   readonly sinceMs: number

@@ -10,7 +10,7 @@ import { LeaderAddresses } from './addresses.ts'
 import { Announcement, type RelocationStatus } from './announcement.ts'
 import { type LeaderTrust, refusalOf } from './refusal.ts'
 
-/** The most addresses that an operator may name for a leader. */
+/** Limit on the leader addresses that an operator may set. */
 const MAX_LEADER_ADDRESSES = 16
 
 /** The addresses at which a node looks for its leader. */
@@ -92,7 +92,7 @@ export class Leadership {
     dialer.readdress(addresses.urls)
   }
 
-  /** @throws SKERRY_LEADER_UNEXPECTED if the leader said that another node would be at the address */
+  /** @throws SKERRY_LEADER_UNEXPECTED if the leader announced another node id for the address */
   assertExpected({ url, leads }: Dialer, nodeId: string): void {
     const expected = leads ? this.#leader?.addresses.nodeAt(url) : undefined
     if (expected === undefined || expected === nodeId) return

@@ -2,7 +2,7 @@ import { httpUrl } from '../../core/address.ts'
 
 /** The authentication settings that limit where a node follows its leader. */
 export interface LeaderTrust {
-  /** True if links are sealed with a secret: then no token is shown, and nobody without the secret gets a link. */
+  /** True if links are sealed with a secret: no token is sent then, and only holders of the secret can link. */
   readonly sealed: boolean
   /**
    * Hosts that may get this node's token, besides the operator's addresses; `*.example.com` matches subdomains.

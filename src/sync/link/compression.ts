@@ -1,16 +1,16 @@
 import { messageOf, skerryErrorFrom } from '../../core/errors.ts'
 import type { Message } from '../protocol/messages.ts'
 
-/** Larger frames go as they are, since compressing them would hold up the node. */
+/** Larger frames are sent uncompressed, since compressing them would block the event loop. */
 export const MAX_DEFLATED_BYTES = 4 * 1024 * 1024
 
-/** Shorter frames gain less than their wrapping costs. */
+/** Shorter frames save fewer bytes than the compressed frame's header adds. */
 const MIN_DEFLATED_BYTES = 48
 
-/** The end of earlier frames that a frame may refer to. This is part of the protocol. */
+/** Size of the dictionary, the last bytes of the earlier frames. Both sides of a link must use the same size. */
 const DICTIONARY_BYTES = 4096
 
-/** Messages with text. The others are short, or consist of hashes. */
+/** Messages that contain text. The others are short, or consist of hashes. */
 const COMPRESSIBLE = new Set<Message['kind']>([
   'changes',
   'entries',
@@ -23,7 +23,7 @@ const COMPRESSIBLE = new Set<Message['kind']>([
 /** The port to raw DEFLATE (RFC 1951) with a preset dictionary. */
 export interface Zlib {
   deflate(bytes: Uint8Array, dictionary: Uint8Array): Uint8Array
-  /** Throws if the bytes are damaged, or stand for more than `maxBytes`. */
+  /** Throws if the bytes are damaged, or inflate to more than `maxBytes`. */
   inflate(bytes: Uint8Array, dictionary: Uint8Array, maxBytes: number): Uint8Array
 }
 
@@ -32,8 +32,8 @@ export function isWorthDeflating({ kind }: Message, { length }: Uint8Array): boo
 }
 
 /**
- * Compresses the frames of one link. The frames before are the dictionary, so a single sale shrinks as in one long
- * stream, while an idle link holds 8 KiB instead of the 300 KiB of two zlib streams.
+ * Compresses the frames of one link. Earlier frames serve as the dictionary, so a small change shrinks as it would in
+ * one long stream. An idle link holds 8 KiB instead of the 300 KiB of two zlib streams.
  */
 export class Compression {
   readonly #zlib: Zlib

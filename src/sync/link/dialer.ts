@@ -10,13 +10,13 @@ const STEADY_MS = 10_000
 /** The longest time from one attempt to the next, so that a node is linked within 30 s of its network's return. */
 const MAX_ATTEMPT_INTERVAL_MS = 25_000
 
-/** The limit on the duration of an attempt that counts towards that interval: the timeout of a dial. */
+/** A failed attempt shortens the next pause by its duration, up to the timeout of a dial. */
 const MAX_ATTEMPT_MS = 10_000
 
 export interface DialerHost {
   readonly env: Env
   readonly transport: Transport
-  /** Makes a link of a channel that was opened. */
+  /** Creates the link on a newly opened channel. */
   link(channel: Channel, dialer: Dialer): Link
   /** Calls back once no link with that node is up; at once if there is none. */
   whenUnlinked(nodeId: string, callback: () => void): void
@@ -24,9 +24,9 @@ export interface DialerHost {
   unreached(dialer: Dialer, reason: string): void
 }
 
-/** Keeps a link up to one node: dials, and dials again with jittered backoff. */
+/** Maintains the link with one node: dials, and redials with jittered backoff. */
 export class Dialer {
-  /** True if the node at this address leads: its clock is the reference. */
+  /** True if the dialed node is the leader, whose clock is the reference. */
   readonly leads: boolean
   readonly #host: DialerHost
   #urls: readonly string[]
@@ -55,7 +55,7 @@ export class Dialer {
     return this.#urls
   }
 
-  /** The address that is linked, or tried. */
+  /** The address of the current link or attempt. */
   get url(): string {
     return this.#urls[this.#urlIndex]!
   }
@@ -86,7 +86,7 @@ export class Dialer {
     this.start()
   }
 
-  /** Dials these addresses from now on. A link stays if it is with one of them. */
+  /** Replaces the addresses. The current link is closed unless its address is among them. */
   readdress(urls: readonly string[]): void {
     const linked = urls.indexOf(this.url)
     if (linked === -1) this.#link?.close(skerryError('LINK_CLOSED', 'the address was changed'))
@@ -140,7 +140,7 @@ export class Dialer {
     if (reason !== this.#reported.get(this.url)) this.#host.unreached(this, reason)
     this.#reported.set(this.url, reason)
     this.#urlIndex = isLost ? 0 : (this.#urlIndex + 1) % this.#urls.length
-    // All addresses have their turn before there is a pause.
+    // Back off only after every address was tried.
     const delayMs = this.#urlIndex > 0 ? 0 : this.#pauseMs()
     this.#cancel = this.#host.env.setTimer(delayMs, () => this.start())
   }

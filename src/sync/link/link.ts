@@ -34,10 +34,10 @@ import type { WithheldCounts } from '../tombstones/withheld-counts.ts'
 
 const HANDSHAKE_LIMIT_MS = 10_000
 
-/** A metered link compares its keys so many times less often: every 6 hours by default. */
+/** Multiplier of the repair interval on a metered link: 6 hours instead of 10 minutes by default. */
 const METERED_REPAIR_FACTOR = 36
 
-/** The most messages that wait while the handshake goes on. */
+/** Limit on the messages queued behind one that is being handled. */
 const MAX_WAITING = 1000
 
 /** The node's services and callbacks for a link. */
@@ -70,25 +70,25 @@ export interface LinkHost extends WireHost {
   opened(link: Link): void
   /** Called with the peer's list of forgotten nodes. */
   forget(link: Link, nodes: Forget['nodes']): void
-  /** Whether this node takes reports of others. */
+  /** True if this node accepts node reports. */
   readonly reports: boolean
   /** Called with node reports from an admitted peer. */
   reported(link: Link, reports: readonly string[]): void
-  /** A peer tells which settings it has applied. Its later messages wait until that is kept. */
+  /** Called with a peer's rollout receipts. Its later messages wait until the receipts are durable. */
   applied(link: Link, receipts: ReceiptList['receipts']): Promise<void>
   /** Called with a leader's announced move, or a follower's answer. */
   relocated(link: Link, message: Relocation | RelocationAnswer): void
   /** Called when the store begins a new epoch; links of the old one must end. */
   renewed(): void
-  /** The link is over; called once. */
+  /** Called once, when the link has ended. */
   ended(link: Link, error: SkerryError): void
 }
 
 /** The rights and node ids in the token of a peer. */
 export interface TokenHolder {
-  /** The paths that the peer may read and write. Left out: all. */
+  /** The paths that the peer may read and write. Default: all. */
   readonly rights?: PeerRights | undefined
-  /** The ids that the peer may have. Left out: any. */
+  /** The ids that the peer may have. Default: any. */
   readonly nodes?: readonly string[] | undefined
 }
 
@@ -96,7 +96,7 @@ export interface TokenHolder {
 export interface LinkOrigin extends TokenHolder {
   /** True if this node opened the link. */
   readonly dialed: boolean
-  /** True if the peer is this node's leader. Default: it is not. */
+  /** True if the peer is this node's leader. Default false. */
   readonly leads?: boolean
 }
 
@@ -187,7 +187,7 @@ export class Link {
     this.close(skerryError('LINK_CLOSED', 'the node is stopping'))
   }
 
-  /** Ends the link, telling the peer why. */
+  /** Ends the link, and sends the reason to the peer. */
   close(error: SkerryError): void {
     this.wire.close(error)
   }
@@ -243,7 +243,7 @@ export class Link {
     const own = this.#greeting!
     this.wire.terms = this.dialed ? termsOf(own, hello) : termsOf(hello, own)
     await this.#host.greeted(this)
-    // Whether anything is stamped too far ahead can be judged only now.
+    // Stamps that are too far ahead can be detected only once the peer's clock is measured.
     await this.wire.measureClock()
     if (this.#closed) return
     const known = await this.#host.admit(this, hello)

@@ -3,7 +3,7 @@ import type { RepairProgress } from '../repair/repairs.ts'
 import type { SessionLink } from './session-link.ts'
 import type { WithheldFromPeer } from '../tombstones/withheld-counts.ts'
 
-/** Share of a repair between two progress messages. */
+/** Fraction of a repair between two progress messages. */
 const PROGRESS_STEP = 0.01
 
 /** Smaller repairs end too soon to report progress. */

@@ -16,7 +16,7 @@ export interface SessionLink extends CarrierLink {
   readonly leads: boolean
   readonly precedence: Precedence
   readonly repairIntervalMs: number
-  /** Keys that go before all others. */
+  /** Keys that replicate before all others. */
   readonly first: readonly string[]
   /** True if an operator has declared the peer gone. */
   readonly forgotten: boolean
@@ -24,11 +24,11 @@ export interface SessionLink extends CarrierLink {
   send(message: Message): number
   /** Ends the link. */
   failed(error: unknown): void
-  /** The store has begun a new epoch: this link and all others are to end. */
+  /** Called when the store begins a new epoch, which ends all links. */
   renewed(): void
-  /** Called once the streams flow both ways. */
+  /** Called once both streams have started. */
   opened(): void
-  /** The peer has acknowledged more. */
+  /** Called after each acknowledgement from the peer. */
   acknowledged(): void
   /** Called when a merge finds concurrent writes to a path. */
   conflict(conflict: StoredConflict): void

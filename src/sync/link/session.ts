@@ -50,7 +50,7 @@ export class Session {
   readonly #ownEpoch: string
   readonly #repairs: Repairs
   readonly #handover: Handover
-  /** Keys whose repair has exchanged all entries; only the GC horizon is left to settle. */
+  /** Keys whose repair has exchanged all entries, and has only the GC horizon left to adopt. */
   readonly #settling = new Set<string>()
   readonly #conflicts: Conflicts
   readonly #merges: RepairMerges
@@ -130,7 +130,7 @@ export class Session {
     return (path, seq) => acknowledged(path, seq) && this.#had?.lacks(path, seq, open) !== true
   }
 
-  /** True once the streams flow both ways. */
+  /** True once both streams have started. */
   get open(): boolean {
     return this.#outgoing !== undefined && this.#incoming !== undefined
   }
@@ -217,7 +217,7 @@ export class Session {
     await this.reports.sendWithheld()
   }
 
-  /** Resolves once all that the peer sent is merged, or could not be. */
+  /** Resolves once the merges of all received changes have finished or failed. */
   async settled(): Promise<void> {
     await Promise.all([this.#incoming?.settled(), this.#merges.settled()])
   }
@@ -304,7 +304,7 @@ export class Session {
     if (incoming === undefined || !incoming.follows(message)) {
       throw skerryError('LINK_PROTOCOL', 'changes do not follow on those before')
     }
-    // One frame may go over the window, because an entry may be larger than it.
+    // One frame may exceed the window, since a single entry may be larger than the window.
     if (this.#bytesMerging > WINDOW_BYTES) throw skerryError('LINK_PROTOCOL', 'the window is full')
     this.#bytesMerging += bytes
     const { upTo } = message
@@ -330,8 +330,8 @@ export class Session {
   }
 
   /**
-   * Resends newer versions that the peer once had: it has collected a tombstone and now offers an older version. The
-   * stream would not repeat them.
+   * Resends a version if the peer once had it and now offers an older one, as after collecting a tombstone. The stream
+   * alone would not repeat that version.
    */
   #resendNewer(merged: Merged | undefined, known: HasSeen, offered: readonly Entry[]): void {
     // Ignore other frames merged with this one: `known` applies only to this frame.
@@ -356,7 +356,7 @@ export class Session {
     return this.#merges.merge(received, key)
   }
 
-  /** Sends an answer when it is ready. */
+  /** Sends the response to a repair request, after uploading its large data. */
   #sendAnswer(answer: Promise<Message>): void {
     answer
       .then(async (message) => {
@@ -413,7 +413,7 @@ export class Session {
     for (const raised of due) this.#link.send({ kind: 'horizon', ...raised })
   }
 
-  /** Settles acknowledgements; true if there are new ones to save. */
+  /** Advances the settled position (see `Acknowledged`); true if there are acknowledgements to save. */
   #settle(): boolean {
     const acknowledged = this.#outgoing?.acknowledged
     if (acknowledged === undefined || this.#incoming === undefined) return false

@@ -15,31 +15,31 @@ import { Compression, isWorthDeflating, type Zlib } from './compression.ts'
 /** Interval of pings, and of saving replication progress. */
 export const PING_INTERVAL_MS = 10_000
 
-/** A new link skips the shared ping time if it is this near. */
+/** A tick that is nearer than this is skipped, so that a timer firing early does not tick twice. */
 const NEXT_PING_MS = 100
 
-/** A peer silent for so long is taken for gone. */
+/** Silence after which a link is closed. */
 export const SILENCE_LIMIT_MS = 30_000
 
 /** A status request pings peers that have been silent this long. */
 export const QUIET_BEFORE_PING_MS = 2000
 
-/** The longest life of a silent link, since silence is checked only at pings. */
+/** The longest time until a silent link is closed, since silence is checked only at ping intervals. */
 export const LONGEST_SILENCE_MS = SILENCE_LIMIT_MS + PING_INTERVAL_MS
 
 /** Ping interval of an idle metered link. Many mobile networks drop a connection after five minutes. */
 const METERED_PING_MS = 240_000
 
-/** The longest life of a silent metered link. */
+/** The longest time until a silent metered link is closed. */
 export const LONGEST_METERED_SILENCE_MS = METERED_PING_MS + PING_INTERVAL_MS + LONGEST_SILENCE_MS
 
 /** Ping intervals between position-only frames on a metered link: 12 minutes. */
 const METERED_PROGRESS_TICKS = 72
 
-/** More bytes than this in one interval are more than pings and acknowledgements. */
+/** Received bytes per ping interval above which the peer is sending data, not only pings and acknowledgements. */
 const BUSY_BYTES = 512
 
-/** A link whose pings take so long leaves the local network, or is full. */
+/** Round trip from which a link counts as slow: it leaves the local network, or is congested. */
 const SLOW_ROUND_TRIP_MS = 10
 
 /** Limit on immediate retries of an unusable clock measurement. */
@@ -48,13 +48,13 @@ export const MAX_CLOCK_RETRIES = 8
 /** Callbacks of a {@link Wire}. */
 export interface WireListener {
   message(message: Message, bytes: number): void
-  /** The peer's clock was measured. */
+  /** Called after each measurement of the peer's clock. */
   measured(): void
-  /** A frame of so many bytes has crossed the channel. */
+  /** Called for each frame sent or received, with its size after compression. */
   carried(way: TrafficDirection, bytes: number, message: Message): void
   /** Called at each ping interval; `isQuiet` if a metered link skips reporting its position. */
   tick(isQuiet: boolean): void
-  /** Called once, whichever side ended it. */
+  /** Called once, whichever side closed the channel. */
   closed(error: SkerryError): void
 }
 
@@ -66,7 +66,7 @@ export interface WirePeer {
 
 export interface WireHost {
   readonly env: Env
-  /** Parts of large texts that have arrived, by whichever link. */
+  /** Partly received transfers, shared by all links of the node. */
   readonly partials: Partials
   /** Data of at least this many characters is sent in parts. */
   readonly partsFrom: number
@@ -76,17 +76,17 @@ export interface WireHost {
 }
 
 /**
- * Messages over a channel. Frames are numbered: one that comes twice is dropped, and one that is missing
- * ends the link, which then starts over from its checkpoints. So whatever a channel loses,
- * repeats or reorders, the session above sees each message once, in order.
+ * Sends and receives a link's messages over a channel, with pings and compression. Frames are numbered: a duplicate is
+ * dropped, and a gap closes the link, which then resumes from its checkpoints. So the session gets each message once
+ * and in order.
  */
 export class Wire {
   terms = PLAIN_TERMS
   readonly #compression: Compression | undefined
   readonly #mayPingRarely: boolean
-  /** True from the sending of changes or receipts until the peer is heard. */
+  /** True after sending changes or receipts, until any byte arrives from the peer. */
   #awaitsAck = false
-  /** The counts at the end of the last interval. */
+  /** The counters at the last ping interval. */
   #atLastTick = { framesSent: 0, channelBytes: 0 }
   readonly #env: Env
   readonly #channel: Channel
@@ -104,7 +104,7 @@ export class Wire {
   #clockRetries = 0
   #ticks = 0
   #lastPingMs: number
-  /** True if the ping of this interval went with an answer to that of the peer. */
+  /** True if this interval's ping was already sent along with a pong. */
   #hasPinged = false
   #closed = false
   /** Time of the oldest unanswered ping, if any. */
@@ -206,7 +206,7 @@ export class Wire {
     })
   }
 
-  /** Asks for the peer's clock; resolves once that is measured, or the wire is closed. */
+  /** Pings the peer; resolves once its clock is measured or the wire is closed. */
   measureClock(): Promise<void> {
     return new Promise((resolve) => {
       if (this.#closed) return resolve()
@@ -331,7 +331,7 @@ export class Wire {
     this.#atLastTick = { framesSent: this.#framesSent, channelBytes: this.#channelBytes ?? 0 }
   }
 
-  /** The time for which the peer has owed a sign of life. */
+  /** The silence that counts towards the timeout. On a metered link, the usual pause between pings does not count. */
   get #overdueMs(): number {
     if (!this.#pingsRarely) return this.silentMs
     return Math.max(this.unansweredMs, this.silentMs - METERED_PING_MS - PING_INTERVAL_MS)
@@ -339,14 +339,14 @@ export class Wire {
 
   get #isMeteredPingDue(): boolean {
     const { framesSent, channelBytes } = this.#atLastTick
-    // The peer's ping is queued behind its long frame, so ping it to keep it from timing out.
+    // A peer that is sending a long frame gets no acknowledgement yet. A ping keeps it from closing the link.
     const isInLongFrame =
       framesSent === this.#framesSent && (this.#channelBytes ?? 0) - channelBytes > BUSY_BYTES
     const isTime = this.#env.monotonicMs() - this.#lastPingMs >= METERED_PING_MS
     return isTime || isInLongFrame || this.#awaitsAck
   }
 
-  /** All links ping at the same moments, so that the node wakes once for them. */
+  /** Aligns the ticks of all links, so that the node wakes once for all of them. */
   #scheduleTick(): CancelTimer {
     const restMs = PING_INTERVAL_MS - (this.#env.monotonicMs() % PING_INTERVAL_MS)
     const delayMs = restMs < NEXT_PING_MS ? restMs + PING_INTERVAL_MS : restMs

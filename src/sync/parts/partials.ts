@@ -4,7 +4,7 @@ import { skerryError } from '../../core/errors.ts'
 import type { Part } from '../protocol/messages.ts'
 import { MAX_TEXT_BYTES } from './text.ts'
 
-/** Bytes of abandoned transfers that are kept; the latest one stays whatever its size. */
+/** Limit on the bytes kept of abandoned transfers. The latest transfer is kept regardless of its size. */
 const MAX_ABANDONED_BYTES = 64 * 1024 * 1024
 
 /** A receiver of texts sent in parts. */
@@ -22,8 +22,8 @@ interface PartialText {
 }
 
 /**
- * Parts of large texts that have arrived, for all links of a node. They outlive their link, so that no part has to
- * be sent twice. Texts are named by their hash, so another peer can go on with what one began.
+ * Keeps the received parts of large texts for all links of a node. Parts outlive their link, so none is sent twice.
+ * Texts are identified by their hash, so any peer can continue a transfer.
  */
 export class Partials {
   readonly #hash: Hash

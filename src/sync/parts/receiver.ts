@@ -5,7 +5,7 @@ import type { Partials, PartListener } from './partials.ts'
 /** Limit on complete texts waiting for their frame: as many as a frame has entries. */
 const MAX_COMPLETE_TEXTS = 1000
 
-/** Byte limit for those texts. The oldest are dropped, but the last few always stay. */
+/** Limit on the bytes of complete texts. The oldest are dropped first, but the newest few are always kept. */
 const MAX_COMPLETE_BYTES = 64 * 1024 * 1024
 const MIN_COMPLETE_TEXTS = 4
 
@@ -58,7 +58,7 @@ export class PartReceiver implements PartListener {
     return bytes
   }
 
-  /** Detaches from the link; partial texts stay for the next one. */
+  /** Detaches from the link. Partial texts are kept for the next link. */
   close(): void {
     this.#partials.leave(this)
     this.#completeTexts.clear()

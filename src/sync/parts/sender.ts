@@ -43,7 +43,7 @@ export class PartSender {
   #timed: { readonly upTo: number; readonly atMs: number } | undefined
   #transfer: Transfer | undefined
   #queue: Promise<unknown> = Promise.resolve()
-  /** Data that the next frame may refer to. */
+  /** Uploaded texts that the next frame may refer to by id. */
   #uploaded = NONE
   #referred = 0
   #closed: SkerryError | undefined
@@ -95,7 +95,7 @@ export class PartSender {
     return uploaded?.id
   }
 
-  /** Returns and resets the count of bytes referred to. */
+  /** Returns the size of the uploaded texts that the last frame referred to, and resets it. */
   takeReferred(): number {
     const bytes = this.#referred
     this.#referred = 0

@@ -3,7 +3,7 @@ import type { Entry } from '../../core/entry.ts'
 /** Default size in characters from which data is sent in parts. */
 export const DEFAULT_PARTS_FROM = 128 * 1024
 
-/** Number of parts in a text of the threshold size. */
+/** Number of parts in the smallest text that is sent in parts. */
 const PARTS_IN_LEAST = 8
 
 /** Size limit of a packed text sent in parts. */

@@ -3,18 +3,21 @@ import type { Store } from '../../store/store.ts'
 
 const NOTES = 'left/'
 
-/** Note with the last time that any link was up, which dates the end of links after a crash. */
+/**
+ * The name of the note with the last time at which any link was up. After a crash, that time stands in for the end of
+ * the links.
+ */
 const LINKED = 'linked-until'
 
 /** A node's state at the end of its last link. */
 export interface Departure {
   /** The end of the link, in nanoseconds; undefined if unknown. */
   readonly ended?: bigint | undefined
-  /** The clock of the node minus that of this one, in nanoseconds. */
+  /** The peer's clock minus this node's, in nanoseconds. */
   readonly clockOffset?: bigint | undefined
   /** The node's last report, as received. */
   readonly report?: string | undefined
-  /** The node that was found at its address afterwards. */
+  /** The id of another node found at this node's address afterwards. */
   readonly replacedBy?: string | undefined
 }
 
@@ -53,7 +56,7 @@ export class Departures {
   }
 
   /**
-   * Dates the end of links that were still up when this node stopped or crashed.
+   * Sets the end time of links that were still up when this node stopped or crashed.
    * @param linked each node with the start of its last link
    */
   async endAll(linked: readonly (readonly [nodeId: string, since: bigint])[]): Promise<void> {

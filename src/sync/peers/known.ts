@@ -8,12 +8,12 @@ import { takesAnyPath } from '../protocol/carrier.ts'
 import { FOLLOWS, type Forget, type Hello } from '../protocol/messages.ts'
 import type { Sharing } from '../protocol/sharing.ts'
 
-/** The most nodes that a node knows. */
+/** Limit on the peers recorded. */
 const MAX_KNOWN_PEERS = 1000
 
 const NOTES = 'peer/'
 
-/** A node that this one has linked with, or that was reported as forgotten. */
+/** The record of a past or current peer, or of a node reported as forgotten. */
 export interface KnownPeer {
   readonly nodeId: string
   /** The peer's epoch on its last link. */
@@ -80,8 +80,8 @@ export class KnownPeers {
   }
 
   /**
-   * A test for tombstones that must stay: a send-only peer never receives the delete, and would offer the entry
-   * again. Undefined if there is no such peer.
+   * A predicate for tombstones that can't be collected: a send-only peer never receives the delete, and would offer
+   * the entry again. Undefined without such a peer.
    */
   get tombstonesThatStay(): CollectionRule['stays'] {
     // In-memory peers count too, since they offer the entry again while they run.
@@ -205,7 +205,7 @@ function unpackPeer(nodeId: string, bytes: Uint8Array): KnownPeer {
     durable: durable === true,
     since: readStamp(since, 'since'),
     forgotten: forgotten === true,
-    // Older versions don't note these.
+    // Records of older releases lack these fields.
     receiveOnlyKeys: readTuple(taken, 'keys').map((key) => readText(key, 'key')),
     bounded: bounded === true,
     anyPath: anyPath === true,

@@ -9,7 +9,7 @@ export const MAX_LAG_CHANGES = 10_000
 /** Limit on the changes scanned in one measurement, split evenly among peers and keys. */
 const MAX_SCANNED_CHANGES = 100_000
 
-/** Limit on the characters of paths and data read in one measurement, split likewise. */
+/** Limit on the characters of paths and data read in one measurement, split evenly among peers and keys. */
 const MAX_SCANNED_CHARACTERS = 64 * 1024 * 1024
 
 /** Limit on the pairs of peer and key measured; others are reported as not counted. */
@@ -28,7 +28,7 @@ const MAX_PAUSE_MS = 60_000
 /** A peer's replication lag for one key. */
 export interface KeyLag {
   readonly key: string
-  /** Paths with a change that the peer has yet to make durable: a path that changed often counts once. */
+  /** Number of paths with an unacknowledged change; a path with several changes counts once. */
   readonly entries: number
   /** Age of the oldest of these changes; 0 if there is none. */
   readonly seconds: number
@@ -50,11 +50,11 @@ interface LagCount {
   readonly epoch: string
   /** The peer's position at the time of the count. */
   readonly position: number
-  /** The peer lacks nothing up to here. */
+  /** The sequence number up to which the peer lacks nothing. */
   readonly start: number
   /** The end of the scanned range. */
   readonly upTo: number
-  /** The number of the newest change that was counted. */
+  /** The sequence number of the newest counted change. */
   readonly last: number
   readonly entries: number
   readonly oldest: bigint | undefined

@@ -9,10 +9,13 @@ const NOTES = 'traffic/'
 const DAY_MS = 86_400_000
 const DAYS_KEPT = 31
 
-/** The most keys of a peer that are counted apart on one day. Further ones count as `**`. */
+/** Limit on the keys counted separately for one peer and day. Further ones count as `**`. */
 const MAX_KEYS = 32
 
-/** Names for the bytes without a key: pings, acknowledgements, reports and digests; and the parts of large values. */
+/**
+ * Labels for bytes without a key. The first covers pings, acknowledgements, reports and digests; the second, transfers
+ * in parts.
+ */
 const LINK_ITSELF = '(link)'
 const LARGE_VALUES = '(large values)'
 
@@ -21,11 +24,11 @@ export type TrafficDirection = 'sent' | 'received'
 /** The bytes of the frames between this node and a peer: after compression, without seals and network headers. */
 export interface PeerTraffic {
   readonly peer: string
-  /** Since midnight UTC. */
+  /** The bytes by key since midnight UTC. */
   readonly today: readonly ({ readonly key: string } & Readonly<Record<TrafficDirection, number>>)[]
-  /** Both ways together on each of the last 31 days, today first. */
+  /** The bytes sent and received on each of the last 31 days, today first. */
   readonly days: readonly number[]
-  /** The same days for each key. */
+  /** The daily bytes of each key, in the order of `days`. */
   readonly keys: readonly { readonly key: string; readonly days: readonly number[] }[]
 }
 
@@ -40,7 +43,7 @@ interface Account {
   past?: readonly DayTotals[]
 }
 
-/** Counts the cost of links by peer, key and day. A crash loses the counts since the last {@link Traffic.save}. */
+/** Counts the bytes of links by peer, key and day. A crash loses the counts since the last {@link Traffic.save}. */
 export class Traffic {
   readonly #store: Store
   readonly #env: Env
@@ -135,7 +138,9 @@ function countsOf(account: Account, key: string): Record<TrafficDirection, numbe
   return today.at(-1)!
 }
 
-/** Whole shares that add up to `bytes`. */
+/**
+ * Splits a frame's bytes among the keys of its entries, in proportion to their size. The integers add up to `bytes`.
+ */
 function divide(
   bytes: number,
   entries: readonly Entry[],

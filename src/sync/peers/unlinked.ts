@@ -1,6 +1,6 @@
 import type { CollectionRule } from '../../store/collection-rule.ts'
 
-/** Peers that share keys of the store by another protocol than links. They acknowledge nothing. */
+/** Peers that share keys of the store by another protocol, such as pivot's. They send no acknowledgements. */
 export interface UnlinkedPeers {
   /** Loads the peers; does nothing after the first success. */
   load(): Promise<void>
@@ -17,7 +17,7 @@ export interface UnlinkedPeers {
   waitFor(expired: bigint): CollectionRule['waitFor']
 }
 
-/** For a node that speaks no other protocol. */
+/** The default, for a node without another protocol. */
 export const NO_UNLINKED_PEERS: UnlinkedPeers = {
   load: () => Promise.resolve(),
   any: false,

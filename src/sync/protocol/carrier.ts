@@ -15,14 +15,14 @@ export const MAX_FRAME_BYTES = 16 * 1024 * 1024
 /** The largest data that fits a frame, leaving room for the rest of it. */
 const MAX_WHOLE_BYTES = MAX_FRAME_BYTES - 1024 * 1024
 
-/** The most bytes that a character takes. */
+/** The maximum UTF-8 size of one UTF-16 code unit. */
 const CHARACTER_BYTES = 3
 
 /** Limits on the held-back entries that the status lists and counts. */
 const NAMED = 10
 const MAX_COUNTED = 10_000
 
-/** True if the peer takes paths with any character, not only those that {@link isNarrow} is true of. */
+/** True if the peer accepts paths with any character. Older releases accept only some; see {@link isNarrow}. */
 export function takesAnyPath({ features }: Pick<Hello, 'features'>): boolean {
   return features?.includes('paths') === true
 }
@@ -39,9 +39,9 @@ export class EntryCarrier {
   readonly #link: CarrierLink
   readonly #takesParts: boolean
   readonly #takesAnyPath: boolean
-  /** Entries that wait because the peer takes no parts and they fit no frame. */
+  /** Sizes of the entries held back because they exceed a frame and the peer accepts no parts, by path. */
   readonly #oversized = new Map<string, number>()
-  /** Paths that wait because of characters that the peer does not take. */
+  /** Paths held back because the peer does not accept their characters. */
   readonly #unsupported = new Set<string>()
 
   constructor(link: CarrierLink, peer: Pick<Hello, 'parts' | 'features'>) {
@@ -83,7 +83,7 @@ export class EntryCarrier {
     return false
   }
 
-  /** True if the data of the entry travels in parts. */
+  /** True if the entry's data is sent in parts. */
   isLarge({ data }: Entry): boolean {
     return this.#takesParts && data !== null && data.length >= this.#link.partsFrom
   }

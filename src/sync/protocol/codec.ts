@@ -52,7 +52,7 @@ export function readEntries(value: unknown, named: Named): Entry[] {
 
 const DATA_PLACE = 4
 
-/** A sequence number that older nodes don't send. */
+/** Reads a sequence number that older nodes omit. */
 export function readOptionalCount(seq: unknown): number | undefined {
   return seq === undefined || seq === null ? undefined : readCount(seq, 'sequence')
 }

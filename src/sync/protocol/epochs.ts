@@ -6,18 +6,18 @@ import {
 } from '../../store/store.ts'
 import type { Hello, Resume } from './messages.ts'
 
-/** True of the peer's epoch, and of those before it that ended without any loss. */
+/** True for the peer's current epoch, and for its former epochs that ended without data loss. */
 export function isItsEpoch({ epoch, previousEpochs }: Hello, other: string): boolean {
   return epoch === other || previousEpochs.includes(other)
 }
 
-/** The checkpoint for the peer's feed, if it is of its present epoch. */
+/** The checkpoint in the peer's feed; undefined unless it is from the peer's current epoch. */
 function checkpointOf(store: Store, peer: Hello, key: string): Position | undefined {
   const position = store.checkpoint(peer.nodeId, key)
   return position?.epoch === peer.epoch ? position : undefined
 }
 
-/** True of this store's epoch, and of those before it that ended without any loss. */
+/** True for this store's current epoch, and for its former epochs that ended without data loss. */
 export function isOwnEpoch({ epoch, formerly }: Store, other: string): boolean {
   return epoch === other || formerly.includes(other)
 }
@@ -36,7 +36,7 @@ export function savedAckOf(
   return { epoch: saved.epoch, seq: isOwnEpoch(store, saved.ownEpoch) ? saved.seq : 0 }
 }
 
-/** True of a change that the peer has acknowledged under the key, in its present epoch. */
+/** True if the peer has acknowledged the change under the key, in its current epoch. */
 export function hasAcknowledged(store: Store, peer: Hello, key: string, seq: number): boolean {
   const ack = savedAckOf(store, peer, key)
   return ack?.epoch === peer.epoch && ack.seq >= seq

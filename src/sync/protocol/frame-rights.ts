@@ -9,7 +9,7 @@ export const FRAME_RIGHTS: Readonly<Record<Message['kind'], 'none' | 'shared' | 
   ping: 'none',
   pong: 'none',
   bye: 'none',
-  // The frame inside needs its own rights.
+  // The rights are checked on the inflated frame.
   deflated: 'none',
   resume: 'shared',
   stream: 'shared',

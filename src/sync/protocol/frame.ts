@@ -58,7 +58,7 @@ const pong: Codec<'pong'> = {
   fields: (m) => [m.clock, m.time ?? null],
   read: ([clock, time]) => ({
     clock: readStamp(clock, 'clock'),
-    // Older nodes don't send it.
+    // Older nodes omit this field.
     time: time === undefined || time === null ? undefined : readStamp(time, 'time'),
   }),
 }
@@ -68,7 +68,7 @@ const settled: Codec<'settled'> = {
   read: ([key, seq, stamp]) => ({
     key: readCount(key, 'key'),
     seq: readCount(seq, 'sequence'),
-    // Older nodes don't send it.
+    // Older nodes omit this field.
     stamp: stamp === undefined || stamp === null ? undefined : readStamp(stamp, 'horizon'),
   }),
 }
@@ -162,7 +162,7 @@ const bye: Codec<'bye'> = {
   }),
 }
 
-/** The place in this list is the number on the wire: add at the end, never reorder. */
+/** A message's index in this list is its number on the wire: append new ones, and never reorder. */
 const codecs: readonly (readonly [Kind, AnyCodec])[] = [
   ['hello', hello],
   ['resume', resume],
@@ -196,7 +196,7 @@ const codecs: readonly (readonly [Kind, AnyCodec])[] = [
 
 const numbers = new Map(codecs.map(([kind], number) => [kind, number]))
 
-/** One frame: its number on this link, and the message. */
+/** Encodes a message, with its frame number on the link. */
 export function encodeFrame(
   frame: number,
   message: Message,
@@ -209,10 +209,10 @@ export function encodeFrame(
 /** Marker in the first frame of a sealed link; the number is the version of the seal. */
 export const SEAL_OFFER = 'skerry seal 1'
 
-/** A frame whose message is yet to be read. */
+/** A frame with its number decoded, so that a duplicate can be dropped before its message is read. */
 export interface OpenedFrame {
   readonly frame: number
-  /** @throws SKERRY_CODEC_INVALID, and what `named` throws */
+  /** @throws SKERRY_CODEC_INVALID, and errors from `named` */
   readonly message: (named: Named) => Message
 }
 

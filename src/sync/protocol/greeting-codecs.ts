@@ -32,7 +32,7 @@ export const hello: Codec<'hello'> = {
     clock: readStamp(clock, 'clock'),
     window: readCount(window, 'window'),
     previousEpochs: readTuple(later[0], 'former epochs').map((each) => readText(each, 'epoch')),
-    // Older nodes don't send these.
+    // Older nodes omit these fields.
     parts: later[1] === true,
     ...(later[2] === true && { reports: true }),
     ...(later[3] !== undefined && {
@@ -44,7 +44,7 @@ export const hello: Codec<'hello'> = {
   }),
 }
 
-/** The parts of an offer besides the keys that go both ways. */
+/** Encodes an offer without the two-way keys, which the hello already lists. */
 function offerTuple({ sends, takes, follows }: Offer, keys: readonly string[]): Packable {
   const further = (offered: readonly string[]) => offered.filter((key) => !keys.includes(key))
   return [further(sends), further(takes), follows]

@@ -6,21 +6,21 @@ import { FEATURES, FOLLOWS, type Hello, OLDEST_PROTOCOL, PROTOCOL } from './mess
 import { type Offer, offerOf, plainKeys } from './sharing.ts'
 import { firstWithin, type LinkPreferences, MAX_FIRST_KEYS, preferredFeatures } from './terms.ts'
 
-/** Bytes of changes that a peer may have on their way to this node, not yet merged. */
+/** The receive window: the bytes of changes that a peer may send before they are acknowledged. */
 export const WINDOW_BYTES = 1024 * 1024
 
-/** The most former epochs that a peer may name. */
+/** Limit on the former epochs in a peer's hello. */
 const MAX_PREVIOUS_EPOCHS = 10
 
-/** The most keys that a peer may offer to share. */
+/** Limit on the keys in a peer's offer. */
 const MAX_KEYS = 1000
 
-/** The parts of a greeting that do not come from the store. */
+/** The fields of a hello that do not come from the store. */
 export interface GreetingOptions {
   readonly offer: Offer
-  /** True if the peer's rights bound the offer. */
+  /** True if the peer's rights limit the offer. */
   readonly bounded: boolean
-  /** True if this node takes reports of nodes. */
+  /** True if this node accepts node reports. */
   readonly reports: boolean
   /** True if this node follows the peer. */
   readonly follows: boolean
@@ -29,7 +29,7 @@ export interface GreetingOptions {
   readonly isRemote: boolean
 }
 
-/** The first message of this node on a link. */
+/** Builds this node's hello. */
 export function greeting(
   store: Store,
   { offer, bounded, reports, follows, preferences, isRemote }: GreetingOptions,

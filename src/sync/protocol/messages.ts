@@ -3,9 +3,9 @@ import type { Position } from '../../store/store.ts'
 import type { Receipt } from './receipt-codec.ts'
 import type { Offer } from './sharing.ts'
 
-/** The link protocol that this version speaks. Peers agree on the highest that both know. */
+/** The newest version of the link protocol that this release supports. Peers use the highest version in common. */
 export const PROTOCOL = 1
-/** The oldest link protocol that this version still speaks. */
+/** The oldest version of the link protocol that this release supports. */
 export const OLDEST_PROTOCOL = 1
 
 /**
@@ -15,6 +15,7 @@ export const OLDEST_PROTOCOL = 1
  * - `had`: marks on repaired entries that the receiver once had
  * - `paths`: paths with any character
  * - `copy`: a full copy instead of a comparison
+ * - `receipts`: the versions of settings that a node has applied
  */
 export const FEATURES = ['withheld', 'progress', 'had', 'paths', 'copy', 'receipts'] as const
 export type Feature = (typeof FEATURES)[number]
@@ -31,13 +32,13 @@ export interface Hello {
   readonly epoch: string
   readonly run: string
   readonly durable: boolean
-  /** The keys that go both ways, in the form that nodes without offers know. */
+  /** The two-way keys, for older nodes that don't read `offer`. */
   readonly keys: readonly string[]
   /** The sender's corrected wall time in nanoseconds, which older nodes rely on. */
   readonly clock: bigint
   /** Receive window: the limit on unacknowledged bytes of changes. */
   readonly window: number
-  /** Epochs of the sender before this one that ended without any loss, newest first. */
+  /** The sender's former epochs that ended without data loss, newest first. */
   readonly previousEpochs: readonly string[]
   /** True if the sender accepts large data in parts; omitted by older nodes. */
   readonly parts?: boolean | undefined
@@ -47,9 +48,9 @@ export interface Hello {
   readonly features?: readonly string[] | undefined
   /** The offered keys with their directions; omitted by older nodes. */
   readonly offer?: Offer | undefined
-  /** True if the rights of the receiver bound what is offered. */
+  /** True if the receiver's rights limit the offer. */
   readonly bounded?: boolean | undefined
-  /** Keys that are to go before all others; left out by nodes that know no such order. */
+  /** Keys to replicate before all others; omitted by older nodes. */
   readonly first?: readonly string[] | undefined
 }
 
@@ -67,13 +68,15 @@ export interface Stream {
   readonly kind: 'stream'
   readonly start: number
   readonly resumed: readonly boolean[]
-  /** For each shared key the highest stamp of a tombstone that the sender has collected. */
+  /** The sender's GC horizon for each shared key. */
   readonly horizons: readonly bigint[]
-  /** For each shared key, whether the sender treats the receiver as stale: its versions may undo deletes. */
+  /** A flag for each shared key: true if the sender treats the receiver as a stale peer. */
   readonly doubted: readonly boolean[]
 }
 
-/** The sender's changes after `since` up to `upTo`, as far as the receiver shares and lacks them. */
+/**
+ * The sender's changes after `since` up to `upTo`, without those that the receiver does not share or has sent itself.
+ */
 export interface Changes {
   readonly kind: 'changes'
   readonly since: number
@@ -88,7 +91,7 @@ export interface Changes {
   readonly reached?: number | undefined
 }
 
-/** The sender has made the receiver's changes durable, up to here. */
+/** Acknowledges that the receiver's changes up to `upTo` are durable at the sender. */
 export interface Ack {
   readonly kind: 'ack'
   readonly upTo: number
@@ -98,13 +101,12 @@ export interface Ack {
   readonly aside: readonly string[]
 }
 
-/** Asks for a pong; tells the sender's wall clock. */
+/** Requests a pong, and carries the sender's wall clock. */
 export interface Ping {
   readonly kind: 'ping'
   readonly clock: bigint
 }
 
-/** The answer to ping. */
 export interface Pong {
   readonly kind: 'pong'
   /** The sender's wall clock. */
@@ -126,7 +128,7 @@ export interface Compare {
   readonly sums: Uint8Array
 }
 
-/** The answer to compare: the nodes that differ, each with how many entries the answerer has there. */
+/** The response to `compare`: the differing tree nodes, each with the responder's number of entries. */
 export interface Compared {
   readonly kind: 'compared'
   readonly id: number
@@ -152,7 +154,10 @@ export interface Copy {
   readonly after: string
 }
 
-/** The answer to items or copy: versions the asker lacks, and path hashes of those the answerer lacks, up to `upTo`. */
+/**
+ * The response to `items` or `copy`, for the range up to `upTo`. It has the versions that the requester lacks, and the
+ * path hashes that the responder wants.
+ */
 export interface Entries {
   readonly kind: 'entries'
   readonly id: number
@@ -175,19 +180,19 @@ export interface Push {
   readonly entries: readonly Entry[]
   /** Indexes in `entries` of the sender's own writes that no peer has acknowledged. */
   readonly fresh: readonly number[]
-  /** As in {@link Entries}. */
+  /** Indexes in `entries` of versions that the receiver once had; omitted if unneeded or unknown. */
   readonly had?: readonly number[] | undefined
   /** The sender's sequence number after reading the entries; omitted by older nodes. */
   readonly seq?: number | undefined
 }
 
-/** The answer to push: they are durable. */
+/** The response to `push`, once the versions are durable. */
 export interface Pushed {
   readonly kind: 'pushed'
   readonly id: number
 }
 
-/** The shared key is repaired, both ways. */
+/** Announces that a shared key's repair is complete in both directions. */
 export interface Repaired {
   readonly kind: 'repaired'
   readonly key: number
@@ -227,7 +232,7 @@ export interface Part {
   readonly bytes: Uint8Array
 }
 
-/** The answer to part: the bytes of the text received so far, over any link. */
+/** The response to `part`: the bytes of the text received so far, over any link. */
 export interface PartReceived {
   readonly kind: 'part-received'
   readonly id: string
@@ -263,11 +268,11 @@ export interface Relocation {
   readonly stamp: bigint
   /** Undefined withdraws an earlier announcement. */
   readonly url: string | undefined
-  /** The id of the leader there. */
+  /** The leader's id at the new address. */
   readonly node: string
 }
 
-/** The answer to relocation, once it is durable. */
+/** The response to `relocation`, once the new address is saved. */
 export interface RelocationAnswer {
   readonly kind: 'relocation-answer'
   readonly stamp: bigint
@@ -275,13 +280,13 @@ export interface RelocationAnswer {
   readonly refusal: string | undefined
 }
 
-/** All that the sender's own programs have said of shared settings; for peers with the feature `receipts`. */
+/** All of the sender's own receipts for shared settings. Sent only to peers with the feature `receipts`. */
 export interface ReceiptList {
   readonly kind: 'receipts'
   readonly receipts: readonly Receipt[]
 }
 
-/** Another frame, compressed. */
+/** A compressed frame. */
 export interface Deflated {
   readonly kind: 'deflated'
   readonly bytes: Uint8Array

@@ -2,13 +2,13 @@ import { type Packable, readCount, readText, readTuple } from '../../core/codec.
 import { skerryError } from '../../core/errors.ts'
 import { pathFault } from '../../core/path.ts'
 
-/** The most paths that one node reports on. */
+/** Limit on the receipts of one node. */
 export const MAX_RECEIPTS = 100
 
 export const MAX_VERSION_CHARACTERS = 64
 export const MAX_ERROR_CHARACTERS = 300
 
-/** The last moment that a date can show. */
+/** The largest time that a JavaScript `Date` can hold. */
 const MAX_TIME_MS = 8.64e15
 
 /** A version of a setting: the `id` that nodes compare, and a `name` for people. */
@@ -17,7 +17,7 @@ export interface SettingVersion {
   readonly name: string
 }
 
-/** The last word of a node's programs on a setting. */
+/** A node's latest report on a setting: the version that it has applied, and a version that it has refused. */
 export interface Receipt {
   readonly path: string
   readonly applied?:
@@ -25,7 +25,7 @@ export interface Receipt {
   readonly refused?: { readonly id: string; readonly error: string } | undefined
 }
 
-/** Makes the text of a program fit for an operator's terminal. */
+/** Truncates a program's text and removes control characters, so that it is safe to print. */
 export function oneLine(text: string, characters: number): string {
   return text.slice(0, characters).replaceAll(/\p{Cc}+/gu, ' ')
 }

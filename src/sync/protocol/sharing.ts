@@ -1,6 +1,8 @@
 import { covers, isSubtree, matches, sharedKeys } from '../../core/path.ts'
 
-/** The keys that a node offers to share over a link. A key that is both sent and taken goes both ways. */
+/**
+ * The keys that a node offers to share over a link. A key in both `sends` and `takes` replicates in both directions.
+ */
 export interface Offer {
   /** Keys whose changes the node sends. */
   readonly sends: readonly string[]
@@ -13,24 +15,24 @@ export interface Offer {
 /** The rights of a peer on the entries of this node, as paths and globs. */
 export interface PeerRights {
   readonly read: readonly string[]
-  /** Covers deletes too. */
+  /** The paths that the peer may write or delete. */
   readonly write: readonly string[]
 }
 
-/** A key that goes one way only: from the leader to this node (`pull`), or from this node to the leader (`push`). */
+/** The direction of a one-way key: from the leader to this node (`pull`), or from this node to the leader (`push`). */
 export type Direction = 'pull' | 'push'
 
-/** The directions of those keys that have one. */
+/** The direction of each one-way key. */
 export type Directions = ReadonlyMap<string, Direction>
 
 const NONE: Directions = new Map()
 
-/** Offers to send and to take all of the keys. */
+/** Makes an offer to send and accept all of the keys. */
 export function bothWays(keys: readonly string[]): Offer {
   return { sends: keys, takes: keys, follows: [] }
 }
 
-/** The offer of these keys to the leader. */
+/** Makes the offer to the leader, with one-way keys in their direction only. */
 export function offerToLeader(keys: readonly string[], directions = NONE): Offer {
   if (directions.size === 0) return bothWays(keys)
   const follows = keys.filter((key) => directions.get(key) === 'pull')
@@ -38,7 +40,7 @@ export function offerToLeader(keys: readonly string[], directions = NONE): Offer
   return { sends, takes: keys.filter((key) => directions.get(key) !== 'push'), follows }
 }
 
-/** The offer to all others: they can't change keys that come from the leader. */
+/** Makes the offer to peers other than the leader. They can't change keys pulled from the leader. */
 export function offerToOthers(keys: readonly string[], directions = NONE): Offer {
   if (directions.size === 0) return bothWays(keys)
   const takes = keys.filter((key) => directions.get(key) !== 'pull')
@@ -60,7 +62,7 @@ export function plainKeys({ sends, takes }: Offer): string[] {
   return both.filter((key) => !isSubtree(key))
 }
 
-/** The keys in a node's greeting: nodes of version 0.1.0 send no offer. */
+/** The keys in a node's hello. The first release sends no `offer`. */
 interface Introduced {
   readonly keys: readonly string[]
   readonly offer?: Offer | undefined
@@ -78,12 +80,12 @@ export class Sharing {
   readonly sent: readonly string[]
   /** Keys whose changes this node accepts. */
   readonly taken: readonly string[]
-  /** Keys that this node offers, and that are sent in part or not at all. */
+  /** Offered keys that the peer accepts only in part, or not at all. */
   readonly unsent: readonly string[]
   readonly #followed: readonly string[]
   readonly #led: readonly string[]
 
-  /** @param offered the keys that this node would send; left out: those of its offer */
+  /** @param offered the keys that this node would send; by default those of its offer */
   constructor(own: Offer, theirs: Offer, offered = own.sends) {
     const sent = sharedKeys(own.sends, theirs.takes)
     const isAlike = own.sends === own.takes && theirs.sends === theirs.takes
@@ -102,7 +104,7 @@ export class Sharing {
     this.#led = theirs.follows
   }
 
-  /** True if this node sends what changes at the path. */
+  /** True if this node sends the changes of the path. */
   sends(path: string): boolean {
     return this.sent.some((key) => matches(key, path))
   }

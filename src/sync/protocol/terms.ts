@@ -2,7 +2,7 @@ import { sharedKeys } from '../../core/path.ts'
 import type { Hello } from './messages.ts'
 import type { Offer } from './sharing.ts'
 
-/** The most keys that one side names as `first`. Each costs a pass over the backlog. */
+/** Limit on the `first` keys of one side. Each costs a pass over the backlog. */
 export const MAX_FIRST_KEYS = 16
 
 /** Compression modes. `auto` compresses on metered links, and on slow ones to other machines. */
@@ -16,15 +16,15 @@ export interface LinkPreferences {
   readonly first: readonly string[]
 }
 
-/** The terms of a link. Both sides derive the same from the two greetings. */
+/** The agreed settings of a link. Both sides derive the same from the two hellos. */
 export interface LinkTerms {
   readonly compress: 'always' | 'if slow' | 'never'
   readonly metered: boolean
-  /** Keys that go before all others, in this order. */
+  /** Keys that replicate before all others, highest priority first. */
   readonly first: readonly string[]
 }
 
-/** The terms before both sides have greeted. */
+/** The terms of a link until both hellos are exchanged. */
 export const PLAIN_TERMS: LinkTerms = { compress: 'never', metered: false, first: [] }
 
 /**
@@ -43,7 +43,7 @@ export function preferredFeatures(
   ]
 }
 
-/** Cuts keys down to an offer, so that a peer learns no name beyond its rights. */
+/** Limits the `first` keys to an offer, so that a peer learns no path beyond its rights. */
 export function firstWithin(first: readonly string[], { sends, takes }: Offer): string[] {
   return first.flatMap((key) => sharedKeys([key], [...sends, ...takes])).slice(0, MAX_FIRST_KEYS)
 }

@@ -1,7 +1,7 @@
 /** The one listener of a channel. Frames arrive in order. */
 export interface ChannelListener {
   frame(bytes: Uint8Array): void
-  /** Called once; nothing comes after it. */
+  /** Called once; no frame follows. */
   closed(reason: string): void
 }
 
@@ -11,7 +11,7 @@ export interface Channel {
   listen(listener: ChannelListener): void
   /** Sends a frame; after the channel closed it does nothing. */
   send(frame: Uint8Array): void
-  /** Bytes that wait to go out. */
+  /** Bytes queued for sending. */
   readonly bufferedBytes: number
   /** Bytes received, including incomplete frames. If omitted, only whole frames count as signs of life. */
   readonly receivedBytes?: number | undefined

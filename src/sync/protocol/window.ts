@@ -1,4 +1,4 @@
-/** Round trips below the first time grow the window; those above the second shrink it. */
+/** The window grows after a round trip below `QUICK_MS`, and shrinks after one above `SLOW_MS`. */
 const QUICK_MS = 500
 const SLOW_MS = 2000
 

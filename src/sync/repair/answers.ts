@@ -41,7 +41,7 @@ export async function answerCompare(
 
 export interface AnswerRules {
   readonly hash: Hash
-  /** True of a tombstone that the peer has acknowledged. */
+  /** True for a tombstone that the peer has acknowledged. */
   readonly isSettled: IsSettled
   readonly carrier: EntryCarrier
   /** Indexes of the entries that the peer once had; undefined if unneeded or unknown. */
@@ -60,7 +60,7 @@ export async function answerItems(
   const theirs = unpackItems(question.items)
   const page = await store.hashed(paths, from, to, MAX_PAGE_ENTRIES)
   const [isSent, isTaken] = [sharing.sent, sharing.taken].map((keys) => keys.includes(key))
-  // A peer that follows this node gets its version even in the place of a newer one.
+  // Under a pull-only key, the follower gets this node's version even if its own is newer.
   const leads = sharing.leads(key)
   const found = []
   const wanted = []

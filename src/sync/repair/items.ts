@@ -33,7 +33,7 @@ export function packItems(
   return new Uint8Array(view.buffer)
 }
 
-/** Path hash → item. */
+/** Decodes items into a map by path hash. */
 export function unpackItems(bytes: Uint8Array): Map<string, Item> {
   if (bytes.length % ITEM_BYTES !== 0) {
     throw skerryError('CODEC_INVALID', `items should be ${ITEM_BYTES} bytes each`)

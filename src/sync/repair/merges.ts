@@ -27,10 +27,10 @@ export interface RepairMergesSession {
   saw(seq: number): Checkpoint
 }
 
-/** Merges the entries from a link's repairs, and rules on those that may undo a collected delete. */
+/** Merges the entries from a link's repairs, and decides on those that may undo a collected delete. */
 export class RepairMerges {
   readonly #session: RepairMergesSession
-  /** Running merges, and failed ones, whose entries never arrived. */
+  /** Running merges. A failed merge is never removed, since its entries are still missing. */
   readonly #merges = new Set<Promise<unknown>>()
 
   constructor(session: RepairMergesSession) {

@@ -3,7 +3,7 @@ import { intersect } from '../../core/path.ts'
 /** A shared key, or a part of it that is repaired ahead of the rest. */
 export interface RepairTarget {
   readonly key: string
-  /** The paths to compare: the key itself, or fewer. */
+  /** The pattern of the paths to compare: the key itself, or a part of it. */
   readonly paths: string
   /** The target's number in messages: shared keys by their index, then the parts. */
   readonly index: number

@@ -16,7 +16,7 @@ const MANY_ITEMS = 1000
 /** Limit on the entries of one repair frame. */
 export const MAX_PAGE_ENTRIES = 1000
 
-/** The most parents whose children one frame compares. */
+/** Limit on the parent nodes in one `compare` message. */
 const MAX_PARENTS = 512
 
 /** The number of pages of a copy that are merged at the same time. */
@@ -26,7 +26,7 @@ const MERGES_AHEAD = 8
 const CONCURRENCY = 8
 const CONCURRENCY_WITH_FIRST_KEYS = 2
 
-/** A question before it has got its id. */
+/** A request without its id and kind. */
 type Question<M> = Omit<M, 'id' | 'kind'>
 
 /** Entries received in a repair, with their marks. */
@@ -42,7 +42,7 @@ export interface RepairLink {
   merge(received: RepairEntries): Promise<void>
   /** Set if the peer's versions always win under the key. */
   readonly following?: Following
-  /** True of a tombstone that the peer has acknowledged. */
+  /** True for a tombstone that the peer has acknowledged. */
   readonly isSettled: IsSettled
   readonly carrier: EntryCarrier
   /** True if urgent changes must not wait behind many pages. */
@@ -53,7 +53,7 @@ export interface RepairLink {
   progress(done: number, total: number): void
 }
 
-/** A stretch of path hashes: `from` ≤ hash < `to`. */
+/** A range of path hashes: `from` ≤ hash < `to`. */
 interface HashRange {
   readonly from: string
   readonly to: string
@@ -71,7 +71,7 @@ export class Repair {
   readonly #link: RepairLink
   readonly #hash: Hash
   readonly #key: string
-  /** The number by which messages name the key. */
+  /** The key's index in messages. */
   readonly #index: number
   /** Excludes tombstones once the streams have carried them, since nodes collect them at different times. */
   readonly #scope: DigestScope
@@ -127,13 +127,13 @@ export class Repair {
     let total = 0
     const counted = this.#compare(digest, 0, []).then(([root]) => void (total = root?.[1] ?? 0))
     counted.catch(() => undefined)
-    // Pages that wait for the disk share its next sync, and further ones are on their way meanwhile.
+    // Merge several pages at once: they share one disk sync, and the next page is fetched meanwhile.
     const merging: Promise<void>[] = []
     for (let after: string | undefined = ''; after !== undefined;) {
       const page: Entries = await link.copy({ key: this.#index, after })
       after = page.upTo === '' ? undefined : page.upTo
       const merged = link.merge(page)
-      // It is waited for below.
+      // The error surfaces where the merge is awaited below.
       merged.catch(() => undefined)
       merging.push(merged)
       if (merging.length === MERGES_AHEAD) await merging.shift()
@@ -159,7 +159,7 @@ export class Repair {
     return differing
   }
 
-  /** Exchanges what either side lacks in a stretch of hashes, page by page. */
+  /** Exchanges the differing versions in a range of hashes, page by page. */
   async #exchange(digest: Digest, { from, to }: HashRange): Promise<void> {
     let next = from
     while (next < to) {
@@ -173,12 +173,15 @@ export class Repair {
     }
   }
 
-  /** Caps the count, since entries of this node and writes during the repair are not in the peer's total. */
+  /**
+   * Reports progress. The count is capped, since entries of this node and writes during the repair are not in the
+   * peer's total.
+   */
   #report(digest: Digest, total: number): void {
     this.#link.progress(Math.min(digest.count(0, 0, this.#scope), total), total)
   }
 
-  /** Sends what the peer lacks. If the peer leads, adopts its state. */
+  /** Sends the versions that the peer wants. Under a pull-only key, adopts the leader's versions instead. */
   async #reconcile(here: readonly HashedEntry[], answer: Entries): Promise<void> {
     const { following, carrier } = this.#link
     if (following !== undefined) return following.takeAnswer(here, answer.entries)
@@ -196,7 +199,7 @@ export class Repair {
   }
 }
 
-/** The digests of the children of the parents, one after the other; at level 0 of the root itself. */
+/** Concatenates the digests of the parents' children. At level 0, returns the root's digest. */
 function packSums(
   digest: Digest,
   scope: DigestScope,
@@ -209,7 +212,7 @@ function packSums(
   return sums
 }
 
-/** The nodes of a level below the parents; at level 0 the root. */
+/** The indexes of the parents' children in the hash tree. At level 0, the root. */
 export function childrenOf(level: number, parents: readonly number[]): number[] {
   if (level === 0) return [0]
   return parents.flatMap((parent) =>

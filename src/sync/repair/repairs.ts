@@ -42,7 +42,7 @@ export interface RepairsSession {
   readonly carrier: EntryCarrier
   failed(error: unknown): void
   merge(received: RepairEntries, key: string): Promise<void>
-  /** True of a tombstone that the peer has acknowledged. */
+  /** True for a tombstone that the peer has acknowledged. */
   isSettled(placed: SequencedEntry, key: string): boolean
   /** Indexes of the entries that the peer once had; undefined if unneeded or unknown. */
   had(found: readonly SequencedEntry[], key: string): Promise<readonly number[] | undefined>
@@ -52,7 +52,7 @@ export interface RepairsSession {
   progress(progress: RepairProgress): void
 }
 
-/** The repairs of one link, of whichever side drives them. */
+/** Runs the repairs of one link: drives them on the dialing side, and responds on the other. */
 export class Repairs {
   readonly #session: RepairsSession
   readonly #requests: Requests
@@ -61,7 +61,7 @@ export class Repairs {
   readonly #open = new Set<string>()
   /** Keys whose repair is under way. */
   readonly #active = new Set<string>()
-  /** The page of a copy that the peer will ask for next. */
+  /** The next page of a full copy, read before the peer requests it. */
   #prefetched:
     { readonly key: string; readonly after: string; readonly page: Promise<Entries> } | undefined
   #progress: RepairProgress | undefined
@@ -75,7 +75,7 @@ export class Repairs {
     this.#requests = new Requests((message) => session.send(message))
   }
 
-  /** Keys that both sides have yet to agree on. */
+  /** Keys whose first repair on this link has not finished. */
   get open(): ReadonlySet<string> {
     return this.#open
   }
@@ -94,7 +94,7 @@ export class Repairs {
     this.#open.add(key)
   }
 
-  /** Drives the repair of the keys that need it, and of all keys again after a while. */
+  /** Repairs the keys that need it now, and then all keys periodically. */
   drive(): void {
     this.#drive([...this.#open])
   }
@@ -110,7 +110,7 @@ export class Repairs {
     this.#requests.answered(answer)
   }
 
-  /** Answers a question of the peer that drives. @throws SKERRY_LINK_PROTOCOL */
+  /** Responds to a repair request of the peer. @throws SKERRY_LINK_PROTOCOL */
   answer(question: Compare | Items | Copy | Push): Promise<Message> {
     const target = this.#targets.find(({ index }) => index === question.key)
     if (target === undefined) throw skerryError('LINK_PROTOCOL', 'there is no such shared key')
@@ -133,7 +133,7 @@ export class Repairs {
     )
   }
 
-  /** A page of a copy; the next one is read while the peer takes this one. */
+  /** Returns a page of a full copy, and prefetches the next one. */
   async #copyPage(
     key: string,
     { id, after }: Copy,
@@ -180,7 +180,7 @@ export class Repairs {
     for (const { key, paths, index } of this.#targets) {
       const isPart = paths !== key
       if (!keys.includes(key) || (isPart && !this.#open.has(key))) continue
-      // Once the streams carry tombstones, those that one side has collected are no difference.
+      // Later repairs ignore tombstones: the streams carry them, and nodes collect them at different times.
       const scope: DigestScope = this.#open.has(key) ? 'all' : 'live'
       const shared = { key: paths, index, scope }
       this.#active.add(key)

@@ -9,7 +9,7 @@ interface Waiting {
   readonly reject: (error: SkerryError) => void
 }
 
-/** The questions of a repair that wait for their answers. */
+/** Matches the responses of a repair to its pending requests. */
 export class Requests {
   readonly #send: (message: Message) => unknown
   readonly #waiting = new Map<number, Waiting>()
@@ -19,7 +19,7 @@ export class Requests {
     this.#send = send
   }
 
-  /** Sends a question under a fresh id; resolves to the answer of that kind. */
+  /** Sends a request with a new id; resolves to the response. */
   ask<K extends Answer['kind']>(
     kind: K,
     question: (id: number) => Message,
@@ -31,7 +31,7 @@ export class Requests {
     })
   }
 
-  /** @throws SKERRY_LINK_PROTOCOL if nobody asked */
+  /** @throws SKERRY_LINK_PROTOCOL if no such request is pending */
   answered(answer: Answer): void {
     const waiting = this.#waiting.get(answer.id)
     if (waiting?.kind !== answer.kind)
@@ -40,7 +40,7 @@ export class Requests {
     waiting.resolve(answer as never)
   }
 
-  /** Rejects every question that still waits. */
+  /** Rejects all pending requests. */
   close(error: SkerryError): void {
     for (const { reject } of this.#waiting.values()) reject(error)
     this.#waiting.clear()

@@ -13,7 +13,7 @@ import type { Applied, RolloutState } from '../../core/rollout.ts'
 
 export function versionOf(entry: Entry, hash: Hash): SettingVersion {
   const stamp = String(stampOf(entry))
-  // A merge of members may change the data and keep the time.
+  // The id covers the data too, since a merge of members may change the data but not the stamp.
   return { id: hash(`${stamp} ${entry.data}`).slice(0, 16), name: labelOf(entry) ?? stamp }
 }
 
@@ -23,7 +23,7 @@ function labelOf({ data }: Entry): string | undefined {
   return oneLine(String(JSON.parse(member)), MAX_VERSION_CHARACTERS)
 }
 
-/** The version that a program means. Any but the present one gets no id, and so never counts as applied. */
+/** Resolves the version in a program's report. Only the current version gets an id, so no other counts as applied. */
 export function namedVersion(entry: Entry, { version }: Applied, hash: Hash): SettingVersion {
   const present = versionOf(entry, hash)
   const name = String(version ?? present.name)
@@ -46,7 +46,10 @@ export function assertApplied(given: unknown): asserts given is Applied {
   )
 }
 
-/** The receipt after a report. A repeated report keeps its time, and a refusal keeps the version before it. */
+/**
+ * Applies a program's report to a receipt. A repeated report keeps its first time, and a refusal keeps the earlier
+ * applied version.
+ */
 export function amended(
   { path, applied }: Receipt,
   version: SettingVersion,
@@ -62,7 +65,7 @@ export function amended(
   return { path, applied: { ...version, sinceMs: isSame ? applied.sinceMs : nowMs, inUse } }
 }
 
-/** The word of a receipt on a version; undefined if it speaks of others only. */
+/** The state of a version according to a receipt; undefined if the receipt is about other versions. */
 export function stateOf(
   receipt: Receipt | undefined,
   { id }: SettingVersion,
@@ -72,7 +75,10 @@ export function stateOf(
   return receipt.applied.inUse ? 'in use' : 'applied'
 }
 
-/** Reads a report from valid JSON. A time as its version keeps all its digits. @throws SKERRY_REQUEST_INVALID */
+/**
+ * Parses a program's report. A stamp as `version` is kept as text, since it exceeds a safe integer.
+ * @throws SKERRY_REQUEST_INVALID
+ */
 export function readApplied(json: string): Applied {
   scanData(json)
   const report: unknown = JSON.parse(json)

@@ -4,7 +4,7 @@ import { readReceipts, type Receipt, receiptTuples } from '../protocol/receipt-c
 
 const NOTES = 'applied/'
 
-/** The receipts of this node and of its peers, durably. */
+/** The durable record of the receipts of this node and its peers. */
 export class Receipts {
   readonly #store: Store
   readonly #byNode = new Map<string, readonly Receipt[]>()
@@ -13,7 +13,7 @@ export class Receipts {
     this.#store = store
   }
 
-  /** Reads them from the store, and drops those of nodes that are gone. */
+  /** Loads the receipts, and deletes those of unknown or forgotten nodes. */
   async load(isKnown: (nodeId: string) => boolean): Promise<void> {
     for (const { name, value } of await this.#store.notes(NOTES)) {
       const nodeId = name.slice(NOTES.length)
@@ -35,7 +35,7 @@ export class Receipts {
     return new Set([...this.#byNode.values()].flat().map(({ path }) => path))
   }
 
-  /** Replaces all receipts of a node; false if they are the same. */
+  /** Replaces all receipts of a node; false if nothing changed. */
   async replace(nodeId: string, receipts: readonly Receipt[]): Promise<boolean> {
     if (JSON.stringify(receipts) === JSON.stringify(this.of(nodeId))) return false
     await this.#store.saveNotes([{ name: NOTES + nodeId, value: pack(receiptTuples(receipts)) }])

@@ -22,10 +22,13 @@ import { amended, assertApplied, namedVersion, stateOf, versionOf } from './rece
 import { Receipts } from './receipts.ts'
 import { Trials } from './trials.ts'
 
-/** The age up to which a version is being rolled out, so that questions about it are worth any number of probes. */
+/** Age up to which a version counts as being rolled out. Probes for such a version ignore the budget. */
 const FRESH_VERSION_NS = 3_600_000n * NS_PER_MS
 
-/** The versions of settings that programs have applied. A node tells only its own, to its leaders and peers. */
+/**
+ * Tracks which node has applied which version of a setting. A node sends only its own receipts, and none to its
+ * followers.
+ */
 export class Rollouts {
   readonly #context: SyncContext
   readonly #fleet: Fleet
@@ -52,7 +55,7 @@ export class Rollouts {
   })
 
   /**
-   * Keeps the word of a program on this node durably, and passes it on.
+   * Saves a local program's report on a setting, and sends it to the peers.
    * @throws SKERRY_NOT_FOUND, SKERRY_REQUEST_INVALID
    */
   async report(path: string, report: Applied): Promise<void> {
@@ -75,7 +78,10 @@ export class Rollouts {
     )
   }
 
-  /** Tells a new link all receipts, even if there are none: the peer may remember those of a lost disk. */
+  /**
+   * Sends all receipts on a new link. An empty list is sent too, since the peer may have receipts from before a disk
+   * loss here.
+   */
   async opened(link: Link): Promise<void> {
     await this.#load()
     this.#sendReceipts(link)
@@ -86,7 +92,7 @@ export class Rollouts {
   }
 
   /**
-   * Gives JSON text to some nodes first, and to all once these have applied it.
+   * Starts a trial: the named nodes get the data first, and all nodes get it once those have applied it.
    * @throws SKERRY_NOT_FOUND, SKERRY_REQUEST_INVALID
    */
   beginTrial(path: string, data: string, nodes: readonly string[]): Promise<void> {
@@ -197,7 +203,10 @@ export class Rollouts {
       .some(({ key, position }) => position >= seq && matches(key, entry.path))
   }
 
-  /** Peers that get the path from this node, except its leaders. For the app: those that serve one. */
+  /**
+   * Lists the peers that receive the path from this node, except its leader. For the app, lists the peers that serve
+   * one.
+   */
   #peersOf(path: string): string[] {
     const { known, admitted } = this.#context
     return known.all
@@ -250,7 +259,7 @@ export class Rollouts {
     link.wire.send({ kind: 'receipts', receipts })
   }
 
-  /** Makes one change at a time, and then looks whether it decides a trial. */
+  /** Runs changes one at a time. After each, checks whether a trial has passed or failed. */
   #enqueue(change: () => Promise<unknown>): Promise<void> {
     const done = this.#queue
       .then(this.#load)

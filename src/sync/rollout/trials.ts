@@ -16,8 +16,8 @@ interface Plan {
 }
 
 /**
- * Changes that go to some nodes first, each as an entry of its own. The plan is saved before these entries are written
- * and after they are deleted, so that a crash leaves none behind.
+ * Runs trials (canary rollouts): each chosen node gets the new data as a separate entry. The plan is saved before
+ * those entries are written and after they are deleted, so a crash leaves none behind.
  */
 export class Trials {
   readonly #store: Store
@@ -44,7 +44,7 @@ export class Trials {
     return this.#plans.get(path)?.trial
   }
 
-  /** Begins a trial in the place of a running one. */
+  /** Begins a trial, and takes back a running trial of the same setting. */
   async begin(setting: Entry, data: string, nodes: readonly string[]): Promise<void> {
     const { path } = setting
     await this.takeBack(path, 'another one began')
@@ -59,7 +59,7 @@ export class Trials {
     if (this.of(path)?.state === 'running') await this.#end(path, { state: 'taken back', reason })
   }
 
-  /** Ends the trials that the receipts decide. */
+  /** Ends each running trial that has passed or failed, according to the receipts. */
   async judge(): Promise<void> {
     for (const [path, plan] of this.#plans) {
       if (plan.trial.state === 'running') await this.#judge(path, plan)

@@ -14,7 +14,7 @@ export interface Arrival {
   readonly staleKeys: readonly (Staleness | undefined)[]
 }
 
-/** @param forgotten true if an operator has said that the peer won't come back */
+/** @param forgotten true if an operator has declared the peer gone */
 export function arrivalOf(
   store: Store,
   peer: Hello,

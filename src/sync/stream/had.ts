@@ -4,7 +4,10 @@ import type { Arrival } from './arrival.ts'
 import type { Hello } from '../protocol/messages.ts'
 import { isItsEpoch } from '../protocol/epochs.ts'
 
-/** A larger entry may never have reached a peer without support for parts, despite its acknowledgements. */
+/**
+ * Size up to which an acknowledged entry certainly reached the peer. A larger one may have been held back from an
+ * older release.
+ */
 const MAX_CERTAIN_CHARACTERS = 4 * 1024 * 1024
 
 /** Determines from a peer's checkpoints which local entries it had when the link began. */
@@ -35,7 +38,7 @@ export class HadEntries {
     })
   }
 
-  /** Indexes of the entries that the peer sent or acknowledged, with no data loss since; undefined if unknown. */
+  /** Indexes of the entries that the peer once had, since it sent or acknowledged them; undefined if unknown. */
   async places(found: readonly SequencedEntry[], key: string): Promise<number[] | undefined> {
     const named = this.#named[this.#keys.indexOf(key)]
     if (named === undefined || !this.#peer.features?.includes('had')) return undefined

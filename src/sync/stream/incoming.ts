@@ -9,9 +9,8 @@ import {
 import type { Changes } from '../protocol/messages.ts'
 
 /**
- * The stream of one peer's changes into this store. A checkpoint is written in the same atomic step
- * as the changes that it covers, so it never runs ahead of what is merged. A key under repair has no
- * checkpoint until the repair is done.
+ * Merges the stream of one peer's changes into this store. A checkpoint is written atomically with the changes that it
+ * covers, so it never runs ahead of the data. A key under repair has no checkpoint until the repair is done.
  */
 export class Incoming {
   readonly #store: Store
@@ -29,7 +28,10 @@ export class Incoming {
   #seen: number
   /** Entries that arrived while a merge is under way; the next merge takes them together. */
   #waiting: Entry[] = []
-  /** Finders of waiting paths that may undo a delete; evaluated late, since GC horizons may rise. */
+  /**
+   * Functions that find the waiting entries that may undo a delete. They run just before the merge, since GC horizons
+   * may rise until then.
+   */
   #doubted: (() => readonly string[])[] = []
   #merging: Promise<Merged | undefined> = Promise.resolve(undefined)
   #next: Promise<Merged | undefined> | undefined
@@ -71,8 +73,8 @@ export class Incoming {
   }
 
   /**
-   * Raises the peer's high watermark, and returns it for saving. It reveals a rollback of the peer that loses
-   * repaired entries, which no key's checkpoint covers and no stream sends back.
+   * Raises the peer's high watermark, and returns it for saving. The watermark reveals a peer's rollback that loses
+   * repaired entries. No checkpoint covers those entries, and no stream would send them back.
    */
   saw(seq: number): Checkpoint {
     this.#seen = Math.max(this.#seen, seq)
@@ -125,7 +127,7 @@ export class Incoming {
     return merged
   }
 
-  /** Resolves once all that arrived is merged, or could not be. */
+  /** Resolves once the merges of all received frames have finished or failed. */
   async settled(): Promise<void> {
     await Promise.allSettled([this.#next ?? this.#merging])
   }

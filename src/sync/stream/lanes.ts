@@ -2,20 +2,20 @@ import { sizeOf } from '../../core/entry.ts'
 import { matches } from '../../core/path.ts'
 import type { FeedPage, SequencedEntry, Store } from '../../store/store.ts'
 
-/** The most changes that one frame carries. */
+/** Limit on the changes in one frame. */
 export const MAX_FRAME_ENTRIES = 256
 
 /** Size at which a frame of changes is full, in characters of paths and data. */
 export const MAX_FRAME_CHARACTERS = 256 * 1024
 
-/** One frame's worth of a lane's changes, and the feed position scanned up to. */
+/** The changes of one lane for one frame, with the end of the scanned range. */
 export interface LanePage extends FeedPage {
   readonly lane: number
 }
 
 /**
- * A lane for each `first` key reads the feed ahead of the stream. Its frames don't move the stream's position, so a link
- * that breaks loses nothing; the stream skips their changes when it gets there.
+ * Priority lanes: for each `first` key, a cursor reads the feed ahead of the stream. Its frames don't move the
+ * stream's position, so a broken link loses nothing. The stream later skips the changes already sent.
  */
 export class Lanes {
   readonly #store: Store
@@ -55,13 +55,13 @@ export class Lanes {
     this.#acknowledged = this.#acknowledged.with(lane, upTo)
   }
 
-  /** True of a change beyond the stream's cursor that a lane has sent. */
+  /** True if a lane has already sent the change. */
   hasSent(change: SequencedEntry): boolean {
     const lane = this.#laneOf(change.entry.path)
     return lane >= 0 && change.seq <= this.#sent[lane]! && this.#mayOvertake(change)
   }
 
-  /** The furthest place that the peer has acknowledged in any lane. */
+  /** The highest sequence number that the peer has acknowledged in any lane. */
   get reached(): number {
     return Math.max(0, ...this.#acknowledged)
   }

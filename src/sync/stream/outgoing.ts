@@ -11,10 +11,13 @@ import type { Sharing } from '../protocol/sharing.ts'
 import { SendWindow } from '../protocol/window.ts'
 import { type LanePage, Lanes, MAX_FRAME_CHARACTERS, MAX_FRAME_ENTRIES } from './lanes.ts'
 
-/** A backlog of no more changes than this is not worth overtaking. */
+/** Backlog length, in changes, up to which the priority lanes are not used. */
 const SHORT_BACKLOG = 16
 
-/** The least window of a stream with `first` keys: their changes can't overtake frames on the way. */
+/**
+ * The minimum window of a stream with `first` keys. It is small, since urgent changes can't overtake frames already in
+ * flight.
+ */
 const LEAST_WINDOW_BYTES = 64 * 1024
 
 /** Limit on the paths queued for resending; the next repair covers the rest. */
@@ -47,16 +50,16 @@ interface SentFrame {
   readonly reached: number
   readonly complete: number
   readonly bytes: number
-  /** The frame's versions at paths with a postponed entry. */
+  /** The frame's versions that settle a postponed or skipped entry once acknowledged. */
   readonly outstanding: readonly PostponedVersion[]
   readonly ahead: LanePage | undefined
-  /** The time of sending, if the frame filled the window: only those tell the speed of the line. */
+  /** The send time, if the frame filled the window. Only such frames measure the bandwidth. */
   readonly filledMs: number | undefined
 }
 
 /**
- * The stream of this store's changes to one peer: catching up and live are the same loop, woken by
- * commits and by acknowledgements. At most a window of bytes travels unacknowledged.
+ * Streams this store's changes to one peer. One loop sends the backlog and live changes; commits and acknowledgements
+ * wake it. A window limits the unacknowledged bytes.
  */
 export class Outgoing {
   readonly #store: Store
@@ -77,8 +80,8 @@ export class Outgoing {
   /** Paths to resend, since the peer no longer has their newest version. */
   readonly #resends = new Set<string>()
   /**
-   * The last position at which the reader caught up with the feed. Only there is every path's newest change covered,
-   * since a page omits changes superseded by later ones.
+   * The last position at which the cursor was at the end of the feed. Only such a position covers every path, since
+   * the feed omits superseded changes.
    */
   #complete: number
   /** The value of `#complete` at the last frame sent. */
@@ -96,7 +99,7 @@ export class Outgoing {
   #isSending = false
   #closed = false
 
-  /** @param floors where the stream of each shared key begins; the lowest is its start */
+  /** @param floors the start position of each shared key; the stream starts at the lowest */
   constructor(store: Store, link: OutgoingLink, floors: readonly number[], window: number) {
     this.#store = store
     this.#link = link
@@ -112,7 +115,7 @@ export class Outgoing {
     this.#completeAcked = this.#complete
   }
 
-  /** The stream's first position, if read before anything is sent. */
+  /** The stream's first position. Valid only until the first frame is sent. */
   get start(): number {
     return this.#sent
   }
@@ -122,7 +125,7 @@ export class Outgoing {
     return Math.max(this.#reachedAcked, this.#lanes.reached)
   }
 
-  /** Sends what there is to send. Called after each commit. */
+  /** Starts the send loop unless it is running. Called after each commit. */
   wake(): void {
     if (this.#isSending || this.#closed) return
     this.#sendLoop().catch((error: unknown) => this.#link.failed(error))
@@ -273,7 +276,7 @@ export class Outgoing {
     return isDue && carrier.fits(entry) && !carrier.isLarge(entry)
   }
 
-  /** Sends a frame of the first keys ahead of the stream; false if it is the stream's turn. */
+  /** Sends a frame of `first` keys ahead of the stream; false if the stream should continue instead. */
   async #sendAhead(): Promise<boolean> {
     const page = await this.#lanes.next(this.#cursor)
     if (!this.#hasWork()) return true
@@ -321,7 +324,7 @@ export class Outgoing {
         const placed = await this.#store.placed(path)
         if (placed?.seq === seq) await this.#sendPostponed(placed)
         if (this.#closed) return
-        // A newer version is on its way through the feed.
+        // If the version was superseded, the stream will reach the newer one in the feed.
         this.#postponed.drop(path, seq)
       }
     } finally {

@@ -1,6 +1,6 @@
 import type { SequencedEntry } from '../../store/store.ts'
 
-/** A version, by its path and its number in the feed. */
+/** A version, identified by its path and sequence number. */
 export interface PostponedVersion {
   readonly path: string
   readonly seq: number
@@ -12,13 +12,13 @@ const MAX_POSTPONED = 1000
 const NOTHING: ReadonlyMap<string, number> = new Map()
 
 /**
- * Large entries postponed by a stream. They are sent in parts while later changes overtake them. The stream's
- * position stays until they are sent, so a broken link loses none.
+ * Large entries postponed by a stream. They are sent in parts while later changes overtake them. The stream's position
+ * does not advance until they are sent, so a broken link loses none.
  */
 export class PostponedEntries {
-  /** Paths whose large version is yet to be sent, each with its number. */
+  /** Sequence numbers of the unsent large versions, by path. */
   readonly #due = new Map<string, number>()
-  /** Paths whose version the peer has yet to acknowledge, sent or not. */
+  /** Sequence numbers of the postponed or skipped versions that are unacknowledged, by path. */
   readonly #unacknowledged = new Map<string, number>()
 
   /** True if the stream's position may move. */

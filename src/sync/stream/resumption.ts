@@ -1,6 +1,6 @@
 import type { Staleness } from '../tombstones/stale-peer.ts'
 
-/** The facts about a peer for one shared key as a link with it begins. Numbers are places in this store's feed. */
+/** A peer's state for one shared key at the start of a link. All numbers are sequence numbers of this store's feed. */
 export interface ResumptionFacts {
   /** The peer's checkpoint in this store's feed; undefined if it has none in this history. */
   readonly named: number | undefined
@@ -10,7 +10,7 @@ export interface ResumptionFacts {
   readonly acknowledged: number | undefined
   /** The peer's epoch at that acknowledgement. */
   readonly acknowledgedIn: 'present' | 'former' | undefined
-  /** The peer's epoch in this store's checkpoint; undefined if it is none of the peer's. */
+  /** The epoch of this store's checkpoint in the peer's feed; undefined if the peer does not list that epoch. */
   readonly mergedOf: 'present' | 'former' | undefined
   /** The highest sequence number of a collected tombstone. */
   readonly collected: number
@@ -26,7 +26,7 @@ export interface Resumption {
   readonly resumes: boolean
 }
 
-/** Decides whether a peer may lack deletes that this store has forgotten, and whether the stream can go on. */
+/** Decides whether a peer is stale, and whether the stream can resume without a repair. */
 export function judgeResumption(facts: ResumptionFacts): Resumption {
   const staleness = judgeStaleness(facts)
   // A peer in an unseen epoch may have lost its own writes, which are never streamed back. A stale peer lacks

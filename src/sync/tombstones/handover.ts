@@ -19,7 +19,7 @@ export class Handover {
   #sentHorizons: bigint[] = []
   /** The store's horizons at the last check. */
   #lastChecked: readonly Horizon[] = []
-  /** For each shared key the horizon of the peer. */
+  /** The peer's GC horizon for each shared key. */
   #peerHorizons: bigint[] = []
 
   constructor(store: Store, keys: readonly string[]) {
@@ -54,7 +54,7 @@ export class Handover {
     this.doubted.begin(this.#keys[key]!)
   }
 
-  /** Returns the peer's horizon for adoption, and keeps it from being sent back. */
+  /** Returns the peer's GC horizon for adoption, and prevents sending the same horizon back. */
   take(key: string): bigint {
     const place = this.#keys.indexOf(key)
     const stamp = this.#peerHorizons[place] ?? 0n
@@ -63,8 +63,8 @@ export class Handover {
   }
 
   /**
-   * Returns the raised horizons to send, where the peer may lack collected tombstones. It counts as stale until it
-   * adopts them.
+   * Returns the raised GC horizons of the keys for which the peer may lack collected tombstones. The peer counts as
+   * stale until it adopts them.
    * @param has returns the peer's position for a key; undefined until the key is repaired
    */
   due(has: (key: string) => number | undefined): RaisedHorizon[] {

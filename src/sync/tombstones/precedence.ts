@@ -15,7 +15,7 @@ export type Ruling =
 /** The peer that offers the entry. */
 export interface OfferingPeer {
   readonly nodeId: string
-  /** True if it is this node's leader. */
+  /** True if the peer is this node's leader. */
   readonly leads: boolean
   readonly staleness: Staleness
   /** True if this node once had the entry; undefined if unknown. */
@@ -23,8 +23,8 @@ export interface OfferingPeer {
 }
 
 /**
- * Rules on the old entries of a stale peer. Under `leaderWins` keys, an entry that the leader once had counts as
- * deleted, and one that it never had counts as new. Under other keys an operator decides.
+ * Decides on the old entries of a stale peer. Under `leaderWins` keys, an entry counts as deleted if the leader once
+ * had it, and otherwise as new. Under other keys an operator decides.
  */
 export class Precedence {
   readonly #keys: readonly string[]

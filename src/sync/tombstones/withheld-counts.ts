@@ -38,7 +38,7 @@ export class WithheldCounts {
     return this.#store.withheldCount === 0 ? NOTHING : (this.#peers.get(peer) ?? NOTHING)
   }
 
-  /** Counts anew if that may make a difference. */
+  /** Recounts if the total has changed, or the last count is old. */
   async refresh(): Promise<void> {
     const { withheldCount } = this.#store
     const isOld = this.#env.monotonicMs() - this.#countedAtMs >= RECOUNT_MS

@@ -9,20 +9,19 @@ import { type Secret, sharedSecret } from './secrets.ts'
 
 const NONCE_BYTES = 32
 
-/** The most frames that wait until both offers are there: a link says hello, and now and then pings. */
+/** Limit on the frames queued until the keys are agreed. Until then a link sends only its hello and pings. */
 const MAX_WAITING = 16
 
-/** The most secrets that an offer names. */
+/** Limit on the secret ids in an offer. */
 const MAX_OFFERED = 16
 
 /**
- * A channel whose frames are sealed with keys that only nodes with the cluster secret can derive. Each side
- * begins with an offer: a fresh nonce and the ids of its secrets. The keys come from the first secret of the
- * dialer that both have, and from both nonces; so a recorded link can't be played again, and whoever stands between
- * sees lengths and nothing else.
+ * Encrypts and authenticates a channel's frames with keys derived from the cluster secret. Each side first sends an
+ * offer: a fresh nonce and the ids of its secrets. The keys depend on the dialer's first common secret and on both
+ * nonces, so a recorded link can't be replayed. An eavesdropper sees only the lengths of frames.
  *
- * After: the pre-shared-key mode of TLS 1.3 without forward secrecy (RFC 8446 §2.2), ChaCha20-Poly1305
- * (RFC 8439), HKDF (RFC 5869).
+ * After: the pre-shared-key mode of TLS 1.3 without forward secrecy (RFC 8446 §2.2), ChaCha20-Poly1305 (RFC 8439),
+ * HKDF (RFC 5869).
  */
 export class SealedChannel implements Channel {
   readonly #channel: Channel

@@ -10,7 +10,7 @@ const CIPHER_NONCE_BYTES = 12
 const COUNT_BYTES = 8
 const TAG_BYTES = 16
 
-/** Seals frames that go one way. */
+/** Encrypts the frames of one direction of a link. */
 export class Seal {
   readonly #key: Uint8Array
   #count = 0
@@ -36,7 +36,7 @@ export class Opener {
   }
 
   /**
-   * @returns undefined for a frame that came before
+   * @returns undefined for a replayed frame
    * @throws SKERRY_LINK_UNTRUSTED if it was not sealed with this key
    */
   open(frame: Uint8Array): Uint8Array | undefined {
@@ -58,7 +58,7 @@ export class Opener {
   }
 }
 
-/** The keys of one link: what the dialer sends is sealed with the first one, the rest with the second. */
+/** Derives the two keys of a link, one for each sending side. */
 export function linkKeys(secret: Uint8Array, dialerNonce: Uint8Array, acceptorNonce: Uint8Array) {
   const salt = concatBytes(dialerNonce, acceptorNonce)
   const derive = (purpose: string): Uint8Array =>

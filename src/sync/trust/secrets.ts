@@ -22,8 +22,8 @@ const KEY_BYTES = 32
 const ID_BYTES = 8
 
 /**
- * Reads the secrets of a file: one a line, the preferred one first; empty lines and those that begin with `#`
- * don't count.
+ * Parses a file of secrets: one per line, the preferred one first. Empty lines and lines starting with `#` are
+ * ignored.
  * @throws TypeError if there is none, too many, or one that is too short
  */
 export function readSecrets(text: string): Secret[] {
@@ -50,7 +50,7 @@ function secretOf(text: string): Secret {
 }
 
 /**
- * The first of the dialer's secrets that the other side has too.
+ * Picks the dialer's first secret that both sides have.
  * @throws SKERRY_LINK_UNTRUSTED if they have none in common
  */
 export function sharedSecret(own: readonly Secret[], dialers: readonly string[]): Secret {
