@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
+import { MAX_MEMBERS_BYTES, membersFault } from '../../src/core/members/entries.ts'
 import type { WriteRequest } from '../../src/state/writes/writing.ts'
-import { meet, PATH, type Shop, Till, twoShops } from './shop.ts'
+import { meet, PATH, type Shop, shop, Till, twoShops } from './shop.ts'
 
 const SALE = '{"left":-1}'
 const TOO_COMPLEX = { code: 'SKERRY_DATA_TOO_COMPLEX' }
@@ -43,6 +44,46 @@ test('a counted entry refuses its 1,025th changed member, and loses no addition'
   await expect(a.patch(SALE)).rejects.toMatchObject(TOO_COMPLEX)
   await a.add('{"m0":1}')
   expect(JSON.parse((await meet(a, b))!)).toMatchObject({ m0: 7 })
+})
+
+test('a counted entry refuses a patch of more than 1,024 members, which would be a whole write', async () => {
+  const { a } = await twoShops('{}')
+  await a.patch(wide(1025))
+  await a.add(SALE)
+  await expect(a.patch(wide(1025, '2')).then(() => 'written')).rejects.toMatchObject(TOO_COMPLEX)
+})
+
+test('a merge keeps the additions to more than 1,024 members, and those that are still on their way', async () => {
+  const { a, b, env } = await twoShops('{}')
+  const late = await shop('late', env)
+  await late.take(await a.entry())
+  await late.add(SALE)
+  env.advance(1000)
+  await Promise.all([a.add(wide(1024)), b.add(SALE)])
+  await meet(a, b)
+  await a.add(SALE)
+  expect(JSON.parse((await meet(a, late))!)).toMatchObject({ m1023: 1, left: -3 })
+})
+
+test('a full record refuses additions until its numbers are set, and keeps those made apart', async () => {
+  const { a, b, env } = await twoShops('{}')
+  const amount = `1.${'0'.repeat(29)}1`
+  const fill = async (at: Shop): Promise<number> => {
+    for (let added = 1; ; added++) {
+      env.advance(60_000)
+      if ((await at.add(wide(1000, amount))).members!.length > MAX_MEMBERS_BYTES) return added
+    }
+  }
+  const added = (await fill(a)) + (await fill(b))
+  await expect(a.add('{"m0":1}')).rejects.toMatchObject(TOO_COMPLEX)
+  const sale = { kind: 'add', data: '{"m0":1}', stamp: env.now() } as const
+  expect(await new Till().deliver(a, [sale])).toMatchObject([TOO_COMPLEX])
+  expect(JSON.parse((await meet(a, b))!)).toMatchObject({ m0: added })
+  expect((await a.entry()).members).toBeDefined()
+  expect(membersFault(await a.entry())).toBeUndefined()
+  env.advance(1000)
+  await a.patch(wide(1000, '0'))
+  expect(JSON.parse((await a.add('{"m0":1}')).data!)).toMatchObject({ m0: 1 })
 })
 
 test('a shop that is cut off and adds to many members erases no addition of another', async () => {

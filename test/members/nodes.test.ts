@@ -1,63 +1,21 @@
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, test } from 'vitest'
 import {
   type Conflict,
   type Filter,
   restoreBackup,
   type Server,
-  type ServerOptions,
   writeBackup,
 } from '../../src/index.ts'
 import { State } from '../../src/state/state.ts'
-import { Cutter } from '../browser/cutter.ts'
 import { GoPeer } from '../pivot/go-peer.ts'
+import { RELEASES } from '../released/builds.ts'
 import { directory } from '../server/directory.ts'
 import { runningNode } from '../server/running.ts'
 import { Loop, type LoopNode, loopNode, put } from '../sync/loop.ts'
+import { after, cutOff, inStep, LAMP, merge, released, SALE } from './fleet.ts'
 import { PATH } from './shop.ts'
-import { RELEASES, releasedBuild } from '../released/builds.ts'
-
-const LAMP = { price: 20, shelf: 'A1', left: 1 }
-const SALE = { left: -1 }
-const merge = ['stock/*']
 
 const sell = (node: LoopNode) => new State(node).patch(PATH, '{"left":-1}', { form: 'add' })
-
-async function released(name: (typeof RELEASES)[number], options: ServerOptions): Promise<Server> {
-  const release = await releasedBuild(name)
-  const server = await release.createServer({ port: 0, memory: true, ...options })
-  onTestFinished(() => server.close())
-  await server.listen()
-  return server
-}
-
-/** Waits until all nodes show the data, in one version. */
-async function inStep(nodes: readonly Server[], data: object): Promise<void> {
-  const shown = async () => {
-    const entries = await Promise.all(nodes.map(({ state }) => state.get(PATH)))
-    return [
-      new Set(entries.map((entry) => entry?.version)).size,
-      ...entries.map((entry) => entry?.data),
-    ]
-  }
-  await expect.poll(shown).toEqual([1, ...nodes.map(() => data)])
-}
-
-/** Two shops that have the lamp of their office, and are cut off from it. */
-async function cutOff(office: Server, options: ServerOptions = {}, lamp: object = LAMP) {
-  const cutter = await Cutter.open(Number(new URL(office.url).port))
-  const shop = (id: string) =>
-    runningNode({ id, merge, leader: `http://${cutter.host}`, ...options })
-  const [north, south] = [await shop('north'), await shop('south')]
-  await office.state.set(PATH, lamp)
-  await inStep([north, south], lamp)
-  for (const each of [north, south]) {
-    await expect
-      .poll(() => each.status().sync.links[0])
-      .toMatchObject({ open: true, unrepaired: [] })
-  }
-  cutter.cut()
-  return { north, south, cutter }
-}
 
 test('edits and sales of two shops all stand, and history and status tell of them', async () => {
   const office = await runningNode({ id: 'office', history: { 'stock/*': 10 } })
@@ -199,6 +157,24 @@ test('a node that is restored from its backup counts on, and gets back what it a
   })
 })
 
+test.each([
+  ['erases a sale that it has not seen, and the seller reports that', false, 1, [['left']]],
+  ['merges once something was added to the entry, even 0', true, 0, []],
+])('a patch by a node without merge %s', async (_, isMarked, left, lost) => {
+  const conflicts: Conflict[] = []
+  const office = await runningNode()
+  const west = await runningNode({ leader: office.url, onConflict: (one) => conflicts.push(one) })
+  const { north, cutter } = await cutOff(office, { merge: [] })
+  await inStep([west], LAMP)
+  if (isMarked) await north.state.add(PATH, { left: 0 })
+  await after(await west.state.add(PATH, SALE), north)
+  await expect.poll(() => west.store.wasAcknowledged(PATH, west.store.seq)).toBe(true)
+  await north.state.patch(PATH, { price: 25 })
+  cutter.mend()
+  await inStep([office, north, west], { ...LAMP, price: 25, left })
+  await expect.poll(() => conflicts.map(({ members }) => members)).toEqual(lost)
+})
+
 test('nodes of earlier releases and a Go node get the merged data, and take no sale away', async () => {
   const office = await runningNode({ keys: merge, merge })
   const old = await Promise.all(RELEASES.map((name) => released(name, { leader: office.url })))
@@ -221,18 +197,4 @@ test('nodes of earlier releases and a Go node get the merged data, and take no s
   }
   const roots = await Promise.all(all.map(async ({ store }) => (await store.digest('**')).root()))
   expect(new Set(roots).size).toBe(1)
-})
-
-test.each(RELEASES)('under a leader of release %s the later version stands whole', async (name) => {
-  const office = await released(name, {})
-  const { north, south, cutter } = await cutOff(office)
-  const { updated } = await north.state.patch(PATH, { price: 25 })
-  await expect.poll(() => south.store.time() > updated).toBe(true)
-  await south.state.add(PATH, { left: 10 })
-  cutter.mend()
-  for (const [sold, shop] of [north, south, north].entries()) {
-    await inStep([office, north, south], { ...LAMP, left: 11 - sold })
-    await shop.state.add(PATH, SALE)
-  }
-  await inStep([office, north, south], { ...LAMP, left: 8 })
 })

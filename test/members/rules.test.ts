@@ -183,16 +183,76 @@ test('tallies of writers that have gone are summed up, and a shop that is away f
     await Promise.all([sell(a), sell(b)])
     if (day % 80 === 1) await meet(a, b)
   }
-  expect(await meet(a, b)).toBe('{"left":600}')
+  await meet(a, b)
+  await sell(a)
+  expect(await meet(a, b)).toBe('{"left":599}')
   expect(versionIn(await a.entry()).members.get('left')!.tallies.size).toBeLessThan(110)
 })
 
-test('with too many changed members the entry keeps its data and drops their record', async () => {
+/** Sells once a day, each time with a new tally, as a node does that restarts while it is cut off. */
+async function sellDaily(at: Shop, env: VirtualEnv, days: number, each?: () => Promise<unknown>) {
+  for (let day = 0; day < days; day++) {
+    env.advance(24 * HOUR_MS)
+    await at.store.renewEpoch()
+    await sell(at)
+    await each?.()
+  }
+}
+
+test('a shop that is cut off for 200 days sums nothing up, and erases no sale of the others', async () => {
+  const { a, b, env } = await twoShops('{"left":1000}')
+  await sell(b)
+  await sellDaily(a, env, 200)
+  expect(await meet(a, b)).toBe('{"left":799}')
+})
+
+test('a sale that arrives after its time was summed up is reported as a conflict of its member', async () => {
+  const { a, b, env } = await twoShops('{"left":1000}')
+  const office = await shop('office', env)
+  const conflicts: unknown[] = []
+  await sell(b)
+  await sellDaily(a, env, 200, async () => {
+    conflicts.push(...(await office.take(await a.entry())).contests)
+    await a.take(await office.add('{"left":0}'))
+  })
+  expect(conflicts).toEqual([])
+  const { contests } = await b.take(await a.entry())
+  expect(contests).toMatchObject([{ members: ['left'], loser: { data: '{"left":999}' } }])
+  expect(await meet(a, b)).toBe('{"left":800}')
+})
+
+test.each([
+  ['{"price":25,"shelf":"A1","left":10}', [['left']]],
+  ['{"price":25,"shelf":"A1","left":9}', []],
+  ['{"price":25,"shelf":"A1","left":50}', []],
+  [LAMP, []],
+])('a sale that the whole write %s replaces is a certain conflict of %j', async (data, lost) => {
+  const { a, b, env } = await twoShops(LAMP)
+  await sell(a)
+  env.advance(1000)
+  const { contests } = await a.take(await b.set(data))
+  expect(contests.filter(({ isCertain }) => isCertain).map(({ members }) => members)).toEqual(lost)
+})
+
+test('a flat copy that is added to counts as a whole write of its time', async () => {
+  const { a, b, env } = await twoShops(LAMP)
+  const upgraded = await shop('upgraded', env)
+  await sell(b)
+  env.advance(1000)
+  const { path, created, updated, origin, data } = await a.add('{"left":5}')
+  await upgraded.take({ path, created, updated, origin, data })
+  env.advance(1000)
+  await upgraded.add('{"left":100}')
+  const { contests } = await b.take(await upgraded.entry())
+  expect([b.data(), contests.length]).toEqual([lamp({ left: 115 }), 1])
+})
+
+test('with too many changed members an entry without counts keeps its data and drops their record', async () => {
   const { a, b } = await twoShops('{}')
   const many = Object.fromEntries(
     Array.from({ length: MAX_CHANGED_MEMBERS }, (_, i) => [`m${i}`, i]),
   )
-  await Promise.all([a.patch(JSON.stringify(many)), sell(b)])
+  await Promise.all([a.patch(JSON.stringify(many)), b.patch(SALE)])
   expect(JSON.parse((await meet(a, b))!)).toEqual({ ...many, left: -1 })
   expect((await a.entry()).members).toBeUndefined()
 })

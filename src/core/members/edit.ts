@@ -6,6 +6,7 @@ import {
   extended,
   lastStamp,
   periodStart,
+  STEPS_CUT_OFF,
   sumOf,
   type Tally,
   tallyKey,
@@ -89,8 +90,11 @@ export function edited(held: Version, changes: Changes, editor: Editor): Version
     const member = held.members.get(name) ?? UNCHANGED
     if (typeof change === 'bigint') {
       const before = member.tallies.get(tallyKey(editor))
-      const tally = extended(before, [editor.stamp, change], editor.steps(name))
-      members.set(name, { assignment: settlement(held, name), tallies: talliesOf(editor, tally) })
+      const steps = editor.steps(name)
+      const tallies = talliesOf(editor, extended(before, [editor.stamp, change], steps))
+      // A writer that is cut off lacks the additions of the others, and its sum would replace them.
+      const assignment = steps === STEPS_CUT_OFF ? undefined : settlement(held, name)
+      members.set(name, { assignment, tallies })
     } else {
       members.set(name, { ...UNCHANGED, assignment: assigned(member, change, editor) })
     }
@@ -116,16 +120,32 @@ function talliesOf(
 }
 
 /** Compacts old additions into an assignment, dropping the tallies of inactive writers. Undefined if not due. */
-function settlement({ whole, members }: Version, name: string): Assignment | undefined {
-  const { assignment, tallies } = members.get(name) ?? UNCHANGED
+function settlement(version: Version, name: string): Assignment | undefined {
+  const { tallies } = version.members.get(name) ?? UNCHANGED
   if (tallies.size <= MAX_UNSETTLED_TALLIES) return undefined
   const lasts = Array.from(tallies.values(), lastStamp).sort(compare)
   // The age is judged by many writers, since a few clocks may be wrong.
   const stamp = periodStart(lasts.at(-MAX_UNSETTLED_TALLIES / 2)! - SETTLED_AFTER_NS) - 1n
   if (lasts[0]! > stamp) return undefined
+  return { stamp, author: { origin: '' }, text: sumUpTo(version, name, stamp), knew: stamp }
+}
+
+/** True for a sum of old additions, which has no author. */
+export function isSettlement({ author }: Assignment): boolean {
+  return author.origin === ''
+}
+
+/** The value of a changed member with its additions up to `stamp`; undefined if it has none so old. */
+export function sumUpTo(
+  { whole, members }: Version,
+  name: string,
+  stamp: bigint,
+): string | undefined {
+  const { assignment, tallies } = members.get(name)!
   const old = [...tallies.values()].flatMap(({ steps }) => steps.filter(([at]) => at <= stamp))
+  if (old.length === 0) return undefined
   const start = assignment === undefined ? valuesOf(whole.text).get(name) : assignment.text
-  return { stamp, author: { origin: '' }, text: plus(start, sumOf(old)), knew: stamp }
+  return plus(start, sumOf(old))
 }
 
 /** Takes in the additions that a client has delivered to other nodes, so that its next one extends all of them. */

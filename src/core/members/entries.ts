@@ -3,15 +3,18 @@ import { crc32 } from '../crc32.ts'
 import { compareVersions, type Entry, type Hash, sizeOf, stampOf } from '../entry.ts'
 import { messageOf } from '../errors.ts'
 import { packMembers, unpackMembers } from './codec.ts'
-import { dataOf, join, lastWrite, type Member, type Version } from './version.ts'
+import { dataOf, isCounted, join, lastWrite, type Member, type Version } from './version.ts'
 
 // An entry with members is an ordinary version too: it has the data that readers see, a stamp above all that went into
 // it, and an origin made of the checksum of its members. So digests, ETags and peers that know only whole versions need
 // no rule of their own. Such a peer drops the members; the origin tells its flat copy from a whole write.
 
-/** The most changed members of an entry, and the most bytes of their record. Beyond either it becomes a flat copy. */
+/** Limits on the record of changed members. Beyond them a counted entry refuses writes, and another drops the record. */
 export const MAX_CHANGED_MEMBERS = 1024
-const MAX_MEMBERS_BYTES = 256 * 1024
+export const MAX_MEMBERS_BYTES = 256 * 1024
+
+/** The largest record of a counted entry. The margin is for merges, which can't be refused. */
+const MAX_COUNTED_BYTES = 4 * MAX_MEMBERS_BYTES
 
 const MERGED_ORIGIN = /^merged\.[0-9a-z]{6}$/
 
@@ -64,7 +67,9 @@ function unpacksAlike(a: Entry, b: Entry): boolean {
  */
 export function mergedEntry(path: string, version: Version, stamp: bigint): Entry {
   const members = packMembers(version, stamp)
-  const fits = version.members.size <= MAX_CHANGED_MEMBERS && members.length <= MAX_MEMBERS_BYTES
+  const fits = isCounted(version)
+    ? members.length <= MAX_COUNTED_BYTES
+    : version.members.size <= MAX_CHANGED_MEMBERS && members.length <= MAX_MEMBERS_BYTES
   const entry = {
     path,
     created: version.whole.created,
@@ -135,7 +140,7 @@ export function stampOrigin(entry: Entry): string {
 /** Validates the member metadata of a peer's entry with valid data. Returns the reason if it is invalid. */
 export function membersFault(entry: Entry): string | undefined {
   if (entry.members === undefined) return undefined
-  if (entry.members.length > MAX_MEMBERS_BYTES) return 'its members are too large'
+  if (entry.members.length > MAX_COUNTED_BYTES) return 'its members are too large'
   try {
     const version = versionIn(entry)
     return dataOf(version) === entry.data ? undefined : 'its members do not add up to its data'

@@ -1,7 +1,8 @@
 import type { Entry } from '../entry.ts'
-import { isSame } from './edit.ts'
+import { isSame, isSettlement, sumUpTo } from './edit.ts'
 import { isMergedOrigin, versionIn } from './entries.ts'
-import { compareWholes, lastWrite, valuesOf } from './version.ts'
+import type { Signature } from './tally.ts'
+import { compareWholes, lastWrite, type Member, valuesOf, type Version } from './version.ts'
 
 /** The part of a version that was overwritten in a merge. */
 export interface Loss {
@@ -34,4 +35,57 @@ export function lossOf(entry: Entry, result: Entry): Loss | undefined {
     if (!isSame(text, lost.text)) members.push(name)
   }
   return members.length > 0 ? { members } : undefined
+}
+
+/** The members of `entry` that lost in a merge, if a change that the node had accepted is among them. */
+export function ownLossOf(
+  nodeId: string,
+  entry: Entry,
+  result: Entry,
+): readonly string[] | undefined {
+  if (entry.members === undefined || entry === result) return undefined
+  const [before, after] = [versionIn(entry), versionIn(result)]
+  const isOwn = ({ origin, via = origin }: Signature): boolean => via === nodeId
+  const lost = lossOf(entry, result)?.members ?? []
+  const isOwnValue = (name: string): boolean =>
+    isOwn(before.members.get(name)!.assignment!.author) &&
+    after.members.get(name)?.assignment !== undefined
+  const hasOwnUpTo = ({ tallies }: Member, stamp: bigint): boolean =>
+    [...tallies.values()].some(({ author, steps }) => isOwn(author) && steps[0]![0] <= stamp)
+  const miscounted = Array.from(miscounts(before, after))
+    .filter(([name, stamp]) => hasOwnUpTo(before.members.get(name)!, stamp))
+    .map(([name]) => name)
+  if (miscounted.length === 0 && !lost.some(isOwnValue)) return undefined
+  return [...new Set([...lost, ...miscounted])]
+}
+
+/** Finds numbers whose additions were replaced though nobody set them, each with the stamp of the replacement. */
+function* miscounts(before: Version, after: Version): Generator<[name: string, stamp: bigint]> {
+  let carried: ReadonlyMap<string, string> | undefined
+  for (const [name, { assignment, tallies }] of before.members) {
+    const won = after.members.get(name)?.assignment
+    if (tallies.size === 0 || (won && won.stamp === assignment?.stamp)) continue
+    if (won && !isSettlement(won)) continue
+    const text = won ? won.text : (carried ??= carriedOver(before, after)).get(name)
+    if (text === undefined) continue
+    const { stamp } = won ?? after.whole
+    const sum = sumUpTo(before, name, stamp)
+    if (sum !== undefined && !isSame(sum, text)) yield [name, stamp]
+  }
+}
+
+/**
+ * The values that a new whole write took over from the former one while it changed others, as a patch by a node
+ * without `merge` does. A missing member counts as 0.
+ */
+function carriedOver(before: Version, after: Version): Map<string, string> {
+  const carried = new Map<string, string>()
+  const { text } = after.whole
+  if (text === null || compareWholes(before.whole, after.whole) === 0) return carried
+  if (isSame(before.whole.text ?? undefined, text)) return carried
+  const [old, values] = [valuesOf(before.whole.text), valuesOf(text)]
+  for (const name of before.members.keys()) {
+    if (isSame(old.get(name), values.get(name))) carried.set(name, values.get(name) ?? '0')
+  }
+  return carried
 }

@@ -101,6 +101,11 @@ export function valuesOf(text: string | null): Map<string, string> {
   return isObject(text) ? membersIn(text) : new Map<string, string>()
 }
 
+/** True if some member has a tally. */
+export function isCounted({ members }: Version): boolean {
+  return [...members.values()].some(({ tallies }) => tallies.size > 0)
+}
+
 /** The newest assignment or addition of a member. */
 export function lastChange({ assignment, tallies }: Member): Stamped | undefined {
   const added = Array.from(tallies.values(), (tally) => {

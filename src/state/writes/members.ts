@@ -3,8 +3,8 @@ import { skerryError } from '../../core/errors.ts'
 import { countMembers, joinMembers, membersIn } from '../../core/json.ts'
 import { AMOUNT_DIGITS, boundedAmountOf, plus } from '../../core/members/amount.ts'
 import type { Edit } from '../../core/members/edit.ts'
-import { MAX_CHANGED_MEMBERS, versionIn } from '../../core/members/entries.ts'
-import { isObject } from '../../core/members/version.ts'
+import { MAX_CHANGED_MEMBERS, MAX_MEMBERS_BYTES, versionIn } from '../../core/members/entries.ts'
+import { isCounted, isObject } from '../../core/members/version.ts'
 
 // Tells which members a patch is about, and applies the form `add`.
 
@@ -52,11 +52,12 @@ export function applyAddition(data: string, patch: string): string {
   return joinMembers(values)
 }
 
-/** The edit of a merge patch; undefined if it replaces the data. */
-export function mergeEdit(patch: string): Edit | undefined {
+/** The edit of a merge patch; undefined if it replaces the data, as a very wide one does unless `held` is counted. */
+export function mergeEdit(patch: string, held: Entry): Edit | undefined {
   if (!isObject(patch)) return undefined
   const isTooWide = countMembers(patch, MAX_CHANGED_MEMBERS) > MAX_CHANGED_MEMBERS
-  return isTooWide ? undefined : editSetting([...membersIn(patch).keys()])
+  if (isTooWide && !isCounted(versionIn(held))) return undefined
+  return editSetting([...membersIn(patch).keys()])
 }
 
 /** The edit of a JSON Patch that is known to be valid; undefined if it replaces the data. */
@@ -73,17 +74,27 @@ function editSetting(names: readonly string[]): Edit {
 }
 
 /**
- * Checks a merging patch against the limits of an entry.
+ * Checks a merging patch against the limits of an entry. A counted entry refuses a patch instead of dropping its
+ * record, which would lose the additions of nodes that are cut off.
  * @returns the work of the patch, in members
  * @throws SKERRY_DATA_TOO_COMPLEX
  */
 export function checkEdit(held: Entry, patched: string, edit: Edit): number {
   const members = Math.max(topMembers(held.data!), topMembers(patched))
-  const changed = new Set([...versionIn(held).members.keys(), ...edit.keys()]).size
-  // The entry would become a flat copy, and lose the additions of nodes that are cut off.
-  if (changed > MAX_CHANGED_MEMBERS && isCounted(held, edit)) {
-    const what = 'members that changed since it was last set'
-    throw skerryError('DATA_TOO_COMPLEX', what, MAX_CHANGED_MEMBERS)
+  const version = versionIn(held)
+  const newNames = [...edit.keys()].filter((name) => !version.members.has(name))
+  const changed = version.members.size + newNames.length
+  const adds = [...edit.values()].some((amount) => amount !== undefined)
+  // Setting a recorded member is always allowed, since that removes its tallies.
+  if (adds || (newNames.length > 0 && isCounted(version))) {
+    if (newNames.length > 0 && changed > MAX_CHANGED_MEMBERS) {
+      const what = 'members that changed since it was last set'
+      throw skerryError('DATA_TOO_COMPLEX', what, MAX_CHANGED_MEMBERS)
+    }
+    if ((held.members?.length ?? 0) + newNames.join('').length > MAX_MEMBERS_BYTES) {
+      const what = 'bytes of additions since its numbers were last set'
+      throw skerryError('DATA_TOO_COMPLEX', what, MAX_MEMBERS_BYTES)
+    }
   }
   return members + CHANGED_MEMBER_COST * changed
 }
@@ -93,12 +104,6 @@ function topMembers(data: string): number {
   const count = isObject(data) ? countMembers(data, MAX_TOP_MEMBERS) : 0
   if (count <= MAX_TOP_MEMBERS) return count
   throw skerryError('DATA_TOO_COMPLEX', 'members to merge or add to', MAX_TOP_MEMBERS)
-}
-
-/** True if the edit adds to a number, or the entry has a tally. */
-function isCounted(entry: Entry, edit: Edit): boolean {
-  if ([...edit.values()].some((amount) => amount !== undefined)) return true
-  return [...versionIn(entry).members.values()].some(({ tallies }) => tallies.size > 0)
 }
 
 /** The work of rewriting an entry's members, in characters of data: each byte is unpacked, and not only copied. */
