@@ -5,7 +5,6 @@ import { keepToken } from './session.ts'
 import { shortMoment } from './time.ts'
 
 export interface AccessProps {
-  /** True if this tab has a token. */
   readonly held: boolean
   /** The node's error message, if it refused the current token or requires one. */
   readonly refusal: string | undefined

@@ -20,7 +20,7 @@ import { ThisNode } from './node.tsx'
 import { clockTime, shortMoment } from './time.ts'
 import { views } from './views.ts'
 
-/** The pause between two requests for the status, while the page is visible. */
+/** Interval between polls of the status, while the page is visible. */
 const STATUS_INTERVAL_MS = 2000
 
 /** Polls between reloads of a list, for visitors who may not read the status and so can't detect changes. */

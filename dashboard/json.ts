@@ -65,7 +65,6 @@ export function elementsOf(text: string): string[] {
   return elements
 }
 
-/** The texts of the members of an object, by name. */
 export function membersOf(text: string): Map<string, string> {
   return new Map(
     elementsOf(text).map((member) => {

@@ -5,7 +5,6 @@ export interface Place {
   readonly tab: string
   /** The list on the data tab: `deleted`, `conflicts`, `differences` or `withheld`; empty for the entries. */
   readonly show: string
-  /** The peer whose differences are listed. */
   readonly node: string
   /** The first segment of the paths that are listed; empty for all. */
   readonly group: string
@@ -14,7 +13,6 @@ export interface Place {
   readonly sort: string
   /** Non-empty if the search should open its result, provided that is a single entry. */
   readonly jump: string
-  /** The page of the list, from 1. */
   readonly page: number
   readonly open: string
   /** The time around which the fleet's past is shown, in milliseconds since the epoch. */

@@ -18,7 +18,7 @@ export interface RightsAnswer {
 export class Rights {
   readonly answer: RightsAnswer | undefined
 
-  /** @param answer undefined while unknown, and from older nodes: then every action is offered */
+  /** @param answer undefined while loading and on older nodes, in which case every action is offered */
   constructor(answer?: RightsAnswer) {
     this.answer = answer
   }
@@ -28,13 +28,12 @@ export class Rights {
     return this.answer.rights[verb].some((path) => covers(path, pattern))
   }
 
-  /** True if the verb is allowed on any path. */
   mayAny(verb: Verb): boolean {
     return this.answer === undefined || this.answer.rights[verb].length > 0
   }
 }
 
-/** @throws RequestError with status 401 if the node wants a token, or another one */
+/** Loads the visitor's rights. @throws RequestError with status 401 if the token is missing or refused */
 export async function rightsOf(session: Session): Promise<RightsAnswer | undefined> {
   try {
     // Uses a separate session, so that a refusal does not make the page ask for the rights again.

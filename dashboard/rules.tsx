@@ -12,7 +12,6 @@ interface Limit {
   readonly cleanupIntervalMs?: number
 }
 
-/** A filter, as `GET /?api=filters` describes it. */
 interface Filter {
   readonly pattern: string
   readonly verbs: readonly string[]

@@ -1,4 +1,3 @@
-/** Milliseconds since the epoch as local date and time. */
 export function momentMs(milliseconds: number): string {
   const date = new Date(milliseconds)
   if (Number.isNaN(date.getTime())) return `${milliseconds} ms`

@@ -36,7 +36,6 @@ export function JsonArea({ label, rows, text, fault, area, changed }: JsonAreaPr
   )
 }
 
-/** Moves the cursor to the JSON error. */
 export function showFault(
   { current: area }: RefObject<HTMLTextAreaElement | null>,
   fault: Fault,

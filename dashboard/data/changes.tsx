@@ -12,7 +12,6 @@ const VALUE_CHARACTERS = 80
 /** Characters of common prefix shown before the first difference of two long values. */
 const CONTEXT_CHARACTERS = 16
 
-/** The author and the time of a version. */
 export interface Written {
   readonly atMs: number
   /** The node or offline client that made the write; empty for a pivot peer. */
@@ -23,7 +22,6 @@ export interface Written {
   readonly via?: string | undefined
 }
 
-/** One of two versions that are compared. */
 export interface Side extends Written {
   /** The value as JSON; null for a delete, absent if the node does not send it. */
   readonly text?: string | null

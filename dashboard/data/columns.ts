@@ -7,7 +7,6 @@ export interface Column {
   readonly isNumber: boolean
   /** The length of the longest fractional part in the column, including the decimal point. */
   readonly fractionLength: number
-  /** The text of each cell, by path. */
   readonly cells: ReadonlyMap<string, string>
 }
 

@@ -22,7 +22,7 @@ interface Conflict {
   readonly path: string
   readonly winner: ConflictSide
   readonly loser: ConflictSide
-  /** The version that the path holds now. */
+  /** The path's current version. */
   readonly current?: string
   /** True if only some members were in conflict. Both texts then have only those members. */
   readonly partial: boolean

@@ -3,7 +3,7 @@ import { go, hashOf, type Place, placeOf } from '../place.ts'
 import { PAGE_ROWS } from './listing.ts'
 import { Marked } from './preview.tsx'
 
-/** The pause in typing after which the search begins. */
+/** Debounce delay of the search box. */
 const TYPING_MS = 250
 
 const PLAIN_INPUT = { autocapitalize: 'off', autocomplete: 'off', spellcheck: false } as const

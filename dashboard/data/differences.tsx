@@ -22,7 +22,6 @@ interface DifferencesPage {
   readonly total: number
   /** True if `total` is only a lower bound. */
   readonly more: boolean
-  /** The keys that this node sends to the peer. */
   readonly keys: readonly string[]
 }
 

@@ -6,7 +6,6 @@ export interface Draft {
   readonly text: string
   /** The entry when the edit began; null if the path was empty. */
   readonly base: VersionedEntry | null
-  /** The path of a new entry. */
   readonly path?: string
 }
 
@@ -36,7 +35,6 @@ export function dropDrafts(): boolean {
   return true
 }
 
-/** The paths with drafts. */
 export function useDrafts(): readonly string[] {
   const [paths, setPaths] = useState(() => [...drafts.keys()])
   useEffect(() => {

@@ -18,7 +18,6 @@ export interface EditorProps {
   readonly entry: VersionedEntry | null
   /** The stored entry's version in the history, which names its author. */
   readonly current: Version | undefined
-  /** Called after the edit is saved or discarded. */
   readonly done: () => void
 }
 

@@ -62,7 +62,7 @@ function summaryOf(
   return `${countOf(total)} of ${counted(all, 'entry', 'entries')} found${rest}`
 }
 
-/** Points to the deleted entries that a search without a result would have found. */
+/** Links to deleted entries that match a search without results. */
 function DeletedMatches({ session, place }: { session: Session; place: Place }) {
   const { value, isCurrent } = useListing<{ total: number }>('deleted', {
     session,

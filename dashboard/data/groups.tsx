@@ -10,7 +10,6 @@ export interface GroupsProps {
   readonly browsed: Browsed | undefined
   readonly place: Place
   readonly withheld: number
-  /** Reopens the draft of a new entry. */
   readonly compose: () => void
 }
 

@@ -21,7 +21,7 @@ export interface Listing<T> extends Loaded<T> {
   readonly reload: () => void
 }
 
-/** Reads a page of one of the lists of `GET /?api=`, and reads it again when the data changes. */
+/** Loads a page of a list from `GET /?api=`, and reloads it when the data changes. */
 export function useListing<T>(api: string, { session, place, change }: ListProps): Listing<T> {
   const { filter, group, sort, node, page } = place
   const search = new URLSearchParams({ api, filter, group, sort, node }).toString()

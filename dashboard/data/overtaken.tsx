@@ -19,9 +19,7 @@ export interface OvertakenProps {
   /** The edited text; undefined while it is not valid JSON. */
   readonly mine: string | undefined
   readonly busy: boolean
-  /** Saves a text over the stored version. */
   readonly keep: (text: string) => void
-  /** Keeps the stored version and discards the edit. */
   readonly take: () => void
 }
 

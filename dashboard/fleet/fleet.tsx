@@ -79,7 +79,6 @@ function Lately({ journal }: { journal: JournalPage }) {
   )
 }
 
-/** The most urgent problem of each node. */
 function firstOf(items: readonly Item[]): ReadonlyMap<string, Item> {
   const first = new Map<string, Item>()
   for (const item of items) {

@@ -5,7 +5,6 @@ import { counted, countOf, listed } from '../../src/core/fleet/words.ts'
 export interface Shape {
   /** The parent of each node in a spanning tree; undefined for the root. */
   readonly parents: ReadonlyMap<string, string | undefined>
-  /** True if all nodes are linked with each other. */
   readonly isMesh: boolean
   readonly says: string
 }
@@ -50,7 +49,6 @@ function parentsOf(nodes: readonly FleetNode[], links: Survey['links']) {
   return parents
 }
 
-/** The distance of each node from the root. */
 export function depthsOf(parents: Shape['parents']): Map<string, number> {
   const depths = new Map<string, number>()
   for (const id of parents.keys()) {

@@ -11,7 +11,7 @@ export interface LogLine {
   readonly says: string
 }
 
-/** The incidents and conflicts of a journal in words, newest first. */
+/** Formats the incidents and conflicts of a journal as log lines, newest first. */
 export function logLinesOf({ incidents, conflicts }: JournalPage): LogLine[] {
   const lines = incidents.map((incident): LogLine => {
     const { fromMs: atMs, kind, node: subject } = incident

@@ -32,7 +32,7 @@ export interface PastProps {
   readonly isListedAbove: boolean
 }
 
-/** The last 24 hours of the fleet, an earlier day, or the hours around an incident. */
+/** Shows the fleet's last 24 hours, an earlier day, or the hours around an incident. */
 export function Past({ session, place, lastDay, isListedAbove }: PastProps) {
   const { title, range } = periodOf(place)
   const chosen = useJournal(session, range)

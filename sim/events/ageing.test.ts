@@ -2,7 +2,7 @@ import { env } from 'node:process'
 import { expect, test } from 'vitest'
 import { AgeingScenario } from './ageing.ts'
 
-/** A quarter of the seeds that the other scenario gets. */
+/** Runs a quarter as many seeds as scenario.test.ts. */
 const seeds = Math.ceil(Number(env['EVENTS_SEEDS'] ?? 16) / 4)
 const first = Number(env['EVENTS_FIRST_SEED'] ?? 1)
 

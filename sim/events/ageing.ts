@@ -12,7 +12,6 @@ export interface AgeingReport {
   readonly seed: number
   readonly nodes: number
   readonly puts: number
-  /** Events that were dropped because of their age. */
   readonly dropped: number
   readonly faults: number
 }

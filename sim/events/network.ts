@@ -23,7 +23,6 @@ export class SimNetwork {
     this.#nodes = nodes
   }
 
-  /** Splits the nodes into groups that don't reach each other. */
   partition(groups: ReadonlyMap<string, number>): void {
     this.#groups.clear()
     for (const [id, group] of groups) this.#groups.set(id, group)

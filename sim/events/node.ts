@@ -159,7 +159,6 @@ export class SimNode {
     return this.#life?.isOver === false
   }
 
-  /** Adds a peer, with its location relative to this node. */
   meet(other: SimNode): void {
     if (!this.running) return
     const location = locationFrom(this.place, other.place)

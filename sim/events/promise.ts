@@ -2,7 +2,6 @@ import { quorum, type CommitLevel } from '../../src/events/placement/commit.ts'
 import { PeerBook, type PeerLocation } from '../../src/events/peers/peers.ts'
 import { place, type ReplicationStrategy } from '../../src/events/placement/placement.ts'
 
-/** A put, with its coordinator's view of the cluster. */
 export interface PromisedPut {
   readonly key: string
   readonly level: CommitLevel

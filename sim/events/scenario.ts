@@ -220,7 +220,6 @@ export class EventsScenario {
     return promisedCopies({ key, level, peers, region: node.place.region, ...this.#options })
   }
 
-  /** Checks the level's guarantee of copies in each region. */
   #checkPromise({ key, level, promised }: Put, holders: readonly SimNode[]): void {
     const kept = promised.filter((copies) =>
       [...copies].every(([region, needed]) => {

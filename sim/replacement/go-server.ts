@@ -8,7 +8,6 @@ import {
 interface GoEntry {
   created: bigint
   updated: bigint
-  /** JSON text. */
   data: string
 }
 
@@ -72,7 +71,6 @@ export abstract class GoServer {
     return this.entries.get(path)?.data
   }
 
-  /** Reads a path, after pulling from the leader. */
   async read(path: string): Promise<string | undefined> {
     await this.#beforeRead(this.#keyOf(path))
     return this.data(path)
@@ -118,7 +116,6 @@ export abstract class GoServer {
     if (this.#exchange === mine) this.#exchange = undefined
   }
 
-  /** Pulls, unless an exchange is under way. */
   async #beforeRead(key: string): Promise<void> {
     if (this.#options.leader !== undefined && this.#exchange === undefined) await this.pull(key)
   }

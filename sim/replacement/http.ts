@@ -27,7 +27,6 @@ export class Http {
     this.#servers.set(server.process.name, { ...server, run: `run${++this.#runs}` })
   }
 
-  /** Ends a process, with its requests and links. */
   kill(process: Process): void {
     process.kill()
     this.network.abandon(process, false)

@@ -10,7 +10,6 @@ export interface Machine {
   readonly host: string
   /** Writes JSON text, or deletes with null, and records that in the ledger. */
   write(path: string, data: string | null): Promise<void>
-  /** The JSON text at a path, without pulling. */
   data(path: string): string | undefined
   kill(): void
 }

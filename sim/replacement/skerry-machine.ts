@@ -21,7 +21,6 @@ import { LEADER, type Machine, NODES, PORT, USERS } from './machine.ts'
 const LEADER_URL = `http://${LEADER}:${PORT}`
 const KEYS = [USERS, NODES]
 
-/** A data directory, and the host that it is started on. */
 export interface SkerryPlan {
   readonly host: string
   readonly nodeId: string

@@ -1,7 +1,6 @@
 import type { Coordinator } from './coordinator.ts'
 import type { PeerLocation } from './peers/peers.ts'
 
-/** The fields of a cluster member that a coordinator uses. */
 export interface EventMember {
   readonly id: string
   /** Host name or IP address, optionally with a scheme; default http. */

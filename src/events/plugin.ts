@@ -38,7 +38,6 @@ declare module '../server/feature.ts' {
 
 declare module '../server/health/health.ts' {
   interface NodeStatus {
-    /** The status of the event coordinator, if events are enabled. */
     readonly events?: CoordinatorStatus
   }
 }

@@ -23,11 +23,9 @@ export interface CoordinatorStatus {
   readonly inFlight: number
   readonly hints: number
   readonly underReplicated: number
-  /** Counts of put outcomes since startup. */
   readonly puts: PutCounts
   /** Counts of anti-entropy repairs since startup, both requested and automatic. */
   readonly repair: RepairCounts
-  /** The number of hints delivered since startup. */
   readonly handedOff: number
   /** The number of times that different events were found under one key, since startup. */
   readonly conflicts: number

@@ -35,7 +35,7 @@ export interface PivotOptions
   readonly leaderHttp: HttpClient
   /** Returns the keys shared with a linked peer, which limit the nodes it registers. Default: none. */
   readonly sharedWith?: (peer: string) => readonly string[]
-  /** Retention of restorable copies of entries deleted for their absence at a leader. */
+  /** How long entries can be restored after being deleted because a leader no longer listed them. */
   readonly keepRemovedMs: number
   readonly changed?: () => void
 }
@@ -62,7 +62,7 @@ export interface ListRequest {
 /** The sender of a posted entry, and the filter for its data. */
 export interface PostRequest {
   readonly caller?: Caller
-  /** The header that names the sender. */
+  /** The value of the HTTP header that names the sending node. */
   readonly originator: unknown
   /** The writer's identity and rights; omitted for nodes with full rights. */
   readonly by?: Writer | undefined
@@ -186,7 +186,6 @@ export class Pivot {
     for (const follower of this.#followers) follower.follow(store, changes)
   }
 
-  /** Starts a background pull for a path about to be read. */
   beforeRead(store: Store, path: string): void {
     for (const follower of this.#followers) follower.beforeRead(store, path)
   }
@@ -301,7 +300,7 @@ export class Pivot {
     for (const follower of this.#followers) follower.retry()
   }
 
-  /** Lists the restorable entries that were deleted for their absence at a leader. */
+  /** Lists the restorable entries that were deleted because a leader no longer listed them. */
   async removed(pattern: string, limit: number): Promise<RemovedEntry[]> {
     const found: RemovedEntry[] = []
     for (const removed of this.#removed.values()) {

@@ -23,7 +23,6 @@ declare module '../server/feature.ts' {
 
 declare module '../server/health/health.ts' {
   interface NodeStatus {
-    /** Nodes and leaders of the pivot protocol. */
     readonly pivot: ReturnType<typeof pivotStatus>
   }
 }

@@ -8,7 +8,6 @@ import { useLoaded } from '../../../dashboard/poll.ts'
 import type { Session } from '../../../dashboard/session.ts'
 import { momentMs } from '../../../dashboard/time.ts'
 
-/** A row of `GET /_skerry/events/latest`. */
 interface LatestEvent {
   readonly key: string
   readonly atMs: number

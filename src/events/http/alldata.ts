@@ -92,7 +92,6 @@ abstract class AlldataHttpServer<
     return (this.#server.address() as AddressInfo).port
   }
 
-  /** Handles a posted body. @throws if the body is invalid */
   protected abstract accept(body: unknown, callback: Answer): void
 
   protected abstract failed(error: Error): void

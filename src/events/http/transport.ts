@@ -28,7 +28,6 @@ const MAX_BATCH = 256
 const MAX_BATCH_CHARACTERS = 1 << 20
 /** Maximum concurrent requests per peer. Further replicas are batched into the next request. */
 const MAX_REQUESTS = 2
-/** Maximum number of replicas queued for one peer. */
 const MAX_QUEUED = 20_000
 const MAX_REPLY_BYTES = 64 * 1024 * 1024
 

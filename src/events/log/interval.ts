@@ -56,7 +56,6 @@ export class IntervalCalendar {
     return keyAt(this.#startOf(timeMs))
   }
 
-  /** Time until the current interval ends, in milliseconds. */
   untilNextMs(nowMs: number): number {
     return this.#startOf(nowMs) + this.#lengthMs - nowMs
   }

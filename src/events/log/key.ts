@@ -72,7 +72,6 @@ export function keyAt(timeMs: number): string {
   return timeText(timeMs).padEnd(27, '0')
 }
 
-/** Wall-clock milliseconds of an Env. */
 export function wallMs(env: Pick<Env, 'now'>): number {
   return Number(env.now() / NS_PER_MS)
 }

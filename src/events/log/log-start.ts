@@ -1,6 +1,5 @@
 import type { RecordChange, Records } from './records.ts'
 
-/** The storage key of the log's retention cutoff. */
 const START = 'start/at'
 
 /**

@@ -47,7 +47,7 @@ export interface EventLogEvents {
   error: [error: unknown]
 }
 
-/** The outcome of a write: pending, refused, or (with neither field) stored before. */
+/** The outcome of a write: `done` while pending, `error` if refused, and neither if the replica was stored before. */
 interface Written {
   readonly done?: Promise<void> | undefined
   readonly error?: unknown
@@ -78,7 +78,6 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
   #cancel: CancelTimer | undefined
   #isClosed = false
 
-  /** Use {@link openEventLog}. */
   constructor(records: Records, options: EventLogOptions) {
     super(options.env)
     const { env, interval = 'P1D', closeGraceMs = 10_000 } = options
@@ -294,7 +293,6 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
     return below <= this.#openInterval().from ? 'closing' : 'open'
   }
 
-  /** Closes and announces the intervals that are due. */
   async #rotate(): Promise<void> {
     const upTo = this.#calendar.openAt(wallMs(this.#env) - this.#graceMs).from
     if (upTo <= this.#closedUpTo) return

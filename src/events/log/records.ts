@@ -14,7 +14,6 @@ export interface KeyRange {
 
 interface RecordRange extends KeyRange {
   readonly limit: number
-  /** True scans in descending key order. Default false. */
   readonly reverse?: boolean
 }
 
@@ -150,7 +149,7 @@ export function unsegment(part: string): string {
   })
 }
 
-/** The range of all record keys that start with `prefix`, which must end in '/'. */
+/** Returns the range of all record keys that start with `prefix`, which must end in '/'. */
 export function under(prefix: string): KeyRange {
   return { from: prefix, below: `${prefix.slice(0, -1)}0` }
 }

@@ -43,7 +43,6 @@ export class SubjectIndex {
     await this.#records.write([{ key: MEMBER, value: this.#member }])
   }
 
-  /** Returns the index changes for storing or deleting an event. */
   changes(key: string, text: string, isDropped = false): RecordChange[] {
     const subject = subjectOf(text, this.#member)
     if (subject === undefined) return []

@@ -43,7 +43,6 @@ export class Attempt {
     this.original = original ?? this
   }
 
-  /** The id of the intended node, if this attempt writes to a substitute. */
   get onBehalfOf(): string | undefined {
     return this.original === this ? undefined : this.original.node.id
   }
@@ -65,7 +64,6 @@ export class Attempt {
   }
 }
 
-/** The error of a node that is not asked, because it is known to be down. */
 export const DOWN = Symbol('down')
 
 /** Maps the error of a replica write to its outcome. */

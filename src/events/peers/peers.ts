@@ -38,7 +38,6 @@ export interface PlacedPeer {
   readonly seed: number
 }
 
-/** The peers of a coordinator, by id. */
 export class PeerBook {
   /** False while further peers may be unknown. */
   isComplete = true

@@ -75,7 +75,6 @@ export interface ReplicaStore {
   rangeReplicas(range: ReplicaRange): Promise<ReplicaPage>
 }
 
-/** A storage that can drop its oldest events. */
 export interface DroppingStore extends ReplicaStore {
   /** The retention cutoff: the lowest key that an event can have. Empty until the first deletion. */
   readonly start: string
@@ -85,7 +84,6 @@ export interface DroppingStore extends ReplicaStore {
   agreeToDrop(droppable: string): void
   /** The highest retention cutoff that keeps all events since `timeMs`, and all open intervals. */
   startFor(timeMs: number): string
-  /** The interval that a key belongs to. */
   intervalOf(key: string): { readonly from: string; readonly below: string }
   /**
    * Permanently deletes the intervals below a key. Also resumes an interrupted deletion.

@@ -19,7 +19,7 @@ export function quorum(count: number): number {
 
 export interface ReplicaNode {
   readonly id: string
-  /** `undefined` is the coordinator's own region. */
+  /** The node's region; undefined for the coordinator's own. */
   readonly region: string | undefined
 }
 

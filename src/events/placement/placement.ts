@@ -1,6 +1,5 @@
 import { hashOf, mix, type PlacedPeer } from '../peers/peers.ts'
 
-/** Numbers of replicas to place in other zones and regions. */
 export interface ReplicationStrategy {
   readonly otherZoneReplicas: number
   readonly otherRegionReplicas: number

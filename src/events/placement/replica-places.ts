@@ -17,13 +17,13 @@ interface Site {
   readonly zone: string
 }
 
-/** A number of replicas, and the number of distinct zones or regions that they span. */
+/** A number of replicas (`copies`), and the number of distinct zones or regions that they span (`places`). */
 interface Share {
   readonly copies: number
   readonly places: number
 }
 
-/** The replicas that the strategy requires, relative to the location of the first replica. */
+/** The replicas that the strategy requires, relative to the node that took the put. */
 interface RequiredReplicas {
   readonly otherZones: Share
   readonly otherRegions: Share
@@ -188,12 +188,10 @@ function isSameZone(a: Site, b: Site): boolean {
   return a.region === b.region && a.zone === b.zone
 }
 
-/** The zone of each site in another zone of the same region. */
 function inOtherZones(sites: readonly Site[], { region, zone }: Site): readonly string[] {
   return sites.flatMap((site) => (site.region === region && site.zone !== zone ? site.zone : []))
 }
 
-/** The region of each site in another region. */
 function inOtherRegions(sites: readonly Site[], { region }: Site): readonly string[] {
   return sites.flatMap((site) => (site.region === region ? [] : site.region))
 }

@@ -50,7 +50,6 @@ export class Batch {
   readonly #host: BatchHost
   readonly #plan: Plan
   readonly #tracker: CommitTracker
-  /** The events that no node has refused. */
   #requests: readonly PutRequest[]
   readonly #replicas: string[] = []
   readonly #cancel: CancelTimer

@@ -34,7 +34,6 @@ export class Puts implements WriteHost {
   readonly #writes: Deadlines<Write>
   readonly #deadlines: Deadlines<Write>
   readonly #idle: (() => void)[] = []
-  /** The number of events in flight as part of a batch. */
   #inBatches = 0
   readonly #counts = new Map<CommitLevel, Record<PutOutcome, number>>(
     COMMIT_LEVELS.map((level) => [level, noPuts()]),

@@ -33,7 +33,6 @@ export class ReplicaSender {
     this.#listeners = listeners
   }
 
-  /** Sends a replica to a node, and passes the answer to `recipient`. */
   send(id: string, replica: Replica, recipient: Recipient): void {
     if (id === this.#options.id) {
       this.#store(replica, recipient)

@@ -32,9 +32,7 @@ export interface WriteHost {
   send(write: Write, attempt: Attempt): void
   /** Called when an intended node fails or times out, to store a hint for that node. */
   missed(write: Write, node: WriteNode): void
-  /** Called when a node acknowledges the event after its timeout. */
   late(write: Write, node: WriteNode): void
-  /** Called when a node has a different event under the same key. */
   conflict(write: Write, node: WriteNode): void
   decided(write: Write, verdict: 'acknowledged' | 'failed' | 'timeout'): void
   /** Called once every node has answered or timed out. */
@@ -109,7 +107,6 @@ export class Write {
     return this.request.replica.text
   }
 
-  /** Ids of the nodes that have the event. */
   get replicas(): string[] {
     const ids = new Array<string>(this.#acked)
     let at = 0
@@ -142,7 +139,6 @@ export class Write {
     return this.#acked >= this.#plan.replicationFactor
   }
 
-  /** Adds a new or recovered peer as a possible substitute for a failed replica. */
   join(peer: PlacedPeer): void {
     if (this.#finished) return
     if (this.#attempts.some(({ node }) => node.id === peer.id)) return
@@ -158,7 +154,6 @@ export class Write {
     this.#drainAnswers()
   }
 
-  /** Removes a dropped or failed peer from the possible substitutes. */
   leave(id: string): void {
     const at = this.#untried.findIndex((peer) => peer.id === id)
     if (at === -1) return

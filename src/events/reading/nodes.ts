@@ -39,7 +39,6 @@ export class Nodes {
     throw skerryError('EVENTS_INCOMPLETE', 'members of the cluster, which this node has not joined')
   }
 
-  /** All nodes, this one first. */
   all(): ReachableNodes {
     const local: WalkSource = {
       id: this.localId,

@@ -5,7 +5,6 @@ export interface WalkSource {
   range(range: ReplicaRange): Promise<ReplicaPage>
 }
 
-/** The text or digest of an event on one node. */
 export interface Held {
   readonly id: string
   readonly value: string
@@ -66,7 +65,6 @@ function mergePages(cursors: readonly Cursor[]): WalkedRow[] {
   }
 }
 
-/** One node's position in a merged scan. */
 class Cursor {
   readonly id: string
   /** The node's retention cutoff, as reported with its latest page. */
@@ -86,7 +84,6 @@ class Cursor {
     this.#from = options.from
   }
 
-  /** The current key; undefined if the next page is not loaded, or the scan has ended. */
   get key(): string | undefined {
     return this.#rows[this.#at]?.[0]
   }
@@ -95,7 +92,6 @@ class Cursor {
     return this.#at >= this.#rows.length && this.#more
   }
 
-  /** Skips loaded rows with lower keys. */
   skipTo(start: string): void {
     for (let { key } = this; key !== undefined && key < start; key = this.key) this.#at++
   }

@@ -22,7 +22,6 @@ export interface AntiEntropyHost {
   readonly places: ReplicaPlaces
   /** True if retention has dropped the event on any node. */
   isDropped(key: string): boolean
-  /** Sends a missing replica to a node. */
   deliver(target: string, key: string, text: string): Promise<void>
   readonly conflict: (key: string, nodes: readonly string[]) => void
   listed(event: UnderReplicated): void
@@ -33,7 +32,6 @@ export interface AntiEntropyHost {
 export interface RepairCounts {
   /** The number of finished repair scans, full or partial. */
   readonly sweeps: number
-  /** The number of replicas created by repair scans. */
   readonly copied: number
 }
 

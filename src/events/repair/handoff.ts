@@ -10,9 +10,7 @@ export interface HandoffHost {
   readonly hintWindowMs: number
   readonly hintsPerSecond: number
   deliver(target: string, hint: Hint): Promise<void>
-  /** Called after the target node has stored these events. */
   delivered(target: string, keys: readonly string[]): Promise<void>
-  /** Called for a hint that is older than `hintWindowMs`. */
   expired(target: string, hint: Hint): Promise<void>
   /** Called if the target node has a different event under the same key. */
   refused(target: string, hint: Hint): Promise<void>

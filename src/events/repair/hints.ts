@@ -20,7 +20,6 @@ export class Hints {
   readonly #records: Records
   readonly #env: Pick<Env, 'now'>
   readonly #max: number
-  /** The hinted keys by peer, cached from the records. */
   readonly #keys = new Map<string, Set<string>>()
   #total = 0
 

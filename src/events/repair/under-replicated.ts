@@ -5,7 +5,6 @@ export interface UnderReplicated {
   readonly key: string
   /** Ids of the nodes known to have the event. */
   readonly holders: readonly string[]
-  /** Number of replicas that are missing. */
   readonly missing: number
   readonly reason: string
   /** The time at which the event was recorded as under-replicated, in wall-clock milliseconds. */
@@ -19,7 +18,6 @@ const PREFIX = 'shortfall/'
 export class UnderReplicatedEvents {
   readonly #records: Records
   readonly #env: Pick<Env, 'now'>
-  /** The listed keys, cached from the records. */
   readonly #keys = new Set<string>()
 
   constructor(records: Records, env: Pick<Env, 'now'>) {

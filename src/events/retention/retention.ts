@@ -49,7 +49,6 @@ export class Retention {
   readonly #task: PeriodicTask
   /** The key below which the `beforeDrop` hook has finished for all intervals. */
   #hookDoneBelow = ''
-  /** The highest retention cutoff reported by a peer. */
   #peerStart = ''
   #waitingFor: readonly string[] = []
   #reportedStart = ''

@@ -32,7 +32,6 @@ const COUNTERS: readonly StatusMetric[] = [
   ['errors', 'Failures of work in the background; it is tried again.', ({ errors }) => errors],
 ]
 
-/** Adds the event metrics of `docs/reference/metrics.md`. */
 export function eventMetrics(registry: Registry, coordinator: Coordinator): void {
   const registers = [registry]
   putCounter(registers, coordinator)

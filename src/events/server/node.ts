@@ -91,7 +91,6 @@ export class EventNode {
     else coordinator.knowsPeers = !parts.isRegistryElsewhere
   }
 
-  /** Keeps the coordinator's peers in sync with the cluster's members. */
   follow(cluster: Cluster): void {
     const { logger, options } = this.#parts
     const failed = (error: unknown) => logger.warn({ err: error }, 'events')
@@ -111,7 +110,6 @@ export class EventNode {
     if (sweeps) this.#sweep = this.coordinator.repair().catch(failed)
   }
 
-  /** Adds the routes: those of `eventRoutes`, and `GET /_skerry/events/tail?from=`. */
   routes(app: FastifyInstance, streams: Streams): void {
     const { coordinator, log } = this
     eventRoutes(app, { coordinator, log, generateKey: this.#generateKey })

@@ -20,10 +20,8 @@ export interface EventRoutesOptions {
 }
 
 const MAX_PAGE_ROWS = 5_000
-/** Limits of the `/latest` route: number of events, and characters shown of each. */
 const LATEST_EVENTS = 10
 const LATEST_CHARACTERS = 1000
-/** Pause between two progress lines of a repair. */
 const PROGRESS_MS = 500
 /** Body size limit of a replication request; larger than any batch that a peer sends. */
 const REPLICAS_BODY_LIMIT = 32 * 1024 * 1024
@@ -150,7 +148,6 @@ async function* scanLines(coordinator: Coordinator, options: ScanOptions) {
   }
 }
 
-/** Yields the progress of a repair, then its report or error. */
 async function* repairLines(coordinator: Coordinator, range: RepairOptions) {
   let seen = 0
   let last = ''

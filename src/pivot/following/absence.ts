@@ -1,4 +1,4 @@
-/** The state recorded at the last consistent pull from a leader. */
+/** The state saved at the last pull that showed no data loss at the leader. */
 export interface PullRecord {
   /** The key's newest change time, as the leader reported it at that pull. */
   readonly lastEntry: bigint

@@ -134,7 +134,6 @@ export class Follower {
     this.#isOpen = true
   }
 
-  /** Starts or resumes replicating all keys by the pivot protocol. */
   activate(): void {
     this.#setFollowed(this.#all)
   }

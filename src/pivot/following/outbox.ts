@@ -101,7 +101,6 @@ export class Outbox {
     return this.#cursor >= this.#key.store.seq && this.#retries.size === 0
   }
 
-  /** Number and age of the paths queued for a retry. */
   get retryLag(): { entries: number; seconds: number } {
     const entries = this.#retries.size
     const waitedMs = this.#host.env.monotonicMs() - this.#retriesSinceMs
@@ -113,7 +112,6 @@ export class Outbox {
     if (change.seq <= Math.max(this.#cursor, this.#readUpTo)) this.pushAgain(change.entry.path)
   }
 
-  /** Queues a path for a push, even if it was acknowledged. */
   pushAgain(path: string): void {
     if (this.#retries.size === 0) this.#retriesSinceMs = this.#host.env.monotonicMs()
     this.#retries.set(path, ++this.#retrySerial)
@@ -206,7 +204,7 @@ export class Outbox {
     return failures.sort((a, b) => a.placed.seq - b.placed.seq)[0]
   }
 
-  /** Lists a version as undeliverable, to be retried periodically. */
+  /** Records a version as undeliverable after a server error, to be retried periodically. */
   async #recordFailure({ placed, error }: Failure): Promise<void> {
     const { entry, seq } = placed
     await this.#recordUndeliverable({
@@ -279,7 +277,7 @@ interface Failure {
   readonly error: unknown
 }
 
-/** True for an error response, as opposed to a network failure. */
+/** True if the leader answered with an error, as opposed to a network failure. */
 export function isRefusal(error: unknown): error is SkerryError {
   return error instanceof SkerryError && error.code === 'SKERRY_PEER_REFUSED'
 }

@@ -27,14 +27,13 @@ export interface PullerOptions {
  */
 export type PullReason = 'read' | 'notified' | 'behind'
 
-/** Fingerprint of the last full list merged. */
 interface ListFingerprint {
   readonly hash: string
   /** This store's sequence number after the merge. */
   readonly seq: number
 }
 
-/** State captured before the leader's list is requested. */
+/** The state captured before the leader's list is requested. */
 interface PullStart {
   readonly lastEntry: bigint
   readonly cursor: number
@@ -87,7 +86,6 @@ export class Puller {
     return this.#rewinds
   }
 
-  /** Number of invalid entries in the last list. */
   get refused(): number {
     return this.#refused
   }
@@ -213,7 +211,6 @@ export class Puller {
     return overruled
   }
 
-  /** True if some listed entry is unchanged since the last pull. */
   async #hasUnchangedEntry(entries: ReadonlyMap<string, Entry>): Promise<boolean> {
     const record = this.#record
     if (record === undefined) return false

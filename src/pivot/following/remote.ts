@@ -40,7 +40,6 @@ export interface ListAnswer extends Listed {
   readonly text: string
 }
 
-/** HTTP client for the pivot routes of a leader. */
 export class Remote {
   readonly url: string
   readonly #http: HttpClient

@@ -25,7 +25,6 @@ export class RemovedEntries {
   readonly #store: Store
   readonly #env: Env
   readonly #keepMs: number
-  /** Stamps of the kept copies, by path. */
   readonly #stamps = new Map<string, bigint>()
 
   constructor(store: Store, env: Env, keepMs: number) {
@@ -73,7 +72,6 @@ export class RemovedEntries {
     await this.#store.merge(tombstones, { peer: leader })
   }
 
-  /** Lists the restorable entries that match a pattern. */
   async list(pattern = '**', limit = Infinity): Promise<RemovedEntry[]> {
     const found: RemovedEntry[] = []
     for (const { name, value } of await this.#store.notes(PREFIX)) {

@@ -27,7 +27,7 @@ export interface LeaderOptions {
   readonly http: HttpClient
   readonly keys: readonly PivotKey[]
   readonly peers: PivotPeers
-  /** The key under which nodes register, and its store. */
+  /** The glob under which nodes register their addresses, and its store. */
   readonly nodesKey: { readonly path: string; readonly store: Store } | undefined
   /** Limits each registered node to the rights of the principal that registered it. Default: no limit. */
   readonly registrars?: Registrars | undefined
@@ -193,7 +193,6 @@ export class Leader {
     return true
   }
 
-  /** Starts and stops node peers to match the registrations and the configuration. */
   #reconcileNodes(): void {
     if (this.#stopped) return
     const wanted = this.#wanted()

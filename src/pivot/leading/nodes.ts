@@ -17,7 +17,6 @@ export interface NodeHealth {
   /** The node's protocol version, or `unknown`. */
   readonly protocol: string
   readonly compatible: boolean
-  /** The reason if the node is unhealthy or incompatible. */
   readonly reason: string
   /**
    * The changes that the node has yet to fetch, by key. `more` means that the lag is unknown, because the node was not
@@ -31,7 +30,6 @@ export interface NodeHealth {
 export interface NodePeerOptions {
   readonly env: Env
   readonly http: HttpClient
-  /** The keys that the node is notified of. */
   readonly keys: readonly PivotKey[]
   readonly barredKeys: readonly string[]
   readonly peers: PivotPeers
@@ -74,7 +72,6 @@ const NO_BACKLOG: Backlog = { entries: 0, sinceMs: 0, more: false }
 export class NodePeer {
   readonly address: string
   readonly #options: NodePeerOptions
-  /** Unfetched changes by key. */
   readonly #pending = new Map<PivotKey, Backlog>()
   readonly #due = new Set<PivotKey>()
   #healthy = false
@@ -101,7 +98,6 @@ export class NodePeer {
   /** The key of the notification in flight, and the backlog that it covers. */
   #notifying: PivotKey | undefined
   #inFlight: Backlog = NO_BACKLOG
-  /** Wall time of the last notification, by key. */
   readonly #notifiedAt = new Map<PivotKey, bigint>()
   #stopped = false
 
@@ -218,7 +214,6 @@ export class NodePeer {
     this.#notifyNext()
   }
 
-  /** True if the node accepts notifications but never polls. */
   get #neverPolls(): boolean {
     return this.#ignoredKeys.size > 0 && this.#ignoredKeys.size === this.#options.keys.length
   }

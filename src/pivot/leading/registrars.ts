@@ -56,7 +56,6 @@ export class Registrars {
     await store.saveNotes([...notes, { name: RECORDING_MARKER, value: pack([1]) }])
   }
 
-  /** Records the rights of the writer of a registration. */
   registered(change: Change): void {
     const { path } = change.entry
     const keys = this.#keysOf(change)

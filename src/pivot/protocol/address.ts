@@ -30,7 +30,6 @@ export function peerName(address: string): string {
   return `pivot:${address.replace(/^https?:\/\//, '')}`
 }
 
-/** The shared name of anonymous peers. */
 export const ANONYMOUS = peerName('')
 
 const ORIGINATOR = /^[A-Za-z0-9_.:[\]-]{1,270}$/

@@ -4,7 +4,6 @@ export interface HttpRequest {
   readonly url: string
   readonly headers?: Readonly<Record<string, string>>
   readonly body?: string
-  /** Timeout of the whole exchange. */
   readonly timeoutMs: number
   /** Size limit of the response; a longer one fails the request. */
   readonly maxBytes: number
@@ -43,7 +42,6 @@ export const MAX_ANSWER_BYTES = 64 * 1024
 /** Names the node that sends a write, as `host:port`. */
 export const ORIGINATOR_HEADER = 'x-pivot-originator'
 
-/** The sender of a pivot request. */
 export interface Caller {
   readonly address: string
   /** True for Skerry nodes, which accept every path and can fetch deltas instead of full lists. */

@@ -1,7 +1,7 @@
 import { depthOf, isGlob } from '../../core/path.ts'
 import type { Store } from '../../store/store.ts'
 
-/** A key as the pivot protocol knows it: one path, or a glob that ends in its only `*`. */
+/** A shared key of the pivot protocol: one path, or a glob that ends in its only `*`. */
 export interface PivotKey {
   /** The path or glob, such as `settings` or `users/*`. */
   readonly path: string

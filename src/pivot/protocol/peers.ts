@@ -16,7 +16,6 @@ const NOTES = 'pivot/peer/'
 /** Minimum interval between saves of the time of a peer's last contact. */
 const CONTACT_NS = 3_600_000n * NS_PER_MS
 
-/** A peer that shares keys by the pivot protocol. */
 export interface PivotPeer {
   /** The peer's name in feeds: `pivot:host:port`. */
   readonly name: string
@@ -51,7 +50,9 @@ export class PivotPeers implements UnlinkedPeers {
     return store === this.#store
   }
 
-  /** True if any peer is recorded; even a dropped one may still have deleted entries. */
+  /**
+   * True if any peer is recorded. Dropped peers count too, since they may still have entries that were deleted here.
+   */
   get any(): boolean {
     return this.#peers.size > 0
   }
@@ -64,7 +65,6 @@ export class PivotPeers implements UnlinkedPeers {
     return this.has(peerName(httpUrl(address) ?? address))
   }
 
-  /** Records a peer before the first contact with it. */
   async expect(name: string, keys: readonly PivotKey[]): Promise<void> {
     await this.#record(name, keys, () => false)
   }

@@ -98,7 +98,7 @@ export class Receiver {
     if (isOverruled) await this.#overrule(target)
   }
 
-  /** Gives the visible version a new stamp, so that it replaces the peer's. */
+  /** Gives the visible version a new stamp, so that the peer pulls it in place of its own. */
   async #overrule(target: Target): Promise<void> {
     const { store } = target.key
     const [written] = await store.write([
@@ -112,7 +112,7 @@ async function write({ key, path, by }: Target, data: string | null): Promise<vo
   await key.store.write([{ path, by, decide: () => data }])
 }
 
-/** True if the newest version is deferred for its stamp, and readers see another one. */
+/** True if the newest version is hidden from readers because its stamp is in the future. */
 export function isDeferred(newest: Entry, shown: Entry | undefined): boolean {
   if (shown === undefined) return newest.data !== null
   return newest.data === null || stampOf(shown) !== stampOf(newest)

@@ -16,7 +16,6 @@ const MAX_CONNECTIONS = 10
 export interface PeerClientOptions {
   /** Addresses that may be called, as CIDR blocks; empty: all. */
   readonly networks?: readonly string[]
-  /** Supplies authentication headers. Default: none. */
   readonly headersFor?: PeerHeaders | undefined
   /** TLS settings for https. Default: no client certificate, and Node's authorities. */
   readonly tls?: PeerTls | undefined

@@ -12,7 +12,7 @@ import { isNode } from '../../server/access/policy.ts'
 
 export interface PivotGateOptions {
   readonly authenticator: Authenticator
-  /** True if there is a cluster secret: requests must be signed with it, or bring a token. */
+  /** True if the node has a cluster secret. Requests then need a signature or a token. */
   readonly signed: boolean
   /** IP addresses that need neither signature nor token, for Go nodes, which can send neither. */
   readonly unsigned: AddressList

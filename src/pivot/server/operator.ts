@@ -7,7 +7,6 @@ import { type Access, OPERATORS } from '../../server/access/policy.ts'
 import { targetQuery } from '../../server/http/address.ts'
 import { timeText } from './status.ts'
 
-/** The most removed entries that one answer lists. */
 const MAX_LISTED = 10_000
 
 /**

@@ -57,7 +57,6 @@ function assertNamed(key: KeyOptions): void {
   invalid('keys', key.path, why)
 }
 
-/** True if the pivot protocol can share the key. */
 export function isPivotKey({ path, direction }: KeyOptions | ResolvedKey): boolean {
   if (direction !== undefined) return false
   return path !== EVERYTHING && (!isGlob(path) || isPivotPath(path))

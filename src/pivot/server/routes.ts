@@ -24,7 +24,7 @@ export interface PivotRoutesOptions {
 const JSON_TYPE = 'application/json; charset=utf-8'
 const TEXT_TYPE = 'text/plain; charset=utf-8'
 
-/** A slow pull is answered after this time and continues, since leaders wait only 5 s. */
+/** Time after which a notification is answered although its pull continues, since leaders wait only 5 s. */
 const PULL_ANSWER_MS = 4000
 
 /** Adds the routes below `/_pivot`, which Go nodes and leaders call. Go nodes treat any status but 200 as failure. */
@@ -138,7 +138,6 @@ function callerOf({ ip, headers }: FastifyRequest): Caller {
   return { address: ip.replace(/^::ffff:/, ''), isSkerry: isSkerryAgent(headers['user-agent']) }
 }
 
-/** The part of the request path after the prefix. */
 function rest(request: FastifyRequest, prefix: string): string {
   return targetPath(request.raw.url!).slice(PIVOT_ROUTE.length - 1 + prefix.length)
 }

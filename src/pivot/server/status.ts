@@ -12,7 +12,6 @@ export function timeText(nanoseconds: bigint): string | null {
   return new Date(Number(nanoseconds / NS_PER_MS)).toISOString()
 }
 
-/** The nodes of a leader, as `GET /_pivot/health/nodes` lists them. */
 export function nodesJson({ nodes }: Status): string {
   return JSON.stringify(nodes.map(nodeHealth))
 }
@@ -85,13 +84,11 @@ export class StatusBoard {
     this.state = new State({ store, env })
   }
 
-  /** Adds natively linked peers to the status. */
   followLinks(peers: () => SyncStatus['peers']): void {
     this.#peers = peers
     this.changed()
   }
 
-  /** The keys that are shared with a peer by a link. */
   keysWith(nodeId: string): readonly string[] {
     return this.#peers().find(({ peer }) => peer === nodeId)?.keys ?? []
   }
