@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks'
 import { dropDrafts } from './data/drafts.ts'
+import { focus } from './parts.tsx'
 import { useRights } from './rights.ts'
 import { keepToken } from './session.ts'
 import { shortMoment } from './time.ts'
@@ -119,8 +120,4 @@ export function TokenForm({ held, refusal, changed }: AccessProps) {
       <p class="quiet hint">It stays in this tab, and goes with it.</p>
     </form>
   )
-}
-
-function focus(element: HTMLElement | null): void {
-  element?.focus()
 }

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact'
 import { useRef, useState } from 'preact/hooks'
-import { Failure } from './parts.tsx'
+import { Failure, focus } from './parts.tsx'
 import { type RequestError, requestErrorOf } from './session.ts'
 
 export interface AskProps {
@@ -52,8 +52,4 @@ export function Ask({ title, question, yes, no, act }: AskProps) {
       {error && <Failure error={error} />}
     </>
   )
-}
-
-function focus(element: HTMLElement | null): void {
-  element?.focus()
 }

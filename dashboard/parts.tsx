@@ -87,3 +87,8 @@ export function Keys({ keys }: { keys: readonly string[] }) {
     </span>
   )
 }
+
+/** Focuses an element when it appears; to be passed as `ref`. */
+export function focus(element: HTMLElement | null): void {
+  element?.focus()
+}

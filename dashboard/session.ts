@@ -68,6 +68,12 @@ export class Session {
     return (await bodyOf(response, () => response.json())) as T
   }
 
+  /** Reads a response as text, which keeps all digits of numbers. */
+  async text(path: string): Promise<string> {
+    const response = await this.request(path)
+    return bodyOf(response, () => response.text())
+  }
+
   close(): void {
     void this.#client?.close()
   }

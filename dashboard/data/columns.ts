@@ -1,5 +1,5 @@
 import { membersOf } from '../json.ts'
-import type { Line } from './browse.ts'
+import type { Line } from './listing.ts'
 
 /** A table column for a JSON member that most listed entries have. */
 export interface Column {

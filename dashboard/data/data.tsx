@@ -1,7 +1,6 @@
 import { useEffect, useState } from 'preact/hooks'
 import { termsOf } from '../../src/core/search.ts'
 import { go, type Place, placeOf } from '../place.ts'
-import type { Browsed } from './browse.ts'
 import { Composer } from './composer.tsx'
 import { Conflicts } from './conflicts.tsx'
 import { Deletes } from './deletes.tsx'
@@ -9,7 +8,7 @@ import { Differences } from './differences.tsx'
 import { EntryPane } from './entry.tsx'
 import { Finder } from './finder.tsx'
 import { Groups } from './groups.tsx'
-import { type ListProps, useListing } from './listing.ts'
+import { type Browsed, type ListProps, useListing } from './listing.ts'
 import { Withheld } from './withheld.tsx'
 
 export interface DataProps extends ListProps {

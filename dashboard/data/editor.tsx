@@ -1,6 +1,6 @@
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { compact, indented } from '../json.ts'
-import { Failure } from '../parts.tsx'
+import { Failure, focus } from '../parts.tsx'
 import { encodePath, type RequestError, requestErrorOf, type Session } from '../session.ts'
 import { JsonArea, showFault } from './area.tsx'
 import { draftOf, keepDraft } from './drafts.ts'
@@ -96,10 +96,6 @@ export function Leaving({ discard, stay }: LeavingProps) {
       </button>
     </div>
   )
-}
-
-function focus(element: HTMLElement | null): void {
-  element?.focus()
 }
 
 function useEditing({ session, path, entry, done }: EditorProps) {

@@ -5,10 +5,9 @@ import { Failure } from '../parts.tsx'
 import { go, hashOf, type Place } from '../place.ts'
 import { useRights } from '../rights.ts'
 import type { Session } from '../session.ts'
-import type { Browsed } from './browse.ts'
 import { Pager, Search } from './controls.tsx'
 import { List } from './list.tsx'
-import { type Listing, useListing } from './listing.ts'
+import { type Browsed, type Listing, useListing } from './listing.ts'
 
 export interface FinderProps {
   readonly session: Session

@@ -3,7 +3,7 @@ import { useFleet } from '../fleet-view.ts'
 import { visible } from '../json.ts'
 import { hashOf, type Place } from '../place.ts'
 import { useRights } from '../rights.ts'
-import type { Browsed } from './browse.ts'
+import type { Browsed } from './listing.ts'
 import { NEW_ENTRY, useDrafts } from './drafts.ts'
 
 export interface GroupsProps {

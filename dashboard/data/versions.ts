@@ -1,5 +1,5 @@
 import { elementsOf, membersOf } from '../json.ts'
-import { encodePath, bodyOf, type Session } from '../session.ts'
+import { encodePath, type Session } from '../session.ts'
 import type { Written } from './changes.tsx'
 
 const PAGE_VERSIONS = 20
@@ -29,10 +29,8 @@ export async function versionsOf(session: Session, path: string, pages: number):
   let next: string | undefined
   do {
     const from = next === undefined ? '' : `&before=${next}`
-    const response = await session.request(
-      `_skerry/history/${encodePath(path)}?limit=${PAGE_VERSIONS}${from}`,
-    )
-    const page = membersOf(await bodyOf(response, () => response.text()))
+    const target = `_skerry/history/${encodePath(path)}?limit=${PAGE_VERSIONS}${from}`
+    const page = membersOf(await session.text(target))
     versions.push(...elementsOf(page.get('versions') ?? '[]').map(versionIn))
     next = page.get('next')
   } while (next !== undefined && --pages > 0)

@@ -4,7 +4,7 @@ import { Ask } from '../ask.tsx'
 import { cut, elementsOf, membersOf, visible } from '../json.ts'
 import { Failure } from '../parts.tsx'
 import { useLoaded } from '../poll.ts'
-import { bodyOf, type Session } from '../session.ts'
+import type { Session } from '../session.ts'
 import { dayAndTime } from '../time.ts'
 
 const PREVIEW_CHARACTERS = 200
@@ -108,8 +108,7 @@ function WithheldItem({ one, decide }: { one: WithheldVersion; decide: Decide })
 }
 
 async function withheldOf(session: Session): Promise<WithheldVersion[]> {
-  const response = await session.request('_skerry/withheld')
-  const answer = membersOf(await bodyOf(response, () => response.text()))
+  const answer = membersOf(await session.text('_skerry/withheld'))
   return elementsOf(answer.get('withheld') ?? '[]').map((text) => {
     const members = membersOf(text)
     const textOf = (name: string): string => JSON.parse(members.get(name) ?? '""') as string

@@ -8,8 +8,6 @@ export interface Spot {
   readonly depth: number
 }
 
-type Point = Spot
-
 /** Margin for the names of the outermost nodes, in pixels. */
 const NAME_WIDTH = 92
 
@@ -47,14 +45,14 @@ export function isFlat(points: readonly { readonly y: number }[]): boolean {
 }
 
 /** Lays out the nodes of a mesh on a circle. */
-function ringOf(ids: readonly string[]): Point[] {
+function ringOf(ids: readonly string[]): Spot[] {
   return ids.map((id, at) => {
     const angle = (at * 2 * Math.PI) / ids.length
     return { id, depth: 1, x: Math.cos(angle), y: Math.sin(angle) }
   })
 }
 
-function treeOf(parents: Shape['parents']): Point[] {
+function treeOf(parents: Shape['parents']): Spot[] {
   const behind = new Map<string, string[]>([...parents.keys()].map((id) => [id, []]))
   for (const [id, parent] of parents) if (parent !== undefined) behind.get(parent)!.push(id)
   for (const ids of behind.values()) ids.sort()
@@ -68,7 +66,7 @@ function treeOf(parents: Shape['parents']): Point[] {
   // The first link points to the right, so that a chain is a line.
   const next = behind.get(first!)![0]
   const turn = next === undefined ? 0 : (Math.PI * leaves.get(next)!) / leaves.get(first!)!
-  const points: Point[] = []
+  const points: Spot[] = []
   const place = (id: string, from: number, to: number): void => {
     const angle = (from + to) / 2
     const depth = depths.get(id)!

@@ -233,10 +233,7 @@ function missingWords({ missing, more }: FleetNode): string {
   return `${more ? 'at least ' : ''}${countOf(missing)}`
 }
 
-export function roleOf(
-  { id, isLeader, replacedBy, state, via }: FleetNode,
-  self: FleetNode,
-): string {
+function roleOf({ id, isLeader, replacedBy, state, via }: FleetNode, self: FleetNode): string {
   if (state === 'far') return `behind ${via}`
   if (state === 'away' && replacedBy !== undefined) return `replaced by ${replacedBy}`
   const roles = [id === self.id && 'this node', isLeader && 'leader'].filter(Boolean)

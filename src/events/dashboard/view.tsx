@@ -1,3 +1,4 @@
+import { useRef } from 'preact/hooks'
 import type { Member } from '../../cluster/dashboard/status.ts'
 import { countOf, counted } from '../../core/fleet/words.ts'
 import { CopyEvents } from '../../../dashboard/fleet/items.tsx'
@@ -8,7 +9,6 @@ import { bodyOf, type Session } from '../../../dashboard/session.ts'
 import type { FeatureView, ViewProps } from '../../../dashboard/status.ts'
 import { momentMs, shortMoment } from '../../../dashboard/time.ts'
 import { EventCurve, LatestEvents } from './latest.tsx'
-import { useRate } from './rate.ts'
 
 const MAX_LISTED = 100
 
@@ -163,4 +163,27 @@ async function firstLines(response: Response, limit: number): Promise<string[]> 
   }
   await reader.cancel()
   return lines.slice(0, limit)
+}
+
+const WINDOW_MS = 60_000
+
+/** Minimum observation time before a rate is shown. */
+const LEAST_MS = 4000
+
+interface Sample {
+  readonly atMs: number
+  readonly count: number
+}
+
+/** Measures a counter's growth per minute, over the last minute. Undefined for the first few seconds. */
+function useRate(count: number): number | undefined {
+  const samples = useRef<readonly Sample[]>([])
+  const atMs = Date.now()
+  const last = samples.current.at(-1)
+  // A count falls when its node restarts.
+  const before = last === undefined || last.count > count ? [] : samples.current
+  samples.current = [...before.filter((one) => atMs - one.atMs <= WINDOW_MS), { atMs, count }]
+  const first = samples.current[0]!
+  const pastMs = atMs - first.atMs
+  return pastMs < LEAST_MS ? undefined : ((count - first.count) * WINDOW_MS) / pastMs
 }
