@@ -9,7 +9,7 @@ import { DeferredVersions } from './clock/deferred.ts'
 import { backupBytes } from './disk/backup.ts'
 import { closable, type ClosableEngine } from './disk/closable.ts'
 import { CommitQueue, type Submit } from './commit/queue.ts'
-import { Deliveries } from './feed/delivery.ts'
+import { deliver } from './feed/delivery.ts'
 import type { Digest } from './digest.ts'
 import { Digests } from './feed/digests.ts'
 import type { Loss } from './engine.ts'
@@ -49,7 +49,6 @@ export class LocalStore implements port.Store {
   readonly disk: Disk
   readonly pages: Reader
   readonly #deferred: DeferredVersions
-  readonly #deliveries: Deliveries
   readonly #horizons: Horizons
   readonly #withheld: WithheldVersions
   readonly #archive: Archive
@@ -100,7 +99,6 @@ export class LocalStore implements port.Store {
     this.#clock = new HybridClock(() => env.now(), opened.mark, drift)
     this.#writeTimes = new WriteTimes(env, this.#clock, opened.moments)
     this.#digests = new Digests(this.#engine, env.hash)
-    this.#deliveries = new Deliveries(this.#engine, this.#clock)
     this.#ranges = new RangeDeletes(env, this.#engine, this.#submit, options.deletesPerStep)
     this.pages = new Reader(this.#engine, env.hash, this.#ranges, options.cacheCharacters)
     this.creations = this.pages
@@ -189,7 +187,8 @@ export class LocalStore implements port.Store {
   }
 
   deliver(origin: string, deliveries: readonly port.Delivery[]): Promise<port.Delivered[]> {
-    return this.#submit((group) => this.#deliveries.run(group, origin, deliveries))
+    const parts = { engine: this.#engine, clock: this.#clock }
+    return this.#submit((group) => deliver(group, origin, deliveries, parts))
   }
 
   merge(entries: readonly Entry[], source: port.MergeSource): Promise<port.Merged> {

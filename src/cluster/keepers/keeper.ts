@@ -1,5 +1,6 @@
 import { type CancelTimer, type Env, elapsedMs } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
+import { serial } from '../../core/serial.ts'
 import { Ballot } from './ballot.ts'
 import { Followers } from './followers.ts'
 import { comparePositions } from './messages.ts'
@@ -46,7 +47,7 @@ export class Keeper {
   #cancelTimer: CancelTimer = () => {}
   #isClosed = false
   /** Serialises messages and writes. */
-  #turn: Promise<unknown> = Promise.resolve()
+  readonly #inTurn = serial()
 
   constructor(parts: KeeperParts) {
     this.#parts = parts
@@ -84,7 +85,7 @@ export class Keeper {
     if (led) {
       await Promise.allSettled(this.#parts.peers.map((peer) => this.#parts.ask(peer, message)))
     }
-    await this.#turn
+    await this.#inTurn(() => undefined)
   }
 
   /**
@@ -289,11 +290,5 @@ export class Keeper {
   #assertLeads(term: number): void {
     if (this.#role === 'leading' && this.#record.term === term) return
     throw skerryError('REGISTRY_UNAVAILABLE', 'another node leads by now')
-  }
-
-  async #inTurn<T>(step: () => Promise<T>): Promise<T> {
-    const result = this.#turn.then(step)
-    this.#turn = result.catch(() => undefined)
-    return result
   }
 }

@@ -1,4 +1,5 @@
 import { type Env, NS_PER_MS, randomId } from '../../core/env.ts'
+import { serial } from '../../core/serial.ts'
 import type { DamageHealth } from '../../store/disk-health.ts'
 import type { Store } from '../../store/store.ts'
 import { RegistryState, type RegistryData, type StateVerbs } from './state.ts'
@@ -63,7 +64,7 @@ export class EmbeddedRegistry extends RegistryProxy {
   #isRewound = false
   #isOpen = false
   /** Serialises changes, so that each is durable before the next is decided. */
-  #turn: Promise<unknown> = Promise.resolve()
+  readonly #inTurn = serial()
 
   constructor(env: Env, options: EmbeddedOptions = {}) {
     super()
@@ -90,7 +91,7 @@ export class EmbeddedRegistry extends RegistryProxy {
 
   async close(): Promise<void> {
     this.#isOpen = false
-    await this.#turn
+    await this.#inTurn(() => undefined)
     await this.#store?.close()
     this.#store = undefined
   }
@@ -202,12 +203,6 @@ export class EmbeddedRegistry extends RegistryProxy {
     const recovering = this.#options.shared === true && mayBeHeld && (isWhole ? 'whole' : true)
     const nowMs = (): number => Number(this.#env.now() / NS_PER_MS)
     return new RegistryState(randomId(this.#env), nowMs, recovering, data)
-  }
-
-  async #inTurn<T>(step: () => Promise<T>): Promise<T> {
-    const result = this.#turn.then(step)
-    this.#turn = result.catch(() => undefined)
-    return result
   }
 
   async #changeKeys(

@@ -1,8 +1,7 @@
 import { stampOf } from '../../core/entry.ts'
-import { DriftSurvey } from '../../store/clock/drift.ts'
 import type { Group } from '../../store/commit/group.ts'
 import { prefixRange } from '../../store/layout.ts'
-import { mayLower } from '../../store/clock/restamp.ts'
+import { DriftSurvey, mayLower } from '../../store/clock/restamp.ts'
 import { parseHeld } from './keyspace.ts'
 import type { NodeServer } from './server.ts'
 

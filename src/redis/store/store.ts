@@ -3,7 +3,7 @@ import type { Env } from '../../core/env.ts'
 import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import type { Turns } from '../../core/turns.ts'
 import { Collection, takeHorizonsOver } from '../../store/tombstones/collection.ts'
-import { Deliveries, deliveryKeys } from '../../store/feed/delivery.ts'
+import { deliver, deliveryKeys } from '../../store/feed/delivery.ts'
 import type { Digest } from '../../store/digest.ts'
 import type { Group } from '../../store/commit/group.ts'
 import { visible } from '../../store/held.ts'
@@ -143,10 +143,10 @@ export class RedisStore implements port.Store {
     const keys = deliveryKeys(origin, deliveries)
     const notes = await Promise.all(keys.map((key) => this.#server.keyspace.data(key)))
     const engine = { get: (key: string) => notes[keys.indexOf(key)] }
-    const run = new Deliveries(engine, this.#server.clock)
+    const { clock } = this.#server
     return this.#server.committer.submit({
       paths: deliveries.map(({ path }) => path),
-      run: (group) => run.run(group, origin, deliveries),
+      run: (group) => deliver(group, origin, deliveries, { engine, clock }),
     })
   }
 

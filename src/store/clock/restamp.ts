@@ -1,8 +1,7 @@
-import { stampOf } from '../../core/entry.ts'
+import { type Entry, stampOf } from '../../core/entry.ts'
 import type { HybridClock } from '../../core/hlc.ts'
 import { EVERYTHING } from '../../core/path.ts'
 import { stampOrigin } from '../../core/members/entries.ts'
-import { DriftSurvey } from './drift.ts'
 import type { Feed } from '../feed/feed.ts'
 import type { Group } from '../commit/group.ts'
 import type { Submit } from '../commit/queue.ts'
@@ -44,6 +43,24 @@ export async function restamp(host: RestampHost): Promise<number> {
     })
   } finally {
     stop()
+  }
+}
+
+/** Finds the paths that are stamped too far ahead, and the highest stamp of the others. */
+export class DriftSurvey {
+  /** Paths that hold, or held, a version stamped too far ahead. */
+  readonly ahead = new Set<string>()
+  highest = 0n
+  readonly #clock: HybridClock
+
+  constructor(clock: HybridClock) {
+    this.#clock = clock
+  }
+
+  note(entry: Entry): void {
+    const stamp = stampOf(entry)
+    if (this.#clock.isAhead(stamp)) this.ahead.add(entry.path)
+    else if (stamp > this.highest) this.highest = stamp
   }
 }
 

@@ -16,64 +16,47 @@ import { includes, joined, type Span, unpackSpans } from './spans.ts'
  * Refused writes are retried under a new client id. After a lost response, the mark alone can't distinguish them from
  * applied writes.
  */
-export class Deliveries {
-  readonly #engine: Pick<Engine, 'get'>
-  readonly #clock: HybridClock
-
-  constructor(engine: Pick<Engine, 'get'>, clock: HybridClock) {
-    this.#engine = engine
-    this.#clock = clock
+export function deliver(
+  group: Group,
+  origin: string,
+  deliveries: readonly Delivery[],
+  { engine, clock }: { readonly engine: Pick<Engine, 'get'>; readonly clock: HybridClock },
+): Delivered[] {
+  const read = (key: string) => group.metadata.get(key)?.value ?? engine.get(key)
+  const noted = read(markKey(origin))
+  const before = noted === undefined ? 0n : readStamp(unpack(noted), 'mark')
+  const settled = new Map<string, Span[]>()
+  for (const outbox of outboxesOf(deliveries)) {
+    const bytes = read(spansKey(outbox))
+    // Data of older releases has no spans, so the mark decides.
+    if (bytes !== undefined) settled.set(outbox, unpackSpans(bytes))
+    else if (outbox !== origin) settled.set(outbox, [])
   }
-
-  /** Stages a client's writes, and returns the outcome of each. Writes of one call may share a timestamp. */
-  run(group: Group, origin: string, deliveries: readonly Delivery[]): Delivered[] {
-    const noted = this.#note(group, markKey(origin))
-    const before = noted === undefined ? 0n : readStamp(unpack(noted), 'mark')
-    const settled = this.#spans(group, origin, deliveries)
-    // Read once, so that time can't pass between the parts of a batch.
-    const horizon = this.#clock.horizon()
-    const changed = new Map<string, Span[]>()
-    let mark = before
-    const delivered = deliveries.map((delivery): Delivered => {
-      const { path, place } = delivery
-      const stamp = place?.span[1] ?? delivery.stamp
-      const spans = place && settled.get(place.outbox)
-      if (spans !== undefined && includes(spans, stamp)) return { path, outcome: 'known' }
-      if (stamp > horizon) return { path, outcome: 'ahead' }
-      if (stamp <= before) return { path, outcome: spans === undefined ? 'known' : 'passed' }
-      const outcome = group.deliver(delivery, origin)
-      if (outcome === 'left') return { path, outcome }
-      if (stamp > mark) mark = stamp
-      if (place !== undefined) {
-        changed.set(place.outbox, joined(changed.get(place.outbox) ?? spans ?? [], place.span))
-      }
-      return { path, outcome }
-    })
-    if (mark > before) group.keep({ key: markKey(origin), value: pack(mark) })
-    for (const [outbox, spans] of changed) group.keep({ key: spansKey(outbox), value: pack(spans) })
-    return delivered
-  }
-
-  /**
-   * Loads the timestamp ranges of finished writes, by outbox. Data from older releases has none; the client's highest
-   * timestamp is used instead.
-   */
-  #spans(group: Group, origin: string, deliveries: readonly Delivery[]): Map<string, Span[]> {
-    const found = new Map<string, Span[]>()
-    for (const outbox of outboxesOf(deliveries)) {
-      const bytes = this.#note(group, spansKey(outbox))
-      if (bytes !== undefined) found.set(outbox, unpackSpans(bytes))
-      else if (outbox !== origin) found.set(outbox, [])
+  // Read the clock once, so that time can't pass between the parts of a batch.
+  const horizon = clock.horizon()
+  const changed = new Map<string, Span[]>()
+  let mark = before
+  const delivered = deliveries.map((delivery): Delivered => {
+    const { path, place } = delivery
+    const stamp = place?.span[1] ?? delivery.stamp
+    const spans = place && settled.get(place.outbox)
+    if (spans !== undefined && includes(spans, stamp)) return { path, outcome: 'known' }
+    if (stamp > horizon) return { path, outcome: 'ahead' }
+    if (stamp <= before) return { path, outcome: spans === undefined ? 'known' : 'passed' }
+    const outcome = group.deliver(delivery, origin)
+    if (outcome === 'left') return { path, outcome }
+    if (stamp > mark) mark = stamp
+    if (place !== undefined) {
+      changed.set(place.outbox, joined(changed.get(place.outbox) ?? spans ?? [], place.span))
     }
-    return found
-  }
-
-  #note(group: Group, key: string): Uint8Array | undefined {
-    return group.metadata.get(key)?.value ?? this.#engine.get(key)
-  }
+    return { path, outcome }
+  })
+  if (mark > before) group.keep({ key: markKey(origin), value: pack(mark) })
+  for (const [outbox, spans] of changed) group.keep({ key: spansKey(outbox), value: pack(spans) })
+  return delivered
 }
 
-/** The storage keys of the deduplication records that {@link Deliveries.run} reads. */
+/** The storage keys of the deduplication records that {@link deliver} reads. */
 export function deliveryKeys(origin: string, deliveries: readonly Delivery[]): string[] {
   return [markKey(origin), ...outboxesOf(deliveries).map(spansKey)]
 }

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
+import { serial } from '../../core/serial.ts'
 import type { LossListener, Trouble, TroubleListener } from '../engine.ts'
 import type { StoreStep } from '../store-engine.ts'
 import { inspectIndexes } from './check.ts'
@@ -35,7 +36,7 @@ export class RecoveringEngine {
   /** Size of the file that reserves disk space; undefined if no space is reserved. */
   #reservedBytes: number | undefined
   #roomCheck: NodeJS.Timeout | undefined
-  #lastTask: Promise<unknown> = Promise.resolve()
+  readonly #inTurn = serial()
   #closed: Promise<void> | undefined
 
   constructor(dir: string, session: Session, unlock: () => void) {
@@ -101,13 +102,6 @@ export class RecoveringEngine {
       })
     }
     return skerryErrorFrom(error, 'STORE_UNREADABLE', messageOf(error))
-  }
-
-  /** Runs a task after all earlier ones. Its caller may ignore a failure. */
-  #inTurn<Result>(task: () => Promise<Result>): Promise<Result> {
-    const result = this.#lastTask.then(task)
-    this.#lastTask = result.catch(() => undefined)
-    return result
   }
 
   async #write(steps: readonly StoreStep[], shown?: () => void): Promise<void> {
