@@ -1,8 +1,8 @@
-/** The deletes that clients and operators asked for: no node deletes anything else. */
+/** The deletes requested by clients and operators. Any other delete is a violation. */
 export class Asked {
   /** Counts of requested deletes not yet committed, by node and path. */
   readonly #deletes = new Map<string, Map<string, number>>()
-  /** Paths on which an operator decided, which may be to delete. */
+  /** Paths with an operator's decision on a withheld version, which may be a delete. */
   readonly #decided = new Set<string>()
 
   /** Records a client's request to delete a path. */

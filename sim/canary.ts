@@ -6,16 +6,13 @@ import { isHeldStep } from '../src/store/store-engine.ts'
 import type { NodePlan } from './node.ts'
 import { override, type Overrides } from './override.ts'
 
-/** The time that a checkpoint is ahead: the longer, the fewer seeds it takes until a crash falls into that time. */
+/** The lead of a premature checkpoint. A longer lead needs fewer seeds for a crash to hit it. */
 const AHEAD_MS = 100
 
 /** The first letter of the keys of range deletes. */
 const RANGE_DELETES = 'r'
 
-/**
- * Stores that are broken on purpose. The checkers must find each of them out: a simulator that finds
- * nothing wrong here would find nothing wrong anywhere.
- */
+/** Stores that are broken on purpose, to show that the checkers detect each defect. */
 export const canaries: Readonly<Record<string, NonNullable<NodePlan['open']>>> = {
   /** Versions are compared by origin first, and only then by time. */
   'origin decides before time': broken(async (store, entries, source) => {
@@ -26,14 +23,14 @@ export const canaries: Readonly<Record<string, NonNullable<NodePlan['open']>>> =
     }
     return store.merge(winners, source)
   }),
-  /** Deletes of other nodes are not taken in. */
+  /** Tombstones from peers are not merged. */
   'tombstones are ignored': broken((store, entries, source) =>
     store.merge(
       entries.filter(({ data }) => data !== null),
       source,
     ),
   ),
-  /** A checkpoint is written long before what it covers. */
+  /** A checkpoint is written long before the changes that it covers. */
   'checkpoints run ahead': async (engine, env, options) =>
     override(await LocalStore.open(engine, env, options), {
       merge: async (store, entries: readonly Entry[], source: MergeSource) => {
@@ -42,11 +39,11 @@ export const canaries: Readonly<Record<string, NonNullable<NodePlan['open']>>> =
         return store.merge(entries, source)
       },
     }),
-  /** Tombstones go at once, whoever lacks them. */
+  /** Tombstones are collected without waiting for peers. */
   'tombstones are collected too early': replaced({
     collect: (store, rule: CollectionRule) => store.collect({ ...rule, waitFor: [] }),
   }),
-  /** Nothing is left of tombstones that went. */
+  /** Collected tombstones leave no horizon. */
   'no horizon is kept': replaced({
     collect: (store, rule: CollectionRule) => store.collect({ ...rule, linked: false }),
   }),
@@ -66,7 +63,7 @@ export const canaries: Readonly<Record<string, NonNullable<NodePlan['open']>>> =
       engine.scan(range.from === RANGE_DELETES ? { ...range, to: range.from } : range)
     return LocalStore.open({ ...engine, scan }, env, options)
   },
-  /** The disk is not waited for. */
+  /** Writes are answered before they are durable. */
   'writes are acknowledged too early': async (engine, env, options) => {
     const hasty = {
       durable: true,
@@ -84,19 +81,19 @@ export const canaries: Readonly<Record<string, NonNullable<NodePlan['open']>>> =
   },
 }
 
-/** A store that merges what may undo deletes like anything else; the scripts on deletion find it out. */
+/** A store that never withholds a stale peer's versions. The scenarios in `deletion.ts` detect that. */
 export const credulous = broken((store, entries, source) =>
   store.merge(entries, { ...source, doubted: new Set(), repair: false }),
 )
 
-/** A store whose merge is replaced. */
+/** Opens a store with a replaced `merge`. */
 function broken(
   merge: (store: Store, entries: readonly Entry[], source: MergeSource) => Promise<Merged>,
 ): NonNullable<NodePlan['open']> {
   return replaced({ merge })
 }
 
-/** A store some of whose methods are replaced. */
+/** Opens a store with some methods replaced. */
 export function replaced(methods: Overrides): NonNullable<NodePlan['open']> {
   return async (engine, env, options) =>
     override(await LocalStore.open(engine, env, options), methods)

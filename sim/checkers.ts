@@ -22,7 +22,7 @@ interface State {
   readonly horizons: Horizons
 }
 
-/** Every disk as it is at this moment. */
+/** Takes a snapshot of every disk. */
 async function statesOf(nodes: readonly Node[]): Promise<State[]> {
   const copies = nodes.map((node) => ({ node, contents: node.disk.copy() }))
   return Promise.all(
@@ -35,8 +35,8 @@ async function statesOf(nodes: readonly Node[]): Promise<State[]> {
 }
 
 /**
- * A checkpoint or acknowledgement never runs ahead: whoever is said to have merged a feed up to some
- * number has every version that the feed holds up to there, or a newer one.
+ * Checks that no checkpoint or acknowledgement runs ahead: the receiver has every version of the feed up to that
+ * sequence number, or a newer one.
  */
 export async function checkProgress(cluster: Cluster): Promise<void> {
   const states = await statesOf(cluster.nodes)
@@ -165,7 +165,7 @@ export async function difference(cluster: Cluster): Promise<string | undefined> 
   return undefined
 }
 
-/** A node holds only what was written there, or what one of its links shares. */
+/** Checks that each node holds only its own writes, and entries shared by one of its links. */
 export async function checkConfined(cluster: Cluster): Promise<void> {
   for (const { node, records } of await statesOf(cluster.nodes)) {
     const links = cluster.edges.filter(({ a, b }) => a === node || b === node)
@@ -178,7 +178,7 @@ export async function checkConfined(cluster: Cluster): Promise<void> {
   await cluster.world.run(0)
 }
 
-/** The changelog of a node is as long as its data: overwritten and collected versions leave nothing in it. */
+/** Checks that each feed has one change per path, and none for overwritten or collected versions. */
 export async function checkChangelogs({ world, nodes }: Cluster): Promise<void> {
   for (const { node, contents, records } of await statesOf(nodes)) {
     let changes = 0
@@ -196,7 +196,7 @@ export async function anyAside(cluster: Cluster): Promise<boolean> {
   )
 }
 
-/** Nodes that withhold something, with the paths. */
+/** Lists the nodes with withheld versions, and their paths. */
 export async function withheldPaths(cluster: Cluster): Promise<[node: Node, paths: string[]][]> {
   const states = await statesOf(cluster.nodes)
   const found: [Node, string[]][] = []

@@ -1,7 +1,7 @@
 import type { Scenario } from './scenario.ts'
 import { Script } from './script.ts'
 
-/** The first attempts of an hour come quickly, the others at least 15 s apart. */
+/** The limit on dials in an hour: ten quick ones, then one every 15 s. */
 const MAX_DIALS = 10 + 3600 / 15
 
 export const flapping: Scenario = {

@@ -73,7 +73,7 @@ class Promises {
     }
   }
 
-  /** Every version that was answered is on every disk, or a newer one of its path. */
+  /** Checks that every disk has each version acknowledged at QUORUM or ALL, or a newer one. */
   check(): void {
     const { world, nodes } = this.#cluster
     for (const [path, entry] of this.#kept) {
@@ -106,7 +106,7 @@ function numberOf({ data }: Entry): number {
   return (JSON.parse(data!) as { n: number }).n
 }
 
-/** Clients that write at random levels, one after the other with random pauses. */
+/** Clients that write at random commit levels, with random pauses. */
 class CommittedWork {
   readonly #cluster: Cluster
   readonly #promises: Promises
@@ -191,7 +191,7 @@ function loseMinority({ world, nodes }: Cluster): void {
   }
 }
 
-/** The scenario, over a plan that a canary may change. */
+/** Makes the scenario; a canary injects its defect through `base`. */
 export function commitScenario(base: Partial<ClusterPlan> = {}): Scenario {
   return {
     name: 'commits',
@@ -200,7 +200,7 @@ export function commitScenario(base: Partial<ClusterPlan> = {}): Scenario {
   }
 }
 
-/** Links that acknowledge what they have not merged yet. */
+/** Breaks links on purpose: they acknowledge changes before merging them. */
 export function hasty(options: SyncOptions): SyncOptions {
   const store = override(options.store, {
     merge: (held, entries: readonly Entry[], source: MergeSource) => {

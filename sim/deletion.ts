@@ -9,7 +9,7 @@ import type { World } from './world.ts'
 
 const PLAN = { collectIntervalMs: 1000 }
 
-/** A leader and two nodes that all have `users/u1`. */
+/** Starts a leader and two nodes, all with `users/u1`. */
 async function withUser(world: World, plan: Partial<ClusterPlan>): Promise<Script> {
   const script = new Script(world, { ...PLAN, ...plan })
   await script.put(script.node(1), 'users/u1', 1)
@@ -34,7 +34,7 @@ async function expectWithheld(script: Script, node: Node, count: number): Promis
   await script.world.run(0)
 }
 
-/** The scenarios, over stores that `plan` opens. */
+/** Makes the scenarios; a canary injects its defect through `plan`. */
 export function deletionScenarios(plan: Partial<ClusterPlan> = {}): readonly Scenario[] {
   return [...waitingScenarios(plan), ...sharingScenarios(plan), ...endingScenarios(plan)]
 }

@@ -16,7 +16,7 @@ export interface DiskOptions {
   readonly writeMs: readonly [low: number, high: number]
   /** Duration of reading one chunk of a scan. */
   readonly scanMs: readonly [low: number, high: number]
-  /** The most items of a chunk. */
+  /** The maximum number of items in a chunk. */
   readonly chunk: number
   /** The most writes that `loseTail` can take back; each costs a copy of the disk. Default: 8. */
   readonly tailWrites?: number
@@ -32,18 +32,18 @@ export interface SimulatedEngine extends StoreEngine {
 export type DiskFault =
   /** The write has no effect; the next one may work. */
   | 'write'
-  /** Syncing failed: this write may or may not be found after a restart, and till then none works. */
+  /** The sync fails: the write may survive a restart, and all writes fail until then. */
   | 'sync'
-  /** The write fails on its way. It is there as a whole or not at all, which is found out by opening the disk anew. */
+  /** The write is interrupted. Reopening the disk shows whether it was stored; it is never stored in part. */
   | 'partial'
 
-/** The time that the engine takes to open the disk anew: at times longer than writes wait for that. */
+/** The time to reopen the disk, which can exceed the time limit of waiting writes. */
 const REOPEN_MS = [50, 3000] as const
 
 /** Probability that an interrupted write was stored after all. */
 const WHOLE_RATE = 0.3
 
-/** The most of its newest writes that a lying disk may lose at a power cut. */
+/** The maximum number of synced writes that a lying disk loses at a power cut. */
 const MAX_TAIL = 8
 
 /** The state of an engine's disk. */
@@ -67,7 +67,7 @@ export class Disk {
   #faultRate = 0
   #faults: readonly DiskFault[] = []
   #broken = false
-  /** Items of which a bit has flipped, each with the step that removes it. */
+  /** Items with a flipped bit, each with the step that removes it. */
   readonly #damaged = new Map<Item, StoreStep>()
   /** The contents before each of the newest writes, oldest first. */
   #earlier: MemoryEngine[] = []
@@ -92,7 +92,7 @@ export class Disk {
     return this.#losses
   }
 
-  /** The number of times that it failed its process and was opened anew. */
+  /** The number of times that the disk was reopened after an interrupted write. */
   get reopened(): number {
     return this.#reopened
   }
@@ -102,13 +102,13 @@ export class Disk {
     return this.#copiedEpoch
   }
 
-  /** Has a share of the writes fail from now on. */
+  /** Makes a share of all later writes fail. */
   fault(rate: number, faults: readonly DiskFault[]): void {
     this.#faultRate = rate
     this.#faults = faults
   }
 
-  /** The disk as a process sees it. */
+  /** Opens the disk for one process. */
   open(process: Process): SimulatedEngine {
     this.#broken = false
     let watcher: DamageListener = () => undefined
@@ -182,7 +182,7 @@ export class Disk {
 
   /** Flips a bit of the record. */
   flipRecord(key: string): void {
-    // Nobody reads it, so its bytes may stay.
+    // A damaged record is never returned, so its bytes need no change.
     const value = this.#contents.get(key)!.slice()
     this.#damage(value, { key, value }, { key })
   }
@@ -228,7 +228,7 @@ export class Disk {
     return visible(this.record(path))
   }
 
-  /** The paths at which readers see something. */
+  /** The paths with a visible entry. */
   get visiblePaths(): string[] {
     return this.#contents.all.flatMap(({ entry }) => this.shown(entry.path)?.path ?? [])
   }
@@ -267,7 +267,7 @@ export class Disk {
     })
   }
 
-  /** Opens the disk anew after a write that may be there or not. */
+  /** Reopens the disk after an interrupted write, and decides whether the write was stored. */
   #reopen(process: Process, finish: () => void, failed: () => void): void {
     const health = this.#health
     this.#reopened++
@@ -307,7 +307,7 @@ export class Disk {
     else if (!this.#broken) this.#pending = undefined
   }
 
-  /** Takes time for each chunk, and leaves out what is damaged. */
+  /** Yields a scan in chunks, with a delay for each and without damaged items. */
   async *#read<T>(
     process: Process,
     found: AsyncIterable<readonly T[]>,

@@ -7,12 +7,12 @@ import type { World } from './world.ts'
 /** Wall time when a simulation starts: 2027-01-15, in nanoseconds. */
 const START_NS = 1_800_000_000_000_000_000n
 
-/** Wall time so many milliseconds after the start; as on a real machine it is in whole milliseconds. */
+/** Converts milliseconds since the start to wall time, in whole milliseconds as on a real machine. */
 export function wallNs(ms: number): bigint {
   return START_NS + BigInt(Math.floor(ms)) * NS_PER_MS
 }
 
-/** A machine's wall clock: off by some time, too fast or too slow, and it may be set anew. */
+/** A machine's wall clock, with an offset and a drift. */
 export class WallClock {
   readonly #world: World
   readonly #driftPpm: number
@@ -39,13 +39,13 @@ export class WallClock {
     this.#offsetMs += byMs
   }
 
-  /** Sets it to the true time, at this moment. */
+  /** Sets the clock to the true time; the drift continues. */
   set(): void {
     this.step(-this.offsetMs)
   }
 }
 
-/** Time and chance for one process; its timers end with it. */
+/** Makes the clocks, timers and randomness of one process. The timers end with the process. */
 export function simulatedEnv(
   world: World,
   process: Process,
@@ -57,7 +57,7 @@ export function simulatedEnv(
     monotonicMs: () => world.nowMs,
     uptime: () => ({ boot: process.name, ms: world.nowMs }),
     setTimer: (delayMs, callback) =>
-      // The least delay of a real timer; so a timer that sets itself again lets time pass.
+      // A real timer takes at least 1 ms, so a timer that sets itself again lets time pass.
       process.at(Math.max(delayMs, 1), `${process.name} timer`, callback),
     random: () => random.next(),
     hash: sha256,
@@ -67,7 +67,7 @@ export function simulatedEnv(
 const HASHES_KEPT = 20_000
 const hashes = new Map<string, string>()
 
-/** Every node hashes the same few texts: remembering them makes simulations much faster. */
+/** Hashes a text, with a cache: all nodes hash the same few texts. */
 export function sha256(text: string): string {
   let known = hashes.get(text)
   if (known === undefined) {

@@ -30,17 +30,17 @@ export const FAULTS = [
 export type Fault = (typeof FAULTS)[number] | 'flip' | 'partial' | 'tail'
 
 export interface FaultOptions {
-  /** Swarm testing: each seed has some kinds of faults only, and so more of those. */
+  /** The kinds of faults of this seed. Fewer kinds give more faults of each (swarm testing). */
   readonly kinds: readonly Fault[]
   /** The mean time between two faults, in milliseconds. */
   readonly meanPauseMs: number
   /** Duration of a fault. */
   readonly lastsMs: readonly [low: number, high: number]
-  /** The furthest that a clock is set forwards or backwards at once, in milliseconds. */
+  /** The largest single jump of a clock, forwards or backwards. */
   readonly clockStepMs: number
 }
 
-/** Breaks things at random, and mends each after a while. */
+/** Injects random faults, and heals each after a while. */
 export class Faults {
   readonly #cluster: Cluster
   readonly #options: FaultOptions
@@ -67,7 +67,7 @@ export class Faults {
     for (const node of this.#cluster.nodes) {
       node.disk.fault(0, [])
       node.resume()
-      // A disk that failed to sync takes no write before the node is started again.
+      // A disk with a failed sync accepts no write until its node restarts.
       if (this.#options.kinds.includes('disk')) node.crash(false)
       node.start()
     }
@@ -148,7 +148,7 @@ export class Faults {
   }
 
   #startAfterStop(node: Node): void {
-    // Stopping may have taken until after the healing.
+    // A shutdown that ends after the healing must start the node itself.
     if (this.#running) this.#later(() => node.start())
     else node.start()
   }
@@ -159,7 +159,7 @@ export class Faults {
     this.#later(() => node.start())
   }
 
-  /** The first strike makes a backup, the next one puts it back. */
+  /** Backs the disk up on the first call, and restores that backup on the next. */
   #rewind(node: Node): void {
     const copy = this.#copies.get(node)
     this.#copies.delete(node)
@@ -188,7 +188,7 @@ export class Faults {
 
   #later(mend: () => void): void {
     this.#cluster.world.at(this.#random.within(this.#options.lastsMs), '', () => {
-      // After the healing nothing is left to mend.
+      // The final healing has already undone the fault.
       if (this.#running) mend()
     })
   }

@@ -16,7 +16,7 @@ import { say } from './say.ts'
 import { isSame, newestOn, type Ties, type Told, type Witness } from './witness.ts'
 import type { World } from './world.ts'
 
-/** A version was given an older stamp. */
+/** A version that was restamped, and the time of the restamp. */
 interface Restamp {
   readonly from: Entry
   readonly atMs: number
@@ -41,7 +41,7 @@ export class History {
   readonly #restamped = new Map<string, Map<string, Restamp>>()
   /** Versions published by a node other than their writer. */
   readonly #replicated = new Set<string>()
-  /** Versions that come late, legitimately: see {@link History.#noteLate}. */
+  /** Writes that may legitimately arrive after a collected delete; see {@link History.#noteLate}. */
   readonly #late = new Set<string>()
   readonly #lostDeletes = new LostDeletes()
   readonly #asked = new Asked()
@@ -213,7 +213,7 @@ export class History {
       this.#floors.set(path, newest)
   }
 
-  /** Every acknowledged write is on some disk, or a newer version of its path is. */
+  /** Checks that some disk has each acknowledged write, or a newer version of its path. */
   checkNothingLost(): void {
     for (const [path, floor] of this.#floors) {
       const newest = newestOn(this.#witnesses, path)
@@ -260,7 +260,7 @@ export class History {
    * Older versions may then survive only on a rolled-back disk, withheld, or beyond the delete's reach.
    */
   #isCollected(path: string, floor: Entry): boolean {
-    // Once a delete has expired nobody waits for it: old disks may bring back what it deleted.
+    // An expired tombstone is collected without waiting, so old disks may bring the entry back.
     if (isTombstone(floor) && this.#isExpired(floor)) return true
     const collectors = this.#witnesses.filter((witness) => {
       const newest = this.#published.get(witness.name)!.get(path)?.newest
@@ -331,7 +331,7 @@ export class History {
    * delete is better than losing a write.
    */
   #noteLate(witness: Witness, { entry, from }: Change): void {
-    // A late delete undoes none.
+    // A late delete resurrects nothing, so it needs no allowance.
     if (isTombstone(entry)) return
     const print = fingerprint(entry, sha256)
     const fresh = !this.#replicated.has(print) || this.#isUnaware(entry)

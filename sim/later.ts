@@ -12,7 +12,7 @@ const LINKED_MS = 60_000
 /** Time limit for a node to serve, or to write. */
 const ANSWER_MS = 5000
 
-/** Writes of one run, so far apart that no clock within its drift can mistake their order. */
+/** The number of writes in a run. They are so far apart that the allowed clock drift can't reverse their order. */
 const WRITES = 6
 
 /**
@@ -65,7 +65,7 @@ async function restart(world: World, node: Node): Promise<void> {
   await world.runUntil(() => node.serving, ANSWER_MS)
 }
 
-/** The scenario, over a plan that a canary may change. */
+/** Makes the scenario; a canary injects its defect through `base`. */
 export function laterScenario(base: Partial<ClusterPlan> = {}): Scenario {
   return {
     name: 'later',

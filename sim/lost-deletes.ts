@@ -3,7 +3,7 @@ import { sha256 } from './env.ts'
 
 /** The nodes that had each delete, and the deletes that were lost with a disk. */
 export class LostDeletes {
-  /** The newest delete that a node ever had: by its name, and the path. */
+  /** The newest tombstone that each node ever had, by node name and path. */
   readonly #had = new Map<string, Entry>()
   /** The newest tombstone of each path lost with a disk. */
   readonly #lost = new Map<string, Entry>()
@@ -24,7 +24,7 @@ export class LostDeletes {
     return isCovered(entry, this.#had.get(`${node} ${entry.path}`))
   }
 
-  /** True if a delete at least as new as the version went with a disk. */
+  /** True if a delete at least as new as the version was lost with a disk. */
   explain(entry: Entry): boolean {
     return isCovered(entry, this.#lost.get(entry.path))
   }

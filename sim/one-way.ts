@@ -29,14 +29,14 @@ const KINDS: readonly Fault[] = [
   ...(['part', 'isolate', 'deafen', 'reset', 'tarPit'] as const),
 ]
 
-/** Prices only come from head office, and sales only go there. */
+/** True if the node accepts others' changes of the path: prices come from head office, and sales go there. */
 function takes(node: string, path: string): boolean {
   return path.startsWith('prices/') !== (node === 'n0')
 }
 
 const salesOf = (node: string): string => `sales/${node}/*`
 
-/** Head office, `n0`, and shops that get its prices and send it their own sales. */
+/** Head office, `n0`, and its shops, which receive prices and send sales. */
 class Chain {
   readonly cluster: Cluster
   readonly office: Node
@@ -67,7 +67,7 @@ class Chain {
     this.shops = shops
   }
 
-  /** One request of a client, wherever it may write. */
+  /** Makes one random client request at a node that may write the path. */
   request(): void {
     const { random } = this.cluster.world
     const node = random.pick(this.cluster.nodes)
@@ -112,7 +112,7 @@ class Chain {
     return store.nodeId === 'n0' ? options : { ...options, directions }
   }
 
-  /** Nothing comes against its direction, and nothing that the office has deleted comes back. */
+  /** Checks that no change arrives against its key's direction, and no entry deleted by the office returns. */
   #check({ nodeId }: Store, { entry, from }: Change): void {
     const { world } = this.cluster
     const isOffice = nodeId === 'n0'
@@ -161,7 +161,7 @@ async function play(world: World, base: Partial<ClusterPlan>): Promise<void> {
   await stopAll(cluster)
 }
 
-/** Before they are linked for the first time, shops have prices of their own, newer than those of the office. */
+/** Gives the shops newer prices than the office, before their first link. */
 async function beginApart({ cluster, office, shops }: Chain): Promise<void> {
   const { world, nodes, history } = cluster
   for (const shop of shops) cluster.isolate(shop)
@@ -177,7 +177,7 @@ async function beginApart({ cluster, office, shops }: Chain): Promise<void> {
   for (const shop of shops) cluster.isolate(shop, false)
 }
 
-/** Waits until each node has what the directions of the keys give it. */
+/** Waits until all entries have replicated in their keys' directions. */
 async function agree(chain: Chain): Promise<void> {
   const { world, nodes } = chain.cluster
   const endMs = world.nowMs + CONVERGENCE_LIMIT_MS
@@ -190,7 +190,7 @@ async function agree(chain: Chain): Promise<void> {
   }
 }
 
-/** The scenario, over a plan that a canary may change. */
+/** Makes the scenario; a canary injects its defect through `base`. */
 export function oneWayScenario(base: Partial<ClusterPlan> = {}): Scenario {
   return {
     name: 'one-way',

@@ -1,9 +1,9 @@
 import type { Store } from '../src/store/store.ts'
 
-/** Methods in the place of a store's own; each gets the store first. */
+/** Replacements for a store's methods. Each gets the original store as its first argument. */
 export type Overrides = Partial<Record<keyof Store, (store: Store, ...args: never[]) => unknown>>
 
-/** The store with some of its methods replaced. */
+/** Wraps a store, replacing some of its methods. */
 export function override(store: Store, methods: Overrides): Store {
   return new Proxy<Store>(store, {
     get(target, name) {

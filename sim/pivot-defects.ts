@@ -11,7 +11,7 @@ function scenario(name: string, summary: string, run: (world: World) => Promise<
   return { name, summary, run }
 }
 
-/** A leader and two nodes that all have `users/u1`. */
+/** Starts a leader and two nodes, all with `users/u1`. */
 async function withUser(world: World): Promise<Script> {
   const script = new Script(world)
   await script.put(script.leader, 'users/u1', 1)
@@ -255,7 +255,7 @@ const blockedByHangingLeader = scenario(
     const node = script.node(1)
     leader.pause()
     cluster.network.tarPit('sim://n0', true)
-    // Each of them is held to the time that the node's own disk takes; see Node.write and Node.read.
+    // `Node.write` and `Node.read` check that each request waits only for the node's own disk.
     for (let i = 0; i < 100; i++) {
       await script.put(node, `users/${i}`, i)
       await script.expect([node], { [`users/${i}`]: `${i}` })
@@ -314,7 +314,7 @@ const endlessRetries = scenario(
   async (world) => {
     const script = await withUser(world)
     await world.run(HOUR_MS)
-    // Settling includes that a quiet cluster sends nothing but signs of life.
+    // Settling also checks that the idle cluster sends only pings.
     await script.settle()
     await script.expect(script.cluster.nodes, { 'users/u1': '1' })
     await script.finish()

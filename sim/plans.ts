@@ -16,7 +16,7 @@ export const RARE_REPAIRS_MS = 600_000
 /** Collection intervals for runs of hours, since each collection reads all waiting tombstones. */
 export const RARE_COLLECTIONS_MS = [5000, 60_000]
 
-/** Clocks, disks, network and what is shared, all as the seed has it. */
+/** Draws the clocks, disks, network and shared keys of a cluster. */
 export function randomPlan(random: Random, topology: Topology): ClusterPlan {
   const skewMs = random.pick([0, 0, 0, 50, 50, 5000, 5000, 50_000, HOUR_MS])
   const offsets = Array.from({ length: 6 }, () => random.within([-1, 1]) * skewMs)
@@ -30,7 +30,7 @@ export function randomPlan(random: Random, topology: Topology): ClusterPlan {
     clockDriftPpm: (i) => drifts[i] ?? 0,
     disk: randomDisk(random),
     network: randomNetwork(random),
-    // Hours of waiting for a clock's time to come would be full of repairs and collections.
+    // Frequent repairs and collections would make the hours of waiting for deferred versions slow.
     repairIntervalMs:
       skewMs === HOUR_MS ? RARE_REPAIRS_MS : random.pick([2000, RARE_REPAIRS_MS, RARE_REPAIRS_MS]),
     collectIntervalMs: random.pick(skewMs === HOUR_MS ? RARE_COLLECTIONS_MS : [200, 5000, 60_000]),
@@ -42,7 +42,7 @@ export function randomPlan(random: Random, topology: Topology): ClusterPlan {
 }
 
 function randomSize(random: Random, topology: Topology): number {
-  // A mesh of 8 has 28 links: most seeds do with less.
+  // A mesh of 8 nodes has 28 links and is slow, so most seeds use a smaller one.
   if (topology === 'mesh') return random.pick([2, 3, 4, 4, 8])
   return (topology === 'mixed' ? 3 : 2) + random.below(4)
 }

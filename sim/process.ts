@@ -26,7 +26,7 @@ export class Process {
     return this.#pauses
   }
 
-  /** Has `action` run in this process after `delayMs`. */
+  /** Schedules `action` in this process. */
   at(delayMs: number, label: string, action: () => void): CancelTimer {
     return this.#world.at(delayMs, label, () => this.#enter(action))
   }

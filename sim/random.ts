@@ -16,17 +16,17 @@ export class Random {
     for (let i = 0; i < 12; i++) this.next()
   }
 
-  /** At least 0 and less than 1, in steps of 2^-32. */
+  /** Draws a number from 0 to below 1, in steps of 2^-32. */
   next(): number {
     return this.#word() / 0x1_0000_0000
   }
 
-  /** A whole number, at least 0 and less than `limit`. */
+  /** Draws an integer from 0 to below `limit`. */
   below(limit: number): number {
     return Math.floor(this.next() * limit)
   }
 
-  /** Between the ends of the range. */
+  /** Draws a number from the range. */
   within([low, high]: readonly [low: number, high: number]): number {
     return low + this.next() * (high - low)
   }

@@ -20,7 +20,7 @@ function scenarioOf(names: readonly string[], seed: number): string {
   return names[seed % names.length]!
 }
 
-/** One seed, in this thread. */
+/** Runs one seed in this thread. */
 export function runSeed(
   names: readonly string[],
   seed: number,

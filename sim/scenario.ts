@@ -6,7 +6,7 @@ import { Violation, World } from './world.ts'
 /** A named simulation with its own setup, faults and checks. */
 export interface Scenario {
   readonly name: string
-  /** One line for people. */
+  /** The description shown by `--list`. */
   readonly summary: string
   /** Throws a {@link Violation} if something is wrong. */
   readonly run: (world: World) => Promise<void>

@@ -10,7 +10,7 @@ import type { World } from './world.ts'
 /** A randomised scenario: a cluster plan and hooks around random work and faults. */
 export interface Scene {
   readonly name: string
-  /** One line for people. */
+  /** The description shown by `--list`. */
   readonly summary: string
   readonly plan: (random: Random) => ClusterPlan
   /** The possible faults, of which each seed picks some. Default: `FAULTS`. */

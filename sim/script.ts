@@ -4,7 +4,7 @@ import type { Node } from './node.ts'
 import { settle, stopAll } from './settle.ts'
 import type { World } from './world.ts'
 
-/** The longest that a step of a script may take. */
+/** The time limit for one step of a script. */
 const STEP_LIMIT_MS = 60_000
 
 /** A cluster driven step by step. In a star n0 leads. */
@@ -35,7 +35,6 @@ export class Script {
     await this.#write(node, path, null)
   }
 
-  /** Reads a path at a node. */
   async read(node: Node, path: string): Promise<Entry | undefined> {
     let found: { entry: Entry | undefined } | undefined
     node.read(path, (entry) => (found = { entry }))
@@ -67,7 +66,7 @@ export class Script {
     await this.until(`${node.name} stops`, () => stopped)
   }
 
-  /** An operator says at `node` that `gone` won't come back. */
+  /** Declares `gone` forgotten at `node`, as an operator would. */
   async forget(node: Node, gone: Node): Promise<void> {
     let done = false
     node.forget(gone.name, () => (done = true))

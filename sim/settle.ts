@@ -43,7 +43,7 @@ const QUIET_MS = 60_000
 const QUIET_FRAMES_PER_LINK = 40
 const QUIET_BYTES_PER_FRAME = 64
 
-/** After healing: all agree in bounded time without any read or write, nothing is lost, all is quiet. */
+/** Checks a healed cluster: the nodes converge in bounded time without requests, lose nothing, and become idle. */
 export async function settle(cluster: Cluster): Promise<void> {
   const { world, history } = cluster
   // Earlier requests are still on their way to the disks.
@@ -76,7 +76,7 @@ export async function converge(cluster: Cluster): Promise<void> {
   }
 }
 
-/** Operators decide on what is withheld, one way or the other; then all see the same again. */
+/** Releases or drops each withheld version at random, as an operator would, and waits for convergence. */
 async function decide(cluster: Cluster): Promise<void> {
   const { world, history } = cluster
   for (let rounds = 0; rounds < 10; rounds++) {
@@ -112,7 +112,7 @@ async function checkCollected(cluster: Cluster): Promise<void> {
   await world.run(0)
 }
 
-/** Once no version is too far ahead of its time, readers of all nodes see the same. */
+/** Checks that all nodes show the same data once no version is deferred. */
 async function checkVisible(cluster: Cluster): Promise<void> {
   const { world } = cluster
   for (const node of cluster.nodes) node.plan.clock.set()
@@ -129,7 +129,7 @@ async function checkVisible(cluster: Cluster): Promise<void> {
   await world.run(0)
 }
 
-/** Nodes that agree send each other nothing but signs of life. */
+/** Checks that converged nodes exchange only pings and pongs. */
 async function checkQuiet(cluster: Cluster): Promise<void> {
   const { world, network, edges } = cluster
   if (cluster.plan.repairIntervalMs !== RARE_REPAIRS_MS) return
@@ -145,7 +145,7 @@ async function checkQuiet(cluster: Cluster): Promise<void> {
   }
 }
 
-/** Every node ends in order within bounded time. */
+/** Stops all nodes, and checks that each shuts down in bounded time. */
 export async function stopAll(cluster: Cluster): Promise<void> {
   const { world } = cluster
   let running = cluster.nodes.length

@@ -24,7 +24,7 @@ export class Trace {
     if (this.#pending.length > 8192) this.#flush()
   }
 
-  /** Equal if and only if every line was the same. Ends the trace. */
+  /** Ends the trace, and returns the hash of all its lines. */
   digest(): string {
     this.#flush()
     return this.#hash.digest('hex').slice(0, 16)

@@ -8,7 +8,7 @@ export interface Told {
   readonly shown: Entry | undefined
 }
 
-/** A node as the history sees it. */
+/** The part of a node that `History` inspects. */
 export interface Witness {
   readonly name: string
   /** The node id, which clones share. */
@@ -20,7 +20,7 @@ export interface Witness {
 
 /** The cluster's connectivity and tombstone lifetime, as the history needs them. */
 export interface Ties {
-  /** True if changes of the path go from one to the other, directly or not. */
+  /** True if changes of the path replicate between the two nodes, directly or through others. */
   readonly together?: (a: Witness, b: Witness, path: string) => boolean
   /** Age at which a tombstone is collected even if unacknowledged. */
   readonly tombstoneTtlMs?: number | undefined

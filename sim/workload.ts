@@ -10,13 +10,13 @@ export interface WorkloadOptions {
   readonly meanPauseMs: number
 }
 
-/** The most paths of one kind that a glob delete takes in one request. */
+/** The maximum number of paths deleted in one request. */
 const MAX_DELETED = 50
 
 /** The globs that the workload deletes. */
 export const GLOBS = ['users/*', 'users/*/posts/*', 'log/*'] as const
 
-/** Clients of all nodes: they write, edit, delete, write again, push, delete by glob, and read. */
+/** Random requests to all nodes: writes, edits, deletes, pushes, deletes by glob and reads. */
 export class Workload {
   readonly #cluster: Cluster
   readonly #options: WorkloadOptions

@@ -5,7 +5,7 @@ import type { Trace } from './trace.ts'
 
 const BTree = BTreeModule.default
 
-/** The most events of one simulation: more is a loop that never ends. */
+/** The limit on the events of one simulation, which catches endless loops. */
 const MAX_EVENTS = 5_000_000
 
 interface Moment {
@@ -20,7 +20,7 @@ interface Event {
 
 /** A broken invariant found by a simulation. */
 export class Violation extends Error {
-  /** The rule that does not hold, by its short name. */
+  /** The short name of the violated rule. */
   readonly rule: string
 
   constructor(rule: string, message: string) {
@@ -56,8 +56,8 @@ export class World {
   }
 
   /**
-   * Has `action` run after `delayMs`. If it returns a promise the world stands still until that is
-   * settled: it must not wait for simulated time.
+   * Schedules `action`. Simulated time stops until a returned promise settles, so the action must not wait for a
+   * timer.
    */
   at(delayMs: number, label: string, action: Event['action']): CancelTimer {
     const timeMs = Math.round((this.#nowMs + Math.max(delayMs, 0)) * 1000) / 1000

@@ -9,24 +9,24 @@ import type { World } from '../world.ts'
 import { Shop } from './shop.ts'
 import { DEVICE, Till } from './till.ts'
 
-/** A season has 90 days. Quiet hours are left out: a day is a few sales with a mishap in their midst. */
+/** The days of a season. Idle hours are skipped: a day is a few sales and one fault. */
 const DAYS = 90
 
-/** The time that a till gets to deliver once all is mended. */
+/** The time limit for a till to deliver after all faults are healed. */
 const DELIVERY_MS = 600_000
 
-/** Each sale with a move also takes one from this count. */
+/** The count that each sale with a stock movement lowers by one. */
 const STOCK = 'stock/lamp'
 
 const PEOPLE = [DEVICE, 'early shift', 'late shift']
 
-/** Two tills of a shop sell, are refused, put right, killed and handed over. */
+/** Two tills of a shop that sell through refusals, crashes and changes of user. */
 class Season {
   readonly #world: World
   readonly #cluster: Cluster
   readonly #shop: Shop
   readonly #tills: readonly Till[]
-  /** By the number of each sale: how many entries it writes, and whether its page showed it as kept. */
+  /** The sales by number, each with its count of entries and whether its page showed it as kept. */
   readonly #sales: { entries: number; isKept: boolean }[] = []
   #isFilterBroken = false
 
@@ -100,7 +100,7 @@ class Season {
     }
   }
 
-  /** Puts all right. The people are gone, so the devices have to deliver for them. */
+  /** Heals all faults. The users have left, so the devices deliver their writes. */
   async #mend(): Promise<void> {
     this.#isFilterBroken = false
     this.#shop.forbidden = undefined
@@ -137,7 +137,7 @@ class Season {
   }
 }
 
-/** The scenario, over a plan that a canary may change. */
+/** Makes the scenario; a canary injects its defect through `base`. */
 export function tillsScenario(base: Partial<ClusterPlan> = {}): Scenario {
   return {
     name: 'tills',

@@ -9,17 +9,17 @@ import {
 } from '../../src/state/writes/client-write.ts'
 import type { Node } from '../node.ts'
 
-/** The node of a shop as tills reach it. It stands in for the socket and the token file. */
+/** A shop's node as tills reach it, with a model of the socket and the token file. */
 export class Shop {
   readonly node: Node
-  /** The beginning of the paths that a typo in the rights shuts out. */
+  /** The path prefix that is forbidden by a typo in the rights. */
   forbidden: string | undefined
 
   constructor(node: Node) {
     this.node = node
   }
 
-  /** Undefined while the node is down. */
+  /** Returns the node's greeting; undefined while the node is down. */
   hello(): Hello | undefined {
     if (!this.node.serving) return undefined
     const { store } = this.node

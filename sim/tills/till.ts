@@ -14,7 +14,7 @@ import type { Shop } from './shop.ts'
 /** The name under which a till signs in as a device. */
 export const DEVICE = 'device'
 
-/** The longest time that a step of the storage takes, and a message. */
+/** The maximum duration of a storage operation, and of a message. */
 const STEP_MS = 10
 const MESSAGE_MS = 60
 
@@ -45,7 +45,7 @@ export class Till {
   }
 }
 
-/** One life of a page, with the outbox and storage of the product. */
+/** One run of a page, with the product's outbox and storage. */
 class Page {
   readonly process: Process
   readonly status = new SyncStatus(() => Promise.resolve(), false)
@@ -53,7 +53,7 @@ class Page {
   readonly #person: string
   readonly #platform: Platform
   readonly #opening: Promise<{ storage: Storage; outbox: Outbox }>
-  /** Fails the requests of the connection; undefined without one. */
+  /** The rejectors of the connection's open requests; undefined while disconnected. */
   #asked: ((error: Error) => void)[] | undefined
 
   constructor(till: Till, person: string) {

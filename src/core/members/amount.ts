@@ -1,6 +1,6 @@
 // Counts are added in decimal and without rounding, so that the order of additions does not matter.
 
-/** The most digits of a counted number before its point, and after it. */
+/** The maximum number of digits of a count, both before and after its decimal point. */
 export const AMOUNT_DIGITS = 30
 
 /** The number 1 in fixed-point form. */
@@ -29,7 +29,7 @@ export function amountText(amount: bigint): string {
   return fraction === '' ? `${amount / ONE}` : `${amount / ONE}.${fraction}`
 }
 
-/** Adds to the JSON text of a value. A missing value counts as 0, and one that is no number stays. */
+/** Adds to the JSON text of a value. A missing value counts as 0; a non-numeric value is returned unchanged. */
 export function plus(text: string | undefined, amount: bigint): string {
   const start = amountOf(text ?? '0')
   return start === undefined ? text! : amountText(start + amount)

@@ -32,7 +32,7 @@ import { isObject, lastWrite, type Member, valuesOf, type Version } from './vers
 
 const HEX_END = /^(.*)([0-9a-f]{32})$/
 
-/** Packs a version for an entry of that stamp. Equal versions make equal bytes. */
+/** Packs a version for an entry with that stamp. Equal versions give equal bytes. */
 export function packMembers(version: Version, stamp: bigint): Uint8Array {
   const { whole, members } = version
   const last = lastWrite(version).author
@@ -54,7 +54,7 @@ export function packMembers(version: Version, stamp: bigint): Uint8Array {
   const tuples = Array.from(members, ([name, { assignment, tallies }]) => {
     const assigned = assignment && [short(stamp - assignment.stamp), numberOf(assignment.author)]
     if (assignment?.knew) assigned!.push(assignment.knew)
-    // Escaped, since UTF-8 can't hold every name that JSON can.
+    // Escape the name, since UTF-8 can't encode a lone surrogate.
     const escaped = JSON.stringify(name).slice(1, -1)
     const tuple: Packable[] = [escaped, places.get(name) ?? null, assigned ?? null]
     if (tallies.size === 0 && isObject(whole.text)) return tuple
@@ -87,7 +87,7 @@ function tallyTuple(tally: Tally, author: number, stamp: bigint): Packable {
   return tuple
 }
 
-/** A bigint always takes nine bytes, a small number fewer. */
+/** Converts a small bigint to a number, since a packed bigint always takes nine bytes. */
 function short(value: bigint): bigint | number {
   return BigInt.asIntN(32, value) === value ? Number(value) : value
 }
@@ -97,7 +97,7 @@ function short(value: bigint): bigint | number {
  * @throws SKERRY_CODEC_INVALID, SKERRY_JSON_INVALID
  */
 export function unpackMembers(entry: Entry): Version {
-  // The decoder leaves a property on the array that it is given.
+  // Pass a view, since the decoder adds a property to its input.
   const [authors, age, ...tuples] = readTuple(unpack(entry.members!.subarray()), 'members')
   const reader = new MemberReader(entry, authors)
   const shown = valuesOf(entry.data)
@@ -110,7 +110,7 @@ export function unpackMembers(entry: Entry): Version {
     const text = value === undefined ? shown.get(name) : kept
     members.set(name, reader.member(assigned, text, tallies))
     shown.delete(name)
-    // The value that an assignment has replaced is not kept: only its place counts.
+    // A replaced value is not stored, so a placeholder keeps the member's position.
     if (place !== null) placed.set(readCount(place, 'place'), [name, text ?? 'null'])
   }
   const isChanged = members.size > 0 && isObject(entry.data)
@@ -119,7 +119,7 @@ export function unpackMembers(entry: Entry): Version {
   return { whole, members }
 }
 
-/** The members of the whole write in their order. */
+/** Rebuilds the member order of the whole write from the positions of changed members. */
 function interleaved(
   unchanged: ReadonlyMap<string, string>,
   placed: ReadonlyMap<number, [string, string]>,
@@ -133,7 +133,7 @@ function interleaved(
   return all
 }
 
-/** Reads the parts that refer to the stamp and the authors of an entry. */
+/** Reads the parts of a record that are relative to the entry's stamp and list of authors. */
 class MemberReader {
   readonly #stamp: bigint
   readonly #authors: readonly Signature[]

@@ -22,24 +22,24 @@ import {
   type Version,
 } from './version.ts'
 
-/** The members that a write is about, each with the amount that it adds, or undefined if it sets a value. */
+/** The members named by a write, each with the amount to add, or undefined for an assignment. */
 export type Edit = ReadonlyMap<string, bigint | undefined>
 
-/** For each member the amount to add, the JSON text to assign, or undefined to remove it. */
+/** Changes by member: the amount to add, the JSON text to assign, or undefined for a removal. */
 export type Changes = ReadonlyMap<string, bigint | string | undefined>
 
-/** The writer of changes. */
+/** The author and stamp of changes, and how the author's tallies are kept. */
 export interface Editor extends Stamped {
-  /** As in {@link Tally}. */
+  /** See {@link Tally.slot}. */
   readonly slot: number
-  /** The number of earlier steps that its tally of a member keeps. */
+  /** Returns the number of earlier steps to keep in the author's tally of a member. */
   readonly steps: (name: string) => number
 }
 
 /** An offline client's own tallies of an entry, by member, as last reported by a node. */
 export type Receipts = ReadonlyMap<string, Pick<Tally, 'serial' | 'steps'>>
 
-/** A client has one tally, whichever node it delivers to. */
+/** The slot of a client, which has one tally across all nodes. */
 export const CLIENT_SLOT = 0
 
 /** The number of tallies per member above which old ones are compacted. */
@@ -48,7 +48,7 @@ const MAX_UNSETTLED_TALLIES = 64
 /** The minimum age of additions that are compacted: 90 days. */
 const SETTLED_AFTER_NS = 90n * 86_400n * 1_000_000_000n
 
-/** The changes between the data before and after a write. Filters may have made more or others than the edit names. */
+/** Compares the data before and after a write, since filters may change other members than the edit names. */
 export function changesOf(before: string, after: string, edit: Edit): Changes {
   const [old, values] = [valuesOf(before), valuesOf(after)]
   const changes = new Map<string, bigint | string | undefined>()
@@ -124,7 +124,7 @@ function settlement(version: Version, name: string): Assignment | undefined {
   const { tallies } = version.members.get(name) ?? UNCHANGED
   if (tallies.size <= MAX_UNSETTLED_TALLIES) return undefined
   const lasts = Array.from(tallies.values(), lastStamp).sort(compare)
-  // The age is judged by many writers, since a few clocks may be wrong.
+  // Take the present time from many writers, since a few clocks may be wrong.
   const stamp = periodStart(lasts.at(-MAX_UNSETTLED_TALLIES / 2)! - SETTLED_AFTER_NS) - 1n
   if (lasts[0]! > stamp) return undefined
   return { stamp, author: { origin: '' }, text: sumUpTo(version, name, stamp), knew: stamp }
@@ -148,7 +148,7 @@ export function sumUpTo(
   return plus(start, sumOf(old))
 }
 
-/** Takes in the additions that a client has delivered to other nodes, so that its next one extends all of them. */
+/** Merges a client's receipts, so that its next addition extends those delivered to other nodes. */
 export function withReceipts(held: Version, author: Signature, receipts: Receipts): Version {
   const members = new Map<string, Member>()
   for (const [name, receipt] of receipts) {

@@ -20,7 +20,7 @@ const MERGED_ORIGIN = /^merged\.[0-9a-z]{6}$/
 
 const NO_MEMBERS: ReadonlyMap<string, Member> = new Map()
 
-/** The most entries in {@link unpacked}, and their most characters. */
+/** Limits on the cache {@link unpacked}, in entries and in characters. */
 const MAX_UNPACKED = 128
 const MAX_UNPACKED_SIZE = 512 * 1024
 
@@ -28,7 +28,7 @@ const MAX_UNPACKED_SIZE = 512 * 1024
 const unpacked = new Map<string, readonly [Entry, Version]>()
 let unpackedSize = 0
 
-/** The whole write and the changed members of any entry. */
+/** Splits any entry into its whole write and its changed members. */
 export function versionIn(entry: Entry): Version {
   if (entry.members === undefined) {
     const { created, data: text, origin, by, via } = entry
@@ -39,7 +39,7 @@ export function versionIn(entry: Entry): Version {
   if (found !== undefined && unpacksAlike(found[0], entry)) return found[1]
   const version = unpackMembers(entry)
   forget(entry.origin)
-  // Two entries stay whatever their size, since a merge reads both sides more than once.
+  // Keep two entries of any size, since a merge reads both sides more than once.
   for (const origin of unpacked.keys()) {
     const isFull = unpacked.size >= MAX_UNPACKED || unpackedSize > MAX_UNPACKED_SIZE
     if (!isFull || unpacked.size <= 2) break
@@ -81,7 +81,7 @@ export function mergedEntry(path: string, version: Version, stamp: bigint): Entr
   return withAuthor(entry, lastWrite(version).author)
 }
 
-/** True of the origin of an entry with members, or of its flat copy. */
+/** True for the origin of an entry with members, or of its flat copy. */
 export function isMergedOrigin(origin: string): boolean {
   return MERGED_ORIGIN.test(origin)
 }
@@ -107,9 +107,9 @@ function isFlatCopy(copy: Entry, of: Entry): boolean {
 
 /** False if an entry without members may be a copy of an earlier state of `merged`, which it must not overwrite. */
 function isWholeWrite(entry: Entry, merged: Entry): boolean {
-  // Peers of the pivot protocol drop the origin of a copy too.
+  // Pivot peers drop the origin of a flat copy too.
   if (entry.origin === '' || isMergedOrigin(entry.origin)) return false
-  // A delete by a rule has stamp and origin of what it deletes, and loses to any later change.
+  // An automatic delete reuses the stamp and origin of the deleted version, and loses to any later change.
   const { stamp, author } = versionIn(merged).whole
   return stampOf(entry) !== stamp || entry.origin !== author.origin
 }
@@ -130,7 +130,7 @@ export function wholeOrigin(entry: Entry): string {
   return entry.members === undefined ? entry.origin : versionIn(entry).whole.author.origin
 }
 
-/** The origin of the write that gave the entry its stamp; `merged.…` if the stamp comes from a merge. */
+/** The origin of the write with the entry's stamp; `merged.…` if the stamp comes from a merge. */
 export function stampOrigin(entry: Entry): string {
   if (entry.members === undefined) return entry.origin
   const { stamp, author } = lastWrite(versionIn(entry))

@@ -11,8 +11,8 @@ export interface Loss {
 }
 
 /**
- * Tells what `entry` lost in the merge that made `result`. Undefined if it lost nothing, or only
- * values that the later writer knew.
+ * Finds the part of `entry` that was overwritten in the merge `result`. Undefined if there is none, or if the later
+ * writer knew the overwritten values.
  */
 export function lossOf(entry: Entry, result: Entry): Loss | undefined {
   if (entry === result) return undefined
@@ -37,7 +37,7 @@ export function lossOf(entry: Entry, result: Entry): Loss | undefined {
   return members.length > 0 ? { members } : undefined
 }
 
-/** The members of `entry` that lost in a merge, if a change that the node had accepted is among them. */
+/** Lists the members of `entry` that lost in a merge; undefined unless this node accepted one of the lost changes. */
 export function ownLossOf(
   nodeId: string,
   entry: Entry,
@@ -75,8 +75,8 @@ function* miscounts(before: Version, after: Version): Generator<[name: string, s
 }
 
 /**
- * The values that a new whole write took over from the former one while it changed others, as a patch by a node
- * without `merge` does. A missing member counts as 0.
+ * Finds the values copied unchanged from one whole write to the next, as by a patch on a node without `merge`. A
+ * missing member counts as 0. Two equal writes give none, since the second may set all numbers anew.
  */
 function carriedOver(before: Version, after: Version): Map<string, string> {
   const carried = new Map<string, string>()

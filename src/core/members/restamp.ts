@@ -3,8 +3,8 @@ import type { Step } from './tally.ts'
 import { lastWrite, type Member, type Version } from './version.ts'
 
 /**
- * Corrects the stamps above `floor`, which one node gave by a wrong clock: the newest becomes `right`, and the others
- * move as far. They keep their order and stay above the floor, so the data stays the same.
+ * Corrects the stamps above `floor`, which come from one node's wrong clock. The newest becomes `right`, and the
+ * others shift equally. Stamps keep their order and stay above the floor, so the data is unchanged.
  */
 export function restampedVersion(version: Version, floor: bigint, right: bigint): Version {
   const shift = right - lastWrite(version).stamp
@@ -16,7 +16,7 @@ export function restampedVersion(version: Version, floor: bigint, right: bigint)
   const corrected = new Map<bigint, bigint>()
   let last = floor
   for (const stamp of [...wrong].sort(compare)) {
-    // A stamp that can't move so far back was given before the clock went wrong.
+    // A stamp that the shift would push below the floor dates from before the clock went wrong.
     const likely = stamp + shift <= floor && stamp <= right ? stamp : stamp + shift
     last = likely > last ? likely : last + 1n
     corrected.set(stamp, last)

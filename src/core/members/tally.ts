@@ -13,11 +13,11 @@ export type Step = readonly [stamp: bigint, amount: bigint]
 export interface Tally {
   /** The author of the last addition. */
   readonly author: Signature
-  /** Tells apart the tallies of one origin; see `PeerLedger.tallyScope`. */
+  /** Distinguishes the tallies of one origin; see `PeerLedger.tallyScope`. */
   readonly slot: number
   /** Orders copies: the stamp of the last addition, before any correction of the clock, plus the number of additions. */
   readonly serial: bigint
-  /** Oldest first. Their stamps tell which additions come on top of a value that was set meanwhile. */
+  /** The steps, oldest first. Their stamps decide which additions come on top of a concurrent assignment. */
   readonly steps: readonly Step[]
 }
 
@@ -30,7 +30,9 @@ export const STEPS_CUT_OFF = 128
 /** The steps kept for a client, so that redelivered additions are recognised by their stamps. */
 export const STEPS_UNCONFIRMED = 1024
 
-/** No step spans two periods of 2^52 ns (52 days), so a period's start divides all tallies exactly. */
+/**
+ * The length of a period: 2^52 ns (52 days). No step spans two periods, so tallies can be split exactly between them.
+ */
 const PERIOD_BITS = 52n
 
 export function periodStart(stamp: bigint): bigint {
@@ -62,7 +64,7 @@ export function isLaterCopy(a: Tally, b: Tally): boolean {
 }
 
 /**
- * Adds a step. It may be older than others: a repeated delivery can bring an addition that another node refused.
+ * Adds a step, possibly out of order: a repeated delivery can bring an addition that another node refused.
  * @param most the number of earlier steps to keep
  */
 export function extended(
@@ -75,7 +77,7 @@ export function extended(
   return { steps, serial: steps.at(-1)![0] + additions + 1n }
 }
 
-/** Combines neighbours down to `most` steps, and one more for each earlier period. Recent steps stay the finest. */
+/** Combines adjacent steps until `most` remain, plus one for each earlier period. Older steps are combined first. */
 function thinned(steps: readonly Step[], most: number): readonly Step[] {
   if (steps.length <= most) return steps
   const kept = [...steps]
@@ -86,7 +88,7 @@ function thinned(steps: readonly Step[], most: number): readonly Step[] {
   while (kept.length > limit) {
     let [best, least] = [0, Infinity]
     for (let at = 0; at < kept.length - 2; at++) {
-      // The time that the combined step would cover, for its age.
+      // Compare the duration of the combined step with its age.
       const span = (ages[at]! - ages[at + 2]!) / ages[at]!
       if (span < least && periods[at] === periods[at + 1]) [best, least] = [at, span]
     }

@@ -18,7 +18,7 @@ export interface Whole extends Stamped {
   readonly text: string | null
 }
 
-/** A value that was given to a member; no text removes the member. */
+/** A value assigned to a member; undefined text removes the member. */
 export interface Assignment extends Stamped {
   readonly text: string | undefined
   /** The stamp of the newest assignment from another origin that the author had seen, or 0. Detects conflicts. */
@@ -27,13 +27,13 @@ export interface Assignment extends Stamped {
 
 export interface Member {
   readonly assignment?: Assignment | undefined
-  /** By `tallyKey`. */
+  /** The writers' tallies, by `tallyKey`. */
   readonly tallies: ReadonlyMap<string, Tally>
 }
 
 export interface Version {
   readonly whole: Whole
-  /** By name, in order. */
+  /** The changed members, sorted by name. */
   readonly members: ReadonlyMap<string, Member>
 }
 
@@ -56,7 +56,7 @@ export function join(a: Version, b: Version): Version {
 
 function joinMember(whole: Whole, a = UNCHANGED, b = UNCHANGED): Member {
   const newest = newestOf([a.assignment, b.assignment].filter((each) => each !== undefined))
-  // The wider write wins a tie of stamps, since whole writes break theirs by more than the origin.
+  // A whole write wins a tie of stamps, since its own order depends on more than stamp and origin.
   const assignment = newest !== undefined && newest.stamp > whole.stamp ? newest : undefined
   const tallies = new Map<string, Tally>()
   const keep = (tally: Tally, key: string): void => {
@@ -96,7 +96,7 @@ export function isObject(text: string | null): text is string {
   return text !== null && jsonKind(text) === 'object'
 }
 
-/** The members of data; none if it is no object. */
+/** Splits data into its members; empty unless the data is an object. */
 export function valuesOf(text: string | null): Map<string, string> {
   return isObject(text) ? membersIn(text) : new Map<string, string>()
 }

@@ -6,12 +6,12 @@ import type { Edit } from '../../core/members/edit.ts'
 import { MAX_CHANGED_MEMBERS, MAX_MEMBERS_BYTES, versionIn } from '../../core/members/entries.ts'
 import { isCounted, isObject } from '../../core/members/version.ts'
 
-// Tells which members a patch is about, and applies the form `add`.
+// Finds the members named by a patch, and applies the form `add`.
 
 /** The most members at the top level of an entry whose patches merge: each patch splits the data several times. */
 const MAX_TOP_MEMBERS = 10_000
 
-/** A changed member takes as long to rewrite as so many others. */
+/** The cost of rewriting a changed member, in unchanged members. */
 const CHANGED_MEMBER_COST = 8
 
 const A_NUMBER = `a number of at most ${AMOUNT_DIGITS} digits before and after its point`
@@ -106,12 +106,12 @@ function topMembers(data: string): number {
   throw skerryError('DATA_TOO_COMPLEX', 'members to merge or add to', MAX_TOP_MEMBERS)
 }
 
-/** The work of rewriting an entry's members, in characters of data: each byte is unpacked, and not only copied. */
+/** The cost of rewriting an entry's record of members, in characters of data. The record must be unpacked first. */
 export function membersWeight(entry: Entry | undefined): number {
   return 8 * (entry?.members?.length ?? 0)
 }
 
-/** Estimates the time of a merging patch, as the characters that plain writes store meanwhile. */
+/** Estimates the cost of a merging patch, in characters of a plain write. */
 export function mergingWeight(patch: string, held: Entry | undefined): number {
   return 65_536 + 192 * patch.length + 24 * (held === undefined ? 0 : sizeOf(held))
 }
