@@ -21,10 +21,10 @@ export class Asked {
   done(node: string, path: string): boolean {
     if (this.#decided.has(path)) return true
     const deletes = this.#deletes.get(node)
-    const asked = deletes?.get(path)
-    if (asked === undefined) return false
-    if (asked === 1) deletes!.delete(path)
-    else deletes!.set(path, asked - 1)
+    const count = deletes?.get(path)
+    if (count === undefined) return false
+    if (count === 1) deletes!.delete(path)
+    else deletes!.set(path, count - 1)
     return true
   }
 

@@ -54,9 +54,9 @@ export async function checkProgress(cluster: Cluster): Promise<void> {
         const [peer, shared] = peerAndKey(key)
         const by = states.find(({ node }) => node.name === peer)
         if (by === undefined || isNewHistory(by) || isNewHistory(state)) continue
-        const [epoch, said] = readTuple(unpack(value), 'acknowledgement')
+        const [epoch, packedSeq] = readTuple(unpack(value), 'acknowledgement')
         if (epoch !== unpackIdentity(by.contents.get(IDENTITY_KEY)!).epoch) continue
-        const seq = readCount(said, 'sequence')
+        const seq = readCount(packedSeq, 'sequence')
         checkMerged(
           cluster,
           { by, of: state, shared },
@@ -73,7 +73,7 @@ function checkMerged(
   cluster: Cluster,
   { by, of, shared }: { by: State; of: State; shared: string },
   position: Position,
-  said: string,
+  claim: string,
 ): void {
   const identity = of.contents.get(IDENTITY_KEY)
   if (identity === undefined) return
@@ -97,7 +97,7 @@ function checkMerged(
     if (held === undefined && expires && stampOf(entry) <= by.horizons.at(entry.path)) continue
     cluster.world.fail(
       'checkpoints',
-      `by its ${said} ${by.node.name} has all of ${of.node.name} up to ${position.seq}, ` +
+      `by its ${claim} ${by.node.name} has all of ${of.node.name} up to ${position.seq}, ` +
         `but of ${say(entry)}, number ${seq}, it has ${say(held)}`,
     )
   }
@@ -189,7 +189,7 @@ export async function checkChangelogs({ world, nodes }: Cluster): Promise<void> 
 }
 
 /** True if some version is deferred somewhere. */
-export async function anyAside(cluster: Cluster): Promise<boolean> {
+export async function anyDeferred(cluster: Cluster): Promise<boolean> {
   const states = await statesOf(cluster.nodes)
   return states.some((state) =>
     [...state.records.values()].some((held) => held.visibleEntry !== undefined),

@@ -9,7 +9,7 @@ import { deletedBy } from '../src/store/range-delete.ts'
 import { isHeldStep, type StoreEngine, type StoreStep } from '../src/store/store-engine.ts'
 import type { Process } from './process.ts'
 import type { Random } from './random.ts'
-import { asItCounts, heldBy, rangeDeletes } from './records.ts'
+import { effectiveRecord, heldBy, rangeDeletes } from './records.ts'
 
 export interface DiskOptions {
   /** Duration of a synced write. */
@@ -220,7 +220,7 @@ export class Disk {
   record(path: string): Held | undefined {
     const held = this.#contents.held(path)
     if (held === undefined || this.#damaged.has(held)) return undefined
-    return asItCounts(held, this.#contents)
+    return effectiveRecord(held, this.#contents)
   }
 
   /** The entry that readers see at the path. */

@@ -13,7 +13,7 @@ import { Contacts } from './contacts.ts'
 import { sha256, wallNs } from './env.ts'
 import { LostDeletes } from './lost-deletes.ts'
 import { say } from './say.ts'
-import { isSame, newestOn, type Ties, type Told, type Witness } from './witness.ts'
+import { isSame, newestOn, type HistoryOptions, type Published, type Witness } from './witness.ts'
 import type { World } from './world.ts'
 
 /** A version that was restamped, and the time of the restamp. */
@@ -28,7 +28,7 @@ interface Restamp {
  */
 export class History {
   readonly #world: World
-  readonly #together: NonNullable<Ties['together']>
+  readonly #together: NonNullable<HistoryOptions['together']>
   readonly #tombstoneTtlMs: number
   readonly #witnesses: Witness[] = []
   /** Fingerprints of all versions that some node has written, and their paths. */
@@ -36,7 +36,7 @@ export class History {
   readonly #paths = new Set<string>()
   readonly #floors = new Map<string, Entry>()
   /** The versions that each node has published, by path; it must not regress below them. */
-  readonly #published = new Map<string, Map<string, Told>>()
+  readonly #published = new Map<string, Map<string, Published>>()
   /** The newest version that each node has restamped, by path. */
   readonly #restamped = new Map<string, Map<string, Restamp>>()
   /** Versions published by a node other than their writer. */
@@ -44,7 +44,7 @@ export class History {
   /** Writes that may legitimately arrive after a collected delete; see {@link History.#noteLate}. */
   readonly #late = new Set<string>()
   readonly #lostDeletes = new LostDeletes()
-  readonly #asked = new Asked()
+  readonly #requested = new Asked()
   readonly #contacts = new Contacts()
   /** Versions brought back by an old disk, which don't prove that a tombstone was collected too early. */
   readonly #restored = new Set<string>()
@@ -52,7 +52,10 @@ export class History {
   readonly #collecting = new Map<string, readonly string[] | undefined>()
   #acknowledged = 0
 
-  constructor(world: World, { together = () => true, tombstoneTtlMs = Infinity }: Ties = {}) {
+  constructor(
+    world: World,
+    { together = () => true, tombstoneTtlMs = Infinity }: HistoryOptions = {},
+  ) {
     this.#world = world
     this.#together = together
     this.#tombstoneTtlMs = tombstoneTtlMs
@@ -76,22 +79,22 @@ export class History {
   /** Gives a clone the record of its original. */
   cloned(original: Witness, twin: Witness): void {
     this.#expectDueTombstones(twin)
-    for (const [path, told] of this.#published.get(original.name)!) {
+    for (const [path, published] of this.#published.get(original.name)!) {
       const held = twin.disk.record(path)
       if (held === undefined) continue
-      this.#published.get(twin.name)!.set(path, told)
+      this.#published.get(twin.name)!.set(path, published)
       this.#restored.add(fingerprint(held.entry, sha256))
     }
   }
 
   /** Records a client's request to delete a path. */
   deleting({ name }: Witness, path: string): void {
-    this.#asked.delete(name, path)
+    this.#requested.delete(name, path)
   }
 
   /** Expects the remaining tombstones of a delete by glob after the next start. */
   #expectDueTombstones({ name, disk }: Witness): void {
-    for (const path of disk.dueTombstones) this.#asked.delete(name, path)
+    for (const path of disk.dueTombstones) this.#requested.delete(name, path)
   }
 
   /** Checks and records a commit that a node published. */
@@ -123,15 +126,15 @@ export class History {
 
   /** Records writes that reached the disk unpublished as a node's run ended. */
   kept(witness: Witness, records: readonly Held[]): void {
-    const told = this.#published.get(witness.name)!
+    const published = this.#published.get(witness.name)!
     for (const { entry, from } of records) {
       if (from === '') this.#wrote(witness, entry)
       this.#lostDeletes.has(witness.name, entry)
-      const shown = told.get(entry.path)?.shown
+      const shown = published.get(entry.path)?.shown
       const older = shown !== undefined && compareVersions(entry, shown, sha256) < 0
-      told.set(entry.path, { newest: entry, shown: older ? undefined : shown })
+      published.set(entry.path, { newest: entry, shown: older ? undefined : shown })
     }
-    this.#asked.ended(witness.name)
+    this.#requested.ended(witness.name)
     this.#expectDueTombstones(witness)
     const remembered = this.#collecting.get(witness.name)
     if (remembered !== undefined) this.collected(witness, remembered)
@@ -194,13 +197,13 @@ export class History {
 
   /** Resets a node's published version of a path to the one on its disk. */
   #resetToDisk(witness: Witness, path: string): void {
-    const told = this.#published.get(witness.name)!
-    const newest = told.get(path)?.newest
+    const published = this.#published.get(witness.name)!
+    const newest = published.get(path)?.newest
     const held = witness.disk.record(path)
     if (newest && !isSame(held?.entry, newest)) this.#lostDeletes.lose(witness.name, newest)
-    if (held === undefined) told.delete(path)
+    if (held === undefined) published.delete(path)
     else {
-      told.set(path, { newest: held.entry, shown: visible(held) })
+      published.set(path, { newest: held.entry, shown: visible(held) })
       this.#restored.add(fingerprint(held.entry, sha256))
     }
   }
@@ -250,9 +253,9 @@ export class History {
 
   /** Lifts all guarantees for a path after an operator's decision on a withheld version. */
   decided(path: string): void {
-    for (const told of this.#published.values()) told.delete(path)
+    for (const published of this.#published.values()) published.delete(path)
     this.#floors.delete(path)
-    this.#asked.decided(path)
+    this.#requested.decided(path)
   }
 
   /**
@@ -272,8 +275,8 @@ export class History {
       return reached && (held === undefined || older)
     })
     if (collectors.length === 0) return false
-    const told = (name: string): Entry => this.#published.get(name)!.get(path)!.newest
-    if (collectors.some(({ name }) => this.#isExpired(told(name)))) return true
+    const published = (name: string): Entry => this.#published.get(name)!.get(path)!.newest
+    if (collectors.some(({ name }) => this.#isExpired(published(name)))) return true
     const holders = this.#witnesses.filter((witness) => this.#isHolder(witness, path))
     const knew = (by: Witness, holder: Witness): boolean =>
       this.#together(by, holder, path) && this.#contacts.knewOf(by.name, holder.name, path)
@@ -336,11 +339,11 @@ export class History {
     const print = fingerprint(entry, sha256)
     const fresh = !this.#replicated.has(print) || this.#isUnaware(entry)
     if (entry.origin === from && fresh && this.#isDeleted(entry)) this.#late.add(print)
-    const told = this.#published.get(witness.name)!
-    const newest = told.get(entry.path)?.newest
+    const published = this.#published.get(witness.name)!
+    const newest = published.get(entry.path)?.newest
     if (!this.#late.has(print) || newest === undefined || !isTombstone(newest)) return
     if (compareVersions(entry, newest, sha256) >= 0) return
-    told.delete(entry.path)
+    published.delete(entry.path)
     const floor = this.#floors.get(entry.path)
     if (floor === undefined) return
     // The deleted version is no longer owed, even if the delete was never acknowledged.
@@ -370,8 +373,8 @@ export class History {
 
   /** True if some node has published a newer tombstone. */
   #isDeleted(entry: Entry): boolean {
-    return [...this.#published.values()].some((told) => {
-      const newest = told.get(entry.path)?.newest
+    return [...this.#published.values()].some((published) => {
+      const newest = published.get(entry.path)?.newest
       return newest && isTombstone(newest) && compareVersions(newest, entry, sha256) > 0
     })
   }
@@ -380,17 +383,17 @@ export class History {
   #wrote(witness: Witness, entry: Entry, inCommit?: Entry): void {
     this.#written.add(fingerprint(entry, sha256))
     this.#paths.add(entry.path)
-    const told = this.#published.get(witness.name)!
-    const before = inCommit ?? told.get(entry.path)?.newest
+    const published = this.#published.get(witness.name)!
+    const before = inCommit ?? published.get(entry.path)?.newest
     this.#moveFloor(entry, before)
     if (before === undefined || compareVersions(entry, before, sha256) > 0) {
       // Only clients and operators may cause a delete; never an error or absence at a peer.
       const again = before !== undefined && isTombstone(before) && before.origin === entry.origin
-      if (isTombstone(entry) && !again && !this.#asked.done(witness.name, entry.path)) {
+      if (isTombstone(entry) && !again && !this.#requested.done(witness.name, entry.path)) {
         this.#fail('absence', witness, `deleted what nobody asked it to: ${say(entry)}`)
       }
       // A later change in the same commit may restamp this one.
-      told.set(entry.path, { newest: entry, shown: told.get(entry.path)?.shown })
+      published.set(entry.path, { newest: entry, shown: published.get(entry.path)?.shown })
       return
     }
     // The same data with a lower stamp is a restamp after a clock correction.
@@ -398,7 +401,7 @@ export class History {
     if (this.#restored.has(fingerprint(before, sha256)))
       this.#restored.add(fingerprint(entry, sha256))
     // A delete restamped again in the same commit still counts as the requested one.
-    told.set(entry.path, { newest: entry, shown: undefined })
+    published.set(entry.path, { newest: entry, shown: undefined })
     const restamped = this.#restamped.get(witness.name)!
     const earlier = restamped.get(entry.path)?.from
     // Keep the highest original, since a write may be answered only after several restamps.
@@ -423,8 +426,8 @@ export class History {
     if (durable === undefined || compareVersions(durable, entry, sha256) !== 0) {
       this.#fail('feed', witness, `told of ${say(entry)}, its disk has ${say(durable)}`)
     }
-    const told = this.#published.get(witness.name)!
-    const { newest, shown: before } = told.get(entry.path) ?? {}
+    const published = this.#published.get(witness.name)!
+    const { newest, shown: before } = published.get(entry.path) ?? {}
     const older = newest !== undefined && compareVersions(entry, newest, sha256) < 0
     // After a tombstone is collected, an older one may arrive from another peer.
     const forgotten = isTombstone(entry) && this.#contacts.hasCollected(witness.name, entry.path)
@@ -436,7 +439,7 @@ export class History {
       this.#fail('tombstones', witness, `showed ${say(before)} and then ${say(after)}`)
     }
     const shown = after ?? (isTombstone(entry) ? entry : before)
-    told.set(entry.path, { newest: entry, shown })
+    published.set(entry.path, { newest: entry, shown })
   }
 
   #fail(rule: string, witness: Witness, message: string): void {

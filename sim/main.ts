@@ -7,7 +7,7 @@ import { scenarios, scenes } from './scenarios.ts'
 const PROGRESS_EVERY = 100
 
 /** Limit on the failures printed in full. */
-const MAX_TOLD = 20
+const MAX_PRINTED = 20
 
 interface Options {
   readonly seed: number
@@ -64,7 +64,7 @@ async function run(
     events += outcome.events
     if (outcome.violation !== undefined) {
       failures.push(outcome)
-      if (failures.length <= MAX_TOLD) tell(outcome, scenario)
+      if (failures.length <= MAX_PRINTED) printFailure(outcome, scenario)
     }
     if (done % PROGRESS_EVERY === 0) console.log(`${done}/${runs} runs, ${failures.length} failed`)
   }
@@ -84,7 +84,10 @@ async function run(
   return failures.length === 0 ? 0 : 1
 }
 
-function tell({ seed, scenario: name, violation }: Outcome, scenario: string | undefined): void {
+function printFailure(
+  { seed, scenario: name, violation }: Outcome,
+  scenario: string | undefined,
+): void {
   const which = scenario === undefined ? '' : ` --scenario ${scenario}`
   console.error(`\nFAILED seed ${seed} (${name})\n  ${violation}`)
   console.error(`  replay it with --seed ${seed}${which} --trace\n`)

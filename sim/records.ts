@@ -14,7 +14,7 @@ export function heldBy(steps: readonly StoreStep[]): Held[] {
 
 /** The records of all paths on a copied disk. */
 export function records(contents: MemoryEngine): Held[] {
-  return contents.all.map((held) => asItCounts(held, contents))
+  return contents.all.map((held) => effectiveRecord(held, contents))
 }
 
 export function rangeDeletes(contents: MemoryEngine): RangeDelete[] {
@@ -22,7 +22,7 @@ export function rangeDeletes(contents: MemoryEngine): RangeDelete[] {
 }
 
 /** A path's effective record: under a pending range delete, a tombstone without a sequence number yet. */
-export function asItCounts(held: Held, contents: MemoryEngine): Held {
+export function effectiveRecord(held: Held, contents: MemoryEngine): Held {
   const range = deletedBy(held, rangeDeletes(contents))
   if (range === undefined) return held
   const { path } = held.entry

@@ -1,5 +1,5 @@
 import {
-  anyAside,
+  anyDeferred,
   checkChangelogs,
   checkDigests,
   checkProgress,
@@ -29,8 +29,8 @@ const POLL_MS = 500
  * Deadline for all deferred versions to be released: clocks were off by an hour plus some steps, and timers last up
  * to an hour.
  */
-const ASIDE_LIMIT_MS = 6 * HOUR_MS
-const ASIDE_POLL_MS = 120_000
+const DEFERRED_LIMIT_MS = 6 * HOUR_MS
+const DEFERRED_POLL_MS = 120_000
 
 /** Time for nodes to detect corrected clocks: a few pings. */
 const MEASURED_MS = 40_000
@@ -119,9 +119,9 @@ async function checkVisible(cluster: Cluster): Promise<void> {
   // A clock correction may cause restamping and repairs, which defer versions that are far ahead.
   await world.run(MEASURED_MS + (cluster.plan.meteredMs ?? 0))
   await converge(cluster)
-  if (await anyAside(cluster)) {
-    const endMs = world.nowMs + ASIDE_LIMIT_MS
-    while (world.nowMs < endMs && (await anyAside(cluster))) await world.run(ASIDE_POLL_MS)
+  if (await anyDeferred(cluster)) {
+    const endMs = world.nowMs + DEFERRED_LIMIT_MS
+    while (world.nowMs < endMs && (await anyDeferred(cluster))) await world.run(DEFERRED_POLL_MS)
     await converge(cluster)
   }
   const left = await visibleDifference(cluster)

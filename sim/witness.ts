@@ -3,7 +3,7 @@ import type { Disk } from './disk.ts'
 import { sha256 } from './env.ts'
 
 /** A node's published versions of a path: the newest, and the newest visible. */
-export interface Told {
+export interface Published {
   readonly newest: Entry
   readonly shown: Entry | undefined
 }
@@ -19,7 +19,7 @@ export interface Witness {
 }
 
 /** The cluster's connectivity and tombstone lifetime, as the history needs them. */
-export interface Ties {
+export interface HistoryOptions {
   /** True if changes of the path replicate between the two nodes, directly or through others. */
   readonly together?: (a: Witness, b: Witness, path: string) => boolean
   /** Age at which a tombstone is collected even if unacknowledged. */

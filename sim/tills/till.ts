@@ -54,7 +54,7 @@ class Page {
   readonly #platform: Platform
   readonly #opening: Promise<{ storage: Storage; outbox: Outbox }>
   /** The rejectors of the connection's open requests; undefined while disconnected. */
-  #asked: ((error: Error) => void)[] | undefined
+  #rejectors: ((error: Error) => void)[] | undefined
 
   constructor(till: Till, person: string) {
     const { world, name, clock } = till
@@ -83,11 +83,11 @@ class Page {
 
   /** Cuts the connection. Messages on their way still reach the node, and their answers are lost. */
   async cut(forMs = RECONNECT_MS): Promise<void> {
-    const asked = this.#asked
-    if (asked === undefined) return
-    this.#asked = undefined
+    const rejectors = this.#rejectors
+    if (rejectors === undefined) return
+    this.#rejectors = undefined
     const { outbox } = await this.#opening
-    for (const reject of asked) reject(clientError('CONNECTION_LOST'))
+    for (const reject of rejectors) reject(clientError('CONNECTION_LOST'))
     outbox.lost()
     this.process.at(forMs, '', () => void this.#connect())
   }
@@ -112,7 +112,7 @@ class Page {
       this.process.at(RECONNECT_MS, '', () => void this.#connect())
       return
     }
-    this.#asked = []
+    this.#rejectors = []
     void outbox.opened(hello)
     if (this.#person !== DEVICE) return
     for (const person of this.#till.engines.keys()) {
@@ -125,8 +125,8 @@ class Page {
     const { world, shop } = this.#till
     const wayMs = (): number => world.random.within([1, MESSAGE_MS])
     return new Promise((resolve, reject) => {
-      if (this.#asked === undefined) return reject(clientError('CONNECTION_LOST'))
-      this.#asked.push(reject)
+      if (this.#rejectors === undefined) return reject(clientError('CONNECTION_LOST'))
+      this.#rejectors.push(reject)
       const answered = (json: string | undefined): void => {
         this.process.at(wayMs(), '', () => (json === undefined ? void this.cut() : resolve(json)))
       }
