@@ -43,7 +43,7 @@ export function periodOf({ from, to }: MatchFlags) {
 
 /**
  * Asks the node for a list or count.
- * @throws SKERRY_FIND_UNSUPPORTED if the node has ignored a part of the question
+ * @throws SKERRY_FIND_UNSUPPORTED if the node is too old for queries, and ignored the options
  */
 export async function find(
   glob: string,

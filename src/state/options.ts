@@ -24,6 +24,6 @@ export interface StateOptions extends IndexOptions {
   readonly readOnly?: readonly string[]
   /** Called for each hook that throws. */
   readonly hookFailed?: (failure: HookFailure) => void
-  /** Knows which nodes have a write. Default: no other node counts. */
+  /** Tracks which nodes have a write, for commit levels. Default: only this node counts. */
   readonly committer?: Committer
 }

@@ -1,4 +1,4 @@
-/** Stands for any object or array: queries compare only their members. */
+/** The key of every object and array: queries compare only their members. */
 export const COMPOSITE = Symbol('composite')
 
 /** The value of a member as queries compare it; undefined if the member is missing. */
@@ -7,10 +7,10 @@ export type Key = undefined | null | boolean | number | bigint | string | typeof
 /** The prefix length by which strings are compared. It bounds the size of indexes and cursors. */
 export const MAX_KEY_CHARACTERS = 1024
 
-/** Stands for the path of an entry wherever a member is named. */
+/** The member name that refers to an entry's path. */
 export const PATH = '$path'
 
-/** Up to eight names with dots between them. Signs of the conditions in a URL are left out. */
+/** Matches up to eight names, separated by dots. A name can't contain the operators of URL conditions. */
 export const MEMBER = /^[^.:<>=!]{1,128}(\.[^.:<>=!]{1,128}){0,7}$/
 
 /** Reads the members of one entry. */
@@ -48,7 +48,7 @@ export function keyJson(key: Key): string {
   return typeof key === 'string' ? JSON.stringify(key) : `${key}`.replace('Infinity', '1e999')
 }
 
-/** The kinds of keys in their order: missing, null, booleans, numbers, texts, objects and arrays. */
+/** Ranks the kinds of keys: missing, null, booleans, numbers, texts, objects and arrays. */
 export function rankOf(key: Key): number {
   if (typeof key === 'string') return 4
   if (typeof key === 'number' || typeof key === 'bigint') return 3
@@ -56,7 +56,7 @@ export function rankOf(key: Key): number {
   return key === undefined ? 0 : key === null ? 1 : 5
 }
 
-/** One order of all keys. Texts go by their UTF-16 units. */
+/** Orders keys of all kinds. Texts are compared by their UTF-16 units. */
 export function compareKeys(a: Key, b: Key): number {
   if (typeof a === 'string' && typeof b === 'string') return a < b ? -1 : a === b ? 0 : 1
   if (a === b) return 0

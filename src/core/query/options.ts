@@ -43,20 +43,20 @@ export interface MatchOptions<T = unknown> {
 
 /** The entries of a list or watch, and their order. */
 export interface ListOptions<T = unknown> extends MatchOptions<T> {
-  /** Sorts by this member; ties go by path. Default: by the time of creation. */
+  /** Sorts by this member, then by path. Default: by the time of creation. */
   readonly orderBy?: Member<T> | undefined
   /** Default `asc` with `orderBy`; without it `desc`, newest first. */
   readonly order?: 'asc' | 'desc' | undefined
-  /** The most entries; the first ones in the order. Default all. */
+  /** The most entries to return, from the start of the order. Default all. */
   readonly limit?: number | undefined
-  /** Only entries behind this one in the order, such as the last entry of the page before. */
+  /** Returns only entries after this one, which is usually the last entry of the previous page. */
   readonly after?:
     { readonly path: string; readonly created: bigint; readonly data?: unknown } | undefined
 }
 
-/** The entries to count, and the figures to make of them. */
+/** The entries to count, and how to group and sum them. */
 export interface CountOptions<T = unknown> extends MatchOptions<T> {
-  /** Counts apart for each value of this member; at most 10,000 values. */
+  /** Counts separately for each value of this member; at most 10,000 values. */
   readonly groupBy?: Member<T> | undefined
   /** Adds up this member where it is a number. */
   readonly sum?: Member<T> | undefined
@@ -65,7 +65,7 @@ export interface CountOptions<T = unknown> extends MatchOptions<T> {
 /** The origin of an answer: an index, a scan of the glob's entries, or the copies of a client that is offline. */
 export type Source = 'index' | 'scan' | 'device'
 
-/** A list. It names its source, in a property that is not enumerable. */
+/** A list with its source, in a property that is not enumerable. */
 export type Found<E> = E[] & { readonly source?: Source }
 
 /** A number of entries, and their sum if one was asked for. */
@@ -76,7 +76,7 @@ export interface Total {
 
 /** The answer to a count. */
 export interface Count extends Total {
-  /** With `groupBy`, in the order of their values. Entries without the member make a group without `value`. */
+  /** The groups of `groupBy`, sorted by value. Entries without the member make a group without `value`. */
   readonly groups?: readonly (Total & { readonly value?: unknown })[]
   readonly source: Source
 }

@@ -6,7 +6,7 @@ import type { Place, QueryOptions, Refuse } from './query.ts'
 /** The longest JSON of options. */
 const MAX_CHARACTERS = 64 * 1024
 
-/** The values of `in` lie deepest in the options. */
+/** The nesting depth of the options, reached by the values of `in`. */
 const MAX_DEPTH = 4
 
 const NAMES = [
@@ -25,7 +25,7 @@ const NAMES = [
 /** The options of a list, or with `count` those of a count. */
 export type TargetOptions = QueryOptions & CountOptions & { readonly count?: true }
 
-/** The options of a target, with values that are still to be checked; undefined if it has none. */
+/** Parses the options of a target without validating their values; undefined if it has none. */
 export function optionsIn(target: string, refuse: Refuse): TargetOptions | undefined {
   const at = target.indexOf('\n{')
   if (at === -1) return undefined

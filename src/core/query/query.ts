@@ -32,7 +32,7 @@ export type Refuse = (name: string, value: unknown, why: string) => never
 export interface Clause {
   readonly member: string
   readonly operator: keyof Operators
-  /** One, except for `in`. */
+  /** A single operand, except for `in`. */
   readonly operands: readonly Key[]
   readonly holds: (key: Key) => boolean
 }

@@ -4,7 +4,7 @@ import { assertMember, type Refuse } from './query.ts'
 
 const MAX_GROUPS = 10_000
 
-/** Counts and sums entries, by group if that is asked for. */
+/** Counts and sums entries, optionally by group. */
 export class Tally {
   readonly #options: CountOptions
   readonly #refuse: Refuse
@@ -50,7 +50,7 @@ export class Tally {
   }
 }
 
-/** Carries rounding errors along, so that they don't pile up. After: Neumaier's compensated summation. */
+/** A sum that compensates for rounding errors. After: Neumaier's compensated summation. */
 class Sum {
   count = 0
   rounded = 0

@@ -1,9 +1,9 @@
 import { jsonOf } from '../value.ts'
 import type { CountOptions, ListOptions } from './options.ts'
 
-// A target is a path or glob with its options in one text: the glob, a line feed, and JSON. It names shared watches
-// and kept copies, and goes to the node as the path of a request. No path holds a line feed, so a node that knows no
-// options refuses the request instead of answering with the whole list.
+// A target is a path or glob with its options in one text: the glob, a line feed, and JSON. It identifies shared
+// watches and offline copies, and is sent as the path of a request. No valid path contains a line feed, so an older
+// node refuses the request instead of answering with the whole list.
 
 /** @throws TypeError if an option has no form in JSON */
 export function targetOf(pattern: string, options: ListOptions & CountOptions = {}): string {
@@ -16,7 +16,7 @@ export function patternOf(target: string): string {
   return target.split('\n{', 1)[0]!
 }
 
-/** Cuts the entry of `after` down to its place in the order. */
+/** Reduces the entry in `after` to its path, time of creation and sort key. */
 export function withPlace(options: ListOptions): ListOptions {
   const { after, orderBy } = options
   if (!after) return options
@@ -26,7 +26,7 @@ export function withPlace(options: ListOptions): ListOptions {
   return { ...options, after: place }
 }
 
-/** Reads a member of plain data. Arrays have none. */
+/** Reads a member of parsed data. Elements of arrays are not members. */
 export function memberOf(data: unknown, member: string): unknown {
   for (const name of member.includes('.') ? member.split('.') : [member]) {
     data =

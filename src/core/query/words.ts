@@ -11,7 +11,7 @@ const SIGNS: Readonly<Record<string, string>> = {
   ...{ '<': 'lt', '<=': 'lte', '>': 'gt', '>=': 'gte' },
 }
 
-/** Operators of other systems. They are refused, since as the start of a text they would silently find nothing. */
+/** Operators of other systems. They are refused: read as the start of a text, they would silently match nothing. */
 const FOREIGN = [
   'ne',
   'neq',
@@ -64,7 +64,7 @@ function operationOf(operator: string, text: string): [operator: string, operand
   return ['in', (text.match(ELEMENT) ?? []).flatMap((element) => readings(element.trim()))]
 }
 
-/** A URL has no types: `5` stands for the number and for the text, `"5"` only for the text. */
+/** A URL has no types: `5` matches the number and the text, `"5"` only the text. */
 function readings(text: string): unknown[] {
   if (text.startsWith('"')) return [parseExact('where', text, invalidRange)]
   return LITERAL.test(text) ? [parseExact('where', text, invalidRange), text] : [text]

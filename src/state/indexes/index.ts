@@ -32,7 +32,7 @@ export interface IndexStatus {
   readonly entries: number
   /** An estimate of its memory. */
   readonly bytes: number
-  /** The number of values of unique members that several entries have, and the first of them. */
+  /** The number of duplicate values of unique members, and the first few. */
   readonly duplicateCount: number
   readonly duplicates: readonly Duplicate[]
 }
@@ -59,13 +59,13 @@ export class Index {
   rows!: Rows
   readonly #options: IndexContext
   readonly #hasRoom: () => boolean
-  /** The rows that come from the scan. They differ from `rows` only until it ends. */
+  /** The rows that the scan builds. They become `rows` when the scan ends. */
   #scanned!: Rows
   #epoch: string
   #error = ''
   /** The running restore or scan. */
   #work: Promise<void>
-  /** Paths that changed during the restore or scan, which may show older versions. */
+  /** Paths that commits changed during the restore or scan. Both skip these paths, as they may see older versions. */
   #changed: Set<string> | undefined
 
   constructor(definition: IndexDefinition, options: IndexContext, hasRoom: () => boolean) {
@@ -86,7 +86,7 @@ export class Index {
   }
 
   /**
-   * Waits for the build: a scan by each reader meanwhile would only delay it.
+   * Waits for the build. Letting each reader scan meanwhile would only delay the build.
    * @param isExact true to wait until no row is left of a deleted entry
    */
   async built(isExact: boolean): Promise<void> {

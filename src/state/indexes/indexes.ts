@@ -57,7 +57,7 @@ export class Indexes {
     return this.all.map((index) => index.status())
   }
 
-  /** The index of the glob with most of these members. */
+  /** Among the indexes that cover the glob, returns the one with most of these members. */
   best(glob: string, members: readonly string[]): Index | undefined {
     const score = ({ rows }: Index): number => members.filter((member) => rows.has(member)).length
     return this.all
@@ -77,7 +77,7 @@ export class Indexes {
   /** Waits until listeners have received all commits so far; false on timeout. */
   async caughtUp(): Promise<boolean> {
     const store = this.#store
-    // Only a store outside of the process can be ahead of its feed.
+    // Only a remote store can have commits that its listeners have not received.
     if (store.readNow !== undefined) return true
     // Listing any path returns the store's newest sequence number.
     const { seq } = await store.list('_')

@@ -15,7 +15,7 @@ import { RecordTree } from './tree.ts'
 /** Sorts above every key that is a text. */
 const LAST = '\uffff'.repeat(MAX_KEY_CHARACTERS + 1)
 
-/** Rows are counted up to this number to choose between two members. */
+/** The most rows that are counted to choose the most selective member. */
 const MANY = 1000
 
 /** The most candidates that are copied. More need a snapshot, which slows down the next writes. */
@@ -45,7 +45,7 @@ export interface Update {
   readonly row: Row | undefined
 }
 
-/** Keys from one to another, both included. */
+/** A range of keys, with inclusive bounds. */
 type Span = readonly [low: Key, high: Key]
 
 /** A walk through the tree of one member. */

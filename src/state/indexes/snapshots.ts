@@ -40,7 +40,7 @@ export interface SnapshotFiles {
   keepOnly(names: readonly string[]): Promise<void>
 }
 
-/** The means to keep indexes across restarts. The store must lie in this process. */
+/** The options for keeping indexes across restarts. The store must be local. */
 export interface SnapshotOptions {
   readonly store: Store
   readonly files: SnapshotFiles
@@ -48,7 +48,7 @@ export interface SnapshotOptions {
   readonly failed: (error: unknown) => void
 }
 
-/** An index, as far as its snapshot needs to know it. */
+/** The members of an index that its snapshot reads. Importing the class would make a cycle. */
 interface Source {
   readonly definition: { readonly pattern: string; readonly members: readonly string[] }
   readonly rows: Rows
@@ -167,7 +167,7 @@ export class IndexSnapshot {
     return { header, rows: new Rows(members, [], trees) }
   }
 
-  /** False for the snapshot of another store, or of a state that a restored disk has lost. */
+  /** False if the snapshot is too old, belongs to another store, or is ahead of a rewound disk. */
   #fits(header: Header): boolean {
     const { store } = this.#options
     const isRecent = store.seq - header.seq <= MIN_CHANGES + LAG_USELESS * header.size

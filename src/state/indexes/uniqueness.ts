@@ -22,14 +22,14 @@ interface Claim {
   readonly path: string
 }
 
-/** The claims of one call of the store, by path. Within the call they count instead of the path's row in the index. */
+/** The claims of one call of the store, by path. Within the call, a path's claims override its row in the index. */
 type Call = Map<string, readonly Claim[]>
 
-/** A write while the store decides on it. */
+/** The state of a write during its `decide`. */
 interface Decision {
   readonly call: Call
   held?: Entry | undefined
-  /** The path of its claims. */
+  /** The path for which the write has claimed values. */
   path?: string
 }
 
@@ -67,7 +67,7 @@ export class Uniqueness implements Pick<EntryStore, 'write' | 'deliver'> {
     const decision = this.#deciding
     if (decision === undefined) return
     const { call, held } = decision
-    // A store that tries a push again mints another path.
+    // A retried push gets another path, so release the claims of the former path.
     if (decision.path !== undefined) this.#hold(call, decision.path, [])
     const [fields, before] = [fieldsOf({ path, data }), held && fieldsOf(held)]
     const claims: Claim[] = []
@@ -104,7 +104,7 @@ export class Uniqueness implements Pick<EntryStore, 'write' | 'deliver'> {
 
   /** Submits once the indexes are current, and resolves once they show the writes. */
   async #during<T>(indexes: readonly Index[], submit: () => Promise<T>): Promise<T> {
-    // Without a wait, the call keeps its place among others.
+    // Submitting synchronously preserves the order of concurrent calls.
     if (this.#store.keepsOrder && indexes.every(({ isUsable }) => isUsable)) return submit()
     await Promise.all(indexes.map((index) => this.#indexes.isCurrent(index)))
     const result = await submit()
@@ -123,7 +123,7 @@ export class Uniqueness implements Pick<EntryStore, 'write' | 'deliver'> {
         if (data === null) this.#hold(call, path as string, [])
         return data
       } catch (error) {
-        // The whole call is undone, and the next one of the same commit may have its values.
+        // The whole call is undone, so later calls of the same commit may claim its values.
         this.#release(call)
         throw error
       } finally {

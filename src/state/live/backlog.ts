@@ -2,12 +2,12 @@ import type { Env } from '../../core/env.ts'
 import { Turns } from '../../core/turns.ts'
 
 interface Job {
-  /** Does one step with each item. */
+  /** Each iteration runs one step of the job. */
   readonly steps: Iterable<unknown>
   readonly weight: number
 }
 
-/** Does jobs in their order: at once as far as one turn of the event loop allows, and the rest in later turns. */
+/** Runs jobs in order. A job starts synchronously, and yields to the event loop after each time slice. */
 export class Backlog {
   /** The weight of all unfinished jobs. */
   weight = 0

@@ -63,12 +63,12 @@ export class EntryContents implements Contents {
 /** The target size of one part of a long snapshot. */
 const PART_CHARACTERS = 256 * 1024
 
-/** A list, in the order of its timeline. */
+/** The entries of a watched list, in order. */
 export class ListContents implements Contents {
   readonly #timeline: Timeline
   #characters: number
 
-  /** @param characters the length of all entries, as {@link lengthOf} has it */
+  /** @param characters the sum of {@link lengthOf} over all entries */
   constructor(timeline: Timeline, characters = totalLength(timeline.copy())) {
     this.#timeline = timeline
     this.#characters = characters
@@ -136,7 +136,7 @@ export class ListContents implements Contents {
       characters = 0
       if (turns.isOver) await turns.next()
     }
-    // The rest goes with the last part, so that none is short.
+    // Append the remainder to the last part, so that no part is short.
     if (part.length > 0) parts.push([...parts.splice(-1), ...part].join(','))
     return parts.map(
       (text, at) => `${at === 0 ? '[' : ','}${text}${at === parts.length - 1 ? ']' : ''}`,

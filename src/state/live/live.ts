@@ -43,11 +43,11 @@ export interface PatternSubscribers {
 }
 
 interface Listed extends Listing {
-  /** The length of all entries, as {@link lengthOf} has it. */
+  /** The sum of {@link lengthOf} over all entries. */
   readonly characters: number
 }
 
-/** The live views of a store: one for each pattern and query that somebody watches. */
+/** The live views of a store: one for each watched pattern and query. */
 export class Live {
   readonly #store: EntryStore
   readonly #env: Env
@@ -63,7 +63,7 @@ export class Live {
   readonly #lingering = new Map<View, CancelTimer>()
   readonly #unwatch: () => void
   readonly #versionSuffix: string
-  /** True while commits are left out, since the views of queries are about to be read anew. */
+  /** True while commits are skipped, because all query views will be reloaded. */
   #isOverrun = false
   #lastVersion = 0n
   #collapses = 0
@@ -79,7 +79,7 @@ export class Live {
     this.#store = store
     this.#rules = rules
     this.#env = env
-    // Versions of another run or node are never mistaken for this one's.
+    // The suffix keeps versions of other runs and nodes from matching.
     this.#versionSuffix = env.hash(store.run).slice(0, 8)
     this.#unwatch = store.watch((commit) => this.#commit(commit))
   }
@@ -150,7 +150,7 @@ export class Live {
       collapsed: () => this.#collapses++,
     })
     this.#views(asked).set(name, view)
-    // A read filter may show other values than the router sees.
+    // The router tests stored values, but a read filter may show other values.
     if (query) this.#router.add(view, this.#rules.reader(pattern) === undefined ? query : undefined)
     // No change is missed: the view follows the feed from now on, and the listing is at least as new.
     this.#fill(view).catch((error: unknown) => this.#fail(view, reasonOf(error)))
@@ -173,7 +173,7 @@ export class Live {
     for (let reserve = Math.max(RESERVE, query.limit); this.#isOpen(view);) {
       const window = await this.#windows.read(view.pattern, query, reserve)
       await this.#backlog.passed()
-      // Adding up all views takes long, so it is left out for a list that is small for their number.
+      // Summing the sizes of all views is slow. Skip it for a list far below its share of the limit.
       const isSmall = window.characters < this.#maxCharacters / (16 * this.size)
       if (
         !isSmall &&
@@ -185,7 +185,7 @@ export class Live {
         if (view.fill(0, reader ? new FilteredContents(reader, [], () => window) : window)) return
       } catch (error) {
         if (!(error instanceof WindowDrained)) throw error
-        // Entries leave faster than they are read.
+        // More entries left the list during the read than the reserve covers.
         reserve *= 2
       }
     }
@@ -272,7 +272,7 @@ export class Live {
     }
     const touched: Touched = new Map()
     for (const { entry, before, after } of changes) {
-      // A deferred version changes nothing that readers see.
+      // A deferred version leaves the visible entry unchanged.
       if (before === after) continue
       const { path } = entry
       const exact = this.#byPath.get(path)
@@ -300,7 +300,7 @@ export class Live {
     this.#backlog.add(stepOf(refillAll), 0)
   }
 
-  /** Takes a commit to the views of queries, step by step. */
+  /** Applies a commit to the query views, yielding after each step. */
   *#route(commit: Commit): Iterable<void> {
     if (this.#isOverrun) return
     const { changes, seq, deleted, rewound, summarized } = commit

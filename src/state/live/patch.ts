@@ -3,7 +3,7 @@ import { type Difference, differing } from './stretch.ts'
 
 // JSON Patch (RFC 6902), built as text so that numbers keep their exact digits.
 
-/** Data shorter than this is replaced whole: a diff would not pay. */
+/** Data shorter than this is replaced whole, since a diff would save little. */
 const SMALL_DATA = 256
 
 /** The deepest level of objects that is diffed. */
@@ -17,7 +17,7 @@ export function operation(op: 'add' | 'replace', pointer: string, value: string)
   return `{"op":"${op}","path":${JSON.stringify(pointer)},"value":${value}}`
 }
 
-/** The operation that removes what is at the pointer, as JSON text. */
+/** A `remove` operation, as JSON text. */
 export function removal(pointer: string): string {
   return `{"op":"remove","path":${JSON.stringify(pointer)}}`
 }

@@ -1,9 +1,9 @@
 import type { Frame } from './subscription.ts'
 
-/** The most patches that a view keeps for subscribers that come back. */
+/** The most patches that a view keeps for reconnecting subscribers. */
 const MAX_PATCHES = 1000
 
-/** The limit on the total size of those patches. */
+/** The most characters of all kept patches together. */
 const MAX_CHARACTERS = 1024 * 1024
 
 interface Step {
@@ -19,7 +19,7 @@ export class History {
 
   /**
    * Appends the patch that follows `previous`, and evicts old ones beyond the limits.
-   * @param snapshotCharacters the size of a snapshot; replaying more than that does not pay
+   * @param snapshotCharacters the size of a snapshot; a longer replay would be slower than the snapshot
    */
   add(previous: string, patch: Frame, snapshotCharacters: number): void {
     this.#steps.push({ previous, patch })
@@ -39,7 +39,7 @@ export class History {
   /**
    * The patches that lead from `version` to now.
    * @param snapshotCharacters the characters of a snapshot
-   * @returns undefined if the version is unknown or too old, or if they hold more than a snapshot
+   * @returns undefined if the version is unknown or too old, or if the patches are longer than a snapshot
    */
   since(version: string, snapshotCharacters: number): Frame[] | undefined {
     const patches: Frame[] = []

@@ -9,7 +9,7 @@ import type { View } from './view.ts'
 /** The views of one glob with an equality condition on one member, by value. */
 interface Table {
   readonly glob: string
-  /** Undefined for views without such a condition, which all lie under the key undefined. */
+  /** Undefined in the table of views without an equality condition. They share the key `undefined`. */
   readonly member: string | undefined
   readonly views: Map<Key, Set<View>>
 }
@@ -20,7 +20,7 @@ interface Route {
   readonly keys: readonly Key[]
 }
 
-/** Finds the views of queries that an entry belongs to. Any number of views for values of one member cost one look-up. */
+/** Routes an entry to the matching query views. All equality conditions on one member cost one look-up together. */
 export class Router {
   readonly #tables = new Map<string, Table>()
   readonly #routes = new Map<View, Route>()

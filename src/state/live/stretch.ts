@@ -16,8 +16,8 @@ export interface Difference {
 }
 
 /**
- * Members of two JSON objects, without most of those that are equal in both. Long objects mostly differ in a short
- * stretch: only its members are cut out, which takes a tenth of the time.
+ * Extracts the members that may differ between two JSON objects. Long objects usually differ in one short range of
+ * their text. Extracting only that range takes a tenth of the time.
  * @returns undefined if too many members would have to be compared
  */
 export function differing(before: string, after: string): Difference | undefined {
@@ -34,14 +34,14 @@ export function differing(before: string, after: string): Difference | undefined
   const one = membersBetween(before, from, before.length - end)
   const two = membersBetween(after, from, after.length - end)
   if (one === undefined || two === undefined) return undefined
-  // A name may be there twice, and then the last one counts.
+  // A name may occur again outside of the range, and the last occurrence counts.
   const names = new Set([...one.members.keys(), ...two.members.keys()])
   const isAligned = before.length - one.end === after.length - two.end
   if (!isAligned || !isApart(after, names, [from, two.end])) return whole()
   return { before: one.members, after: two.members }
 }
 
-/** The number of characters that both begin with. */
+/** The length of the common prefix. */
 function sharedStart(a: string, b: string): number {
   let at = 0
   for (let step = CHUNK; step >= 1; step = step >> 1) {
@@ -50,7 +50,7 @@ function sharedStart(a: string, b: string): number {
   return at
 }
 
-/** The number of characters that both end with, `most` at most. */
+/** The length of the common suffix, up to `most`. */
 function sharedEnd(a: string, b: string, most: number): number {
   let length = 0
   for (let step = CHUNK; step >= 1; step = step >> 1) {
@@ -101,7 +101,7 @@ function membersBetween(
   return { members, end: at }
 }
 
-/** True if no member outside of a stretch has one of the names. */
+/** True if no member outside of the range has one of the names. */
 function isApart(text: string, names: ReadonlySet<string>, [from, to]: [number, number]): boolean {
   let at = firstMember(text)
   while (text[at] !== '}') {

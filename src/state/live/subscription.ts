@@ -6,7 +6,7 @@ const MAX_BUFFERED_BYTES = 1024 * 1024
 /** The time after which a subscriber is dropped if its overfull buffer does not shrink. */
 const STUCK_MS = 30_000
 
-/** A message to subscribers. The same object goes to all of them, so it can be encoded once. */
+/** A message to subscribers. All subscribers get the same object, so it is encoded only once. */
 export interface Frame {
   /** `{"snapshot":…,"version":…,"data":…}` */
   readonly text: string
@@ -27,7 +27,7 @@ export interface Subscriber {
   ended(reason: EndReason): void
 }
 
-/** A view as its subscriptions see it. */
+/** The methods of a view that its subscriptions call. Importing the class would make a cycle. */
 export interface SubscribedView {
   /** Sends the subscription a snapshot, at once or soon. */
   renew(subscription: Subscription): void
@@ -42,7 +42,7 @@ export interface SubscriptionHost {
   left(): void
 }
 
-/** Connects a subscriber to a view. A slow one costs bounded memory and delays nobody else. */
+/** Connects a subscriber to a view. A slow subscriber costs bounded memory and delays no other. */
 export class Subscription {
   readonly #view: SubscribedView
   readonly #subscriber: Subscriber
@@ -95,7 +95,7 @@ export class Subscription {
 
   /** Called by the subscriber when its buffer has drained. */
   drained(): void {
-    // Parts of a long frame are still to come.
+    // The subscriber has not yet sent all parts of a long frame.
     if (this.#subscriber.bufferedBytes > MAX_BUFFERED_BYTES) return
     this.#maxBufferedBytes = MAX_BUFFERED_BYTES
     if (!this.#behind) return

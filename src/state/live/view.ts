@@ -8,13 +8,13 @@ import type { EndReason, Frame, SubscribedView, Subscription } from './subscript
 
 /** The callbacks from a view to its owner. */
 export interface ViewHost {
-  /** A version that no view had before, and greater than all of them. */
+  /** Makes a version that is greater than all earlier versions of any view. */
   nextVersion(): string
   /** Makes the time slicer for building a long snapshot. */
   turns(): Turns
-  /** The last subscriber has gone. */
+  /** Called when the last subscriber has left. */
   abandoned(view: View): void
-  /** A subscriber was too slow for patches. */
+  /** Called when a subscriber is too slow for patches. */
   collapsed(): void
 }
 
@@ -37,18 +37,18 @@ interface EarlyChange {
 }
 
 /**
- * One pattern as its subscribers see it, shared by all of them: a listing of the store at a sequence number, and
- * then every commit after it. Each change becomes one frame for everybody. Plain reads never touch it.
+ * The live data of a pattern, shared by all its subscribers. A view starts from a listing at a sequence number, and
+ * applies every later commit. Each change becomes one frame for all subscribers. Plain reads don't use views.
  */
 export class View implements SubscribedView {
   readonly pattern: string
   /** Identifies the view by pattern and query. */
   readonly name: string
-  /** Undefined for the whole of the pattern. */
+  /** Undefined if the view has all entries of the pattern. */
   readonly query: Query | undefined
   readonly #host: ViewHost
   readonly #subscriptions = new Set<Subscription>()
-  /** Undefined until the listing is there. */
+  /** Undefined until the first listing has been read. */
   #contents: Contents | undefined
   /** True while the listing is being read. */
   #isListing = true
@@ -59,7 +59,7 @@ export class View implements SubscribedView {
   #seq = 0
   #version = ''
   #snapshot: Frame | undefined
-  /** Subscriptions that wait while a long snapshot is put together. */
+  /** Subscriptions that wait while a long snapshot is built. */
   readonly #waiting = new Set<Subscription>()
   #isRenewing = false
   /** The patches since the long snapshot was begun; undefined once a new snapshot would be shorter. */
@@ -87,7 +87,7 @@ export class View implements SubscribedView {
 
   /**
    * Sets the contents as of a sequence number, and applies the changes buffered while they were read.
-   * @returns false if they are stale and must be read again
+   * @returns false if the contents are stale and must be read again
    */
   fill(seq: number, contents: Contents): boolean {
     if (this.#isListingOld) {
@@ -110,7 +110,7 @@ export class View implements SubscribedView {
     return true
   }
 
-  /** Holds changes back until the next `fill`. @returns false if a listing is on its way already */
+  /** Buffers changes until the next `fill`. @returns false if a listing is already being read */
   invalidate(): boolean {
     this.#bufferedChanges.clear()
     this.#isListingOld = this.#isListing

@@ -8,7 +8,7 @@ import { Selection } from '../reads/selection.ts'
 import { Timeline } from '../reads/timeline.ts'
 import { admitted, Window } from './window.ts'
 
-/** Reads the lists that views of queries begin with. */
+/** Reads the initial contents of query views. */
 export class WindowReader {
   readonly #search: Search
   readonly #env: Env
@@ -43,8 +43,8 @@ export class WindowReader {
   }
 
   /**
-   * The entries may be of several moments: the view has to apply all changes that came meanwhile.
-   * @param reserve entries to hold behind the limit
+   * Reads a window. The read is no snapshot, so the view must apply all concurrent changes afterwards.
+   * @param reserve the number of entries to hold beyond the limit
    * @throws SKERRY_WATCH_TOO_LARGE
    */
   async read(glob: string, query: Query, reserve: number): Promise<Window> {

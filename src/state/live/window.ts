@@ -6,18 +6,18 @@ import type { Turns } from '../../core/turns.ts'
 import { Timeline } from '../reads/timeline.ts'
 import { type Changes, type Contents, ListContents } from './contents.ts'
 
-/** Thrown by a window that has lost more entries than it had in reserve. It still shows the list from before. */
+/** Thrown when a window has lost more entries than its reserve held. Its visible list is unchanged. */
 export class WindowDrained extends Error {}
 
 /** The extent of the entries that a window holds. */
 export interface Extent {
-  /** The most entries to hold, those behind the limit included. */
+  /** The most entries to hold, including the reserve. */
   readonly capacity: number
-  /** All entries of the query up to this place are held; undefined if there are no others. */
+  /** The window holds all matching entries up to this place; undefined if it holds the whole result. */
   readonly last: Place | undefined
 }
 
-/** The list of a query. Behind its limit it holds a reserve of entries, which move up when others leave. */
+/** The result of a watched query. A reserve of entries beyond the limit replaces entries that leave the list. */
 export class Window implements Contents {
   readonly #query: Query
   readonly #capacity: number
@@ -26,7 +26,7 @@ export class Window implements Contents {
   #shown!: Timeline
   #list!: ListContents
 
-  /** @param held entries that went through {@link admitted}, in the order of the query */
+  /** @param held results of {@link admitted}, in the order of the query */
   constructor(query: Query, held: Timeline, { capacity, last }: Extent) {
     this.#query = query
     this.#held = held

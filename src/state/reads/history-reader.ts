@@ -14,7 +14,7 @@ import type { Versions } from '../writes/version.ts'
 export interface HistoryOptions {
   /** The most versions to return, from 1 to 1,000. Default 100. */
   readonly limit?: number
-  /** `next` of the page before. Default: from the newest on. */
+  /** The `next` of the previous page. Default: start at the newest version. */
   readonly before?: number
 }
 
@@ -104,7 +104,7 @@ export class HistoryReader {
       const options = { limit: MAX_HISTORY_PAGE, ...(before !== undefined && { before }) }
       const page = await this.read(path, options)
       for (const { entry } of page.versions.filter((each) => each.version === version)) {
-        // A rule's delete has the version of what it deletes.
+        // A derived delete shares its version id with the deleted entry.
         const { data } = storedEntry(entry)
         if (data !== null) return data
         deleted = true
@@ -162,7 +162,7 @@ export class HistoryReader {
     return members.length === 0 ? version : { ...version, members }
   }
 
-  /** Under a read filter only members that it shows are named. */
+  /** Lists the changes of members, leaving out members that a read filter hides. */
   #members(stored: Entry, shown: Entry): MemberChange[] {
     const { rules, versions } = this.#parts
     const values = valuesOf(shown.data)

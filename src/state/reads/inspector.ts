@@ -23,9 +23,9 @@ export interface DeletedPath {
   readonly path: string
   /** The time, in nanoseconds since the epoch. */
   readonly deleted: bigint
-  /** The holder of the token that deleted it; without one, as in {@link PathVersion}. */
+  /** The principal that deleted the path; without a token, `writer` as in {@link PathVersion}. */
   readonly writer: string
-  /** Its last version with data; undefined if none is kept. */
+  /** The path's last version with data; undefined if none is kept. */
   readonly version: string | undefined
 }
 
@@ -33,7 +33,7 @@ interface InspectorOptions extends HistoryReaderParts {
   readonly env: Env
 }
 
-/** Reads for people who search a whole store and its past. Read filters apply, and long reads let other work run. */
+/** Searches a whole store and its history, for operators. Read filters apply, and long reads yield to the event loop. */
 export class Inspector {
   readonly history: HistoryReader
   readonly #options: InspectorOptions
@@ -60,24 +60,24 @@ export class Inspector {
     return this.#options.rules.reader(pattern) !== undefined
   }
 
-  /** A version as readers see it; undefined if it is hidden. A filter can't judge a tombstone, so it hides it. */
+  /** Applies the read filters to a version; undefined if it is hidden. Under a filter, all tombstones are hidden. */
   shown(entry: Entry): Entry | undefined {
     const reader = this.#options.rules.reader(entry.path)
     if (reader === undefined) return entry
     return isTombstone(entry) ? undefined : reader.all([entry])[0]
   }
 
-  /** The node or offline client that took a write, as readers may know it. */
+  /** The origin of a version, in the form that readers may see. */
   originOf(entry: Entry): string {
     return this.#options.versions.writerOf(entry)
   }
 
-  /** True if a time to live or a limit deletes the path's entry in the end. */
+  /** True if a time to live or a limit applies to the path. */
   expires(path: string): boolean {
     return this.#options.rules.terms().some(({ pattern }) => matches(pattern, path))
   }
 
-  /** The deleted paths that readers may know of, newest first. */
+  /** Lists the deleted paths that the read filters allow, newest first. */
   async *deletions(isAsked: (path: string) => boolean): AsyncGenerator<Deletion> {
     const { rules, store, env } = this.#options
     rules.assertOpen(EVERYTHING, 'read')

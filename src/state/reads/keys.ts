@@ -37,7 +37,7 @@ export class FirstKeys {
 export interface KeyPageRange extends Required<Omit<KeyRange, 'after'>> {
   /** The number of paths before the page. */
   readonly skip: number
-  /** The most that are held at once. Default 50,000. */
+  /** The most paths in memory at once. Default 50,000. */
   readonly maxHeld?: number
 }
 

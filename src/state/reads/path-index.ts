@@ -10,7 +10,7 @@ const LINGER_MS = 60_000
 /** The most characters of paths that are kept. */
 const MAX_CHARACTERS = 64 * 1024 * 1024
 
-/** Caches all paths of a store while somebody pages through them, so that only the first page needs a scan. */
+/** Caches all paths of a store while a client pages through them, so that only the first page needs a scan. */
 export class PathIndex {
   readonly #store: Pick<EntryStore, 'visit' | 'watch'>
   readonly #env: Pick<Env, 'setTimer'>
@@ -29,7 +29,7 @@ export class PathIndex {
     this.#maxCharacters = maxCharacters
   }
 
-  /** The paths that are visible, kept up to date; undefined if they are too many to be kept. */
+  /** Returns the visible paths, kept up to date; undefined if they exceed the limit of the cache. */
   async read(): Promise<SortedPaths | undefined> {
     this.#paths ??= this.#fill()
     this.#cancel()

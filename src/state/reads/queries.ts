@@ -31,7 +31,7 @@ export class Queries {
   }
 
   /**
-   * The paths of the entries that readers see, in order. A static node tells them only if a filter opens the glob.
+   * The paths of the entries that readers see, in order. A static node lists them only if a filter opens the glob.
    * @param glob or `**` for everything, the default
    * @throws SKERRY_PATH_INVALID, SKERRY_ROUTE_CLOSED, SKERRY_FILTER_REFUSED
    */
@@ -97,7 +97,7 @@ export class Queries {
   }
 
   /**
-   * The same as {@link Queries.list}, and whether there are more. The last entry, as `after`, leads to the next page.
+   * Like {@link Queries.list}, and reports whether more entries follow. Pass the last entry as `after` to get them.
    * @throws what {@link Queries.list} throws
    */
   async page(glob: string, range: Range): Promise<Page> {
@@ -107,7 +107,7 @@ export class Queries {
 
   /** Like {@link Queries.page}, but streams a page that is too large for memory. */
   async pageInPieces(glob: string, range: Range): Promise<LongPage> {
-    // A filter that compares entries can't show them one by one.
+    // A filter that compares entries needs the whole list in memory.
     const bound = this.#rules.reader(glob)?.comparesEntries ? Infinity : MAX_HELD_CHARACTERS
     const { query, selection, source } = await this.#select(glob, range, bound)
     const entries = selection.entries() ?? this.#fetch(glob, query, selection.places())
@@ -151,7 +151,7 @@ export class Queries {
     return this.#unrounded(glob, query)
   }
 
-  /** Restores the digits of `after` that `JSON.parse` has rounded, since a page would skip or repeat entries. */
+  /** Restores the exact key of a cursor that `JSON.parse` has rounded. Otherwise a page would skip or repeat entries. */
   async #unrounded(glob: string, query: Query): Promise<Query> {
     const { after, orderBy } = query.options
     if (orderBy === undefined || typeof after?.key !== 'bigint') return query

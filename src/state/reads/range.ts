@@ -9,7 +9,7 @@ import type { CreationRange } from '../../store/creation-index.ts'
 
 /** The entries of a list, and their order. */
 export interface Range extends Omit<ListOptions, 'after'> {
-  /** Only entries that come after this place in the order, such as the last entry of the page before. */
+  /** Returns only entries after this place, which is usually the last entry of the previous page. */
   readonly after?: (Place & { readonly data?: unknown }) | undefined
 }
 
@@ -28,7 +28,7 @@ export interface LongPage {
 /** The first entries of a range. */
 export interface Page {
   readonly entries: Entry[]
-  /** True if the range has others after them. */
+  /** True if further entries follow in the range. */
   readonly hasMore: boolean
 }
 
@@ -54,7 +54,7 @@ export function listName(pattern: string, { clauses, isDescending, options }: Qu
   return isWhole ? pattern : `${pattern}\n${JSON.stringify([isDescending, parts, where.sort()])}`
 }
 
-/** The highest time that the index by creation can be asked for. */
+/** The highest time that the index by creation accepts. */
 const LAST_TIME = 2n ** 63n - 1n
 
 /** The range of the creation index that covers the query; it may include extra entries at its ends. */
@@ -83,7 +83,7 @@ function asTime(time: bigint): bigint {
 export interface KeyRange {
   /** Only paths above this one. */
   readonly after?: string
-  /** The most paths; the first ones in order stay. Default: all. */
+  /** The most paths to return, from the start of the order. Default: all. */
   readonly limit?: number
   /** Called once for each matching path, in no particular order. Default: accepts all. */
   readonly accepts?: (path: string) => boolean

@@ -123,7 +123,7 @@ export class Search {
     return members.some((member) => index?.rows.has(member)) ? index : undefined
   }
 
-  /** An index has stored values, so it can't answer where a read filter may show others. */
+  /** Chooses no index under a read filter: an index has the stored values, and the filter may show others. */
   #best(glob: string, members: readonly string[]): Index | undefined {
     return this.#rules.reader(glob) === undefined ? this.indexes.best(glob, members) : undefined
   }
@@ -172,7 +172,7 @@ export class Search {
   }
 }
 
-/** The places of the candidates. For a page they are put in order, so that only the first ones have to be read. */
+/** Returns the places of the candidates. They are sorted for a page, so that only its own entries are read. */
 function placesOf(glob: string, query: Query, rows: Rows) {
   const { orderBy } = query.options
   const candidates = rows.candidates(query)
@@ -186,7 +186,7 @@ function placesOf(glob: string, query: Query, rows: Rows) {
   return { places: candidates.isOrdered ? places() : sorted(query, places), isOrdered: true }
 }
 
-/** Sorts only the first places, and more in each further pass if the reader goes on. Yields undefined meanwhile. */
+/** Sorts in passes of growing size, as far as the caller reads. Yields undefined during a pass, so that it can pause. */
 function* sorted({ compare, limit, options }: Query, places: () => Iterable<Place | undefined>) {
   let { after } = options
   for (let size = 2 * limit + SPARE_PLACES; ; size *= 8) {
@@ -201,7 +201,7 @@ function* sorted({ compare, limit, options }: Query, places: () => Iterable<Plac
   }
 }
 
-/** Tests rows as far as the index can. A row that fails yields undefined, so that the reader can end its turn. */
+/** Tests rows against the conditions on indexed members. Yields undefined for a mismatch, so that the caller can pause. */
 function* sifted(glob: string, query: Query, rows: Rows, candidates: Iterable<Row>) {
   const clauses = query.clauses.filter(({ member }) => rows.has(member))
   for (const row of candidates) {
@@ -212,7 +212,7 @@ function* sifted(glob: string, query: Query, rows: Rows, candidates: Iterable<Ro
   }
 }
 
-/** Lists leave damaged entries out, as scans do. */
+/** Skips a damaged entry, as scans do. */
 function skipDamaged(error: unknown): undefined {
   if (error instanceof SkerryError && error.code === 'SKERRY_ENTRY_DAMAGED') return undefined
   throw error

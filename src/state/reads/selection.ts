@@ -9,8 +9,8 @@ export const MAX_HELD_CHARACTERS = 16 * 1024 * 1024
 const ENTRY_OVERHEAD = 200
 
 /**
- * The first entries of a list. Each is sorted in as it comes, so no long sort holds up the event loop. Beyond a bound
- * on their characters only places are kept, and the reader fetches the entries by their paths.
+ * Collects the first entries of a list. Each entry is inserted in order, so no long sort blocks the event loop. Beyond
+ * a size limit only places are kept, and the caller reads the entries by their paths.
  */
 export class Selection {
   /** True if entries were left out for the limit. */
@@ -18,7 +18,7 @@ export class Selection {
   readonly #order: PlaceOrder
   readonly #limit: number
   readonly #tree: BTree<Place, undefined>
-  /** Kept apart from the places, which a slow reader may hold for long. */
+  /** The entries by place. A slow reader retains only the places, not this map. */
   readonly #entries = new Map<Place, Entry>()
   #room: number
 
@@ -44,12 +44,12 @@ export class Selection {
     this.#room -= weightOf(entry)
   }
 
-  /** The last place, if the list goes on behind it. */
+  /** The last place, if further entries follow. */
   get last(): Place | undefined {
     return this.hasMore ? this.#tree.maxKey() : undefined
   }
 
-  /** All entries in order; undefined if they were too much to be held. */
+  /** All entries in order; undefined if they exceeded the size limit. */
   entries(): Entry[] | undefined {
     if (this.#entries.size < this.#tree.size) return undefined
     return this.#tree.keysArray().map((place) => this.#entries.get(place)!)

@@ -1,6 +1,6 @@
 import { literalPrefix, matches } from '../../core/path.ts'
 
-/** A chunk of more paths is cut in two. */
+/** The most paths in a chunk; a larger chunk is split. */
 const MAX_CHUNK = 1024
 
 /** Sorts above every character of a path. */
@@ -70,7 +70,7 @@ export class SortedPaths {
     }
   }
 
-  /** The paths at the places from `skip` on. */
+  /** The paths from position `skip` on. */
   slice(skip: number, limit: number): string[] {
     const paths: string[] = []
     let left = skip
@@ -82,7 +82,7 @@ export class SortedPaths {
     return paths
   }
 
-  /** The paths that begin with `prefix`, as they are now, in chunks that later changes leave alone. */
+  /** Copies the paths that begin with `prefix`, in chunks. */
   chunksOf(prefix: string): string[][] {
     const found: string[][] = []
     for (let at = this.#chunkOf(prefix); at < this.#chunks.length; at++) {
@@ -93,14 +93,14 @@ export class SortedPaths {
     return found
   }
 
-  /** The first segments of paths, in order; of more than `limit`, the first ones. */
+  /** The distinct first segments of paths, in order, up to `limit`. */
   firstGroups(limit: number): string[] {
     const found = new Set<string>()
     let path = this.#atOrAfter('')
     while (path !== undefined && found.size < limit) {
       const group = groupOf(path)
       found.add(group)
-      // Others may sort between `a` and `a/b`, such as `a-b`.
+      // Other paths may sort between `a` and `a/b`, such as `a-b`.
       path = this.#atOrAfter(path === group ? `${group}\0` : `${group}/${LAST}`)
     }
     return [...found]
@@ -118,7 +118,7 @@ export class SortedPaths {
     return chunk !== undefined && chunk[0]! <= path && (next === undefined || path < next[0]!)
   }
 
-  /** The last chunk that begins at or before the path, or the first one. */
+  /** The last chunk that begins at or before the path; otherwise chunk 0. */
   #chunkOf(path: string): number {
     let [low, high] = [0, this.#chunks.length]
     while (low < high) {
@@ -131,7 +131,7 @@ export class SortedPaths {
 
   #cut(at: number, place: number): void {
     const chunk = this.#chunks[at]!
-    // Where paths come in order, chunks stay full.
+    // Splitting at the end keeps chunks full when paths arrive in order.
     const rest = chunk.splice(place === chunk.length - 1 ? place : chunk.length >>> 1)
     this.#chunks.splice(at + 1, 0, rest)
     if (place >= chunk.length) this.#latest = at + 1
@@ -157,7 +157,7 @@ function isIn(group: string, path: string): boolean {
   return path.startsWith(group) && (path.length === group.length || path[group.length] === '/')
 }
 
-/** The first place of the chunk whose path is not below `path`. */
+/** The position of `path` in the chunk, or its insertion point. */
 function placeOf(chunk: readonly string[], path: string): number {
   let [low, high] = [0, chunk.length]
   while (low < high) {
@@ -168,7 +168,7 @@ function placeOf(chunk: readonly string[], path: string): number {
   return low
 }
 
-/** Bounds of what a glob matches. */
+/** A range of paths that contains all matches of the glob. */
 function stretchOf(glob: string): [from: string, to: string] {
   const prefix = literalPrefix(glob)
   return [prefix, prefix + LAST]

@@ -22,7 +22,7 @@ export interface Placed {
 
 /** A sorted list that knows each entry's position. */
 export class Timeline {
-  /** Last first, so that the usual insertion, of the newest, moves nothing. */
+  /** The entries in reverse order, so that inserting the newest entry is an append. */
   #entries: Entry[]
   #byPath: Map<string, Entry>
   readonly #reversed: PlaceOrder
@@ -66,19 +66,19 @@ export class Timeline {
     return this.#byPath.get(path)
   }
 
-  /** All entries as they are now, last first. */
+  /** Copies all entries, in reverse order. */
   copy(): Entry[] {
     return this.#entries.slice()
   }
 
-  /** In the order of the list. */
+  /** Maps the entries in the order of the list. */
   map<T>(make: (entry: Entry) => T): T[] {
     const made: T[] = []
     for (let at = this.#entries.length - 1; at >= 0; at--) made.push(make(this.#entries[at]!))
     return made
   }
 
-  /** The entries at the positions from `from` to `to`, `to` left out. */
+  /** The entries at the positions from `from` up to `to`, exclusive. */
   slice(from: number, to: number): Entry[] {
     const { size } = this
     return this.#entries.slice(Math.max(0, size - to), Math.max(0, size - from)).reverse()
@@ -96,7 +96,7 @@ export class Timeline {
     return size > 0
   }
 
-  /** Drops the entries that are chosen, and returns them. */
+  /** Removes the chosen entries, and returns them. */
   drop(isChosen: (entry: Entry) => boolean): Entry[] {
     const [dropped, kept]: [Entry[], Entry[]] = [[], []]
     for (const entry of this.#entries) (isChosen(entry) ? dropped : kept).push(entry)
@@ -157,7 +157,7 @@ export class Timeline {
   }
 }
 
-/** Joins two runs that are in order. */
+/** Merges two sorted runs. */
 async function merge(a: Entry[], b: Entry[], order: PlaceOrder, turns: Turns): Promise<Entry[]> {
   if (b.length === 0 || order(a.at(-1)!, b[0]!) < 0) return a.concat(b)
   const merged: Entry[] = []

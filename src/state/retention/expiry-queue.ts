@@ -9,7 +9,7 @@ export interface Removal {
 
 /** The evictions that are due. */
 export interface Due {
-  /** Bounded, since they are written in one commit. */
+  /** The evictions for one commit; their number is bounded. */
   readonly removals: readonly Removal[]
   /** True if further evictions are already due. */
   readonly more: boolean

@@ -6,7 +6,7 @@ import type { Visit } from './survey.ts'
 
 const BTree = BTreeModule.default
 
-/** An entry's place: when it was created, ties by path. */
+/** An entry's sort key: its time of creation, then its path. */
 interface Rank {
   readonly path: string
   readonly created: bigint
@@ -49,7 +49,7 @@ export class Ranking implements ExpiryQueue {
 
   removed({ path, isMeant }: Removal): void {
     const created = this.#created.get(path)
-    // It may have been created anew meanwhile.
+    // The entry may have been created again since the eviction.
     if (created !== undefined && isMeant({ created } as Entry)) this.#track(path, undefined)
   }
 

@@ -2,7 +2,7 @@ import { type Entry, stampOf } from '../../core/entry.ts'
 import type { Due, ExpiryQueue, Removal } from './expiry-queue.ts'
 import { endOf, MAX_REMOVED_PER_STEP, type Retention } from './limit.ts'
 
-/** Goes through all entries. */
+/** Visits all entries that a retention rule applies to. */
 export type Visit = (visitor: (entry: Entry) => void) => Promise<void>
 
 /** The most expired entries that one scan collects. They take about 20 MB. */
@@ -67,7 +67,7 @@ export class Survey implements ExpiryQueue {
   }
 }
 
-/** Evicts only this version, and not one written since. */
+/** Evicts only this version, so that a later write survives. */
 function removalOf(entry: Entry): Removal {
   const stamp = stampOf(entry)
   return { path: entry.path, isMeant: (held) => stampOf(held) === stamp }
