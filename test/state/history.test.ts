@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest'
-import { History } from '../../src/state/live/replay.ts'
+import { ReplayBuffer } from '../../src/state/live/replay.ts'
 
-function filled(count: number, length: number, worth = Infinity): History {
-  const history = new History()
+function filled(count: number, length: number, worth = Infinity): ReplayBuffer {
+  const history = new ReplayBuffer()
   for (let n = 0; n < count; n++) history.add(`v${n}`, { text: `${n}`.padEnd(length) }, worth)
   return history
 }
 
-function texts(history: History, version: string, worth = Infinity): string[] | undefined {
+function texts(history: ReplayBuffer, version: string, worth = Infinity): string[] | undefined {
   return history.since(version, worth)?.map(({ text }) => text.trim())
 }
 

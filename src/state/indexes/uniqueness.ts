@@ -68,7 +68,7 @@ export class Uniqueness implements Pick<EntryStore, 'write' | 'deliver'> {
     if (decision === undefined) return
     const { call, held } = decision
     // A retried push gets another path, so release the claims of the former path.
-    if (decision.path !== undefined) this.#hold(call, decision.path, [])
+    if (decision.path !== undefined) this.#setClaims(call, decision.path, [])
     const [fields, before] = [fieldsOf({ path, data }), held && fieldsOf(held)]
     const claims: Claim[] = []
     for (const index of this.#unique) {
@@ -86,7 +86,7 @@ export class Uniqueness implements Pick<EntryStore, 'write' | 'deliver'> {
       }
     }
     decision.path = path
-    this.#hold(call, path, claims)
+    this.#setClaims(call, path, claims)
   }
 
   #submit<W extends Write | Delivery, T>(
@@ -99,11 +99,13 @@ export class Uniqueness implements Pick<EntryStore, 'write' | 'deliver'> {
     if (concerned.length === 0) return submit(writes)
     const call: Call = new Map()
     const guarded = writes.map((write) => ({ ...write, decide: this.#guard(call, write) }))
-    return this.#during(concerned, () => submit(guarded)).finally(() => this.#release(call))
+    return this.#submitWhenCurrent(concerned, () => submit(guarded)).finally(() =>
+      this.#release(call),
+    )
   }
 
   /** Submits once the indexes are current, and resolves once they show the writes. */
-  async #during<T>(indexes: readonly Index[], submit: () => Promise<T>): Promise<T> {
+  async #submitWhenCurrent<T>(indexes: readonly Index[], submit: () => Promise<T>): Promise<T> {
     // Submitting synchronously preserves the order of concurrent calls.
     if (this.#store.keepsOrder && indexes.every(({ isUsable }) => isUsable)) return submit()
     await Promise.all(indexes.map((index) => this.#indexes.isCurrent(index)))
@@ -120,7 +122,7 @@ export class Uniqueness implements Pick<EntryStore, 'write' | 'deliver'> {
       this.#deciding = decision
       try {
         const data = decide(...seen)
-        if (data === null) this.#hold(call, path as string, [])
+        if (data === null) this.#setClaims(call, path as string, [])
         return data
       } catch (error) {
         // The whole call is undone, so later calls of the same commit may claim its values.
@@ -139,7 +141,7 @@ export class Uniqueness implements Pick<EntryStore, 'write' | 'deliver'> {
   }
 
   /** Replaces the claims that the call has for a path. */
-  #hold(call: Call, path: string, claims: readonly Claim[]): void {
+  #setClaims(call: Call, path: string, claims: readonly Claim[]): void {
     for (const claim of call.get(path) ?? []) {
       const others = this.#taken.get(claim.name)!
       others.delete(claim)
@@ -152,7 +154,7 @@ export class Uniqueness implements Pick<EntryStore, 'write' | 'deliver'> {
   }
 
   #release(call: Call): void {
-    for (const path of call.keys()) this.#hold(call, path, [])
+    for (const path of call.keys()) this.#setClaims(call, path, [])
     call.clear()
   }
 }

@@ -112,8 +112,8 @@ export class Live {
   ): Subscription {
     const name = listName(pattern, query)
     if (name !== pattern) assertWatchable(pattern, query)
-    const asked = { pattern, name, query: name === pattern ? undefined : query }
-    const view = this.#views(asked).get(name) ?? this.#open(asked)
+    const subject = { pattern, name, query: name === pattern ? undefined : query }
+    const view = this.#views(subject).get(name) ?? this.#open(subject)
     this.#lingering.get(view)?.()
     this.#lingering.delete(view)
     const left = (): void => this.#rules.presence('onUnsubscribe', pattern)
@@ -141,15 +141,15 @@ export class Live {
     return isGlob(pattern) ? this.#byGlob : this.#byPath
   }
 
-  #open(asked: Pick<View, 'pattern' | 'name' | 'query'>): View {
-    const { pattern, name, query } = asked
-    const view = new View(asked, {
+  #open(subject: Pick<View, 'pattern' | 'name' | 'query'>): View {
+    const { pattern, name, query } = subject
+    const view = new View(subject, {
       nextVersion: () => this.#nextVersion(),
       turns: () => new Turns(this.#env),
       abandoned: (abandoned) => this.#linger(abandoned),
       collapsed: () => this.#collapses++,
     })
-    this.#views(asked).set(name, view)
+    this.#views(subject).set(name, view)
     // The router tests stored values, but a read filter may show other values.
     if (query) this.#router.add(view, this.#rules.reader(pattern) === undefined ? query : undefined)
     // No change is missed: the view follows the feed from now on, and the listing is at least as new.
@@ -163,7 +163,7 @@ export class Live {
     if (query === undefined) return this.#fillWhole(view)
     // A filter that compares entries needs all of them.
     const needsAll = this.#rules.reader(pattern)?.comparesEntries === true
-    await this.#windows.inLane(pattern, query, () =>
+    await this.#windows.enqueue(pattern, query, () =>
       needsAll ? this.#fillWhole(view) : this.#fillWindow(view, query),
     )
   }
@@ -210,12 +210,12 @@ export class Live {
     const entries: Entry[] = []
     let characters = 0
     // Most lists are short; only a long one needs the sum over all views.
-    let known = this.#maxCharacters / 16
+    let allowed = this.#maxCharacters / 16
     const seq = await this.#store.visit(pattern, (entry) => {
       characters += lengthOf(entry)
-      if (characters > known) {
-        known = this.#maxCharacters - this.#characters
-        if (characters > known) throw skerryError('WATCH_TOO_LARGE', pattern)
+      if (characters > allowed) {
+        allowed = this.#maxCharacters - this.#characters
+        if (characters > allowed) throw skerryError('WATCH_TOO_LARGE', pattern)
       }
       entries.push(entry)
     })
@@ -268,7 +268,7 @@ export class Live {
     const { changes, seq, deleted, rewound } = commit
     if (rewound || deleted) {
       for (const view of [...this.#byPath.values(), ...this.#byGlob.values()])
-        this.#sweep(view, commit)
+        this.#applyWithoutPaths(view, commit)
     }
     const touched: Touched = new Map()
     for (const { entry, before, after } of changes) {
@@ -305,7 +305,8 @@ export class Live {
     if (this.#isOverrun) return
     const { changes, seq, deleted, rewound, summarized } = commit
     const views = this.#byQuery
-    if (rewound || deleted) for (const view of views.values()) yield this.#sweep(view, commit)
+    if (rewound || deleted)
+      for (const view of views.values()) yield this.#applyWithoutPaths(view, commit)
     const touched: Touched = new Map()
     for (const { entry, before, after } of changes) {
       if (before === after) continue
@@ -327,7 +328,7 @@ export class Live {
   }
 
   /** Applies the parts of a commit that list no paths: rewinds and range deletes. */
-  #sweep(view: View, { rewound, deleted = [] }: Commit): void {
+  #applyWithoutPaths(view: View, { rewound, deleted = [] }: Commit): void {
     if (rewound) this.#refill(view)
     for (const glob of deleted) {
       if (intersect(glob, view.pattern) !== undefined) this.#update(view, () => view.delete(glob))

@@ -1,5 +1,5 @@
 import type { Entry } from '../../core/entry.ts'
-import { type Difference, differing } from './stretch.ts'
+import { type Difference, differenceOf } from './difference.ts'
 
 // JSON Patch (RFC 6902), built as text so that numbers keep their exact digits.
 
@@ -50,7 +50,7 @@ function valuePatch(pointer: string, before: string, after: string, depth: numbe
   if (depth === 0 || !isObject(before) || !isObject(after)) {
     return [operation('replace', pointer, after)]
   }
-  const difference = differing(before, after)
+  const difference = differenceOf(before, after)
   const operations = difference && membersPatch(pointer, difference, depth)
   return operations ?? [operation('replace', pointer, after)]
 }

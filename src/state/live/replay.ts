@@ -6,15 +6,15 @@ const MAX_PATCHES = 1000
 /** The most characters of all kept patches together. */
 const MAX_CHARACTERS = 1024 * 1024
 
-interface Step {
+interface KeptPatch {
   /** The version that the patch applies to. */
   readonly previous: string
   readonly patch: Frame
 }
 
 /** The latest consecutive patches of a view, for replay to subscribers that reconnect. */
-export class History {
-  #steps: Step[] = []
+export class ReplayBuffer {
+  #patches: KeptPatch[] = []
   #characters = 0
 
   /**
@@ -22,17 +22,17 @@ export class History {
    * @param snapshotCharacters the size of a snapshot; a longer replay would be slower than the snapshot
    */
   add(previous: string, patch: Frame, snapshotCharacters: number): void {
-    this.#steps.push({ previous, patch })
+    this.#patches.push({ previous, patch })
     this.#characters += patch.text.length
     const most = Math.min(snapshotCharacters, MAX_CHARACTERS)
-    while (this.#steps.length > MAX_PATCHES || this.#characters > most) {
-      this.#characters -= this.#steps.shift()!.patch.text.length
+    while (this.#patches.length > MAX_PATCHES || this.#characters > most) {
+      this.#characters -= this.#patches.shift()!.patch.text.length
     }
   }
 
   /** Drops all patches, after a change that only a snapshot can express. */
   clear(): void {
-    this.#steps = []
+    this.#patches = []
     this.#characters = 0
   }
 
@@ -44,8 +44,8 @@ export class History {
   since(version: string, snapshotCharacters: number): Frame[] | undefined {
     const patches: Frame[] = []
     let characters = 0
-    for (let at = this.#steps.length - 1; at >= 0; at--) {
-      const { previous, patch } = this.#steps[at]!
+    for (let at = this.#patches.length - 1; at >= 0; at--) {
+      const { previous, patch } = this.#patches[at]!
       characters += patch.text.length
       if (characters > snapshotCharacters) return undefined
       patches.push(patch)

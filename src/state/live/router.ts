@@ -29,12 +29,12 @@ export class Router {
   add(view: View, query: Query | undefined): void {
     const glob = view.pattern
     const nameOf = (member = ''): string => `${glob}\n${member}`
-    const crowd = (member: string, [key]: readonly Key[]): number =>
+    const viewCount = (member: string, [key]: readonly Key[]): number =>
       this.#tables.get(nameOf(member))?.views.get(key)?.size ?? 0
     // Choose the most selective condition: in `{ open: true, customer: 7 }`, the value that fewer views share.
     const [clause] = (query?.clauses ?? [])
       .filter((each) => isEquality(each) && each.operands.length > 0)
-      .sort((a, b) => crowd(a.member, a.operands) - crowd(b.member, b.operands))
+      .sort((a, b) => viewCount(a.member, a.operands) - viewCount(b.member, b.operands))
     const { member, operands: keys = [undefined] } = clause ?? {}
     const name = nameOf(member)
     const table: Table = this.#tables.get(name) ?? { glob, member, views: new Map() }

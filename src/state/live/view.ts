@@ -3,7 +3,7 @@ import { covers, EVERYTHING } from '../../core/path.ts'
 import type { Turns } from '../../core/turns.ts'
 import type { Query } from '../../core/query/query.ts'
 import type { Changes, Contents } from './contents.ts'
-import { History } from './replay.ts'
+import { ReplayBuffer } from './replay.ts'
 import type { EndReason, Frame, SubscribedView, Subscription } from './subscription.ts'
 
 /** The callbacks from a view to its owner. */
@@ -25,7 +25,7 @@ const SNAPSHOT_CHARACTERS = 62
 const MAX_AT_ONCE = 1024 * 1024
 
 /** Patches that follow a snapshot. */
-interface Since {
+interface PendingPatches {
   readonly patches: Frame[]
   characters: number
 }
@@ -54,8 +54,8 @@ export class View implements SubscribedView {
   #isListing = true
   #bufferedChanges = new Map<string, EarlyChange>()
   /** True if a range delete or rewind has made the pending listing stale. */
-  #isListingOld = false
-  readonly #history = new History()
+  #isListingStale = false
+  readonly #replay = new ReplayBuffer()
   #seq = 0
   #version = ''
   #snapshot: Frame | undefined
@@ -63,7 +63,7 @@ export class View implements SubscribedView {
   readonly #waiting = new Set<Subscription>()
   #isRenewing = false
   /** The patches since the long snapshot was begun; undefined once a new snapshot would be shorter. */
-  #since: Since | undefined
+  #pending: PendingPatches | undefined
 
   constructor({ pattern, name, query }: Pick<View, 'pattern' | 'name' | 'query'>, host: ViewHost) {
     this.name = name
@@ -90,8 +90,8 @@ export class View implements SubscribedView {
    * @returns false if the contents are stale and must be read again
    */
   fill(seq: number, contents: Contents): boolean {
-    if (this.#isListingOld) {
-      this.#isListingOld = false
+    if (this.#isListingStale) {
+      this.#isListingStale = false
       return false
     }
     this.#seq = seq
@@ -113,9 +113,9 @@ export class View implements SubscribedView {
   /** Buffers changes until the next `fill`. @returns false if a listing is already being read */
   invalidate(): boolean {
     this.#bufferedChanges.clear()
-    this.#isListingOld = this.#isListing
+    this.#isListingStale = this.#isListing
     this.#isListing = true
-    return !this.#isListingOld
+    return !this.#isListingStale
   }
 
   /** Applies a range delete. */
@@ -145,18 +145,18 @@ export class View implements SubscribedView {
     this.#version = this.#host.nextVersion()
     this.#snapshot = undefined
     const patch = this.#patch(operations, previous)
-    if (patch === undefined) this.#history.clear()
-    else this.#history.add(previous, patch, this.#snapshotCharacters)
-    this.#noteSince(patch)
+    if (patch === undefined) this.#replay.clear()
+    else this.#replay.add(previous, patch, this.#snapshotCharacters)
+    this.#addPending(patch)
     for (const subscription of this.#subscriptions) subscription.deliver(patch)
   }
 
-  #noteSince(patch: Frame | undefined): void {
-    const since = this.#since
-    if (since === undefined) return
-    if (patch !== undefined) since.patches.push(patch)
-    since.characters += patch?.text.length ?? Infinity
-    if (since.characters > this.#snapshotCharacters) this.#since = undefined
+  #addPending(patch: Frame | undefined): void {
+    const pending = this.#pending
+    if (pending === undefined) return
+    if (patch !== undefined) pending.patches.push(patch)
+    pending.characters += patch?.text.length ?? Infinity
+    if (pending.characters > this.#snapshotCharacters) this.#pending = undefined
   }
 
   /**
@@ -168,7 +168,7 @@ export class View implements SubscribedView {
     this.#subscriptions.add(subscription)
     if (this.#contents === undefined || version === this.#version) return
     const missed =
-      version === undefined ? undefined : this.#history.since(version, this.#snapshotCharacters)
+      version === undefined ? undefined : this.#replay.since(version, this.#snapshotCharacters)
     if (missed === undefined) subscription.catchUp()
     else for (const patch of missed) subscription.deliver(patch)
   }
@@ -205,11 +205,11 @@ export class View implements SubscribedView {
     try {
       let frames: readonly Frame[] | undefined
       while (frames === undefined && this.#waiting.size > 0) {
-        const since = (this.#since = { patches: [], characters: 0 })
+        const pending = (this.#pending = { patches: [], characters: 0 })
         const version = this.#version
         const snapshot = longFrame(version, await this.#contents!.jsonInTurns(this.#host.turns()))
         if (version === this.#version) this.#snapshot = snapshot
-        if (this.#since === since) frames = [snapshot, ...since.patches]
+        if (this.#pending === pending) frames = [snapshot, ...pending.patches]
       }
       const renewed = [...this.#waiting]
       this.#waiting.clear()
@@ -217,7 +217,7 @@ export class View implements SubscribedView {
     } catch {
       for (const subscription of this.#waiting) subscription.end('failed')
     } finally {
-      this.#since = undefined
+      this.#pending = undefined
       this.#isRenewing = false
     }
   }

@@ -14,7 +14,7 @@ export class WindowReader {
   readonly #env: Env
   readonly #maxCharacters: number
   /** The tail of each queue of fills. It resolves to the queue's shared time slicer. */
-  readonly #lanes = new Map<string, Promise<Turns>>()
+  readonly #queues = new Map<string, Promise<Turns>>()
 
   constructor(search: Search, env: Env, maxCharacters: number) {
     this.#search = search
@@ -26,19 +26,19 @@ export class WindowReader {
    * Runs the fills of a glob one at a time, since a thousand at once would each take a time slice. Indexed queries
    * have their own queue, and don't wait for scans.
    */
-  inLane(glob: string, query: Query, fill: () => Promise<void>): Promise<void> {
-    const lane = `${glob}\n${this.#search.indexFor(glob, query) === undefined}`
-    const before = this.#lanes.get(lane) ?? Promise.resolve(new Turns(this.#env))
+  enqueue(glob: string, query: Query, fill: () => Promise<void>): Promise<void> {
+    const queue = `${glob}\n${this.#search.indexFor(glob, query) === undefined}`
+    const before = this.#queues.get(queue) ?? Promise.resolve(new Turns(this.#env))
     const filled = before.then(async (turns) => {
       if (turns.isOver) await turns.next()
       await fill()
     })
     const end = (): Promise<Turns> => {
-      if (this.#lanes.get(lane) === ended) this.#lanes.delete(lane)
+      if (this.#queues.get(queue) === ended) this.#queues.delete(queue)
       return before
     }
     const ended = filled.then(end, end)
-    this.#lanes.set(lane, ended)
+    this.#queues.set(queue, ended)
     return filled
   }
 

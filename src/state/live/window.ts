@@ -32,7 +32,7 @@ export class Window implements Contents {
     this.#held = held
     this.#capacity = capacity
     this.#last = last
-    this.#showAnew()
+    this.#rebuildList()
   }
 
   get characters(): number {
@@ -54,7 +54,7 @@ export class Window implements Contents {
   delete(glob: string): boolean {
     if (this.#held.drop(({ path }) => matches(glob, path)).length === 0) return false
     this.#assertFilled()
-    this.#showAnew()
+    this.#rebuildList()
     return true
   }
 
@@ -96,7 +96,7 @@ export class Window implements Contents {
     if (this.#last !== undefined && this.#held.size < this.#query.limit) throw new WindowDrained()
   }
 
-  #showAnew(): void {
+  #rebuildList(): void {
     const { limit, compare } = this.#query
     this.#shown =
       limit === Infinity ? this.#held : new Timeline(this.#held.slice(0, limit), compare)

@@ -33,7 +33,7 @@ interface InspectorOptions extends HistoryReaderParts {
   readonly env: Env
 }
 
-/** Searches a whole store and its history, for operators. Read filters apply, and long reads yield to the event loop. */
+/** Searches a whole store and its history. Read filters apply, and long reads yield to the event loop. */
 export class Inspector {
   readonly history: HistoryReader
   readonly #options: InspectorOptions

@@ -121,7 +121,7 @@ export class Queries {
   async count(glob: string, options: CountOptions = {}): Promise<Count> {
     const { where, from, to, groupBy, sum } = options
     const tally = new Tally(options, invalidRange)
-    const query = await this.#begin(glob, { where, from, to })
+    const query = await this.#checkedQuery(glob, { where, from, to })
     const members = [groupBy, sum].filter((member) => member !== undefined)
     return tally.result(
       await this.#search.each(glob, query, members, (fields) => tally.add(fields)),
@@ -138,21 +138,21 @@ export class Queries {
   }
 
   async #select(glob: string, range: Range, maxCharacters?: number) {
-    const query = await this.#begin(glob, range)
+    const query = await this.#checkedQuery(glob, range)
     const selection = new Selection(query.compare, query.limit, maxCharacters)
     return { query, selection, source: await this.#search.select(glob, query, selection) }
   }
 
-  async #begin(glob: string, range: Range): Promise<Query> {
+  async #checkedQuery(glob: string, range: Range): Promise<Query> {
     assertPattern(glob)
     const query = queryOf(range)
     this.#rules.assertOpen(glob, 'read')
     if (this.#rules.delaysReads) await this.#rules.beforeRead(glob)
-    return this.#unrounded(glob, query)
+    return this.#withExactCursor(glob, query)
   }
 
-  /** Restores the exact key of a cursor that `JSON.parse` has rounded. Otherwise a page would skip or repeat entries. */
-  async #unrounded(glob: string, query: Query): Promise<Query> {
+  /** Restores the exact key of a cursor that `JSON.parse` has rounded. Otherwise pages skip or repeat entries. */
+  async #withExactCursor(glob: string, query: Query): Promise<Query> {
     const { after, orderBy } = query.options
     if (orderBy === undefined || typeof after?.key !== 'bigint') return query
     if (!matches(glob, after.path) || pathFault(after.path) !== undefined) return query

@@ -58,7 +58,7 @@ export function listName(pattern: string, { clauses, isDescending, options }: Qu
 const LAST_TIME = 2n ** 63n - 1n
 
 /** The range of the creation index that covers the query; it may include extra entries at its ends. */
-export function stretchOf({
+export function creationRangeOf({
   options,
   clauses,
   limit,

@@ -12,7 +12,7 @@ import type { Index } from '../indexes/index.ts'
 import type { Indexes } from '../indexes/indexes.ts'
 import type { Row, Rows } from '../indexes/rows.ts'
 import type { Rules } from '../rules/rules.ts'
-import { stretchOf } from './range.ts'
+import { creationRangeOf } from './range.ts'
 import { Selection } from './selection.ts'
 import { newestFirst } from './timeline.ts'
 
@@ -95,7 +95,7 @@ export class Search {
       return 'scan'
     }
     const { rows } = index
-    const found = sifted(glob, query, rows, rows.candidates(query, members).rows)
+    const found = matchingRows(glob, query, rows, rows.candidates(query, members).rows)
     if (isCovered) await this.#inTurns(found, (row) => take(row, rows.fieldsOf(row)))
     else await this.#read(found, add, () => false)
     return 'index'
@@ -159,7 +159,7 @@ export class Search {
     if (disk?.reopening) await disk.reopening
     const reader = this.#rules.reader(glob)
     const turns = new Turns(this.#env)
-    for await (const entry of creations!.entries(glob, stretchOf(query))) {
+    for await (const entry of creations!.entries(glob, creationRangeOf(query))) {
       if (isDone(entry)) break
       const shown = reader === undefined ? entry : reader.one(entry)
       if (shown !== undefined) visitor(shown)
@@ -176,7 +176,7 @@ export class Search {
 function placesOf(glob: string, query: Query, rows: Rows) {
   const { orderBy } = query.options
   const candidates = rows.candidates(query)
-  const found = () => sifted(glob, query, rows, candidates.rows)
+  const found = () => matchingRows(glob, query, rows, candidates.rows)
   if (query.limit === Infinity || (orderBy !== undefined && !rows.has(orderBy))) {
     return { places: found(), isOrdered: false }
   }
@@ -186,7 +186,7 @@ function placesOf(glob: string, query: Query, rows: Rows) {
   return { places: candidates.isOrdered ? places() : sorted(query, places), isOrdered: true }
 }
 
-/** Sorts in passes of growing size, as far as the caller reads. Yields undefined during a pass, so that it can pause. */
+/** Sorts in passes of growing size, as far as the caller reads. Yields undefined during a pass, to allow pauses. */
 function* sorted({ compare, limit, options }: Query, places: () => Iterable<Place | undefined>) {
   let { after } = options
   for (let size = 2 * limit + SPARE_PLACES; ; size *= 8) {
@@ -201,8 +201,8 @@ function* sorted({ compare, limit, options }: Query, places: () => Iterable<Plac
   }
 }
 
-/** Tests rows against the conditions on indexed members. Yields undefined for a mismatch, so that the caller can pause. */
-function* sifted(glob: string, query: Query, rows: Rows, candidates: Iterable<Row>) {
+/** Tests rows against the conditions on indexed members. Yields undefined for a mismatch, to allow pauses. */
+function* matchingRows(glob: string, query: Query, rows: Rows, candidates: Iterable<Row>) {
   const clauses = query.clauses.filter(({ member }) => rows.has(member))
   for (const row of candidates) {
     const fields = rows.fieldsOf(row)

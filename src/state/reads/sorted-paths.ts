@@ -36,13 +36,13 @@ export class SortedPaths {
   }
 
   add(path: string): void {
-    const at = this.#holds(this.#latest, path) ? this.#latest : this.#chunkOf(path)
+    const at = this.#isInChunk(this.#latest, path) ? this.#latest : this.#chunkOf(path)
     const chunk = this.#chunks[at] ?? (this.#chunks[at] = [])
     const place = placeOf(chunk, path)
     if (chunk[place] === path) return
     chunk.splice(place, 0, path)
     this.#latest = at
-    if (chunk.length > MAX_CHUNK) this.#cut(at, place)
+    if (chunk.length > MAX_CHUNK) this.#split(at, place)
     this.#count([path], 1)
   }
 
@@ -58,7 +58,7 @@ export class SortedPaths {
   }
 
   deleteAll(glob: string): void {
-    const [from, to] = stretchOf(glob)
+    const [from, to] = boundsOf(glob)
     for (let at = this.#chunkOf(from); at < this.#chunks.length; at++) {
       const chunk = this.#chunks[at]!
       if (chunk[0]! > to) break
@@ -113,7 +113,7 @@ export class SortedPaths {
   }
 
   /** True if the path falls into the chunk's range. */
-  #holds(at: number, path: string): boolean {
+  #isInChunk(at: number, path: string): boolean {
     const [chunk, next] = [this.#chunks[at], this.#chunks[at + 1]]
     return chunk !== undefined && chunk[0]! <= path && (next === undefined || path < next[0]!)
   }
@@ -129,7 +129,7 @@ export class SortedPaths {
     return Math.max(0, low - 1)
   }
 
-  #cut(at: number, place: number): void {
+  #split(at: number, place: number): void {
     const chunk = this.#chunks[at]!
     // Splitting at the end keeps chunks full when paths arrive in order.
     const rest = chunk.splice(place === chunk.length - 1 ? place : chunk.length >>> 1)
@@ -169,7 +169,7 @@ function placeOf(chunk: readonly string[], path: string): number {
 }
 
 /** A range of paths that contains all matches of the glob. */
-function stretchOf(glob: string): [from: string, to: string] {
+function boundsOf(glob: string): [from: string, to: string] {
   const prefix = literalPrefix(glob)
   return [prefix, prefix + LAST]
 }

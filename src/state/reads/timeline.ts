@@ -15,7 +15,7 @@ const FEW = 8
 const RUN = 1024
 
 /** An entry and its place in the list, 0 for the newest. */
-export interface Placed {
+export interface Positioned {
   readonly entry: Entry
   readonly position: number
 }
@@ -131,7 +131,7 @@ export class Timeline {
   }
 
   /** Adds entries. Returns their positions lowest first, so each is valid when they are applied in order. */
-  add(entries: readonly Entry[]): Placed[] {
+  add(entries: readonly Entry[]): Positioned[] {
     for (const entry of entries) this.#byPath.set(entry.path, entry)
     if (entries.length <= FEW) {
       for (const entry of entries) this.#entries.splice(this.#search(entry), 0, entry)

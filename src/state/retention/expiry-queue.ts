@@ -4,7 +4,7 @@ import type { Entry } from '../../core/entry.ts'
 export interface Removal {
   readonly path: string
   /** True if the stored entry is still the one chosen for eviction. */
-  readonly isMeant: (held: Entry) => boolean
+  readonly isChosen: (held: Entry) => boolean
 }
 
 /** The evictions that are due. */

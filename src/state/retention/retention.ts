@@ -4,8 +4,8 @@ import type { Change, Write } from '../../store/store.ts'
 import type { ExpiryQueue, Removal } from './expiry-queue.ts'
 import type { HookFailure } from '../hooks.ts'
 import { endOf, type Retention } from './limit.ts'
-import { Ranking } from './ranking.ts'
-import { Survey, type Visit } from './survey.ts'
+import { CreationQueue } from './creation-queue.ts'
+import { ExpiryScan, type Visit } from './expiry-scan.ts'
 
 /** The default minimum interval between sweeps. */
 const CLEANUP_INTERVAL_MS = 10_000
@@ -17,7 +17,7 @@ export interface RetentionContext {
 }
 
 /** One retention rule of a filter: its `limit` or its `ttlMs`. */
-export interface Term {
+export interface RetentionRule {
   readonly part: keyof Retention
   readonly pattern: string
   readonly retention: Retention
@@ -32,31 +32,31 @@ export interface Term {
  */
 export class Evictor {
   readonly #context: RetentionContext
-  readonly #rule: Term
+  readonly #rule: RetentionRule
   readonly #intervalMs: number
-  readonly #entries: ExpiryQueue
+  readonly #queue: ExpiryQueue
   #cancel: CancelTimer | undefined
   #dueMs = Infinity
   #busy = false
   #sweepRequested = false
   #closed = false
 
-  constructor(term: Term, context: RetentionContext) {
-    this.#rule = term
+  constructor(rule: RetentionRule, context: RetentionContext) {
+    this.#rule = rule
     this.#context = context
-    this.#intervalMs = term.retention.limit?.cleanupIntervalMs ?? CLEANUP_INTERVAL_MS
-    this.#entries = entriesOf(term, context.store)
+    this.#intervalMs = rule.retention.limit?.cleanupIntervalMs ?? CLEANUP_INTERVAL_MS
+    this.#queue = queueOf(rule, context.store)
     this.#sweep()
   }
 
   /** Called for each change, local or replicated. */
   changed({ entry, before, after }: Change): void {
     if (!this.#rule.holds(entry.path)) return
-    this.#entries.changed(entry.path, after)
+    this.#queue.changed(entry.path, after)
     if (after === undefined) return
     const end = endOf(after, this.#rule.retention)
     if (end !== undefined) this.#scheduleSweep(end)
-    if (before === undefined && this.#entries.size > this.#count()) this.#sweep()
+    if (before === undefined && this.#queue.size > this.#count()) this.#sweep()
   }
 
   close(): void {
@@ -97,10 +97,10 @@ export class Evictor {
   /** Starts a sweep, or queues another after the running one. */
   #sweep(): void {
     this.#sweepRequested = true
-    if (!this.#busy) void this.#work()
+    if (!this.#busy) void this.#runSweeps()
   }
 
-  async #work(): Promise<void> {
+  async #runSweeps(): Promise<void> {
     this.#busy = true
     try {
       while (this.#sweepRequested && !this.#closed) await this.#step()
@@ -120,14 +120,14 @@ export class Evictor {
     this.#sweepRequested = false
     this.#cancel?.()
     this.#dueMs = Infinity
-    const { removals, more, advances = false } = await this.#entries.at(store.time(), this.#count())
+    const { removals, more, advances = false } = await this.#queue.at(store.time(), this.#count())
     const written = removals.length === 0 ? [] : await store.write(removals.map(writeOf))
     const removed = removals.filter((_, at) => written[at]!.changed)
-    for (const removal of removed) this.#entries.removed(removal)
+    for (const removal of removed) this.#queue.removed(removal)
     // A deferred version can block an eviction: retry later instead of spinning.
     if (removed.length < removals.length) this.#scheduleSweep(store.time())
     this.#sweepRequested ||= more && (advances || removed.length > 0)
-    const { soonest } = this.#entries
+    const { soonest } = this.#queue
     if (soonest !== undefined) this.#scheduleSweep(soonest)
   }
 
@@ -140,13 +140,14 @@ export class Evictor {
 /** The longest delay of Node's timers. */
 const MAX_TIMER_MS = 2 ** 31 - 1
 
-function writeOf({ path, isMeant }: Removal): Write {
-  const decide: Write['decide'] = (held) => (held !== undefined && isMeant(held) ? null : undefined)
+function writeOf({ path, isChosen }: Removal): Write {
+  const decide: Write['decide'] = (held) =>
+    held !== undefined && isChosen(held) ? null : undefined
   return { path, inferred: true, decide }
 }
 
 /** A count limit needs an index in memory; for age alone, periodic scans are enough. */
-function entriesOf({ pattern, retention, holds }: Term, store: EntryStore): ExpiryQueue {
+function queueOf({ pattern, retention, holds }: RetentionRule, store: EntryStore): ExpiryQueue {
   const visit: Visit = async (visitor) => {
     await store.visit(pattern, (entry) => {
       if (holds(entry.path)) visitor(entry)
@@ -154,5 +155,5 @@ function entriesOf({ pattern, retention, holds }: Term, store: EntryStore): Expi
   }
   const { limit } = retention
   const isCounted = limit?.count !== undefined || limit?.countOf !== undefined
-  return isCounted ? new Ranking(visit, limit) : new Survey(visit, retention)
+  return isCounted ? new CreationQueue(visit, limit) : new ExpiryScan(visit, retention)
 }

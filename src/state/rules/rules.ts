@@ -9,7 +9,7 @@ import { assertLedHere } from './read-only.ts'
 import { ReadFilter, textOf } from './read-filter.ts'
 import type { Limit } from '../retention/limit.ts'
 import { type Kind, type Rule, rulesOf, Winners } from './rule.ts'
-import type { Term } from '../retention/retention.ts'
+import type { RetentionRule } from '../retention/retention.ts'
 import { Schema } from './schema.ts'
 
 /** An action on a path or glob. */
@@ -183,7 +183,7 @@ export class Rules {
   }
 
   /** The retention rules of all filters. */
-  terms(): Term[] {
+  terms(): RetentionRule[] {
     return (['limit', 'ttlMs'] as const).flatMap((part) => {
       const winners = this.#of(part)
       return winners.all.map((rule) => ({

@@ -2,7 +2,7 @@ import BTreeModule from 'sorted-btree'
 import type { Entry } from '../../core/entry.ts'
 import type { Due, ExpiryQueue, Removal } from './expiry-queue.ts'
 import { endOfAge, keepsOldest, type Limit, MAX_REMOVED_PER_STEP } from './limit.ts'
-import type { Visit } from './survey.ts'
+import type { Visit } from './expiry-scan.ts'
 
 const BTree = BTreeModule.default
 
@@ -16,7 +16,7 @@ interface Rank {
  * Tracks the entries of a count limit in creation order. It scans the store once and then follows changes, so an
  * eviction needs no scan. It keeps the path and time of each entry in memory.
  */
-export class Ranking implements ExpiryQueue {
+export class CreationQueue implements ExpiryQueue {
   readonly #visit: Visit
   readonly #limit: Limit
   /** Oldest first. */
@@ -47,19 +47,19 @@ export class Ranking implements ExpiryQueue {
     else if (this.#filled) this.#track(path, after?.created)
   }
 
-  removed({ path, isMeant }: Removal): void {
+  removed({ path, isChosen }: Removal): void {
     const created = this.#created.get(path)
     // The entry may have been created again since the eviction.
-    if (created !== undefined && isMeant({ created } as Entry)) this.#track(path, undefined)
+    if (created !== undefined && isChosen({ created } as Entry)) this.#track(path, undefined)
   }
 
   async at(now: bigint, count: number): Promise<Due> {
     if (!this.#filled) await this.#fill()
     const expired = this.#expired(now)
     const excess = Math.max(0, this.size - expired.length - count)
-    const outnumbered = this.#surplus(expired.length, Math.min(excess, MAX_REMOVED_PER_STEP))
-    const more = excess > outnumbered.length || expired.length === MAX_REMOVED_PER_STEP
-    return { removals: [...expired, ...outnumbered].map(removalOf), more }
+    const surplus = this.#beyondCount(expired.length, Math.min(excess, MAX_REMOVED_PER_STEP))
+    const more = excess > surplus.length || expired.length === MAX_REMOVED_PER_STEP
+    return { removals: [...expired, ...surplus].map(removalOf), more }
   }
 
   async #fill(): Promise<void> {
@@ -97,7 +97,7 @@ export class Ranking implements ExpiryQueue {
   }
 
   /** The entries to evict for the count limit, besides the expired ones. */
-  #surplus(expired: number, most: number): Rank[] {
+  #beyondCount(expired: number, most: number): Rank[] {
     if (most === 0) return []
     if (!keepsOldest(this.#limit)) return take(this.#ranks.keys(), expired, most)
     return take(keysOf(this.#ranks.entriesReversed()), 0, most)
@@ -105,7 +105,7 @@ export class Ranking implements ExpiryQueue {
 }
 
 function removalOf({ path, created }: Rank): Removal {
-  return { path, isMeant: (held) => held.created === created }
+  return { path, isChosen: (held) => held.created === created }
 }
 
 function oldestFirst(a: Rank, b: Rank): number {

@@ -20,7 +20,7 @@ export interface Difference {
  * their text. Extracting only that range takes a tenth of the time.
  * @returns undefined if too many members would have to be compared
  */
-export function differing(before: string, after: string): Difference | undefined {
+export function differenceOf(before: string, after: string): Difference | undefined {
   const whole = (): Difference | undefined => {
     const [one, two] = [before, after].map((text) =>
       membersBetween(text, firstMember(text), Infinity),
@@ -37,7 +37,7 @@ export function differing(before: string, after: string): Difference | undefined
   // A name may occur again outside of the range, and the last occurrence counts.
   const names = new Set([...one.members.keys(), ...two.members.keys()])
   const isAligned = before.length - one.end === after.length - two.end
-  if (!isAligned || !isApart(after, names, [from, two.end])) return whole()
+  if (!isAligned || !isOnlyInRange(after, names, [from, two.end])) return whole()
   return { before: one.members, after: two.members }
 }
 
@@ -102,7 +102,11 @@ function membersBetween(
 }
 
 /** True if no member outside of the range has one of the names. */
-function isApart(text: string, names: ReadonlySet<string>, [from, to]: [number, number]): boolean {
+function isOnlyInRange(
+  text: string,
+  names: ReadonlySet<string>,
+  [from, to]: [number, number],
+): boolean {
   let at = firstMember(text)
   while (text[at] !== '}') {
     if (at === from) at = to

@@ -9,7 +9,7 @@ export type Visit = (visitor: (entry: Entry) => void) => Promise<void>
 const MAX_COLLECTED = 100_000
 
 /** Finds expired entries by a full scan, and keeps only these in memory until they are evicted. */
-export class Survey implements ExpiryQueue {
+export class ExpiryScan implements ExpiryQueue {
   readonly size = 0
   readonly #visit: Visit
   readonly #retention: Retention
@@ -70,5 +70,5 @@ export class Survey implements ExpiryQueue {
 /** Evicts only this version, so that a later write survives. */
 function removalOf(entry: Entry): Removal {
   const stamp = stampOf(entry)
-  return { path: entry.path, isMeant: (held) => stampOf(held) === stamp }
+  return { path: entry.path, isChosen: (held) => stampOf(held) === stamp }
 }
