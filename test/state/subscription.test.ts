@@ -17,7 +17,7 @@ test('a subscriber that was slow once and has caught up stays', () => {
     renew: (one: Subscription) => one.renewed([{ text: 'all' }]),
     ...{ collapsed: () => undefined, leave: () => undefined },
   }
-  const subscription = new Subscription(view, subscriber, { env, left: () => undefined })
+  const subscription = new Subscription(view, subscriber, env, () => undefined)
   bufferedBytes = 2 * 1024 * 1024
   subscription.deliver({ text: 'patch' })
   bufferedBytes = 0

@@ -2,6 +2,7 @@ import { pack, readCount, readText, readTuple, unpack } from '../../core/codec.t
 import type { CancelTimer, Env } from '../../core/env.ts'
 import { matches } from '../../core/path.ts'
 import { Turns } from '../../core/turns.ts'
+import { feedPages } from '../../store/reading.ts'
 import type { Store } from '../../store/store.ts'
 import { Page } from './page.ts'
 import { Rows } from './rows.ts'
@@ -179,14 +180,11 @@ export class IndexSnapshot {
     const turns = new Turns(this.#env)
     const isBehind = (path: string): boolean =>
       matches(this.#index.definition.pattern, path) && !followed.has(path)
-    const end = store.seq
-    for (let after = header.seq; after < end;) {
-      const { changes, upTo } = await store.changesAfter(after, FEED_PAGE)
+    for await (const { changes } of feedPages(store, header.seq, FEED_PAGE)) {
       const entries = changes.map(({ entry }) => entry).filter(({ path }) => isBehind(path))
       rows.apply(
         entries.map((entry) => rows.updateOf(entry.path, entry.data === null ? undefined : entry)!),
       )
-      after = upTo
       if (turns.isOver) await turns.next()
     }
     // The feed has the newest version of a path, also where readers see an older one.

@@ -96,10 +96,8 @@ export class Live {
 
   /** The subscriber count of each watched view. */
   *subscriptions(): Iterable<PatternSubscribers> {
-    for (const views of [this.#byPath, this.#byGlob, this.#byQuery]) {
-      for (const { pattern, subscribers } of views.values()) {
-        if (subscribers > 0) yield { pattern, subscribers }
-      }
+    for (const { pattern, subscribers } of this.#allViews()) {
+      if (subscribers > 0) yield { pattern, subscribers }
     }
   }
 
@@ -116,8 +114,8 @@ export class Live {
     const view = this.#views(subject).get(name) ?? this.#open(subject)
     this.#lingering.get(view)?.()
     this.#lingering.delete(view)
-    const left = (): void => this.#rules.presence('onUnsubscribe', pattern)
-    const subscription = new Subscription(view, subscriber, { env: this.#env, left })
+    const onEnd = (): void => this.#rules.presence('onUnsubscribe', pattern)
+    const subscription = new Subscription(view, subscriber, this.#env, onEnd)
     this.#rules.presence('onSubscribe', pattern)
     view.join(subscription, version)
     return subscription
@@ -126,14 +124,11 @@ export class Live {
   /** Ends every subscription. */
   close(): void {
     this.#unwatch()
-    for (const view of [
-      ...this.#byPath.values(),
-      ...this.#byGlob.values(),
-      ...this.#byQuery.values(),
-    ]) {
-      this.#drop(view)
-      view.end('stopped')
-    }
+    for (const view of [...this.#allViews()]) this.#end(view, 'stopped')
+  }
+
+  *#allViews(): Iterable<View> {
+    for (const views of [this.#byPath, this.#byGlob, this.#byQuery]) yield* views.values()
   }
 
   #views({ pattern, query }: Pick<View, 'pattern' | 'query'>): Map<string, View> {
@@ -153,7 +148,7 @@ export class Live {
     // The router tests stored values, but a read filter may show other values.
     if (query) this.#router.add(view, this.#rules.reader(pattern) === undefined ? query : undefined)
     // No change is missed: the view follows the feed from now on, and the listing is at least as new.
-    this.#fill(view).catch((error: unknown) => this.#fail(view, reasonOf(error)))
+    this.#fill(view).catch((error: unknown) => this.#end(view, reasonOf(error)))
     return view
   }
 
@@ -225,9 +220,7 @@ export class Live {
   /** The approximate size of all views. */
   get #characters(): number {
     let characters = 0
-    for (const views of [this.#byPath, this.#byGlob, this.#byQuery]) {
-      for (const view of views.values()) characters += view.characters
-    }
+    for (const view of this.#allViews()) characters += view.characters
     return characters
   }
 
@@ -324,7 +317,7 @@ export class Live {
 
   #refill(view: View): void {
     if (view.invalidate())
-      this.#fill(view).catch((error: unknown) => this.#fail(view, reasonOf(error)))
+      this.#fill(view).catch((error: unknown) => this.#end(view, reasonOf(error)))
   }
 
   /** Applies the parts of a commit that list no paths: rewinds and range deletes. */
@@ -338,15 +331,15 @@ export class Live {
   #update(view: View, update: () => void): void {
     try {
       update()
-      if (view.characters > this.#maxCharacters) this.#fail(view, 'large')
+      if (view.characters > this.#maxCharacters) this.#end(view, 'large')
     } catch (error) {
       if (error instanceof WindowDrained) this.#refill(view)
-      else this.#fail(view, 'failed')
+      else this.#end(view, 'failed')
     }
   }
 
-  /** Ends a view that can't be read or serialised. The write that triggered it is unaffected. */
-  #fail(view: View, reason: EndReason): void {
+  /** Ends a view and its subscriptions. A write that made the view fail is unaffected. */
+  #end(view: View, reason: EndReason): void {
     this.#drop(view)
     view.end(reason)
   }

@@ -36,27 +36,23 @@ export interface SubscribedView {
   leave(subscription: Subscription): void
 }
 
-export interface SubscriptionHost {
-  readonly env: Env
-  /** Called once, when the subscription has ended. */
-  left(): void
-}
-
 /** Connects a subscriber to a view. A slow subscriber costs bounded memory and delays no other. */
 export class Subscription {
   readonly #view: SubscribedView
   readonly #subscriber: Subscriber
-  readonly #host: SubscriptionHost
+  readonly #env: Env
+  readonly #onEnd: () => void
   /** True while patches are dropped because a snapshot will follow. */
   #behind = false
   #maxBufferedBytes = MAX_BUFFERED_BYTES
   #closed = false
   #cancel: CancelTimer = () => undefined
 
-  constructor(view: SubscribedView, subscriber: Subscriber, host: SubscriptionHost) {
+  constructor(view: SubscribedView, subscriber: Subscriber, env: Env, onEnd: () => void) {
     this.#view = view
     this.#subscriber = subscriber
-    this.#host = host
+    this.#env = env
+    this.#onEnd = onEnd
   }
 
   /**
@@ -109,7 +105,7 @@ export class Subscription {
     this.#closed = true
     this.#cancel()
     this.#view.leave(this)
-    this.#host.left()
+    this.#onEnd()
   }
 
   /** Ends the subscription, and notifies the subscriber. */
@@ -130,7 +126,7 @@ export class Subscription {
   }
 
   #endIfStuck(bufferedBytes: number): void {
-    this.#cancel = this.#host.env.setTimer(STUCK_MS, () => {
+    this.#cancel = this.#env.setTimer(STUCK_MS, () => {
       const left = this.#subscriber.bufferedBytes
       if (left < bufferedBytes) this.#endIfStuck(left)
       else this.end('stuck')

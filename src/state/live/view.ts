@@ -81,10 +81,6 @@ export class View implements SubscribedView {
     return this.#contents?.characters ?? 0
   }
 
-  get isAbandoned(): boolean {
-    return this.#subscriptions.size === 0
-  }
-
   /**
    * Sets the contents as of a sequence number, and applies the changes buffered while they were read.
    * @returns false if the contents are stale and must be read again
@@ -176,7 +172,7 @@ export class View implements SubscribedView {
   leave(subscription: Subscription): void {
     this.#subscriptions.delete(subscription)
     this.#waiting.delete(subscription)
-    if (this.isAbandoned) this.#host.abandoned(this)
+    if (this.subscribers === 0) this.#host.abandoned(this)
   }
 
   collapsed(): void {

@@ -1,10 +1,11 @@
-import BTreeModule from 'sorted-btree'
 import { type Entry, isTombstone, stampOf } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { EVERYTHING, matches } from '../../core/path.ts'
+import { BTree } from '../../core/tree.ts'
 import { Turns } from '../../core/turns.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
 import type { Deletion } from '../../store/history.ts'
+import { feedPages } from '../../store/reading.ts'
 import { HistoryReader, type HistoryReaderParts, type PathVersion } from './history-reader.ts'
 import type { Search } from './search.ts'
 
@@ -81,7 +82,7 @@ export class Inspector {
   async *deletions(isAsked: (path: string) => boolean): AsyncGenerator<Deletion> {
     const { rules, store, env } = this.#options
     rules.assertOpen(EVERYTHING, 'read')
-    const newest = new BTreeModule.default<Deletion, undefined>(undefined, newestFirst)
+    const newest = new BTree<Deletion, undefined>(undefined, newestFirst)
     const turns = new Turns(env)
     for await (const chunk of store.deletions?.() ?? latestDeletions(store)) {
       await turns.each(chunk, (deletion) => {
@@ -124,12 +125,10 @@ function newestFirst(a: Deletion, b: Deletion): number {
 }
 
 async function* latestDeletions(store: EntryStore): AsyncGenerator<Deletion[]> {
-  const { seq } = store
-  for (let after = Math.max(0, seq - MAX_CHANGES); after < seq;) {
-    const { changes, upTo } = await store.changesAfter(after, CHANGES_AT_ONCE)
+  const after = Math.max(0, store.seq - MAX_CHANGES)
+  for await (const { changes } of feedPages(store, after, CHANGES_AT_ONCE)) {
     yield changes
       .filter(({ entry }) => isTombstone(entry))
       .map(({ entry }) => ({ path: entry.path, stamp: stampOf(entry), tombstone: entry }))
-    after = Math.max(upTo, after + 1)
   }
 }

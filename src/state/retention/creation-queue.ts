@@ -1,10 +1,8 @@
-import BTreeModule from 'sorted-btree'
 import type { Entry } from '../../core/entry.ts'
+import { BTree } from '../../core/tree.ts'
 import type { Due, ExpiryQueue, Removal } from './expiry-queue.ts'
 import { endOfAge, keepsOldest, type Limit, MAX_REMOVED_PER_STEP } from './limit.ts'
 import type { Visit } from './expiry-scan.ts'
-
-const BTree = BTreeModule.default
 
 /** An entry's sort key: its time of creation, then its path. */
 interface Rank {
