@@ -3,6 +3,7 @@ import { covers } from '../../core/path.ts'
 import type { Change, Store } from '../../store/store.ts'
 import { peerName } from '../protocol/address.ts'
 import { readNote } from '../../store/reading.ts'
+import { serial } from '../../core/serial.ts'
 
 /** Name prefix of the stored rights of each registration. */
 const NOTES = 'pivot/registrar/'
@@ -30,7 +31,7 @@ export interface RegistrarsOptions {
 export class Registrars {
   readonly #options: RegistrarsOptions
   readonly #rights = new Map<string, Keys>()
-  #saving: Promise<unknown> = Promise.resolve()
+  readonly #inTurn = serial()
 
   constructor(options: RegistrarsOptions) {
     this.#options = options
@@ -85,7 +86,7 @@ export class Registrars {
   /** Saves rights in the background. If that fails, the node has no rights after a restart, and the status says so. */
   #save(note: { name: string; value?: Uint8Array }): void {
     const { store } = this.#options
-    this.#saving = this.#saving.then(() => store.saveNotes([note])).catch(() => undefined)
+    this.#inTurn(() => store.saveNotes([note])).catch(() => undefined)
   }
 }
 

@@ -7,6 +7,7 @@ import type { UnlinkedPeers } from '../../sync/peers/unlinked.ts'
 import { httpUrl } from '../../core/address.ts'
 import { ANONYMOUS, peerName } from './address.ts'
 import type { PivotKey } from './keys.ts'
+import { serial } from '../../core/serial.ts'
 
 /** Limit on the pivot peers recorded by name; further ones count as the anonymous peer. */
 export const MAX_PIVOT_PEERS = 1000
@@ -33,7 +34,7 @@ export interface PivotPeer {
 export class PivotPeers implements UnlinkedPeers {
   readonly #store: Store
   readonly #peers = new Map<string, PivotPeer>()
-  #saving: Promise<unknown> = Promise.resolve()
+  readonly #inTurn = serial()
 
   constructor(store: Store) {
     this.#store = store
@@ -142,13 +143,6 @@ export class PivotPeers implements UnlinkedPeers {
   #evictable(name: string): string | undefined {
     if (this.#peers.has(name) || this.#peers.size < MAX_PIVOT_PEERS) return undefined
     return [...this.#peers.values()].find(({ keys }) => keys.length === 0)?.name
-  }
-
-  /** Serialises changes of the records. */
-  #inTurn<T>(change: () => Promise<T>): Promise<T> {
-    const turn = this.#saving.then(change)
-    this.#saving = turn.catch(() => undefined)
-    return turn
   }
 
   async #load(): Promise<void> {
