@@ -11,31 +11,39 @@ const PHASES = ['stopping', 'drained', 'stopped'] as const
  */
 export type ClosePhase = (typeof PHASES)[number]
 
-/** The time that a stop waits for the hooks of one phase. */
-const PHASE_MS = 2000
+/** The time that a stop waits for one hook. */
+const HOOK_MS = 2000
 
-/** A program's own steps in the stop of its node. A hook that fails or hangs does not keep the node from stopping. */
+interface CloseHook {
+  readonly phase: ClosePhase
+  readonly run: () => unknown
+  /** The name of its feature; undefined for a hook of `onClose`. */
+  readonly feature: string | undefined
+}
+
+/**
+ * The steps that a program and the features add to the stop of a node. In each phase the program's hooks run in their
+ * order, and then those of the features in reverse.
+ */
 export class CloseHooks {
-  readonly #hooks: { readonly phase: ClosePhase; readonly hook: () => unknown }[] = []
+  readonly #hooks: CloseHook[] = []
 
-  add(phase: ClosePhase, hook: () => unknown): void {
+  add(phase: ClosePhase, run: () => unknown, feature?: string): void {
     if (!PHASES.includes(phase)) {
       throw skerryError('OPTION_INVALID', 'phase', phase, `use one of ${PHASES.join(', ')}`)
     }
-    this.#hooks.push({ phase, hook })
+    const firstOfFeatures = this.#hooks.filter((hook) => hook.feature === undefined).length
+    this.#hooks.splice(firstOfFeatures, 0, { phase, run, feature })
   }
 
-  /** Runs the hooks of a phase in the order in which they were added. */
-  run(phase: ClosePhase, budget: TimeBudget, logger: Logger): Promise<void> {
-    const inTurn = async (): Promise<void> => {
-      for (const { hook } of this.#hooks.filter((one) => one.phase === phase)) {
-        try {
-          await hook()
-        } catch (error) {
-          logger.error({ err: error, phase }, 'a hook of the stop failed')
-        }
+  /** Goes on after a hook that fails or hangs: the store must still be closed. */
+  async run(phase: ClosePhase, budget: TimeBudget, logger: Logger): Promise<void> {
+    for (const { run, feature } of this.#hooks.filter((hook) => hook.phase === phase)) {
+      try {
+        await budget.within(HOOK_MS, Promise.resolve(run()))
+      } catch (error) {
+        logger.error({ err: error, phase, feature }, 'a hook of the stop failed')
       }
     }
-    return budget.within(PHASE_MS, inTurn())
   }
 }

@@ -186,6 +186,8 @@ export class Server {
     }
     feature.setup?.(this)
     this.#features.push(feature)
+    if (feature.leave) this.#closeHooks.add('stopping', () => feature.leave!(), name)
+    if (feature.stop) this.#closeHooks.add('drained', () => feature.stop!(), name)
     Object.assign(this.routes.operations, feature.operations)
     void this.app.register(async (scope) => {
       declareAccess(scope, OPERATORS)
@@ -300,12 +302,10 @@ export class Server {
     const budget = new TimeBudget(this.#env, STOP_MS)
     const whole = new TimeBudget(this.#env, STOP_WITH_STORE_MS)
     await this.#closeHooks.run('stopping', budget, this.#logger)
-    await this.#endFeatures('leave', budget)
     const closed = this.app.close()
     this.#streams.close()
     await budget.within(DRAIN_MS, this.#inFlight.settled())
     await this.#closeHooks.run('drained', budget, this.#logger)
-    await this.#endFeatures('stop', budget)
     await budget.within(CLOSE_MS, this.#links.stop())
     if (this.#protocol) await budget.within(CLOSE_MS, this.#protocol.close())
     await budget.within(CLOSE_MS, this.#text.saveIndexes())
@@ -318,18 +318,6 @@ export class Server {
     this.#metrics.close()
     await whole.within(STOP_WITH_STORE_MS, this.store.close())
     await this.#closeHooks.run('stopped', whole, this.#logger)
-  }
-
-  /** Goes on after a feature that fails or hangs: the store must still be closed. */
-  async #endFeatures(step: 'leave' | 'stop', budget: TimeBudget): Promise<void> {
-    for (const feature of this.#features.toReversed()) {
-      if (feature[step] === undefined) continue
-      try {
-        await budget.within(CLOSE_MS, Promise.resolve(feature[step]()))
-      } catch (error) {
-        this.#logger.error({ err: error, feature: feature.name }, 'a feature did not stop in order')
-      }
-    }
   }
 
   #metricsSource(): MetricsSource {
