@@ -173,10 +173,6 @@ export class Authentication implements Authenticator {
       await this.#load()
       this.#fileFault = undefined
       this.#logger.info({}, 'tokens and keys were read again')
-      this.sessions.withdraw((one) => {
-        const known = this.#anonymousOf.get(one) ?? one
-        return !before?.has(known) || this.#tokens!.has(known)
-      })
     } catch (error) {
       this.#fileFault = messageOf(error)
       this.#logger.error(
@@ -184,6 +180,11 @@ export class Authentication implements Authenticator {
         'tokens or keys changed and can not be read: kept as before',
       )
     }
+    // The new tokens also count if only the file of keys was unreadable.
+    this.sessions.withdraw((one) => {
+      const known = this.#anonymousOf.get(one) ?? one
+      return !before?.has(known) || this.#tokens!.has(known)
+    })
   }
 }
 

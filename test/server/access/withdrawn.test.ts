@@ -45,6 +45,19 @@ test('a withdrawn token ends its sockets and links at once; others stay', async 
   expect(await leader.store.read('users/forged')).toBeUndefined()
 })
 
+test('a token is withdrawn also while the file of keys is broken', async () => {
+  const file = await tokenFile([entry('ada'), entry('eve')])
+  const jwks = `${await directory()}/jwks.json`
+  await writeFile(jwks, '{"keys":[]}')
+  const jwt = { jwks, issuer: 'login', audience: 'skerry' }
+  const node = await runningNode({ tokenFile: file.path, jwt })
+  const client = await Client.open(node.url, 'users/*', headersOf('eve'))
+  await writeFile(jwks, '{')
+  await file.write([entry('ada')])
+  expect(await client.closed).toBe(1008)
+  expect(node.status().accessErrors).toHaveLength(1)
+})
+
 test('a token ends when its file says so, and after a grace so does what is open', async () => {
   const env = new ManualEnv()
   const endsMs = Number(env.now() / 1_000_000n) + 5000
