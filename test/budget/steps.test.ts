@@ -4,7 +4,8 @@ import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { scanningData, scanningJson } from '../../src/core/json-scan.ts'
 import { comparing, parsing, valueEnd } from '../../src/core/json.ts'
-import { atOnce, type Steps } from '../../src/core/turns.ts'
+import { atOnce, type Steps, Turns } from '../../src/core/turns.ts'
+import { machineEnv } from '../../src/server/machine/env.ts'
 import { textOf } from '../../src/server/rest/body.ts'
 import { loadValidators, Schema } from '../../src/state/rules/schema.ts'
 import { applyMergePatch, mergeData } from '../../src/state/writes/merge.ts'
@@ -115,3 +116,27 @@ test('sliced writes keep their order, lose no patch, and meet their schema', asy
   const patched = { m0: 2, n0: 0, n1: 1, n2: 2, n3: 3, n4: 4 }
   expect((await state.get('box/a'))?.data).toMatchObject(patched)
 })
+
+test.each([
+  { changes: 1, plans: 2 },
+  { changes: Infinity, plans: 4 },
+])(
+  'a patch whose entry changes $changes times is planned $plans times',
+  async ({ changes, plans }) => {
+    const { state } = await runningNode()
+    await state.text.set('a', members(30_000))
+    let planned = 0
+    /** Lets another write come between each plan and its commit. */
+    class Overtaken extends Turns {
+      override async run<T>(steps: Steps<T>): Promise<T> {
+        const plan = atOnce(steps)
+        if (++planned <= changes) await state.patch('a', { other: planned })
+        return plan
+      }
+    }
+    const turns = new Overtaken(machineEnv)
+    await state.text.perform({ op: 'patch', path: 'a', data: '{"own":1}' }, {}, turns)
+    expect(planned).toBe(plans)
+    expect((await state.get('a'))?.data).toMatchObject({ own: 1, other: Math.min(changes, plans) })
+  },
+)

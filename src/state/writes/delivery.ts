@@ -132,7 +132,7 @@ async function deliverAtomically(
   for (const [item, write] of writes.entries()) {
     if (turns.isOver) await turns.next()
     try {
-      const plan = await planner.planInTurns(requestOf(write), turns, rewriting)
+      const plan = await planner.planInTurns(requestOf(write), { turns, rewriting })
       deliveries.push(itemWrites(item, plan.writes).map((planned) => deliveryOf(write, planned)))
     } catch (error) {
       return refusalOf(ofItem(item, error))
@@ -189,7 +189,9 @@ async function prepare(
   }
   try {
     const request = requestOf(write)
-    const { writes } = await (turns ? planner.planInTurns(request, turns) : planner.plan(request))
+    const { writes } = await (turns
+      ? planner.planInTurns(request, { turns })
+      : planner.plan(request))
     const deliveries = writes.map((planned) => {
       return { ...deliveryOf(write, planned), decide: caught(planned.decide) }
     })

@@ -12,7 +12,14 @@ import {
   type Performed,
 } from './commitment.ts'
 import type { Rules } from '../rules/rules.ts'
+import { type Planning, StalePlan } from './rewriting.ts'
 import type { Plan, Planner, WriteRequest, WriteResult } from './writing.ts'
+
+/** The characters that one commit may patch again; beyond them the write is planned anew. */
+const MAX_REPEATED_CHARACTERS = 256 * 1024
+
+/** The most plans of one write. The commit of the last one patches any amount, so a busy entry starves no writer. */
+const MAX_PLANS = 4
 
 export interface WriterParts {
   readonly store: Pick<EntryStore, 'write'>
@@ -43,7 +50,12 @@ export class Writer {
       if (deleting !== undefined) {
         return deleting.then((deleted) => ({ result: { deleted }, commitment: undefined }))
       }
-      const plan = turns === undefined ? planner.plan(request) : planner.planInTurns(request, turns)
+      if (turns !== undefined) {
+        return replanned(turns, async (planning) =>
+          this.#carryOut(await planner.planInTurns(request, planning), asked),
+        )
+      }
+      const plan = planner.plan(request)
       return plan instanceof Promise
         ? plan.then((made) => this.#carryOut(made, asked))
         : this.#carryOut(plan, asked)
@@ -75,12 +87,25 @@ export class Writer {
   ): Promise<Performed<WriteResult[]>> {
     const asked = commitAsked(options)
     if (requests.length > MAX_BATCH_WRITES) throw skerryError('BATCH_TOO_LARGE', MAX_BATCH_WRITES)
+    return replanned(turns, (planning) => {
+      return this.#writeAll(requests, asked, {
+        ...planning,
+        rewriting: this.#parts.planner.rewriting(),
+      })
+    })
+  }
+
+  async #writeAll(
+    requests: readonly WriteRequest[],
+    asked: CommitAsked | undefined,
+    planning: Planning,
+  ): Promise<Performed<WriteResult[]>> {
     const plans: Plan[] = []
     const writes: Write[] = []
     const { planner } = this.#parts
-    const rewriting = planner.rewriting()
+    const { turns } = planning
     for (const [item, request] of requests.entries()) {
-      const plan = await planner.planInTurns(request, turns, rewriting).catch((error: unknown) => {
+      const plan = await planner.planInTurns(request, planning).catch((error: unknown) => {
         throw ofItem(item, error)
       })
       if (turns.isOver) await turns.next()
@@ -110,6 +135,18 @@ export class Writer {
     for (const each of [result].flat()) if ('entry' in each) rules.afterWrite(each.entry.path)
     return { result, commitment }
   }
+}
+
+/** Plans and commits a write again while its commit finds the plan stale. */
+async function replanned<T>(turns: Turns, attempt: (planning: Planning) => Promise<T>): Promise<T> {
+  for (let plans = 1; plans < MAX_PLANS; plans++) {
+    try {
+      return await attempt({ turns, repeatable: MAX_REPEATED_CHARACTERS })
+    } catch (error) {
+      if (!(error instanceof StalePlan)) throw error
+    }
+  }
+  return attempt({ turns })
 }
 
 /**

@@ -11,7 +11,7 @@ import { applyMergePatch, mergeData } from './merge.ts'
 import { applyOperations } from './operations.ts'
 import type { Uniqueness } from '../indexes/uniqueness.ts'
 import type { Rules, Verdict } from '../rules/rules.ts'
-import { Rewriting } from './rewriting.ts'
+import { type Planning, Rewriting, StalePlan } from './rewriting.ts'
 import { type Condition, isUnconditional, type Versions } from './version.ts'
 import {
   amountsIn,
@@ -75,7 +75,7 @@ interface Patched {
 interface Precomputed {
   readonly patched?: Patched | undefined
   readonly verdict?: Verdict | undefined
-  readonly rewriting?: Rewriting | undefined
+  readonly planning?: Planning
 }
 
 export interface PlannerOptions {
@@ -157,14 +157,12 @@ export class Planner {
     return this.#planOf(request, NOTHING_PRECOMPUTED)
   }
 
-  /**
-   * Like {@link Planner.plan}, but also applies the patch and the schema, in time slices. The commit can't pause.
-   * @param rewriting of the batch that the write belongs to
-   */
-  async planInTurns(request: WriteRequest, turns: Turns, rewriting?: Rewriting): Promise<Plan> {
+  /** Like {@link Planner.plan}, but also applies the patch and the schema, in time slices. The commit can't pause. */
+  async planInTurns(request: WriteRequest, planning: Planning): Promise<Plan> {
     if (request.op === 'delete') return this.#delete(request)
     this.#assertWrites(request)
-    return this.#planOf(request, await turns.run(this.#precomputing(request, rewriting)))
+    const precomputed = await planning.turns.run(this.#precomputing(request, planning.rewriting))
+    return this.#planOf(request, { ...precomputed, planning })
   }
 
   *#precomputing(request: DataRequest, rewriting: Rewriting | undefined): Steps<Precomputed> {
@@ -177,9 +175,9 @@ export class Planner {
       if (base !== undefined) patched = yield* this.#patching(base, request)
     }
     const text = op === 'patch' ? patched?.text : data
-    if (text === undefined) return { patched, rewriting }
+    if (text === undefined) return { patched }
     if (op !== 'push') rewriting?.sets(path, text)
-    return { patched, rewriting, verdict: yield* this.#rules.checking(path, text) }
+    return { patched, verdict: yield* this.#rules.checking(path, text) }
   }
 
   #planOf(request: DataRequest, precomputed: Precomputed): Plan {
@@ -220,8 +218,8 @@ export class Planner {
 
   #patch(request: WriteRequest & { op: 'patch' }, precomputed: Precomputed): Plan {
     const { path, data, form = 'merge' } = request
-    const { patched: early, verdict, rewriting } = precomputed
-    const count = rewriting?.counter(path)
+    const { patched: early, verdict, planning } = precomputed
+    const count = planning?.rewriting?.counter(path)
     const edit = (seen: Entry) =>
       this.#merges(request, seen) ? edits[form](data, seen) : undefined
     // The store may ask for the edit first, which must not throw.
@@ -230,14 +228,24 @@ export class Planner {
       if (isDamaged) throw skerryError('ENTRY_DAMAGED', path)
       this.#assertCondition(request, held)
       if (held === undefined) throw skerryError('NOT_FOUND', path)
-      const { text: patched, error } =
-        early?.base === held.data ? early : atOnce(this.#patching(held.data!, request))
+      const isCurrent = early?.base === held.data
+      if (!isCurrent) this.#chargeRepeat(planning, held.data!.length + data.length)
+      const { text: patched, error } = isCurrent
+        ? early
+        : atOnce(this.#patching(held.data!, request))
       if (patched === undefined) throw error
       const changes = edit(held)
       const members = changes === undefined ? 0 : checkEdit(held, patched, changes)
       count?.(patched.length + membersWeight(held), members)
       return this.#admitted(path, patched, request.by, verdict)
     })
+  }
+
+  /** @throws StalePlan, unless the store has no synchronous reads: a new plan could not apply the patch either */
+  #chargeRepeat(planning: Planning | undefined, characters: number): void {
+    if (planning?.repeatable === undefined || this.#store.readNow === undefined) return
+    planning.repeatable -= characters
+    if (planning.repeatable < 0) throw new StalePlan()
   }
 
   /** An entry with merged members goes on merging: a whole write would erase additions that are still on their way. */
