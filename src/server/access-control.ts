@@ -44,8 +44,8 @@ export class AccessControl {
   /** Addresses that a signed request may have been sent to. */
   readonly names: OwnNames
   readonly capacity = new Capacity()
+  readonly limits: Limits
   readonly #hosts: HostPolicy
-  readonly #limits: Limits
   readonly #origins: OriginPolicy
   readonly #authentication: Authentication | undefined
   /** Addresses from which nodes may link without a signature. */
@@ -57,7 +57,7 @@ export class AccessControl {
     this.certificates = certificates
     this.secrets = secrets
     this.#authentication = authentication
-    this.#limits = new Limits(options)
+    this.limits = new Limits(options)
     const { advertised } = options
     this.#hosts = new HostPolicy(options.host, options.allowedHosts, namesIn(advertised))
     this.#origins = new OriginPolicy(options.allowedOrigins)
@@ -120,7 +120,7 @@ export class AccessControl {
       this.#hosts.assertPermitted(host)
       if (!this.#origins.guard(request, reply)) done()
     })
-    this.#limits.guard(app)
+    this.limits.guard(app)
     authenticate(app, this.authenticator)
     enforceAccess(app)
     this.capacity.guard(app)
@@ -135,18 +135,13 @@ export class AccessControl {
   async admit(request: IncomingMessage, from: 'pages' | 'nodes'): Promise<Principal> {
     const { headers, socket } = request
     const { origin, host } = headers
-    await this.#limits.count(socket.remoteAddress)
+    await this.limits.count(socket.remoteAddress)
     this.#hosts.assertPermitted(host)
     // Only browsers name an origin.
     const permitted = from === 'pages' ? this.#origins.permits(origin, host) : !origin
     if (!permitted) throw skerryError('ORIGIN_REFUSED', origin!)
     if (from === 'nodes' && this.#needsNoToken(request)) return EVERYONE
     return this.authenticator.principalOf(request)
-  }
-
-  /** Counts a request on an open socket; see `Limits.counted`. */
-  counted(remote: string | undefined): Promise<void> | undefined {
-    return this.#limits.counted(remote)
   }
 
   /** Faults of files that changed and can't be read: their former content stays valid. */

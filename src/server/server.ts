@@ -46,7 +46,7 @@ import { leaderRoute } from './data/leader.ts'
 import { changesRoutes } from './data/changes.ts'
 import { tombstoneRoutes } from './data/tombstones.ts'
 import { transferRoutes } from './data/transfer.ts'
-import { targetsOf } from './sockets/targets.ts'
+import { SocketTargets } from './sockets/targets.ts'
 import { Upgrades } from './sockets/upgrade.ts'
 import { VERSION } from './version.ts'
 import { originForm } from './http/target.ts'
@@ -155,7 +155,7 @@ export class Server {
     this.#live = this.#createLiveSockets()
     const board = protocol?.board ?? this.#text
     const reached = { state: this.#text, board, env, links: this.#links }
-    const targets = targetsOf({ ...reached, live: this.#live })
+    const targets = new SocketTargets({ ...reached, live: this.#live })
     this.#upgrades = new Upgrades(targets, accessControl, options)
     this.#metrics = new Metrics(this.#metricsSource())
     const { requests } = this.#metrics
@@ -348,7 +348,7 @@ export class Server {
       countRefusal: (code) => this.#metrics.refusals.inc({ code }),
       applied: (path, report) => this.applied(path, report),
       leader: () => standingOf(this.#links.status()),
-      counted: (remote) => this.#accessControl.counted(remote),
+      counted: (remote) => this.#accessControl.limits.count(remote),
       capacity: this.#accessControl.capacity,
     })
   }

@@ -49,20 +49,17 @@ export class Limits {
   }
 
   /**
-   * Counts a request that bypasses Fastify's hooks, such as an upgrade.
+   * Counts an upgrade or a socket's write, which bypass Fastify's hooks. Returns undefined without a rate limit, to
+   * save the await.
    * @throws SKERRY_RATE_LIMITED
    */
-  async count(remote: string | undefined): Promise<void> {
-    if (this.#limiter === undefined) return
+  count(remote: string | undefined): Promise<void> | undefined {
+    if (this.#limiter === undefined) return undefined
     // The limiter reads only these fields.
     const request = { ip: remote, routeOptions: { config: {} } } as FastifyRequest
-    if ((await this.#waitSeconds(request)) === 0) return
-    throw skerryError('RATE_LIMITED', this.#options.maxRequestsPerMinute)
-  }
-
-  /** Counts a request on an open socket. Returns undefined without a rate limit, to save the await. */
-  counted(remote: string | undefined): Promise<void> | undefined {
-    return this.#limiter === undefined ? undefined : this.count(remote)
+    return this.#waitSeconds(request).then((seconds) => {
+      if (seconds > 0) throw skerryError('RATE_LIMITED', this.#options.maxRequestsPerMinute)
+    })
   }
 
   async #waitSeconds(request: FastifyRequest): Promise<number> {

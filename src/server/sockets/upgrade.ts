@@ -15,7 +15,7 @@ import type { CompressMode } from '../../sync/protocol/terms.ts'
 import { acceptsDeflate, AGREE_ONLY } from './deflate.ts'
 import { closeReason } from './reason.ts'
 import { RENEWAL_HEADER, renewalIn } from './renewal.ts'
-import type { SubscriptionRequest } from './socket.ts'
+import type { SocketTargets } from './targets.ts'
 import { assertWatchable } from '../../state/live/live.ts'
 import { queryOf } from '../../state/reads/range.ts'
 import { rangeOf } from '../rest/query.ts'
@@ -28,20 +28,6 @@ const MAX_LIVE_MESSAGE_BYTES = 16 * 1024 * 1024
 
 const CLOSED_FOR_STOP = 1001
 const CLOSED_FOR_TOKEN = 1008
-
-/** The handlers of accepted WebSockets. */
-export interface UpgradeTargets {
-  /** Refuses a path or glob that nobody may watch. */
-  assertOpen(pattern: string): void
-  /** A client watches a path or glob. */
-  subscribe(socket: WebSocket, stream: Duplex, request: SubscriptionRequest): void
-  /** A client asks for the time. */
-  tellTime(socket: WebSocket, principal: Principal): void
-  /** A `skerry/client` opens its live socket. */
-  converse(socket: WebSocket, stream: Duplex, principal: Principal): void
-  /** Another node opens a link. */
-  link(socket: WebSocket, stream: Duplex, principal: Principal): void
-}
 
 /** The limits on open sockets, and the compression mode for clients. */
 export interface SocketBounds {
@@ -64,7 +50,7 @@ interface Admitted extends Upgrade {
 
 /** Accepts or refuses WebSocket upgrades, and closes all sockets on a stop. */
 export class Upgrades {
-  readonly #targets: UpgradeTargets
+  readonly #targets: SocketTargets
   readonly #accessControl: AccessControl
   readonly #bounds: SocketBounds
   readonly #perClient: Holdings
@@ -76,7 +62,7 @@ export class Upgrades {
   #stopping = false
   #emptied: () => void = () => undefined
 
-  constructor(targets: UpgradeTargets, accessControl: AccessControl, bounds: SocketBounds) {
+  constructor(targets: SocketTargets, accessControl: AccessControl, bounds: SocketBounds) {
     this.#targets = targets
     this.#accessControl = accessControl
     this.#bounds = bounds
@@ -140,7 +126,7 @@ export class Upgrades {
     const { principal } = upgrade
     if (pattern === LIVE_PATH) {
       this.#accept(this.#live, upgrade, (socket) =>
-        this.#targets.converse(socket, upgrade.stream, principal),
+        this.#targets.live.add(socket, upgrade.stream, principal),
       )
     } else if (pattern === LINK_PATH) {
       assertMay(principal, 'admin', LINK_RIGHT)
@@ -148,20 +134,20 @@ export class Upgrades {
         this.#targets.link(socket, upgrade.stream, principal),
       )
     } else if (pattern === '') {
-      this.#accept(this.#clients, upgrade, (socket) => this.#targets.tellTime(socket, principal))
+      this.#accept(this.#clients, upgrade, (socket) => this.#targets.subscribeToClock(socket))
     } else {
       assertMay(principal, 'read', pattern)
       assertPattern(pattern)
       if (isReserved(pattern) && pattern !== STATUS_PATH)
         throw skerryError('PATH_RESERVED', pattern)
       if (pattern === STATUS_PATH) assertMay(principal, 'monitor', EVERYTHING)
-      this.#targets.assertOpen(pattern)
+      this.#targets.state.assertOpen(pattern, 'read')
       const query = targetQuery(upgrade.request.url!)
       const version = query.get('v') ?? undefined
       const range = isGlob(pattern) ? rangeOf(pattern, query) : {}
       if (isGlob(pattern)) assertWatchable(pattern, queryOf(range))
       this.#accept(this.#clients, upgrade, (socket) =>
-        this.#targets.subscribe(socket, upgrade.stream, { pattern, version, range, principal }),
+        this.#targets.subscribe(socket, upgrade.stream, { pattern, version, range }),
       )
     }
   }
