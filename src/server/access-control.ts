@@ -3,7 +3,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { type Env, NS_PER_MS } from '../core/env.ts'
 import { skerryError } from '../core/errors.ts'
 import {
-  askerOf,
+  principalOfRequest,
   authenticate,
   type Authenticator,
   EVERYONE,
@@ -159,7 +159,7 @@ export class AccessControl {
   followAnswers(answers: () => Iterable<[ServerResponse, IncomingMessage]>): void {
     this.#authentication?.sessions.include(function* () {
       for (const [response, request] of answers()) {
-        const principal = askerOf(request)
+        const principal = principalOfRequest(request)
         if (principal !== undefined) yield { principal, end: () => response.destroy() }
       }
     })

@@ -27,7 +27,7 @@ import { logDamage, logDisk } from './disk-log.ts'
 import { Journal } from './journal/journal.ts'
 import { LinkLog } from './links/log.ts'
 import type { SteadyClock } from './machine/steady.ts'
-import { signAnswers } from './http/ending.ts'
+import { addNodeHeader } from './http/ending.ts'
 import { listenerFactory } from './http/listener.ts'
 import { Links } from './links/links.ts'
 import { standingOf } from './links/standing.ts'
@@ -35,7 +35,7 @@ import { type Logger, silent } from './log.ts'
 import { Metrics, type MetricsSource } from './health/metrics.ts'
 import type { ResolvedOptions } from './options/resolve.ts'
 import { Routes } from './openapi/document.ts'
-import { patienceOf } from './http/timeouts.ts'
+import { httpTimeouts } from './http/timeouts.ts'
 import type { AccessControl } from './access-control.ts'
 import { pulledKeys } from './options/keys.ts'
 import { METHODS, restRoutes } from './rest/rest.ts'
@@ -147,7 +147,7 @@ export class Server {
       asked: () => this.#links.look(),
       measure: () => this.#links.measureLag().then(() => protocol?.measureLag()),
       measured: () => {
-        this.#live.tellLeader()
+        this.#live.sendLeaderState()
         log.follow(this.#links.repairs)
       },
       failed: (error) => this.#logger.warn({ err: error }, 'what peers lack was not counted'),
@@ -356,7 +356,7 @@ export class Server {
   #serverFactory(): FastifyServerFactory {
     return listenerFactory({
       // Access control refuses a missing Host header, with an error code.
-      http: { ...patienceOf(this.#options.requestTimeoutMs), requireHostHeader: false },
+      http: { ...httpTimeouts(this.#options.requestTimeoutMs), requireHostHeader: false },
       tls: this.#accessControl.certificates?.serverOptions,
       failed: (error) => this.#logger.error({ err: error }, 'a connection could not be taken'),
       around: (handle) =>
@@ -399,7 +399,7 @@ export class Server {
     })
     this.#metrics.requests.follow(app)
     this.#accessControl.guard(app)
-    signAnswers(app, this.id)
+    addNodeHeader(app, this.id)
     this.routes.serve(app)
     this.#metrics.serve(app)
     const source = {

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import type { FastifyReply } from 'fastify'
 import type { CancelTimer, Env } from '../core/env.ts'
 import { skerryError } from '../core/errors.ts'
-import { clientOf, Holdings } from './access/client.ts'
+import { clientOf, ClientCounts } from './access/client.ts'
 
 /** The most concurrent streams of a node. */
 const STREAMS_MAX = 256
@@ -34,7 +34,7 @@ export interface LiveStream {
 export class Streams {
   readonly #env: Env
   readonly #open = new Set<LiveStream>()
-  readonly #perCaller = new Holdings(STREAMS_OF_CALLER)
+  readonly #perCaller = new ClientCounts(STREAMS_OF_CALLER)
   #closed = false
 
   constructor(env: Env) {

@@ -19,7 +19,7 @@ export class Hooks {
    * Runs a synchronous hook that can refuse a request.
    * @throws SKERRY_FILTER_REFUSED if it throws
    */
-  ask<T>(hook: string, path: string, run: () => T): T {
+  call<T>(hook: string, path: string, run: () => T): T {
     try {
       const answer = run()
       if (isPromise(answer)) {
@@ -33,10 +33,10 @@ export class Hooks {
   }
 
   /**
-   * Like {@link ask}, for an asynchronous hook.
+   * Like {@link call}, for an asynchronous hook.
    * @throws SKERRY_FILTER_REFUSED
    */
-  async wait(hook: string, path: string, run: () => unknown): Promise<void> {
+  async callAsync(hook: string, path: string, run: () => unknown): Promise<void> {
     try {
       await run()
     } catch (error) {
@@ -45,7 +45,7 @@ export class Hooks {
   }
 
   /** Runs a notification hook; its errors are only logged. */
-  tell(hook: string, path: string, run: () => unknown): void {
+  notify(hook: string, path: string, run: () => unknown): void {
     try {
       const answer = run()
       if (isPromise(answer)) {

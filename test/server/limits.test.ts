@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { expect, test } from 'vitest'
-import { addressOf, Holdings } from '../../src/server/access/client.ts'
+import { addressOf, ClientCounts } from '../../src/server/access/client.ts'
 import { Client, refusal } from './client.ts'
 import { failure, runningNode } from './running.ts'
 
@@ -95,7 +95,7 @@ test.each([
 })
 
 test('who holds nothing is forgotten', () => {
-  const holdings = new Holdings(1)
+  const holdings = new ClientCounts(1)
   expect([holdings.take('a'), holdings.take('a'), holdings.take('b')]).toEqual([true, false, true])
   holdings.release('a')
   expect(holdings.take('a')).toBe(true)

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { expect, test } from 'vitest'
-import { patienceOf } from '../../src/server/http/timeouts.ts'
+import { httpTimeouts } from '../../src/server/http/timeouts.ts'
 import { runningNode } from './running.ts'
 
 /** Sends bytes over a socket that then says nothing more; resolves to all that came until it was closed. */
@@ -58,12 +58,12 @@ test('a connection that waits for its next request is not one that is slow', asy
 })
 
 test('how long a request may take decides how often it is looked at', () => {
-  expect(patienceOf(300_000)).toEqual({
+  expect(httpTimeouts(300_000)).toEqual({
     requestTimeout: 300_000,
     headersTimeout: 60_000,
     connectionsCheckingInterval: 10_000,
   })
-  expect(patienceOf(200)).toEqual({
+  expect(httpTimeouts(200)).toEqual({
     requestTimeout: 200,
     headersTimeout: 200,
     connectionsCheckingInterval: 20,

@@ -3,7 +3,7 @@ import { createServer } from '../../src/index.ts'
 import { EVERYONE } from '../../src/server/access/access.ts'
 import { Capacity } from '../../src/server/access/capacity.ts'
 import { parseRequest, perform } from '../../src/server/sockets/operations.ts'
-import { TurnOrder } from '../../src/server/http/order.ts'
+import { WriteOrder } from '../../src/server/http/order.ts'
 import { runningNode } from './running.ts'
 
 const CALLER = {
@@ -55,7 +55,7 @@ test('writes of several live sockets and batches in one turn share a group too',
     // Each message of a socket comes some microtasks after the other.
     for (let wait = 0; wait < 10 * n; wait++) await Promise.resolve()
     const request = parseRequest(`{"id":${n},"op":"set","path":"box/${n}","data":${n}}`)
-    return perform(request, { ...CALLER, state: state.text, order: new TurnOrder() })
+    return perform(request, { ...CALLER, state: state.text, order: new WriteOrder() })
   }
   const payload = '[{"op":"set","path":"box/a","data":1},{"op":"set","path":"box/b","data":2}]'
   const [batch, ...answers] = await Promise.all([
@@ -72,7 +72,7 @@ test('writes of one client to one path, or to one glob, share a group and take e
   const { state, store } = await runningNode()
   const groups: string[][] = []
   store.watch(({ changes }) => groups.push(changes.map(({ entry }) => entry.data!)))
-  const order = new TurnOrder(store.keepsOrder)
+  const order = new WriteOrder(store.keepsOrder)
   const write = (op: string, path: string, n: number): Promise<string> => {
     const request = parseRequest(`{"id":${n},"op":"${op}","path":"${path}","data":${n}}`)
     return perform(request, { ...CALLER, state: state.text, order })
@@ -88,7 +88,7 @@ test('writes of one client to one path, or to one glob, share a group and take e
 
 test('a write to a path waits for one before it that waits for a place among commits', async () => {
   const ran: string[] = []
-  const order = new TurnOrder(true)
+  const order = new WriteOrder(true)
   let release = (): void => undefined
   const place = new Promise<void>((resolve) => (release = resolve))
   const run = (name: string, isHandedOver: boolean, after = Promise.resolve()): Promise<void> =>

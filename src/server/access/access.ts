@@ -112,7 +112,7 @@ export function authenticate(app: FastifyInstance, authenticator: Authenticator)
 const asking = new WeakMap<IncomingMessage, FastifyRequest>()
 
 /** The principal of a raw request; undefined before authentication. */
-export function askerOf(request: IncomingMessage): Principal | undefined {
+export function principalOfRequest(request: IncomingMessage): Principal | undefined {
   return asking.get(request)?.principal
 }
 

@@ -155,7 +155,7 @@ export class Authentication implements Authenticator {
         throw skerryErrorFrom(error, 'OPTION_INVALID', 'tokenFile', shown, messageOf(error))
       }
       warnIfWritable(tokenFile, this.#logger)
-      for (const name of this.#tokens.caretakers) {
+      for (const name of this.#tokens.adminsWithoutData) {
         this.#logger.warn(
           { token: name },
           `the token of '${name}' has the right 'admin' on everything, and carries only data that it also has ` +

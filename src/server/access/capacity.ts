@@ -4,7 +4,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { getHeapStatistics } from 'node:v8'
 import { type Entry, sizeOf } from '../../core/entry.ts'
 import { atOnce, type Steps, Turns } from '../../core/turns.ts'
-import { TurnOrder } from '../http/order.ts'
+import { WriteOrder } from '../http/order.ts'
 import { turnEnd } from '../http/turn.ts'
 import { clientOf } from './client.ts'
 import { Shares } from './shares.ts'
@@ -67,7 +67,7 @@ export class Capacity {
   /** Callers that have just read a large entry, with the turn of their next read. */
   readonly #pauses = new Map<string, Promise<unknown>>()
   /** Sliced patches of one path run in order: each is computed from the result of the last. */
-  readonly #patches = new TurnOrder()
+  readonly #patches = new WriteOrder()
   #unslicedBytes = 0
   #lastTurn: Promise<unknown> = Promise.resolve()
 

@@ -24,7 +24,7 @@ export function clientOf(principal: Principal, remote: string | undefined): stri
 }
 
 /** Counts a resource per client, up to a limit. */
-export class Holdings {
+export class ClientCounts {
   readonly #max: number
   readonly #counts = new Map<string, number>()
 

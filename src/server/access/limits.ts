@@ -2,7 +2,7 @@ import rateLimit from '@fastify/rate-limit'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import type { Server } from 'node:net'
 import { skerryError } from '../../core/errors.ts'
-import { addressOf, Holdings } from './client.ts'
+import { addressOf, ClientCounts } from './client.ts'
 
 /** The window of the rate limit. */
 const WINDOW_MS = 60_000
@@ -71,7 +71,7 @@ export class Limits {
   #boundConnections(server: Server): void {
     const { maxConnections, maxConnectionsPerAddress } = this.#options
     server.maxConnections = maxConnections
-    const held = new Holdings(maxConnectionsPerAddress)
+    const held = new ClientCounts(maxConnectionsPerAddress)
     server.on('connection', (socket) => {
       const address = addressOf(socket.remoteAddress)
       if (!held.take(address)) {

@@ -64,7 +64,7 @@ function assertAll(principal: Principal, demands: readonly Demand[]): void {
 const UNNAMED = 'a node'
 
 /** Redacts the node names of a commitment unless the principal has the right `monitor`. */
-export function shownCommitment<T extends Pick<Commitment, 'committed' | 'missing'>>(
+export function redactedCommitment<T extends Pick<Commitment, 'committed' | 'missing'>>(
   principal: Principal,
   commitment: T,
 ): T {

@@ -11,7 +11,7 @@ const REVEALING: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
 ])
 
 /** Redacts a write's error if the principal may not read the path, so that it reveals neither value nor existence. */
-export function shownRefusal(
+export function redactedError(
   principal: Principal,
   { op, path }: Pick<WriteRequest, 'op' | 'path'>,
   thrown: unknown,
@@ -24,14 +24,14 @@ export function shownRefusal(
   return skerryError('PATCH_INVALID', 'it does not fit what is there, which you may not read')
 }
 
-/** Like {@link shownRefusal}, for the failed write of a batch. */
-export function shownBatchRefusal(
+/** Like {@link redactedError}, for the failed write of a batch. */
+export function redactedBatchError(
   principal: Principal,
   writes: readonly WriteRequest[],
   thrown: unknown,
 ): unknown {
   if (!(thrown instanceof BatchError)) return thrown
   const { item, cause } = thrown
-  const shown = shownRefusal(principal, writes[item]!, cause)
+  const shown = redactedError(principal, writes[item]!, cause)
   return shown === cause ? thrown : ofItem(item, shown)
 }

@@ -130,7 +130,7 @@ export class Tokens {
   }
 
   /** The names of administrators who may not read and write all data. */
-  get caretakers(): string[] {
+  get adminsWithoutData(): string[] {
     const all = [...this.#principals.values()].map(({ principal }) => principal)
     const may = (principal: Principal, verb: Verb): boolean => principal.may(verb, EVERYTHING)
     return all

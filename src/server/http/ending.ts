@@ -29,7 +29,7 @@ async function* endedBy(pieces: AsyncIterable<string | Uint8Array>, end: string)
 }
 
 /** Adds the node id to responses after authentication: the id could reveal the machine's purpose to strangers. */
-export function signAnswers(app: FastifyInstance, id: string): void {
+export function addNodeHeader(app: FastifyInstance, id: string): void {
   app.addHook('onRequest', (_request, reply, done) => {
     void reply.header(NODE_HEADER, id)
     done()

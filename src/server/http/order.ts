@@ -2,7 +2,7 @@
  * Orders one client's writes. Writes to the same path apply in arrival order, and a write to a glob is a barrier. All
  * others run concurrently and share an fsync.
  */
-export class TurnOrder {
+export class WriteOrder {
   readonly #storeKeepsOrder: boolean
   /** The number of running writes that only a barrier has to wait for. */
   #open = 0

@@ -13,7 +13,7 @@ const CHECKS = 10
  * Node's timeouts for receiving a request.
  * @param requestTimeoutMs the limit for headers and body together
  */
-export function patienceOf(requestTimeoutMs: number): ServerOptions {
+export function httpTimeouts(requestTimeoutMs: number): ServerOptions {
   return {
     requestTimeout: requestTimeoutMs,
     headersTimeout: Math.min(MAX_HEADERS_MS, requestTimeoutMs),

@@ -11,9 +11,9 @@ import { assertMay, type Principal } from '../access/access.ts'
 import type { Load } from '../access/capacity.ts'
 import { clientOf } from '../access/client.ts'
 import { writerIn } from '../access/policy.ts'
-import { shownBatchRefusal } from '../access/refusal.ts'
+import { redactedBatchError } from '../access/refusal.ts'
 import { bodyText, JSON_TYPE } from './body.ts'
-import { commitAskedBy, shortOf } from './commit.ts'
+import { commitAskedBy, commitShortfall } from './commit.ts'
 
 /** The allowed members of a write, by its `op`. */
 const MEMBERS: Readonly<Record<string, readonly string[]>> = {
@@ -38,9 +38,9 @@ export function batchRoute(app: FastifyInstance, state: State): void {
       (turns) => state.performAll(requests, options, turns),
     )
     const done = await doing.catch((error: unknown) => {
-      throw shownBatchRefusal(request.principal, requests, error)
+      throw redactedBatchError(request.principal, requests, error)
     })
-    const short = await shortOf(reply, done)
+    const short = await commitShortfall(reply, done)
     void reply.header('content-type', JSON_TYPE)
     const results = done.result.map((result, item) => resultOf(state, result, requests[item]!))
     return JSON.stringify(short === undefined ? results : { results, ...short })

@@ -3,7 +3,7 @@ import type { Commitment } from '../../core/commitment.ts'
 import { skerryError } from '../../core/errors.ts'
 import type { CommitOptions, Performed } from '../../state/writes/commitment.ts'
 import { connectionOf } from '../access/connection.ts'
-import { shownCommitment } from '../access/policy.ts'
+import { redactedCommitment } from '../access/policy.ts'
 import { targetQuery } from '../http/address.ts'
 
 const WHOLE = /^\d{1,9}$/
@@ -61,13 +61,13 @@ function single(query: URLSearchParams, name: string): string | undefined {
  * Waits for the requested commit level. If it is missed, sets status 202 and returns the nodes that have and lack the
  * write, redacted by the caller's rights.
  */
-export async function shortOf(
+export async function commitShortfall(
   reply: FastifyReply,
   { commitment }: Performed<unknown>,
 ): Promise<Pick<Commitment, 'committed' | 'missing'> | undefined> {
   const found = await commitment
   if (found === undefined || found.reached) return undefined
   void reply.code(202)
-  const { committed, missing } = shownCommitment(reply.request.principal, found)
+  const { committed, missing } = redactedCommitment(reply.request.principal, found)
   return { committed, missing }
 }

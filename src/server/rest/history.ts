@@ -17,7 +17,7 @@ import { clientOf } from '../access/client.ts'
 import { type Access, OPERATORS, writerIn } from '../access/policy.ts'
 import { targetPath, targetQuery } from '../http/address.ts'
 import { bodyText, JSON_TYPE } from './body.ts'
-import { commitAskedBy, shortOf } from './commit.ts'
+import { commitAskedBy, commitShortfall } from './commit.ts'
 import { sendText } from './compression.ts'
 import { conditionOf, etagOf } from './conditions.ts'
 
@@ -69,7 +69,7 @@ async function restore(
   const client = () => clientOf(request.principal, request.ip)
   const done = await capacity.write(client, { weight: initialConfig.bodyLimit! }, write)
   const { entry } = done.result as { entry: Parameters<State['versionOf']>[0] }
-  const short = await shortOf(reply, done)
+  const short = await commitShortfall(reply, done)
   void reply.header('content-type', JSON_TYPE).header('etag', etagOf(state.versionOf(entry)))
   return JSON.stringify({ index: lastSegment(path), ...short })
 }

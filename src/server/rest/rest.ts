@@ -10,13 +10,13 @@ import type { PatchForm, WriteRequest, WriteResult } from '../../state/writes/wr
 import { assertMay, EVERYONE } from '../access/access.ts'
 import { clientOf } from '../access/client.ts'
 import { onTarget, writerIn } from '../access/policy.ts'
-import { shownRefusal } from '../access/refusal.ts'
+import { redactedError } from '../access/refusal.ts'
 import { targetPath, targetQuery } from '../http/address.ts'
 import { turnEnd } from '../http/turn.ts'
 import { Answers } from './answers.ts'
 import { assertMayTest, batchRoute, loadOf } from './batch.ts'
 import { bodyReader, bodyText, JSON_TYPE } from './body.ts'
-import { commitAskedBy, shortOf } from './commit.ts'
+import { commitAskedBy, commitShortfall } from './commit.ts'
 import { sendPieces, sendText } from './compression.ts'
 import { conditionOf, etagOf } from './conditions.ts'
 import { historyRoutes } from './history.ts'
@@ -175,7 +175,7 @@ function performed(
   )
   if (principal === EVERYONE) return done
   return done.catch((error: unknown) => {
-    throw shownRefusal(principal, asked, error)
+    throw redactedError(principal, asked, error)
   })
 }
 
@@ -213,7 +213,7 @@ function written(
   const index = lastSegment(entry.path)
   void reply.header('content-type', JSON_TYPE).header('etag', etagOf(state.versionOf(entry)))
   if (done.commitment === undefined) return JSON.stringify({ index })
-  return shortOf(reply, done).then((short) => JSON.stringify({ index, ...short }))
+  return commitShortfall(reply, done).then((short) => JSON.stringify({ index, ...short }))
 }
 
 async function remove(
@@ -227,7 +227,7 @@ async function remove(
   const done = await performed(state, request, asked)
   const { deleted } = done.result as { deleted: number }
   if (deleted === 0 && !isGlob(path)) throw skerryError('NOT_FOUND', path)
-  const short = await shortOf(reply, done)
+  const short = await commitShortfall(reply, done)
   if (short === undefined) return reply.code(204).send()
   const body = JSON.stringify({ index: lastSegment(path), ...short })
   return reply.header('content-type', JSON_TYPE).send(body)

@@ -18,7 +18,7 @@ import { type Capacity, SMALL_BYTES } from '../access/capacity.ts'
 import { clientOf } from '../access/client.ts'
 import { endConnection } from '../access/connection.ts'
 import { grantedTo } from '../access/granted.ts'
-import { shownCommitment } from '../access/policy.ts'
+import { redactedCommitment } from '../access/policy.ts'
 import type { LeaderStanding } from '../links/standing.ts'
 import { failureOf, logFailure } from '../http/failure.ts'
 import { Heartbeat } from './heartbeat.ts'
@@ -28,7 +28,7 @@ import type { Applied } from '../../core/rollout.ts'
 import { readApplied } from '../../sync/rollout/receipt.ts'
 import { assertMayReport } from '../access/reporting.ts'
 import { Line } from './line.ts'
-import { TurnOrder } from '../http/order.ts'
+import { WriteOrder } from '../http/order.ts'
 import { textOf } from '../rest/body.ts'
 import { Outbox } from './outbox.ts'
 import { closeReason } from './reason.ts'
@@ -95,10 +95,10 @@ export class LiveSockets {
   }
 
   /** Sends the node's sync state with its leader to all clients, if it has changed. */
-  tellLeader(): void {
+  sendLeaderState(): void {
     if (this.#sockets.size === 0) return
     const leader = JSON.stringify(this.#context.leader())
-    for (const live of this.#sockets) live.tellLeader(leader)
+    for (const live of this.#sockets) live.sendLeaderState(leader)
   }
 }
 
@@ -112,7 +112,7 @@ class LiveSocket {
   readonly #context: LiveContext
   readonly #peer: Peer
   readonly #outbox: Outbox
-  readonly #order: TurnOrder
+  readonly #order: WriteOrder
   readonly #subscriptions = new Map<number, Subscription>()
   /** The remote address, saved because a closed stream no longer has it. */
   readonly #remote: string | undefined
@@ -133,7 +133,7 @@ class LiveSocket {
   constructor(context: LiveContext, peer: Peer) {
     this.#context = context
     this.#peer = peer
-    this.#order = new TurnOrder(context.store.keepsOrder)
+    this.#order = new WriteOrder(context.store.keepsOrder)
     const { socket, stream } = peer
     this.#remote = (stream as Partial<Socket>).remoteAddress
     this.#outbox = new Outbox(socket, stream)
@@ -151,7 +151,7 @@ class LiveSocket {
     })
   }
 
-  tellLeader(leader: string | undefined): void {
+  sendLeaderState(leader: string | undefined): void {
     if (leader === this.#sentLeader) return
     this.#sentLeader = leader
     this.#send(0, `{"leader":${leader ?? null}}`)
@@ -274,7 +274,7 @@ class LiveSocket {
     if (!(failure instanceof CommitError)) return failure
     const { committed, missing, results } = failure
     const found = { reached: false, committed, missing }
-    return new CommitError(shownCommitment(this.#peer.principal, found), results)
+    return new CommitError(redactedCommitment(this.#peer.principal, found), results)
   }
 
   /** The answer as JSON text, or undefined if there is none. */

@@ -22,8 +22,8 @@ import type { WriteRequest, WriteResult } from '../../state/writes/writing.ts'
 import { assertMay, type Principal, type Verb } from '../access/access.ts'
 import type { Capacity } from '../access/capacity.ts'
 import { writerIn } from '../access/policy.ts'
-import { shownBatchRefusal, shownRefusal } from '../access/refusal.ts'
-import type { TurnOrder } from '../http/order.ts'
+import { redactedBatchError, redactedError } from '../access/refusal.ts'
+import type { WriteOrder } from '../http/order.ts'
 import { turnEnd } from '../http/turn.ts'
 import { allowedBatch, loadOf, loadOfAll } from '../rest/batch.ts'
 import { charactersOf, listJson, listPieces } from '../rest/lists.ts'
@@ -156,7 +156,7 @@ function invalid(why: string): never {
 export interface Performer {
   readonly state: State
   readonly principal: Principal
-  readonly order: TurnOrder
+  readonly order: WriteOrder
   readonly capacity: Capacity
   readonly connection: Connection
   /** Reserves memory for a response of this size. */
@@ -217,7 +217,7 @@ async function write(
   const running = order.run(path, start, capacity.isLight(load) && isPlain(request))
   hasWaited = true
   const done = await running.catch((error: unknown) => {
-    throw shownRefusal(principal, asked, error)
+    throw redactedError(principal, asked, error)
   })
   return written(done.commitment === undefined ? done.result : await reached(done))
 }
@@ -289,8 +289,8 @@ async function deliver(
   const results = items.map((item, at) => {
     const result = refusals[at] ?? delivered.shift()!
     return Array.isArray(item)
-      ? shownBatchRefusal(principal, item.map(requestOf), result)
-      : shownRefusal(principal, requestOf(item), result)
+      ? redactedBatchError(principal, item.map(requestOf), result)
+      : redactedError(principal, requestOf(item), result)
   })
   const taken = items.filter((_item, at) => typeof results[at] === 'string')
   return resultsJson(results as DeliveryResult[], await state.receipts(client, taken))
@@ -304,7 +304,7 @@ async function batch(request: LiveRequest, performer: Performer): Promise<string
     const perform = (turns?: Turns) =>
       state.performAll(requests, commitOf(request, performer), turns)
     const done = await writeAll(performer, requests, perform).catch((error: unknown) => {
-      throw shownBatchRefusal(principal, requests, error)
+      throw redactedBatchError(principal, requests, error)
     })
     return { requests, done }
   })

@@ -6,7 +6,7 @@ import { assertPattern, EVERYTHING, isGlob, isReserved, STATUS_PATH } from '../.
 import { assertMay, BEARER_PROTOCOL, type Principal } from '../access/access.ts'
 import { LINK_PATH, LIVE_PATH, targetPath, targetQuery } from '../http/address.ts'
 import { MAX_FRAME_BYTES } from '../../sync/protocol/carrier.ts'
-import { clientOf, Holdings } from '../access/client.ts'
+import { clientOf, ClientCounts } from '../access/client.ts'
 import { LINK_RIGHT } from '../access/policy.ts'
 import { answerRaw, failureOf } from '../http/failure.ts'
 import type { AccessControl } from '../access-control.ts'
@@ -53,7 +53,7 @@ export class Upgrades {
   readonly #targets: SocketTargets
   readonly #accessControl: AccessControl
   readonly #bounds: SocketBounds
-  readonly #perClient: Holdings
+  readonly #perClient: ClientCounts
   readonly #links = webSockets(MAX_FRAME_BYTES)
   readonly #clients = webSockets(MAX_CLIENT_MESSAGE_BYTES)
   readonly #live = webSockets(MAX_LIVE_MESSAGE_BYTES)
@@ -66,7 +66,7 @@ export class Upgrades {
     this.#targets = targets
     this.#accessControl = accessControl
     this.#bounds = bounds
-    this.#perClient = new Holdings(bounds.maxSocketsPerClient)
+    this.#perClient = new ClientCounts(bounds.maxSocketsPerClient)
   }
 
   get size(): number {

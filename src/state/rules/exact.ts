@@ -8,7 +8,7 @@ const MAX_DEPTH = 8
  * @param text the original, valid JSON
  * @param after the filter's result, from `JSON.stringify`
  */
-export function restated(text: string, after: string, depth = 0): string {
+export function withOriginalText(text: string, after: string, depth = 0): string {
   if (text === after || JSON.stringify(JSON.parse(text)) === after) return text
   const kind = jsonKind(after)
   if (depth === MAX_DEPTH || kind !== jsonKind(text)) return after
@@ -17,7 +17,7 @@ export function restated(text: string, after: string, depth = 0): string {
     const members = splitMembers(after)
     for (const [name, value] of members) {
       const old = before.get(name)
-      if (old !== undefined) members.set(name, restated(old, value, depth + 1))
+      if (old !== undefined) members.set(name, withOriginalText(old, value, depth + 1))
     }
     return joinMembers(members)
   }
@@ -25,5 +25,5 @@ export function restated(text: string, after: string, depth = 0): string {
   const before = splitElements(text)
   const elements = splitElements(after)
   if (elements.length !== before.length) return after
-  return `[${elements.map((value, at) => restated(before[at]!, value, depth + 1)).join(',')}]`
+  return `[${elements.map((value, at) => withOriginalText(before[at]!, value, depth + 1)).join(',')}]`
 }

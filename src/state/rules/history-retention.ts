@@ -2,7 +2,7 @@ import { NS_PER_MS } from '../../core/env.ts'
 import { isGlob, matches } from '../../core/path.ts'
 import type { HistoryPolicy } from '../../store/archive/policy.ts'
 import type { Filters } from './filters.ts'
-import { bySpecificity, rulesOf, Winners } from './rule.ts'
+import { bySpecificity, rulesOf, RuleMatcher } from './rule.ts'
 
 /** The number of earlier versions to keep, by path or glob; `**` for everything. */
 export type HistoryCounts = Readonly<Record<string, number>>
@@ -16,8 +16,8 @@ interface Count {
 export class HistoryRetention implements HistoryPolicy {
   readonly #byPath = new Map<string, number>()
   readonly #globs: readonly Count[]
-  readonly #limits: Winners
-  readonly #ttls: Winners
+  readonly #limits: RuleMatcher
+  readonly #ttls: RuleMatcher
   readonly keepsSome: boolean
 
   /** @throws SKERRY_OPTION_INVALID for a bad filter */
@@ -30,8 +30,8 @@ export class HistoryRetention implements HistoryPolicy {
     this.#globs = counts.filter(({ pattern }) => isGlob(pattern))
     this.keepsSome = counts.some(({ versions }) => versions > 0)
     const rules = rulesOf(filters)
-    this.#limits = new Winners('limit', rules)
-    this.#ttls = new Winners('ttlMs', rules)
+    this.#limits = new RuleMatcher('limit', rules)
+    this.#ttls = new RuleMatcher('ttlMs', rules)
   }
 
   versions(path: string): number {

@@ -1,9 +1,9 @@
 import type { Entry } from '../../core/entry.ts'
-import { restated } from './exact.ts'
+import { withOriginalText } from './exact.ts'
 import type { StateEntry } from '../../core/value.ts'
 import { valueOf } from './filters.ts'
 import type { Hooks } from '../hooks.ts'
-import type { Rule, Winners } from './rule.ts'
+import type { Rule, RuleMatcher } from './rule.ts'
 
 /** Maps an entry changed by a read filter to the stored one. */
 const stored = new WeakMap<Entry, Entry>()
@@ -16,13 +16,13 @@ export function storedEntry(entry: Entry): Entry {
 /** Applies the `read` and `readList` filters for a pattern. */
 export class ReadFilter {
   readonly #pattern: string
-  readonly #read: Winners
-  readonly #readList: Winners
+  readonly #read: RuleMatcher
+  readonly #readList: RuleMatcher
   readonly #hooks: Hooks
   /** True with a `readList` filter, which can make an entry's visibility depend on other entries. */
   readonly comparesEntries: boolean
 
-  constructor(pattern: string, reads: { read: Winners; readList: Winners }, hooks: Hooks) {
+  constructor(pattern: string, reads: { read: RuleMatcher; readList: RuleMatcher }, hooks: Hooks) {
     this.#pattern = pattern
     this.#read = reads.read
     this.#readList = reads.readList
@@ -38,7 +38,7 @@ export class ReadFilter {
     const rule = this.#read.of(entry.path)
     const { read } = rule?.filter ?? {}
     if (read === undefined) return entry
-    const shown = this.#hooks.ask('read', entry.path, () => read(entry.path, valueOf(entry)))
+    const shown = this.#hooks.call('read', entry.path, () => read(entry.path, valueOf(entry)))
     return shown === undefined || shown === null ? undefined : this.#shown('read', entry, shown)
   }
 
@@ -68,7 +68,7 @@ export class ReadFilter {
   }
 
   #listed({ filter }: Rule, group: readonly Entry[]): Entry[] {
-    const shown = this.#hooks.ask('readList', this.#pattern, () => {
+    const shown = this.#hooks.call('readList', this.#pattern, () => {
       const listed = filter.readList!(this.#pattern, group.map(valueOf))
       if (!Array.isArray(listed)) throw new TypeError('it must return a list')
       return listed as StateEntry[]
@@ -81,8 +81,8 @@ export class ReadFilter {
   }
 
   #shown(kind: 'read' | 'readList', entry: Entry, { data }: { readonly data: unknown }): Entry {
-    const text = this.#hooks.ask(kind, entry.path, () => textOf(data))
-    const restatement = restated(entry.data!, text)
+    const text = this.#hooks.call(kind, entry.path, () => textOf(data))
+    const restatement = withOriginalText(entry.data!, text)
     if (restatement === entry.data) return entry
     const changed = { ...entry, data: restatement }
     stored.set(changed, storedEntry(entry))

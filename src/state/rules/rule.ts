@@ -36,7 +36,7 @@ export function rulesOf(filters: Filters): Rule[] {
 }
 
 /** Finds the most specific rule of one kind for a path. */
-export class Winners {
+export class RuleMatcher {
   readonly #byPath = new Map<string, Rule>()
   readonly #globs: Rule[] = []
   /** All rules of the kind, most specific first. */

@@ -2,13 +2,13 @@ import { skerryError } from '../../core/errors.ts'
 import { covers, intersect } from '../../core/path.ts'
 import type { Steps } from '../../core/turns.ts'
 import { type Change, principalName, type Writer } from '../../store/entry-store.ts'
-import { restated } from './exact.ts'
+import { withOriginalText } from './exact.ts'
 import { type Filter, type Filters, valueOf } from './filters.ts'
 import { type HookFailure, Hooks } from '../hooks.ts'
 import { assertLedHere } from './read-only.ts'
 import { ReadFilter, textOf } from './read-filter.ts'
 import type { Limit } from '../retention/limit.ts'
-import { type Kind, type Rule, rulesOf, Winners } from './rule.ts'
+import { type Kind, type Rule, RuleMatcher, rulesOf } from './rule.ts'
 import type { RetentionRule } from '../retention/retention.ts'
 import { Schema } from './schema.ts'
 
@@ -59,7 +59,7 @@ export class Rules {
   readonly #static: boolean
   readonly #readOnly: readonly string[]
   readonly #hooks: Hooks
-  readonly #winners = new Map<Kind, Winners>()
+  readonly #matchers = new Map<Kind, RuleMatcher>()
   readonly #schemas = new Map<Rule, Schema>()
 
   /** @throws SKERRY_OPTION_INVALID, SKERRY_OPTION_UNKNOWN, SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED */
@@ -112,12 +112,12 @@ export class Rules {
     const write = this.#of('write').of(path)?.filter.write
     let text = data
     if (write !== undefined) {
-      const after = this.#hooks.ask('write', path, () => {
+      const after = this.#hooks.call('write', path, () => {
         const answer = write(path, JSON.parse(data), { principal: principalName(by) })
         if (answer instanceof Promise) return answer as unknown as string
         return answer === undefined ? undefined : textOf(answer)
       })
-      if (after !== undefined) text = restated(data, after)
+      if (after !== undefined) text = withOriginalText(data, after)
     }
     const schema = this.#schemaOf(path)
     if (schema === undefined) return text
@@ -142,7 +142,7 @@ export class Rules {
   /** @throws SKERRY_FILTER_REFUSED */
   delete(path: string, by: Writer | undefined): void {
     const rule = this.#of('delete').of(path)
-    this.#hooks.ask('delete', path, () =>
+    this.#hooks.call('delete', path, () =>
       rule?.filter.delete?.(path, { principal: principalName(by) }),
     )
   }
@@ -151,7 +151,7 @@ export class Rules {
   reader(pattern: string): ReadFilter | undefined {
     const [read, readList] = [this.#of('read'), this.#of('readList')]
     if (read.all.length + readList.all.length === 0) return undefined
-    const touches = (rules: Winners, kind: 'read' | 'readList'): boolean =>
+    const touches = (rules: RuleMatcher, kind: 'read' | 'readList'): boolean =>
       rules.all.some(
         (rule) => rule.filter[kind] !== undefined && intersect(rule.pattern, pattern) !== undefined,
       )
@@ -166,7 +166,7 @@ export class Rules {
   async beforeRead(pattern: string): Promise<void> {
     for (const { pattern: other, filter } of this.#of('beforeRead').all) {
       if (intersect(other, pattern) === undefined) continue
-      await this.#hooks.wait('beforeRead', pattern, () => filter.beforeRead!(pattern))
+      await this.#hooks.callAsync('beforeRead', pattern, () => filter.beforeRead!(pattern))
       // One hook applies to a path, but a glob may overlap several.
       if (covers(other, pattern)) return
     }
@@ -179,18 +179,18 @@ export class Rules {
 
   afterWrite(path: string): void {
     const afterWrite = this.#of('afterWrite').of(path)?.filter.afterWrite
-    if (afterWrite !== undefined) this.#hooks.tell('afterWrite', path, () => afterWrite(path))
+    if (afterWrite !== undefined) this.#hooks.notify('afterWrite', path, () => afterWrite(path))
   }
 
   /** The retention rules of all filters. */
   terms(): RetentionRule[] {
     return (['limit', 'ttlMs'] as const).flatMap((part) => {
-      const winners = this.#of(part)
-      return winners.all.map((rule) => ({
+      const matcher = this.#of(part)
+      return matcher.all.map((rule) => ({
         part,
         pattern: rule.pattern,
         retention: { [part]: rule.filter[part] },
-        holds: (path) => winners.of(path) === rule,
+        holds: (path) => matcher.of(path) === rule,
       }))
     })
   }
@@ -198,7 +198,7 @@ export class Rules {
   /** Calls the hook of the most specific filter that covers the pattern. */
   presence(hook: 'onSubscribe' | 'onUnsubscribe', pattern: string): void {
     const rule = this.#of(hook).all.find((one) => covers(one.pattern, pattern))
-    if (rule !== undefined) this.#hooks.tell(hook, pattern, () => rule.filter[hook]!(pattern))
+    if (rule !== undefined) this.#hooks.notify(hook, pattern, () => rule.filter[hook]!(pattern))
   }
 
   /** True if any filter has `onChange`. */
@@ -210,17 +210,17 @@ export class Rules {
     const { path } = entry
     const onChange = this.#of('onChange').of(path)?.filter.onChange
     if (onChange === undefined) return
-    this.#hooks.tell('onChange', path, () =>
+    this.#hooks.notify('onChange', path, () =>
       onChange({ path, before: before && valueOf(before), after: after && valueOf(after) }),
     )
   }
 
-  #of(kind: Kind): Winners {
-    let winners = this.#winners.get(kind)
-    if (winners === undefined) {
-      this.#winners.set(kind, (winners = new Winners(kind, this.#rules)))
+  #of(kind: Kind): RuleMatcher {
+    let matcher = this.#matchers.get(kind)
+    if (matcher === undefined) {
+      this.#matchers.set(kind, (matcher = new RuleMatcher(kind, this.#rules)))
     }
-    return winners
+    return matcher
   }
 }
 

@@ -89,13 +89,13 @@ function* withoutNulls(patch: Patch): Steps<string | undefined> {
   const kind = jsonKind(patch.text)
   if (kind === 'null') return undefined
   if (kind !== 'object') return patch.text
-  const members = new Joined()
+  const members = new ListBuilder()
   yield* addMembers(members, membersOf(patch), true)
   return `{${members.text}}`
 }
 
 function* addMembers(
-  members: Joined,
+  members: ListBuilder,
   added: Iterable<[string, Patch]>,
   dropsNulls: boolean,
   merged?: ReadonlySet<string>,
@@ -125,7 +125,7 @@ function* mergeMembers(
 ): Steps<Merged<string>> {
   const changes = membersOf(patch)
   const merged = new Set<string>()
-  const members = new Joined(data)
+  const members = new ListBuilder(data)
   let at = skipSpace(data, start + 1)
   while (data[at] !== '}') {
     const nameEnd = stringEnd(data, at)
@@ -157,7 +157,7 @@ function* mergeElements(
   pointer: string,
 ): Steps<Merged<string>> {
   const changes = membersOf(patch)
-  const elements = new Joined(data)
+  const elements = new ListBuilder(data)
   let merged = 0
   let index = 0
   let at = skipSpace(data, start + 1)
@@ -188,7 +188,7 @@ function* mergeElements(
 const INDEX = /^(0|[1-9]\d{0,8})$/
 
 /** Builds a comma-separated list from slices of the data and new text. */
-class Joined {
+class ListBuilder {
   readonly #data: string
   #text = ''
   #from = 0

@@ -30,7 +30,7 @@ import {
 export type PatchForm = 'merge' | 'merge-patch' | 'json-patch' | 'add'
 
 /** The principal of a write, on a node with authentication. */
-interface Signed {
+interface Authored {
   readonly by?: Writer | undefined
 }
 
@@ -38,7 +38,7 @@ interface Signed {
 const MAX_LISTED_DELETES = 100_000
 
 /** One write, as a batch has them. Data and patches are JSON text. */
-export type WriteRequest = Signed &
+export type WriteRequest = Authored &
   (
     | ({ readonly op: 'set'; readonly path: string; readonly data: string } & Condition)
     | { readonly op: 'push'; readonly path: string; readonly data: string }
