@@ -228,7 +228,7 @@ class JsonScan {
     this.#at = at + 1
   }
 
-  /** The last character of the escape that begins there. */
+  /** Returns the offset of an escape's last character, given that of its backslash. */
   #escapeEnd(at: number): number {
     const text = this.#text
     const char = text.charCodeAt(at + 1)

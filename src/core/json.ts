@@ -38,7 +38,7 @@ export function splitMembers(text: string): Map<string, string> {
   return membersIn(text)
 }
 
-/** The members of what is known to be a valid JSON object. */
+/** Splits a valid JSON object into its members, without checking it. */
 export function membersIn(text: string): Map<string, string> {
   const members = new Map<string, string>()
   let at = skipSpace(text, skipSpace(text, 0) + 1)
@@ -82,7 +82,7 @@ export function splitElements(text: string): string[] {
   return elementsIn(text)
 }
 
-/** The elements of what is known to be a valid JSON array. */
+/** Splits a valid JSON array into its elements, without checking it. */
 export function elementsIn(text: string): string[] {
   const elements: string[] = []
   let at = skipSpace(text, skipSpace(text, 0) + 1)
@@ -142,7 +142,7 @@ export function valueStart(text: string, nameEnd: number): number {
   return skipSpace(text, skipSpace(text, nameEnd) + 1)
 }
 
-/** From the end of one member or element to the start of the next, or to the closing bracket. */
+/** Skips from the end of a member or element to the next one, or to the closing bracket. */
 export function nextPart(text: string, end: number): number {
   const at = skipSpace(text, end)
   return text[at] === ',' ? skipSpace(text, at + 1) : at

@@ -170,7 +170,7 @@ export function matches(pattern: string, path: string): boolean {
   return s === path.length
 }
 
-/** The pattern that covers exactly what both cover, or undefined if nothing can be in both. */
+/** The intersection of two patterns; undefined if no path matches both. */
 export function intersect(a: string, b: string): string | undefined {
   if (a === EVERYTHING) return b
   if (b === EVERYTHING) return a
@@ -203,8 +203,8 @@ export function covers(outer: string, inner: string): boolean {
 }
 
 /**
- * The key paths that two nodes share: the pairwise intersections of what each configures, without
- * those that another one covers, in order. Both nodes work out the same list.
+ * Computes the keys that two nodes share: the sorted pairwise intersections of their keys, without redundant ones.
+ * Both nodes get the same list.
  */
 export function sharedKeys(mine: readonly string[], theirs: readonly string[]): string[] {
   const both = new Set<string>()

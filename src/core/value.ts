@@ -18,7 +18,7 @@ export interface StateEntry<T = unknown> {
 /** The value of a path (an entry, or null if missing) or of a glob (a list). */
 export type Value = StateEntry | null | readonly StateEntry[]
 
-/** Reads an entry from valid JSON; null if it says that nothing is stored. */
+/** Parses an entry from valid JSON; null for the placeholder of a missing entry. */
 export function readEntry(text: string): StateEntry | null {
   const members = membersIn(text)
   const path = members.get('path')

@@ -144,7 +144,7 @@ export class AccessControl {
     return this.authenticator.principalOf(request)
   }
 
-  /** Faults of files that changed and can't be read: their former content stays valid. */
+  /** The errors from reloading tokens, keys, secrets and certificates. The previous contents stay in force. */
   get faults(): string[] {
     const parts = [this.#authentication, this.certificates, this.secrets]
     return parts.flatMap((part) => part?.fault ?? [])
@@ -176,7 +176,7 @@ export class AccessControl {
     if (this.#authentication === undefined) {
       return this.secrets !== undefined || this.#unsignedAddresses.has(socket.remoteAddress)
     }
-    // A request with a token has the rights of that token, whatever else its frames would prove.
+    // A token limits the link's rights even if the peer also has the cluster secret.
     return this.secrets !== undefined && !/^bearer /i.test(headers.authorization ?? '')
   }
 

@@ -61,7 +61,7 @@ export interface BuiltInFeature extends Feature {
   readonly site?: {
     /** Returns the target under which a request is routed. */
     targetOf(request: IncomingMessage): string
-    /** Names the files in reports to other nodes; `watch` tells of a change. */
+    /** Returns the version of the files for the fleet report; `watch` signals a change. */
     version(): string
     watch(listener: () => void): void
   }

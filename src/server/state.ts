@@ -53,7 +53,7 @@ export function stateOn(
   )
 }
 
-/** An `order` that was carried over from ooo would remove new entries, where ooo removes old ones. */
+/** Warns of a limit with `order: 'asc'`: Skerry then removes the newest entries, while ooo removes the oldest. */
 function warnOfOrder({ filters, logger }: ResolvedOptions): void {
   for (const [pattern, filter] of Object.entries(filters)) {
     const { order, keep } = filter?.limit ?? {}

@@ -23,7 +23,7 @@ import type { Subscriber, Subscription } from './live/subscription.ts'
 import type { Condition } from './writes/version.ts'
 import type { PatchForm, WriteRequest } from './writes/writing.ts'
 
-/** An entry as reads and writes give it. */
+/** An entry with its version id, as reads and writes return it. */
 export interface VersionedEntry<T = unknown> extends StateEntry<T> {
   /** The version id for `ifMatch` and `ifNoneMatch`; it is the same on every node. */
   readonly version: string
@@ -290,7 +290,7 @@ export class ValueState {
   /**
    * Watches a glob or a path: its value now, and whenever it changes; by a listener, as an async iterator, or both.
    * Values are never changed in place, and what did not change between two of them is the same object. A slow
-   * iterator gets the newest value and costs no memory; a listener runs within the turn that tells of the change, so
+   * iterator gets the newest value and costs no memory; a listener runs synchronously after the commit, so
    * it should be short. Leaving the loop or `close()` ends the watch; so does the end of the node.
    * @param listener called with each value; what it throws is logged, and harms nothing else
    * @param failed called with SKERRY_WATCH_FAILED if it can't be shown any more, as when a `read` filter throws

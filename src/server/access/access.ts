@@ -4,7 +4,7 @@ import { skerryError } from '../../core/errors.ts'
 
 /**
  * A right. `read`, `write` and `delete` go with a path or glob. `monitor` shows the state of the node: its
- * status and metrics. `admin` is all that concerns the node and not its data, `monitor` included.
+ * status and metrics. `admin` covers operating the node and includes `monitor`.
  */
 export type Verb = 'read' | 'write' | 'delete' | 'monitor' | 'admin'
 
@@ -108,7 +108,7 @@ export function authenticate(app: FastifyInstance, authenticator: Authenticator)
   })
 }
 
-/** The requests that are being answered. */
+/** Maps Node's request to Fastify's, which has the principal. */
 const asking = new WeakMap<IncomingMessage, FastifyRequest>()
 
 /** The principal of a raw request; undefined before authentication. */

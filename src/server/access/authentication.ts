@@ -194,13 +194,13 @@ function invalid(name: string, file: string): (error: unknown) => never {
   }
 }
 
-/** Three parts, as signed JSON Web Tokens have. */
+/** True for three dot-separated parts, the form of a signed JWT. */
 function isJwt(token: string): boolean {
   return /^[^.]+\.[^.]+\.[^.]+$/.test(token)
 }
 
 /**
- * The token that a request brings, if any: in the header `Authorization`, or behind the sub-protocol `bearer`.
+ * Reads the token from the `Authorization` header, or from the sub-protocol after `bearer`.
  * @throws SKERRY_UNAUTHENTICATED for any other kind of credentials
  */
 function tokenOf(headers: IncomingHttpHeaders): string | undefined {

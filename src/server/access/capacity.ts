@@ -50,7 +50,7 @@ const STUCK_MS = 60_000
 
 type Found = Entry | undefined | Promise<Entry | undefined>
 
-/** Resolves once there is room for an answer of so many characters. */
+/** Reserves memory for a response of this size. */
 type Room = (characters: number) => Promise<void>
 
 /** Shares memory and turns of the event loop among the callers of a node. */
@@ -116,7 +116,7 @@ export class Capacity {
         client,
         nextTurn().then(() => this.#pauses.delete(client)),
       )
-      // The entries of all waiting requests together may not fit into the heap.
+      // Hold the entry weakly: those of all waiting requests together may not fit into the heap.
       const kept = new WeakRef(entry)
       return room(sizeOf(entry))
         .then(() => this.#ownTurn())

@@ -76,7 +76,7 @@ export class Jwt {
   }
 
   /**
-   * Reads the keys, if a file holds them, and forgets which tokens were good before.
+   * Reloads the keys from their file, if there is one, and clears the cache of verified tokens.
    * @throws Error if the file can't be read or holds no keys
    */
   async load(): Promise<void> {
@@ -132,7 +132,7 @@ export class Jwt {
   }
 }
 
-/** The end of the name of the claim that lists nodes. */
+/** The suffix of the claim that lists node ids. */
 const NODES = '_nodes'
 
 const validNodes = new Ajv().compile<readonly string[]>(nodesSchema)

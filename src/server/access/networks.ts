@@ -7,7 +7,7 @@ const REFUSED = "the address is outside 'allowedPeerNetworks'"
 /** Decides which addresses may be called. */
 export type Reach = NonNullable<ReturnType<typeof reachOf>>
 
-/** Confines calls to networks. @param networks as CIDR blocks; none: everything may be called */
+/** Restricts outgoing calls to CIDR blocks; an empty list allows all. */
 export function reachOf(networks: readonly string[]) {
   if (networks.length === 0) return undefined
   const allowed = addressList(networks)
@@ -19,11 +19,11 @@ export function reachOf(networks: readonly string[]) {
 
 function assertAllowed(allowed: AddressList, hostname: string): void {
   const host = hostname.replace(/^\[(.*)\]$/, '$1')
-  // A name is judged by what it resolves to, when the connection is made.
+  // Host names are checked later, by their resolved address.
   if (isIP(host) !== 0 && !allowed.has(host)) throw new Error(REFUSED)
 }
 
-/** Resolves names to addresses that may be called only, so that no name leads elsewhere later. */
+/** Makes a DNS lookup that returns only allowed addresses, so that a changed record can't bypass the check. */
 function confinedLookup(allowed: AddressList): LookupFunction {
   return (hostname, options, callback) => {
     resolve(hostname, { ...options, all: true }, (error, addresses) => {

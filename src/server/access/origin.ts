@@ -26,7 +26,7 @@ export class OriginPolicy {
   }
 
   /**
-   * Refuses writes of foreign pages, and lets permitted ones read the answers.
+   * Refuses writes from foreign origins, and adds the CORS headers for allowed ones.
    * @returns true if the request is a preflight and answered
    * @throws SKERRY_ORIGIN_REFUSED
    */
@@ -35,7 +35,7 @@ export class OriginPolicy {
     if (origin === undefined) return false
     const { method } = request
     const permitted = this.permits(origin, host)
-    // The page can't read what comes back: the browser hides it, as no header allows it.
+    // Reads are harmless: without CORS headers, the browser hides the response from the page.
     if (!permitted && (method === 'GET' || method === 'HEAD')) return false
     if (!permitted) throw skerryError('ORIGIN_REFUSED', origin)
     if (!this.#lists(origin)) return false

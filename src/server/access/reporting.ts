@@ -1,7 +1,7 @@
 import { skerryError } from '../../core/errors.ts'
 import { assertMay, EVERYONE, type Principal } from './access.ts'
 
-/** Programs report on the settings that they may read. Visitors of public data have no say. */
+/** Checks the right to report on a setting: `read` on its path, and a token if the node has any. */
 export function assertMayReport(principal: Principal, path: string): void {
   assertMay(principal, 'read', path)
   if (!principal.authenticated && principal !== EVERYONE) {

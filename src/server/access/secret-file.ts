@@ -20,7 +20,7 @@ export function readSecretFile(file: string, logger: Logger = silent): string {
   return text
 }
 
-/** Text in UTF-8, or as Windows saves it: in UTF-16, or else in Windows-1252. */
+/** Decodes UTF-8, or the encodings of Windows editors: UTF-16 and Windows-1252. */
 export function decodedText(bytes: Buffer): string {
   const encoding = encodingOf(bytes)
   if (encoding === 'utf-8' && !isUtf8(bytes)) return fromLatin1(bytes.toString('latin1'))
@@ -41,7 +41,7 @@ const WRITABLE_BY_OTHERS = 0o022
 
 /** Warns if other users can write the file, and so grant themselves every right. */
 export function warnIfWritable(file: string, logger: Logger): void {
-  // Windows has no such modes, and Node makes some up.
+  // Windows has no POSIX modes; Node reports invented ones.
   if (process.platform === 'win32') return
   // The file may be missing while it is replaced; it is then read again.
   const { mode = 0 } = statSync(file, { throwIfNoEntry: false }) ?? {}

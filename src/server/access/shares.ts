@@ -10,7 +10,7 @@ interface Waiting {
 
 export interface SharesOptions {
   readonly total: number
-  /** The most that one caller may hold at once: half of the total or less, so that the others have the rest. */
+  /** The quota of one caller. */
   readonly each: number
 }
 
@@ -77,7 +77,7 @@ export class Shares {
     }
   }
 
-  /** The first caller who waits for something within their share. */
+  /** Finds the first caller whose next request fits its quota. */
   #next(each: number): [string, Caller] | undefined {
     for (const found of this.#callers) {
       const [, { held, waiting }] = found

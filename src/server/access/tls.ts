@@ -123,12 +123,12 @@ export class Certificates {
 /** Node's default CAs, including NODE_EXTRA_CA_CERTS. Setting `ca` would replace them. */
 function trustedByNode(): string[] {
   const extra = process.env['NODE_EXTRA_CA_CERTS']
-  // Node has warned of a file that it can't read.
+  // Skip a missing file: Node has already warned about it.
   const isThere = extra !== undefined && existsSync(extra)
   return [...rootCertificates, ...(isThere ? [readFileSync(extra, 'utf8')] : [])]
 }
 
-/** Reads a file in PEM, which OpenSSL finds only without a byte order mark. */
+/** Reads a PEM file and drops its byte order mark, which OpenSSL rejects. */
 async function pemOf(file: string): Promise<string> {
   const bytes = await readFile(file)
   return new TextDecoder(encodingOf(bytes)).decode(bytes)

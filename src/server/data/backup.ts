@@ -26,7 +26,7 @@ import { machineEnv } from '../machine/env.ts'
 
 /** The contents of `backup.json`. */
 export interface BackupManifest {
-  /** Version of the layout of a backup. One of version 1 has nothing but the store. */
+  /** The layout of the backup. Format 1 contains only the store. */
   readonly format: 1 | 2
   /** The node that it was taken from, and the epoch of its store. */
   readonly node: string
@@ -35,7 +35,7 @@ export interface BackupManifest {
   readonly records: number
   /** The number of records by part: `hints`, `events`, `cluster`, `store`. */
   readonly parts?: Readonly<Record<string, number>>
-  /** Records that were damaged on the disk and are not in it, by path or key; left out if there are none. */
+  /** The paths or keys of damaged records that the backup lacks; absent if there are none. */
   readonly damaged?: readonly string[]
   /** SHA-256 of the file with the records, in hex. */
   readonly sha256: string
@@ -62,19 +62,19 @@ const IGNORED_NAMES = new Set([BUILDING, LOCK, 'lost+found'])
 const MANIFEST_FILE = 'backup.json'
 const RECORDS_FILE = 'records.msgpack.gz'
 
-/** Takes less than half of the time that the default level does, for a tenth more bytes. */
+/** Level 3 takes less than half the time of gzip's default, for a tenth more bytes. */
 const COMPRESSION = { level: 3, chunkSize: 256 * 1024 }
 
 /** The chunk size for compression. Each chunk wakes a worker thread, which costs as much as compressing a small one. */
 const WRITTEN_BYTES = 512 * 1024
 
-/** Called as the work goes on, with the records done so far. */
+/** Reports the number of records done so far. */
 export type BackupProgress = (records: number) => void
 
 /**
  * Writes a backup into `dir`, which must be empty or not there. Its manifest comes last: a directory
  * without one holds no backup.
- * @param bytes what a node or {@link restingBackup} hands over
+ * @param bytes the stream of a running node, or of {@link restingBackup}
  * @throws SKERRY_BACKUP_INVALID if the bytes are cut short, SKERRY_BACKUP_FAILED if the disk fails
  * @example
  * await writeBackup('./monday', restingBackup('./skerry-data'))
@@ -137,7 +137,7 @@ export async function* restingBackup(
 }
 
 /**
- * The parts of the data of a node with their directories, in the order of a backup: the store comes last.
+ * Lists the parts of a data directory in backup order, with the store last.
  * @throws SKERRY_DATA_DIR_UNREADABLE if there are none
  */
 export async function partsOf(data: string): Promise<[name: string, dir: string][]> {
@@ -250,7 +250,7 @@ async function* inPiecesOf(
   if (length > 0) yield Buffer.concat(pieces, length)
 }
 
-/** Resolves once the sink takes more, or is closed; rejects if it fails. It leaves no listener behind. */
+/** Waits until the sink drains or closes, and rejects on its error. Removes its listeners afterwards. */
 function drained(sink: NodeJS.WritableStream): Promise<void> {
   return new Promise((resolve, reject) => {
     const end = (error?: Error): void => {

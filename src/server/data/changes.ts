@@ -59,7 +59,7 @@ export function changesRoutes(store: Store, state: State) {
   }
 }
 
-/** The versions of the path that are asked for, as JSON. */
+/** Serialises the versions of a path that match the query. */
 async function written(
   state: State,
   path: string,

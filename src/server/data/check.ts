@@ -16,7 +16,7 @@ export interface PartFaults {
 }
 
 /**
- * Reads the data directory of a node that is not running, and tells what is damaged there. It changes nothing.
+ * Checks the data directory of a stopped node for damage, without changing it.
  * @returns the parts with damage; none if all is whole
  * @throws SKERRY_DATA_DIR_IN_USE if the node is running
  * @throws SKERRY_DATA_DIR_DAMAGED if so much is missing that no node can start there

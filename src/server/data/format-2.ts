@@ -7,13 +7,13 @@ import { itemOf } from '../../store/items.ts'
 import { FORMAT_KEY, prefixRange } from '../../store/layout.ts'
 import type { StoreEngine } from '../../store/store-engine.ts'
 
-// Release 0.1.0 keeps a store in LevelDB, with indexes that it makes by hand. Its formats: 2, and 3 while tombstones of a
-// large delete are missing.
+// Release 0.1.0 stores entries and their indexes as LevelDB records. It uses format 2, or format 3 while the tombstones
+// of a range delete are still unwritten.
 
 const FORMAT = 2
 const RANGE_DELETE_FORMAT = 3
 
-/** The records of a store as release 0.1.0 has them. */
+/** Converts the records of a store to the layout of release 0.1.0. */
 export function inFormat2(engine: StoreEngine, hash: Hash): Pick<Engine, 'scan'> {
   return { scan: ({ damaged }) => allRecords(engine, hash, damaged) }
 }

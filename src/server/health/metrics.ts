@@ -279,7 +279,7 @@ export class Metrics {
   }
 }
 
-/** An address needs no link of its own while its node has dialed in, or while another server runs the links. */
+/** Counts unreachable addresses. An address is skipped if its node has dialed in, or if another server runs the links. */
 function unreachedIn({ leads, sync }: NodeStatus): number {
   const linked = new Set(sync.links.filter(({ open }) => open).map(({ peer }) => peer))
   return leads ? sync.waiting.filter(({ peer }) => !linked.has(peer)).length : 0

@@ -55,7 +55,7 @@ export class RequestFigures {
     raw[FIGURES] ??= this.#figuresOf(routeOptions.url ?? NO_ROUTE)
   }
 
-  /** Counts an answer that has gone out. */
+  /** Counts a sent response. */
   answered(request: IncomingMessage, { statusCode }: ServerResponse, elapsedMs: number): void {
     const figures = request[FIGURES] ?? this.#figuresOf(NO_ROUTE)
     figures.answered(request.method!, statusCode, elapsedMs)

@@ -18,7 +18,7 @@ export class DiskSpace {
   #stopped = false
 
   /**
-   * @param dir where the data are; undefined: on no disk of this machine
+   * @param dir the data directory; undefined in memory and on Redis
    * @param changed called once writes are refused, and once they are taken again
    */
   constructor(env: Env, store: Store, dir: string | undefined, changed: () => void) {
@@ -32,12 +32,12 @@ export class DiskSpace {
     })
   }
 
-  /** Undefined if the room has no known limit. */
+  /** Used and free bytes; undefined without a known limit. */
   get space(): Space | undefined {
     return this.#store.disk?.space ?? this.#onDisk
   }
 
-  /** Undefined where the data are on no disk. */
+  /** The disk's part of the fleet report; undefined for a store in memory. */
   get report(): DiskReport | undefined {
     const { trouble, damage, medium } = this.#store.disk ?? {}
     if (this.#dir === undefined && trouble === undefined) return undefined

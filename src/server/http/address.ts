@@ -16,8 +16,7 @@ const PROTOCOLS: Record<string, string> = {
 }
 
 /**
- * The address to dial for a node that people name as `http(s)://…`, `ws(s)://…` or `host:port`;
- * undefined if the text is none of these.
+ * Converts `http(s)://…`, `ws(s)://…` or `host:port` to the URL of that node's link; undefined for other text.
  */
 export function linkUrl(address: string): string | undefined {
   const text = address.includes('://') ? address : `ws://${address}`
@@ -31,7 +30,7 @@ export function linkUrl(address: string): string | undefined {
   return `${protocol}//${url.host}${url.pathname.replace(/\/$/, '')}/${LINK_PATH}`
 }
 
-/** The address at which a node that listens on `host` and `port` is reached from its own machine. */
+/** The URL of a node, as seen from its own machine. */
 export function serverUrl(host: string, port: number, secure: boolean): string {
   const scheme = secure ? 'https' : 'http'
   if (host === '0.0.0.0') return `${scheme}://127.0.0.1:${port}`
@@ -51,8 +50,7 @@ export function outsideUrl(
 }
 
 /**
- * The path or glob that a request's target names, decoded, without the slash it begins with and without the
- * query.
+ * Decodes the path or glob of a request target, without the leading slash and the query.
  * @throws SKERRY_REQUEST_INVALID if it is not properly percent-encoded
  */
 export function targetPath(target: string): string {
@@ -76,7 +74,7 @@ export function isWildcard(host: string): boolean {
   return host === '0.0.0.0' || host === '::'
 }
 
-/** An address with its port, as nodes name each other. */
+/** Formats `host:port`, the form in which nodes name each other. */
 export function hostAndPort(host: string, port: number): string {
   return isIPv6(host) ? `[${host}]:${port}` : `${host}:${port}`
 }

@@ -28,7 +28,7 @@ async function* endedBy(pieces: AsyncIterable<string | Uint8Array>, end: string)
   yield end
 }
 
-/** Adds the node id to responses after authentication: the id could reveal the machine's purpose to strangers. */
+/** Adds the node id to responses. Call it after `authenticate`, so that a 401 does not reveal the id. */
 export function addNodeHeader(app: FastifyInstance, id: string): void {
   app.addHook('onRequest', (_request, reply, done) => {
     void reply.header(NODE_HEADER, id)

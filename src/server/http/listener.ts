@@ -20,7 +20,7 @@ export function listenerFactory({ http, tls, failed, around }: ListenerOptions) 
     const server = tls
       ? createSecureServer({ ...tls, ...http }, listener)
       : createServer(http, listener)
-    // An earlier error is the reason why the node can't listen.
+    // Errors before `listening` reject `listen()` instead.
     server.once('listening', () => server.on('error', failed))
     server.keepAliveTimeout = keepAliveTimeout!
     // Node counts a connection as idle while its response is still being flushed, and would cut it off. The node's

@@ -1,6 +1,6 @@
 import type { ServerOptions } from 'node:http'
 
-/** The longest that the head of a request may take to arrive. */
+/** The timeout for receiving the headers of a request. */
 const MAX_HEADERS_MS = 60_000
 
 /** The longest interval between Node's checks for timed-out requests. */

@@ -80,7 +80,7 @@ async function linesOf(state: State, paths: readonly string[], matcher: Matcher)
   return lines
 }
 
-/** An entry as a line of a list: empty if it was deleted since, and an error code if it can't be read. */
+/** Reads an entry as a row: empty if it was deleted meanwhile, or with an error code if it is unreadable. */
 async function lineOf(state: State, path: string, matcher: Matcher): Promise<Line> {
   try {
     const entry = await state.get(path)

@@ -44,7 +44,7 @@ interface Part {
   readonly version: string
 }
 
-/** The dashboard as it was built: a page, its script, its style. Kept in memory, a few ten kilobytes. */
+/** The built page, script and style of the dashboard. They are small, and so are kept in memory. */
 export class Dashboard {
   readonly #page: string
   readonly #parts: ReadonlyMap<string, Part>
@@ -69,7 +69,7 @@ export class Dashboard {
 
   /**
    * Answers with the page. Its links are relative, so that it works below the path of a proxy.
-   * @param root the way from the page's address to the root of the node
+   * @param root the relative URL from the page to the node's root
    */
   sendPage(reply: FastifyReply, root = ''): FastifyReply {
     const page = this.#page.replace(/ (?:href|src)="/g, `$&${root}`)

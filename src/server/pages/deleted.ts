@@ -11,7 +11,7 @@ const BURST_GAP_MS = 2000
 /** The most deletes in the short list of `api=deletes`. */
 const MAX_DELETES = 100
 
-/** Entries of one group that were deleted in one moment. */
+/** Deletes within one group that follow each other closely. */
 interface Burst {
   readonly group: string
   fromMs: number

@@ -19,7 +19,7 @@ import type { PagesSource } from './source.ts'
 const MAX_CHANGES = 100_000
 const CHANGES_AT_ONCE = 256
 
-/** The most peers of one path that come with their version. */
+/** The most lagging peers whose version of the path is shown. */
 const MAX_COMPARED_PEERS = 20
 
 /** Lists a page of the changes that the peer `node` has not acknowledged, oldest first. */
@@ -57,7 +57,7 @@ export async function differencesPage(
   return { differences, total, more: after < seq, keys: positions.map(({ key }) => key) }
 }
 
-/** Says of each peer whether it has the newest version of `path`. */
+/** Lists for each peer whether it has the newest version of `path`. */
 export async function copiesPage(
   source: PagesSource,
   query: URLSearchParams,

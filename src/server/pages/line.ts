@@ -11,14 +11,14 @@ export function msOf(stamp: bigint): number {
   return Number(stamp / NS_PER_MS)
 }
 
-/** The beginning of a value for a list. A value that is cut comes with the place where the search found it. */
+/** Truncates a value for a list, and then adds an excerpt around the search hit. */
 export function previewOf({ path, data }: Entry, matcher: Matcher) {
   const characters = data!.length
   const excerpt = characters > MAX_TEXT_CHARACTERS ? matcher.excerpt(path, data!) : undefined
   return { characters, text: data!.slice(0, MAX_TEXT_CHARACTERS), excerpt }
 }
 
-/** One of two versions that are compared. Its `text` is null for a delete, and left out for a long value. */
+/** Describes one side of a comparison. `text` is null for a delete, and absent for a long value. */
 export function sideOf(state: State, entry: Entry) {
   const { data, by, via } = entry
   const text = (data?.length ?? 0) <= MAX_VALUE_CHARACTERS ? data : undefined

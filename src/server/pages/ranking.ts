@@ -17,7 +17,7 @@ type Key = number | bigint | string | undefined
 
 type Row = readonly [key: Key, path: string]
 
-/** Finds one page of the entries that it is given, in the order of a column. */
+/** Selects one page from a stream of entries, sorted by a column. */
 export class Ranking {
   total = 0
   readonly needsValues: boolean

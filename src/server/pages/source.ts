@@ -12,6 +12,6 @@ export interface PagesSource {
   readonly env: Env
   readonly journal: Journal
   status(): NodeStatus
-  /** The place in this node's feed that each peer has reached, by shared key. */
+  /** The position of each peer in this node's feed, by shared key. */
   positions(): readonly ReplicationPosition[]
 }

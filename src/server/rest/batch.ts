@@ -99,7 +99,7 @@ function resultOf(state: State, result: WriteResult, { path }: WriteRequest): ob
 }
 
 /**
- * Reads the body of a batch; data keeps the very text it came as.
+ * Parses the body of a batch, and keeps the data of each write verbatim.
  * @throws SKERRY_JSON_INVALID, SKERRY_BATCH_INVALID, SKERRY_BATCH_TOO_LARGE
  */
 function* readBatch(body: string): Steps<WriteRequest[]> {

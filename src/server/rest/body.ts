@@ -41,7 +41,7 @@ function brokenOff(error: Error): Error {
 }
 
 /**
- * The body as text, exactly: bytes that are not UTF-8 would be replaced in silence otherwise.
+ * Decodes the body. Invalid UTF-8 is refused, since decoding would replace it silently.
  * @throws SKERRY_JSON_INVALID
  */
 export function bodyText(body: Buffer | undefined): string {

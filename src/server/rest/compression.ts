@@ -4,7 +4,7 @@ import { pipeline, Readable, type Transform } from 'node:stream'
 import { brotliCompress, constants, createBrotliCompress, createGzip, gzip } from 'node:zlib'
 import { SMALL_BYTES } from '../access/capacity.ts'
 
-/** Answers below this are sent as they are: compressing them costs more than it saves. */
+/** Smaller responses stay uncompressed: compression would cost more than it saves. */
 const COMPRESS_FROM_BYTES = 16 * 1024
 
 /** On Brotli's scale of 0 to 11; higher levels take far longer and save little. */
@@ -24,7 +24,7 @@ const STREAM_PACKERS: Readonly<Record<string, () => Transform>> = {
   gzip: () => createGzip(),
 }
 
-/** The first one is preferred where a client likes several equally well. */
+/** Chooses the encoding; the first one wins among those of equal quality value. */
 const encodings = new Negotiator({ supportedValues: [...Object.keys(PACKERS), 'identity'] })
 
 /**

@@ -30,7 +30,7 @@ export const METHODS = 'GET, HEAD, POST, PATCH, DELETE'
 export interface RestParts {
   /** The state that serves {@link STATUS_PATH}. */
   readonly status: State
-  /** Called before a path or glob is read; nobody waits for it. */
+  /** Called before a path or glob is read; the read does not wait. */
   readonly beforeRead: (pattern: string) => void
 }
 
@@ -40,7 +40,7 @@ export interface RestParts {
  */
 export function restRoutes(state: State, { status, beforeRead }: RestParts) {
   return async function rest(app: FastifyInstance): Promise<void> {
-    // Whatever the content type says: the body is checked as JSON and kept as it came.
+    // Ignore the content type: every body is checked as JSON and stored verbatim.
     app.removeAllContentTypeParsers()
     const reader = bodyReader(app.initialConfig.bodyLimit!)
     // Registering the usual type by name gives Fastify a fast lookup.
@@ -154,7 +154,7 @@ function write(state: State, request: FastifyRequest, reply: FastifyReply): Prom
   }
   const op = glob ? 'push' : 'set'
   const by = writerIn(request)
-  // A spread costs as much as checking the data.
+  // Avoid the spread where possible: it costs as much as checking the data.
   const asked: WriteRequest =
     condition === undefined ? { op, path, data, by } : { ...condition, op, path, data, by }
   // Deliberately not async: that would cost an extra promise per write.

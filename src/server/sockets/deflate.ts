@@ -15,7 +15,7 @@ export const AGREE_ONLY: PerMessageDeflateOptions = {
   threshold: Infinity,
 }
 
-/** Shorter texts fit one packet anyway, and longer ones in one piece would hold up the node. */
+/** The sizes worth compressing: shorter texts fit one packet, and longer ones would block the event loop. */
 const MIN_CHARACTERS = 1024
 const MAX_CHARACTERS = 4 * 1024 * 1024
 
@@ -32,7 +32,7 @@ const deflated = new WeakMap<Frame, Buffer>()
 
 /** True if the client's offer of compression is to be accepted. */
 export function acceptsDeflate(mode: CompressMode, { headers, socket }: IncomingMessage): boolean {
-  // Shared bytes can't heed the smaller window of one client.
+  // Frames are compressed once for all clients, so a smaller window for one of them is impossible.
   if (headers['sec-websocket-extensions']?.includes('server_max_window_bits')) return false
   const isProxied = headers['x-forwarded-for'] !== undefined || headers.forwarded !== undefined
   if (mode !== 'auto') return mode === 'always'
@@ -45,7 +45,7 @@ export function isWorthDeflating(frame: Frame): boolean {
 
 /** The place of a frame in its message. */
 export interface Fragment {
-  /** Text of this client alone that goes before the frame. */
+  /** The uncompressed text before the shared frame, such as a request id. */
   readonly prefix: string
   readonly binary: boolean
   readonly isFirst: boolean

@@ -360,7 +360,7 @@ class LiveSocket {
   #applyBackpressure(): void {
     const { socket } = this.#peer
     if (socket.readyState !== socket.OPEN) {
-      // A paused socket would not read the client's answer to its close, and wait for half a minute.
+      // Resume, or the socket would miss the client's close frame and wait 30 s for it.
       socket.resume()
       return this.#releaseReservations()
     }

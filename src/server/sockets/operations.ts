@@ -296,7 +296,7 @@ async function deliver(
   return resultsJson(results as DeliveryResult[], await state.receipts(client, taken))
 }
 
-/** Does the writes of a batch, all or none; the answer has the path of each. */
+/** Performs an atomic batch, and returns the path of each write as JSON. */
 async function batch(request: LiveRequest, performer: Performer): Promise<string> {
   const { state, principal, order, capacity } = performer
   const { requests, done } = await order.runAlone(async () => {

@@ -1,7 +1,7 @@
 /** The most bytes of a reason that fit a closing frame (RFC 6455, 5.5). */
 const MAX_REASON_BYTES = 123
 
-/** The beginning of the reason that fits into a closing frame, cut between two characters. */
+/** Truncates a reason to fit a close frame, at a character boundary. */
 export function closeReason(text: string): string {
   const { read } = new TextEncoder().encodeInto(text, new Uint8Array(MAX_REASON_BYTES))
   return text.slice(0, read)

@@ -57,7 +57,7 @@ function open(
       perMessageDeflate: false,
       handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
       maxPayload: MAX_FRAME_BYTES,
-      // Masks keep scripts in browsers from forging HTTP; between nodes they would only cost time.
+      // Use a zero mask: masking protects proxies from browser scripts, and only costs time between nodes.
       generateMask: (mask) => mask.fill(0),
     })
     const failed = (error: Error): void =>

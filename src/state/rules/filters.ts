@@ -29,11 +29,11 @@ export interface WriteContext {
  *   'log/*': { write: (path, line) => ({ line, level: 'info' }) },
  * }
  */
-// eslint-disable-next-line @typescript-eslint/no-explicit-any -- what data is, the one who writes the filter knows
+// eslint-disable-next-line @typescript-eslint/no-explicit-any -- only the filter's author knows the type of the data
 export interface Filter<T = any> {
   /** True opens reading, writing and deleting on a `static` node, and overrides less specific filters for these. */
   readonly open?: boolean
-  /** Checks or changes what is about to be written. Returns what to write; undefined leaves it as it is. */
+  /** Checks or changes the data of a write. Returns the data to store, or undefined to keep it. */
   readonly write?: (path: string, data: T, context: WriteContext) => unknown
   /** Called after a write is durable. */
   readonly afterWrite?: (path: string) => unknown

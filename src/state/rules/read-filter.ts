@@ -8,7 +8,7 @@ import type { Rule, RuleMatcher } from './rule.ts'
 /** Maps an entry changed by a read filter to the stored one. */
 const stored = new WeakMap<Entry, Entry>()
 
-/** The entry as it is stored, if a read filter showed it another way. */
+/** Returns the stored entry behind the result of a read filter. */
 export function storedEntry(entry: Entry): Entry {
   return stored.get(entry) ?? entry
 }

@@ -87,7 +87,7 @@ export async function receiptsOf(
   return joinMembers(receipts)
 }
 
-/** Writes of one client that the store decides on together. */
+/** Writes of one client that share a call to the store. */
 interface Batch {
   readonly origin: string
   readonly turns: Turns

@@ -8,7 +8,7 @@ import { lastStamp, type Step, STEPS_UNCONFIRMED, type Tally } from '../../core/
 import { valuesOf } from '../../core/members/version.ts'
 
 // A node answers an offline client's addition with the client's tallies of that entry, and the client sends them back
-// with its next addition. So it can go on at a node that lacks its earlier ones, and none is lost or counted twice.
+// with its next addition. A node that lacks the earlier additions then neither loses one nor counts one twice.
 // In JSON: {"stock/lamp":{"left":"<additions> <stamp>:<amount> <stamp>:<amount>"}}
 
 /** Room for the steps of a tally, and for those that it keeps of earlier periods. */

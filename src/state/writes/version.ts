@@ -49,7 +49,7 @@ export class Versions {
   }
 
   /**
-   * @param held what readers see
+   * @param held the visible entry
    * @throws SKERRY_PRECONDITION_FAILED
    */
   assert(path: string, held: Entry | undefined, { ifMatch, ifNoneMatch }: Condition): void {
@@ -67,7 +67,7 @@ export class Versions {
   }
 
   #digest({ origin, data }: Pick<Entry, 'origin' | 'data'>): string {
-    // The clocks of other protocols don't promise that a stamp is used once.
+    // Hash the data too: a pivot peer has no origin, and may use a stamp twice.
     if (origin === '') return this.#hash(data ?? '').slice(0, 8)
     let digest = this.#digests.get(origin)
     if (digest === undefined) {

@@ -54,7 +54,7 @@ export type WriteRequest = Authored &
 /** The written entry, or the number deleted. */
 export type WriteResult = { readonly entry: Entry } | { readonly deleted: number }
 
-/** A write made ready for the store. */
+/** The store operations of one validated request. */
 export interface Plan {
   readonly writes: readonly Write[]
   /** Makes the request's result from those of its writes. */
@@ -349,7 +349,7 @@ export class Planner {
     if (data.length > max) throw skerryError('DATA_TOO_LARGE', max)
   }
 
-  /** Eight digits that tell this store's indexes from those of every other node and epoch. */
+  /** Returns eight digits that make push indexes unique across nodes and epochs. */
   #indexSuffix(): string {
     const { nodeId, epoch } = this.#store
     if (this.#suffix.epoch !== epoch) {
