@@ -59,7 +59,7 @@ const ROUTES: Record<string, [callers: string, sent?: { target?: string; body?: 
   'POST /_skerry/leader': [OPERATORS],
   'POST /_skerry/applied/*': [READERS],
   'GET /_skerry/rollout': [MONITORS],
-  'GET /_skerry/rollout/*': [MONITORS],
+  'GET /_skerry/rollout/*': ['operator'],
   'POST /_skerry/rollout/*': ['operator'],
   'DELETE /_skerry/rollout/*': ['operator'],
   'GET /_skerry/changes': [OPERATORS],
