@@ -6,7 +6,7 @@ import { scratchDir } from '../cli/command.ts'
 import { freePort } from '../free-port.ts'
 import { until } from '../redis-server.ts'
 
-const TIMING = { leaseMs: 400, heartbeatIntervalMs: 100, heartbeatTimeoutMs: 1_000 }
+const TIMING = { leaseMs: 1_000, heartbeatIntervalMs: 250, heartbeatTimeoutMs: 1_000 }
 
 /** Nodes on disks, of which the first keeps the registry; each can be started again at its address. */
 async function nodesOf(ids: readonly string[], replicationFactor: number) {
@@ -33,14 +33,13 @@ async function nodesOf(ids: readonly string[], replicationFactor: number) {
 }
 
 async function putAt(nodes: readonly Server[], count: number): Promise<string[]> {
-  const keys: string[] = []
-  for (let number = 0; number < count; number++) {
+  const puts = Array.from({ length: count }, async (_, number) => {
     const url = new URL('/_skerry/events?level=ALL', nodes[number % nodes.length]!.url)
     const answer = await fetch(url, { method: 'POST', body: `{"number":${number}}` })
     expect(answer.status).toBe(201)
-    keys.push(((await answer.json()) as { key: string }).key)
-  }
-  return keys.sort()
+    return ((await answer.json()) as { key: string }).key
+  })
+  return (await Promise.all(puts)).sort()
 }
 
 async function scan(node: Server, query = ''): Promise<{ status: number; keys: string[] }> {
