@@ -1,11 +1,17 @@
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
 
-/** The folders of the files that take longest, in that order: those that calculate... */
-const CALCULATE = ['/test/sim/']
-/** ...and those that wait for processes, browsers and sockets for most of their time. */
+/** Paths of the files that compute longest, in that order. */
+const CALCULATE = [
+  ...['/test/sim/topologies', '/test/sim/upheavals', '/test/sim/deletes', '/test/sim/'],
+  ...['/test/cluster/simulation', '/test/cluster/keepers', '/test/cluster/worlds', '/sim/events/'],
+  ...['/test/repo/without', '/test/store/sqlite', '/test/store/conversion', '/test/released/'],
+]
+/** Paths of the files that wait longest for processes, browsers and sockets. */
 const WAIT = [
-  ...['/test/guides/', '/test/dashboard/', '/test/events/six-nodes', '/test/cluster/example'],
-  ...['/test/interop/', '/test/cli/', '/test/browser/', '/test/server/proxy'],
+  ...['/test/cluster/restarts', '/chaos.test', '/test/guides/', '/test/operation/'],
+  ...['/test/dashboard/', '/test/events/six-nodes', '/test/events/nodes', '/test/cluster/example'],
+  ...['/test/cluster/together', '/test/interop/', '/test/redis/', '/test/budget/', '/test/faults/'],
+  ...['/test/cli/', '/test/browser/', '/test/server/proxy'],
 ]
 
 /**
@@ -15,8 +21,9 @@ const WAIT = [
 export default class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const sorted = await super.sort(files)
-    const below = (paths: readonly string[]) =>
-      paths.flatMap((path) => sorted.filter((file) => file.moduleId.includes(path)))
+    const below = (paths: readonly string[]) => [
+      ...new Set(paths.flatMap((path) => sorted.filter((file) => file.moduleId.includes(path)))),
+    ]
     const [calculating, waiting] = [below(CALCULATE), below(WAIT)]
     const early = waiting.flatMap((file, at) => [file, ...calculating.slice(at, at + 1)])
     return [...new Set([...early, ...calculating, ...sorted])]
