@@ -10,15 +10,30 @@ export const CHAOS = [
   'test/repo/without.test.ts',
 ]
 
-/** Tests of the checkers themselves, and tests at full size. `npm test` leaves them to `npm run test:long`. */
+/** Costly tests of no everyday behaviour. `npm test` leaves them to `npm run test:long`. */
 export const COSTLY = [
+  // The checkers and tools themselves.
   'sim/events/canary.test.ts',
-  'test/sim/broken.test.ts',
-  'test/cluster/worlds.test.ts',
+  'test/sim/{broken,verdicts}.test.ts',
+  'test/cluster/{worlds,keepers}.test.ts',
   'test/reporter.test.ts',
+  // Full sizes.
   'test/budget/{fuzz,ways}.test.ts',
   'test/cluster/ring/balance.test.ts',
+  'test/sim/mesh.test.ts',
   'test/sync/bytes.test.ts',
+  // Rare events in the life of a fleet.
+  'test/cli/move.test.ts',
+  'test/faults/disk.test.ts',
+  'test/operation/troubles.test.ts',
+  'test/store/{conversion,sqlite-faults}.test.ts',
+  // Go peers.
+  'test/interop/pivot.test.ts',
+  'test/sim/pivot-defects.test.ts',
+  // Showcases that start many processes.
+  'test/browser/starter.test.ts',
+  'test/cli/{bench,demo-endings}.test.ts',
+  'test/events/six-nodes.test.ts',
 ]
 
 export default defineConfig({

@@ -8,7 +8,7 @@ export default defineConfig({
     ...everyChange.test,
     include: [
       'test/sim/{topologies,upheavals,clocks,deletes,views,commits}.test.ts',
-      'test/cluster/{simulation,keepers}.test.ts',
+      'test/cluster/simulation.test.ts',
       'sim/events/{scenario,ageing}.test.ts',
       ...CHAOS,
       ...COSTLY,
