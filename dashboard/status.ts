@@ -65,6 +65,7 @@ export interface SyncStatus {
       readonly received: number
     }[]
     readonly days: readonly number[]
+    readonly keys: readonly { readonly key: string; readonly days: readonly number[] }[]
   }[]
   readonly leader?: { readonly addresses: readonly string[]; readonly told?: string }
   readonly relocation?: {

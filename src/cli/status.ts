@@ -80,6 +80,7 @@ function statusLines(status: NodeStatus): string[] {
     ]),
     ...table(sync.peers.filter(({ linked }) => !linked).map(knownRow)),
     ...lagLines(status),
+    ...table(trafficRows(sync)),
   ]
 }
 
@@ -196,6 +197,21 @@ function lagLines({ sync, pivot }: NodeStatus): string[] {
   const lines = table(rows.slice(0, MAX_LAG_ROWS))
   if (rows.length > MAX_LAG_ROWS) lines.push(`and ${rows.length - MAX_LAG_ROWS} more; see --json`)
   return lines
+}
+
+/** Formats the cost of each metered link, with its three costliest keys; `--json` has all links, keys and days. */
+function trafficRows({ links, traffic }: SyncStatus): string[][] {
+  const sum = (days: readonly number[]) => days.reduce((total, bytes) => total + bytes, 0)
+  const kB = (bytes = 0) => `${Math.ceil(bytes / 1000).toLocaleString('en-GB')} kB`
+  const metered = new Set(links.filter((link) => link.metered).map(({ peer }) => peer))
+  // Older nodes lack this field.
+  return (traffic ?? [])
+    .filter(({ peer }) => metered.has(peer))
+    .map(({ peer, days, keys }) => {
+      const costliest = keys.toSorted((a, b) => sum(b.days) - sum(a.days)).slice(0, 3)
+      const byKey = costliest.map(({ key, days }) => `${key} ${kB(sum(days))}`).join(', ')
+      return ['metered', peer, `${kB(days[0])} today, ${kB(sum(days))} in 31 days: ${byKey}`]
+    })
 }
 
 type PivotStatus = NodeStatus['pivot']

@@ -3,8 +3,9 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { createServer, type Server, type ServerOptions } from '../../src/index.ts'
 import { Browser, shareChromium, whyNoChromium } from '../browser/chromium.ts'
-import { scratchDir } from '../cli/command.ts'
+import { run, scratchDir } from '../cli/command.ts'
 import { connected } from '../client/connected.ts'
+import { builtNode } from '../dashboard/node.ts'
 import { Gate } from '../interop/gate.ts'
 import { becomes } from '../pivot/shown.ts'
 import { releasedBuild, RELEASES } from '../released/builds.ts'
@@ -38,6 +39,35 @@ test.each([
   const bytes = Number(metric.exec(await shop.metrics.metrics())![1])
   expect(bytes < TEXT.length).toBe(isCompressed)
 })
+
+/** An office whose metered shop has fetched prices. */
+async function costlyOffice(): Promise<Server> {
+  const office = await builtNode({ id: 'office', compress: 'never' })
+  await fill(office, 'prices', 10)
+  const shop = await runningNode({ id: 'van', leader: office.url, ...THIN })
+  await becomes(() => shop.store.seq, 10)
+  return office
+}
+
+test('skerry status shows the cost of a metered link, the costliest key first', async () => {
+  const { stdout } = await run(['status', '--url', (await costlyOffice()).url])
+  expect(stdout).toMatch(
+    /^metered +van +9\d kB today, 9\d kB in 31 days: prices\/\* 9\d kB, \(link\) \d kB$/m,
+  )
+})
+
+test(
+  'in Chromium: the Sync page shows bytes by key and day',
+  { timeout: 120_000 },
+  async (context) => {
+    const why = whyNoChromium()
+    if (why !== undefined) context.skip(why)
+    const page = await (await Browser.open()).visit(`${(await costlyOffice()).url}/#sync`)
+    await expect
+      .poll(() => page.evaluate(`document.body.innerText.replace(/\\s+/g, ' ')`))
+      .toMatch(/van prices\/\* (9\d\.\d kB) 0 B 0 B \1 \1/)
+  },
+)
 
 test.each(RELEASES)(
   'thin links stay in step with %s, as its node and as its leader',
