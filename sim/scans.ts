@@ -6,16 +6,17 @@ const ABANDONED_MS = 120_000
 /** The open scans of one process. On a real disk, each holds a snapshot that keeps the log from being trimmed. */
 export class OpenScans {
   readonly #world: World
-  /** The time of each open scan's last read. */
+  /** The time of each open scan's start or last read. */
   readonly #readMs = new Map<object, number>()
 
   constructor(world: World) {
     this.#world = world
   }
 
-  /** Counts a scan as open from its first read until it ends, fails or is closed. */
+  /** Counts a scan as open from the call, which takes its snapshot, until it ends, fails or is closed. */
   track<Chunk>(chunks: AsyncIterable<Chunk>): AsyncIterable<Chunk> {
     const scan = chunks[Symbol.asyncIterator]()
+    this.#readMs.set(scan, this.#world.nowMs)
     const end = (): void => void this.#readMs.delete(scan)
     const tracked: AsyncIterator<Chunk> = {
       next: () => {
