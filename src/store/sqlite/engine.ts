@@ -100,6 +100,8 @@ function* chunksOf<Item>(
       if (--left === 0) break
     }
     if (row !== undefined && chunk.length < SCAN_CHUNK && size < CHUNK_SIZE) continue
+    // Decoding a very large row has used up this turn, so the reader gets it in the next.
+    if (size > 4 * CHUNK_SIZE) yield []
     yield chunk
     chunk = []
     size = 0
