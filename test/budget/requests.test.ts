@@ -76,3 +76,17 @@ test(
     expect((await node.send('POST', 'a', `${'['.repeat(128)}${']'.repeat(128)}`)).status).toBe(200)
   },
 )
+
+test(
+  'a batch that repeats a delete by glob is refused before it needs the memory',
+  PATIENCE,
+  async () => {
+    const node = await CappedNode.start({ entries: 5000 })
+    const batch = (count: number) =>
+      JSON.stringify(Array(count).fill({ op: 'delete', path: 'small/*' }))
+    const refused = await node.send('POST', '_skerry/batch', batch(1000))
+    expect(refused).toMatchObject({ status: 413, code: 'DELETE_TOO_LARGE' })
+    await node.assertShared('globs')
+    expect((await node.send('POST', '_skerry/batch', batch(2))).text).toContain('"deleted":5000')
+  },
+)

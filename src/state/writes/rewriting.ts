@@ -27,6 +27,8 @@ export class StalePlan extends Error {}
  * Patches are applied in advance, yielding between them. The commit only checks that each base is unchanged.
  */
 export class Rewriting {
+  /** The number of entries that the batch's globs delete; the planner counts and limits it. */
+  listedDeletes = 0
   readonly #limit: number
   /** The expected data at each path that the batch changes. */
   readonly #texts = new Map<string, string>()

@@ -34,7 +34,7 @@ interface Authored {
   readonly by?: Writer | undefined
 }
 
-/** The most entries that a glob deletes in a batch, for a client that was offline, or with a commit level. */
+/** The most entries that the globs of a batch delete, or one glob of an offline client or with a commit level. */
 const MAX_LISTED_DELETES = 100_000
 
 /** One write, as a batch has them. Data and patches are JSON text. */
@@ -159,7 +159,7 @@ export class Planner {
 
   /** Like {@link Planner.plan}, but also applies the patch and the schema, in time slices. The commit can't pause. */
   async planInTurns(request: WriteRequest, planning: Planning): Promise<Plan> {
-    if (request.op === 'delete') return this.#delete(request)
+    if (request.op === 'delete') return this.#delete(request, planning.rewriting)
     this.#assertWrites(request)
     const precomputed = await planning.turns.run(this.#precomputing(request, planning.rewriting))
     return this.#planOf(request, { ...precomputed, planning })
@@ -275,12 +275,14 @@ export class Planner {
     }
   }
 
-  #delete(request: WriteRequest & { op: 'delete' }): Plan | Promise<Plan> {
+  #delete(request: WriteRequest & { op: 'delete' }, batch?: Rewriting): Plan | Promise<Plan> {
     this.#assertDeletes(request)
     const { path, by } = request
     const writes: Write[] = []
+    // The globs of a batch share the limit, or a repeated glob would multiply the memory.
+    const count = (isGlob(path) && batch) || { listedDeletes: 0 }
     const add = (at: string): void => {
-      if (writes.length === MAX_LISTED_DELETES && this.#store.deleteAll !== undefined) {
+      if (++count.listedDeletes > MAX_LISTED_DELETES && this.#store.deleteAll !== undefined) {
         throw skerryError('DELETE_TOO_LARGE', path, MAX_LISTED_DELETES)
       }
       // Run the filter before any write: one refusal cancels the delete of the whole glob.
