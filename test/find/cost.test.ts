@@ -45,6 +45,20 @@ test('an index is built in the background, and then only the entries of an answe
   expect(visit).not.toHaveBeenCalled()
 })
 
+test('changing keys does not pile up old records', async () => {
+  const { store, state } = await filled(2000, { index: { 'x/*': ['n'] } })
+  await state.count('x/*')
+  const { bytes } = state.indexes()[0]!
+  for (let round = 1; round <= 10; round++) {
+    const data = (n: number) => `{"n":${2000 * round + n}}`
+    await store.write(
+      Array.from({ length: 2000 }, (_, n) => ({ path: `x/${n}`, decide: () => data(n) })),
+    )
+    expect(state.indexes()[0]!.bytes).toBeLessThan(3 * bytes)
+  }
+  expect(await state.count('x/*', { where: { n: { lt: 20_010 } } })).toMatchObject({ count: 10 })
+})
+
 test('a page is whole although most candidates fail a condition outside of the index', async () => {
   const { state } = await filled(1000, { index: { 'x/*': ['open'] } })
   const found = await state.list('x/*', {

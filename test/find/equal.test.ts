@@ -94,6 +94,8 @@ async function play(store: Store, writer: Store, { glob, first, later, emptied, 
     }
     await Promise.all(asked.map(({ meanwhile }) => meanwhile))
     if (emptied !== undefined) await states[0]!.delete(emptied)
+    // A ready index trusts the replaced versions that commits name.
+    await states[1]!.count(GLOB)
     for (const writes of later.toReversed()) await writer.write(writes)
     const { entries } = await writer.list(glob)
     const written = new Set(later.flat().map(({ path }) => path))
@@ -110,6 +112,9 @@ async function play(store: Store, writer: Store, { glob, first, later, emptied, 
         .poll(() => JSON.parse(JSON.stringify(watcher.copy)) as unknown)
         .toEqual(JSON.parse(json))
     }
+    const { entries: all } = await writer.list(GLOB)
+    expect(await states[1]!.count(GLOB)).toEqual({ count: all.length, source: 'index' })
+    expect(states[1]!.indexes()).toMatchObject([{ entries: all.length }])
     const sources = states.map(
       async (state) => (await state.list(glob, { where: { a: 1 } })).source,
     )

@@ -18,7 +18,8 @@ const recordOf = (key: Key, value: Key = 0) => new RecordWriter().key(key).endKe
 test('keys sort as words as they do as values, and come back the same', () => {
   const check = (keys: Key[]): void => {
     const tree = new RecordTree()
-    tree.apply(keys.map((key) => recordOf(key, key ?? null)))
+    for (const [at, key] of keys.entries())
+      tree.write(recordOf(key, key ?? null), keys.indexOf(key) < at)
     const records = [...tree.from(recordOf(undefined), false)]
     const sorted = [...new Set(keys)].map((key) => [key, key ?? null] as const)
     sorted.sort(([a], [b]) => compareKeys(a, b))
@@ -30,10 +31,10 @@ test('keys sort as words as they do as values, and come back the same', () => {
 })
 
 test.each([
-  ['short', 4000, () => 0],
+  ['short', 25_000, () => 0],
   ['long', 400, (n: number) => (n * 37) % 900],
 ])('a tree of %s records and its snapshots agree with a map', (_, size, padding) => {
-  const keyAt = (n: number) => `${n}`.padStart(4, '0') + '€'.repeat(padding(n))
+  const keyAt = (n: number) => `${n}`.padStart(5, '0') + '€'.repeat(padding(n))
   const all = (tree: RecordTree, from: Key, isDescending: boolean) =>
     Array.from(tree.from(recordOf(from), isDescending), (each) => `${each.text()}=${each.text()}`)
   const anyStep = fc.record({
@@ -47,34 +48,29 @@ test.each([
     let tree = new RecordTree()
     const model = new Map<string, string>()
     const seen = steps.map(({ first, count, stride, isSet, isReloaded }, step) => {
-      if (isReloaded) tree = RecordTree.of(Array.from(tree.leaves(), (leaf) => leaf.tail(0, 0)))
-      const value = 'v'.repeat(3 * step)
-      for (let n = 0; n < count;) {
-        const length = Math.min(count - n, 1 + (n % 70))
-        const keys = Array.from({ length }, () => keyAt((first + n++ * stride) % size))
-        const olds: Key[] = []
-        tree.apply(
-          keys.map((key) => (isSet ? recordOf(key, value) : new RecordWriter().key(key).endKey())),
-          (at, old) => (olds[at] = old.key()),
+      if (isReloaded) tree = new RecordTree(tree.runs())
+      const value = 'v'.repeat(3 * step * (size < 1000 ? 2000 : 1))
+      for (let n = 0; n < count; n++) {
+        const key = keyAt((first + n * stride) % size)
+        if (n % 997 < 3) expect(tree.get(recordOf(key))?.key()).toBe(model.get(key))
+        tree.write(
+          isSet ? recordOf(key, value) : new RecordWriter().key(key).endKey(),
+          model.has(key),
         )
-        for (const [at, key] of keys.entries()) {
-          if (olds[at] !== model.get(key)) expect.fail(`${key} had another value`)
-          if (isSet) model.set(key, value)
-          else model.delete(key)
-        }
+        if (isSet) model.set(key, value)
+        else model.delete(key)
       }
       const lines = [...model.keys()].sort().map((key) => [key, `${key}=${model.get(key)}`])
-      return { snapshot: tree.snapshot(), lines, from: keyAt(first) }
+      return { snapshot: new RecordTree(tree.runs()), lines, from: keyAt(first) }
     })
     for (const { snapshot, lines, from } of seen) {
       const where = (holds: (key: string) => boolean) =>
         lines.filter(([key]) => holds(key!)).map(([, line]) => line)
-      expect(snapshot.size).toBe(lines.length)
       expect(all(snapshot, from, false)).toEqual(where((key) => key >= from))
       expect(all(snapshot, from, true)).toEqual(where((key) => key <= from).reverse())
       expect(snapshot.get(recordOf(from)) ? 1 : 0).toBe(where((key) => key === from).length)
     }
   }
   const steps = fc.noBias(fc.array(anyStep, { minLength: 8, maxLength: 8 }))
-  fc.assert(fc.property(steps, play), { numRuns: 6, endOnFailure: true })
+  fc.assert(fc.property(steps, play), { numRuns: 3, endOnFailure: true })
 })

@@ -69,12 +69,6 @@ export class RecordWriter {
     return this.#pair()
   }
 
-  /** Appends words that are encoded already. */
-  copy(words: Int32Array, from: number, to: number): void {
-    const own = this.#reserve(to - from)
-    for (let at = from; at < to; at++) own[this.length++] = words[at]!
-  }
-
   #text(text: string): this {
     const words = this.#reserve(text.length + 1)
     let at = this.length

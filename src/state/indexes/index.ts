@@ -5,11 +5,14 @@ import { intersect, matches } from '../../core/path.ts'
 import type { Key } from '../../core/query/key.ts'
 import { Turns } from '../../core/turns.ts'
 import type { Commit, EntryStore } from '../../store/entry-store.ts'
-import { BATCH, Rows, take, type Update } from './rows.ts'
+import { Rows, take, type Update } from './rows.ts'
 import { IndexSnapshot, type SnapshotOptions } from './snapshots.ts'
 
 /** The most duplicate values per member, and paths per value, listed in the status. */
 const MAX_NAMED = 10
+
+/** The entries of a scan that are added together. */
+const BATCH = 256
 
 /** Entries that share the value of a unique member. */
 export interface Duplicate {
@@ -112,15 +115,18 @@ export class Index {
       this.#rebuild(this.isUsable && store.readNow !== undefined ? 'checking' : 'building')
     }
     if (this.state === 'failed' || this.state === 'too-large') return
+    const { rows } = this
+    // Restored rows may be older than `before`.
+    const skipsSame = !summarized && rows === this.#scanned
+    // A scan may not have reached the path yet. On a remote store, it may have been ahead of the commits.
+    const hasBefore = skipsSame && this.state === 'ready' && store.readNow !== undefined
     const updates: Update[] = []
     for (const { entry, before, after } of changes) {
       const { path } = entry
       if (before === after || !matches(pattern, path)) continue
-      // Restored rows may be older than `before`.
-      const isKnown = !summarized && this.rows === this.#scanned
-      const update = this.rows.updateOf(path, after, isKnown ? before : undefined)
-      if (update === undefined) continue
-      updates.push(update)
+      if (skipsSame && before && after && rows.isSame(before, after)) continue
+      const old = hasBefore ? (before ? rows.rowOf(before) : null) : undefined
+      updates.push({ path, row: after && rows.rowOf(after), old })
       this.#changed?.add(path)
     }
     this.#scanned.apply(updates)
@@ -178,7 +184,7 @@ export class Index {
       if (!this.#hasRoom()) this.#reset('too-large')
     }
     const add = (entry: Entry): void => {
-      if (batch.push(rows.updateOf(entry.path, entry)!) === BATCH) flush()
+      if (batch.push({ path: entry.path, row: rows.rowOf(entry), old: null }) === BATCH) flush()
     }
     try {
       // Lets the other listeners of a commit finish first.

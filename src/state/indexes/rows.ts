@@ -18,19 +18,7 @@ const LAST = '\uffff'.repeat(MAX_KEY_CHARACTERS + 1)
 /** The most rows that are counted to choose the most selective member. */
 const MANY = 1000
 
-/** The most candidates that are copied. More need a snapshot, which slows down the next writes. */
-const FEW = 64
-
-/** The memory for each word of a record or its offset, with the usual free room and overhead of pages. */
-const BYTES_PER_WORD = 6.4
-
-/** The most updates that are applied together. The pages of more would not stay in the processor's cache. */
-export const BATCH = 32
-
 const writer = new RecordWriter()
-
-/** The records of one batch for one tree: each update may delete one, and add one. */
-const records = Array.from({ length: 2 * BATCH }, () => new RecordWriter())
 
 /** An entry in an index. */
 export interface Row extends Place {
@@ -43,6 +31,8 @@ export interface Update {
   readonly path: string
   /** Undefined if the entry is deleted. */
   readonly row: Row | undefined
+  /** The replaced row, or null for a new path. Default: it is looked up, which takes longer than the rest. */
+  readonly old?: Row | null | undefined
 }
 
 /** A range of keys, with inclusive bounds. */
@@ -73,6 +63,7 @@ export class Rows {
    * created).
    */
   readonly trees: readonly RecordTree[]
+  size = 0
   /** For each unique member, the values that several entries have. */
   readonly duplicates: ReadonlyMap<string, Set<Key>>
   readonly #members: readonly string[]
@@ -85,15 +76,11 @@ export class Rows {
     this.trees = trees ?? [PATH, ...members].map(() => new RecordTree())
   }
 
-  get size(): number {
-    return this.trees[0]!.size
-  }
-
-  /** An estimate of the memory. */
+  /** The memory of the records. A running merge needs as much again for its runs. */
   get bytes(): number {
     let words = 0
-    for (const tree of this.trees) words += tree.words + tree.size
-    return Math.round(words * BYTES_PER_WORD)
+    for (const tree of this.trees) words += tree.words
+    return Int32Array.BYTES_PER_ELEMENT * words
   }
 
   has(member: string): boolean {
@@ -106,30 +93,36 @@ export class Rows {
 
   /** A read-only view of the present rows. */
   snapshot(): Rows {
-    const trees = this.trees.map((tree) => tree.snapshot())
-    return new Rows(this.#members, [], trees)
+    const trees = this.trees.map((tree) => new RecordTree(tree.runs()))
+    return Object.assign(new Rows(this.#members, [], trees), { size: this.size })
   }
 
-  /**
-   * Reads the indexed members of a change.
-   * @param before the replaced version, if it is known
-   * @returns undefined if the row stays the same, as after most overwrites
-   */
-  updateOf(path: string, entry: Entry | undefined, before?: Entry): Update | undefined {
-    if (entry === undefined) return { path, row: undefined }
-    const { created, data } = entry
-    const texts = this.#names.map((names) => memberJson(data!, names))
-    const isKept =
-      before?.created === created &&
-      this.#names.every((names, at) => memberJson(before.data!, names) === texts[at])
-    return isKept ? undefined : { path, row: { path, created, keys: texts.map(keyOfMember) } }
+  rowOf({ path, created, data }: Entry): Row {
+    return {
+      path,
+      created,
+      keys: this.#names.map((names) => keyOfMember(memberJson(data!, names))),
+    }
+  }
+
+  /** True if two versions have the same row, as after most overwrites. It parses no value. */
+  isSame(a: Entry, b: Entry): boolean {
+    if (a.created !== b.created) return false
+    return this.#names.every((names) => memberJson(a.data!, names) === memberJson(b.data!, names))
   }
 
   apply(updates: readonly Update[]): void {
-    for (let from = 0; from < updates.length; from += BATCH) {
-      const batch = updates.slice(from, from + BATCH)
-      const oldRows = this.#applyByPath(batch)
-      for (let at = 0; at < this.#members.length; at++) this.#applyByMember(at, batch, oldRows)
+    // Each read ends the buffer of its tree, so all reads come before or after the writes.
+    const olds = this.#oldRowsOf(updates)
+    const changed: [member: string, key: Key][] = []
+    for (let n = 0; n < updates.length; n++) {
+      const { path, row } = updates[n]!
+      this.#write(path, olds[n], row, changed)
+    }
+    for (const [member, key] of changed) {
+      const duplicates = this.duplicates.get(member)!
+      if (take(this.holders(member, key), 2).length === 2) duplicates.add(key)
+      else duplicates.delete(key)
     }
   }
 
@@ -158,45 +151,41 @@ export class Rows {
     )
     const spans = spansOf(member, clauses)
     const walk = { member, spans, needsAllKeys, ...(isOrdered && { isDescending, after }) }
-    const few = take(this.#walk(walk), FEW)
-    if (few.length < FEW) return { rows: few, isOrdered }
     const snapshot = this.snapshot()
     return { rows: { [Symbol.iterator]: () => snapshot.#walk(walk) }, isOrdered }
   }
 
-  /** @returns the replaced rows, by the position of their update */
-  #applyByPath(updates: readonly Update[]): (Row | undefined)[] {
-    const changes = updates.map(({ path, row }, n) => {
-      const record = records[n]!.reset().key(path).endKey()
-      if (row === undefined) return record
-      record.time(row.created)
-      for (const key of row.keys) record.key(key)
-      return record
+  #oldRowsOf(updates: readonly Update[]): (Row | undefined)[] {
+    if (updates.every(({ old }) => old !== undefined)) {
+      return updates.map(({ old }) => old ?? undefined)
+    }
+    const pending = new Map<string, Row | undefined>()
+    return updates.map(({ path, row }) => {
+      const old = pending.has(path) ? pending.get(path) : this.#rowAt(path)
+      pending.set(path, row)
+      return old
     })
-    const oldRows = new Array<Row | undefined>(updates.length)
-    this.trees[0]!.apply(changes, (n, old) => (oldRows[n] = this.#rowIn(updates[n]!.path, old)))
-    return oldRows
   }
 
-  /** Updates the tree of the member at this position, where its key has changed. */
-  #applyByMember(at: number, updates: readonly Update[], oldRows: (Row | undefined)[]): void {
-    const keys: Key[] = []
-    const recordOf = ({ path, keys: { [at]: key } }: Row): RecordWriter =>
-      records[keys.push(key) - 1]!.reset().key(key).key(path).endKey()
-    for (let n = 0; n < updates.length; n++) {
-      const old = oldRows[n]
-      const { row } = updates[n]!
-      if (old?.created === row?.created && old?.keys[at] === row?.keys[at]) continue
-      if (old !== undefined) recordOf(old)
-      if (row !== undefined) recordOf(row).time(row.created)
+  /** @param changed collects the values of unique members that were taken or released */
+  #write(path: string, old: Row | undefined, row: Row | undefined, changed: [string, Key][]): void {
+    if (old === row) return
+    this.size += Number(row !== undefined) - Number(old !== undefined)
+    writer.reset().key(path).endKey()
+    if (row !== undefined) {
+      writer.time(row.created)
+      for (const key of row.keys) writer.key(key)
     }
-    this.trees[at + 1]!.apply(records.slice(0, keys.length))
-    const member = this.#members[at]!
-    const duplicates = this.duplicates.get(member)
-    if (duplicates === undefined) return
-    for (const key of keys.filter(isClaimable)) {
-      if (take(this.holders(member, key), 2).length === 2) duplicates.add(key)
-      else duplicates.delete(key)
+    this.trees[0]!.write(writer, old !== undefined)
+    for (let at = 0; at < this.#members.length; at++) {
+      const [oldKey, key] = [old?.keys[at], row?.keys[at]]
+      if (old?.created === row?.created && oldKey === key) continue
+      const tree = this.trees[at + 1]!
+      if (old) tree.write(writer.reset().key(oldKey).key(path).endKey(), true)
+      if (row) tree.write(writer.reset().key(key).key(path).endKey().time(row.created), false)
+      const member = this.#members[at]!
+      if (!this.duplicates.has(member)) continue
+      for (const each of [oldKey, key]) if (isClaimable(each)) changed.push([member, each])
     }
   }
 
@@ -215,13 +204,14 @@ export class Rows {
       for (const record of this.trees[at + 1]!.from(writer.endKey(), isDescending)) {
         const row = at === -1 ? this.#rowIn(record.text(), record) : memberRowIn(record, at)
         if (sign * compareKeys(at === -1 ? row.path : row.keys[at], last) > 0) break
-        yield needsAllKeys && at !== -1 ? this.#rowAt(row.path) : row
+        yield needsAllKeys && at !== -1 ? this.#rowAt(row.path)! : row
       }
     }
   }
 
-  #rowAt(path: string): Row {
-    return this.#rowIn(path, this.trees[0]!.get(writer.reset().key(path).endKey())!)
+  #rowAt(path: string): Row | undefined {
+    const record = this.trees[0]!.get(writer.reset().key(path).endKey())
+    return record && this.#rowIn(path, record)
   }
 
   /** Decodes a record of the first tree, from behind its path. */

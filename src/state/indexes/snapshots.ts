@@ -1,4 +1,5 @@
 import { pack, readCount, readText, readTuple, unpack } from '../../core/codec.ts'
+import type { Entry } from '../../core/entry.ts'
 import type { CancelTimer, Env } from '../../core/env.ts'
 import { matches } from '../../core/path.ts'
 import { Turns } from '../../core/turns.ts'
@@ -6,10 +7,11 @@ import { feedPages } from '../../store/reading.ts'
 import type { Store } from '../../store/store.ts'
 import { Page } from './page.ts'
 import { Rows } from './rows.ts'
+import { Run } from './run.ts'
 import { RecordTree } from './tree.ts'
 
 /** Part of a snapshot's name. Raise it when the layout of records, pages or chunks changes. */
-const FORMAT = 1
+const FORMAT = 2
 
 /** The fewest changes of the store that are worth a new snapshot. */
 const MIN_CHANGES = 1000
@@ -28,7 +30,8 @@ const MIN_PAUSE_MS = 1000
 /** With more deferred versions in the store, no snapshot is saved or restored. */
 const MAX_DEFERRED = 10_000
 
-const CHUNK_WORDS = 256 * 1024
+const CHUNK_PAGES = 64
+const HEAD_WORDS = 4
 const FEED_PAGE = 500
 
 /** The port to the files that keep snapshots. */
@@ -63,6 +66,8 @@ interface Header {
   /** The rows have at least the changes up to this sequence number. */
   readonly seq: number
   readonly size: number
+  /** The words of all pages, to detect a file that is cut off. */
+  readonly words: number
   /** The paths with a deferred version. Such a version becomes visible without a new change in the feed. */
   readonly deferred: readonly string[]
 }
@@ -148,7 +153,8 @@ export class IndexSnapshot {
       const deferred = await this.#deferredPaths()
       if (!this.#index.isUsable) return
       const rows = this.#index.rows.snapshot()
-      await files.write(this.name, chunksOf({ epoch, run, seq, size: rows.size, deferred }, rows))
+      const header = { epoch, run, seq, size: rows.size, words: wordsOf(rows.trees), deferred }
+      await files.write(this.name, chunksOf(header, rows))
     } catch (error) {
       failed(error)
     }
@@ -156,16 +162,16 @@ export class IndexSnapshot {
 
   async #load(): Promise<{ header: Header; rows: Rows } | undefined> {
     const { members } = this.#index.definition
-    const leaves = Array.from({ length: members.length + 1 }, (): Page[] => [])
+    const pages = Array.from({ length: members.length + 1 }, (): Page[][] => [])
     let header: Header | undefined
     for await (const chunk of this.#options.files.read(this.name)) {
-      if (header !== undefined) readLeaves(chunk, leaves)
+      if (header !== undefined) readPages(chunk, pages)
       else if (!this.#fits((header = readHeader(chunk)))) return undefined
     }
     if (header === undefined) return undefined
-    const trees = leaves.map((pages) => RecordTree.of(pages))
-    if (trees.some(({ size }) => size !== header.size)) throw new Error('the snapshot is cut off')
-    return { header, rows: new Rows(members, [], trees) }
+    const trees = pages.map((runs) => new RecordTree(runs.map((run) => new Run(run))))
+    if (wordsOf(trees) !== header.words) throw new Error('the snapshot is cut off')
+    return { header, rows: Object.assign(new Rows(members, [], trees), { size: header.size }) }
   }
 
   /** False if the snapshot is too old, belongs to another store, or is ahead of a rewound disk. */
@@ -180,17 +186,21 @@ export class IndexSnapshot {
     const turns = new Turns(this.#env)
     const isBehind = (path: string): boolean =>
       matches(this.#index.definition.pattern, path) && !followed.has(path)
+    const updateOf = (path: string, entry: Entry | undefined) => ({
+      path,
+      row: entry && rows.rowOf(entry),
+    })
     for await (const { changes } of feedPages(store, header.seq, FEED_PAGE)) {
       const entries = changes.map(({ entry }) => entry).filter(({ path }) => isBehind(path))
       rows.apply(
-        entries.map((entry) => rows.updateOf(entry.path, entry.data === null ? undefined : entry)!),
+        entries.map((entry) => updateOf(entry.path, entry.data === null ? undefined : entry)),
       )
       if (turns.isOver) await turns.next()
     }
     // The feed has the newest version of a path, also where readers see an older one.
     const deferred = await this.#deferredPaths()
     await turns.each([...header.deferred, ...deferred], (path) => {
-      if (isBehind(path)) rows.apply([rows.updateOf(path, store.readNow!(path))!])
+      if (isBehind(path)) rows.apply([updateOf(path, store.readNow!(path))])
     })
   }
 
@@ -201,43 +211,47 @@ export class IndexSnapshot {
   }
 }
 
-/** Yields the header, then leaves: each as the number of its tree, its count of records, its length and its words. */
+function wordsOf(trees: readonly RecordTree[]): number {
+  return trees.reduce((sum, { words }) => sum + words, 0)
+}
+
+/** Yields the header, then pages. A page is preceded by its tree, its run, its count of records and its length. */
 function* chunksOf(header: Header, { trees }: Rows): Generator<Uint8Array> {
-  yield pack([header.epoch, header.run, header.seq, header.size, header.deferred])
-  let chunk = new Int32Array(0)
-  let at = 0
-  for (const [number, tree] of trees.entries()) {
-    for (const { words, count, used } of tree.leaves()) {
-      const length = used + count
-      if (at + 3 + length > chunk.length) {
-        if (at > 0) yield new Uint8Array(chunk.buffer, 0, 4 * at)
-        chunk = new Int32Array(Math.max(CHUNK_WORDS, 3 + length))
-        at = 0
-      }
-      chunk.set([number, count, length], at)
-      chunk.set(words.subarray(0, used), at + 3)
-      chunk.set(words.subarray(-count), at + 3 + used)
-      at += 3 + length
+  yield pack([header.epoch, header.run, header.seq, header.size, header.words, header.deferred])
+  const pages = trees.flatMap((each, tree) =>
+    each.runs().flatMap(({ pages }, run) => pages.map((page) => ({ tree, run, page }))),
+  )
+  for (let from = 0; from < pages.length; from += CHUNK_PAGES) {
+    const part = pages.slice(from, from + CHUNK_PAGES)
+    const chunk = new Int32Array(part.reduce((sum, { page }) => sum + HEAD_WORDS + page.length, 0))
+    let at = 0
+    for (const { tree, run, page } of part) {
+      chunk.set([tree, run, page.count, page.length], at)
+      page.packInto(chunk, at + HEAD_WORDS)
+      at += HEAD_WORDS + page.length
     }
+    yield new Uint8Array(chunk.buffer)
   }
-  if (at > 0) yield new Uint8Array(chunk.buffer, 0, 4 * at)
 }
 
 function readHeader(chunk: Uint8Array): Header {
-  const [epoch, run, seq, size, deferred] = readTuple(unpack(chunk), 'snapshot')
+  const [epoch, run, seq, size, words, deferred] = readTuple(unpack(chunk), 'snapshot')
   return {
     epoch: readText(epoch, 'epoch'),
     run: readText(run, 'run'),
     seq: readCount(seq, 'sequence'),
     size: readCount(size, 'size'),
+    words: readCount(words, 'words'),
     deferred: readTuple(deferred, 'deferred').map((path) => readText(path, 'path')),
   }
 }
 
-function readLeaves(chunk: Uint8Array, leaves: Page[][]): void {
+/** @param pages by tree and run */
+function readPages(chunk: Uint8Array, pages: Page[][][]): void {
   const words = new Int32Array(chunk.buffer, chunk.byteOffset, chunk.length / 4)
-  for (let at = 0; at < words.length; at += 3 + words[at + 2]!) {
-    const page = words.subarray(at + 3, at + 3 + words[at + 2]!)
-    leaves[words[at]!]!.push(new Page(page, words[at + 1]!, 0))
+  for (let at = 0; at < words.length;) {
+    const [tree, run, count, length] = words.subarray(at, (at += HEAD_WORDS))
+    const runPages = (pages[tree!]![run!] ??= [])
+    runPages.push(new Page(words.subarray(at, (at += length!)), count))
   }
 }
