@@ -83,8 +83,20 @@ export class Audience {
     }
     // A resumed subscriber that got no frame must already be current.
     for (const node of this.#cluster.nodes) await this.#compare(node, () => true)
+    for (const node of this.#cluster.nodes) this.#checkIndexes(node)
     world.note(`${this.#comparisons} times what was watched was compared with what there is`)
     await world.run(0)
+  }
+
+  /** An index trusts the replaced versions that commits name. A wrong one would show in its size. */
+  #checkIndexes(node: Node): void {
+    const entries = visibleEntries(node)
+    for (const { pattern, state, entries: size } of node.state?.indexes() ?? []) {
+      const { length } = entries.filter(({ path }) => matches(pattern, path))
+      if (state !== 'ready' || size === length) continue
+      const counts = `${size} rows for ${length} entries`
+      this.#cluster.world.fail('views', `the index of ${pattern} at ${node.name} has ${counts}`)
+    }
   }
 
   #next(): void {
@@ -178,7 +190,7 @@ export class Audience {
     this.#removeEnded()
     const members = this.#members.filter((member) => member.node === node && counts(member))
     if (members.length === 0) return
-    const entries = records(node.disk.copy()).flatMap((held) => visible(held) ?? [])
+    const entries = visibleEntries(node)
     for (const { pattern, query, watcher } of members) {
       this.#comparisons++
       const truth = shown(pattern, query, entries)
@@ -206,6 +218,10 @@ export class Audience {
     if (json === truth) return
     this.#cluster.world.fail('views', `${node.name} lists ${json} of ${pattern}, it has ${truth}`)
   }
+}
+
+function visibleEntries(node: Node): Entry[] {
+  return records(node.disk.copy()).flatMap((held) => visible(held) ?? [])
 }
 
 /** True unless the member waits for a first frame, or reads too slowly for patches. */

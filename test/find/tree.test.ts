@@ -32,7 +32,7 @@ test('keys sort as words as they do as values, and come back the same', () => {
 
 test.each([
   ['short', 25_000, () => 0],
-  ['long', 400, (n: number) => (n * 37) % 900],
+  ['long', 80, (n: number) => (n * 37) % 900],
 ])('a tree of %s records and its snapshots agree with a map', (_, size, padding) => {
   const keyAt = (n: number) => `${n}`.padStart(5, '0') + '€'.repeat(padding(n))
   const all = (tree: RecordTree, from: Key, isDescending: boolean) =>

@@ -121,8 +121,10 @@ export class Index {
     // A scan may not have reached the path yet. On a remote store, it may have been ahead of the commits.
     const hasBefore = skipsSame && this.state === 'ready' && store.readNow !== undefined
     const updates: Update[] = []
-    for (const { entry, before, after } of changes) {
+    for (const { entry, before: replaced, after, range } of changes) {
       const { path } = entry
+      // The build after a range delete has left out the entries that its later tombstones replace.
+      const before = range === undefined ? replaced : undefined
       if (before === after || !matches(pattern, path)) continue
       if (skipsSame && before && after && rows.isSame(before, after)) continue
       const old = hasBefore ? (before ? rows.rowOf(before) : null) : undefined

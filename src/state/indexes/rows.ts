@@ -178,14 +178,16 @@ export class Rows {
     }
     this.trees[0]!.write(writer, old !== undefined)
     for (let at = 0; at < this.#members.length; at++) {
-      const [oldKey, key] = [old?.keys[at], row?.keys[at]]
+      const oldKey: Key = old?.keys[at]
+      const key: Key = row?.keys[at]
       if (old?.created === row?.created && oldKey === key) continue
       const tree = this.trees[at + 1]!
       if (old) tree.write(writer.reset().key(oldKey).key(path).endKey(), true)
       if (row) tree.write(writer.reset().key(key).key(path).endKey().time(row.created), false)
       const member = this.#members[at]!
       if (!this.duplicates.has(member)) continue
-      for (const each of [oldKey, key]) if (isClaimable(each)) changed.push([member, each])
+      if (isClaimable(oldKey)) changed.push([member, oldKey])
+      if (isClaimable(key)) changed.push([member, key])
     }
   }
 
