@@ -82,13 +82,21 @@ test('nodes that are closed leave no timer, whichever part has set it', async ()
 /** An engine that counts its open scans and walks, with two large entries. */
 async function countingEngine() {
   const engine = Object.assign(new MemoryEngine(), { open: 0 })
-  async function* counted<T>(chunks: AsyncIterable<T>) {
+  // A scan holds its snapshot from the call on, even if nobody reads it.
+  function counted<T>(chunks: AsyncIterable<T>): AsyncIterable<T> {
+    const source = chunks[Symbol.asyncIterator]()
+    let isOpen = true
     engine.open++
-    try {
-      yield* chunks
-    } finally {
-      engine.open--
+    const closedIfDone = (result: IteratorResult<T>): IteratorResult<T> => {
+      if (result.done === true && isOpen) engine.open--
+      isOpen &&= result.done !== true
+      return result
     }
+    const iterator: AsyncIterator<T> = {
+      next: () => source.next().then(closedIfDone),
+      return: () => source.return!().then(closedIfDone),
+    }
+    return { [Symbol.asyncIterator]: () => iterator }
   }
   const [scan, walk] = [engine.scan.bind(engine), engine.walk.bind(engine)]
   engine.scan = (range) => counted(scan(range))
@@ -146,7 +154,7 @@ test('a link that has ended takes no more parts of large entries', async () => {
 })
 
 test('a caller that is gone before it is let in keeps no place for sockets', async () => {
-  const targets = { assertOpen: () => undefined }
+  const targets = { state: { assertOpen: () => undefined } }
   const access = { admit: () => turnEnd().then(() => EVERYONE) }
   const upgrades = new Upgrades(targets as never, access as never, {
     maxSockets: 10,
