@@ -1,39 +1,15 @@
-import { spawn, spawnSync } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { freePort } from './free-port.ts'
+import { whyMissing } from './packages.ts'
 
-/** Why there is no Redis for the tests; undefined if there is. */
-let missing: string | undefined | null = null
-
-/**
- * Looks for `redis-server`: on PATH, else from the distribution's packages when run as root.
- * @returns why the tests that need it must be skipped; undefined if they need not
- */
+/** Why the tests that need Redis must be skipped; undefined if they need not. */
 export function whyNoRedis(): string | undefined {
-  if (missing === null) missing = findRedis()
-  return missing
-}
-
-function findRedis(): string | undefined {
-  if (runs('redis-server', '--version')) return undefined
-  if (process.getuid?.() !== 0) return 'redis-server is not on PATH, and only root may install it'
-  const environment = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' }
-  for (const command of [
-    ['update'],
-    ['install', '-y', '--no-install-recommends', 'redis-server'],
-  ]) {
-    spawnSync('apt-get', command, { env: environment, stdio: 'ignore', timeout: 300_000 })
-  }
-  if (runs('redis-server', '--version')) return undefined
-  return 'redis-server is not on PATH, and apt-get could not install it'
-}
-
-function runs(command: string, ...given: string[]): boolean {
-  return spawnSync(command, given, { stdio: 'ignore' }).status === 0
+  return whyMissing('redis-server')
 }
 
 /** A real Redis of our own, on a free port, with its data in a directory that goes with it. */
@@ -68,7 +44,10 @@ export class RedisServer {
   async start(): Promise<void> {
     const own = ['--port', `${this.port}`, '--dir', this.#directory, '--save', '']
     const log = ['--appendonly', 'yes', '--appendfsync', 'always']
-    this.#process = spawn(this.#command, [...own, ...log, ...this.#arguments], { stdio: 'ignore' })
+    // By default a master waits 5 s for further replicas before it serves the first.
+    const replication = ['--repl-diskless-sync-delay', '0']
+    const flags = [...own, ...log, ...replication, ...this.#arguments]
+    this.#process = spawn(this.#command, flags, { stdio: 'ignore' })
     await until(() => this.#answers())
   }
 
