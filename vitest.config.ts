@@ -49,8 +49,8 @@ export default defineConfig({
     isolate: false,
     // Keep compiled modules between runs: compiling is a third of a run of a few files.
     experimental: { fsModuleCache: true },
-    // One more than there are cores, since tests wait for processes and sockets a fifth of the time.
-    maxWorkers: availableParallelism() + 1,
+    // More than there are cores, since tests wait for leases, processes and sockets half of the time.
+    maxWorkers: availableParallelism() + 4,
     // CommonJS packages look to the tests as Node shows them to the product.
     deps: { interopDefault: false },
     // Nor is what is built compiled once more.

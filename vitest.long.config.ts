@@ -1,3 +1,4 @@
+import { availableParallelism } from 'node:os'
 import { env } from 'node:process'
 import { defineConfig } from 'vitest/config'
 import everyChange, { CHAOS, COSTLY } from './vitest.config.ts'
@@ -14,6 +15,8 @@ export default defineConfig({
       ...COSTLY,
     ],
     exclude: [],
+    // Fewer than for `npm test`, since simulations never wait.
+    maxWorkers: availableParallelism() + 2,
     env: {
       SKERRY_RUNS: env['SKERRY_RUNS'] ?? '40',
       SKERRY_SEED: env['SKERRY_SEED'] ?? '20778000',
