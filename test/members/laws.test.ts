@@ -148,6 +148,20 @@ law(
 )
 
 law(
+  'versions with different data have different ETags, even if their newest write is the same',
+  ({ ever, shops }) => {
+    const dataByTag = new Map<string, string | null>()
+    for (const [a, b, c] of triples(ever)) {
+      for (const entry of [a, joined(a, b), joined(a, c), joined(joined(a, b), c)]) {
+        const tag = shops[0]!.state.versionOf(entry)
+        if (!dataByTag.has(tag)) dataByTag.set(tag, entry.data)
+        expect(entry.data).toBe(dataByTag.get(tag))
+      }
+    }
+  },
+)
+
+law(
   'a ring comes to rest in one version, though one of its nodes drops members',
   async ({ shops }) => {
     const flat = ({ members: _, via: _via, ...entry }: Entry): Entry => entry
