@@ -19,7 +19,7 @@ const CLOCK_ERRORS_MS = [0, 30_000, HOUR_MS, 2 * WEEK_MS, 52 * WEEK_MS]
 /** The time over which the writes and cuts of one day are spread. */
 const TRADE_MS = 25
 
-/** One day is long enough for pings, which measure the clocks, and for saving acknowledgements. */
+/** A pause that is long enough for pings, which measure the clocks, and for saving acknowledgements. */
 const LULL_MS = 12_000
 
 /** The sales of a busy shop on one day: more than a tally has steps. */
@@ -100,6 +100,8 @@ class Season {
     this.#write(this.#office, async ({ state }) => {
       article = await state.set(PATH, JSON.stringify(this.#expected))
     })
+    // Until its acknowledgements are saved, a clock correction could move this write past the first sales.
+    await this.#world.run(LULL_MS)
     await this.#converge()
     for (const shop of this.#cutOff) {
       this.#write(shop, ({ store }) => store.merge([article!], { peer: '' }))

@@ -175,6 +175,16 @@ describe('a count at the office', () => {
   )
 })
 
+test('an unacknowledged whole write that a clock correction moves replaces the sales before its new time', async () => {
+  const { a, b, env } = await twoShops(LAMP)
+  await sell(b)
+  env.advance(2 * HOUR_MS)
+  await b.add('{"left":-2}')
+  a.store.correctClock(BigInt(HOUR_MS) * 1_000_000n)
+  expect(await a.store.restamp()).toBe(1)
+  expect(await meet(a, b)).toBe(lamp({ left: 8 }))
+})
+
 test('tallies of writers that have gone are summed up, and a shop that is away for 80 days loses nothing', async () => {
   const { a, b, env } = await twoShops('{"left":1000}')
   for (let day = 1; day <= 400; day += 2) {
