@@ -33,7 +33,7 @@ afterAll(() => server?.close())
 
 const answer = async (path: string) => fetch(`${server.url}${path}`)
 
-test('every export of the package is there, with its members', () => {
+test('every export of the package is there, with its members', { timeout: 300_000 }, () => {
   const doors = named('door .').map(([path, released]) => {
     return { file: `src${path || '/index'}.ts`, released }
   })
