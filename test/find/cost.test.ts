@@ -1,6 +1,8 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { Watcher } from '../../sim/watcher.ts'
+import type { Where } from '../../src/core/query/options.ts'
 import { Query } from '../../src/core/query/query.ts'
+import { RecordTree } from '../../src/state/indexes/tree.ts'
 import type { StateOptions } from '../../src/state/options.ts'
 import type { Range } from '../../src/state/reads/range.ts'
 import { State } from '../../src/state/state.ts'
@@ -57,6 +59,25 @@ test('changing keys does not pile up old records', async () => {
     expect(state.indexes()[0]!.bytes).toBeLessThan(3 * bytes)
   }
   expect(await state.count('x/*', { where: { n: { lt: 20_010 } } })).toMatchObject({ count: 10 })
+})
+
+test('deleting a fifth of the entries frees their memory', async () => {
+  const { store, state } = await filled(3000, { index: { 'x/*': ['n'] } })
+  await state.count('x/*')
+  const { bytes } = state.indexes()[0]!
+  await store.write(Array.from({ length: 600 }, (_, n) => ({ path: `x/${n}`, decide: () => null })))
+  expect(await state.count('x/*', { where: { n: { lt: 601 } } })).toMatchObject({ count: 1 })
+  expect(state.indexes()[0]!.bytes).toBeLessThan(0.9 * bytes)
+})
+
+test('a count that takes most rows walks through them, instead of looking each up', async () => {
+  const { state } = await filled(300)
+  const get = vi.spyOn(RecordTree.prototype, 'get')
+  const count = (where: Where) => state.count('x/*', { where, sum: 'n' })
+  expect(await count({ open: true })).toEqual({ count: 300, sum: 44_850, source: 'index' })
+  expect(get).not.toHaveBeenCalled()
+  expect(await count({ open: true, n: 7 })).toEqual({ count: 1, sum: 7, source: 'index' })
+  expect(get).toHaveBeenCalledOnce()
 })
 
 test('a page is whole although most candidates fail a condition outside of the index', async () => {

@@ -15,8 +15,11 @@ import { RecordTree } from './tree.ts'
 /** Sorts above every key that is a text. */
 const LAST = '\uffff'.repeat(MAX_KEY_CHARACTERS + 1)
 
-/** The most rows that are counted to choose the most selective member. */
+/** A member with more matching rows is not selective. */
 const MANY = 1000
+
+/** Looking a row up by its path takes as long as walking through this many rows. */
+const LOOKUP_COST = 10
 
 const writer = new RecordWriter()
 
@@ -112,7 +115,7 @@ export class Rows {
   }
 
   apply(updates: readonly Update[]): void {
-    // Each read ends the buffer of its tree, so all reads come before or after the writes.
+    // Each read flushes the buffer of its tree, so all reads come before or after the writes.
     const olds = this.#oldRowsOf(updates)
     const changed: [member: string, key: Key][] = []
     for (let n = 0; n < updates.length; n++) {
@@ -141,14 +144,17 @@ export class Rows {
     const named = clauses.map(({ member }) => member)
     const preferred = orderBy !== undefined && limit < Infinity ? [orderBy] : []
     const choices = [...new Set([...preferred, ...named])].filter((member) => this.has(member))
-    const sizes = choices.map((member) =>
-      choices.length > 1 ? this.#estimate(member, clauses) : 0,
-    )
-    const member = choices[sizes.indexOf(Math.min(...sizes))] ?? PATH
-    const isOrdered = member === orderBy
+    const hasChoice = choices.length + wanted.length > 1
+    const sizes = choices.map((member) => (hasChoice ? this.#estimate(member, clauses) : 0))
+    const fewest = Math.min(...sizes)
+    const isPreferred = fewest >= MANY && choices[0] === preferred[0]
+    const best = choices[isPreferred ? 0 : sizes.indexOf(fewest)] ?? PATH
     const needsAllKeys = [...choices, ...wanted].some(
-      (other) => other !== member && this.#members.includes(other),
+      (other) => other !== best && this.#members.includes(other),
     )
+    const isWalkFaster = needsAllKeys && best !== preferred[0] && fewest * LOOKUP_COST > this.size
+    const member = isWalkFaster ? PATH : best
+    const isOrdered = member === orderBy
     const spans = spansOf(member, clauses)
     const walk = { member, spans, needsAllKeys, ...(isOrdered && { isDescending, after }) }
     const snapshot = this.snapshot()
@@ -192,7 +198,12 @@ export class Rows {
   }
 
   #estimate(member: string, clauses: readonly Clause[]): number {
-    return take(this.#walk({ member, spans: spansOf(member, clauses) }), MANY).length
+    const tree = this.trees[this.#members.indexOf(member) + 1]!
+    const rank = (key: Key, isInclusive: boolean) =>
+      tree.rank(writer.reset().key(key).endKey(), isInclusive)
+    let count = 0
+    for (const [low, high] of spansOf(member, clauses)) count += rank(high, true) - rank(low, false)
+    return count
   }
 
   *#walk({ member, spans, isDescending = false, after, needsAllKeys }: Walk): Generator<Row> {

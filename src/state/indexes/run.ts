@@ -9,10 +9,15 @@ export class Run {
   readonly pages: readonly Page[]
   readonly count: number = 0
   readonly words: number = 0
+  readonly tombstones: number
+  /** The number of records before each page. */
+  readonly #offsets: number[] = []
 
-  constructor(pages: readonly Page[]) {
+  constructor(pages: readonly Page[], tombstones = 0) {
     this.pages = pages
+    this.tombstones = tombstones
     for (const { count, length } of pages) {
+      this.#offsets.push(this.count)
       this.count += count
       this.words += length
     }
@@ -33,15 +38,25 @@ export class Run {
 
   /** A cursor at the first record from the key on, in its direction. Records that begin with the key are included. */
   seek(key: RecordWriter, isDescending: boolean): Cursor {
-    const { pages } = this
-    // Descending, records that begin with the key count as lying before it.
-    const limit = isDescending ? 1 : 0
-    const before = countWhile(pages.length, (at) => pages[at]!.compareTo(0, key) < limit)
-    const page = pages[Math.max(0, before - 1)]!
-    const rank = countWhile(page.count, (at) => page.compareTo(at, key) < limit)
-    const cursor = new Cursor(pages, Math.max(0, before - 1), isDescending ? rank : rank - 1)
+    const [number, rank] = this.#locate(key, isDescending)
+    const cursor = new Cursor(this.pages, number, isDescending ? rank : rank - 1)
     cursor.move(isDescending ? -1 : 1)
     return cursor
+  }
+
+  /** The number of records before the key. Records that begin with the key count only if `isInclusive`. */
+  rank(key: RecordWriter, isInclusive: boolean): number {
+    const [number, rank] = this.#locate(key, isInclusive)
+    return this.#offsets[number]! + rank
+  }
+
+  #locate(key: RecordWriter, isInclusive: boolean): [page: number, rank: number] {
+    const { pages } = this
+    const limit = isInclusive ? 1 : 0
+    const before = countWhile(pages.length, (at) => pages[at]!.compareTo(0, key) < limit)
+    const number = Math.max(0, before - 1)
+    const page = pages[number]!
+    return [number, countWhile(page.count, (at) => page.compareTo(at, key) < limit)]
   }
 }
 
@@ -146,13 +161,17 @@ class RunBuilder {
   #page: Page | undefined
   /** An upper bound of the words that are still to come. */
   #left: number
+  #tombstones = 0
 
   constructor(words: number) {
     this.#left = words
   }
 
   add(source: Page, at: number, freshness: number): void {
-    if (freshness === FRESH && source.isTombstone(at)) return
+    if (source.isTombstone(at)) {
+      if (freshness === FRESH) return
+      this.#tombstones++
+    }
     if (this.#page?.copy(source, at, freshness) === true) return
     this.#left -= this.#page?.length ?? 0
     const needed = source.start(at + 1) - source.start(at) + 1
@@ -162,7 +181,7 @@ class RunBuilder {
   }
 
   finish(): Run {
-    return new Run(this.#pages)
+    return new Run(this.#pages, this.#tombstones)
   }
 }
 

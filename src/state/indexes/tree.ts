@@ -5,11 +5,14 @@ import { Merge, MergedCursor, Run } from './run.ts'
 /** The size of the buffer for new records. */
 const BUFFER_WORDS = 8192
 
-/** A run is merged with all newer runs once they are this many times its size. More saves copies, and slows reads. */
+/**
+ * A run is merged with all newer runs once they are this many times its size. A higher ratio saves copies, but slows
+ * reads. The oldest run has the ratio 1, which bounds the memory of replaced records.
+ */
 const SIZE_RATIO = 3
 
-/** The same for the oldest run. It bounds the memory of replaced and deleted records. */
-const OLDEST_SIZE_RATIO = 1
+/** Against the oldest run, a tombstone counts as this many records, since reads have to skip it until that merge. */
+const TOMBSTONE_WEIGHT = 8
 
 /** At a flush, each merge handles this many records per flushed one: about a millisecond for a full buffer. */
 const MERGE_SPEED = 24
@@ -68,6 +71,11 @@ export class RecordTree {
     return undefined
   }
 
+  /** Like {@link Run.rank}. It counts tombstones and hidden records too, so it serves only for estimates. */
+  rank(key: RecordWriter, isInclusive: boolean): number {
+    return this.runs().reduce((sum, run) => sum + run.rank(key, isInclusive), 0)
+  }
+
   /** Iterates from a key on, upwards or downwards. Records that begin with the key come first. */
   *from(key: RecordWriter, isDescending: boolean): Generator<RecordReader> {
     const cursors = this.runs().map((run) => run.seek(key, isDescending))
@@ -77,15 +85,18 @@ export class RecordTree {
     }
   }
 
-  /** Turns the buffer into a run, and advances the merges. */
+  /** Turns the buffer into a run, and advances the merges. Reads do so too, since writes may have ended. */
   #flush(): void {
-    if (this.#buffer === undefined || this.#buffer.count === 0) return
-    const added = Run.sorted(this.#buffer)
-    this.#buffer.count = 0
-    if (added.count > 0) this.#runs.push(added)
-    this.#startMerge()
+    const count = this.#buffer?.count ?? 0
+    if (count > 0) {
+      const added = Run.sorted(this.#buffer!)
+      this.#buffer!.count = 0
+      if (added.count > 0) this.#runs.push(added)
+      this.#startMerge()
+    }
+    if (this.#merges.length === 0) return
     this.#merges = this.#merges.filter((merge) => {
-      const merged = merge.step(Math.max(MIN_MERGE_STEP, MERGE_SPEED * added.count))
+      const merged = merge.step(Math.max(MIN_MERGE_STEP, MERGE_SPEED * count))
       if (merged === undefined) return true
       const at = this.#runs.indexOf(merge.runs[0]!)
       this.#runs.splice(at, merge.runs.length, ...(merged.count > 0 ? [merged] : []))
@@ -99,10 +110,12 @@ export class RecordTree {
     const lastBusy = this.#merges.at(-1)?.runs.at(-1)
     let first: number | undefined
     let newer = 0
+    let weighted = 0
     for (let at = runs.length - 1; at >= 0 && runs[at] !== lastBusy; at--) {
-      const { count } = runs[at]!
-      if (newer >= (at === 0 ? OLDEST_SIZE_RATIO : SIZE_RATIO) * count) first = at
+      const { count, tombstones } = runs[at]!
+      if (at === 0 ? weighted >= count : newer >= SIZE_RATIO * count) first = at
       newer += count
+      weighted += count + (TOMBSTONE_WEIGHT - 1) * tombstones
     }
     if (first !== undefined) this.#merges.push(new Merge(runs.slice(first)))
   }
