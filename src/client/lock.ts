@@ -5,8 +5,8 @@ import { after } from './platform.ts'
 const TRIES = 50
 const PAUSE_MS = 100
 
-/** Socket paths are limited to about 100 bytes. */
-const MAX_SOCKET_PATH = 100
+/** The system cuts off longer socket paths. */
+const MAX_SOCKET_BYTES = 100
 
 /**
  * Locks a file by listening on a socket beside it, so that the lock ends with its process.
@@ -25,7 +25,9 @@ export async function lock(path: string): Promise<() => Promise<void>> {
     : near.length < beside.length
       ? near
       : beside
-  if (socket.length > MAX_SOCKET_PATH) throw new Error(`'${beside}' is too long for a lock`)
+  if (new TextEncoder().encode(socket).length > MAX_SOCKET_BYTES) {
+    throw new Error(`'${beside}' is too long for a lock`)
+  }
   for (let tries = 0; tries < TRIES; tries++) {
     const server = node('node:net').createServer((caller) => caller.destroy())
     const code = await new Promise<string | undefined>((resolve) => {

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { appendFile, open, readdir, readFile, symlink, writeFile } from 'node:fs/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { storageOf } from '../../src/client/device.ts'
+import { lock } from '../../src/client/lock.ts'
 import { Cutter } from '../browser/cutter.ts'
 import { scratchDir } from '../cli/command.ts'
 import { runningNode } from '../server/running.ts'
@@ -234,4 +235,8 @@ test('erase refuses also when the connection fails before the storage is read', 
   await expect(connected(url, options).erase()).rejects.toMatchObject({
     code: 'SKERRY_WRITES_UNSENT',
   })
+})
+
+test('a directory whose name has too many bytes for a lock is refused, however few its characters', async () => {
+  await expect(lock(`/${'店'.repeat(40)}/outbox`)).rejects.toThrow('too long for a lock')
 })
