@@ -89,7 +89,8 @@ class Shell {
     const ended = once(this.#bash, 'close')
     this.#bash.stdin.write('set -m\n')
     onTestFinished(async () => {
-      this.#bash.stdin.end('kill -KILL $(jobs -p)\n')
+      // Kills each job's process group, since a node started by npx is a grandchild.
+      this.#bash.stdin.end('for job in $(jobs -p); do kill -KILL -- -$job; done\n')
       await ended
     })
   }
