@@ -63,7 +63,7 @@ export function newClient(given: RedisOptions): Client {
     if (common.db) {
       throw skerryError('OPTION_INVALID', 'database', common.db, 'Redis Cluster has only number 0')
     }
-    return new Cluster(options.cluster.map(endpoint), {
+    const cluster = new Cluster(options.cluster.map(endpoint), {
       redisOptions: common,
       lazyConnect: true,
       enableOfflineQueue: false,
@@ -73,10 +73,11 @@ export function newClient(given: RedisOptions): Client {
       // Keeps host names unresolved, since TLS checks certificates against names.
       ...(common.tls ? { dnsLookup: (host, callback) => callback(null, host) } : {}),
     })
+    return cluster.on('+node', guarded)
   }
   if (options.sentinel) {
     const { name, nodes, password, tls = common.tls } = options.sentinel
-    return new Redis({
+    const client = new Redis({
       ...common,
       ...(password === undefined ? {} : { sentinelPassword: password }),
       // ioredis needs these to use TLS for the sentinels and for their master.
@@ -86,8 +87,16 @@ export function newClient(given: RedisOptions): Client {
       sentinels: nodes.map(endpoint),
       sentinelRetryStrategy: backoff,
     })
+    return guarded(client)
   }
-  return new Redis(common)
+  return guarded(new Redis(common))
+}
+
+/** Keeps a second error of a TLS socket from ending the process. ioredis handles the first, and then stops listening. */
+function guarded(client: Redis): Redis {
+  const guard = () => (client.stream as Redis['stream'] | undefined)?.on('error', () => undefined)
+  // The socket is made after `connecting`, and behind a sentinel much later.
+  return client.on('connecting', () => setImmediate(guard)).on('connect', guard)
 }
 
 /**

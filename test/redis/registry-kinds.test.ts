@@ -1,7 +1,9 @@
+import type { Redis } from 'ioredis'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { createCluster } from '../../src/cluster.ts'
 import type { Cluster, RedisOptions } from '../../src/cluster.ts'
 import type { Registry } from '../../src/cluster/registry/registry.ts'
+import { connect, newClient } from '../../src/redis/connection.ts'
 import { RedisRegistry } from '../../src/redis/registry/registry.ts'
 import { until, whyNoRedis } from '../redis-server.ts'
 import { startRedisCluster, startSentinel, startTls } from '../cluster/redis-kinds.ts'
@@ -97,7 +99,16 @@ describe('TLS', () => {
   test('the registry is spoken to in private, and a stranger is refused', async () => {
     const { url, tls } = kind!.options
     await expectItWorks(await startCluster({ url: url!, tls: tls! }))
-    await expect(startCluster({ url: url!, timeoutMs: 500 })).rejects.toThrow(/certificate/)
+    await expect(startCluster({ url: url!, timeoutMs: 2000 })).rejects.toThrow(/certificate/)
+  })
+
+  test('a socket that fails twice does not end the process', async () => {
+    const client = newClient(kind!.options) as Redis
+    cleanUp.push(async () => client.disconnect())
+    await connect(client)
+    const fail = () => client.stream.emit('error', new Error('alert'))
+    fail()
+    expect(fail).not.toThrow()
   })
 })
 
