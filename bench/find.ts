@@ -10,6 +10,7 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { IndexFiles } from '../src/server/index-files.ts'
 import { machineEnv as env } from '../src/server/machine/env.ts'
+import { LAG_RUNNING } from '../src/state/indexes/snapshots.ts'
 import { State } from '../src/state/state.ts'
 import { LocalStore } from '../src/store/local.ts'
 import { openEngine } from '../src/store/sqlite.ts'
@@ -126,6 +127,8 @@ async function measure(dir: string, size: number): Promise<object> {
   cpSync(first, second, { recursive: true })
   const [without, node] = [await open(first), await open(second)]
   const plain = without.plain()
+  // The stores check their files after opening, which would count as part of a scan.
+  await find(plain, 0)
   const scanMs = await cpuMs(() => find(plain, 0))
   const before = await memoryBytes()
   const state = node.indexed()
@@ -145,23 +148,36 @@ async function measure(dir: string, size: number): Promise<object> {
       articleOf(n, 0, barcodeOf(added++)),
     ]),
   }
-  const restarts = await restart(second, node.store, state)
+  const restarts = await restart(second, node.store, state, size)
   await without.store.close()
   return { size, findMs, scanMs, buildMs, saveMs, countMs, bytesPerEntry, ...costs, ...restarts }
 }
 
-/** The time to the first barcode: with a snapshot from before all measured writes, and with a fresh one. */
-async function restart(dir: string, store: LocalStore, state: State): Promise<object> {
+/** The time to the first barcode: after a stop, and after a crash just before the next snapshot was due. */
+async function restart(
+  dir: string,
+  store: LocalStore,
+  state: State,
+  size: number,
+): Promise<object> {
   const figures: Record<string, number> = {}
-  for (const name of ['afterCrashMs', 'afterStopMs']) {
+  for (const [name, lag] of Object.entries({ afterStopMs: 0, afterCrashMs: LAG_RUNNING * size })) {
+    await state.count(GLOB)
+    await state.saveIndexes()
+    for (let written = 0; written < lag; written += 1000) {
+      const numbers = Array.from({ length: 1000 }, () => below(size))
+      await store.write(
+        numbers.map((n) => ({ path: `articles/${n}`, decide: () => articleOf(n, -1) })),
+      )
+    }
     state.close()
     await store.close()
     const node = await open(dir)
-    ;({ store } = node)
+    store = node.store
     const restarted = (state = node.indexed())
     figures[name] = await cpuMs(() => find(restarted, 0))
-    await state.saveIndexes()
   }
+  await state.saveIndexes()
   state.close()
   await store.close()
   return figures

@@ -17,11 +17,11 @@ const FORMAT = 2
 const MIN_CHANGES = 1000
 
 /** A snapshot is outdated once the store's changes exceed this share of its rows: while running, and at a stop. */
-const LAG_RUNNING = 1 / 10
+export const LAG_RUNNING = 1 / 25
 const LAG_STOPPING = 1 / 100
 
 /** Beyond this lag, catching up takes longer than a scan. */
-const LAG_USELESS = 1 / 2
+const LAG_USELESS = 1 / 4
 
 /** The pause after saving, for each row. It keeps saving at about 1 % of the time under any load. */
 const PAUSE_MS_PER_ROW = 0.03
