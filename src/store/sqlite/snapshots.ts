@@ -7,6 +7,9 @@ import { connect, type Connection } from './driver.ts'
 
 const MAX_IDLE = 4
 
+/** The time that all cursors together may read in one turn of the event loop. A single row can exceed it. */
+const TURN_MS = 8
+
 /** Yields chunks, and returns the last chunk. An empty chunk only yields to the event loop. */
 export type Chunks<Item> = Generator<readonly Item[], readonly Item[]>
 
@@ -19,6 +22,8 @@ export class Snapshots {
   readonly #pins = new Map<Connection, number>()
   readonly #idle: Connection[] = []
   #tickReads = 0
+  /** The time that cursors have read in this turn; undefined before the first chunk. */
+  #turnReadMs: number | undefined
 
   constructor(file: string) {
     this.file = file
@@ -49,6 +54,20 @@ export class Snapshots {
     if (reads === 1) process.nextTick(() => (this.#tickReads = 0))
     if (reads === 2) process.nextTick(this.pin())
     return this.current
+  }
+
+  /** True if cursors must wait for the next turn, or several of them could each decode a large row in this one. */
+  get isTurnSpent(): boolean {
+    return (this.#turnReadMs ?? 0) >= TURN_MS
+  }
+
+  /** Reads a chunk, and counts its time for this turn. */
+  nextOf<Item>(chunks: Chunks<Item>): IteratorResult<readonly Item[], readonly Item[]> {
+    if (this.#turnReadMs === undefined) setImmediate(() => (this.#turnReadMs = undefined))
+    const fromMs = performance.now() - (this.#turnReadMs ??= 0)
+    const next = chunks.next()
+    this.#turnReadMs = performance.now() - fromMs
+    return next
   }
 
   /** Opens a spare connection, so that the next {@link Snapshots.advance} can't fail. */
@@ -92,7 +111,9 @@ export class Cursor<Item> implements AsyncIterableIterator<readonly Item[]> {
     this.#chunks = chunks
     this.#explain = explain
     try {
-      const { done, value } = chunks.next()
+      const { done, value } = snapshots.isTurnSpent
+        ? { done: false, value: [] }
+        : snapshots.nextOf(chunks)
       this.#first = value
       if (done === true) this.#chunks = undefined
       else {
@@ -114,6 +135,7 @@ export class Cursor<Item> implements AsyncIterableIterator<readonly Item[]> {
     try {
       while (value.length === 0 && (this.#chunks ?? this.#file) !== undefined) {
         await nextTurn()
+        if (this.#snapshots.isTurnSpent) continue
         value = this.#spilling === undefined ? this.#read() : await this.#readSpilled()
       }
     } catch (error) {
@@ -165,7 +187,7 @@ export class Cursor<Item> implements AsyncIterableIterator<readonly Item[]> {
   }
 
   #read(): readonly Item[] {
-    const next = this.#chunks?.next()
+    const next = this.#chunks && this.#snapshots.nextOf(this.#chunks)
     if (next?.done === true) this.#release()
     return next?.value ?? []
   }
