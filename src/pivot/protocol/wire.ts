@@ -20,13 +20,26 @@ export function pivotJson(entry: Entry): string {
   return entry.overrules ? `${json.slice(0, -1)},"overrules":true}` : json
 }
 
-/** Matches numbers that may overflow a float64, which has up to 309 digits. The lookbehind keeps the scan linear. */
-const LONG_NUMBER = /(?<!\d)\d{309}|\de\+?\d{3}/i
+/** A number can overflow a float64 only with a long exponent, or with this many digits. */
+const LONG_EXPONENT = /[eE](?<=\d.)\+?\d{3}/
+const LONG_DIGITS = 309
 
 /** True if Go nodes can accept the entry. A single number that overflows makes them refuse the whole list. */
 export function isForGo({ path, data }: Entry): boolean {
   if (!isNarrow(path)) return false
-  return data === null || !LONG_NUMBER.test(data) || !hasInfinity(JSON.parse(data))
+  if (data === null || !(hasLongDigits(data) || LONG_EXPONENT.test(data))) return true
+  return !hasInfinity(JSON.parse(data))
+}
+
+/** Searches backwards from the end of each possible run, as Boyer-Moore does, and so skips most of the text. */
+function hasLongDigits(text: string): boolean {
+  for (let start = 0; start + LONG_DIGITS <= text.length;) {
+    let at = start + LONG_DIGITS - 1
+    while (at >= start && text[at]! >= '0' && text[at]! <= '9') at--
+    if (at < start) return true
+    start = at + 1
+  }
+  return false
 }
 
 function hasInfinity(value: unknown): boolean {
