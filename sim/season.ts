@@ -131,9 +131,7 @@ class Season {
     if (isOfficeRestored) restored.unshift(this.#office)
     const stopped = [...restored, ...this.#some(this.#cutOff, 1)]
     for (const machine of stopped) machine.stop()
-    // Two disks put back by hand at once may go unnoticed, which the manual names as a limit.
-    const byHand = restored[random.below(restored.length + 1)]
-    for (const machine of restored) machine.restore({ isByHand: machine === byHand })
+    for (const machine of restored) machine.restore({ isByHand: random.chance(0.6) })
     for (const machine of stopped) await this.#start([machine])
   }
 

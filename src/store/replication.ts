@@ -42,7 +42,7 @@ export interface Acknowledgement {
 /** Changes under a shared key that a peer has acknowledged: numbers above `after`, up to `upTo`. */
 export interface AckRange {
   readonly peer: string
-  readonly peerEpoch?: string | undefined
+  readonly peerRun?: string | undefined
   readonly key: string
   readonly after: number
   readonly upTo: number

@@ -1,3 +1,4 @@
+import { cp } from 'node:fs/promises'
 import { expect, test } from 'vitest'
 import {
   type Conflict,
@@ -155,6 +156,30 @@ test('a node that is restored from its backup counts on, and gets back what it a
   await inStep([office, await runningNode({ memory: false, data: restored, leader: office.url })], {
     left: 7,
   })
+})
+
+test('an office and a shop that are both put back by hand keep the sales that another node has', async () => {
+  const data = await directory()
+  const elsewhere = await runningNode()
+  /** Runs both nodes on a data directory, and sells one lamp once they are in step. */
+  const sellOne = async (at: string, left: number) => {
+    const office = await runningNode({ memory: false, data: `${at}/office` })
+    const shop = await runningNode({ memory: false, data: `${at}/shop`, leader: office.url })
+    if (!(await office.state.get(PATH))) await office.state.set(PATH, { left: 10 })
+    await inStep([shop], { left: left + 1 })
+    await shop.state.set('stock/opened', true)
+    await expect.poll(() => shop.status().sync.links[0]).toMatchObject({ unrepaired: [] })
+    await expect.poll(() => shop.store.wasAcknowledged('stock/opened', shop.store.seq)).toBe(true)
+    await shop.state.add(PATH, SALE)
+    await inStep([office], { left })
+    await elsewhere.store.merge([(await office.store.newest(PATH))!], { peer: '' })
+    for (const node of [shop, office]) await node.close()
+  }
+  await sellOne(`${data}/live`, 9)
+  await cp(`${data}/live`, `${data}/copy`, { recursive: true })
+  await sellOne(`${data}/live`, 8)
+  await sellOne(`${data}/copy`, 8)
+  expect((await elsewhere.state.get(PATH))!.data).toEqual({ left: 7 })
 })
 
 test.each([

@@ -70,17 +70,17 @@ export class PeerLedger {
   /**
    * Identifies this node's share (tally) of each distributed counter. The disk may have been rolled back unnoticed,
    * and adding to a stale share would undo increments that peers have. So each start uses a fresh share until the
-   * node has synchronised with all known peers. The id includes their epochs, since a peer that lost data can't
-   * confirm earlier increments.
+   * node has synchronised with all known peers. The id includes their runs, since a restarted peer may have been
+   * rolled back too.
    */
   tallyScope({ epoch, run }: Omit<Position, 'seq'>): string {
     if (this.#checkedScope?.startsWith(epoch)) return this.#checkedScope
     const known = [...this.#checkpoints.keys(), ...this.#acknowledged.keys()]
     if (known.length === 0) return `${epoch} alone`
     const inStep = [...this.#recentAcks.values()].filter(({ after }) => after === 0)
-    const epochs = new Map(inStep.map(({ peer, peerEpoch }) => [peer, peerEpoch]))
-    if (!known.every((key) => epochs.has(peerAndKey(key)[0]))) return `${epoch} ${run}`
-    return (this.#checkedScope = [epoch, ...[...epochs.values()].sort()].join())
+    const runs = new Map(inStep.map(({ peer, peerRun }) => [peer, peerRun]))
+    if (!known.every((key) => runs.has(peerAndKey(key)[0]))) return `${epoch} ${run}`
+    return (this.#checkedScope = [epoch, ...[...runs.values()].sort()].join())
   }
 
   raiseFloor(seq: number): void {

@@ -267,7 +267,7 @@ export class Session {
   #streamLink(): OutgoingLink {
     return {
       peerId: this.#peer.nodeId,
-      peerEpoch: this.#peer.epoch,
+      peerRun: this.#peer.run,
       ...{ env: this.#link.env, first: this.#link.first },
       sharing: this.sharing,
       unrepaired: this.#repairs.open,

@@ -25,7 +25,7 @@ const MAX_RESENDS = 1000
 
 export interface OutgoingLink {
   readonly peerId: string
-  readonly peerEpoch?: string
+  readonly peerRun?: string
   readonly env: Env
   /** Keys whose changes overtake a backlog. */
   readonly first: readonly string[]
@@ -153,10 +153,10 @@ export class Outgoing {
 
   /** Passes acknowledgements to the store at once, since restamping may need them at any moment. */
   recordAcks(): void {
-    const { peerId: peer, peerEpoch, sharing, unrepaired } = this.#link
+    const { peerId: peer, peerRun, sharing, unrepaired } = this.#link
     sharing.sent.forEach((key) => {
       const after = unrepaired.has(key) ? this.#floorOf(key) : 0
-      this.#store.hear({ peer, peerEpoch, key, after, upTo: this.acknowledged.latest })
+      this.#store.hear({ peer, peerRun, key, after, upTo: this.acknowledged.latest })
     })
   }
 
