@@ -57,7 +57,12 @@ export async function find(
   const target = withQuery(targetOf(glob), { where, ...periodOf(flags), ...more })
   const response = await new Remote(flags).ask('GET', target, { unhurried: isQuery })
   const answer = await response.text()
-  if (isQuery && response.headers[SOURCE_HEADER] === undefined)
-    throw skerryError('FIND_UNSUPPORTED')
+  const source = response.headers[SOURCE_HEADER]
+  if (isQuery && source === undefined) throw skerryError('FIND_UNSUPPORTED')
+  if (where !== undefined && source === 'scan') {
+    process.stderr.write(
+      `no index served this: the node read every entry of '${glob}' (see --index)\n`,
+    )
+  }
   return answer
 }

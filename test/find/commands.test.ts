@@ -11,6 +11,16 @@ test('count and watch take conditions', async () => {
   expect(await watch.firstLine()).toMatch(/^articles\/mocha\t/)
 })
 
+test('list and count say on stderr when no index served a condition', async () => {
+  const { url } = await shop({ index: { 'articles/*': ['group'] } })
+  for (const command of ['list', 'count']) {
+    const noted = async (where: string) =>
+      (await run([command, 'articles/*', '--url', url, '--where', where])).stderr
+    expect(await noted('group:tea')).toBe('')
+    expect(await noted('colour:red')).toContain("read every entry of 'articles/*'")
+  }
+})
+
 test('sql reads a running and a stopped node, keeps text and digits, and writes nothing', async () => {
   const data = scratchDir()
   const node = await shop({ memory: false, data })
