@@ -100,7 +100,7 @@ export class SyncStatus {
 
 const DELIVERY_MS = 5000
 
-/** Resolves once the client has stopped delivering, or after {@link DELIVERY_MS}. */
+/** Resolves once the outbox is no longer being sent to the node, or after {@link DELIVERY_MS}. */
 export function delivered(sync: SyncStatus, isDelivering: () => boolean): Promise<void> {
   return new Promise((resolve) => {
     const end = (): void => {

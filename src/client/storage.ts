@@ -30,7 +30,7 @@ export interface RefusedWrite {
 
 export type KeptCopy = Pick<Snapshot, 'value'> & {
   readonly version: string | undefined
-  /** Omitted if the value consists only of this device's writes. */
+  /** The time at which the node's copy was stored; omitted if the value consists only of this device's writes. */
   readonly keptAtMs?: number
 }
 

@@ -66,7 +66,7 @@ export class Watch<V, E extends Error = Error> implements AsyncIterable<V> {
     return stop
   }
 
-  /** Calls back after each change, without the value, and not at once; for stores such as React's. */
+  /** Calls the listener after each change, with no argument and no initial call, as React's stores need. */
   listen(listener: () => void): () => void {
     if (this.#closed) return () => undefined
     const unsubscribe = this.#watched.subscribe(listener)

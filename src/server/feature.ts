@@ -71,13 +71,13 @@ export interface BuiltInFeature extends Feature {
 export interface PeerProtocol {
   /** Serves the status of the peers at `STATUS_PATH`. */
   readonly board: State
-  /** Adapts the options of native links. `linked` lists their peers. */
+  /** Adjusts the options of Skerry's own links for this protocol. `linked` lists the peers of those links. */
   adapt(options: SyncOptions, linked: () => readonly PeerStatus[]): SyncOptions
   /** Called before each REST read. The read does not wait. */
   beforeRead(pattern: string): void
   /** Counts the changes that its peers lack. */
   measureLag(): Promise<unknown>
-  /** Returns the last count. */
+  /** Returns each peer's replication lag, as last counted. */
   lags(): { peer: string; lag: readonly KeyLag[] }[]
   /** Runs after the native links have stopped. */
   close(): Promise<void>

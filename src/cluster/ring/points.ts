@@ -9,7 +9,7 @@ interface PointRule {
   hash(key: string): number
 }
 
-/** The hashes of pantheon's Go ring, so that Go and Skerry nodes agree on every owner. */
+/** Places members on the ring as the Go library pantheon does, so that both agree on every owner. */
 export const crc32Rule: PointRule = {
   points: (id, count) => Array.from({ length: count }, (_, index) => crc32(`${id}:${index}`)),
   hash: crc32,

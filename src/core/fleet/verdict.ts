@@ -5,7 +5,7 @@ import { clockWords, counted, countOf, listed, spanOf } from './words.ts'
 /** The absence from which a node is reported; most nodes return earlier. */
 export const AWAY_MS = 300_000
 
-/** The absence from which a node is urgent. */
+/** A node that has been away for longer than this is reported as urgent. */
 export const LONG_AWAY_MS = 3_600_000
 
 /** The clock offset from which a node is reported. */

@@ -67,7 +67,7 @@ export function tombstoneRoutes(store: Store, links: Links) {
   }
 }
 
-/** The GC horizons of the keys that cover the listed versions. A delete that they might undo is no newer. */
+/** Lists the GC horizons for the withheld versions: the latest time of any delete that these could undo. */
 function horizonsJson(store: Store, listed: readonly Withheld[]): string {
   const horizons = store
     .horizons()

@@ -16,7 +16,7 @@ export interface OverruledVersion {
   /** The holders of the tokens that wrote the two versions, if known. */
   readonly by?: string | undefined
   readonly overruledBy?: string | undefined
-  /** The members whose values lost, where the others merged. */
+  /** The JSON members whose values lost; absent if the whole version lost. */
   readonly members?: readonly string[] | undefined
 }
 

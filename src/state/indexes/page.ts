@@ -18,7 +18,7 @@ export class Page {
     this.count = count
   }
 
-  /** The words of all records and slots. */
+  /** The used size of the page, in 32-bit words: its records and their slots. */
   get length(): number {
     return this.start(this.count) + this.count
   }

@@ -15,7 +15,7 @@ import { RecordTree } from './tree.ts'
 /** Sorts above every key that is a text. */
 const LAST = '\uffff'.repeat(MAX_KEY_CHARACTERS + 1)
 
-/** A member with more matching rows is not selective. */
+/** A condition that matches more rows than this is not selective. */
 const MANY = 1000
 
 /** Looking a row up by its path takes as long as walking through this many rows. */

@@ -24,7 +24,7 @@ import type { StoreEngine } from '../store-engine.ts'
 /** The default section name, for a backup that contains a single database. */
 const ONLY_PART = 'store'
 
-/** The longest frame that is read: more than a thousand records of the largest usual size. */
+/** Frames above this size are refused, so that a foreign file cannot exhaust the memory. */
 const MAX_FRAME_BYTES = 512 * 1024 * 1024
 
 const FRAME_BYTES = 256 * 1024

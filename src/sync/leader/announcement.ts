@@ -10,7 +10,7 @@ const NOTE = 'relocation'
 /** Prefix of the notes with followers' answers, by node id. */
 const ANSWERS = `${NOTE}/`
 
-/** A follower's response to its leader's announced move. */
+/** A follower's response after its leader has announced a new address. */
 export interface FollowerStatus {
   readonly node: string
   /** `unaware`: not linked since the announcement; `outdated`: its version does not support announcements. */
