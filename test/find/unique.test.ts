@@ -84,8 +84,10 @@ test('a value is free after a delete or a refused batch, and null takes none', a
     [set('g', 'g'), set('h', 'a')],
     [set('i', 'g'), set('j', 'j')],
   ]
+  await expect(state.batch(batches[0]!)).rejects.toMatchObject({ ...TAKEN, item: 1 })
+  // Concurrent batches share a commit, in either order.
   const results = await Promise.allSettled(batches.map((writes) => state.batch(writes)))
-  expect(results).toMatchObject([{ reason: { ...TAKEN, item: 1 } }, { status: 'fulfilled' }])
+  expect(results).toMatchObject([{ reason: TAKEN }, { status: 'fulfilled' }])
   await state.batch(Array.from({ length: 600 }, (_, n) => set(`${n}`, n)))
   await state.delete('users/*')
   await state.set('users/k', { email: 599 })
