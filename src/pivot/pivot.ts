@@ -35,7 +35,7 @@ export interface PivotOptions
   readonly leaderHttp: HttpClient
   /** Returns the keys shared with a linked peer, which limit the nodes it registers. Default: none. */
   readonly sharedWith?: (peer: string) => readonly string[]
-  /** How long entries can be restored after being deleted because a leader no longer listed them. */
+  /** The time for which an entry can be restored, after its leader stopped listing it and it was deleted. */
   readonly keepRemovedMs: number
   readonly changed?: () => void
 }
