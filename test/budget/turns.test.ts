@@ -43,7 +43,7 @@ test.each(Object.entries(SHAPES))(
       batch: ['POST', '_skerry/batch', `[${set},{"op":"patch","path":"a","data":{"n":2}}]`],
     } satisfies Record<string, Parameters<CappedNode['send']>>
     for (const [way, [method, path, body, type]] of Object.entries(requests)) {
-      expect((await node.send(method!, path!, body, type)).status, way).toBe(200)
+      expect((await node.send(method, path, body, type)).status, way).toBe(200)
       await node.assertShared(`${shape}: ${way}`, MAX_TURN_MS)
     }
     const failed = await node.send('PATCH', 'a', '[{"op":"test","path":"","value":{}}]', JSON_PATCH)
