@@ -47,7 +47,7 @@ const everywhere = {
 const sizes = {
   files: ['src/**/*.{ts,tsx}', 'sim/**/*.ts', 'tools/**/*.ts', 'dashboard/**/*.{ts,tsx}'],
   // A conformance suite is a list of tests.
-  ignores: ['**/*.test.ts', 'src/testing/**'],
+  ignores: ['**/*.test.ts', 'tools/testing/**'],
   rules: {
     'max-lines': ['warn', { max: 400 }],
     'max-lines-per-function': ['warn', { max: 40, skipBlankLines: true, skipComments: true }],

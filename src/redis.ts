@@ -3,12 +3,12 @@
  *
  * @module
  */
-import { RedisStore } from './redis/store/store.ts'
+import { RedisStore } from './features/redis/store/store.ts'
 import type { StoreOpener } from './store/opener.ts'
-import { type RedisStoreOptions, resolveRedisOptions } from './redis/store/options.ts'
+import { type RedisStoreOptions, resolveRedisOptions } from './features/redis/store/options.ts'
 
-export type { RedisOptions } from './redis/connection.ts'
-export type { RedisStoreOptions } from './redis/store/options.ts'
+export type { RedisOptions } from './features/redis/connection.ts'
+export type { RedisStoreOptions } from './features/redis/store/options.ts'
 export type { StoreNode, StoreOpener } from './store/opener.ts'
 
 /**

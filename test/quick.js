@@ -41,7 +41,7 @@ function testsOf(file) {
 
 /** `src/server/rest/batch.ts` → `server`, `rest`, `batch`. */
 function namesIn(path) {
-  return path.replace(/^(src|test)\/|\..*$/g, '').split('/')
+  return path.replace(/^(src\/features|src|test)\/|\..*$/g, '').split('/')
 }
 
 function importsOf(test) {

@@ -1,7 +1,7 @@
 import type { Fleet, Process, RegistryPlace } from './fleet.ts'
 import { INTERVAL_MS, MAX_FAILURES } from './fleet.ts'
 import type { World } from './world.ts'
-import type { Snapshot } from '../../src/cluster/registry/registry.ts'
+import type { Snapshot } from '../../src/features/cluster/registry/registry.ts'
 
 /** A member may still be declared dead this long after it was last unreachable. */
 const DEATH_WINDOW_MS = INTERVAL_MS * MAX_FAILURES * 4

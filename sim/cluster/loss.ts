@@ -1,5 +1,5 @@
-import type { Keeper } from '../../src/cluster/keepers/keeper.ts'
-import type { ClusterOptions } from '../../src/cluster/options.ts'
+import type { Keeper } from '../../src/features/cluster/keepers/keeper.ts'
+import type { ClusterOptions } from '../../src/features/cluster/options.ts'
 import { Checker } from './checker.ts'
 import { Fleet, type Process } from './fleet.ts'
 import { Keepers } from './keepers.ts'

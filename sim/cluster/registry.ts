@@ -1,8 +1,8 @@
 import { skerryError } from '../../src/core/errors.ts'
-import { RegistryState } from '../../src/cluster/registry/state.ts'
-import type { RegistryData, StateVerbs } from '../../src/cluster/registry/state.ts'
-import { RegistryProxy, type StateVerb } from '../../src/cluster/registry/proxy.ts'
-import type { Given, Notice, Result } from '../../src/cluster/registry/registry.ts'
+import { RegistryState } from '../../src/features/cluster/registry/state.ts'
+import type { RegistryData, StateVerbs } from '../../src/features/cluster/registry/state.ts'
+import { RegistryProxy, type StateVerb } from '../../src/features/cluster/registry/proxy.ts'
+import type { Given, Notice, Result } from '../../src/features/cluster/registry/registry.ts'
 import type { Host, World } from './world.ts'
 
 const CALL_TIMEOUT_MS = 400

@@ -1,4 +1,4 @@
-import { RegistryState } from '../../src/cluster/registry/state.ts'
+import { RegistryState } from '../../src/features/cluster/registry/state.ts'
 import { Checker } from './checker.ts'
 import { Fleet, INTERVAL_MS, LEASE_MS, MAX_FAILURES } from './fleet.ts'
 import type { Process } from './fleet.ts'

@@ -1,5 +1,5 @@
 import { SkerryError } from '../../src/core/errors.ts'
-import { keyAt, wallMs } from '../../src/events/log/key.ts'
+import { keyAt, wallMs } from '../../src/features/events/log/key.ts'
 import { VirtualEnv } from './env.ts'
 import { SimNetwork } from './network.ts'
 import { SimNode, type SimNodeOptions } from './node.ts'

@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { EventLog } from '../../src/events/log/log.ts'
-import type { ReplicaPage, ReplicaRange } from '../../src/events/peers/storage.ts'
-import { ReplicaPlaces } from '../../src/events/placement/replica-places.ts'
-import { UnderReplicatedEvents } from '../../src/events/repair/under-replicated.ts'
+import { EventLog } from '../../src/features/events/log/log.ts'
+import type { ReplicaPage, ReplicaRange } from '../../src/features/events/peers/storage.ts'
+import { ReplicaPlaces } from '../../src/features/events/placement/replica-places.ts'
+import { UnderReplicatedEvents } from '../../src/features/events/repair/under-replicated.ts'
 import { AgeingScenario } from './ageing.ts'
 import { EventsScenario } from './scenario.ts'
 

@@ -1,6 +1,6 @@
-import type { Peer } from '../../src/events/peers/peers.ts'
-import type { ReplicaRange } from '../../src/events/peers/storage.ts'
-import type { PeerTransport, Replica } from '../../src/events/peers/transport.ts'
+import type { Peer } from '../../src/features/events/peers/peers.ts'
+import type { ReplicaRange } from '../../src/features/events/peers/storage.ts'
+import type { PeerTransport, Replica } from '../../src/features/events/peers/transport.ts'
 import type { VirtualEnv } from './env.ts'
 import type { Life, SimNode } from './node.ts'
 

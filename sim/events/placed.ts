@@ -1,5 +1,5 @@
-import { PeerBook } from '../../src/events/peers/peers.ts'
-import { place, type ReplicationStrategy } from '../../src/events/placement/placement.ts'
+import { PeerBook } from '../../src/features/events/peers/peers.ts'
+import { place, type ReplicationStrategy } from '../../src/features/events/placement/placement.ts'
 import { locationFrom, type Place } from './node.ts'
 
 export interface PlacedNode {

@@ -1,6 +1,6 @@
-import { quorum, type CommitLevel } from '../../src/events/placement/commit.ts'
-import { PeerBook, type PeerLocation } from '../../src/events/peers/peers.ts'
-import { place, type ReplicationStrategy } from '../../src/events/placement/placement.ts'
+import { quorum, type CommitLevel } from '../../src/features/events/placement/commit.ts'
+import { PeerBook, type PeerLocation } from '../../src/features/events/peers/peers.ts'
+import { place, type ReplicationStrategy } from '../../src/features/events/placement/placement.ts'
 
 export interface PromisedPut {
   readonly key: string

@@ -1,5 +1,5 @@
-import type { CommitLevel } from '../../src/events/placement/commit.ts'
-import { quorum } from '../../src/events/placement/commit.ts'
+import type { CommitLevel } from '../../src/features/events/placement/commit.ts'
+import { quorum } from '../../src/features/events/placement/commit.ts'
 import { SkerryError } from '../../src/core/errors.ts'
 import { quiet, VirtualEnv } from './env.ts'
 import { SimNetwork } from './network.ts'

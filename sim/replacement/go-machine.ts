@@ -1,5 +1,5 @@
-import { nodeAddress } from '../../src/pivot/protocol/address.ts'
-import type { HttpAnswer } from '../../src/pivot/protocol/http.ts'
+import { nodeAddress } from '../../src/features/pivot/protocol/address.ts'
+import type { HttpAnswer } from '../../src/features/pivot/protocol/http.ts'
 import { matches } from '../../src/core/path.ts'
 import { wallNs } from '../env.ts'
 import { Process } from '../process.ts'

@@ -2,7 +2,7 @@ import {
   type HttpAnswer,
   type HttpRequest,
   ORIGINATOR_HEADER,
-} from '../../src/pivot/protocol/http.ts'
+} from '../../src/features/pivot/protocol/http.ts'
 
 /** An entry as Go peers store it, with times in nanoseconds. */
 interface GoEntry {

@@ -1,4 +1,4 @@
-import type { HttpAnswer, HttpClient } from '../../src/pivot/protocol/http.ts'
+import type { HttpAnswer, HttpClient } from '../../src/features/pivot/protocol/http.ts'
 import type { Network } from '../network.ts'
 import type { Process } from '../process.ts'
 import type { PeerRequest } from './go-server.ts'

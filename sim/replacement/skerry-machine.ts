@@ -1,10 +1,14 @@
 import type { Env } from '../../src/core/env.ts'
 import { SkerryError } from '../../src/core/errors.ts'
-import { Remote } from '../../src/pivot/following/remote.ts'
-import { Pivot } from '../../src/pivot/pivot.ts'
-import { type HttpAnswer, isSkerryAgent, ORIGINATOR_HEADER } from '../../src/pivot/protocol/http.ts'
-import { pivotKey } from '../../src/pivot/protocol/keys.ts'
-import { PivotPeers } from '../../src/pivot/protocol/peers.ts'
+import { Remote } from '../../src/features/pivot/following/remote.ts'
+import { Pivot } from '../../src/features/pivot/pivot.ts'
+import {
+  type HttpAnswer,
+  isSkerryAgent,
+  ORIGINATOR_HEADER,
+} from '../../src/features/pivot/protocol/http.ts'
+import { pivotKey } from '../../src/features/pivot/protocol/keys.ts'
+import { PivotPeers } from '../../src/features/pivot/protocol/peers.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import type { Store } from '../../src/store/store.ts'
 import { DEFAULT_TOMBSTONE_TTL_MS } from '../../src/sync/options.ts'

@@ -1,6 +1,6 @@
-import { cluster } from '../cluster/plugin.ts'
-import { events } from '../events/plugin.ts'
-import { pivot } from '../pivot/plugin.ts'
+import { cluster } from '../features/cluster/plugin.ts'
+import { events } from '../features/events/plugin.ts'
+import { pivot } from '../features/pivot/plugin.ts'
 import type { Plugin } from '../server/feature.ts'
 
 /** The built-in features, in the order of their start. Events need the cluster. */

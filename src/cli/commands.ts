@@ -34,8 +34,14 @@ export const commandFiles: readonly CommandFile[] = [
   { names: ['backup', 'restore'], load: async () => (await import('./backup.ts')).addBackup },
   { names: ['check'], load: async () => (await import('./check.ts')).addCheck },
   { names: ['watch'], load: async () => (await import('./watch.ts')).addWatch },
-  { names: ['cluster'], load: async () => (await import('../cluster/cli/commands.ts')).addCluster },
-  { names: ['events'], load: async () => (await import('../events/cli/commands.ts')).addEvents },
+  {
+    names: ['cluster'],
+    load: async () => (await import('../features/cluster/cli/commands.ts')).addCluster,
+  },
+  {
+    names: ['events'],
+    load: async () => (await import('../features/events/cli/commands.ts')).addEvents,
+  },
   { names: ['bench', BARE_COMMAND], load: async () => (await import('./bench.ts')).addBench },
   { names: ['sim'], load: async () => (await import('./sim.ts')).addSim },
 ]

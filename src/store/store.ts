@@ -35,7 +35,7 @@ export interface LeaderRelay {
 
 /**
  * The port to a store of entries: merges, feed, digests and checkpoints. Each call commits atomically; its promise, readers
- * and listeners follow the commit. `local.ts` implements it in one process, `src/redis` on Redis.
+ * and listeners follow the commit. `local.ts` implements it in one process, `src/features/redis` on Redis.
  */
 export interface Store extends EntryStore, ReplicationStore, HistoryStore {
   /**

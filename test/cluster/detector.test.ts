@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
-import { Detector } from '../../src/cluster/health/detector.ts'
-import type { DetectorEffect, ProbeOutcome } from '../../src/cluster/health/detector.ts'
-import { newMember } from '../../src/cluster/member.ts'
-import type { Member } from '../../src/cluster/member.ts'
+import { Detector } from '../../src/features/cluster/health/detector.ts'
+import type { DetectorEffect, ProbeOutcome } from '../../src/features/cluster/health/detector.ts'
+import { newMember } from '../../src/features/cluster/member.ts'
+import type { Member } from '../../src/features/cluster/member.ts'
 
 const OPTIONS = { intervalMs: 1_000, timeoutMs: 200, concurrency: 16, maxFailures: 3 }
 

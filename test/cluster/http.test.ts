@@ -2,7 +2,7 @@ import { createServer } from 'node:http'
 import type { RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
-import { HttpProber } from '../../src/cluster/health/http-prober.ts'
+import { HttpProber } from '../../src/features/cluster/health/http-prober.ts'
 import { freePort } from '../free-port.ts'
 
 const TIMEOUT_MS = 10_000

@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from 'vitest'
 import { createCluster } from '../../src/cluster.ts'
 import type { Cluster, ClusterOptions, Job, Registry, Worker } from '../../src/cluster.ts'
-import { EmbeddedRegistry } from '../../src/cluster/registry/embedded.ts'
+import { EmbeddedRegistry } from '../../src/features/cluster/registry/embedded.ts'
 import { machineEnv } from '../../src/server/machine/env.ts'
 import { Redis } from 'ioredis'
 import { RedisServer, until, whyNoRedis } from '../redis-server.ts'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { Keepers } from '../../sim/cluster/keepers.ts'
 import { World } from '../../sim/cluster/world.ts'
-import type { KeptRegistry } from '../../src/cluster/keepers/registry.ts'
+import type { KeptRegistry } from '../../src/features/cluster/keepers/registry.ts'
 
 const NAMES = ['k1', 'k2', 'k3']
 

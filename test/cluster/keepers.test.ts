@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { Keeper } from '../../src/cluster/keepers/keeper.ts'
+import { Keeper } from '../../src/features/cluster/keepers/keeper.ts'
 import { runLossScenario } from '../../sim/cluster/loss.ts'
 
 /** `KEEPER_RUNS=2000 npx vitest run test/cluster/keepers` runs many; `KEEPER_SEED=42 KEEPER_RUNS=1 …` replays one. */

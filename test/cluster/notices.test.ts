@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { NoticeListeners } from '../../src/cluster/registry/notices.ts'
-import type { Notice } from '../../src/cluster/registry/registry.ts'
+import { NoticeListeners } from '../../src/features/cluster/registry/notices.ts'
+import type { Notice } from '../../src/features/cluster/registry/registry.ts'
 
 test.each(['', '{', '7', 'null', '{"type":"party"}', '{"type":"ask","id":7}', '{"type":"ask"}'])(
   'what is no notice is nobody’s: %s',

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest'
-import { newMember } from '../../src/cluster/member.ts'
-import type { Notice, Proposal, Registry } from '../../src/cluster/registry/registry.ts'
+import { newMember } from '../../src/features/cluster/member.ts'
+import type { Notice, Proposal, Registry } from '../../src/features/cluster/registry/registry.ts'
 import { until } from '../redis-server.ts'
 
 const SLOTS = 16

@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { Cluster } from '../../src/cluster/cluster.ts'
-import { EmbeddedRegistry } from '../../src/cluster/registry/embedded.ts'
-import { resolveClusterOptions } from '../../src/cluster/options.ts'
+import { Cluster } from '../../src/features/cluster/cluster.ts'
+import { EmbeddedRegistry } from '../../src/features/cluster/registry/embedded.ts'
+import { resolveClusterOptions } from '../../src/features/cluster/options.ts'
 import type { Env } from '../../src/core/env.ts'
-import { VirtualEnv } from '../../src/testing/env.ts'
+import { VirtualEnv } from '../../tools/testing/env.ts'
 
 test('a worker whose machine slept for longer than its lease has no right left when it wakes up', async () => {
   const virtual = new VirtualEnv(1)

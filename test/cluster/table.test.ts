@@ -8,8 +8,8 @@ import {
   parseTable,
   readKeptTable,
   rebalance,
-} from '../../src/cluster/ring/table.ts'
-import type { Share } from '../../src/cluster/ring/table.ts'
+} from '../../src/features/cluster/ring/table.ts'
+import type { Share } from '../../src/features/cluster/ring/table.ts'
 
 const SLOTS = 512
 

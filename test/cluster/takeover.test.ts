@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import type { ClusterOptions } from '../../src/cluster/options.ts'
-import { RegistryState } from '../../src/cluster/registry/state.ts'
+import type { ClusterOptions } from '../../src/features/cluster/options.ts'
+import { RegistryState } from '../../src/features/cluster/registry/state.ts'
 import { Fleet, LEASE_MS } from '../../sim/cluster/fleet.ts'
 import { RegistryServer } from '../../sim/cluster/registry.ts'
 import { World } from '../../sim/cluster/world.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { RegistryState } from '../../src/cluster/registry/state.ts'
-import type { ClaimAnswer, Snapshot } from '../../src/cluster/registry/registry.ts'
+import { RegistryState } from '../../src/features/cluster/registry/state.ts'
+import type { ClaimAnswer, Snapshot } from '../../src/features/cluster/registry/registry.ts'
 import { runClusterScenario } from '../../sim/cluster/scenario.ts'
 
 test('the same seed gives the same trace', async () => {

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { VirtualEnv } from '../../sim/events/env.ts'
 import { SimNetwork } from '../../sim/events/network.ts'
 import { SimNode } from '../../sim/events/node.ts'
-import type { CoordinatorOptions } from '../../src/events/options.ts'
+import type { CoordinatorOptions } from '../../src/features/events/options.ts'
 
 /** Nodes in one zone, three replicas of each event. */
 async function cluster(size: number, options: Partial<CoordinatorOptions> = {}) {

@@ -1,12 +1,12 @@
 import { describe, expect, test, vi } from 'vitest'
 import { VirtualEnv } from '../../sim/events/env.ts'
 import type { SkerryError } from '../../src/core/errors.ts'
-import { Coordinator } from '../../src/events/coordinator.ts'
-import { Handoff } from '../../src/events/repair/handoff.ts'
-import { Hints } from '../../src/events/repair/hints.ts'
-import type { CoordinatorOptions } from '../../src/events/options.ts'
-import { Records } from '../../src/events/log/records.ts'
-import type { Answer } from '../../src/events/peers/storage.ts'
+import { Coordinator } from '../../src/features/events/coordinator.ts'
+import { Handoff } from '../../src/features/events/repair/handoff.ts'
+import { Hints } from '../../src/features/events/repair/hints.ts'
+import type { CoordinatorOptions } from '../../src/features/events/options.ts'
+import { Records } from '../../src/features/events/log/records.ts'
+import type { Answer } from '../../src/features/events/peers/storage.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 
 /** A coordinator that stores at once, with one peer that does as a test says. */

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { createCoordinator, openEventLog, openLevelEngine } from '../../src/events.ts'
 import type { Coordinator, PeerTransport } from '../../src/events.ts'
-import { keyAt } from '../../src/events/log/key.ts'
+import { keyAt } from '../../src/features/events/log/key.ts'
 import { scratchDir } from '../cli/command.ts'
 import { until } from '../redis-server.ts'
 

@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest'
 import { VirtualEnv } from '../../sim/events/env.ts'
 import type { SkerryError } from '../../src/core/errors.ts'
-import type { CommitLevel } from '../../src/events/placement/commit.ts'
-import { Coordinator } from '../../src/events/coordinator.ts'
-import type { CoordinatorOptions } from '../../src/events/options.ts'
-import type { Peer } from '../../src/events/peers/peers.ts'
-import type { Answer } from '../../src/events/peers/storage.ts'
+import type { CommitLevel } from '../../src/features/events/placement/commit.ts'
+import { Coordinator } from '../../src/features/events/coordinator.ts'
+import type { CoordinatorOptions } from '../../src/features/events/options.ts'
+import type { Peer } from '../../src/features/events/peers/peers.ts'
+import type { Answer } from '../../src/features/events/peers/storage.ts'
 
 // What alldata-coordinator 0.1.1 gets wrong, one test for each finding.
 

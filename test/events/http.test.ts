@@ -12,7 +12,7 @@ import {
   openEventLog,
 } from '../../src/events.ts'
 import type { Coordinator, EventLog } from '../../src/events.ts'
-import { eventRoutes } from '../../src/events/server/routes.ts'
+import { eventRoutes } from '../../src/features/events/server/routes.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 
 interface Node {

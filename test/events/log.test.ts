@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { VirtualEnv } from '../../sim/events/env.ts'
-import { createKeyGenerator, keyAt, keyTimeMs } from '../../src/events/log/key.ts'
-import { openEventLog } from '../../src/events/log/log.ts'
+import { createKeyGenerator, keyAt, keyTimeMs } from '../../src/features/events/log/key.ts'
+import { openEventLog } from '../../src/features/events/log/log.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 
 const START = Date.UTC(2026, 0, 1, 10, 30)

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { VirtualEnv } from '../../sim/events/env.ts'
-import { Coordinator } from '../../src/events/coordinator.ts'
-import { followMembers, type EventMember } from '../../src/events/members.ts'
+import { Coordinator } from '../../src/features/events/coordinator.ts'
+import { followMembers, type EventMember } from '../../src/features/events/members.ts'
 
 function member(id: string, changes: Partial<EventMember> = {}): EventMember {
   const place = { address: '10.0.0.1', port: 8800, zone: 'z1', region: 'r1' }

@@ -1,11 +1,20 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { VirtualEnv } from '../../sim/events/env.ts'
-import { Coordinator } from '../../src/events/coordinator.ts'
-import type { CoordinatorOptions } from '../../src/events/options.ts'
-import { PeerBook, type PeerLocation, type PlacedPeer } from '../../src/events/peers/peers.ts'
-import { place, rank, spread, substituteFor } from '../../src/events/placement/placement.ts'
-import type { Answer } from '../../src/events/peers/storage.ts'
+import { Coordinator } from '../../src/features/events/coordinator.ts'
+import type { CoordinatorOptions } from '../../src/features/events/options.ts'
+import {
+  PeerBook,
+  type PeerLocation,
+  type PlacedPeer,
+} from '../../src/features/events/peers/peers.ts'
+import {
+  place,
+  rank,
+  spread,
+  substituteFor,
+} from '../../src/features/events/placement/placement.ts'
+import type { Answer } from '../../src/features/events/peers/storage.ts'
 
 function peers(locations: Record<string, PeerLocation>): readonly PlacedPeer[] {
   const book = new PeerBook()

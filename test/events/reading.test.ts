@@ -2,10 +2,10 @@ import { describe, expect, test } from 'vitest'
 import { VirtualEnv } from '../../sim/events/env.ts'
 import { SimNetwork } from '../../sim/events/network.ts'
 import { SimNode } from '../../sim/events/node.ts'
-import type { CoordinatorOptions } from '../../src/events/options.ts'
-import { planRepair } from '../../src/events/placement/census.ts'
-import type { ReplicaPage, ReplicaRange } from '../../src/events/peers/storage.ts'
-import { walk } from '../../src/events/reading/walk.ts'
+import type { CoordinatorOptions } from '../../src/features/events/options.ts'
+import { planRepair } from '../../src/features/events/placement/census.ts'
+import type { ReplicaPage, ReplicaRange } from '../../src/features/events/peers/storage.ts'
+import { walk } from '../../src/features/events/reading/walk.ts'
 
 /** A simulated cluster in one zone, whose nodes know each other. */
 async function cluster(size: number, options: Partial<CoordinatorOptions> = {}) {

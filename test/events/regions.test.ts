@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { VirtualEnv } from '../../sim/events/env.ts'
 import { SimNetwork } from '../../sim/events/network.ts'
 import { SimNode } from '../../sim/events/node.ts'
-import type { CoordinatorOptions } from '../../src/events/options.ts'
+import type { CoordinatorOptions } from '../../src/features/events/options.ts'
 
 /** A node for each of these regions and zones, all known to each other, with three copies of each event. */
 async function nodesIn(

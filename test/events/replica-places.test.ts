@@ -3,11 +3,11 @@ import { expect, test } from 'vitest'
 import { VirtualEnv } from '../../sim/events/env.ts'
 import { locationFrom } from '../../sim/events/node.ts'
 import { isPlaced, type PlacedNode } from '../../sim/events/placed.ts'
-import { Coordinator } from '../../src/events/coordinator.ts'
-import { resolveOptions } from '../../src/events/options.ts'
-import { PeerBook } from '../../src/events/peers/peers.ts'
-import { planRepair } from '../../src/events/placement/census.ts'
-import { ReplicaPlaces } from '../../src/events/placement/replica-places.ts'
+import { Coordinator } from '../../src/features/events/coordinator.ts'
+import { resolveOptions } from '../../src/features/events/options.ts'
+import { PeerBook } from '../../src/features/events/peers/peers.ts'
+import { planRepair } from '../../src/features/events/placement/census.ts'
+import { ReplicaPlaces } from '../../src/features/events/placement/replica-places.ts'
 
 type Node = PlacedNode & { readonly weight: number; readonly has: boolean }
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { requirements } from '../../src/events/placement/commit.ts'
+import { requirements } from '../../src/features/events/placement/commit.ts'
 
 test.each([
   ['QUORUM', 3],

@@ -2,9 +2,9 @@ import { describe, expect, test } from 'vitest'
 import { VirtualEnv } from '../../sim/events/env.ts'
 import { SimNetwork } from '../../sim/events/network.ts'
 import { SimNode, type SimNodeOptions } from '../../sim/events/node.ts'
-import { keyAt, wallMs } from '../../src/events/log/key.ts'
-import { openEventLog } from '../../src/events/log/log.ts'
-import { resolveOptions } from '../../src/events/options.ts'
+import { keyAt, wallMs } from '../../src/features/events/log/key.ts'
+import { openEventLog } from '../../src/features/events/log/log.ts'
+import { resolveOptions } from '../../src/features/events/options.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 
 const MINUTE = 60_000

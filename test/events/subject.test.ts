@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { createCoordinator, openEventLog } from '../../src/events.ts'
 import type { EventLog, PeerTransport } from '../../src/events.ts'
-import { keyAt } from '../../src/events/log/key.ts'
+import { keyAt } from '../../src/features/events/log/key.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 
 const keyOf = (number: number) =>

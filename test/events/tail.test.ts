@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { keyAt, wallMs } from '../../src/events/log/key.ts'
-import { Tail } from '../../src/events/reading/tail.ts'
-import { VirtualEnv } from '../../src/testing/env.ts'
+import { keyAt, wallMs } from '../../src/features/events/log/key.ts'
+import { Tail } from '../../src/features/events/reading/tail.ts'
+import { VirtualEnv } from '../../tools/testing/env.ts'
 import { turnEnd } from '../../src/server/http/turn.ts'
 
 test('a tail tells events that came while a look took long', async () => {

@@ -1,14 +1,18 @@
 import { describe, expect, test } from 'vitest'
 import { VirtualEnv } from '../../sim/events/env.ts'
 import { createCoordinator } from '../../src/events.ts'
-import { quorum, requirements, type CommitLevel } from '../../src/events/placement/commit.ts'
-import { Coordinator } from '../../src/events/coordinator.ts'
-import type { PeerLocation } from '../../src/events/peers/peers.ts'
-import { place } from '../../src/events/placement/placement.ts'
-import { PeerBook } from '../../src/events/peers/peers.ts'
-import type { Answer } from '../../src/events/peers/storage.ts'
-import type { Outcome } from '../../src/events/peers/attempt.ts'
-import { Write, type PutResult, type WriteHost } from '../../src/events/put/write.ts'
+import {
+  quorum,
+  requirements,
+  type CommitLevel,
+} from '../../src/features/events/placement/commit.ts'
+import { Coordinator } from '../../src/features/events/coordinator.ts'
+import type { PeerLocation } from '../../src/features/events/peers/peers.ts'
+import { place } from '../../src/features/events/placement/placement.ts'
+import { PeerBook } from '../../src/features/events/peers/peers.ts'
+import type { Answer } from '../../src/features/events/peers/storage.ts'
+import type { Outcome } from '../../src/features/events/peers/attempt.ts'
+import { Write, type PutResult, type WriteHost } from '../../src/features/events/put/write.ts'
 import { skerryError, SkerryError } from '../../src/core/errors.ts'
 import { uncaught } from '../surviving.ts'
 

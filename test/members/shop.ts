@@ -6,7 +6,7 @@ import type { ClientWrite } from '../../src/state/writes/client-write.ts'
 import { readReceipts } from '../../src/state/writes/receipts.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { VirtualEnv } from '../../src/testing/env.ts'
+import { VirtualEnv } from '../../tools/testing/env.ts'
 
 export const PATH = 'stock/lamp'
 

@@ -4,7 +4,7 @@ import {
   judgeAbsence,
   type PullRecord,
   type PullFindings,
-} from '../../src/pivot/following/absence.ts'
+} from '../../src/features/pivot/following/absence.ts'
 
 const record: PullRecord = {
   lastEntry: 100n,

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { createServer, type HttpRequest, type ServerOptions } from '../../src/index.ts'
-import { peerClient } from '../../src/pivot/server/client.ts'
+import { peerClient } from '../../src/features/pivot/server/client.ts'
 import { machineEnv } from '../../src/server/machine/env.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'

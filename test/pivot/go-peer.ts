@@ -8,7 +8,7 @@ import {
   type GoServerOptions,
   type PeerRequest,
 } from '../../sim/replacement/go-server.ts'
-import { type HttpAnswer, ORIGINATOR_HEADER } from '../../src/pivot/protocol/http.ts'
+import { type HttpAnswer, ORIGINATOR_HEADER } from '../../src/features/pivot/protocol/http.ts'
 
 /** The configuration of a {@link GoPeer}. */
 export interface GoPeerOptions extends GoServerOptions {

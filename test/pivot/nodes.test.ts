@@ -1,11 +1,11 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import type { HttpAnswer, HttpRequest } from '../../src/pivot/protocol/http.ts'
-import { pivotKey } from '../../src/pivot/protocol/keys.ts'
-import { Leader } from '../../src/pivot/leading/leader.ts'
-import { PivotPeers } from '../../src/pivot/protocol/peers.ts'
-import { VirtualEnv } from '../../src/testing/env.ts'
+import type { HttpAnswer, HttpRequest } from '../../src/features/pivot/protocol/http.ts'
+import { pivotKey } from '../../src/features/pivot/protocol/keys.ts'
+import { Leader } from '../../src/features/pivot/leading/leader.ts'
+import { PivotPeers } from '../../src/features/pivot/protocol/peers.ts'
+import { VirtualEnv } from '../../tools/testing/env.ts'
 
 const NODE = '10.0.0.7:8800'
 const CHECK_INTERVAL_MS = 30_000

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { ANONYMOUS, peerName } from '../../src/pivot/protocol/address.ts'
-import { pivotKey } from '../../src/pivot/protocol/keys.ts'
-import { MAX_PIVOT_PEERS, PivotPeers } from '../../src/pivot/protocol/peers.ts'
-import { VirtualEnv } from '../../src/testing/env.ts'
+import { ANONYMOUS, peerName } from '../../src/features/pivot/protocol/address.ts'
+import { pivotKey } from '../../src/features/pivot/protocol/keys.ts'
+import { MAX_PIVOT_PEERS, PivotPeers } from '../../src/features/pivot/protocol/peers.ts'
+import { VirtualEnv } from '../../tools/testing/env.ts'
 import { Loop, loopNode } from '../sync/loop.ts'
 
 const GO = peerName('10.0.0.7:8800')

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { isForGo } from '../../src/pivot/protocol/wire.ts'
+import { isForGo } from '../../src/features/pivot/protocol/wire.ts'
 
 test.each([
   ['308 digits', '9'.repeat(308), true],

@@ -2,8 +2,8 @@ import { Redis } from 'ioredis'
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from 'vitest'
 import { createCluster } from '../../src/cluster.ts'
 import type { Cluster } from '../../src/cluster.ts'
-import { newMember } from '../../src/cluster/member.ts'
-import { RedisRegistry } from '../../src/redis/registry/registry.ts'
+import { newMember } from '../../src/features/cluster/member.ts'
+import { RedisRegistry } from '../../src/features/redis/registry/registry.ts'
 import { RedisServer, until, whyNoRedis } from '../redis-server.ts'
 
 const SLOTS = 32

@@ -4,11 +4,14 @@ import { join } from 'node:path'
 import { Redis } from 'ioredis'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { machineEnv } from '../../src/server/machine/env.ts'
-import { RedisStore } from '../../src/redis/store/store.ts'
-import { type RedisStoreOptions, resolveRedisOptions } from '../../src/redis/store/options.ts'
-import { type ScriptName, scripts } from '../../src/redis/store/scripts.ts'
+import { RedisStore } from '../../src/features/redis/store/store.ts'
+import {
+  type RedisStoreOptions,
+  resolveRedisOptions,
+} from '../../src/features/redis/store/options.ts'
+import { type ScriptName, scripts } from '../../src/features/redis/store/scripts.ts'
 import type { Position } from '../../src/store/store.ts'
-import { put, seen, set, version } from '../../src/testing/store/scene.ts'
+import { put, seen, set, version } from '../../tools/testing/store/scene.ts'
 import { RedisServer, whyNoRedis } from '../redis-server.ts'
 import { HeldLink } from '../store/held-link.ts'
 

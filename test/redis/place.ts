@@ -1,7 +1,10 @@
 import { Redis } from 'ioredis'
-import { RedisStore } from '../../src/redis/store/store.ts'
-import { type RedisStoreOptions, resolveRedisOptions } from '../../src/redis/store/options.ts'
-import type { StorePlace } from '../../src/testing/store/scene.ts'
+import { RedisStore } from '../../src/features/redis/store/store.ts'
+import {
+  type RedisStoreOptions,
+  resolveRedisOptions,
+} from '../../src/features/redis/store/options.ts'
+import type { StorePlace } from '../../tools/testing/store/scene.ts'
 
 let places = 0
 

@@ -1,9 +1,9 @@
 import { Redis } from 'ioredis'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
-import { RedisRegistry } from '../../src/redis/registry/registry.ts'
-import type { RedisOptions } from '../../src/redis/connection.ts'
-import type { Registry } from '../../src/cluster/registry/registry.ts'
-import { newMember } from '../../src/cluster/member.ts'
+import { RedisRegistry } from '../../src/features/redis/registry/registry.ts'
+import type { RedisOptions } from '../../src/features/redis/connection.ts'
+import type { Registry } from '../../src/features/cluster/registry/registry.ts'
+import { newMember } from '../../src/features/cluster/member.ts'
 import { RedisServer, whyNoRedis } from '../redis-server.ts'
 import { registrySuite } from '../cluster/registry-suite.ts'
 

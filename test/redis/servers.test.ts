@@ -5,11 +5,14 @@ import { promisify } from 'node:util'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { compareVersions, type Entry, stampOf } from '../../src/core/entry.ts'
 import { machineEnv } from '../../src/server/machine/env.ts'
-import { RedisStore } from '../../src/redis/store/store.ts'
-import { type RedisStoreOptions, resolveRedisOptions } from '../../src/redis/store/options.ts'
-import { STAMPS } from '../../src/redis/store/scripts.ts'
+import { RedisStore } from '../../src/features/redis/store/store.ts'
+import {
+  type RedisStoreOptions,
+  resolveRedisOptions,
+} from '../../src/features/redis/store/options.ts'
+import { STAMPS } from '../../src/features/redis/store/scripts.ts'
 import type { Commit, Store } from '../../src/store/store.ts'
-import { put, seen, set, version } from '../../src/testing/store/scene.ts'
+import { put, seen, set, version } from '../../tools/testing/store/scene.ts'
 import { RedisServer, whyNoRedis } from '../redis-server.ts'
 
 let redis: RedisServer

@@ -1,8 +1,11 @@
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { machineEnv } from '../../src/server/machine/env.ts'
-import { RedisStore } from '../../src/redis/store/store.ts'
-import { type RedisStoreOptions, resolveRedisOptions } from '../../src/redis/store/options.ts'
-import { seen, set } from '../../src/testing/store/scene.ts'
+import { RedisStore } from '../../src/features/redis/store/store.ts'
+import {
+  type RedisStoreOptions,
+  resolveRedisOptions,
+} from '../../src/features/redis/store/options.ts'
+import { seen, set } from '../../tools/testing/store/scene.ts'
 import { type RedisKind, startRedisCluster, startSentinel } from '../cluster/redis-kinds.ts'
 import { type RedisServer, until, whyNoRedis } from '../redis-server.ts'
 

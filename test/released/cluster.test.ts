@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest'
 import type { Cluster } from '../../src/cluster.ts'
-import { slotOf } from '../../src/cluster/ring/slots.ts'
+import { slotOf } from '../../src/features/cluster/ring/slots.ts'
 import { createServer, type Server } from '../../src/index.ts'
 import { releasedBuild } from './builds.ts'
 

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { FEATURES, NEEDS } from './features.ts'
 import { importGraph, packageFile } from './sources.ts'
 
 /**
@@ -10,33 +11,27 @@ const arrows: Record<string, readonly string[]> = {
   store: ['core'],
   state: ['store', 'core'],
   sync: ['state', 'store', 'core'],
-  pivot: ['sync', 'store', 'core'],
-  cluster: ['core'],
-  redis: ['cluster', 'store', 'core'],
-  events: ['cluster', 'store', 'core'],
   server: ['sync', 'state', 'store', 'core'],
   assembly: ['server', 'state', 'store', 'core'],
   client: ['core'],
   // Virtual time and the suites that every adapter of a port passes: what `skerry/testing` ships.
   testing: ['cluster', 'store', 'core'],
-  door: [
-    ...['testing', 'server', 'client', 'events', 'cluster', 'pivot', 'sync', 'state'],
-    ...['assembly', 'store', 'redis', 'core'],
-  ],
+  door: ['testing', 'assembly', 'server', 'client', 'sync', 'state', 'store', 'core', ...FEATURES],
   // A door brings a whole part of the product along; a command that asks a node needs none.
   cli: ['door', 'core'],
   tools: ['cli', 'testing', 'core'],
-  sim: ['testing', 'client', 'events', 'cluster', 'pivot', 'sync', 'state', 'store', 'core'],
+  sim: ['testing', 'client', 'sync', 'state', 'store', 'core', ...FEATURES],
   examples: ['door'],
   // Of the doors only that of clients, see below: it is a user of nodes as any other. The command
   // line and the page judge and word the state of a fleet by the same values.
   dashboard: ['door', 'core'],
 }
 
+for (const name of FEATURES)
+  arrows[name] = [...(NEEDS[name] ?? []), 'sync', 'state', 'store', 'core']
+
 /** Single files that may import more than their folder. */
 const exceptions: Record<string, readonly string[]> = {
-  // The registry that needs no other server keeps its members in a store.
-  'src/cluster/registry/embedded.ts': ['store'],
   // What users test their own code with: conformance suites and the simulator.
   'src/testing.ts': ['sim'],
   // The flags of a node come from its table of options.
@@ -46,9 +41,9 @@ const exceptions: Record<string, readonly string[]> = {
   // A new token is checked as a node would check it.
   'src/cli/token.ts': ['server'],
   // The only files that name the features.
-  'src/assembly/plugins.ts': ['pivot', 'cluster', 'events'],
-  'src/cli/commands.ts': ['cluster', 'events'],
-  'dashboard/views.ts': ['pivot', 'cluster', 'events'],
+  'src/assembly/plugins.ts': FEATURES,
+  'src/cli/commands.ts': FEATURES,
+  'dashboard/views.ts': FEATURES,
   // Backups for earlier releases have the index records that Redis still keeps.
   'src/server/data/format-2.ts': ['redis'],
   // The commands that run them.
@@ -59,16 +54,18 @@ const exceptions: Record<string, readonly string[]> = {
 
 /** `src/core/path.ts` → `core`, `src/index.ts` → `door`, `sim/net/link.ts` → `sim`. */
 function folderOf(path: string): string {
-  const [top = '', second = '', ...rest] = path.split('/')
+  const [top = '', second = '', ...rest] = path
+    .replace(/^(src\/features|tools(?=\/testing))/, 'src')
+    .split('/')
   if (top !== 'src') return top
   return rest.length > 0 ? second : 'door'
 }
 
 /** The parts of a feature that plug it into a node, the command line or the dashboard may import those. */
 function plugsInto(path: string): readonly string[] {
-  if (/^src\/\w+\/cli\//.test(path)) return ['cli', 'door']
-  if (/^src\/\w+\/dashboard\//.test(path)) return ['dashboard']
-  return /^src\/\w+\/(server\/|plugin\.ts)/.test(path) ? ['server', 'state', 'store', 'redis'] : []
+  if (/^src\/features\/\w+\/cli\//.test(path)) return ['cli', 'door']
+  if (/^src\/features\/\w+\/dashboard\//.test(path)) return ['dashboard']
+  return /^src\/features\/\w+\/(server\/|plugin\.ts)/.test(path) ? ['server', 'redis'] : []
 }
 
 const graph = importGraph()
@@ -106,7 +103,7 @@ test('what is published imports only packages it depends on', () => {
   const { dependencies, devDependencies, peerDependencies } = packageFile()
   const missing: string[] = []
   for (const [path, { packages }] of graph) {
-    if (!/^(src|sim)\//.test(path) || path.endsWith('.test.ts')) continue
+    if (!/^(src|sim|tools\/testing)\//.test(path) || path.endsWith('.test.ts')) continue
     for (const name of packages) {
       const [scope, second] = name.split('/')
       const dependency = name.startsWith('@') ? `${scope}/${second}` : (scope ?? '')
@@ -114,7 +111,7 @@ test('what is published imports only packages it depends on', () => {
       if (dependency in peerDependencies) continue
       // The command line and the dashboard are bundled with their packages.
       if (
-        /^(src\/(\w+\/)?(cli|dashboard)\/|sim\/main\.ts$)/.test(path) &&
+        /^(src\/(features\/\w+\/)?(cli|dashboard)\/|sim\/main\.ts$)/.test(path) &&
         dependency in devDependencies
       )
         continue

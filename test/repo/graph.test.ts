@@ -49,7 +49,10 @@ test('folders import each other in one direction, also by way of the files besid
 
 /** `src/store/feed/changelog.ts` → `src/store/feed`, and `src/store/store.ts` as it is. */
 function folderOrFile(path: string): string {
-  return /^(?:src\/[^/]+|sim|dashboard)\/[^/]+(?=\/)/.exec(path)?.[0] ?? path
+  return (
+    /^(?:src\/(?:features\/|(?!features\/))[^/]+|sim|dashboard)\/[^/]+(?=\/)/.exec(path)?.[0] ??
+    path
+  )
 }
 
 test('walks through ARCHITECTURE.md follow the imports down, and never turn back', () => {

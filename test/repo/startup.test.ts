@@ -46,13 +46,13 @@ test('a command that asks a node never loads one', () => {
   const graph = importGraph()
   for (const path of [
     ...ASKING.map((name) => `src/cli/${name}.ts`),
-    'src/events/cli/commands.ts',
+    'src/features/events/cli/commands.ts',
   ]) {
     const { files } = reached(path, loadedWith)
     const all = files.flatMap((file) => graph.get(file)!.packages)
     const packages = all.filter((one) => !/^node:/.test(one))
     expect([...LIGHT, ...ON_DEMAND], path).toEqual(expect.arrayContaining(packages))
-    const folders = files.filter((file) => !/^src\/(cli|core|events)\//.test(file))
+    const folders = files.filter((file) => !/^src\/(cli|core|features\/events)\//.test(file))
     expect({ path, folders }).toEqual({ path, folders: [] })
   }
 })
@@ -61,9 +61,9 @@ test('a node loads what only some nodes need when it turns out to be one of them
   const { files, packages } = reached('src/cli/serve/service.ts', loadedWith)
   const rare = ['ajv', 'ajv/dist/2020.js', 'ajv-formats', 'ioredis', 'jose', 'undici']
   expect(packages.filter((name) => rare.includes(name))).toEqual([])
-  expect(files.filter((path) => /^src\/(events|redis\/store)\//.test(path))).toEqual([
-    'src/events/plugin.ts',
-    'src/events/server/table.ts',
+  expect(files.filter((path) => /^src\/features\/(events|redis\/store)\//.test(path))).toEqual([
+    'src/features/events/plugin.ts',
+    'src/features/events/server/table.ts',
   ])
   expect(packages).toContain('fastify')
 })

@@ -15,7 +15,7 @@ const LISTS = [
 
 /** Files outside a feature's folders that serve it alone. */
 const ADAPTERS: Record<string, string[]> = {
-  cluster: ['src/redis/registry'],
+  cluster: ['src/features/redis/registry'],
   pivot: ['sim/replacement'],
 }
 
@@ -46,7 +46,7 @@ test.each(['pivot', 'events', 'cluster and events'])(
     const copy = copyOfRepository()
     for (const name of features) {
       for (const path of [
-        `src/${name}`,
+        `src/features/${name}`,
         `src/${name}.ts`,
         `sim/${name}`,
         ...(ADAPTERS[name] ?? []),
@@ -55,7 +55,7 @@ test.each(['pivot', 'events', 'cluster and events'])(
       }
     }
     const any = `(${features.join('|')})`
-    const mention = new RegExp(`^.*(\\.|src)/${any}/.*\\n|\\b${any}(, |(?=\\]))`, 'gm')
+    const mention = new RegExp(`^.*features/${any}/.*\\n|\\b${any}(, |(?=\\]))`, 'gm')
     for (const list of LISTS) writeFileSync(join(copy, list), read(list).replace(mention, ''))
     if (features.includes('pivot')) {
       const scenarios = read('sim/scenarios.ts').replace(/^.*replacementScenario.*\n/gm, '')

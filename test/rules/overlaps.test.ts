@@ -5,14 +5,14 @@ import { WebSocket, WebSocketServer } from 'ws'
 import { NS_PER_MS } from '../../src/core/env.ts'
 import { skerryError } from '../../src/core/errors.ts'
 import { PeriodicTask } from '../../src/core/periodic-task.ts'
-import { Deadlines } from '../../src/events/put/deadlines.ts'
+import { Deadlines } from '../../src/features/events/put/deadlines.ts'
 import { EVERYONE } from '../../src/server/access/access.ts'
 import { Sessions } from '../../src/server/access/sessions.ts'
 import { Heartbeat, PING_INTERVAL_MS } from '../../src/server/sockets/heartbeat.ts'
 import { Backlog } from '../../src/state/live/backlog.ts'
 import { CommitQueue } from '../../src/store/commit/queue.ts'
 import { Commits } from '../../src/sync/commits/commits.ts'
-import { VirtualEnv } from '../../src/testing/env.ts'
+import { VirtualEnv } from '../../tools/testing/env.ts'
 
 // A second use of a timer or a queue neither disturbs the first nor inherits its remains.
 

@@ -1,16 +1,16 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { Ballot } from '../../src/cluster/keepers/ballot.ts'
-import { EmbeddedRegistry } from '../../src/cluster/registry/embedded.ts'
-import { HeldKeys } from '../../src/cluster/work/held-keys.ts'
+import { Ballot } from '../../src/features/cluster/keepers/ballot.ts'
+import { EmbeddedRegistry } from '../../src/features/cluster/registry/embedded.ts'
+import { HeldKeys } from '../../src/features/cluster/work/held-keys.ts'
 import { pack } from '../../src/core/codec.ts'
 import { sharedValue } from '../../src/core/sharing.ts'
-import { Records } from '../../src/events/log/records.ts'
-import { Hints } from '../../src/events/repair/hints.ts'
+import { Records } from '../../src/features/events/log/records.ts'
+import { Hints } from '../../src/features/events/repair/hints.ts'
 import { readReceipts } from '../../src/state/writes/receipts.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import { Horizons } from '../../src/store/tombstones/horizons.ts'
 import { Partials } from '../../src/sync/parts/partials.ts'
-import { VirtualEnv } from '../../src/testing/env.ts'
+import { VirtualEnv } from '../../tools/testing/env.ts'
 
 // An update that meets earlier state keeps the right part of each: nothing stale, nothing twice.
 

@@ -3,7 +3,7 @@ import { type Entry, stampOf } from '../../src/core/entry.ts'
 import { HybridClock } from '../../src/core/hlc.ts'
 import { Group } from '../../src/store/commit/group.ts'
 import type { Held } from '../../src/store/held.ts'
-import { VirtualEnv } from '../../src/testing/env.ts'
+import { VirtualEnv } from '../../tools/testing/env.ts'
 
 const env = new VirtualEnv()
 

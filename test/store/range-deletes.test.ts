@@ -14,7 +14,7 @@ import { MemoryEngine } from '../../src/store/memory.ts'
 import { backupPieces } from '../../src/store/disk/backup.ts'
 import type { Store } from '../../src/store/store.ts'
 import { VirtualEnv } from '../../src/testing.ts'
-import { put, seen } from '../../src/testing/store/scene.ts'
+import { put, seen } from '../../tools/testing/store/scene.ts'
 import { GatedEngine } from './gate.ts'
 
 const PER_STEP = 3

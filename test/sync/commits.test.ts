@@ -9,7 +9,7 @@ import type { Changes } from '../../src/sync/protocol/messages.ts'
 import { Outgoing } from '../../src/sync/stream/outgoing.ts'
 import { bothWays, Sharing } from '../../src/sync/protocol/sharing.ts'
 import { HiddenChanges } from '../../src/sync/stream/hidden.ts'
-import { VirtualEnv } from '../../src/testing/env.ts'
+import { VirtualEnv } from '../../tools/testing/env.ts'
 import { Loop, loopNode } from './loop.ts'
 
 /** A link for streams without large data. */

@@ -4,7 +4,7 @@ import { MemoryEngine } from '../../src/store/memory.ts'
 import { Gossip } from '../../src/sync/fleet/gossip.ts'
 import type { Link } from '../../src/sync/link/link.ts'
 import { KnownPeers } from '../../src/sync/peers/known.ts'
-import { VirtualEnv } from '../../src/testing/env.ts'
+import { VirtualEnv } from '../../tools/testing/env.ts'
 
 test('one shop can not report for another', async () => {
   const env = new VirtualEnv(1)

@@ -6,7 +6,7 @@ import { skerryError } from '../../src/core/errors.ts'
 import { stopRequest } from '../../src/cli/stop.ts'
 import type { Trio } from './divergence.ts'
 import { NodeProcess } from './node.ts'
-import { LinkProxy } from '../../src/testing/proxy.ts'
+import { LinkProxy } from '../testing/proxy.ts'
 import { Screen } from './screen.ts'
 import { Story } from './story.ts'
 

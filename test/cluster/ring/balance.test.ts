@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { createRing } from '../../../src/cluster/ring/create.ts'
-import { SlotRing } from '../../../src/cluster/ring/slots.ts'
+import { createRing } from '../../../src/features/cluster/ring/create.ts'
+import { SlotRing } from '../../../src/features/cluster/ring/slots.ts'
 
 const million = Array.from({ length: 1_000_000 }, (_, index) => `users/${index}/profile`)
 const ids = (count: number) => Array.from({ length: count }, (_, index) => `node-${index + 1}`)

@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { createCluster } from '../../../src/cluster.ts'
-import { slotOf } from '../../../src/cluster/ring/slots.ts'
-import { NOBODY, rebalanceUsed } from '../../../src/cluster/ring/table.ts'
-import type { Share } from '../../../src/cluster/ring/table.ts'
+import { slotOf } from '../../../src/features/cluster/ring/slots.ts'
+import { NOBODY, rebalanceUsed } from '../../../src/features/cluster/ring/table.ts'
+import type { Share } from '../../../src/features/cluster/ring/table.ts'
 
 const SLOTS = 512
 

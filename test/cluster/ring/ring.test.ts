@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { createRing } from '../../../src/cluster/ring/create.ts'
-import type { RingAlgorithm, RingOptions } from '../../../src/cluster/ring/create.ts'
-import type { Ring, RingNode } from '../../../src/cluster/ring/ring.ts'
+import { createRing } from '../../../src/features/cluster/ring/create.ts'
+import type { RingAlgorithm, RingOptions } from '../../../src/features/cluster/ring/create.ts'
+import type { Ring, RingNode } from '../../../src/features/cluster/ring/ring.ts'
 
 const algorithms = ['ketama', 'crc32', 'maglev', 'rendezvous', 'slots'] as const
 const keys = Array.from({ length: 400 }, (_, index) => `key-${index}`)

@@ -5,8 +5,8 @@ import { fileURLToPath } from 'node:url'
 import { crc32 as zlibCrc32 } from 'node:zlib'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { crc32, murmur3, utf8 } from '../../../src/cluster/ring/hash.ts'
-import { createRing } from '../../../src/cluster/ring/create.ts'
+import { crc32, murmur3, utf8 } from '../../../src/features/cluster/ring/hash.ts'
+import { createRing } from '../../../src/features/cluster/ring/create.ts'
 
 const text = fc.oneof(fc.string(), fc.string({ unit: 'grapheme' }), fc.string({ unit: 'binary' }))
 

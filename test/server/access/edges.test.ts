@@ -9,7 +9,7 @@ import {
   SignatureCheck,
 } from '../../../src/server/trust/signature.ts'
 import { readSecrets } from '../../../src/sync/trust/secrets.ts'
-import { VirtualEnv } from '../../../src/testing/env.ts'
+import { VirtualEnv } from '../../../tools/testing/env.ts'
 import { Caller, tokenFileOf } from '../../rules/caller.ts'
 import { runningNode } from '../running.ts'
 import { withhold } from '../withheld.ts'

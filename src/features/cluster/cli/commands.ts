@@ -1,0 +1,149 @@
+import { type Command, InvalidArgumentError } from 'commander'
+import { type ClusterControl, type MemberRow, nodeControl } from './control.ts'
+import { count, follow, print } from '../../../cli/output.ts'
+import { addRemoteFlags, type RemoteFlags } from '../../../cli/remote.ts'
+import { table } from '../../../cli/table.ts'
+
+interface ClusterFlags extends RemoteFlags {
+  readonly json?: true
+  readonly registry?: string
+  readonly name?: string
+  readonly slots?: number
+}
+
+interface JoinFlags extends ClusterFlags {
+  readonly path?: string
+  readonly zone?: string
+  readonly region?: string
+  readonly weight?: number
+}
+
+export function addCluster(program: Command): void {
+  const group = program
+    .command('cluster')
+    .description('show and change the members of a cluster, by a node or by its registry')
+  const add = (name: string, description: string): Command =>
+    addRemoteFlags(group.command(name).description(description))
+      .option('--json', 'print JSON')
+      .option('--registry <url>', 'ask the registry instead: redis://…, or http://… of its node')
+      .option('--name <name>', 'name of the cluster in the registry')
+      .option('--slots <number>', 'number of slots of the cluster in the registry', whole)
+
+  add('members', 'list the members').action(act(showMembers))
+  add('join [id] [address]', 'add a member at host:port, or have the node asked join again')
+    .option('--path <path>', 'where its health is asked, by default /readyz')
+    .option('--zone <zone>', 'the zone of the member')
+    .option('--region <region>', 'the region of the member')
+    .option('--weight <number>', 'its share of the work compared with others', Number)
+    .action(act((control, flags: JoinFlags, id, address) => join(control, flags, id, address)))
+  add('leave [id]', 'remove a member, by default the node asked').action(
+    act(async (control, flags, id) => printResult(flags, { left: await control.leave(id) })),
+  )
+  add('drain [id]', 'move all work away from a member, by default the node asked').action(
+    act(async (control, flags, id) => printResult(flags, { drained: await control.drain(id) })),
+  )
+  add('owner <key>', 'show whose work a key is')
+    .option('--count <number>', 'show so many nodes for it', whole, 1)
+    .action(
+      act((control, flags: ClusterFlags & { count: number }, key) =>
+        showOwner(control, flags, key!),
+      ),
+    )
+  add('keys <id>', 'list the keys distributed to a member').action(
+    act((control, flags, id) => showKeys(control, flags, id!)),
+  )
+  add('events', 'follow what happens, a line of JSON each').action(
+    act((control) => follow((signal) => control.events(signal))),
+  )
+}
+
+/** Wraps a command. Commander passes its arguments, then the flags, then itself. */
+function act<F extends ClusterFlags>(
+  command: (control: ClusterControl, flags: F, first?: string, second?: string) => Promise<void>,
+) {
+  return async (...given: unknown[]) => {
+    const parts = given.slice(0, -1)
+    const flags = parts.pop() as F
+    const [first, second] = parts as (string | undefined)[]
+    const control = await controlOf(flags)
+    try {
+      await command(control, flags, first, second)
+    } finally {
+      await control.close()
+    }
+  }
+}
+
+async function controlOf(flags: ClusterFlags): Promise<ClusterControl> {
+  if (flags.registry === undefined) return nodeControl(flags)
+  const { registryControl } = await import('./registry.ts')
+  return registryControl(flags.registry, flags)
+}
+
+async function showMembers(control: ClusterControl, { json }: ClusterFlags): Promise<void> {
+  const members = await control.members()
+  if (json === true) return print(JSON.stringify(members))
+  const rows = members.map((member) => [
+    ...[member.id, `${member.address}:${member.port}`, stateOf(member)],
+    ...[count(member.slots, 'slot'), `weight ${member.weight}`, placeOf(member)],
+  ])
+  for (const line of table(rows)) await print(line)
+}
+
+function stateOf({ status, ready, draining, failures, stopped, awaySinceMs }: MemberRow): string {
+  const facts: string[] = [stopped ? 'stopped' : status]
+  if (!ready && !stopped) facts.push('not ready')
+  if (draining) facts.push('draining')
+  if (failures > 0 && !stopped) facts.push(count(failures, 'miss', 'misses'))
+  if (awaySinceMs !== undefined) facts.push(`since ${new Date(awaySinceMs).toISOString()}`)
+  return facts.join(', ')
+}
+
+function placeOf({ zone, region }: MemberRow): string {
+  return [zone && `zone ${zone}`, region && `region ${region}`].filter(Boolean).join(', ')
+}
+
+async function join(
+  control: ClusterControl,
+  flags: JoinFlags,
+  id: string | undefined,
+  at: string | undefined,
+): Promise<void> {
+  if (id === undefined || at === undefined) {
+    return printResult(flags, { joined: (await control.join()).id })
+  }
+  const [, address = at, port = ''] = /^(.*):(\d+)$/.exec(at) ?? []
+  const { path = '/readyz', zone, region, weight } = flags
+  const member = { id, address, port: Number(port), path, zone, region, weight }
+  await printResult(flags, { joined: (await control.join(member)).id })
+}
+
+async function showOwner(
+  control: ClusterControl,
+  { json, count }: ClusterFlags & { readonly count: number },
+  key: string,
+): Promise<void> {
+  const owner = await control.owner(key, count)
+  if (json === true) return print(JSON.stringify(owner))
+  for (const id of owner.nodes) await print(id)
+}
+
+async function showKeys(control: ClusterControl, { json }: ClusterFlags, id: string) {
+  const keys = await control.keys(id)
+  if (json === true) return print(JSON.stringify({ id, keys }))
+  for (const key of keys) await print(key)
+}
+
+/** Prints a result: `{ left: 'n1' }` → "n1 left". */
+async function printResult(
+  { json }: ClusterFlags,
+  done: Readonly<Record<string, string>>,
+): Promise<void> {
+  const [[verb, id] = []] = Object.entries(done)
+  await print(json === true ? JSON.stringify(done) : `${id} ${verb}`)
+}
+
+function whole(text: string): number {
+  if (/^[1-9]\d{0,8}$/.test(text)) return Number(text)
+  throw new InvalidArgumentError('give a whole number from 1')
+}

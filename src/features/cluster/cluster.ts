@@ -1,0 +1,430 @@
+import { type Env, NS_PER_MS } from '../../core/env.ts'
+import { skerryError } from '../../core/errors.ts'
+import { Pledge } from '../../core/pledge.ts'
+import { sleep } from '../../core/sleep.ts'
+import { slotAssignerFor } from './ring/assigner.ts'
+import { EventStream } from './view/event-stream.ts'
+import { type ClusterEvent, errorEvent } from './view/events.ts'
+import { assertFieldsKnown, newMember, probeUrl, withHealth, workforceOf } from './member.ts'
+import type { Member, MemberInput } from './member.ts'
+import { Monitor } from './health/monitor.ts'
+import type { ResolvedClusterOptions } from './options.ts'
+import type { Prober, ProbeResult } from './health/prober.ts'
+import type { Head, Notice, Registry } from './registry/registry.ts'
+import { Replica } from './view/replica.ts'
+import type { Rendezvous } from './ring/rendezvous.ts'
+import { assertId, spread } from './ring/ring.ts'
+import { ownerFirst, slotOf } from './ring/slots.ts'
+import { type ClusterStatus, healthOf, type NodeHealth, sorted, statusOf } from './status.ts'
+import { type Draft, rendezvousOf, type View } from './view/view.ts'
+import { Worker } from './work/worker.ts'
+import { Workload } from './work/workload.ts'
+
+export interface ClusterParts {
+  readonly env: Env
+  readonly registry: Registry
+  readonly prober: Prober
+  readonly options: ResolvedClusterOptions
+  /**
+   * Creates the error for calls before the first connection. If it is set, workers can be created
+   * before connecting.
+   */
+  readonly waiting?: (() => Error) | undefined
+}
+
+const POLLS_PER_LEASE = 10
+
+/**
+ * Monitors members' health, and distributes work among them. Create a cluster with `createCluster`.
+ *
+ * All processes that use the same registry and name are one cluster: they see the same members, the same owners and
+ * the same events.
+ */
+export class Cluster extends EventStream<ClusterEvent> {
+  readonly #parts: ClusterParts
+  readonly #replica: Replica
+  readonly #monitor: Monitor | undefined
+  readonly #workload: Workload
+  readonly #workers = new Map<string, Worker>()
+  #state: 'new' | 'starting' | 'started' | 'destroyed' = 'new'
+  readonly #started = new Pledge<void>()
+  #abortStart: () => void = () => {}
+  #unsubscribe: () => void = () => {}
+  #destroying: Promise<void> | undefined
+  #rendezvous: { view: View; rendezvous: Rendezvous } | undefined
+  #lastError = ''
+
+  constructor(parts: ClusterParts) {
+    const { env, registry, options } = parts
+    super(env, (error) => errorEvent(options.id, error))
+    this.#parts = parts
+    this.#workload = new Workload(registry, options.slots)
+    const assigner = slotAssignerFor({ ...options, algorithm: options.ring }, () =>
+      this.#workload.usedSlots(),
+    )
+    this.#replica = new Replica(env, registry, assigner, {
+      event: (event) => this.publish(event),
+      view: (view) => this.#onView(view),
+    })
+    this.#monitor = options.monitor ? this.#newMonitor() : undefined
+  }
+
+  /** The options of this cluster, with defaults. */
+  get options(): ResolvedClusterOptions {
+    return this.#parts.options
+  }
+
+  /**
+   * Connects to the registry and loads members and owners.
+   * @throws SKERRY_REGISTRY_UNAVAILABLE, SKERRY_CLUSTER_MISMATCH
+   */
+  async start(): Promise<void> {
+    if (this.#state !== 'new') throw skerryError('CLUSTER_CLOSED')
+    try {
+      await this.connect()
+    } catch (error) {
+      await this.destroy()
+      throw error
+    }
+  }
+
+  /** Connects like {@link start}, but can be retried after a failure. */
+  async connect(): Promise<void> {
+    if (this.#state !== 'new') throw skerryError('CLUSTER_CLOSED')
+    this.#state = 'starting'
+    const destroyed = new Promise<never>((_, reject) => {
+      this.#abortStart = () => reject(skerryError('CLUSTER_CLOSED'))
+    })
+    try {
+      await Promise.race([this.#openRegistry(), destroyed])
+    } catch (error) {
+      if (this.#isStarting) this.#state = 'new'
+      throw error
+    }
+    this.#state = 'started'
+    this.#started.resolve()
+    this.publish({ type: 'started', nodeId: this.#parts.options.id })
+  }
+
+  get #isStarting(): boolean {
+    return this.#state === 'starting'
+  }
+
+  async #openRegistry(): Promise<void> {
+    const { registry, options } = this.#parts
+    await registry.open(options.slots)
+    this.#assertNotDestroyed()
+    await this.#replica.load()
+    this.#assertNotDestroyed()
+    this.#unsubscribe = registry.subscribe((notice) => this.#onNotice(notice))
+    await this.#monitor?.start()
+    this.#assertNotDestroyed()
+  }
+
+  /**
+   * Adds a member, or updates the member with this id. It starts as alive, and gets its share of
+   * slots at once.
+   * @throws SKERRY_MEMBER_INVALID naming what is wrong
+   */
+  async join(input: MemberInput): Promise<Member> {
+    assertFieldsKnown(input)
+    const member = newMember(input, 0)
+    await this.#change(({ members }) => {
+      const known = members.get(member.id)
+      const incarnation = this.#nextIncarnation((known?.incarnation ?? 0) + 1)
+      // Keeps the member in the workforce, since its worker is about to start again.
+      const hasWorker = known?.hasWorker === true || this.#workers.get(member.id)?.started === true
+      return { members: [{ ...member, incarnation, ...(hasWorker && { hasWorker }) }] }
+    })
+    return this.#member(member.id)
+  }
+
+  /**
+   * Removes a member. Its worker finishes, and its slots go to the other members.
+   * @throws SKERRY_MEMBER_UNKNOWN
+   */
+  async leave(id: string): Promise<void> {
+    this.#assertStarted()
+    await this.#replica.refresh()
+    this.#member(id)
+    await this.#change(({ members }) => (members.has(id) ? { left: [id] } : undefined))
+  }
+
+  /**
+   * Moves all work off a member. The member takes no work until it joins again. Resolves once its
+   * worker, if any, has handed over the last slot.
+   *
+   * @throws SKERRY_MEMBER_UNKNOWN
+   * @throws SKERRY_DRAIN_IMPOSSIBLE if no other member can take over
+   */
+  async drain(id: string): Promise<void> {
+    await this.#change((view) => {
+      const member = memberOf(view, id)
+      const others = workforceOf(view.members.values()).filter((other) => other.id !== id)
+      if (others.length === 0) throw skerryError('DRAIN_IMPOSSIBLE', id)
+      return member.draining ? undefined : { members: [{ ...member, draining: true }] }
+    })
+    while (this.#state === 'started' && (await this.#holdsRights(id))) {
+      await sleep(this.#parts.env, this.#parts.options.leaseMs / POLLS_PER_LEASE)
+    }
+    this.#assertStarted()
+  }
+
+  /**
+   * Takes a member out of the ring before its process stops, so that no `died` follows. The member gets work again
+   * once it joins or passes a health check. With `restartGraceMs` it keeps its slots for that time.
+   * @throws SKERRY_MEMBER_UNKNOWN
+   */
+  async stepAside(id: string): Promise<void> {
+    const { restartGraceMs } = this.#parts.options
+    const aside = restartGraceMs > 0 ? { restartGraceMs } : { ready: false }
+    await this.#change((view) => {
+      const member = memberOf(view, id)
+      if (member.stopped || member.status === 'dead') return undefined
+      const incarnation = this.#nextIncarnation(member.incarnation + 1)
+      const awaySinceMs = member.awaySinceMs ?? this.#nowMs
+      return { members: [{ ...member, ...aside, incarnation, stopped: true, awaySinceMs }] }
+    })
+  }
+
+  /**
+   * Adds work keys. Each key is assigned to exactly one member.
+   * @returns the number of new keys
+   * @throws SKERRY_WORK_KEY_INVALID
+   */
+  async distribute(keys: Iterable<string>): Promise<number> {
+    this.#assertStarted()
+    const added = await this.#workload.add(keys)
+    if (added > 0) await this.#spreadKeys()
+    return added
+  }
+
+  /**
+   * Removes work keys.
+   * @returns the number of keys removed
+   * @throws SKERRY_WORK_KEY_INVALID
+   */
+  async release(keys: Iterable<string>): Promise<number> {
+    this.#assertStarted()
+    const removed = await this.#workload.remove(keys)
+    if (removed > 0) await this.#spreadKeys()
+    return removed
+  }
+
+  /**
+   * The distributed keys that are assigned to a member.
+   * @throws SKERRY_MEMBER_UNKNOWN
+   */
+  async getNodeKeys(id: string): Promise<string[]> {
+    this.#assertStarted()
+    await this.#replica.refresh()
+    this.#member(id)
+    return this.#workload.of(id, this.#replica.view.owners)
+  }
+
+  /** The owner of `key`, distributed or not; undefined without members. Needs no round trip. */
+  getKeyNode(key: string): string | undefined {
+    this.#assertNotWaiting()
+    return this.#replica.view.owners[this.#slotOf(key)] || undefined
+  }
+
+  /** Up to `n` members for `key`: its owner, then other working members, spread over zones. */
+  getKeyNodes(key: string, n: number): string[] {
+    this.#assertNotWaiting()
+    const { view } = this.#replica
+    if (this.#rendezvous?.view !== view) this.#rendezvous = { view, rendezvous: rendezvousOf(view) }
+    const slot = this.#slotOf(key)
+    const owner = view.owners[slot] || undefined
+    return owner === undefined
+      ? []
+      : spread(ownerFirst(owner, slot, this.#rendezvous.rendezvous), n)
+  }
+
+  /** All members, sorted by id. */
+  members(): Member[] {
+    this.#assertNotWaiting()
+    return sorted(this.#replica.view)
+  }
+
+  /** @throws SKERRY_MEMBER_UNKNOWN */
+  getNodeHealth(id: string): NodeHealth {
+    this.#assertNotWaiting()
+    return healthOf(this.#member(id))
+  }
+
+  /**
+   * Runs a health check now, without changing the member's status.
+   * @throws SKERRY_MEMBER_UNKNOWN
+   */
+  async pingNode(id: string): Promise<ProbeResult> {
+    this.#assertStarted()
+    const { prober, options } = this.#parts
+    return prober.probe(probeUrl(this.#member(id)), options.heartbeatTimeoutMs)
+  }
+
+  /**
+   * Resets a member's count of failed health checks, and marks the member alive.
+   * @throws SKERRY_MEMBER_UNKNOWN
+   */
+  async resetNodeFailures(id: string): Promise<void> {
+    await this.#change((view) => {
+      const member = memberOf(view, id)
+      const incarnation = this.#nextIncarnation(member.incarnation + 1)
+      const health = { status: 'alive', ready: member.ready, failures: 0 } as const
+      return { members: [{ ...withHealth(member, health, this.#nowMs), incarnation }] }
+    })
+  }
+
+  /**
+   * Returns the worker of a member in this process, or a new one if the last has stopped.
+   * @throws SKERRY_MEMBER_INVALID
+   */
+  worker(id: string): Worker {
+    if (!this.#isWaiting) this.#assertStarted()
+    const known = this.#workers.get(id)
+    if (known && !known.stopped) return known
+    assertId(id)
+    const started = this.#started.promise
+    const worker = new Worker(id, { ...this.#parts, replica: this.#replica, started })
+    this.#workers.set(id, worker)
+    return worker
+  }
+
+  /** The cluster's leader, and its members with their slot counts. */
+  status(): ClusterStatus {
+    return statusOf(this.#parts.options.id, this.#replica.view, this.#replica.head)
+  }
+
+  /**
+   * Shuts down: workers hand over, a leader resigns, timers and sockets are closed. A pending
+   * `start()` fails at once.
+   */
+  async destroy(): Promise<void> {
+    this.#destroying ??= this.#shutDown()
+    return this.#destroying
+  }
+
+  async #shutDown(): Promise<void> {
+    const { registry } = this.#parts
+    const isStarting = this.#state !== 'started'
+    this.#state = 'destroyed'
+    this.#abortStart()
+    this.#started.reject(skerryError('CLUSTER_CLOSED'))
+    this.#unsubscribe()
+    // Closes the registry first, to fail its pending calls: no lease is held yet.
+    if (isStarting && !this.#monitor?.leads) await registry.close()
+    await Promise.all([...this.#workers.values()].map((worker) => worker.stop()))
+    this.#parts.prober.close()
+    await this.#monitor?.stop()
+    await registry.close()
+    this.close()
+  }
+
+  async #change(draft: (view: View) => Draft | undefined): Promise<void> {
+    this.#assertStarted()
+    await this.#replica.change(draft)
+  }
+
+  /**
+   * Raises an incarnation to at least the wall clock, so that it also exceeds those of removed
+   * members.
+   */
+  #nextIncarnation(incarnation: number): number {
+    return Math.max(incarnation, this.#nowMs)
+  }
+
+  get #nowMs(): number {
+    return Number(this.#parts.env.now() / NS_PER_MS)
+  }
+
+  /**
+   * Rebalances by key count while keys are few, and notifies all workers. During a recovery of the
+   * registry, the leader rebalances later. Errors are only reported, since the keys are stored.
+   */
+  async #spreadKeys(): Promise<void> {
+    try {
+      await this.#replica.change(() => (refusesChanges(this.#replica.head) ? undefined : {}))
+      await this.#parts.registry.publish({ type: 'changed' })
+    } catch (error) {
+      this.#report(error)
+    }
+  }
+
+  #slotOf(key: string): number {
+    return slotOf(key, this.#parts.options.slots)
+  }
+
+  async #holdsRights(id: string): Promise<boolean> {
+    const { registry } = this.#parts
+    const [sessions, rights] = await Promise.all([registry.sessions(), registry.rights()])
+    const mine = new Set(
+      sessions.filter(({ worker }) => worker === id).map(({ session }) => session),
+    )
+    return [...rights.values()].some((session) => mine.has(session))
+  }
+
+  #member(id: string): Member {
+    return memberOf(this.#replica.view, id)
+  }
+
+  #onView(view: View): void {
+    this.#monitor?.onView(view)
+    for (const worker of this.#workers.values()) worker.look()
+  }
+
+  #onNotice(notice: Notice): void {
+    if (notice.type !== 'changed') return
+    for (const worker of this.#workers.values()) worker.look()
+    this.#replica.refresh().catch((error: unknown) => this.#report(error))
+  }
+
+  #newMonitor(): Monitor {
+    const { options } = this.#parts
+    return new Monitor(options.id, {
+      ...this.#parts,
+      replica: this.#replica,
+      options: {
+        intervalMs: options.heartbeatIntervalMs,
+        timeoutMs: options.heartbeatTimeoutMs,
+        concurrency: options.heartbeatConcurrency,
+        maxFailures: options.heartbeatMaxFailures,
+        leaseMs: options.leaseMs,
+      },
+      onError: (error) => this.#report(error),
+    })
+  }
+
+  #report(error: unknown): void {
+    const event = errorEvent(this.#parts.options.id, error)
+    if (this.#state === 'destroyed' || event.error.message === this.#lastError) return
+    this.#lastError = event.error.message
+    this.publish(event)
+  }
+
+  #assertNotDestroyed(): void {
+    if (this.#state === 'destroyed') throw skerryError('CLUSTER_CLOSED')
+  }
+
+  #assertStarted(): void {
+    this.#assertNotWaiting()
+    if (this.#state !== 'started') throw skerryError('CLUSTER_CLOSED')
+  }
+
+  get #isWaiting(): boolean {
+    return this.#parts.waiting !== undefined && ['new', 'starting'].includes(this.#state)
+  }
+
+  #assertNotWaiting(): void {
+    if (this.#isWaiting) throw this.#parts.waiting!()
+  }
+}
+
+function refusesChanges(head: Head | undefined): boolean {
+  return head?.recovering === true && !head.isWhole
+}
+
+function memberOf(view: View, id: string): Member {
+  const member = view.members.get(id)
+  if (member === undefined) throw skerryError('MEMBER_UNKNOWN', id)
+  return member
+}

@@ -1,0 +1,411 @@
+import { type CancelTimer, type Env, NS_PER_MS } from '../../../core/env.ts'
+import { Detector, isSameHealth } from './detector.ts'
+import type { DetectorEffect, DetectorOptions, Health } from './detector.ts'
+import { isReady, isRestarting, probeUrl, withHealth } from '../member.ts'
+import type { Member } from '../member.ts'
+import type { Prober } from './prober.ts'
+import { PeriodicTask } from '../../../core/periodic-task.ts'
+import type { Head, Notice, Registry, Session } from '../registry/registry.ts'
+import type { Replica } from '../view/replica.ts'
+import { hasOrphans } from '../view/view.ts'
+import type { Draft, View } from '../view/view.ts'
+import { Workforce, workersOf } from '../work/workforce.ts'
+
+export interface MonitorOptions extends DetectorOptions {
+  readonly leaseMs: number
+}
+
+export interface MonitorParts {
+  readonly env: Env
+  readonly registry: Registry
+  readonly replica: Replica
+  readonly prober: Prober
+  readonly options: MonitorOptions
+  readonly onError: (error: unknown) => void
+}
+
+/**
+ * Registry polls per lease. The loss of a process with both leader and worker is noticed two polls
+ * late.
+ */
+const POLLS_PER_LEASE = 15
+/** Share of the lease after which a worker counts as silent: two missed heartbeats. */
+const SILENT_SHARE = 0.5
+/**
+ * Share of the lease after which a silent leader is replaced. An early takeover is safe, since the term fences the
+ * old leader.
+ */
+const TAKEOVER_SHARE = 0.5
+/** Leases without a worker session after which a member's `hasWorker` is cleared. */
+const ABSENT_LEASES = 3
+/** Safety factor when waiting out another process's lease, since clocks run at different rates. */
+export const LEASE_MARGIN = 1.25
+/** Detector ticks per interval; probes are spread over them. */
+const TICKS_PER_INTERVAL = 200
+const TICK_MIN_MS = 5
+const TICK_MAX_MS = 100
+/** Limit of concurrent second-opinion probes; further requests of the leader are ignored. */
+const OPINIONS_MAX = 64
+
+/**
+ * Monitors members' health. The elected leader probes members, fences unresponsive workers and ends registry
+ * recoveries. Other monitors double-check suspects on request, and take over when the leader's lease ends. Each
+ * action of a leader carries its term, so a deposed leader can do no harm.
+ */
+export class Monitor {
+  readonly id: string
+  readonly #parts: MonitorParts
+  readonly #poll: PeriodicTask
+  readonly #leaderBeats = new StallTimer()
+  readonly #workerBeats = new StallTimer()
+  readonly #opinions = new Set<string>()
+  #unsubscribe: () => void = () => {}
+  #leaderTerm: LeaderTerm | undefined
+
+  constructor(id: string, parts: MonitorParts) {
+    this.id = id
+    this.#parts = parts
+    const periodMs = parts.options.leaseMs / POLLS_PER_LEASE
+    this.#poll = new PeriodicTask(parts.env, periodMs, () => this.#step())
+  }
+
+  /** True if this monitor was the leader at its last poll. */
+  get leads(): boolean {
+    return this.#leaderTerm !== undefined
+  }
+
+  async start(): Promise<void> {
+    this.#unsubscribe = this.#parts.registry.subscribe((notice) => {
+      this.#onNotice(notice).catch(this.#parts.onError)
+    })
+    await this.#poll.wake()
+  }
+
+  async stop(): Promise<void> {
+    this.#unsubscribe()
+    await this.#poll.stop()
+    const leaderTerm = this.#leaderTerm
+    this.#stepDown()
+    if (leaderTerm) await this.#parts.registry.resign(leaderTerm.term).catch(this.#parts.onError)
+  }
+
+  /** Passes changed members to the detector, ahead of the next poll. */
+  onView(view: View): void {
+    this.#leaderTerm?.onView(view)
+  }
+
+  async #step(): Promise<void> {
+    try {
+      const head = await this.#parts.replica.refresh()
+      const leaderTerm = this.#leaderTerm
+      if (leaderTerm === undefined) await this.#follow(head)
+      else if (this.#isDeposed(leaderTerm, head)) this.#stepDown()
+      else if (await this.#parts.registry.lead(leaderTerm.term)) await leaderTerm.supervise(head)
+      else this.#stepDown()
+    } catch (error) {
+      this.#parts.onError(error)
+    }
+  }
+
+  /** True if another monitor now leads. Compares ids too, since a registry that lost data may reissue a term. */
+  #isDeposed({ term }: LeaderTerm, { leadership }: Head): boolean {
+    return leadership.term >= term && leadership.monitor !== this.id
+  }
+
+  async #follow({ leadership }: Head): Promise<void> {
+    const now = this.#parts.env.monotonicMs()
+    const { monitor, term, beat } = leadership
+    const silentMs = this.#leaderBeats.since(monitor, `${term} ${beat}`, now)
+    this.#leaderBeats.keep([monitor])
+    // The lost leader may have had a worker too, so that worker's lease is timed from now on.
+    if (silentMs > 0) {
+      const sessions = await this.#parts.registry.sessions()
+      this.#workerBeats.watch(sessions, this.#parts.env.monotonicMs())
+    } else this.#workerBeats.keep([])
+    if (monitor !== '' && silentMs < this.#parts.options.leaseMs * TAKEOVER_SHARE) return
+    const won = await this.#parts.registry.campaign(this.id, leadership)
+    if (won === undefined) return
+    this.#leaderTerm = new LeaderTerm(won, this.#workerBeats, this.#parts)
+  }
+
+  #stepDown(): void {
+    this.#leaderTerm?.close()
+    this.#leaderTerm = undefined
+  }
+
+  async #onNotice(notice: Notice): Promise<void> {
+    switch (notice.type) {
+      case 'changed':
+        // `Cluster` refreshes the replica; the monitor reacts at its next poll.
+        return
+      case 'ask':
+        if (this.#leaderTerm === undefined) await this.#giveOpinion(notice.id, notice.incarnation)
+        return
+      case 'vouch':
+        this.#leaderTerm?.detector.recordVouch(notice.id, notice.incarnation)
+    }
+  }
+
+  async #giveOpinion(id: string, incarnation: number): Promise<void> {
+    const member = this.#parts.replica.view.members.get(id)
+    if (member?.incarnation !== incarnation) return
+    if (this.#opinions.has(id) || this.#opinions.size >= OPINIONS_MAX) return
+    this.#opinions.add(id)
+    try {
+      const { outcome } = await this.#parts.prober.probe(
+        probeUrl(member),
+        this.#parts.options.timeoutMs,
+      )
+      if (outcome !== 'missed')
+        await this.#parts.registry.publish({ type: 'vouch', id, incarnation })
+    } catch (error) {
+      this.#parts.onError(error)
+    } finally {
+      this.#opinions.delete(id)
+    }
+  }
+}
+
+/** The duties of the leading monitor during one term. */
+class LeaderTerm {
+  readonly term: number
+  readonly detector: Detector
+  readonly #parts: MonitorParts
+  readonly #workerBeats: StallTimer
+  readonly #recoveries = new StallTimer()
+  readonly #restarts = new StallTimer()
+  readonly #absences = new StallTimer()
+  readonly #workforce: Workforce
+  readonly #pendingHealth = new Map<string, Health & { incarnation: number }>()
+  #silent = new Set<string>()
+  #hasOrphans = false
+  #cancelTick: CancelTimer = () => {}
+  #isCommitting = false
+  #closed = false
+
+  constructor(term: number, workers: StallTimer, parts: MonitorParts) {
+    this.term = term
+    this.#workerBeats = workers
+    this.#parts = parts
+    this.detector = new Detector(parts.options)
+    this.#workforce = new Workforce(parts.env, parts.replica)
+    this.onView(this.#parts.replica.view)
+    this.#tick()
+  }
+
+  close(): void {
+    this.#closed = true
+    this.#cancelTick()
+  }
+
+  onView(view: View): void {
+    this.#hasOrphans = hasOrphans(view)
+    const watched = [...view.members.values()].filter((member) => !isRestarting(member))
+    this.detector.watch(watched, this.#parts.env.monotonicMs())
+  }
+
+  async supervise(head: Head): Promise<void> {
+    await this.#endRecovery(head)
+    const working = await this.#fenceSilent()
+    // A registry that lost data accepts no change until its recovery has ended.
+    if (head.recovering && !head.isWhole) return
+    await this.#updateWorkerFlags(working)
+    await this.#expireRestartGraces()
+    await this.#adoptOrphans()
+    await this.#commitHealth()
+  }
+
+  async #expireRestartGraces(): Promise<void> {
+    const now = this.#parts.env.monotonicMs()
+    const restarting = [...this.#parts.replica.view.members.values()].filter(isRestarting)
+    this.#restarts.keep(restarting.map(({ id }) => id))
+    const overdue = restarting.filter(
+      ({ id, incarnation, restartGraceMs = 0 }) =>
+        this.#restarts.since(id, `${incarnation}`, now) >= restartGraceMs,
+    )
+    if (overdue.length === 0) return
+    await this.#parts.replica.change(({ members }) => {
+      const still = overdue.filter(
+        ({ id, incarnation }) => members.get(id)?.incarnation === incarnation,
+      )
+      const expired = still.map(({ id }) => ({
+        ...members.get(id)!,
+        ready: false,
+        restartGraceMs: 0,
+      }))
+      return expired.length > 0 ? { members: expired } : undefined
+    }, this.term)
+  }
+
+  async #adoptOrphans(): Promise<void> {
+    if (!this.#hasOrphans) return
+    await this.#parts.replica.change((view) => (hasOrphans(view) ? {} : undefined), this.term)
+  }
+
+  async #endRecovery({ run, recovering }: Head): Promise<void> {
+    if (!recovering) return
+    const now = this.#parts.env.monotonicMs()
+    const recoveringMs = this.#recoveries.since('recovery', run, now)
+    if (recoveringMs < this.#parts.options.leaseMs * LEASE_MARGIN) return
+    await this.#parts.registry.endRecovery(this.term, run)
+    // Rebalances for the keys that were distributed during the recovery.
+    await this.#parts.replica.change(() => ({}), this.term)
+    await this.#parts.registry.publish({ type: 'changed' })
+  }
+
+  /**
+   * Triggers health checks for workers that miss heartbeats, and ends their sessions once the lease expires.
+   * @returns the members that have a worker
+   */
+  async #fenceSilent(): Promise<ReadonlySet<string>> {
+    const sessions = await this.#parts.registry.sessions()
+    const now = this.#parts.env.monotonicMs()
+    const { leaseMs } = this.#parts.options
+    const silences = this.#workerBeats.watch(sessions, now)
+    const isSilent = (index: number): boolean => silences[index]! >= leaseMs * SILENT_SHARE
+    const beating = workersOf(sessions.filter((_, index) => !isSilent(index)))
+    const working = workersOf(sessions)
+    const idle = this.#missingFor(0, working)
+    this.#silent = new Set([
+      ...workersOf(sessions.filter((_, index) => isSilent(index))),
+      ...this.#missingFor(leaseMs * SILENT_SHARE, working),
+      // A silent member stays silent after its session is fenced.
+      ...idle.filter((id) => this.#silent.has(id)),
+    ])
+    for (const id of beating) this.#silent.delete(id)
+    this.detector.recordSilence(this.#silent, now)
+    let fenced = 0
+    for (const [index, session] of sessions.entries()) {
+      if (silences[index]! < leaseMs * LEASE_MARGIN) continue
+      if (await this.#parts.registry.fence(this.term, session)) fenced++
+    }
+    if (fenced > 0) await this.#parts.registry.publish({ type: 'changed' })
+    return working
+  }
+
+  /** Lists the members with `hasWorker` but without a session for at least `leastMs`. */
+  #missingFor(leastMs: number, working: ReadonlySet<string>): string[] {
+    const now = this.#parts.env.monotonicMs()
+    const idle = [...this.#parts.replica.view.members.values()].filter(
+      (member) =>
+        member.hasWorker && isReady(member) && !isRestarting(member) && !working.has(member.id),
+    )
+    this.#absences.keep(idle.map(({ id }) => id))
+    return idle
+      .filter(({ id, incarnation }) => this.#absences.since(id, `${incarnation}`, now) >= leastMs)
+      .map(({ id }) => id)
+  }
+
+  async #updateWorkerFlags(working: ReadonlySet<string>): Promise<void> {
+    const gone = this.#missingFor(this.#parts.options.leaseMs * ABSENT_LEASES, working)
+    await this.#workforce.update(working, new Set(gone), this.term)
+  }
+
+  #tick(): void {
+    const { intervalMs } = this.#parts.options
+    const periodMs = Math.min(TICK_MAX_MS, Math.max(TICK_MIN_MS, intervalMs / TICKS_PER_INTERVAL))
+    const due = this.#parts.env.monotonicMs() + periodMs
+    this.#cancelTick = this.#parts.env.setTimer(periodMs, () => {
+      const now = this.#parts.env.monotonicMs()
+      this.detector.recordLag(now - due)
+      this.#perform(this.detector.tick(now))
+      this.#tick()
+    })
+  }
+
+  #perform(effects: readonly DetectorEffect[]): void {
+    for (const effect of effects) {
+      if (effect.kind === 'probe')
+        this.#probe(effect.id, effect.incarnation).catch(this.#parts.onError)
+      else if (effect.kind === 'health') this.#pendingHealth.set(effect.id, effect)
+      else {
+        void this.#ask(effect.id, effect.incarnation)
+      }
+    }
+    if (this.#pendingHealth.size > 0) void this.#commitHealth().catch(this.#parts.onError)
+  }
+
+  async #ask(id: string, incarnation: number): Promise<void> {
+    try {
+      await this.#parts.registry.publish({ type: 'ask', id, incarnation })
+    } catch (error) {
+      // A monitor that can't ask the others may be cut off itself, so it declares no death.
+      this.detector.recordVouch(id, incarnation)
+      this.#parts.onError(error)
+    }
+  }
+
+  async #probe(id: string, incarnation: number): Promise<void> {
+    const member = this.#parts.replica.view.members.get(id)
+    const { outcome } =
+      member === undefined
+        ? { outcome: 'missed' as const }
+        : await this.#parts.prober.probe(probeUrl(member), this.#parts.options.timeoutMs)
+    if (this.#closed) return
+    this.#perform(
+      this.detector.recordProbe(id, incarnation, outcome, this.#parts.env.monotonicMs()),
+    )
+  }
+
+  async #commitHealth(): Promise<void> {
+    if (this.#isCommitting || this.#pendingHealth.size === 0 || this.#closed) return
+    this.#isCommitting = true
+    try {
+      while (this.#pendingHealth.size > 0 && !this.#closed) {
+        const found = new Map(this.#pendingHealth)
+        const nowMs = Number(this.#parts.env.now() / NS_PER_MS)
+        const draft = (view: View): Draft | undefined => {
+          const members = withChangedHealth(view.members, found, nowMs)
+          return members.length > 0 ? { members } : undefined
+        }
+        if (!(await this.#parts.replica.change(draft, this.term))) return
+        for (const [id, health] of found) {
+          if (this.#pendingHealth.get(id) === health) this.#pendingHealth.delete(id)
+        }
+      }
+    } finally {
+      this.#isCommitting = false
+    }
+  }
+}
+
+function withChangedHealth(
+  members: ReadonlyMap<string, Member>,
+  found: ReadonlyMap<string, Health & { incarnation: number }>,
+  nowMs: number,
+): Member[] {
+  const rows: Member[] = []
+  for (const [id, health] of found) {
+    const member = members.get(id)
+    if (member?.incarnation !== health.incarnation || isSameHealth(member, health)) continue
+    rows.push(withHealth(member, health, nowMs))
+  }
+  return rows
+}
+
+/** Measures how long counters have been unchanged, by this process's monotonic clock. */
+class StallTimer {
+  readonly #seen = new Map<string, { count: string; at: number }>()
+
+  /** Milliseconds since `count` was first seen for `name`. */
+  since(name: string, count: string, now: number): number {
+    const seen = this.#seen.get(name)
+    if (seen?.count === count) return now - seen.at
+    this.#seen.set(name, { count, at: now })
+    return 0
+  }
+
+  /**
+   * Returns the milliseconds since each session's heartbeat count last changed, and stops tracking other sessions.
+   * @param now must be read after the sessions, so that no heartbeat's age is overestimated
+   */
+  watch(sessions: readonly Session[], now: number): number[] {
+    this.keep(sessions.map(({ session }) => session))
+    return sessions.map(({ session, beat }) => this.since(session, `${beat}`, now))
+  }
+
+  keep(names: readonly string[]): void {
+    const kept = new Set(names)
+    for (const name of this.#seen.keys()) if (!kept.has(name)) this.#seen.delete(name)
+  }
+}

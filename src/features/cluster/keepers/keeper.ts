@@ -1,0 +1,294 @@
+import { type CancelTimer, type Env, elapsedMs } from '../../../core/env.ts'
+import { skerryError } from '../../../core/errors.ts'
+import { serial } from '../../../core/serial.ts'
+import { Ballot } from './ballot.ts'
+import { Followers } from './followers.ts'
+import { comparePositions } from './messages.ts'
+import type { KeeperMessage, KeeperReply, LogEntry, Position } from './messages.ts'
+import type { KeeperRecord, RowStore } from './row-store.ts'
+import type { Row } from '../registry/embedded.ts'
+
+export interface KeeperParts {
+  readonly env: Env
+  readonly id: string
+  readonly peers: readonly string[]
+  readonly store: RowStore
+  /** Sends a Raft message. Rejects on timeout. */
+  ask(peer: string, message: KeeperMessage): Promise<KeeperReply>
+  /**
+   * Called when this node has won an election.
+   * @param silentMs a lower bound on the time since an earlier leader could last serve a request
+   */
+  elected(term: number, silentMs: number): void
+  deposed(): void
+}
+
+const ELECTION_MIN_MS = 1_000
+const ELECTION_MAX_MS = 2_000
+const HEARTBEAT_MS = 250
+
+/**
+ * One of the nodes that replicate a registry, using Raft with pre-vote (Ongaro and Ousterhout, "In Search of an
+ * Understandable Consensus Algorithm", 2014). A change commits once a majority has it on disk. A reply is valid once
+ * a majority has confirmed the leader.
+ *
+ * The log is compacted after each entry, so a node stores only the state at a {@link Position}. A follower that is
+ * too far behind receives a snapshot.
+ */
+export class Keeper {
+  readonly #parts: KeeperParts
+  readonly #followers: Followers
+  #record: KeeperRecord = { term: 0, vote: '', position: { term: 0, index: 0 } }
+  #role: 'following' | 'leading' = 'following'
+  #leader = ''
+  /** Time of the last message from a leader, or of this node's start. */
+  #lastContactAt: number
+  #hasLeaderResigned = false
+  #cancelTimer: CancelTimer = () => {}
+  #isClosed = false
+  /** Serialises messages and writes. */
+  readonly #inTurn = serial()
+
+  constructor(parts: KeeperParts) {
+    this.#parts = parts
+    this.#lastContactAt = elapsedMs(parts.env)
+    this.#followers = new Followers({
+      env: parts.env,
+      peers: parts.peers,
+      heartbeatMs: HEARTBEAT_MS,
+      quorumTimeoutMs: ELECTION_MAX_MS,
+      ask: (peer, message) => parts.ask(peer, message),
+      snapshot: () => this.#inTurn(async () => this.#snapshot()),
+      sawHigherTerm: (term) => this.#adoptTermSoon(term),
+      lostQuorum: () => this.lostQuorum(),
+    })
+  }
+
+  /** The leader's id; empty if unknown. */
+  get leader(): string {
+    return this.#leader
+  }
+
+  async start(): Promise<void> {
+    this.#record = await this.#parts.store.read()
+    this.#resetElectionTimer()
+  }
+
+  /** Stops this node. A leader resigns first, so that the others elect a successor at once. */
+  async close(): Promise<void> {
+    this.#isClosed = true
+    this.#cancelTimer()
+    const { term } = this.#record
+    const led = this.#role === 'leading'
+    this.#stepDown()
+    const message = { type: 'resign', term, from: this.#parts.id } as const
+    if (led) {
+      await Promise.allSettled(this.#parts.peers.map((peer) => this.#parts.ask(peer, message)))
+    }
+    await this.#inTurn(() => undefined)
+  }
+
+  /**
+   * Replicates a change as the leader of `term`. Resolves once a majority has stored the change.
+   * @throws SKERRY_REGISTRY_UNAVAILABLE if leadership was lost; the change may or may not persist
+   */
+  async write(term: number, rows: readonly Row[]): Promise<void> {
+    const position = await this.#inTurn(async () => {
+      this.#assertLeads(term)
+      const { position: after } = this.#record
+      const next = { term, index: after.index + 1 }
+      await this.#save({ ...this.#record, position: next }, rows)
+      this.#followers.append({ after, position: next, rows })
+      return next
+    })
+    this.#assertLeads(term)
+    await this.#followers.replicated(position)
+  }
+
+  /**
+   * Resolves once a majority has confirmed, since the call, that this node is the leader of `term`.
+   * @throws SKERRY_REGISTRY_UNAVAILABLE
+   */
+  async confirm(term: number): Promise<void> {
+    this.#assertLeads(term)
+    await this.#followers.confirm()
+    this.#assertLeads(term)
+  }
+
+  receive(message: KeeperMessage): Promise<KeeperReply> {
+    const lastContactAt = elapsedMs(this.#parts.env)
+    return this.#inTurn(async () => {
+      if (this.#isClosed) throw skerryError('REGISTRY_UNAVAILABLE', 'this keeper is closed')
+      const isGranted =
+        message.type === 'elect'
+          ? await this.#vote(message)
+          : await this.#follow(message, lastContactAt)
+      const { term, position } = this.#record
+      return { term, isGranted, position, silentMs: this.#silentMs }
+    })
+  }
+
+  protected lostQuorum(): void {
+    this.#stepDown()
+  }
+
+  get #silentMs(): number {
+    return this.#role === 'leading' ? 0 : elapsedMs(this.#parts.env) - this.#lastContactAt
+  }
+
+  async #vote(message: KeeperMessage & { type: 'elect' }): Promise<boolean> {
+    const { term, from, position, isTrial } = message
+    // Refuses votes while the leader is alive, so that a returning node can't depose it.
+    const isLeaderAlive = this.#silentMs < ELECTION_MIN_MS && !this.#hasLeaderResigned
+    if (term < this.#record.term || isLeaderAlive) return false
+    if (!isTrial) await this.#adoptTerm(term)
+    if (comparePositions(position, this.#record.position) < 0) return false
+    if (isTrial) return true
+    if (this.#record.vote !== '' && this.#record.vote !== from) return false
+    if (this.#record.vote === '') await this.#save({ ...this.#record, vote: from })
+    this.#resetElectionTimer()
+    return true
+  }
+
+  async #follow(
+    message: Exclude<KeeperMessage, { type: 'elect' }>,
+    lastContactAt: number,
+  ): Promise<boolean> {
+    const { term, from } = message
+    if (term < this.#record.term) return false
+    await this.#adoptTerm(term)
+    if (message.type === 'resign') {
+      this.#hasLeaderResigned = true
+      this.#resetElectionTimer(this.#parts.env.random() * HEARTBEAT_MS)
+      return true
+    }
+    this.#leader = from
+    this.#hasLeaderResigned = false
+    this.#lastContactAt = lastContactAt
+    this.#resetElectionTimer()
+    if (message.type === 'replace') {
+      await this.#installSnapshot(message.position, message.rows)
+    } else for (const change of message.changes) await this.#append(change)
+    return true
+  }
+
+  async #append({ after, position, rows }: LogEntry): Promise<void> {
+    if (comparePositions(after, this.#record.position) !== 0) return
+    await this.#save({ ...this.#record, position }, rows)
+  }
+
+  async #installSnapshot(position: Position, rows: readonly Row[]): Promise<void> {
+    // A snapshot that timed out may arrive after later changes of the same leader.
+    const { term, position: held } = this.#record
+    if (held.term === term && comparePositions(position, held) <= 0) return
+    const record = { ...this.#record, position }
+    await this.#parts.store.replace(record, rows)
+    this.#record = record
+  }
+
+  async #adoptTerm(term: number): Promise<void> {
+    if (term <= this.#record.term) return
+    this.#stepDown()
+    await this.#save({ ...this.#record, term, vote: '' })
+  }
+
+  /** Adopts the term of a reply. If that write fails, the next message of the term retries it. */
+  #adoptTermSoon(term: number): void {
+    this.#inTurn(() => this.#adoptTerm(term)).catch(() => undefined)
+  }
+
+  async #snapshot(): Promise<{ position: Position; rows: readonly Row[] }> {
+    return { position: this.#record.position, rows: await this.#parts.store.rows() }
+  }
+
+  async #save(record: KeeperRecord, rows?: readonly Row[]): Promise<void> {
+    try {
+      await this.#parts.store.write(record, rows)
+    } catch (error) {
+      // A leader that can't write must stop its heartbeats, so that another node is elected.
+      this.#stepDown()
+      throw error
+    }
+    this.#record = record
+  }
+
+  #stepDown(): void {
+    this.#leader = ''
+    this.#followers.end()
+    if (this.#role === 'following') return
+    this.#role = 'following'
+    this.#lastContactAt = elapsedMs(this.#parts.env)
+    this.#parts.deposed()
+    this.#resetElectionTimer()
+  }
+
+  /** Schedules a campaign. Each message from a leader postpones it. */
+  #resetElectionTimer(delayMs = this.#electionTimeoutMs()): void {
+    this.#cancelTimer()
+    if (this.#isClosed || this.#role === 'leading') return
+    this.#cancelTimer = this.#parts.env.setTimer(delayMs, () => {
+      this.#resetElectionTimer()
+      void this.#campaign().catch(() => undefined)
+    })
+  }
+
+  #electionTimeoutMs(): number {
+    return ELECTION_MIN_MS + (ELECTION_MAX_MS - ELECTION_MIN_MS) * this.#parts.env.random()
+  }
+
+  async #campaign(): Promise<void> {
+    this.#leader = ''
+    const trial = await this.#requestVotes(this.#record.term + 1, true)
+    if (trial === undefined) return
+    const term = await this.#inTurn(async () => {
+      // A leader appeared during the pre-vote.
+      if (this.#leader !== '') return undefined
+      const next = this.#record.term + 1
+      await this.#save({ ...this.#record, term: next, vote: this.#parts.id })
+      return next
+    })
+    if (term === undefined) return
+    const silentMs = await this.#requestVotes(term, false)
+    if (silentMs !== undefined) await this.#inTurn(async () => this.#lead(term, silentMs))
+  }
+
+  /**
+   * Runs a vote or pre-vote.
+   * @returns the shortest time since a voter heard from a leader; undefined if the vote is lost
+   */
+  #requestVotes(term: number, isTrial: boolean): Promise<number | undefined> {
+    const { id, peers } = this.#parts
+    const { position } = this.#record
+    const voters = peers.length + 1
+    // An empty node needs all votes, since another node may hold the data of a single-node
+    // registry.
+    const isEmpty = position.term === 0 && position.index === 0
+    const needed = isEmpty ? voters : Math.floor(voters / 2) + 1
+    const ballot = new Ballot({ voters, needed }, this.#silentMs)
+    const message = { type: 'elect', term, from: id, position, isTrial } as const
+    for (const peer of peers) {
+      this.#parts.ask(peer, message).then(
+        (reply) => {
+          if (reply.term > term) this.#adoptTermSoon(reply.term)
+          ballot.count(reply)
+        },
+        () => ballot.count(undefined),
+      )
+    }
+    return ballot.result
+  }
+
+  #lead(term: number, silentMs: number): void {
+    if (this.#isClosed || term !== this.#record.term || this.#role === 'leading') return
+    this.#role = 'leading'
+    this.#leader = this.#parts.id
+    this.#cancelTimer()
+    this.#followers.begin(term, this.#parts.id)
+    this.#parts.elected(term, silentMs)
+  }
+
+  #assertLeads(term: number): void {
+    if (this.#role === 'leading' && this.#record.term === term) return
+    throw skerryError('REGISTRY_UNAVAILABLE', 'another node leads by now')
+  }
+}

@@ -1,0 +1,99 @@
+import type { Env } from '../../../core/env.ts'
+import { skerryError } from '../../../core/errors.ts'
+import { LEASE_MARGIN } from '../health/monitor.ts'
+import { EmbeddedRegistry } from '../registry/embedded.ts'
+import { ForwardingRegistry } from '../registry/proxy.ts'
+import { Keeper } from './keeper.ts'
+import type { KeeperMessage, KeeperReply } from './messages.ts'
+import type { RowStore } from './row-store.ts'
+
+export interface KeptRegistryParts {
+  readonly env: Env
+  readonly id: string
+  readonly peers: readonly string[]
+  readonly rows: RowStore
+  readonly slots: number
+  readonly leaseMs: number
+  ask(peer: string, message: KeeperMessage): Promise<KeeperReply>
+  failed(error: unknown): void
+}
+
+/**
+ * One node of a Raft-replicated registry. The leader serves all calls from memory. Before it replies, changes are
+ * durable on a majority, and a majority has confirmed its leadership. So a deposed leader can't grant a slot.
+ */
+export class KeptRegistry extends ForwardingRegistry {
+  readonly #parts: KeptRegistryParts
+  readonly #keeper: Keeper
+  #leaderTerm: { readonly term: number; readonly registry: EmbeddedRegistry } | undefined
+
+  /** @param KeeperClass lets tests substitute a faulty Raft implementation */
+  constructor(parts: KeptRegistryParts, KeeperClass = Keeper) {
+    super()
+    this.#parts = parts
+    const { env, id, peers, rows } = parts
+    this.#keeper = new KeeperClass({
+      ...{ env, id, peers, store: rows },
+      ask: (peer, message) => parts.ask(peer, message),
+      elected: (term, silentMs) => {
+        this.#beginTerm(term, silentMs).catch((error: unknown) => parts.failed(error))
+      },
+      deposed: () => (this.#leaderTerm = undefined),
+    })
+  }
+
+  start(): Promise<void> {
+    return this.#keeper.start()
+  }
+
+  receive(message: KeeperMessage): Promise<KeeperReply> {
+    return this.#keeper.receive(message)
+  }
+
+  async open(slots: number): Promise<void> {
+    await this.forward((registry) => registry.open(slots))
+  }
+
+  async close(): Promise<void> {
+    await this.#keeper.close()
+  }
+
+  get #leading() {
+    if (this.#leaderTerm) return this.#leaderTerm
+    throw skerryError('REGISTRY_ELSEWHERE', this.#keeper.leader || 'nobody leads at the moment')
+  }
+
+  protected async forward<T>(verb: (registry: EmbeddedRegistry) => Promise<T>): Promise<T> {
+    const { term, registry } = this.#leading
+    const answer = await verb(registry)
+    await this.#keeper.confirm(term)
+    return answer
+  }
+
+  async #beginTerm(term: number, silentMs: number): Promise<void> {
+    const { env, rows, slots, leaseMs } = this.#parts
+    // Commits the changes of earlier terms by an empty change of this term.
+    await this.#keeper.write(term, [])
+    const registry = new EmbeddedRegistry(env, {
+      ...{ shared: true, openStore: async () => rows.store },
+      write: (changed) => this.#keeper.write(term, changed),
+    })
+    registry.subscribe((notice) => this.listeners.notify(notice))
+    await registry.open(slots)
+    await this.#keeper.confirm(term)
+    this.#leaderTerm = { term, registry }
+    // By then, workers have re-registered the slot leases of earlier leaders, or those have
+    // expired.
+    const restMs = Math.max(0, leaseMs * LEASE_MARGIN - silentMs)
+    env.setTimer(restMs, () => {
+      this.#endRecovery(registry).catch((error: unknown) => this.#parts.failed(error))
+    })
+  }
+
+  async #endRecovery(registry: EmbeddedRegistry): Promise<void> {
+    if (this.#leaderTerm?.registry !== registry) return
+    const { run, leadership } = await registry.head()
+    await registry.endRecovery(leadership.term, run)
+    await registry.publish({ type: 'changed' })
+  }
+}

@@ -1,0 +1,119 @@
+import { type Env, elapsedMs } from '../../../core/env.ts'
+import { skerryError, SkerryError } from '../../../core/errors.ts'
+import { sleep } from '../../../core/sleep.ts'
+import { Pledge } from '../../../core/pledge.ts'
+import { ForwardingRegistry } from '../registry/proxy.ts'
+import type { Registry } from '../registry/registry.ts'
+
+const SEARCH_MS = 4_000
+/** Time without a reply from the leader before searching for a new leader. */
+const SILENCE_MS = 500
+const PAUSE_MS = 200
+
+interface LeaderConnection {
+  readonly registry: Registry
+  /** Rejected once another leader is found, so that pending calls are retried there. */
+  readonly superseded: Pledge<never>
+}
+
+/** Client of a Raft-replicated registry. Sends each call to the current leader. */
+export class SeveralRegistry extends ForwardingRegistry {
+  readonly #env: Env
+  readonly #connectors: readonly (() => Registry)[]
+  #leader: LeaderConnection | undefined
+  #search: Promise<void> | undefined
+  #slots = 0
+  #isClosed = false
+
+  /** @param connectors a client factory for each registry node */
+  constructor(env: Env, connectors: readonly (() => Registry)[]) {
+    super()
+    this.#env = env
+    this.#connectors = connectors
+  }
+
+  async open(slots: number): Promise<void> {
+    this.#slots = slots
+    await this.forward((registry) => registry.head())
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    this.#leader?.superseded.reject(skerryError('CLUSTER_CLOSED'))
+    await this.#leader?.registry.close()
+  }
+
+  /** Sends a call to the leader, and again after a failure. All calls are safe to repeat. */
+  protected async forward<T>(verb: (registry: Registry) => Promise<T>): Promise<T> {
+    const until = elapsedMs(this.#env) + SEARCH_MS
+    for (;;) {
+      if (this.#isClosed) throw skerryError('CLUSTER_CLOSED')
+      const leader = this.#leader
+      try {
+        if (leader) return await this.#askLeader(leader, verb)
+        await this.#findLeader(leader)
+      } catch (error) {
+        if (isPermanent(error) || elapsedMs(this.#env) >= until) throw error
+        if (leader && this.#leader === leader) await this.#findLeader(leader).catch(() => undefined)
+      }
+    }
+  }
+
+  async #askLeader<T>(
+    leader: LeaderConnection,
+    verb: (registry: Registry) => Promise<T>,
+  ): Promise<T> {
+    const cancel = this.#env.setTimer(SILENCE_MS, () => {
+      this.#findLeader(leader).catch(() => undefined)
+    })
+    try {
+      return await Promise.race([verb(leader.registry), leader.superseded.promise])
+    } finally {
+      cancel()
+    }
+  }
+
+  /**
+   * Searches for the leader, unless `lost` was replaced already. Concurrent calls share one search.
+   */
+  #findLeader(lost: LeaderConnection | undefined): Promise<void> {
+    if (this.#leader !== lost) return Promise.resolve()
+    this.#search ??= this.#pollAll().finally(() => (this.#search = undefined))
+    return this.#search
+  }
+
+  /** Polls all nodes until one accepts `open`; only the leader does. */
+  async #pollAll(): Promise<void> {
+    const until = elapsedMs(this.#env) + SEARCH_MS
+    const found = new Pledge<Registry>()
+    let isOver = false
+    void found.promise.finally(() => (isOver = true)).catch(() => undefined)
+    const poll = async (make: () => Registry): Promise<void> => {
+      while (!isOver && !this.#isClosed) {
+        const registry = make()
+        try {
+          await registry.open(this.#slots)
+          if (isOver) await registry.close()
+          return found.resolve(registry)
+        } catch (error) {
+          await registry.close()
+          if (isPermanent(error) || elapsedMs(this.#env) >= until) found.reject(error as Error)
+        }
+        await sleep(this.#env, PAUSE_MS)
+      }
+      found.reject(skerryError('CLUSTER_CLOSED'))
+    }
+    for (const make of this.#connectors) void poll(make)
+    const registry = await found.promise
+    const lost = this.#leader
+    registry.subscribe((notice) => this.listeners.notify(notice))
+    this.#leader = { registry, superseded: new Pledge() }
+    lost?.superseded.reject(skerryError('REGISTRY_UNAVAILABLE', 'another node leads by now'))
+    await lost?.registry.close()
+    if (this.#isClosed) await registry.close()
+  }
+}
+
+function isPermanent(error: unknown): boolean {
+  return error instanceof SkerryError && error.code === 'SKERRY_CLUSTER_MISMATCH'
+}

@@ -1,0 +1,62 @@
+import { skerryError } from '../../core/errors.ts'
+import type { Plugin } from '../../server/feature.ts'
+import type { Cluster } from './cluster.ts'
+import type { MembershipStatus } from './server/membership.ts'
+import { clusterOptions } from './server/table.ts'
+
+export type { ServerClusterOptions } from './server/options.ts'
+
+/** Makes a node a member of a cluster. The code is loaded only if the option is set. */
+export const cluster: Plugin = {
+  options: clusterOptions,
+  adjust: (all) => ({ ...all, advertised: [...all.advertised, all.cluster?.advertise] }),
+  async open(context) {
+    const given = context.options.cluster
+    if (given === undefined) return { name: 'cluster', members: withoutCluster }
+    return (await import('./server/node.ts')).clusterFeature(context, given)
+  },
+  async restored(engines) {
+    const engine = engines.get('cluster')
+    if (engine) await (await import('./server/node.ts')).supersedeRegistry(engine)
+  },
+}
+
+const withoutCluster = {
+  get cluster(): never {
+    throw skerryError('OPTION_INVALID', 'cluster', undefined, 'set it, to have this node join one')
+  },
+  joined: async (): Promise<Cluster> => withoutCluster.cluster,
+}
+
+declare module '../../server/feature.ts' {
+  interface FeatureNode {
+    /**
+     * The cluster of this node; see `createCluster`. Until the node has reached the registry, only
+     * `worker` works; other calls fail with SKERRY_CLUSTER_JOINING.
+     *
+     * @throws SKERRY_OPTION_INVALID if the node was made without the option `cluster`
+     */
+    readonly cluster: Cluster
+    /**
+     * Resolves with the cluster once this node has joined it. Waits while the registry is
+     * unreachable.
+     * @throws SKERRY_OPTION_INVALID if the node was made without the option `cluster`
+     * @throws SKERRY_CLUSTER_CLOSED if the node is closed before
+     * @example
+     * await node.listen()
+     * const cluster = await node.joined()
+     */
+    joined(): Promise<Cluster>
+  }
+}
+
+declare module '../../server/health/health.ts' {
+  interface NodeStatus {
+    /** The cluster of this node, if it has one. */
+    readonly cluster?: MembershipStatus
+  }
+}
+
+declare module '../../server/options/resolve.ts' {
+  interface OptionTable extends Readonly<typeof clusterOptions> {}
+}

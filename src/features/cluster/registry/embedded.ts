@@ -1,0 +1,350 @@
+import { type Env, NS_PER_MS, randomId } from '../../../core/env.ts'
+import { serial } from '../../../core/serial.ts'
+import type { DamageHealth } from '../../../store/disk-health.ts'
+import type { Store } from '../../../store/store.ts'
+import { RegistryState, type RegistryData, type StateVerbs } from './state.ts'
+import { type Member, parseMember } from '../member.ts'
+import { RegistryProxy, type StateVerb } from './proxy.ts'
+import type {
+  Checkpoint,
+  CheckpointAnswer,
+  ClaimAnswer,
+  CommitAnswer,
+  Given,
+  Notice,
+  Proposal,
+  Result,
+  Right,
+  Snapshot,
+} from './registry.ts'
+import { formatTable, readKeptTable } from '../ring/table.ts'
+
+/**
+ * Paths in the store. Member ids and keys are hex-encoded, since paths don't allow all characters.
+ */
+export const TABLE = 'cluster/table'
+const MEMBERS = 'cluster/members'
+const KEYS = 'cluster/keys'
+const CHECKPOINTS = 'cluster/checkpoints'
+export const ROW_FOLDERS: readonly string[] = [MEMBERS, KEYS, CHECKPOINTS]
+const WRITES_MAX = 500
+/** Fencing epochs reserved per disk write, so that none is reused even if the clock goes back. */
+const EPOCHS_RESERVED = 3_600_000
+
+export type RegistryStore = Pick<Store, 'newest' | 'list' | 'write' | 'close'> &
+  Partial<Pick<Store, 'backup' | 'disk'>>
+
+/** A record of the registry. A null text deletes it. */
+export type Row = readonly [path: string, text: string | null]
+
+export interface EmbeddedOptions {
+  /** Opens the store that persists the registry. Default: in memory only. */
+  readonly openStore?: (() => Promise<RegistryStore>) | undefined
+  /** Persists rows atomically and durably. Default: the store's own `write`. */
+  readonly write?: ((rows: readonly Row[]) => Promise<void>) | undefined
+  /**
+   * True if other processes use this registry. Their workers may still hold slots after this process restarts, so no
+   * slot is granted for one lease period. Default false.
+   */
+  readonly shared?: boolean
+}
+
+/**
+ * A registry inside this process, needing no other server. With a store, each change is durable when its call
+ * resolves.
+ */
+export class EmbeddedRegistry extends RegistryProxy {
+  readonly #env: Env
+  readonly #options: EmbeddedOptions
+  readonly #faults: Error[] = []
+  #state: RegistryState
+  #store: RegistryStore | undefined
+  #reservedEpoch = 0
+  /** True after a restore from a backup: other processes may know of newer changes. */
+  #isRewound = false
+  #isOpen = false
+  /** Serialises changes, so that each is durable before the next is decided. */
+  readonly #inTurn = serial()
+
+  constructor(env: Env, options: EmbeddedOptions = {}) {
+    super()
+    this.#env = env
+    this.#options = options
+    this.#state = this.#newState()
+  }
+
+  async open(slots: number): Promise<void> {
+    const { openStore } = this.#options
+    await this.#inTurn(async () => {
+      if (openStore && this.#store === undefined) {
+        this.#store = await openStore()
+        this.#state = this.#newState(await this.#load(this.#store))
+      }
+      this.#state.agreeOnSlots(slots)
+      this.#isOpen = true
+    })
+  }
+
+  get isOpen(): boolean {
+    return this.#isOpen
+  }
+
+  async close(): Promise<void> {
+    this.#isOpen = false
+    await this.#inTurn(() => undefined)
+    await this.#store?.close()
+    this.#store = undefined
+  }
+
+  backup(): AsyncIterable<Uint8Array> | undefined {
+    return this.#store?.backup?.()
+  }
+
+  get damage(): DamageHealth | undefined {
+    return this.#store?.disk?.damage
+  }
+
+  override async read(): Promise<Snapshot> {
+    return { ...this.#state.read(), faults: this.#faults }
+  }
+
+  override async commit(proposal: Proposal): Promise<CommitAnswer> {
+    return this.#inTurn(async () => {
+      const verdict = this.#state.checkCommit(proposal)
+      if (verdict !== 'done') return verdict
+      const { base, members, left, moves, owners } = proposal
+      const version = base + 1
+      const tableVersion = moves.length > 0 ? version : this.#state.data.tableVersion
+      await this.#save([
+        ...members.map((member) => set(memberPath(member.id), member)),
+        ...left.map((id) => set(memberPath(id), undefined)),
+        set(TABLE, this.#tableRecord(version, tableVersion, owners)),
+      ])
+      return this.#state.commit(proposal)
+    })
+  }
+
+  override async restore(snapshot: Snapshot): Promise<void> {
+    await this.#inTurn(async () => {
+      const before = this.#state.data
+      const known = { version: before.version, ids: [...before.members.keys()] }
+      this.#state.restore(snapshot)
+      const { version, tableVersion, owners, members } = this.#state.data
+      if (version === known.version) return
+      const gone = known.ids.filter((id) => !members.has(id))
+      await this.#save([
+        ...gone.map((id) => set(memberPath(id), undefined)),
+        ...[...members.values()].map((member) => set(memberPath(member.id), member)),
+        set(TABLE, this.#tableRecord(version, tableVersion, owners)),
+      ])
+    })
+  }
+
+  override async addKeys(keys: ReadonlyMap<number, readonly string[]>): Promise<number> {
+    return this.#changeKeys(
+      keys,
+      (held, names) => new Set([...held, ...names]),
+      (state, part) => state.addKeys(part),
+    )
+  }
+
+  override async removeKeys(keys: ReadonlyMap<number, readonly string[]>): Promise<number> {
+    const without = (held: ReadonlySet<string>, names: readonly string[]): Set<string> => {
+      const gone = new Set(names)
+      return new Set([...held].filter((name) => !gone.has(name)))
+    }
+    return this.#changeKeys(keys, without, (state, part) => state.removeKeys(part))
+  }
+
+  override async claim(
+    session: string,
+    version: number,
+    slots: readonly number[],
+  ): Promise<ClaimAnswer> {
+    return this.#inTurn(async () => {
+      const answer = this.#state.claim(session, version, slots)
+      const { data } = this.#state
+      if (data.epoch <= this.#reservedEpoch) return answer
+      const epoch = data.epoch + EPOCHS_RESERVED
+      const table = this.#tableRecord(data.version, data.tableVersion, data.owners)
+      await this.#save([set(TABLE, { ...table, epoch })])
+      this.#reservedEpoch = epoch
+      return answer
+    })
+  }
+
+  override async saveCheckpoint(
+    session: string,
+    right: Right,
+    checkpoint: Checkpoint,
+  ): Promise<CheckpointAnswer> {
+    return this.#inTurn(async () => {
+      const answer = this.#state.checkCheckpoint(session, right)
+      if (answer !== 'done') return answer
+      const { key, text } = checkpoint
+      await this.#save([[`${CHECKPOINTS}/${toHex(key)}`, text]])
+      return this.#state.saveCheckpoint(session, right, checkpoint)
+    })
+  }
+
+  async publish(notice: Notice): Promise<void> {
+    this.listeners.notify(notice)
+  }
+
+  protected async call<V extends StateVerb>(verb: V, ...given: Given<V>): Promise<Result<V>> {
+    const state: StateVerbs = this.#state
+    return state[verb](...given)
+  }
+
+  #newState(data?: RegistryData): RegistryState {
+    // Other processes can hold slots from an earlier run only if slots were ever granted.
+    const mayBeHeld = data === undefined || this.#reservedEpoch > 0
+    const isWhole = data !== undefined && !this.#isRewound && this.#faults.length === 0
+    const recovering = this.#options.shared === true && mayBeHeld && (isWhole ? 'whole' : true)
+    const nowMs = (): number => Number(this.#env.now() / NS_PER_MS)
+    return new RegistryState(randomId(this.#env), nowMs, recovering, data)
+  }
+
+  async #changeKeys(
+    keys: ReadonlyMap<number, readonly string[]>,
+    after: KeyChange,
+    apply: (state: RegistryState, part: ReadonlyMap<number, readonly string[]>) => number,
+  ): Promise<number> {
+    const all = [...keys]
+    let changed = 0
+    for (let at = 0; at < all.length; at += WRITES_MAX) {
+      const part = all.slice(at, at + WRITES_MAX)
+      changed += await this.#inTurn(async () => {
+        const held = this.#state.data.keys
+        if (this.#store) {
+          const writes = part.map(([slot, names]) => {
+            const left = after(held.get(slot) ?? new Set(), names)
+            return set(`${KEYS}/${slot}`, left.size > 0 ? [...left] : undefined)
+          })
+          await this.#save([...writes, ...this.#dropCheckpoints(part, after)])
+        }
+        return apply(this.#state, new Map(part))
+      })
+    }
+    return changed
+  }
+
+  #dropCheckpoints(
+    part: readonly (readonly [slot: number, names: readonly string[]])[],
+    after: KeyChange,
+  ): Row[] {
+    const { checkpoints } = this.#state.data
+    return part.flatMap(([, names]) => {
+      const known = names.filter((name) => checkpoints.has(name))
+      const left = after(new Set(known), known)
+      const gone = known.filter((name) => !left.has(name))
+      return gone.map((name) => set(`${CHECKPOINTS}/${toHex(name)}`, undefined))
+    })
+  }
+
+  async #save(rows: readonly Row[]): Promise<void> {
+    const { write } = this.#options
+    if (write) await write(rows)
+    else await this.#store?.write(rows.map(([path, text]) => ({ path, decide: () => text })))
+  }
+
+  #tableRecord(version: number, tableVersion: number, owners: readonly string[]): TableRecord {
+    const { length } = owners
+    const epoch = this.#reservedEpoch
+    const { life } = this.#state.data
+    return { version, tableVersion, epoch, life, slots: length, owners: formatTable(owners) }
+  }
+
+  async #load(store: RegistryStore): Promise<RegistryData | undefined> {
+    // A damaged table counts as lost, so that running processes restore it.
+    const text = (await store.newest(TABLE))?.data
+    const { entries: rows } = await store.list(`${MEMBERS}/*`)
+    const { entries: sets } = await store.list(`${KEYS}/*`)
+    const { entries: checkpoints } = await store.list(`${CHECKPOINTS}/*`)
+    if (text === undefined || text === null) return undefined
+    const table = JSON.parse(text) as TableRecord
+    this.#reservedEpoch = table.epoch
+    this.#isRewound = table.isRewound === true
+    const kept = readKeptTable(table.owners, table.slots)
+    this.#faults.push(...kept.faults)
+    return {
+      version: table.version,
+      tableVersion: table.tableVersion,
+      epoch: table.epoch,
+      leadership: { monitor: '', term: 0, beat: 0 },
+      // Version 0.1 wrote no `life`; the next change stores this new one.
+      life: table.life ?? randomId(this.#env),
+      checkpoints: new Map(
+        checkpoints.map(({ path, data }) => [fromHex(path.slice(CHECKPOINTS.length + 1)), data!]),
+      ),
+      owners: kept.owners,
+      members: new Map(rows.flatMap(({ path, data }) => this.#memberOf(path, data))),
+      keys: new Map(
+        sets.map(({ path, data }) => [
+          Number(path.slice(KEYS.length + 1)),
+          new Set(JSON.parse(data ?? '[]') as string[]),
+        ]),
+      ),
+    }
+  }
+
+  #memberOf(path: string, text: string | null): [string, Member][] {
+    const id = fromHex(path.slice(MEMBERS.length + 1))
+    try {
+      return [[id, parseMember(id, text ?? '')]]
+    } catch (error) {
+      this.#faults.push(error as Error)
+      return []
+    }
+  }
+}
+
+/**
+ * Makes a registry restored from a backup safe, although slots were granted after the backup. Advances the fencing
+ * epochs by `aheadMs`, and forces a recovery: no slot is granted for one lease period, and running processes write
+ * back newer members and slot owners.
+ */
+export async function supersedeEpochs(store: Store, env: Env, aheadMs: number): Promise<void> {
+  const nowMs = Number(env.now() / NS_PER_MS)
+  const later = (text: string): string => {
+    const table = JSON.parse(text) as TableRecord
+    const epoch = Math.max(table.epoch, nowMs) + aheadMs
+    return JSON.stringify({ ...table, epoch, isRewound: true } satisfies TableRecord)
+  }
+  const text = (await store.read(TABLE))?.data
+  if (text) await store.write([{ path: TABLE, decide: () => later(text) }])
+}
+
+type KeyChange = (held: ReadonlySet<string>, names: readonly string[]) => ReadonlySet<string>
+
+interface TableRecord {
+  readonly version: number
+  readonly tableVersion: number
+  /** The highest reserved fencing epoch. After a restart, only higher epochs are issued. */
+  readonly epoch: number
+  readonly slots: number
+  /** See {@link Head.life}. Absent in data of version 0.1. */
+  readonly life?: string
+  readonly owners: string
+  /** Set by a restore from a backup, until the next change. */
+  readonly isRewound?: boolean
+}
+
+function set(path: string, value: unknown): Row {
+  return [path, value === undefined ? null : JSON.stringify(value)]
+}
+
+function memberPath(id: string): string {
+  return `${MEMBERS}/${toHex(id)}`
+}
+
+/** Encodes any string one to one, as four hex digits per UTF-16 unit. */
+function toHex(text: string): string {
+  const units = Array.from({ length: text.length }, (_, at) => text.charCodeAt(at))
+  return units.map((unit) => unit.toString(16).padStart(4, '0')).join('')
+}
+
+function fromHex(digits: string): string {
+  const units = digits.match(/.{4}/g) ?? []
+  return String.fromCharCode(...units.map((unit) => parseInt(unit, 16)))
+}

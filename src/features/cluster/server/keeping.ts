@@ -1,0 +1,78 @@
+import type { Env } from '../../../core/env.ts'
+import { skerryError } from '../../../core/errors.ts'
+import type { PeerTls } from '../../../server/access/tls.ts'
+import type { PeerHeaders } from '../../../server/trust/credentials.ts'
+import { LocalStore } from '../../../store/local.ts'
+import { openEngine } from '../../../store/sqlite.ts'
+import { Agents } from '../http-exchange.ts'
+import { type KeeperMessage, type KeeperReply, readKeeperReply } from '../keepers/messages.ts'
+import { KeptRegistry } from '../keepers/registry.ts'
+import { RowStore } from '../keepers/row-store.ts'
+import type { ResolvedClusterOptions } from '../options.ts'
+import { postToRegistry, type RemoteOptions } from '../registry/remote.ts'
+
+/** Timeout of a Raft message. The next heartbeat retries. */
+const TIMEOUT_MS = 800
+const SNAPSHOT_TIMEOUT_MS = 30_000
+const REPLY_BYTES_MAX = 65_536
+
+interface KeepingOptions {
+  readonly env: Env
+  readonly options: ResolvedClusterOptions
+  readonly directory: string | undefined
+  readonly headers: PeerHeaders
+  readonly tls: PeerTls | undefined
+  readonly failed: (error: unknown) => void
+}
+
+/** This node's replica of a Raft-replicated registry. */
+export interface Keeping {
+  readonly registry: KeptRegistry
+  readonly store: LocalStore
+  close(): Promise<void>
+}
+
+/**
+ * @param own this node's address
+ * @param all the addresses of all registry nodes
+ * @throws SKERRY_OPTION_INVALID without a data directory: a node that forgets its vote could help
+ * elect two leaders
+ */
+export async function startKeeping(
+  { env, options, directory, headers, tls, failed }: KeepingOptions,
+  own: string,
+  all: readonly string[],
+): Promise<Keeping> {
+  if (directory === undefined) {
+    const why = 'nodes that keep the registry together need a data directory'
+    throw skerryError('OPTION_INVALID', 'registry', all.join(), why)
+  }
+  const store = await LocalStore.open(await openEngine(directory), env)
+  const agents = new Agents()
+  const { name, slots, leaseMs } = options
+  const registry = new KeptRegistry({
+    ...{ env, id: own, peers: all.filter((url) => url !== own), slots, leaseMs, failed },
+    rows: new RowStore(store),
+    ask: (url, message) => askKeeper({ url, name, headers, tls }, message, agents),
+  })
+  await registry.start()
+  const close = async (): Promise<void> => {
+    await registry.close()
+    agents.destroy()
+    await store.close()
+  }
+  return { registry, store, close }
+}
+
+async function askKeeper(
+  peer: RemoteOptions,
+  message: KeeperMessage,
+  agents: Agents,
+): Promise<KeeperReply> {
+  const timeoutMs = message.type === 'replace' ? SNAPSHOT_TIMEOUT_MS : TIMEOUT_MS
+  const body = JSON.stringify(['keeper', message])
+  const reply = await postToRegistry({ ...peer, timeoutMs }, body, agents, REPLY_BYTES_MAX)
+  if (reply.status !== 200) throw skerryError('REGISTRY_UNAVAILABLE', `${peer.url}: ${reply.body}`)
+  const [answer] = JSON.parse(reply.body) as unknown[]
+  return readKeeperReply(answer)
+}

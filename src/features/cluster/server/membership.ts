@@ -1,0 +1,292 @@
+import { Cluster } from '../cluster.ts'
+import type { EmbeddedRegistry } from '../registry/embedded.ts'
+import type { ClusterEvent, ClusterEventType } from '../view/events.ts'
+import { HttpProber } from '../health/http-prober.ts'
+import type { Reach } from '../http-exchange.ts'
+import type { KeeperMessage, KeeperReply } from '../keepers/messages.ts'
+import { type Member, probeUrl } from '../member.ts'
+import type { Registry } from '../registry/registry.ts'
+import { RenewedRegistry } from '../registry/renewed.ts'
+import type { ClusterStatus } from '../status.ts'
+import { backoffSpanMs } from '../../../core/backoff.ts'
+import type { CancelTimer, Env } from '../../../core/env.ts'
+import { messageOf, skerryError } from '../../../core/errors.ts'
+import { Pledge } from '../../../core/pledge.ts'
+import { withoutPassword } from '../../redis/address.ts'
+import type { DamageHealth } from '../../../store/disk-health.ts'
+import type { Logger } from '../../../server/log.ts'
+import type { PeerHeaders } from '../../../server/trust/credentials.ts'
+import type { PeerTls } from '../../../server/access/tls.ts'
+import { addressOf, type ResolvedServerCluster } from './options.ts'
+import { type Keeping, startKeeping } from './keeping.ts'
+import { distantRegistry, keepersIn, ownRegistry } from './registries.ts'
+
+export interface MembershipParts {
+  readonly env: Env
+  readonly logger: Logger
+  readonly options: ResolvedServerCluster
+  /** Directory of the node's own registry; undefined for one in memory. */
+  readonly directory: string | undefined
+  readonly headers: PeerHeaders
+  readonly tls: PeerTls | undefined
+  readonly reach: Reach | undefined
+}
+
+/** The status of a node in its cluster. */
+export interface MembershipStatus extends Partial<ClusterStatus> {
+  readonly name: string
+  /** The address of the registry without its password, or `own`. */
+  readonly registry: string
+  /** `joining`: the node has not reached the registry yet, and keeps retrying. */
+  readonly state: 'joining' | 'joined' | 'left'
+  /** The latest error, such as the reason for a failed join. */
+  readonly lastError?: string
+}
+
+const RETRY_MIN_MS = 250
+const RETRY_MAX_MS = 10_000
+
+const LOGGED = ['joined', 'suspect', 'died', 'revived', 'stopped', 'left', 'draining'] as const
+const COUNTED = [...LOGGED, 'rebalanced', 'error'] as const
+
+/** The path of health checks. It reports readiness, so a 503 takes the node out of the ring. */
+const HEARTBEAT_PATH = '/readyz'
+
+/**
+ * A node's membership in a cluster. The node joins under its own id, and serves its data while it retries. A node
+ * that stops stays a member, since it is expected back.
+ */
+export class Membership {
+  readonly eventCounts = new Map<ClusterEventType, number>(COUNTED.map((type) => [type, 0]))
+  readonly #own: EmbeddedRegistry | undefined
+  #keeping: Keeping | undefined
+  readonly #parts: MembershipParts
+  readonly #cluster: Cluster
+  readonly #joined = new Pledge<Cluster>()
+  #hasJoined = false
+  #url = ''
+  #attempts = 0
+  #isConnected = false
+  #lastError: string | undefined
+  #cancelRetry: CancelTimer = () => {}
+  #attempt: Promise<void> = Promise.resolve()
+  #closed = false
+
+  constructor(parts: MembershipParts) {
+    this.#parts = parts
+    const { options, env, directory } = parts
+    if (options.registry === undefined) this.#own = ownRegistry(env, directory)
+    // Validates the options now, before the first attempt.
+    else void distantRegistry(options.registry, options.cluster).close()
+    this.#cluster = this.#newCluster()
+    this.#cluster.on('error', ({ error }) => this.#noteError(error))
+  }
+
+  /** @throws SKERRY_CLUSTER_JOINING until the node has joined */
+  get cluster(): Cluster {
+    if (this.#hasJoined) return this.#cluster
+    throw this.#joiningError()
+  }
+
+  /** The cluster, even before the node has joined. Until then, only `worker` works. */
+  get uncheckedCluster(): Cluster {
+    return this.#cluster
+  }
+
+  /**
+   * Resolves once the node has joined, however long that takes.
+   * @throws SKERRY_CLUSTER_CLOSED if the node is closed before
+   */
+  joined(): Promise<Cluster> {
+    return this.#joined.promise
+  }
+
+  #joiningError(): Error {
+    return skerryError('CLUSTER_JOINING', this.#lastError ?? 'it has just begun')
+  }
+
+  /**
+   * The registry hosted by this node, for requests that name the cluster `name`.
+   * @throws SKERRY_REGISTRY_ELSEWHERE, SKERRY_CLUSTER_MISMATCH, SKERRY_CLUSTER_JOINING
+   */
+  registryFor(name: string): Registry {
+    const { registry } = this.#parts.options
+    const own = this.#own ?? this.#keeping?.registry
+    if (!own) throw skerryError('REGISTRY_ELSEWHERE', describeRegistry(registry))
+    if (name !== this.name) throw skerryError('CLUSTER_MISMATCH', 'the name', this.name, name)
+    if (this.#own?.isOpen === false) throw skerryError('CLUSTER_JOINING', 'it is not open')
+    return own
+  }
+
+  async receive(name: string, message: KeeperMessage): Promise<KeeperReply> {
+    this.registryFor(name)
+    if (this.#keeping) return this.#keeping.registry.receive(message)
+    throw skerryError('REGISTRY_ELSEWHERE', 'this node keeps one by itself')
+  }
+
+  /** Streams a backup of the registry; undefined if this node does not store the registry. */
+  backup(): AsyncIterable<Uint8Array> | undefined {
+    return this.#own?.backup() ?? this.#keeping?.store.backup()
+  }
+
+  get damage(): DamageHealth | undefined {
+    return this.#own?.damage ?? this.#keeping?.store.disk?.damage
+  }
+
+  get #id(): string {
+    return this.#parts.options.cluster.id
+  }
+
+  get name(): string {
+    return this.#parts.options.cluster.name
+  }
+
+  /**
+   * Starts joining the cluster. Resolves after the first attempt, even if it failed.
+   * @param url the node's listening address
+   */
+  start(url: string): Promise<void> {
+    this.#url = url
+    this.#attempt = this.#tryToJoin()
+    return this.#attempt
+  }
+
+  async rejoin(): Promise<Member> {
+    return this.#join(this.cluster)
+  }
+
+  status(): MembershipStatus {
+    const { options } = this.#parts
+    const about = { name: this.name, registry: describeRegistry(options.registry) }
+    const lastError = this.#lastError === undefined ? {} : { lastError: this.#lastError }
+    if (!this.#hasJoined) return { ...about, state: 'joining', ...lastError }
+    const status = this.#cluster.status()
+    const isMember = status.members.some(({ id }) => id === this.#id)
+    return { ...about, state: isMember ? 'joined' : 'left', ...lastError, ...status }
+  }
+
+  /** Takes the node out of the ring before it stops, without waiting for a health check. */
+  async stepAside(): Promise<void> {
+    try {
+      if (this.status().state === 'joined') await this.cluster.stepAside(this.#id)
+    } catch (error) {
+      this.#noteError(error)
+    }
+  }
+
+  /** Closes the cluster: workers hand over, and a leader resigns. The node stays a member. */
+  async close(): Promise<void> {
+    this.#closed = true
+    this.#cancelRetry()
+    this.#joined.reject(skerryError('CLUSTER_CLOSED'))
+    await this.#cluster.destroy()
+    await this.#attempt
+    await this.#keeping?.close()
+  }
+
+  async #tryToJoin(): Promise<void> {
+    const { env } = this.#parts
+    this.#attempts++
+    try {
+      this.#keeping ??= await this.#startKeeper()
+      if (!this.#isConnected) await this.#cluster.connect()
+      this.#isConnected = true
+      await this.#join(this.#cluster)
+    } catch (error) {
+      if (this.#closed) return
+      this.#noteError(error)
+      const delayMs = backoffSpanMs(this.#attempts, RETRY_MIN_MS, RETRY_MAX_MS)
+      this.#cancelRetry = env.setTimer(delayMs * (0.5 + env.random() / 2), () => {
+        this.#attempt = this.#tryToJoin()
+      })
+      return
+    }
+    this.#onJoined()
+  }
+
+  /** Starts the Raft replica, if this node's address is among several registry addresses. */
+  async #startKeeper(): Promise<Keeping | undefined> {
+    const { registry, cluster: options } = this.#parts.options
+    if (typeof registry !== 'string') return undefined
+    const keepers = keepersIn(registry)
+    if (keepers.length === 1) return undefined
+    const { address, port } = this.#address
+    const host = new URL(address.includes('://') ? address : `http://${address}`).hostname
+    const own = keepers.find((url) => {
+      const { hostname, port: at, protocol } = new URL(url)
+      return hostname === host && Number(at || (protocol === 'https:' ? 443 : 80)) === port
+    })
+    if (own === undefined) return undefined
+    const failed = (error: unknown): void => this.#noteError(error)
+    return startKeeping({ ...this.#parts, options, failed }, own, keepers)
+  }
+
+  #onJoined(): void {
+    const { logger } = this.#parts
+    const cluster = this.#cluster
+    this.#hasJoined = true
+    this.#lastError = undefined
+    logger.info({ cluster: this.name, id: this.#id }, 'joined the cluster')
+    for (const type of LOGGED) cluster.on(type, (event) => this.#logEvent(event))
+    for (const type of COUNTED) {
+      cluster.on(type, () => this.eventCounts.set(type, this.eventCounts.get(type)! + 1))
+    }
+    this.#joined.resolve(cluster)
+  }
+
+  #newCluster(): Cluster {
+    const { env, options, headers, tls, reach } = this.#parts
+    const { cluster, registry } = options
+    return new Cluster({
+      env,
+      registry:
+        this.#own ??
+        new RenewedRegistry(() => distantRegistry(registry!, cluster, { headers, tls })),
+      prober: new HttpProber(options.probe, {
+        tls,
+        reachFor: (url) => (this.#isOwn(url) ? undefined : reach),
+      }),
+      options: cluster,
+      waiting: () => this.#joiningError(),
+    })
+  }
+
+  /** True for this node's own health check, which is allowed at any address. */
+  #isOwn(url: string): boolean {
+    return url === probeUrl({ ...this.#address, path: HEARTBEAT_PATH })
+  }
+
+  get #address(): ReturnType<typeof addressOf> {
+    return addressOf(this.#parts.options.advertise ?? this.#url)
+  }
+
+  #join(cluster: Cluster): Promise<Member> {
+    const { zone, region, weight, meta } = this.#parts.options
+    return cluster.join({
+      id: this.#id,
+      ...this.#address,
+      path: HEARTBEAT_PATH,
+      zone,
+      region,
+      weight,
+      meta,
+    })
+  }
+
+  #noteError(error: unknown): void {
+    const message = messageOf(error)
+    if (message !== this.#lastError) this.#parts.logger.warn({ err: error }, 'cluster')
+    this.#lastError = message
+  }
+
+  #logEvent({ type, nodeId }: ClusterEvent): void {
+    this.#parts.logger.info({ type, nodeId }, 'member of the cluster')
+  }
+}
+
+function describeRegistry(registry: ResolvedServerCluster['registry']): string {
+  if (registry === undefined) return 'own'
+  if (typeof registry === 'string') return withoutPassword(registry)
+  const { url, cluster, sentinel } = registry
+  return withoutPassword(url ?? cluster?.join() ?? sentinel?.name ?? 'redis')
+}

@@ -1,0 +1,80 @@
+import { EmbeddedRegistry } from '../registry/embedded.ts'
+import { withoutPassword } from '../../redis/address.ts'
+import { RedisRegistry } from '../../redis/registry/registry.ts'
+import type { RedisOptions } from '../../redis/connection.ts'
+import { SeveralRegistry } from '../keepers/several.ts'
+import type { Registry } from '../registry/registry.ts'
+import { RemoteRegistry } from '../registry/remote.ts'
+import type { Env } from '../../../core/env.ts'
+import { skerryError } from '../../../core/errors.ts'
+import { machineEnv } from '../../../server/machine/env.ts'
+import { openEngine } from '../../../store/sqlite.ts'
+import { LocalStore } from '../../../store/local.ts'
+import type { PeerHeaders } from '../../../server/trust/credentials.ts'
+import type { PeerTls } from '../../../server/access/tls.ts'
+
+export interface ClusterNames {
+  readonly prefix: string
+  readonly name: string
+}
+
+/**
+ * Creates the client for a registry on Redis or on other nodes.
+ *
+ * @param credentials sent with each request to another node
+ * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID
+ */
+export function distantRegistry(
+  place: string | RedisOptions,
+  { prefix, name }: ClusterNames,
+  credentials: { readonly headers?: PeerHeaders; readonly tls?: PeerTls | undefined } = {},
+): Registry {
+  if (typeof place !== 'string') return new RedisRegistry(place, prefix, name)
+  assertRegistryUrl(place)
+  const keepers = keepersIn(place)
+  if (keepers.length > 1) {
+    const timeoutMs = KEEPER_TIMEOUT_MS
+    const connectors = keepers.map(
+      (url) => () => new RemoteRegistry({ url, name, timeoutMs, ...credentials }),
+    )
+    return new SeveralRegistry(machineEnv, connectors)
+  }
+  if (/^https?:/.test(place)) return new RemoteRegistry({ url: place, name, ...credentials })
+  return new RedisRegistry({ url: place }, prefix, name)
+}
+
+/** Timeout of a call to a replicated registry. After this long, another node may have been elected leader. */
+const KEEPER_TIMEOUT_MS = 2_000
+
+/** Splits the option `registry` into the addresses of the registry's nodes. */
+export function keepersIn(place: string): string[] {
+  // Commas in a Sentinel or Redis Cluster URL separate the hosts of one registry.
+  if (/^rediss?\+/.test(place)) return [place]
+  return place.split(',').map((url) => url.trim().replace(/\/$/, ''))
+}
+
+/** @throws SKERRY_OPTION_INVALID unless `url` addresses a Redis, or one or several nodes */
+export function assertRegistryUrl(url: string): void {
+  const keepers = keepersIn(url)
+  if (keepers.length > 1) return assertKeepers(url, keepers)
+  if (/^(rediss?(\+sentinel|\+cluster)?|https?):\/\//.test(url)) return
+  const why = 'give redis://…, rediss://…, or http(s)://host:port of the node that keeps it'
+  throw skerryError('OPTION_INVALID', 'registry', withoutPassword(url), why)
+}
+
+function assertKeepers(given: string, keepers: readonly string[]): void {
+  const areUrls = keepers.every((url) => /^https?:\/\//.test(url) && URL.canParse(url))
+  const isOdd = keepers.length % 2 === 1 && new Set(keepers).size === keepers.length
+  if (areUrls && isOdd) return
+  const why = 'give http(s)://host:port of three or five nodes, since more than half have to agree'
+  throw skerryError('OPTION_INVALID', 'registry', given, why)
+}
+
+/** Creates the registry that this node hosts for its whole cluster. */
+export function ownRegistry(env: Env, directory: string | undefined): EmbeddedRegistry {
+  const openStore =
+    directory === undefined
+      ? undefined
+      : async () => LocalStore.open(await openEngine(directory), env)
+  return new EmbeddedRegistry(env, { openStore, shared: true })
+}

@@ -1,0 +1,184 @@
+import { backoffSpanMs } from '../../../core/backoff.ts'
+import type { Env } from '../../../core/env.ts'
+import { skerryError } from '../../../core/errors.ts'
+import { sleep } from '../../../core/sleep.ts'
+import type { SlotAssigner } from '../ring/assigner.ts'
+import { eventsBetween } from './events.ts'
+import type { ClusterEvent } from './events.ts'
+import type { Head, Registry } from '../registry/registry.ts'
+import { movesBetween } from '../ring/table.ts'
+import { advance, planFor, viewOf } from './view.ts'
+import type { Draft, View } from './view.ts'
+
+/** Limit of attempts at one change, under contention. */
+const ATTEMPTS_MAX = 100
+const BACKOFF_MAX_MS = 200
+/** Fraction of an attempt that a retry costs during a recovery, which lasts up to two leases. */
+const RECOVERY_COST = 0.2
+
+export class Replica {
+  readonly #env: Env
+  readonly #registry: Registry
+  readonly #assigner: SlotAssigner
+  readonly #onEvent: (event: ClusterEvent) => void
+  readonly #onView: (view: View) => void
+  /** The faults of the latest snapshot, so that each is reported once. */
+  #faults: ReadonlySet<string> = new Set()
+  #view: View = { run: '', version: 0, members: new Map(), owners: [] }
+  #head: Head | undefined
+  #refreshing: Promise<Head> | undefined
+
+  constructor(
+    env: Env,
+    registry: Registry,
+    assigner: SlotAssigner,
+    on: { event: (event: ClusterEvent) => void; view: (view: View) => void },
+  ) {
+    this.#env = env
+    this.#registry = registry
+    this.#assigner = assigner
+    this.#onEvent = on.event
+    this.#onView = on.view
+  }
+
+  get view(): View {
+    return this.#view
+  }
+
+  get head(): Head | undefined {
+    return this.#head
+  }
+
+  /** Loads a full snapshot from the registry, without emitting membership events. */
+  async load(): Promise<void> {
+    this.#head = await this.#registry.head()
+    const snapshot = await this.#registry.read()
+    this.#reportFaults(snapshot.faults)
+    this.#view = viewOf(snapshot)
+    this.#onView(this.#view)
+  }
+
+  /** Fetches the registry's latest changes. Concurrent calls share one fetch. */
+  async refresh(): Promise<Head> {
+    this.#refreshing ??= this.#catchUp().finally(() => (this.#refreshing = undefined))
+    return this.#refreshing
+  }
+
+  /**
+   * Commits the change that `draft` derives from the newest view, if any. Retries after concurrent changes.
+   * @param term the leader's term, for changes that only the leader may make
+   * @returns false if the term is over
+   * @throws SKERRY_CLUSTER_CONTENDED, SKERRY_REGISTRY_UNAVAILABLE, and what `draft` throws
+   */
+  async change(draft: (view: View) => Draft | undefined, term?: number): Promise<boolean> {
+    for (let attempts = 1; attempts <= ATTEMPTS_MAX;) {
+      // A refresh that began before this call may be stale, so it is followed by another.
+      await this.#refreshing
+      await this.refresh()
+      const view = this.#view
+      const wanted = draft(view)
+      if (wanted === undefined) return true
+      const plan = await planFor(view, wanted, this.#assigner)
+      if (plan.members.length + plan.left.length + plan.moves.length === 0) return true
+      const proposal = {
+        base: view.version,
+        ...plan,
+        ...(term === undefined ? {} : { term }),
+      }
+      const answer = await this.#registry.commit(proposal)
+      if (answer === 'deposed') return false
+      if (answer === 'done') {
+        await this.#registry.publish({ type: 'changed' })
+        await this.#refreshing
+        await this.refresh()
+        return true
+      }
+      attempts += answer === 'recovering' ? RECOVERY_COST : 1
+      const spanMs =
+        answer === 'recovering' ? BACKOFF_MAX_MS : backoffSpanMs(attempts, 1, BACKOFF_MAX_MS)
+      await sleep(this.#env, spanMs * this.#env.random())
+    }
+    throw skerryError('CLUSTER_CONTENDED', ATTEMPTS_MAX)
+  }
+
+  async #catchUp(): Promise<Head> {
+    for (;;) {
+      let head = await this.#registry.head()
+      const { run, version } = this.#view
+      if (head.run !== run && head.recovering && head.version < version) {
+        await this.#writeBack(head.run)
+        head = await this.#registry.head()
+      }
+      const current = head.run === run && head.version === version
+      if (!current && !(await this.#follow(head.run))) continue
+      this.#reportLoss(head)
+      this.#head = head
+      return head
+    }
+  }
+
+  #reportLoss({ life }: Head): void {
+    const { life: before, version } = this.#head ?? {}
+    if (!version || before === undefined || life === undefined || life === before) return
+    this.#onEvent({ type: 'error', nodeId: '', error: skerryError('REGISTRY_EMPTIED') })
+  }
+
+  /** Writes this process's view back to a registry that has lost changes. */
+  async #writeBack(run: string): Promise<void> {
+    const known = this.#view
+    await this.#registry.restore({
+      ...known,
+      run,
+      members: [...known.members.values()],
+      faults: [],
+    })
+    // Keeps members that joined the emptied registry, and adds the other known members.
+    for (let answer = 'stale'; answer === 'stale';) {
+      const found = await this.#registry.read()
+      if (found.run !== run || found.version >= known.version) return
+      const joined = new Set(found.members.map(({ id }) => id))
+      const members = [...known.members.values()].filter(({ id }) => !joined.has(id))
+      if (members.length === 0) return
+      const { owners } = await planFor(known, { members: found.members }, this.#assigner)
+      const moves = movesBetween(found.owners, owners)
+      answer = await this.#registry.commit({
+        base: found.version,
+        members,
+        left: [],
+        owners,
+        moves,
+      })
+    }
+  }
+
+  /** Applies the registry's new changes or snapshot. Returns false if the registry restarted meanwhile. */
+  async #follow(run: string): Promise<boolean> {
+    const { version } = this.#view
+    const same = run === this.#view.run
+    const changes = same ? await this.#registry.changesAfter(run, version) : undefined
+    if (changes) {
+      for (const change of changes) this.#setView(advance(this.#view, change))
+      return true
+    }
+    const snapshot = await this.#registry.read()
+    if (snapshot.run !== run) return false
+    this.#reportFaults(snapshot.faults)
+    this.#setView(viewOf(snapshot))
+    return true
+  }
+
+  #setView(view: View): void {
+    const before = this.#view
+    this.#view = view
+    this.#onView(view)
+    for (const event of eventsBetween(before, view)) this.#onEvent(event)
+  }
+
+  #reportFaults(faults: readonly Error[]): void {
+    const before = this.#faults
+    this.#faults = new Set(faults.map(({ message }) => message))
+    for (const error of faults) {
+      if (!before.has(error.message)) this.#onEvent({ type: 'error', nodeId: '', error })
+    }
+  }
+}

@@ -1,0 +1,82 @@
+import { type Env, elapsedMs } from '../../../core/env.ts'
+import { sleep } from '../../../core/sleep.ts'
+import type { Head, Registry } from '../registry/registry.ts'
+
+const RENEW_TIMEOUT_MS = 500
+
+interface Keys {
+  /** The number of the read, so that a late reply does not replace a newer one. */
+  readonly readNumber: number
+  readonly names: readonly string[]
+}
+
+/** Caches the keys in a worker's slots, so that work continues while the registry is unreachable. */
+export class HeldKeys {
+  readonly #env: Env
+  readonly #registry: Registry
+  /** The polling period for a registry of version 0.1, which has no `keysStamp`. */
+  readonly #periodMs: number
+  readonly #slots = new Map<number, Keys>()
+  #reads = 0
+  #readAt = -Infinity
+  #stamp: string | undefined
+  #life: string | undefined
+
+  constructor(env: Env, registry: Registry, periodMs: number) {
+    this.#env = env
+    this.#registry = registry
+    this.#periodMs = periodMs
+  }
+
+  of(slot: number): readonly string[] {
+    return this.#slots.get(slot)?.names ?? []
+  }
+
+  forget(slots: readonly number[]): void {
+    for (const slot of slots) this.#slots.delete(slot)
+  }
+
+  /**
+   * Loads the keys of these slots. If the registry was wiped, first writes the cached keys back.
+   * @throws SKERRY_REGISTRY_UNAVAILABLE
+   */
+  async read(slots: readonly number[]): Promise<void> {
+    const readNumber = ++this.#reads
+    const found = await this.#registry.keysIn(slots)
+    const { life } = await this.#registry.head()
+    const isEmptied = ![undefined, this.#life].includes(life) && this.#life !== undefined
+    if (isEmptied) await this.#restore()
+    this.#life = life
+    if (isEmptied) return this.read(slots)
+    for (const slot of slots) {
+      if ((this.#slots.get(slot)?.readNumber ?? 0) > readNumber) continue
+      this.#slots.set(slot, { readNumber, names: found.get(slot) ?? [] })
+    }
+  }
+
+  /** Tries {@link read}, and keeps the known keys after a timeout or failure. */
+  async renew(slots: readonly number[]): Promise<void> {
+    const settled = new AbortController()
+    const end = (): void => settled.abort()
+    this.read(slots).then(end, end)
+    await sleep(this.#env, RENEW_TIMEOUT_MS, settled.signal)
+  }
+
+  /** Reloads the keys if the registry's key set may have changed. @returns true if they were reloaded */
+  async follow({ keysStamp }: Head, slots: readonly number[]): Promise<boolean> {
+    const now = elapsedMs(this.#env)
+    const isCurrent =
+      keysStamp === undefined ? now - this.#readAt < this.#periodMs : keysStamp === this.#stamp
+    if (isCurrent) return false
+    await this.read(slots)
+    this.#readAt = now
+    this.#stamp = keysStamp
+    return true
+  }
+
+  async #restore(): Promise<void> {
+    const known = [...this.#slots].filter(([, { names }]) => names.length > 0)
+    if (known.length === 0) return
+    await this.#registry.addKeys(new Map(known.map(([slot, { names }]) => [slot, names])))
+  }
+}

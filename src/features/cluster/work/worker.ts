@@ -1,0 +1,420 @@
+import type { CancelTimer, Env } from '../../../core/env.ts'
+import { elapsedMs, randomId } from '../../../core/env.ts'
+import { skerryError } from '../../../core/errors.ts'
+import { errorEvent, type ErrorEvent } from '../view/events.ts'
+import { EventStream } from '../view/event-stream.ts'
+import { PeriodicTask } from '../../../core/periodic-task.ts'
+import type { Registry, Right } from '../registry/registry.ts'
+import type { Replica } from '../view/replica.ts'
+import { slotOf } from '../ring/slots.ts'
+import { HeldKeys } from './held-keys.ts'
+import { type JobFunction, Jobs } from './jobs.ts'
+import { Workforce, workersOf } from './workforce.ts'
+
+/** A slot newly granted to this worker, with its current keys. */
+export interface Assignment extends Right {
+  readonly keys: readonly string[]
+}
+
+export type WorkerEvent =
+  | {
+      readonly type: 'assigned'
+      readonly nodeId: string
+      readonly slots: readonly Assignment[]
+    }
+  | {
+      readonly type: 'revoked'
+      readonly nodeId: string
+      /** The reason: `moved` if another worker gets the slots next, `lost` if the lease expired. */
+      readonly reason: 'moved' | 'lost'
+      readonly slots: readonly Right[]
+      /** Delays the handover of the slots until the promise settles. */
+      readonly waitUntil: (done: Promise<unknown>) => void
+    }
+  | ErrorEvent
+
+export interface WorkerOptions {
+  readonly slots: number
+  readonly leaseMs: number
+  readonly moveConcurrency: number
+  /** Time after which slots are released even if `waitUntil` has not settled. */
+  readonly handoverTimeoutMs: number
+}
+
+export interface WorkerParts {
+  readonly env: Env
+  readonly registry: Registry
+  readonly replica: Replica
+  readonly options: WorkerOptions
+  readonly started: Promise<void>
+}
+
+const BEATS_PER_LEASE = 4
+/** Interval of the lease expiry check, which bounds the delay after the machine wakes from sleep. */
+const EXPIRY_POLL_MS = 250
+const BATCH = 256
+
+/**
+ * Holds the leases on the slots assigned to one member. A slot moves in two phases: the old worker receives
+ * `revoked`, finishes and releases the slot; then the new worker receives `assigned`. Other slots are never
+ * interrupted.
+ *
+ * A lease that is not renewed expires by the worker's monotonic clock, before another worker can claim the slot. Send
+ * the epoch with external side effects as a fencing token, and have the receiver reject epochs below the highest
+ * seen. This also protects against a worker that stalls between check and effect.
+ *
+ * @example
+ * const worker = cluster.worker('node-1')
+ * await worker.run(async (feed, { signal }) => {
+ *   while (!signal.aborted) await poll(feed, { signal })
+ * })
+ */
+export class Worker extends EventStream<WorkerEvent> {
+  /** The id of the member that this worker belongs to. */
+  readonly id: string
+  readonly #parts: WorkerParts
+  readonly #task: PeriodicTask
+  readonly #held = new Map<number, number>()
+  /** Revoked slots whose jobs are still finishing, with their epochs. */
+  readonly #leaving = new Map<number, number>()
+  /** Slots that the registry may still attribute to this worker: just revoked, or claimed without a reply. */
+  readonly #unreleased = new Set<number>()
+  readonly #workforce: Workforce
+  readonly #keys: HeldKeys
+  #jobs: Jobs | undefined
+  #flagging: Promise<void> | undefined
+  #session: string | undefined
+  #validUntil = 0
+  #cancelExpiry: CancelTimer = () => {}
+  #stopping = false
+
+  constructor(id: string, parts: WorkerParts) {
+    super(parts.env, (error) => errorEvent(id, error))
+    this.id = id
+    this.#parts = parts
+    this.#workforce = new Workforce(parts.env, parts.replica)
+    this.#keys = new HeldKeys(parts.env, parts.registry, parts.options.leaseMs)
+    const periodMs = parts.options.leaseMs / BEATS_PER_LEASE
+    this.#task = new PeriodicTask(parts.env, periodMs, () => this.#step())
+  }
+
+  /** True once `stop` has been called. */
+  get stopped(): boolean {
+    return this.#stopping
+  }
+
+  /** True while the worker has a registry session and is not stopping. */
+  get started(): boolean {
+    return this.#session !== undefined && !this.#stopping
+  }
+
+  /** Starts claiming slots. Add listeners first. */
+  async start(): Promise<void> {
+    await this.#parts.started
+    if (this.#stopping) throw skerryError('CLUSTER_CLOSED')
+    await this.#task.wake()
+    await this.#flagging
+  }
+
+  /**
+   * Calls `work` for each key that this worker owns, now or later, and aborts its signal when the key is revoked. The
+   * key moves once `work` has returned. A call that throws is retried after a pause; a call that returns early is
+   * not. Also starts the worker, and resolves once it has started.
+   *
+   * @example
+   * await cluster.worker('node-1').run(async (feed, { signal }) => {
+   *   while (!signal.aborted) await poll(feed, { signal })
+   * })
+   */
+  async run(work: JobFunction): Promise<void> {
+    if (this.#jobs) throw skerryError('OPTION_INVALID', 'run', 'a function', 'it runs one already')
+    const { env, registry, options } = this.#parts
+    this.#jobs = new Jobs(
+      {
+        ...{ env, registry, leaseMs: options.leaseMs },
+        keys: () => this.#heldKeys(),
+        sessionFor: (right) => (this.#mayFinish(right) ? this.#session : undefined),
+        beatNow: () => this.look(),
+        failed: (error) => this.#fail(error),
+      },
+      work,
+    )
+    await this.start()
+    this.#jobs.reconcile()
+  }
+
+  /** Releases all slots, once jobs and `revoked` listeners have finished. */
+  async stop(): Promise<void> {
+    this.#stopping = true
+    // Keeps renewing the lease, since finishing jobs still need their rights.
+    await this.#giveBack([...this.#held.keys()], 'moved')
+    await this.#task.stop()
+    await this.#giveBack([...this.#held.keys()], 'moved')
+    this.#cancelExpiry()
+    if (this.#session !== undefined) {
+      await this.#reportingErrors(async () => {
+        await this.#closeSession()
+        await this.#parts.registry.publish({ type: 'changed' })
+      })
+    }
+    this.close()
+  }
+
+  /**
+   * The fencing token for `key`; undefined if this worker does not own the key now. Needs no round trip, so call it
+   * before each side effect.
+   */
+  epochOf(key: string): number | undefined {
+    return this.epochOfSlot(slotOf(key, this.#parts.options.slots))
+  }
+
+  /** The fencing token for a slot; undefined if this worker does not hold the slot now. */
+  epochOfSlot(slot: number): number | undefined {
+    return this.#isValid() ? this.#held.get(slot) : undefined
+  }
+
+  /** The slots that this worker holds now, with their fencing tokens. */
+  rights(): Right[] {
+    if (!this.#isValid()) return []
+    return Array.from(this.#held, ([slot, epoch]) => ({ slot, epoch }))
+  }
+
+  /**
+   * Fetches the keys that this worker owns, each with its fencing epoch. Returns the cached keys while the registry
+   * is unreachable.
+   */
+  async keys(): Promise<Map<string, number>> {
+    await this.#keys.renew(this.rights().map(({ slot }) => slot))
+    return new Map(Array.from(this.#heldKeys(), ([key, { epoch }]) => [key, epoch]))
+  }
+
+  #heldKeys(): Map<string, Right> {
+    const found = new Map<string, Right>()
+    for (const right of this.rights()) {
+      for (const key of this.#keys.of(right.slot)) found.set(key, right)
+    }
+    return found
+  }
+
+  /** Checks for changed slot assignments immediately. */
+  look(): void {
+    if (this.#session !== undefined) void this.#task.wake()
+  }
+
+  async #step(): Promise<void> {
+    try {
+      await this.#beat()
+      // Not awaited: under contention it could outlast the lease.
+      this.#flagging ??= this.#flagWorkers().finally(() => (this.#flagging = undefined))
+      await this.#reconcile()
+    } catch (error) {
+      this.#fail(error)
+    }
+  }
+
+  async #beat(): Promise<void> {
+    const { env, registry } = this.#parts
+    if (this.#session !== undefined && !this.#isValid()) {
+      await this.#giveBack([...this.#held.keys()], 'lost')
+      await this.#closeSession()
+    }
+    if (this.#session === undefined && this.#stopping) return
+    // The lease runs from the time of sending, so that it expires here before the leader fences it.
+    const sentAt = elapsedMs(env)
+    if (this.#session === undefined) {
+      const session = randomId(env)
+      await registry.openSession(session, this.id)
+      this.#session = session
+      this.#unreleased.clear()
+      this.#extend(sentAt)
+      return
+    }
+    const answer = await registry.beatSession(this.#session)
+    if (answer === 'held') this.#extend(sentAt)
+    else if (answer === 'recovering' && this.#isValid()) await this.#reassert(sentAt)
+    else this.#expire()
+  }
+
+  async #flagWorkers(): Promise<void> {
+    const { registry, replica } = this.#parts
+    const member = replica.view.members.get(this.id)
+    if (!this.started || member === undefined || member.hasWorker) return
+    await this.#reportingErrors(async () =>
+      this.#workforce.update(workersOf(await registry.sessions())),
+    )
+  }
+
+  /** Claims assigned slots, and hands over all others. */
+  async #reconcile(): Promise<void> {
+    const { replica, options } = this.#parts
+    const session = this.#session
+    if (session === undefined || this.#stopping) return
+    const head = await replica.refresh()
+    if (await this.#keys.follow(head, [...this.#held.keys()])) this.#jobs?.reconcile()
+    const { owners } = replica.view
+    const surplus = [...this.#held.keys()].filter((slot) => owners[slot] !== this.id)
+    const room = Math.max(0, options.moveConcurrency - this.#leaving.size)
+    // Not awaited: a slow listener must not delay the heartbeat.
+    void this.#handOver(surplus.slice(0, room))
+    await this.#releaseUnassigned(session)
+    await this.#claimMissing(session)
+  }
+
+  async #claimMissing(session: string): Promise<void> {
+    const { registry, replica } = this.#parts
+    const { owners, version } = replica.view
+    const missing: number[] = []
+    owners.forEach((id, slot) => {
+      if (id === this.id && !this.#held.has(slot) && !this.#leaving.has(slot)) missing.push(slot)
+    })
+    for (let at = 0; at < missing.length; at += BATCH) {
+      const batch = missing.slice(at, at + BATCH)
+      for (const slot of batch) this.#unreleased.add(slot)
+      const answer = await registry.claim(session, version, batch)
+      if (typeof answer !== 'string' && answer.granted.length > 0) {
+        await this.#accept(session, answer.granted)
+      }
+      for (const slot of batch) this.#unreleased.delete(slot)
+      if (typeof answer === 'string') return
+    }
+  }
+
+  async #accept(session: string, granted: readonly Right[]): Promise<void> {
+    await this.#keys.read(granted.map(({ slot }) => slot))
+    if (this.#session !== session || !this.#isValid()) return
+    for (const { slot, epoch } of granted) this.#held.set(slot, epoch)
+    const slots = granted.map((right) => ({ ...right, keys: this.#keys.of(right.slot) }))
+    this.publish({ type: 'assigned', nodeId: this.id, slots })
+    this.#jobs?.reconcile()
+  }
+
+  async #handOver(slots: readonly number[]): Promise<void> {
+    if (slots.length === 0) return
+    await this.#giveBack(slots, 'moved')
+    this.look()
+  }
+
+  /** Revokes slots and waits for jobs and listeners; only then may the slots be released. */
+  async #giveBack(slots: readonly number[], reason: 'moved' | 'lost'): Promise<void> {
+    const rights: Right[] = []
+    for (const slot of slots) {
+      const epoch = this.#held.get(slot)
+      if (epoch === undefined) continue
+      this.#held.delete(slot)
+      this.#leaving.set(slot, epoch)
+      rights.push({ slot, epoch })
+    }
+    if (rights.length === 0) return
+    const session = this.#session
+    await this.#revoke(rights, reason)
+    this.#keys.forget(rights.map(({ slot }) => slot))
+    for (const { slot } of rights) {
+      this.#leaving.delete(slot)
+      if (this.#session === session) this.#unreleased.add(slot)
+    }
+  }
+
+  /**
+   * Releases slots that the registry may still attribute to this session. Runs between claims and names the table
+   * version, so a late release can't undo a newer claim.
+   */
+  async #releaseUnassigned(session: string): Promise<void> {
+    const { registry, replica } = this.#parts
+    const { owners, version } = replica.view
+    const unassigned = [...this.#unreleased].filter((slot) => owners[slot] !== this.id)
+    if (unassigned.length === 0 || !(await registry.release(session, version, unassigned))) return
+    for (const slot of unassigned) this.#unreleased.delete(slot)
+    await registry.publish({ type: 'changed' })
+  }
+
+  async #revoke(slots: readonly Right[], reason: 'moved' | 'lost'): Promise<void> {
+    const pending: Promise<unknown>[] = []
+    const waitUntil = (done: Promise<unknown>): void => void pending.push(done)
+    this.publish({ type: 'revoked', nodeId: this.id, reason, slots, waitUntil })
+    if (this.#jobs) pending.push(this.#jobs.end(slots))
+    if (pending.length === 0) return
+    const { env, options } = this.#parts
+    await new Promise<void>((resolve) => {
+      const cancel = env.setTimer(options.handoverTimeoutMs, () => {
+        this.#fail(skerryError('HANDOVER_OVERDUE', this.id, options.handoverTimeoutMs))
+        resolve()
+      })
+      void Promise.allSettled(pending).then((results) => {
+        cancel()
+        for (const result of results) if (result.status === 'rejected') this.#fail(result.reason)
+        resolve()
+      })
+    })
+  }
+
+  /** Re-registers this worker's slots after the registry has lost its sessions. */
+  async #reassert(sentAt: number): Promise<void> {
+    const { registry } = this.#parts
+    const session = this.#session
+    if (session === undefined) return
+    const rights = [...this.#held, ...this.#leaving].map(([slot, epoch]) => ({ slot, epoch }))
+    const kept = new Set<number>()
+    for (let at = 0; at === 0 || at < rights.length; at += BATCH) {
+      const answer = await registry.reassert(
+        { session, worker: this.id },
+        rights.slice(at, at + BATCH),
+      )
+      if (answer === 'closed') return this.#expire()
+      for (const slot of answer) kept.add(slot)
+    }
+    this.#extend(sentAt)
+    const lost = [...this.#held.keys()].filter((slot) => !kept.has(slot))
+    await this.#giveBack(lost, 'lost')
+  }
+
+  async #closeSession(): Promise<void> {
+    const session = this.#session
+    this.#session = undefined
+    if (session !== undefined) await this.#parts.registry.closeSession(session)
+  }
+
+  #extend(sentAt: number): void {
+    const { options } = this.#parts
+    this.#validUntil = sentAt + options.leaseMs
+    this.#watchExpiry()
+  }
+
+  /** Polls for lease expiry. A single long timer would pause while the machine sleeps and other workers take over. */
+  #watchExpiry(): void {
+    const { env } = this.#parts
+    this.#cancelExpiry()
+    const restMs = Math.max(0, this.#validUntil - elapsedMs(env))
+    this.#cancelExpiry = env.setTimer(Math.min(restMs, EXPIRY_POLL_MS), () => {
+      if (this.#isValid()) return this.#watchExpiry()
+      void this.#giveBack([...this.#held.keys()], 'lost').catch((error: unknown) =>
+        this.#fail(error),
+      )
+    })
+  }
+
+  #expire(): void {
+    this.#validUntil = 0
+    void this.#task.wake()
+  }
+
+  /** True while this worker holds the slot with this epoch, including during a handover. */
+  #mayFinish({ slot, epoch }: Right): boolean {
+    return this.#isValid() && (this.#held.get(slot) ?? this.#leaving.get(slot)) === epoch
+  }
+
+  #isValid(): boolean {
+    return elapsedMs(this.#parts.env) < this.#validUntil
+  }
+
+  async #reportingErrors(step: () => Promise<void>): Promise<void> {
+    try {
+      await step()
+    } catch (error) {
+      this.#fail(error)
+    }
+  }
+
+  #fail(error: unknown): void {
+    this.publish(errorEvent(this.id, error))
+  }
+}

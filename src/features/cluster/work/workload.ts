@@ -1,0 +1,86 @@
+import { skerryError } from '../../../core/errors.ts'
+import { isWellFormed } from '../member.ts'
+import type { Registry } from '../registry/registry.ts'
+import { slotOf } from '../ring/slots.ts'
+
+const KEYS_BATCH = 100_000
+/** Work is balanced by non-empty slots only while there are at least this many slots per key. */
+const SLOTS_PER_KEY = 4
+/** Slots sampled first, to detect a large number of keys cheaply. */
+const SAMPLE = 16
+const SAMPLE_GROWTH = 8
+
+/** The distributed keys, stored in the registry as one set per slot. */
+export class Workload {
+  readonly #registry: Registry
+  readonly #slots: number
+
+  constructor(registry: Registry, slots: number) {
+    this.#registry = registry
+    this.#slots = slots
+  }
+
+  add(keys: Iterable<string>): Promise<number> {
+    return this.#inBatches(keys, (batch) => this.#registry.addKeys(batch))
+  }
+
+  remove(keys: Iterable<string>): Promise<number> {
+    return this.#inBatches(keys, (batch) => this.#registry.removeKeys(batch))
+  }
+
+  async of(id: string, owners: readonly string[]): Promise<string[]> {
+    const slots: number[] = []
+    owners.forEach((owner, slot) => {
+      if (owner === id) slots.push(slot)
+    })
+    const keys = await this.#registry.keysIn(slots)
+    return [...keys.values()].flat()
+  }
+
+  /** The non-empty slots in ascending order; an empty list once there are enough keys for hashing to balance them. */
+  async usedSlots(): Promise<number[]> {
+    const used: number[] = []
+    let keys = 0
+    for (let from = 0, to = SAMPLE; from < this.#slots; from = to, to *= SAMPLE_GROWTH) {
+      const length = Math.min(to, this.#slots) - from
+      const slots = Array.from({ length }, (_, at) => from + at)
+      const found = await this.#registry.keysIn(slots)
+      for (const slot of slots) {
+        const count = found.get(slot)?.length ?? 0
+        if (count > 0) used.push(slot)
+        keys += count
+      }
+      if (keys * SLOTS_PER_KEY > this.#slots) return []
+    }
+    return used
+  }
+
+  async #inBatches(
+    keys: Iterable<string>,
+    send: (batch: ReadonlyMap<number, readonly string[]>) => Promise<number>,
+  ): Promise<number> {
+    if (typeof keys === 'string') {
+      throw skerryError('OPTION_INVALID', 'keys', keys, 'a string is one key; give a list of keys')
+    }
+    const all = [...keys]
+    for (const key of all) {
+      if (typeof key !== 'string' || !isWellFormed(key)) throw skerryError('WORK_KEY_INVALID', key)
+    }
+    let sum = 0
+    for (let at = 0; at < all.length; at += KEYS_BATCH) {
+      sum += await send(bySlot(all.slice(at, at + KEYS_BATCH), this.#slots))
+    }
+    return sum
+  }
+}
+
+function bySlot(keys: readonly string[], slots: number): Map<number, string[]> {
+  const groups = new Map<number, string[]>()
+  for (const key of keys) {
+    const slot = slotOf(key, slots)
+    const group = groups.get(slot)
+    if (group) group.push(key)
+    else groups.set(slot, [key])
+  }
+  return groups
+}

@@ -1,0 +1,194 @@
+import type { SecureContextOptions } from 'node:tls'
+import { addressAt } from '../../../core/address.ts'
+import { skerryError } from '../../../core/errors.ts'
+import type { Peer } from '../peers/peers.ts'
+import type { LogExtent, ReplicaPage, ReplicaRange, ReplicaRow } from '../peers/storage.ts'
+import type { PeerTransport, Replica } from '../peers/transport.ts'
+import {
+  Agents,
+  exchange,
+  type Reach,
+  type Reply,
+  type SignedRequest,
+} from '../../cluster/http-exchange.ts'
+
+export interface HttpTransportOptions {
+  /** Timeout of a request in milliseconds; default 5,000. */
+  readonly timeoutMs?: number | undefined
+  /** Headers for a request, for instance its signature. */
+  readonly headers?: ((request: SignedRequest) => Readonly<Record<string, string>>) | undefined
+  /** TLS certificates. Default: no client certificate, and Node's trusted authorities. */
+  readonly tls?: (() => SecureContextOptions) | undefined
+  /** Restricts the addresses of peers. Default: no restriction. */
+  readonly reach?: Reach | undefined
+}
+
+/** Limits of one request: number of replicas, and their total characters. */
+const MAX_BATCH = 256
+const MAX_BATCH_CHARACTERS = 1 << 20
+/** Maximum concurrent requests per peer. Further replicas are batched into the next request. */
+const MAX_REQUESTS = 2
+const MAX_QUEUED = 20_000
+const MAX_REPLY_BYTES = 64 * 1024 * 1024
+
+const PATH = '/_skerry/events/replicas'
+
+interface Waiting {
+  readonly replica: Replica
+  resolve(): void
+  reject(error: unknown): void
+}
+
+/** Sends replicas between Skerry nodes over HTTP, batching queued replicas. */
+export class HttpTransport implements PeerTransport {
+  readonly #options: Required<Omit<HttpTransportOptions, 'tls' | 'reach'>>
+  readonly #tls: HttpTransportOptions['tls']
+  readonly #reach: Reach | undefined
+  readonly #agents = new Agents()
+  readonly #queues = new Map<string, { waiting: Waiting[]; requests: number }>()
+
+  constructor(options: HttpTransportOptions = {}) {
+    this.#tls = options.tls
+    this.#reach = options.reach
+    this.#options = {
+      timeoutMs: options.timeoutMs ?? 5_000,
+      headers: options.headers ?? (() => ({})),
+    }
+  }
+
+  put(peer: Peer, replica: Replica): Promise<void> {
+    const base = baseOf(peer)
+    let queue = this.#queues.get(base)
+    if (!queue) this.#queues.set(base, (queue = { waiting: [], requests: 0 }))
+    const { waiting } = queue
+    if (waiting.length >= MAX_QUEUED) throw skerryError('EVENTS_OVERLOADED', waiting.length, 0)
+    return new Promise((resolve, reject) => {
+      waiting.push({ replica, resolve, reject })
+      // Wait a microtask, to batch the replicas queued in the same turn.
+      if (waiting.length === 1) queueMicrotask(() => this.#flush(base))
+    })
+  }
+
+  async putMany(peer: Peer, replicas: readonly Replica[]): Promise<readonly unknown[]> {
+    const answers = await this.#post(baseOf(peer), replicas)
+    return answers.map((code, index) => refusalOf(replicas[index]!.key, code))
+  }
+
+  async get(peer: Peer, key: string): Promise<string | undefined> {
+    const { status, body } = await this.#ask(
+      baseOf(peer),
+      'GET',
+      `${PATH}/${encodeURIComponent(key)}`,
+    )
+    if (status === 404) return undefined
+    return bodyOf(status, body)
+  }
+
+  async range(peer: Peer, range: ReplicaRange): Promise<ReplicaPage> {
+    const { from, below, limit, digests, subject } = range
+    const query = new URLSearchParams({ from, limit: String(limit) })
+    if (below !== undefined) query.set('below', below)
+    if (digests) query.set('digests', '1')
+    if (subject !== undefined) query.set('subject', subject)
+    const { status, body } = await this.#ask(baseOf(peer), 'GET', `${PATH}?${query.toString()}`)
+    return readPage(JSON.parse(bodyOf(status, body)))
+  }
+
+  close(): void {
+    this.#agents.destroy()
+  }
+
+  #flush(base: string): void {
+    const queue = this.#queues.get(base)
+    while (queue && queue.waiting.length > 0 && queue.requests < MAX_REQUESTS) {
+      let characters = 0
+      let size = 0
+      while (size < MAX_BATCH && size < queue.waiting.length && characters < MAX_BATCH_CHARACTERS) {
+        characters += queue.waiting[size++]?.replica.text.length ?? 0
+      }
+      const batch = queue.waiting.splice(0, size)
+      queue.requests++
+      void this.#send(base, batch).finally(() => {
+        queue.requests--
+        if (queue.waiting.length > 0) this.#flush(base)
+        else if (queue.requests === 0) this.#queues.delete(base)
+      })
+    }
+  }
+
+  async #send(base: string, batch: readonly Waiting[]): Promise<void> {
+    try {
+      const answers = await this.#post(
+        base,
+        batch.map(({ replica }) => replica),
+      )
+      batch.forEach((waiting, index) => {
+        const refusal = refusalOf(waiting.replica.key, answers[index])
+        if (refusal) waiting.reject(refusal)
+        else waiting.resolve()
+      })
+    } catch (error) {
+      for (const waiting of batch) waiting.reject(error)
+    }
+  }
+
+  /** Sends a batch of replicas. Returns an error code for each, or `null` for success. */
+  async #post(base: string, replicas: readonly Replica[]): Promise<readonly unknown[]> {
+    const rows = replicas.map(({ key, text, onBehalfOf }) =>
+      onBehalfOf === undefined ? [key, text] : [key, text, onBehalfOf],
+    )
+    const { status, body } = await this.#ask(base, 'POST', PATH, JSON.stringify(rows))
+    const answers: unknown = JSON.parse(bodyOf(status, body))
+    if (Array.isArray(answers) && answers.length === replicas.length) {
+      return answers as readonly unknown[]
+    }
+    throw skerryError('JSON_INVALID', 'one answer for each replica is expected')
+  }
+
+  #ask(base: string, method: string, path: string, body = ''): Promise<Reply> {
+    const { timeoutMs, headers } = this.#options
+    return exchange({
+      ...{ url: new URL(addressAt(base, path)), method, timeoutMs, agents: this.#agents },
+      headers: headers({ url: base, method, path, body }),
+      tls: this.#tls?.(),
+      reach: this.#reach,
+      body: method === 'GET' ? undefined : body,
+      maxBytes: MAX_REPLY_BYTES,
+    })
+  }
+}
+
+function refusalOf(key: string, code: unknown): Error | undefined {
+  if (code === null) return undefined
+  if (code === 'SKERRY_EVENTS_CONFLICT') return skerryError('EVENTS_CONFLICT', key)
+  if (code === 'SKERRY_EVENTS_EXPIRED') return skerryError('EVENTS_EXPIRED', key)
+  return new Error(`the peer refused: ${JSON.stringify(code)}`)
+}
+
+function baseOf(peer: Peer): string {
+  const url = peer['url']
+  if (typeof url === 'string') return url
+  throw skerryError('EVENTS_PEER_INVALID', `'${peer.id}' has no url`)
+}
+
+function bodyOf(status: number, body: string): string {
+  if (status === 200 || status === 201) return body
+  const code = /"code":"(\w+)"/.exec(body)?.[1] ?? `HTTP ${status}`
+  throw new Error(`the peer answered ${code}`)
+}
+
+function readPage(value: unknown): ReplicaPage {
+  const { rows, more, log } = (value ?? {}) as Readonly<Record<keyof ReplicaPage, unknown>>
+  const isRow = (row: unknown): row is ReplicaRow =>
+    Array.isArray(row) && typeof row[0] === 'string' && typeof row[1] === 'string'
+  if (!Array.isArray(rows) || !rows.every(isRow) || typeof more !== 'boolean') {
+    throw skerryError('JSON_INVALID', 'a page of replicas is expected')
+  }
+  return { rows, more, log: isLogExtent(log) ? log : undefined }
+}
+
+/** Validates the retention bounds in a peer's reply. Nodes of version 0.1.0 omit them. */
+function isLogExtent(value: unknown): value is LogExtent {
+  const { start, droppable } = (value ?? {}) as Readonly<Record<keyof LogExtent, unknown>>
+  return typeof start === 'string' && typeof droppable === 'string'
+}

@@ -1,0 +1,338 @@
+import type { CancelTimer, Env } from '../../../core/env.ts'
+import { skerryError, type SkerryError } from '../../../core/errors.ts'
+import type { Engine } from '../../../store/engine.ts'
+import { Emitter } from '../../../core/emitter.ts'
+import {
+  IntervalCalendar,
+  isIntervalLength,
+  type Interval,
+  type IntervalLength,
+} from './interval.ts'
+import { keyAt, keyTimeMs, wallMs } from './key.ts'
+import { Records } from './records.ts'
+import { LogStart } from './log-start.ts'
+import { SubjectIndex } from './subjects.ts'
+import {
+  eventText,
+  sameEvent,
+  type Answer,
+  type DroppingStore,
+  type EventStorage,
+  type ReplicaPage,
+  type ReplicaRange,
+  type StoredReplica,
+} from '../peers/storage.ts'
+
+export interface EventLogOptions {
+  readonly env: Env
+  /** Length of the log's time partitions; default `P1D`. */
+  readonly interval?: IntervalLength | undefined
+  /**
+   * Delay between an interval's last accepted put and its `intervalClosed` event, in milliseconds; default 10,000. It
+   * must cover the coordinator's `putTimeoutMs` plus clock skew, so that puts in flight have ended.
+   */
+  readonly closeGraceMs?: number | undefined
+  /** The JSON field to index as each event's subject, such as `vehicle`. Default: no subject index. */
+  readonly subject?: string | undefined
+}
+
+export interface IntervalStatus extends Interval {
+  readonly state: 'open' | 'closing' | 'closed'
+}
+
+export interface EventLogEvents {
+  /** An interval accepts no more events, and can be exported. */
+  intervalClosed: [interval: Interval]
+  /** Closing an interval failed; it is tried again. */
+  error: [error: unknown]
+}
+
+/** The outcome of a write: `done` while pending, `error` if refused, and neither if the replica was stored before. */
+interface Written {
+  readonly done?: Promise<void> | undefined
+  readonly error?: unknown
+}
+
+const EVENTS = 'log/'
+const CLOSED = 'closed/upto'
+
+/** Limit on the characters of events in one page, to bound the memory of a scan. */
+const PAGE_CHARACTERS = 1 << 20
+
+/**
+ * A node's events in key order, partitioned into time intervals; the storage for `createCoordinator`. The current and
+ * previous intervals accept new events. A closed interval accepts only replicas of events written while it was open.
+ */
+export class EventLog extends Emitter<EventLogEvents> implements EventStorage, DroppingStore {
+  readonly #env: Env
+  readonly #records: Records
+  readonly #calendar: IntervalCalendar
+  readonly #graceMs: number
+  readonly #start: LogStart
+  readonly #subjects: SubjectIndex | undefined
+  #oldest: string | undefined
+  /** An upper bound of all stored and pending keys. A higher key needs no lookup for conflicts. */
+  #newest = ''
+  #droppable = ''
+  #closedUpTo: string
+  #cancel: CancelTimer | undefined
+  #isClosed = false
+
+  constructor(records: Records, options: EventLogOptions) {
+    super(options.env)
+    const { env, interval = 'P1D', closeGraceMs = 10_000 } = options
+    if (!isIntervalLength(interval)) {
+      throw skerryError('OPTION_INVALID', 'interval', interval, 'P1D, PT3H, PT1H, PT15M or PT5M')
+    }
+    if (!(closeGraceMs >= 0)) {
+      throw skerryError('OPTION_INVALID', 'closeGraceMs', closeGraceMs, 'it is below 0')
+    }
+    this.#env = env
+    this.#records = records
+    this.#calendar = new IntervalCalendar(interval)
+    this.#graceMs = closeGraceMs
+    this.#closedUpTo = records.get(CLOSED) ?? ''
+    const { subject } = options
+    this.#subjects = subject === undefined ? undefined : new SubjectIndex(records, subject)
+    this.#start = new LogStart(records, EVENTS, (key, text) => {
+      return this.#subjects?.changes(key, text, true) ?? []
+    })
+  }
+
+  /** Announces intervals that closed since the last run, and starts watching the clock. */
+  async open(): Promise<void> {
+    await this.#subjects?.open(EVENTS)
+    await this.#findOldest()
+    const end = { from: EVENTS, below: EVENTS + LAST, limit: 1, reverse: true }
+    const [newest] = await this.#records.range(end)
+    if (newest) this.#newest = newest[0].slice(EVENTS.length)
+    await this.#rotate()
+    this.#watch()
+  }
+
+  /** Stops watching the clock. The engine stays open. */
+  close(): void {
+    this.#isClosed = true
+    this.#cancel?.()
+  }
+
+  /**
+   * Stores an event durably.
+   * @throws (or calls back with) SKERRY_EVENTS_KEY_INVALID, SKERRY_EVENTS_KEY_OUT_OF_WINDOW, SKERRY_EVENTS_CONFLICT
+   */
+  put(key: string, event: unknown): Promise<void>
+  put(key: string, event: unknown, callback: Answer): void
+  put(key: string, event: unknown, callback?: Answer): Promise<void> | undefined {
+    const stored = this.#put(key, event)
+    if (!callback) return stored
+    void stored.then(
+      () => this.call(() => callback()),
+      (error: SkerryError) => this.call(() => callback(error)),
+    )
+    return undefined
+  }
+
+  async get(key: string): Promise<unknown> {
+    const text = await this.readReplica(key)
+    return text === undefined ? undefined : (JSON.parse(text) as unknown)
+  }
+
+  checkReplica(key: string, text: string): void {
+    const open = this.#openInterval()
+    this.#assertKey(key)
+    if (key < open.from || key >= open.below) {
+      throw skerryError('EVENTS_KEY_OUT_OF_WINDOW', key, open.from, open.below)
+    }
+    this.#assertSame(key, text)
+  }
+
+  async writeReplica(key: string, text: string): Promise<void> {
+    await this.#write({ key, text }, this.#openInterval().below)
+  }
+
+  async writeReplicas(replicas: readonly StoredReplica[]): Promise<readonly unknown[]> {
+    const { below } = this.#openInterval()
+    const written = replicas.map((replica): Written => {
+      try {
+        return { done: this.#write(replica, below) }
+      } catch (error) {
+        return { error }
+      }
+    })
+    // Replicas in the same group commit share a promise.
+    const errors = new Map<Promise<void>, unknown>()
+    const waiting = new Set(written.flatMap(({ done }) => done ?? []))
+    await Promise.all(
+      [...waiting].map((done) => done.catch((error: unknown) => void errors.set(done, error))),
+    )
+    return written.map(({ done, error }) => (done ? errors.get(done) : error))
+  }
+
+  async readReplica(key: string): Promise<string | undefined> {
+    return key < this.start ? undefined : this.#records.get(EVENTS + key)
+  }
+
+  async rangeReplicas(range: ReplicaRange): Promise<ReplicaPage> {
+    const { below = LAST, limit, digests = false } = range
+    const { start } = this
+    const from = range.from > start ? range.from : start
+    const found = await this.#find({ ...range, from, below, limit: limit + 1 })
+    const rows: [string, string][] = []
+    let characters = 0
+    for (const [key, text] of found.slice(0, limit)) {
+      if (characters > PAGE_CHARACTERS) break
+      characters += text.length
+      rows.push([key.slice(EVENTS.length), digests ? this.#env.hash(text) : text])
+    }
+    return { rows, more: rows.length < found.length, log: { start, droppable: this.#droppable } }
+  }
+
+  /** The newest replicas on this node, newest first, as pairs of key and JSON text. */
+  async latestReplicas(limit: number): Promise<(readonly [key: string, text: string])[]> {
+    const range = { from: EVENTS + this.start, below: EVENTS + LAST, limit, reverse: true }
+    const found = await this.#records.range(range)
+    return found.map(([key, text]) => [key.slice(EVENTS.length), text])
+  }
+
+  async #find({ subject, from, below, limit }: ReplicaRange & { readonly below: string }) {
+    if (subject === undefined || !this.#subjects) {
+      return this.#records.range({ from: EVENTS + from, below: EVENTS + below, limit })
+    }
+    const keys = await this.#subjects.keys(subject, from, below, limit)
+    return keys.map((key) => [EVENTS + key, this.#records.get(EVENTS + key) ?? ''] as const)
+  }
+
+  get start(): string {
+    return this.#start.key
+  }
+
+  get oldest(): string | undefined {
+    return this.#oldest
+  }
+
+  agreeToDrop(droppable: string): void {
+    this.#droppable = droppable
+  }
+
+  startFor(timeMs: number): string {
+    const start = this.#calendar.startAt(timeMs)
+    return start < this.#closedUpTo ? start : this.#closedUpTo
+  }
+
+  async dropBefore(start: string): Promise<number> {
+    const dropped = await this.#start.moveTo(start)
+    if (dropped > 0) await this.#findOldest()
+    return dropped
+  }
+
+  /** Yields the intervals in which this node has events, in order, starting at the key `from`. */
+  async *intervals(from = ''): AsyncGenerator<IntervalStatus, void> {
+    for (;;) {
+      const { rows } = await this.rangeReplicas({ from, limit: 1 })
+      const [first] = rows
+      if (!first) return
+      const interval = this.#calendar.of(first[0])
+      yield { ...interval, state: this.#stateOf(interval) }
+      from = interval.below
+    }
+  }
+
+  /** The interval that a key belongs to. @throws SKERRY_EVENTS_KEY_INVALID */
+  intervalOf(key: string): IntervalStatus {
+    const interval = this.#calendar.of(key)
+    return { ...interval, state: this.#stateOf(interval) }
+  }
+
+  async #put(key: string, event: unknown): Promise<void> {
+    const text = eventText(event)
+    this.checkReplica(key, text)
+    await this.writeReplica(key, text)
+  }
+
+  async #findOldest(): Promise<void> {
+    const { rows } = await this.rangeReplicas({ from: '', limit: 1 })
+    this.#oldest = rows[0]?.[0]
+  }
+
+  #assertKey(key: string): void {
+    if (keyTimeMs(key) === undefined) throw skerryError('EVENTS_KEY_INVALID', key)
+    if (key < this.start) throw skerryError('EVENTS_EXPIRED', key)
+  }
+
+  /** Validates and stores a replica. Returns undefined if the replica is already durable. */
+  #write({ key, text }: StoredReplica, below: string): Promise<void> | undefined {
+    this.#assertKey(key)
+    if (key >= below) throw skerryError('EVENTS_KEY_OUT_OF_WINDOW', key, keyAt(0), below)
+    if (this.#assertSame(key, text) && this.#records.get(EVENTS + key) !== undefined)
+      return undefined
+    if (this.#oldest === undefined || key < this.#oldest) this.#oldest = key
+    if (key > this.#newest) this.#newest = key
+    const indexChanges = this.#subjects?.changes(key, text) ?? []
+    return this.#records.write([{ key: EVENTS + key, value: text }, ...indexChanges])
+  }
+
+  /**
+   * Throws if the key has a different event, stored or pending.
+   * @returns true if the same event is already stored or pending
+   */
+  #assertSame(key: string, text: string): boolean {
+    if (key > this.#newest) return false
+    const held = this.#records.latest(EVENTS + key)
+    if (held !== undefined && !sameEvent(held, text)) throw skerryError('EVENTS_CONFLICT', key)
+    return held !== undefined
+  }
+
+  /** The keys that are accepted now. A closed interval stays closed if the clock goes back. */
+  #openInterval(): Interval {
+    const { from, below } = this.#calendar.openAt(wallMs(this.#env))
+    return { from: from > this.#closedUpTo ? from : this.#closedUpTo, below }
+  }
+
+  #stateOf({ below }: Interval): IntervalStatus['state'] {
+    if (below <= this.#closedUpTo) return 'closed'
+    return below <= this.#openInterval().from ? 'closing' : 'open'
+  }
+
+  async #rotate(): Promise<void> {
+    const upTo = this.#calendar.openAt(wallMs(this.#env) - this.#graceMs).from
+    if (upTo <= this.#closedUpTo) return
+    const closing: Interval[] = []
+    for await (const interval of this.intervals(this.#closedUpTo)) {
+      if (interval.below <= upTo) closing.push(interval)
+      else break
+    }
+    await this.#records.write([{ key: CLOSED, value: upTo }])
+    this.#closedUpTo = upTo
+    for (const { from, below } of closing) this.emit('intervalClosed', { from, below })
+  }
+
+  #watch(): void {
+    if (this.#isClosed) return
+    const waitMs = this.#calendar.untilNextMs(wallMs(this.#env) - this.#graceMs)
+    this.#cancel = this.#env.setTimer(Math.min(waitMs, MAX_WAIT_MS), () => {
+      void this.#rotate()
+        .catch((error: unknown) => this.emit('error', error))
+        .finally(() => this.#watch())
+    })
+  }
+}
+
+/**
+ * Opens the event log that `engine` holds. The engine is for events only; a coordinator needs
+ * another one for its hints.
+ * @throws SKERRY_OPTION_INVALID
+ * @example
+ * const log = await openEventLog(await openEngine('data/events'), { env, interval: 'PT1H' })
+ * const coordinator = new Coordinator(log, { env })
+ */
+export async function openEventLog(engine: Engine, options: EventLogOptions): Promise<EventLog> {
+  const log = new EventLog(new Records(engine), options)
+  await log.open()
+  return log
+}
+
+/** An upper bound that sorts after every event key. */
+const LAST = '~'
+
+/** Maximum timer delay, because the wall clock may be adjusted during the wait. */
+const MAX_WAIT_MS = 60_000

@@ -1,0 +1,148 @@
+import { skerryError } from '../../../core/errors.ts'
+
+/**
+ * A node that can store replicas. The coordinator uses only `id`; other properties, such as an address, are for the
+ * transport.
+ */
+export interface Peer {
+  /** A non-empty string that identifies the node permanently. */
+  readonly id: string
+  readonly [property: string]: unknown
+}
+
+/** The zone or region of a peer, as seen from this node. */
+export interface PeerLocation {
+  /** The peer's zone, if that is another zone of this node's region. Takes precedence over `region`. */
+  readonly zone?: string | undefined
+  /** The peer's region, if that differs from this node's. */
+  readonly region?: string | undefined
+  /** The peer's zone within its remote region, used to place repaired replicas. */
+  readonly zoneInRegion?: string | undefined
+  /** The peer's relative share of the replicas; default 1. */
+  readonly weight?: number | undefined
+}
+
+export interface PlacedPeer {
+  readonly id: string
+  readonly peer: Peer
+  /** The peer's zone; undefined if the peer is in this node's zone, or in another region. */
+  readonly zone: string | undefined
+  /** The peer's region; undefined if it is this node's region. */
+  readonly region: string | undefined
+  /** The peer's zone within a remote region; undefined if unknown, or if the peer is in this node's region. */
+  readonly zoneInRegion: string | undefined
+  readonly weight: number
+  /** False while the node is known to be down: it gets hints instead of replicas. */
+  readonly available: boolean
+  /** Hash of the id, cached for rendezvous hashing. */
+  readonly seed: number
+}
+
+export class PeerBook {
+  /** False while further peers may be unknown. */
+  isComplete = true
+  readonly #peers = new Map<string, PlacedPeer>()
+  #list: readonly PlacedPeer[] | undefined
+  #up: readonly PlacedPeer[] | undefined
+
+  get size(): number {
+    return this.#peers.size
+  }
+
+  /** All peers in insertion order. The array is replaced on each change, so it can serve as a cache key. */
+  get list(): readonly PlacedPeer[] {
+    return (this.#list ??= [...this.#peers.values()])
+  }
+
+  get up(): readonly PlacedPeer[] {
+    return (this.#up ??= this.list.filter(({ available }) => available))
+  }
+
+  get(id: string): PlacedPeer | undefined {
+    return this.#peers.get(id)
+  }
+
+  /**
+   * Adds a peer or updates its address and location, and marks the peer available.
+   * @returns true if the peer is new
+   * @throws SKERRY_EVENTS_PEER_INVALID
+   */
+  add(peer: Peer, location: PeerLocation = {}): boolean {
+    const { zone, region, zoneInRegion, weight = 1 } = location
+    assertId(peer)
+    assertName('zone', zone)
+    assertName('region', region)
+    assertName('zoneInRegion', zoneInRegion)
+    assertWeight(weight)
+    const { id } = peer
+    const isNew = !this.#peers.has(id)
+    this.#set({
+      ...{ id, peer, weight, zone, available: true, seed: hashOf(id) },
+      region: zone === undefined ? region : undefined,
+      zoneInRegion: zone === undefined && region !== undefined ? zoneInRegion : undefined,
+    })
+    return isNew
+  }
+
+  /**
+   * Removes a peer.
+   * @returns the forgotten peer, if it was known
+   */
+  drop(id: string): PlacedPeer | undefined {
+    const dropped = this.#peers.get(id)
+    this.#peers.delete(id)
+    this.#list = this.#up = undefined
+    return dropped
+  }
+
+  /** Marks a peer as up or down. Returns true if its state changed. */
+  setAvailable(id: string, available: boolean): boolean {
+    const known = this.#peers.get(id)
+    if (!known || known.available === available) return false
+    this.#set({ ...known, available })
+    return true
+  }
+
+  #set(peer: PlacedPeer): void {
+    this.#peers.set(peer.id, peer)
+    this.#list = this.#up = undefined
+  }
+}
+
+function assertId(peer: Peer): void {
+  const id: unknown = (peer as Peer | undefined)?.id
+  if (typeof id !== 'string' || id === '') {
+    throw skerryError('EVENTS_PEER_INVALID', 'it needs an id, a string that is not empty')
+  }
+}
+
+export function assertWeight(weight: number): void {
+  if (!(Number.isFinite(weight) && weight >= 0)) {
+    throw skerryError('EVENTS_PEER_INVALID', `weight ${weight} is no number from 0 on`)
+  }
+}
+
+function assertName(what: string, name: unknown): void {
+  if (name !== undefined && (typeof name !== 'string' || name === '')) {
+    throw skerryError('EVENTS_PEER_INVALID', `its ${what} is not a string with characters in it`)
+  }
+}
+
+/**
+ * 32-bit hash of a string: FNV-1a with the finaliser of MurmurHash3, without which FNV-1a spreads
+ * similar ids badly.
+ */
+export function hashOf(text: string): number {
+  let hash = 0x811c9dc5
+  for (let index = 0; index < text.length; index++) {
+    hash = Math.imul(hash ^ text.charCodeAt(index), 0x01000193)
+  }
+  return mix(hash)
+}
+
+/** The finaliser of MurmurHash3: every input bit reaches every output bit. */
+export function mix(hash: number): number {
+  hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)
+  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35)
+  return (hash ^ (hash >>> 16)) >>> 0
+}

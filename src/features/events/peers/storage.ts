@@ -1,0 +1,155 @@
+import { skerryError } from '../../../core/errors.ts'
+import { equalJson } from '../../../core/json.ts'
+
+/** A completion callback, called with an error on failure and with no argument on success. */
+export type Answer = (error?: unknown) => void
+
+/** Receives the result of a replica write: an error, or undefined for success. May be called twice. */
+export interface Recipient {
+  answer(error?: unknown): void
+}
+
+/**
+ * A write-only storage, compatible with the alldata library: `put` calls back or returns a promise. The storage
+ * receives its own copy of the event, and may modify it.
+ */
+export interface EventStorage {
+  put(key: string, event: unknown, callback: Answer): unknown
+}
+
+export interface ReplicaRange {
+  /** First key, inclusive. */
+  readonly from: string
+  /** Upper bound of keys, exclusive. Default: none. */
+  readonly below?: string | undefined
+  /** Maximum number of rows in the page. */
+  readonly limit: number
+  /** True to return the SHA-256 of each event instead of its text. */
+  readonly digests?: boolean | undefined
+  /** Filters by subject. A node without a subject index ignores the filter. */
+  readonly subject?: string | undefined
+}
+
+/** The key of an event with its JSON text, or with the digest of that text. */
+export type ReplicaRow = readonly [key: string, value: string]
+
+/** The retention bounds of a node's log, exchanged so that all nodes drop the same events. */
+export interface LogExtent {
+  /** The retention cutoff: this node has dropped all events with lower keys. */
+  readonly start: string
+  /** The node agrees to drop all events below this key. */
+  readonly droppable: string
+}
+
+/** A page of rows in key order. It may have fewer rows than requested; `more` is true if others follow. */
+export interface ReplicaPage {
+  readonly rows: readonly ReplicaRow[]
+  readonly more: boolean
+  /** The node's retention bounds; absent if the node never drops events. */
+  readonly log?: LogExtent | undefined
+}
+
+export interface StoredReplica {
+  readonly key: string
+  readonly text: string
+}
+
+/**
+ * A readable storage, as `get`, `scan` and `repair` require. Events stay JSON texts, so that they are never parsed and
+ * serialised again.
+ */
+export interface ReplicaStore {
+  /**
+   * Validates a new event before any replica is sent.
+   * @throws SKERRY_EVENTS_CONFLICT, SKERRY_EVENTS_KEY_INVALID, SKERRY_EVENTS_KEY_OUT_OF_WINDOW
+   */
+  checkReplica(key: string, text: string): void | Promise<void>
+  /** Stores a replica durably. Writing the same replica again changes nothing. */
+  writeReplica(key: string, text: string): void | Promise<void>
+  /**
+   * Stores a batch of replicas.
+   * @returns a result for each replica, in order: an error, or undefined for success
+   */
+  writeReplicas?(replicas: readonly StoredReplica[]): Promise<readonly unknown[]>
+  readReplica(key: string): Promise<string | undefined>
+  rangeReplicas(range: ReplicaRange): Promise<ReplicaPage>
+}
+
+export interface DroppingStore extends ReplicaStore {
+  /** The retention cutoff: the lowest key that an event can have. Empty until the first deletion. */
+  readonly start: string
+  /** The key of the oldest stored event, if any. */
+  readonly oldest: string | undefined
+  /** Agrees to drop events below this key. Peers learn the key from later scan replies. */
+  agreeToDrop(droppable: string): void
+  /** The highest retention cutoff that keeps all events since `timeMs`, and all open intervals. */
+  startFor(timeMs: number): string
+  intervalOf(key: string): { readonly from: string; readonly below: string }
+  /**
+   * Permanently deletes the intervals below a key. Also resumes an interrupted deletion.
+   * @returns the number of deleted events
+   */
+  dropBefore(start: string): Promise<number>
+}
+
+export function isDroppingStore(storage: EventStorage | ReplicaStore): storage is DroppingStore {
+  return 'dropBefore' in storage && typeof storage.dropBefore === 'function'
+}
+
+export function isReplicaStore(storage: EventStorage | ReplicaStore): storage is ReplicaStore {
+  return 'rangeReplicas' in storage && typeof storage.rangeReplicas === 'function'
+}
+
+/**
+ * Calls a function that completes by callback or by promise. A rejected promise always counts as failure.
+ * @param byCallback true if only the callback signals success, since an async function may return earlier
+ */
+export function answerOf(
+  call: (callback: Answer) => unknown,
+  byCallback: boolean,
+  answer: Answer,
+): void {
+  let returned: unknown
+  try {
+    returned = call(answer)
+  } catch (error) {
+    answer(error ?? 'it threw nothing')
+    return
+  }
+  if (!isThenable(returned)) return
+  returned.then(
+    () => {
+      if (!byCallback) answer()
+    },
+    (error: unknown) => answer(error ?? 'rejected without a reason'),
+  )
+}
+
+function isThenable(value: unknown): value is PromiseLike<unknown> {
+  return typeof (value as PromiseLike<unknown> | undefined)?.then === 'function'
+}
+
+/**
+ * Serialises an event.
+ * @throws SKERRY_JSON_INVALID if it has no JSON form, as with undefined, a function, a cycle or a bigint
+ */
+export function eventText(event: unknown): string {
+  let text: string | undefined
+  let why = 'an event needs a JSON form'
+  try {
+    text = JSON.stringify(event)
+  } catch (error) {
+    why = String(error)
+  }
+  if (text === undefined) throw skerryError('JSON_INVALID', why)
+  return text
+}
+
+/** Compares two JSON texts by value, numbers to the last digit. Invalid JSON equals only itself. */
+export function sameEvent(a: string, b: string): boolean {
+  try {
+    return equalJson(a, b)
+  } catch {
+    return false
+  }
+}

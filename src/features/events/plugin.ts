@@ -1,0 +1,47 @@
+import { skerryError } from '../../core/errors.ts'
+import type { Plugin } from '../../server/feature.ts'
+import type { Coordinator } from './coordinator.ts'
+import { eventOptions } from './server/table.ts'
+import type { CoordinatorStatus } from './status.ts'
+
+export type { ServerEventsOptions } from './server/options.ts'
+
+export const events: Plugin = {
+  options: eventOptions,
+  adjust(all) {
+    if (all.events === undefined) return all
+    const outputs = [...all.outputs, all.events.exportDirectory]
+    return { ...all, cluster: all.cluster ?? {}, outputs }
+  },
+  async open(context) {
+    const given = context.options.events
+    if (given === undefined) return { name: 'events', members: withoutEvents }
+    return (await import('./server/feature.ts')).eventsFeature(context, given)
+  },
+}
+
+const withoutEvents = {
+  get events(): never {
+    throw skerryError('OPTION_INVALID', 'events', undefined, 'set it, to have this node keep them')
+  },
+}
+
+declare module '../../server/feature.ts' {
+  interface FeatureNode {
+    /**
+     * The coordinator of this node's events; see `createCoordinator`.
+     * @throws SKERRY_OPTION_INVALID if the node was made without the option `events`
+     */
+    readonly events: Coordinator
+  }
+}
+
+declare module '../../server/health/health.ts' {
+  interface NodeStatus {
+    readonly events?: CoordinatorStatus
+  }
+}
+
+declare module '../../server/options/resolve.ts' {
+  interface OptionTable extends Readonly<typeof eventOptions> {}
+}

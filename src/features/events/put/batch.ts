@@ -1,0 +1,117 @@
+import type { CancelTimer, Env } from '../../../core/env.ts'
+import { skerryError } from '../../../core/errors.ts'
+import type { WriteNode } from '../peers/attempt.ts'
+import type { Replica } from '../peers/transport.ts'
+import { CommitTracker } from '../placement/commit.ts'
+import type { Plan } from './plan.ts'
+import type { PutRequest } from './write.ts'
+
+const BATCH_EVENTS_MAX = 10_000
+
+/**
+ * Size limit of a batch: characters of its events, and bytes of its request. Leaves room for JSON escaping within the
+ * 32 MiB limit of a request to a peer.
+ */
+export const BATCH_CHARACTERS_MAX = 8 * 1024 * 1024
+
+export function assertBatch(events: readonly { readonly text: string }[]): void {
+  assertBatchLength(events.length)
+  let characters = 0
+  for (const { text } of events) characters += text.length
+  if (characters > BATCH_CHARACTERS_MAX) {
+    throw skerryError('EVENTS_BATCH_TOO_LARGE', characters, BATCH_CHARACTERS_MAX, 'characters')
+  }
+}
+
+export function assertBatchLength(events: number): void {
+  if (events <= BATCH_EVENTS_MAX) return
+  throw skerryError('EVENTS_BATCH_TOO_LARGE', events, BATCH_EVENTS_MAX, 'events')
+}
+
+export interface BatchHost {
+  readonly env: Env
+  readonly replicaTimeoutMs: number
+  /** Sends a batch of replicas to a node. Resolves to an error or undefined for each. */
+  sendMany(id: string, replicas: readonly Replica[]): Promise<readonly unknown[]>
+  /**
+   * Retries one event as a single put. Some nodes may already have the event, so it must not be reported as
+   * unwritten.
+   */
+  putSingly(request: PutRequest): void
+  /** Called with the number of events that have reached all their nodes. */
+  completed(events: number): void
+}
+
+/**
+ * Sends events that share the same replica nodes in one request per node. Refused or unanswered events fall back to
+ * single puts, which handle hints and substitutes.
+ */
+export class Batch {
+  readonly #host: BatchHost
+  readonly #plan: Plan
+  readonly #tracker: CommitTracker
+  #requests: readonly PutRequest[]
+  readonly #replicas: string[] = []
+  readonly #cancel: CancelTimer
+  #isAcknowledged = false
+  #isOver = false
+
+  constructor(requests: readonly PutRequest[], plan: Plan, host: BatchHost) {
+    this.#host = host
+    this.#plan = plan
+    this.#requests = requests
+    this.#tracker = new CommitTracker(plan.requirements, plan.intended)
+    this.#cancel = host.env.setTimer(host.replicaTimeoutMs, () => this.#putSingly())
+    const sent = requests.map(({ replica }) => replica)
+    for (const node of plan.intended) {
+      host.sendMany(node.id, sent).then(
+        (answers) => this.#answered(node, requests, answers),
+        () => this.#putSingly(),
+      )
+    }
+  }
+
+  #answered(node: WriteNode, sent: readonly PutRequest[], answers: readonly unknown[]): void {
+    if (this.#isOver) return
+    const refused = new Set(sent.filter((_, index) => isRefusal(answers[index])))
+    if (refused.size > 0) {
+      for (const request of this.#requests) if (refused.has(request)) this.#single(request)
+      this.#requests = this.#requests.filter((request) => !refused.has(request))
+    }
+    this.#replicas.push(node.id)
+    this.#tracker.acked(node)
+    if (!this.#isAcknowledged && this.#tracker.verdict === 'acknowledged') this.#acknowledge()
+    if (this.#replicas.length < this.#plan.intended.length) return
+    this.#end()
+    this.#host.completed(this.#requests.length)
+  }
+
+  #acknowledge(): void {
+    this.#isAcknowledged = true
+    const result = { acknowledged: true, replicas: [...this.#replicas], hinted: [] } as const
+    for (const { resolve } of this.#requests) resolve(result)
+  }
+
+  #putSingly(): void {
+    if (this.#isOver) return
+    this.#end()
+    for (const request of this.#requests) this.#single(request)
+  }
+
+  #single(request: PutRequest): void {
+    this.#host.putSingly(
+      this.#isAcknowledged ? { ...request, resolve: ignore, reject: ignore } : request,
+    )
+  }
+
+  #end(): void {
+    this.#isOver = true
+    this.#cancel()
+  }
+}
+
+function isRefusal(answer: unknown): boolean {
+  return answer !== undefined && answer !== null
+}
+
+function ignore(): void {}

@@ -1,0 +1,94 @@
+import { skerryError } from '../../../core/errors.ts'
+import type { ResolvedOptions } from '../options.ts'
+import type { PeerBook, PlacedPeer } from '../peers/peers.ts'
+import type { ReplicaPage, ReplicaRange, ReplicaStore } from '../peers/storage.ts'
+import type { PeerTransport, Replica } from '../peers/transport.ts'
+import type { WalkSource } from './walk.ts'
+
+export interface ReachableNodes {
+  readonly sources: readonly WalkSource[]
+  readonly down: readonly string[]
+}
+
+/** Uniform read and write access to the replicas on this node and its peers, with a timeout for peers. */
+export class Nodes {
+  readonly #options: ResolvedOptions
+  readonly #store: ReplicaStore
+  readonly #transport: PeerTransport
+  readonly #peers: PeerBook
+
+  constructor(
+    options: ResolvedOptions,
+    store: ReplicaStore,
+    transport: PeerTransport,
+    peers: PeerBook,
+  ) {
+    this.#options = options
+    this.#store = store
+    this.#transport = transport
+    this.#peers = peers
+  }
+
+  get localId(): string {
+    return this.#options.id
+  }
+
+  /** @throws SKERRY_EVENTS_INCOMPLETE while the list of peers may be incomplete */
+  assertKnown(): void {
+    if (this.#peers.isComplete) return
+    throw skerryError('EVENTS_INCOMPLETE', 'members of the cluster, which this node has not joined')
+  }
+
+  all(): ReachableNodes {
+    const local: WalkSource = {
+      id: this.localId,
+      range: (range) => this.#store.rangeReplicas(range),
+    }
+    const { list } = this.#peers
+    return {
+      sources: [
+        local,
+        ...list.filter(({ available }) => available).map((peer) => this.#from(peer)),
+      ],
+      down: list.filter(({ available }) => !available).map(({ id }) => id),
+    }
+  }
+
+  /** Fetches a one-row page from a peer, to learn the retention bounds included in every page. */
+  first(peer: PlacedPeer): Promise<ReplicaPage> {
+    return this.#from(peer).range({ from: '', limit: 1, digests: true })
+  }
+
+  async put(id: string, replica: Replica): Promise<void> {
+    if (id === this.localId) await this.#store.writeReplica(replica.key, replica.text)
+    else await this.#withTimeout(this.#transport.put(this.#peer(id).peer, replica))
+  }
+
+  async get(id: string, key: string): Promise<string | undefined> {
+    if (id === this.localId) return this.#store.readReplica(key)
+    return this.#withTimeout(this.#transport.get(this.#peer(id).peer, key))
+  }
+
+  #from(placed: PlacedPeer): WalkSource {
+    const range = (range: ReplicaRange) =>
+      this.#withTimeout(this.#transport.range(placed.peer, range))
+    return { id: placed.id, range }
+  }
+
+  #peer(id: string): PlacedPeer {
+    const placed = this.#peers.get(id)
+    if (!placed) throw skerryError('EVENTS_PEER_INVALID', `'${id}' is not known (any more)`)
+    return placed
+  }
+
+  /** Rejects if the peer does not answer within the replica timeout. */
+  #withTimeout<T>(answer: Promise<T>): Promise<T> {
+    const { env, replicaTimeoutMs } = this.#options
+    return new Promise<T>((resolve, reject) => {
+      const cancel = env.setTimer(replicaTimeoutMs, () => {
+        reject(skerryError('EVENTS_SILENT', replicaTimeoutMs))
+      })
+      answer.then(resolve, reject).finally(cancel)
+    })
+  }
+}

@@ -1,0 +1,203 @@
+import { skerryError, skerryErrorFrom } from '../../../core/errors.ts'
+import { isExpired } from '../peers/attempt.ts'
+import type { Nodes } from './nodes.ts'
+import { subjectOf } from '../log/subjects.ts'
+import { planRepair } from '../placement/census.ts'
+import type { ReplicaPlaces } from '../placement/replica-places.ts'
+import { sameEvent } from '../peers/storage.ts'
+import { walk, type Held, type WalkedRow } from './walk.ts'
+import type { ResolvedOptions } from '../options.ts'
+import type { PeerBook } from '../peers/peers.ts'
+import { quorum } from '../placement/commit.ts'
+import { place } from '../placement/placement.ts'
+
+export interface StoredEvent {
+  readonly key: string
+  readonly event: unknown
+}
+
+export interface StoredText {
+  readonly key: string
+  readonly text: string
+}
+
+export interface ScanOptions {
+  /** First key, inclusive. Default: the oldest event. */
+  readonly from?: string | undefined
+  /** Upper bound of keys, exclusive. Default: none. */
+  readonly to?: string | undefined
+  /**
+   * Maximum number of unreachable nodes before the scan fails. Default: one less than the replicas that the commit
+   * level guarantees, so that no acknowledged event is missed.
+   */
+  readonly maxUnreachable?: number | undefined
+  /** Returns only the events with this subject. Requires the coordinator's option `subject`. */
+  readonly subject?: string | undefined
+}
+
+type ReportConflict = (key: string, nodes: readonly string[]) => void
+
+interface Census {
+  readonly text: string | undefined
+  readonly holders: readonly string[]
+  /** Nodes that answered without the event, in order of preference. */
+  readonly lacking: readonly string[]
+  readonly unknown: readonly string[]
+  readonly conflict: boolean
+}
+
+interface Lookup {
+  readonly key: string
+  readonly replicationFactor: number
+  /** All node ids, starting with the event's intended replicas. */
+  readonly ids: readonly string[]
+  /** Called with the event's JSON text as soon as a node returns it. */
+  readonly found: (text: string) => void
+}
+
+/** Reads an event from its intended nodes, and from all other nodes if one of these lacks it. */
+async function takeCensus(nodes: Nodes, lookup: Lookup): Promise<Census> {
+  const { ids, replicationFactor } = lookup
+  const down = new Set(nodes.all().down)
+  const up = ids.filter((id) => !down.has(id))
+  const answers = await ask(nodes, up.slice(0, replicationFactor), lookup)
+  if (answers.some(({ text }) => text === undefined)) {
+    answers.push(...(await ask(nodes, up.slice(replicationFactor), lookup)))
+  }
+  const held = answers.filter((answer): answer is { id: string; text: string } => {
+    return typeof answer.text === 'string'
+  })
+  const text = held[0]?.text
+  return {
+    text,
+    holders: held.map(({ id }) => id),
+    lacking: answers.filter((answer) => answer.text === undefined).map(({ id }) => id),
+    unknown: [...answers.filter((answer) => answer.text === null).map(({ id }) => id), ...down],
+    conflict: held.some((other) => !sameEvent(text as string, other.text)),
+  }
+}
+
+/** A node's reply to a read. `text` is undefined if the node lacks the event, and null if the node did not answer. */
+type ReadReply = { readonly id: string; readonly text: string | undefined | null }
+
+function ask(nodes: Nodes, ids: readonly string[], lookup: Lookup): Promise<ReadReply[]> {
+  return Promise.all(
+    ids.map((id) =>
+      nodes.get(id, lookup.key).then(
+        (text) => {
+          if (text !== undefined) lookup.found(text)
+          return { id, text }
+        },
+        () => ({ id, text: null }),
+      ),
+    ),
+  )
+}
+
+export interface ReaderHost {
+  readonly options: ResolvedOptions
+  readonly nodes: Nodes
+  readonly peers: PeerBook
+  readonly places: ReplicaPlaces
+  readonly conflict: ReportConflict
+  list(key: string, holders: readonly string[], reason: string): Promise<void>
+}
+
+/** Reads events from the nodes of the cluster, with read repair. */
+export class Reader {
+  readonly #host: ReaderHost
+
+  constructor(host: ReaderHost) {
+    this.#host = host
+  }
+
+  /**
+   * Reads one event, and repairs its missing replicas. Resolves after the repair.
+   * @param found called as soon as the result is known
+   * @throws SKERRY_EVENTS_INCOMPLETE
+   */
+  async get(key: string, found: (text: string | undefined) => void): Promise<void> {
+    const { options, nodes, peers, places } = this.#host
+    const { replicationFactor, replicationStrategy } = options
+    const { replicas, spares } = place(key, peers.list, replicationFactor - 1, replicationStrategy)
+    const ids = [nodes.localId, ...[...replicas, ...spares].map(({ id }) => id)]
+    const asked = await takeCensus(nodes, { key, replicationFactor, ids, found })
+    const { text, holders, unknown } = asked
+    if (text === undefined) {
+      nodes.assertKnown()
+      if (unknown.length < minReplicas(options)) found(undefined)
+      else throw skerryError('EVENTS_INCOMPLETE', unknown.join(', '))
+    } else if (asked.conflict) {
+      this.#host.conflict(key, holders)
+    } else {
+      const rule = places.ruleFor(key, holders)
+      const { copies } = planRepair({ ...asked, replicationFactor }, rule)
+      const made = await Promise.allSettled(copies.map((id) => nodes.put(id, { key, text })))
+      const failed = copies.filter((_id, index) => isFailure(made[index]))
+      if (failed.length === 0) return
+      await this.#host.list(key, holders, `no copy could be made on ${failed.join(', ')}`)
+    }
+  }
+
+  /**
+   * Yields the events of the whole cluster in key order, without duplicates.
+   * @throws SKERRY_EVENTS_INCOMPLETE if more than `maxUnreachable` nodes are unreachable
+   */
+  async *scan(options: ScanOptions): AsyncGenerator<readonly StoredText[], void> {
+    const { nodes, conflict } = this.#host
+    const { from = '', to, subject, maxUnreachable = minReplicas(this.#host.options) - 1 } = options
+    const isWanted = this.#filterBy(subject)
+    if (options.maxUnreachable === undefined) nodes.assertKnown()
+    const { sources, down } = nodes.all()
+    const missed = new Set<string>()
+    const unreachable = (id: string, cause?: unknown) => {
+      missed.add(id)
+      if (missed.size <= maxUnreachable) return
+      throw skerryErrorFrom(cause, 'EVENTS_INCOMPLETE', [...missed].join(', '))
+    }
+    for (const id of down) unreachable(id)
+    const range = { from, below: to, limit: this.#host.options.pageRows, subject }
+    for await (const batch of walk(sources, { ...range, unreachable })) {
+      yield batch.map((row) => ({ key: row.key, text: agreedText(row, conflict) })).filter(isWanted)
+    }
+  }
+
+  /** Builds a filter by subject, since nodes without an index also return other subjects' events. */
+  #filterBy(subject: string | undefined): (event: StoredText) => boolean {
+    const { subject: member } = this.#host.options
+    if (subject === undefined) return () => true
+    if (member !== undefined) return ({ text }) => subjectOf(text, member) === subject
+    throw skerryError(
+      'OPTION_INVALID',
+      'subject',
+      subject,
+      'set the option subject of events first',
+    )
+  }
+}
+
+/** The minimum number of replicas of an event acknowledged at the default commit level. */
+function minReplicas({ commitLevel, replicationFactor }: ResolvedOptions): number {
+  if (commitLevel === 'QUORUM') return quorum(replicationFactor)
+  return commitLevel === 'ALL' ? replicationFactor : 1
+}
+
+/** True if a repair write failed. A refusal because the event has expired is not a failure. */
+function isFailure(made: PromiseSettledResult<void> | undefined): boolean {
+  return made?.status === 'rejected' && !isExpired(made.reason)
+}
+
+/** The event's JSON text. If replicas conflict, reports the conflict and picks a text deterministically. */
+function agreedText({ key, holders }: WalkedRow, conflict: ReportConflict): string {
+  const [first, ...others] = holders as readonly [Held, ...Held[]]
+  if (others.every(({ value }) => value === first.value)) return first.value
+  const texts = holders.map(({ value }) => value).sort()
+  const [text] = texts as [string, ...string[]]
+  if (!texts.every((other) => sameEvent(text, other))) {
+    conflict(
+      key,
+      holders.map(({ id }) => id),
+    )
+  }
+  return text
+}

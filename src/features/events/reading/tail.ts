@@ -1,0 +1,79 @@
+import type { Env } from '../../../core/env.ts'
+import { keyAt, wallMs } from '../log/key.ts'
+import type { ScanOptions, StoredText } from './reader.ts'
+import { sleep } from '../../../core/sleep.ts'
+
+export interface TailSource {
+  scanTexts(options: ScanOptions): AsyncIterable<readonly StoredText[]>
+}
+
+export interface TailOptions {
+  readonly env: Env
+  /** First key, inclusive. Default: the key for the current time. */
+  readonly from?: string | undefined
+  /** Maximum number of unreachable nodes before a poll fails; see `ScanOptions`. */
+  readonly maxUnreachable?: number | undefined
+  /** Polling interval in milliseconds; default 1,000. */
+  readonly pollMs?: number | undefined
+  /** Look-back window for events that arrive late, in milliseconds. Default 10,000, twice the default put timeout. */
+  readonly overlapMs?: number | undefined
+  /** Called when a poll fails, for instance while too many nodes are down. The poll is repeated. */
+  readonly failed?: ((error: unknown) => void) | undefined
+}
+
+/** Limit on the keys remembered to skip duplicates. */
+const SEEN_MAX = 200_000
+
+/**
+ * Follows the events of a cluster from a key on, each once. Events arrive out of order, so each poll covers the
+ * last `overlapMs` again. Later arrivals are missed; a scan finds them.
+ */
+export class Tail {
+  readonly #source: TailSource
+  readonly #options: TailOptions
+  readonly #seen = new Set<string>()
+  #from: string
+  readonly #closing = new AbortController()
+
+  constructor(source: TailSource, options: TailOptions) {
+    this.#source = source
+    this.#options = options
+    this.#from = options.from ?? keyAt(wallMs(options.env))
+  }
+
+  /** Yields new events in batches until {@link close} is called. */
+  async *batches(): AsyncGenerator<readonly StoredText[], void> {
+    const { env, pollMs = 1_000, overlapMs = 10_000, maxUnreachable, failed } = this.#options
+    const { signal } = this.#closing
+    while (!signal.aborted) {
+      const beganMs = wallMs(env)
+      try {
+        const range = { from: this.#from, maxUnreachable }
+        for await (const batch of this.#source.scanTexts(range)) {
+          const fresh = batch.filter(({ key }) => !this.#seen.has(key))
+          for (const { key } of fresh) this.#seen.add(key)
+          if (fresh.length > 0) yield fresh
+          if (signal.aborted) return
+        }
+        this.#advance(keyAt(beganMs - overlapMs))
+      } catch (error) {
+        // The next poll covers the same range again.
+        failed?.(error)
+      }
+      await sleep(env, pollMs, signal)
+    }
+  }
+
+  /** Stops following events, interrupting any wait between polls. */
+  close(): void {
+    this.#closing.abort()
+  }
+
+  #advance(horizon: string): void {
+    if (horizon > this.#from) this.#from = horizon
+    for (const key of this.#seen) if (key < this.#from) this.#seen.delete(key)
+    if (this.#seen.size <= SEEN_MAX) return
+    for (const key of this.#seen) if (key >= this.#from) this.#from = `${key}\0`
+    this.#seen.clear()
+  }
+}

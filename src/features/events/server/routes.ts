@@ -1,0 +1,221 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
+import { assertJson } from '../../../core/json.ts'
+import { messageOf, skerryError, SkerryError } from '../../../core/errors.ts'
+import { isCommitLevel } from '../placement/commit.ts'
+import type { Coordinator } from '../coordinator.ts'
+import { eventLine } from '../reading/export.ts'
+import { type KeyGenerator, keyTimeMs } from '../log/key.ts'
+import type { EventLog } from '../log/log.ts'
+import type { ScanOptions } from '../reading/reader.ts'
+import type { RepairOptions } from '../repair/sweep.ts'
+import { sendAll } from '../../../server/http/ending.ts'
+import { batchRoute } from './batch.ts'
+import type { ReplicaPage } from '../peers/storage.ts'
+
+export interface EventRoutesOptions {
+  readonly coordinator: Coordinator
+  readonly log: EventLog
+  readonly generateKey: KeyGenerator
+}
+
+const MAX_PAGE_ROWS = 5_000
+const LATEST_EVENTS = 10
+const LATEST_CHARACTERS = 1000
+const PROGRESS_MS = 500
+/** Body size limit of a replication request; larger than any batch that a peer sends. */
+const REPLICAS_BODY_LIMIT = 32 * 1024 * 1024
+
+/**
+ * The routes of the event coordinator, as a Fastify plugin:
+ *
+ * - `POST /_skerry/events?level=&key=` stores the JSON posted: 201 `{"key","replicas","hinted"}`
+ * - `POST /_skerry/events/batch?level=` stores many, see {@link batchRoute}
+ * - `GET /_skerry/events/{key}` one event; 404
+ * - `GET /_skerry/events?from=&to=` the events of the cluster in key order, NDJSON
+ * - `GET /_skerry/events/intervals`, `…/latest`, `…/status`, `…/under-replicated`
+ * - `POST /_skerry/events/repair?from=&to=` a sweep, and what it found; with `progress=1` as NDJSON,
+ *   how far it is first
+ * - `…/replicas` what nodes say to each other
+ */
+export function eventRoutes(app: FastifyInstance, options: EventRoutesOptions): void {
+  void app.register(
+    (routes, _options, done) => {
+      routes.removeAllContentTypeParsers()
+      routes.addContentTypeParser('*', { parseAs: 'string' }, (_request, body, next) => {
+        next(null, body)
+      })
+      routes.setErrorHandler((error, request, reply) => answerError(error, request, reply))
+      publicRoutes(routes, options)
+      operatorRoutes(routes, options)
+      replicaRoutes(routes, options)
+      done()
+    },
+    { prefix: '/_skerry/events' },
+  )
+}
+
+type Query = Readonly<Record<string, string | undefined>>
+
+function publicRoutes(app: FastifyInstance, options: EventRoutesOptions): void {
+  const { coordinator, generateKey } = options
+  app.post<{ Querystring: Query; Body: string }>('/', async (request, reply) => {
+    const { level, key = generateKey() } = request.query
+    if (level !== undefined && !isCommitLevel(level))
+      throw skerryError('EVENTS_LEVEL_INVALID', level)
+    const text = jsonLine(request.body)
+    const { replicas, hinted } = await coordinator.putText(key, text, level)
+    return reply.code(201).send({ key, replicas, hinted })
+  })
+  batchRoute(app, options)
+  app.get<{ Params: { key: string } }>('/:key', async (request, reply) => {
+    const { key } = request.params
+    const text = await coordinator.getText(key)
+    if (text === undefined) throw skerryError('NOT_FOUND', key)
+    return reply.type('application/json').send(text)
+  })
+  app.get<{ Querystring: Query }>('/', async (request, reply) => {
+    const { from, to, subject } = request.query
+    const maxUnreachable = unreachableOf(request.query['maxUnreachable'])
+    return ndjson(request, reply, scanLines(coordinator, { from, to, subject, maxUnreachable }))
+  })
+}
+
+function operatorRoutes(app: FastifyInstance, { coordinator, log }: EventRoutesOptions): void {
+  app.get('/intervals', async () => {
+    const intervals = []
+    for await (const interval of log.intervals()) intervals.push(interval)
+    return intervals
+  })
+  app.get('/latest', async () => {
+    const latest = await log.latestReplicas(LATEST_EVENTS)
+    return latest.map(([key, text]) => ({
+      key,
+      atMs: keyTimeMs(key),
+      text: text.slice(0, LATEST_CHARACTERS),
+    }))
+  })
+  app.get('/status', async () => coordinator.status())
+  app.get('/under-replicated', async (request, reply) =>
+    ndjson(request, reply, underReplicatedLines(coordinator)),
+  )
+  app.post<{ Querystring: Query }>('/repair', async (request, reply) => {
+    const { from, to, progress } = request.query
+    if (progress !== '1') return coordinator.repair({ from, to })
+    return ndjson(request, reply, repairLines(coordinator, { from, to }))
+  })
+}
+
+function replicaRoutes(app: FastifyInstance, { log }: EventRoutesOptions): void {
+  app.post<{ Body: string }>('/replicas', { bodyLimit: REPLICAS_BODY_LIMIT }, async (request) => {
+    const rows = readReplicas(request.body)
+    const answers = rows.map((): string | null => null)
+    const valid: { readonly index: number; readonly key: string; readonly text: string }[] = []
+    for (const [index, [key, text]] of rows.entries()) {
+      try {
+        valid.push({ index, key, text: jsonLine(text) })
+      } catch (error) {
+        answers[index] = codeOf(error)
+      }
+    }
+    const errors = await log.writeReplicas(valid)
+    for (const [at, { index }] of valid.entries()) {
+      if (errors[at] !== undefined) answers[index] = codeOf(errors[at])
+    }
+    return answers
+  })
+  app.get<{ Params: { key: string } }>('/replicas/:key', async (request, reply) => {
+    const text = await log.readReplica(request.params.key)
+    if (text === undefined) throw skerryError('NOT_FOUND', request.params.key)
+    return reply.type('application/json').send(text)
+  })
+  app.get<{ Querystring: Query }>('/replicas', async (request): Promise<ReplicaPage> => {
+    const { from = '', below, digests, subject } = request.query
+    const asked = Math.floor(Number(request.query['limit']))
+    const limit = asked > 0 ? Math.min(asked, MAX_PAGE_ROWS) : MAX_PAGE_ROWS
+    return log.rangeReplicas({ from, below, limit, digests: digests === '1', subject })
+  })
+}
+
+export function unreachableOf(text: string | undefined): number | undefined {
+  if (text === undefined || /^\d{1,9}$/.test(text)) return text === undefined ? text : Number(text)
+  throw skerryError('REQUEST_INVALID', "'maxUnreachable' must be a whole number")
+}
+
+async function* scanLines(coordinator: Coordinator, options: ScanOptions) {
+  for await (const batch of coordinator.scanTexts(options)) {
+    yield batch.map(eventLine).join('')
+  }
+}
+
+async function* repairLines(coordinator: Coordinator, range: RepairOptions) {
+  let seen = 0
+  let last = ''
+  let isOver = false
+  const report = coordinator
+    .repair({ ...range, onProgress: (events, key) => ([seen, last] = [events, key]) })
+    .then(
+      (found) => ({ report: found }),
+      (error: unknown) => ({ code: codeOf(error), message: messageOf(error) }),
+    )
+    .finally(() => (isOver = true))
+  const pause = () => Promise.race([report, sleep(PROGRESS_MS, undefined, { ref: false })])
+  for (await pause(); !isOver; await pause()) {
+    if (last !== '') yield `${JSON.stringify({ seen, key: last })}\n`
+  }
+  yield `${JSON.stringify(await report)}\n`
+}
+
+async function* underReplicatedLines(coordinator: Coordinator) {
+  for await (const shortfall of coordinator.underReplicated()) {
+    yield `${JSON.stringify(shortfall)}\n`
+  }
+}
+
+function ndjson(
+  request: FastifyRequest,
+  reply: FastifyReply,
+  lines: AsyncIterable<string>,
+): FastifyReply {
+  return sendAll(request, reply.type('application/x-ndjson'), lines)
+}
+
+function parseJson(text: unknown): unknown {
+  try {
+    return JSON.parse(text as string)
+  } catch (error) {
+    throw skerryError('JSON_INVALID', messageOf(error))
+  }
+}
+
+/** Validates JSON text, and replaces its line breaks, which can only occur between tokens. */
+function jsonLine(text: unknown): string {
+  if (typeof text !== 'string') throw skerryError('JSON_INVALID', 'a body is expected')
+  assertJson(text)
+  return text.replace(/[\r\n]+/g, ' ')
+}
+
+function readReplicas(body: string): readonly (readonly [key: string, text: string])[] {
+  const rows: unknown = parseJson(body)
+  const isReplica = (row: unknown): row is readonly [string, string] =>
+    Array.isArray(row) && typeof row[0] === 'string' && typeof row[1] === 'string'
+  if (Array.isArray(rows) && rows.every(isReplica)) return rows
+  throw skerryError('JSON_INVALID', 'an array of [key, text] is expected')
+}
+
+function codeOf(error: unknown): string {
+  return error instanceof SkerryError ? error.code : messageOf(error)
+}
+
+function answerError(error: unknown, request: FastifyRequest, reply: FastifyReply): FastifyReply {
+  if (error instanceof SkerryError) {
+    return reply.code(error.status).send({ code: error.code, message: error.message })
+  }
+  if ((error as { code?: string }).code === 'FST_ERR_CTP_BODY_TOO_LARGE') {
+    const { status, code, message } = skerryError('BODY_TOO_LARGE', request.routeOptions.bodyLimit)
+    return reply.code(status).send({ code, message })
+  }
+  const { statusCode = 500, code = 'INTERNAL' } = error as { statusCode?: number; code?: string }
+  if (statusCode >= 500) request.log.error(error)
+  return reply.code(statusCode).send({ code, message: messageOf(error) })
+}

@@ -1,0 +1,423 @@
+import type { Entry } from '../../../core/entry.ts'
+import type { CancelTimer, Env } from '../../../core/env.ts'
+import { messageOf, type SkerryError } from '../../../core/errors.ts'
+import { matches } from '../../../core/path.ts'
+import type { Change, Store } from '../../../store/store.ts'
+import { backoffMs } from '../../../core/backoff.ts'
+import { type KeyLag, LagSurvey, type ReplicationPosition } from '../../../sync/peers/lag.ts'
+import { peerName } from '../protocol/address.ts'
+import type { HttpClient } from '../protocol/http.ts'
+import type { PivotKey } from '../protocol/keys.ts'
+import type { PivotPeers } from '../protocol/peers.ts'
+import { isRefusal, Outbox, type Undeliverable } from './outbox.ts'
+import { Puller } from './pull.ts'
+import { Remote } from './remote.ts'
+import type { RemovedEntries } from './removed.ts'
+
+/** Minimum interval between pulls triggered by local reads. */
+const READ_PAUSE_MS = 1000
+
+/**
+ * Poll interval for keys with their own store while a native link carries the other keys. The leader sends no
+ * notifications in that case.
+ */
+const BESIDE_LINK_POLL_MS = 500
+
+const MAX_NAMED = 20
+
+export interface FollowerOptions {
+  readonly env: Env
+  readonly http: HttpClient
+  /** The leader's base URL. */
+  readonly url: string
+  readonly keys: readonly PivotKey[]
+  readonly peers: PivotPeers
+  readonly removedOf: (store: Store) => RemovedEntries
+  readonly own: () => string | undefined
+  /** Interval between polls of the leader, in case a notification is lost. */
+  readonly pollIntervalMs: number
+  /** Pulls at startup, rather than at the first notification or poll. */
+  readonly syncAtStart: boolean
+  readonly changed: () => void
+}
+
+export interface FollowedKey {
+  readonly key: string
+  readonly lastEntry: bigint | undefined
+  /** True while entries that the leader lost are pushed again. */
+  readonly rewound: boolean
+  /** Number of times the leader was found to have lost entries, since startup. */
+  readonly rewinds: number
+  /** Local writes not yet delivered to the leader, as last measured. */
+  readonly lag: KeyLag
+  /** Number of invalid entries in the leader's list. */
+  readonly refused: number
+  readonly undeliverable: { readonly count: number; readonly named: readonly Undeliverable[] }
+}
+
+export interface FollowerStatus {
+  readonly leader: string
+  /** False while a native link carries all keys. */
+  readonly active: boolean
+  /** True if the last sync with the leader succeeded. */
+  readonly healthy: boolean
+  /** Time of the last sync attempt, in Unix nanoseconds; 0 before the first. */
+  readonly lastCheck: bigint
+  readonly failures: number
+  readonly lastError: string | undefined
+  readonly keys: readonly FollowedKey[]
+}
+
+interface Followed {
+  readonly key: PivotKey
+  readonly outbox: Outbox
+  readonly puller: Puller
+  /** True if a pull must come before the next push. */
+  behind: boolean
+  /** True if the next pull must fetch a Go leader's list, even if the leader reports no newer change. */
+  notified: boolean
+  /** The leader's list from the last catch-up pull, kept to skip pushing versions that the leader already has. */
+  listed: ReadonlyMap<string, Entry> | undefined
+}
+
+interface Waiter {
+  readonly resolve: () => void
+  readonly reject: (error: unknown) => void
+}
+
+/** Replicates the keys of one leader by the pivot protocol. Local reads and writes never wait for it. */
+export class Follower {
+  readonly url: string
+  readonly #options: FollowerOptions
+  readonly #all: readonly Followed[]
+  #followed: readonly Followed[]
+  readonly #survey: LagSurvey
+  /** The keys due for a pull, with the callers waiting for each. */
+  #duePulls = new Map<Followed, Waiter[]>()
+  #cancel: CancelTimer = () => undefined
+  #running: Promise<void> | undefined
+  #isActive = false
+  #isOpen = false
+  /** True if local writes must be checked for stamps from a fast clock before the next push. */
+  #needsRestamp = true
+  #failures = 0
+  #lastError: string | undefined
+  #lastCheck = 0n
+  #lastReadMs = -Infinity
+  #stopped = false
+
+  constructor(options: FollowerOptions) {
+    const { env, http, url, own, keys, removedOf } = options
+    this.#options = options
+    this.url = url
+    const leader = peerName(url)
+    const remote = new Remote(http, url, own)
+    this.#all = keys.map((key) => {
+      const push = (entry: Entry) => remote.push(entry)
+      const hidden = (): void => void (this.#needsRestamp = true)
+      const outbox = new Outbox({ env, leader, push, hidden }, key)
+      const removed = removedOf(key.store)
+      const puller = new Puller({ env, key, remote, leader, outbox, removed })
+      return { key, outbox, puller, behind: true, notified: false, listed: undefined }
+    })
+    this.#followed = this.#all
+    this.#survey = new LagSurvey(env, () =>
+      this.#isFollowed ? this.#followed.map((followed) => this.#replicationPosition(followed)) : [],
+    )
+  }
+
+  async open(): Promise<void> {
+    for (const { outbox, puller } of this.#all) {
+      await outbox.open()
+      await puller.open()
+    }
+    this.#isOpen = true
+  }
+
+  activate(): void {
+    this.#setFollowed(this.#all)
+  }
+
+  /** Hands replication over to a native link, except for keys with their own store, which links don't carry. */
+  async suspend(): Promise<void> {
+    const { peers } = this.#options
+    this.#setFollowed(this.#all.filter(({ key }) => !peers.isLinked(key)))
+    // Tombstones now wait for the leader's acknowledgements on the link instead.
+    await peers.drop(peerName(this.url))
+  }
+
+  #setFollowed(followed: readonly Followed[]): void {
+    const isActive = followed.length > 0
+    const isSame = isActive === this.#isActive && followed.length === this.#followed.length
+    if (this.#stopped || (isSame && isActive) || (!isActive && !this.#isActive)) return
+    this.#isActive = isActive
+    this.#followed = followed
+    this.#cancel()
+    this.#settleWaiters(undefined)
+    if (isActive) {
+      this.#startOver()
+      if (this.#options.syncAtStart) this.#wake()
+      else this.#schedule(this.#options.pollIntervalMs)
+    }
+    this.#options.changed()
+  }
+
+  follow(store: Store, changes: readonly Change[]): void {
+    const leader = peerName(this.url)
+    let hasChanges = false
+    for (const change of changes) {
+      if (change.from === leader) continue
+      const followed = this.#covering(store, change.entry.path)
+      if (followed === undefined) continue
+      followed.outbox.note(change)
+      hasChanges ||= this.#followed.includes(followed)
+    }
+    if (hasChanges && this.#isActive && this.#failures === 0) this.#wake()
+  }
+
+  /** Pulls one key, or all; resolves once the leader's current state is merged. */
+  async pull(path?: string): Promise<void> {
+    if (!this.#isActive || this.#stopped) return
+    const asked = this.#followed.filter(({ key }) => path === undefined || key.path === path)
+    const pulled = asked.map(
+      (followed) =>
+        new Promise<void>((resolve, reject) => {
+          followed.notified = true
+          const waiters = this.#duePulls.get(followed) ?? []
+          this.#duePulls.set(followed, [...waiters, { resolve, reject }])
+        }),
+    )
+    this.#wake()
+    await Promise.all(pulled)
+  }
+
+  /** Runs a full comparison with the leader, in both directions. */
+  async synchronize(): Promise<void> {
+    this.#startOver()
+    await this.pull()
+  }
+
+  /** Starts a rate-limited background pull for a path being read; the read does not wait. */
+  beforeRead(store: Store, path: string): void {
+    const nowMs = this.#options.env.monotonicMs()
+    if (!this.#isActive || this.#failures > 0 || this.#running !== undefined) return
+    if (nowMs - this.#lastReadMs < READ_PAUSE_MS) return
+    const followed = this.#covering(store, path)
+    if (followed === undefined || !this.#followed.includes(followed)) return
+    this.#lastReadMs = nowMs
+    this.#requestPull(followed)
+    this.#wake()
+  }
+
+  /** Retries the versions that the leader refused. */
+  retry(): void {
+    for (const { outbox } of this.#followed) outbox.retry()
+    this.#wake()
+  }
+
+  get status(): FollowerStatus {
+    return {
+      leader: this.url,
+      active: this.#isActive,
+      healthy: this.#lastCheck > 0n && this.#lastError === undefined,
+      lastCheck: this.#lastCheck,
+      failures: this.#failures,
+      lastError: this.#lastError,
+      keys: this.#all.map(({ key, outbox, puller }) => {
+        const undeliverable = [...outbox.undeliverable]
+        return {
+          key: key.path,
+          lastEntry: puller.lastEntry,
+          rewound: puller.isRewound,
+          rewinds: puller.rewinds,
+          lag: this.#lagOf({ key, outbox }),
+          refused: puller.refused,
+          undeliverable: { count: undeliverable.length, named: undeliverable.slice(0, MAX_NAMED) },
+        }
+      }),
+    }
+  }
+
+  measureLag(): Promise<void> {
+    return this.#survey.measure()
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped = true
+    this.#cancel()
+    await this.#running
+    this.#settleWaiters(undefined)
+  }
+
+  /** True while the pivot protocol is in use, and after a restart until the leader's protocol is known. */
+  get #isFollowed(): boolean {
+    return this.#isActive || this.#options.peers.has(peerName(this.url))
+  }
+
+  #replicationPosition({ key, outbox }: Pick<Followed, 'key' | 'outbox'>): ReplicationPosition {
+    const peer = peerName(this.url)
+    return { store: key.store, peer, key: key.path, position: outbox.cursor }
+  }
+
+  #lagOf(followed: Pick<Followed, 'key' | 'outbox'>): KeyLag {
+    const isCounted = this.#followed.some(({ key }) => key === followed.key)
+    if (!this.#isFollowed || !isCounted)
+      return { key: followed.key.path, entries: 0, seconds: 0, more: false }
+    const { retryLag } = followed.outbox
+    const lag = this.#survey.of(this.#replicationPosition(followed))
+    const seconds = Math.max(lag.seconds, retryLag.seconds)
+    return { ...lag, entries: lag.entries + retryLag.entries, seconds }
+  }
+
+  #covering(store: Store, path: string): Followed | undefined {
+    return this.#all.find(({ key }) => key.store === store && matches(key.path, path))
+  }
+
+  #requestPull(followed: Followed): void {
+    if (!this.#duePulls.has(followed)) this.#duePulls.set(followed, [])
+  }
+
+  #wake(): void {
+    if (this.#running !== undefined || this.#stopped || !this.#isActive || !this.#isOpen) return
+    this.#cancel()
+    this.#running = this.#run().finally(() => {
+      this.#running = undefined
+      if (this.#failures === 0 && this.#hasWork()) this.#wake()
+    })
+  }
+
+  #hasWork(): boolean {
+    return this.#duePulls.size > 0 || this.#followed.some(({ outbox }) => !outbox.isEmpty)
+  }
+
+  async #run(): Promise<void> {
+    const { env } = this.#options
+    try {
+      await this.#recordPeer()
+      await this.#restampIfDue()
+      await this.#round()
+      await this.#restampIfDue()
+      this.#recordResult(undefined)
+      const resendMs = this.#followed.map(({ puller }) => puller.resendMs)
+      this.#schedule(Math.min(this.#pollIntervalMs, ...resendMs))
+    } catch (error) {
+      this.#requireCatchUp()
+      this.#failures++
+      this.#settleWaiters(error)
+      this.#recordResult(messageOf(error))
+      this.#schedule(backoffMs(this.#failures, env.random()))
+    }
+  }
+
+  get #pollIntervalMs(): number {
+    const { pollIntervalMs } = this.#options
+    const isBesideLink = this.#followed.length < this.#all.length
+    return isBesideLink ? Math.min(pollIntervalMs, BESIDE_LINK_POLL_MS) : pollIntervalMs
+  }
+
+  /** Records the leader as a peer before any exchange, so that tombstones wait for it. */
+  async #recordPeer(): Promise<void> {
+    const keys = this.#followed.map(({ key }) => key)
+    await this.#options.peers.recordContact(peerName(this.url), keys)
+  }
+
+  #startOver(): void {
+    for (const { puller } of this.#followed) puller.startOver()
+    this.#requireCatchUp()
+  }
+
+  /** Forces a pull before the next push, since the leader may have changed in the meantime. */
+  #requireCatchUp(): void {
+    for (const followed of this.#followed) followed.behind = true
+    this.#needsRestamp = true
+  }
+
+  /** Gives new stamps to writes made while the clock was far ahead, before they are pushed. */
+  async #restampIfDue(): Promise<void> {
+    if (!this.#needsRestamp) return
+    this.#needsRestamp = false
+    const stores = new Set(this.#followed.map(({ key }) => key.store))
+    for (const store of stores) await store.restamp()
+  }
+
+  /** Pulls and pushes until nothing is left. A refusal for one key does not block the others. */
+  async #round(): Promise<void> {
+    let refusal: SkerryError | undefined
+    const failed = new Set<Followed>()
+    const attempt = async (followed: Followed, step: () => Promise<void>): Promise<void> => {
+      if (failed.has(followed)) return
+      try {
+        await step()
+      } catch (error) {
+        if (!isRefusal(error)) throw error
+        failed.add(followed)
+        refusal ??= error
+      }
+    }
+    for (let more = true; more && !this.#stopped && this.#isActive;) {
+      for (const followed of this.#followed) await attempt(followed, () => this.#pull(followed))
+      const pushing = this.#followed.filter((one) => !one.outbox.isEmpty && !failed.has(one))
+      for (const followed of pushing) await attempt(followed, () => this.#push(followed))
+      more = pushing.length > 0 || [...this.#duePulls.keys()].some((one) => !failed.has(one))
+    }
+    for (const { outbox } of this.#followed) await outbox.save()
+    if (refusal !== undefined) throw refusal
+    this.#failures = 0
+  }
+
+  async #pull(followed: Followed): Promise<void> {
+    const waiters = this.#duePulls.get(followed)
+    if (waiters === undefined && !followed.behind) return
+    this.#duePulls.delete(followed)
+    const { behind, notified } = followed
+    // Clear the flags first, so that a request during the pull causes another. A failure sets `behind` again.
+    followed.behind = false
+    followed.notified = false
+    try {
+      const listed = await followed.puller.pull(behind ? 'behind' : notified ? 'notified' : 'read')
+      if (behind) followed.listed = listed
+    } catch (error) {
+      for (const { reject } of waiters ?? []) reject(error)
+      throw error
+    }
+    for (const { resolve } of waiters ?? []) resolve()
+  }
+
+  async #push(followed: Followed): Promise<void> {
+    await followed.outbox.drain(followed.listed)
+    if (!followed.outbox.isEmpty) return
+    followed.listed = undefined
+    // Pull again, to record the leader's current list and to confirm that it has the resent entries.
+    followed.notified = true
+    this.#requestPull(followed)
+  }
+
+  #recordResult(error: string | undefined): void {
+    const changed = error !== this.#lastError || this.#lastCheck === 0n
+    this.#lastCheck = this.#options.env.now()
+    this.#lastError = error
+    if (changed) this.#options.changed()
+  }
+
+  #settleWaiters(error: unknown): void {
+    const wanted = this.#duePulls
+    this.#duePulls = new Map()
+    for (const { resolve, reject } of [...wanted.values()].flat()) {
+      if (error === undefined) resolve()
+      else reject(error)
+    }
+  }
+
+  #schedule(delayMs: number): void {
+    if (this.#stopped || !this.#isActive) return
+    this.#cancel()
+    this.#cancel = this.#options.env.setTimer(delayMs, () => {
+      for (const followed of this.#followed) {
+        followed.notified = true
+        this.#requestPull(followed)
+        followed.outbox.retryTransient()
+      }
+      this.#wake()
+    })
+  }
+}

@@ -1,0 +1,292 @@
+import { pack, readCount, readText, readTuple, unpack } from '../../../core/codec.ts'
+import { type Entry, tombstone } from '../../../core/entry.ts'
+import type { Env } from '../../../core/env.ts'
+import { messageOf, SkerryError, skerryError } from '../../../core/errors.ts'
+import type { SequencedEntry } from '../../../store/store.ts'
+import { matches } from '../../../core/path.ts'
+import type { PivotKey } from '../protocol/keys.ts'
+import { isDeferred } from '../protocol/receiver.ts'
+import { isSameWrite } from '../protocol/wire.ts'
+import { readNote } from '../../../store/reading.ts'
+
+/** A version that the leader refused, or that can't be sent yet. It does not count as acknowledged. */
+export interface Undeliverable {
+  readonly path: string
+  readonly seq: number
+  /** HTTP status of the refusal; 0 if held back for a future stamp, 200 if the leader stored it but hides it. */
+  readonly status: number
+  readonly reason: string
+  /** Wall time of the first refusal, in nanoseconds. */
+  readonly since: bigint
+}
+
+/** Result of a push: delivered, stored but hidden, or refused permanently. Transient failures are thrown. */
+export type Pushed =
+  /** `deleted` is the stamp of the leader's tombstone, if that beat the pushed version. */
+  | { readonly status: 'delivered'; readonly deleted: bigint | undefined }
+  | { readonly status: 'hidden' }
+  | { readonly status: 'refused'; readonly http: number; readonly reason: string }
+
+/** Limit on versions recorded as undeliverable. At the limit, a further refusal blocks the outbox. */
+const MAX_UNDELIVERABLE = 10_000
+
+const RETRIES = 256
+
+const PAGE = 256
+const PARALLEL = 8
+
+export interface OutboxHost {
+  readonly env: Env
+  /** The leader's peer name, which marks the changes received from it. */
+  readonly leader: string
+  /** Sends a version to the leader. Rejects after a failure that is worth a retry. */
+  push(entry: Entry): Promise<Pushed>
+  /** Called when the leader stores a version but hides it, a sign that the local clock may be ahead. */
+  hidden(): void
+}
+
+/**
+ * The changes of one key not yet delivered to a leader. The outbox is only a durable cursor into the store's feed, so
+ * it survives crashes, has the newest version of each path, and never outgrows the data.
+ */
+export class Outbox {
+  readonly #host: OutboxHost
+  readonly #key: PivotKey
+  readonly #notePrefix: string
+  readonly #undeliverable = new Map<string, Undeliverable>()
+  /** Paths to push again although the cursor has passed them. A serial number shows whether one was queued again. */
+  readonly #retries = new Map<string, number>()
+  #retrySerial = 0
+  readonly #cursorNote: string
+  /** Sequence number up to which all changes are delivered or listed as undeliverable. */
+  #cursor = 0
+  #savedCursor = 0
+  /** Sequence number up to which changes were read, including those in flight. */
+  #readUpTo = 0
+  #retriesSinceMs = 0
+
+  constructor(host: OutboxHost, key: PivotKey) {
+    this.#host = host
+    this.#key = key
+    this.#notePrefix = `pivot/undeliverable/${host.leader} ${key.path} `
+    this.#cursorNote = `pivot/cursor/${host.leader} ${key.path}`
+  }
+
+  async open(): Promise<void> {
+    const cursor = await readNote(this.#key.store, this.#cursorNote)
+    if (cursor !== undefined) this.#cursor = readCount(unpack(cursor), 'cursor')
+    this.#savedCursor = this.#cursor
+    for (const { name, value } of await this.#key.store.notes(this.#notePrefix)) {
+      const [seq, status, reason, since] = readTuple(unpack(value), 'undeliverable')
+      const path = name.slice(this.#notePrefix.length)
+      this.#undeliverable.set(path, {
+        path,
+        seq: readCount(seq, 'sequence'),
+        status: readCount(status, 'status'),
+        reason: readText(reason, 'reason'),
+        since: BigInt(since as bigint),
+      })
+    }
+  }
+
+  get cursor(): number {
+    return this.#cursor
+  }
+
+  get undeliverable(): Iterable<Undeliverable> {
+    return this.#undeliverable.values()
+  }
+
+  get isEmpty(): boolean {
+    return this.#cursor >= this.#key.store.seq && this.#retries.size === 0
+  }
+
+  get retryLag(): { entries: number; seconds: number } {
+    const entries = this.#retries.size
+    const waitedMs = this.#host.env.monotonicMs() - this.#retriesSinceMs
+    return { entries, seconds: entries === 0 ? 0 : waitedMs / 1000 }
+  }
+
+  /** Queues a change that the cursor has already passed, such as a deferred version that became visible. */
+  note(change: SequencedEntry): void {
+    if (change.seq <= Math.max(this.#cursor, this.#readUpTo)) this.pushAgain(change.entry.path)
+  }
+
+  pushAgain(path: string): void {
+    if (this.#retries.size === 0) this.#retriesSinceMs = this.#host.env.monotonicMs()
+    this.#retries.set(path, ++this.#retrySerial)
+  }
+
+  /** Queues all undeliverable versions for another push. */
+  retry(): void {
+    for (const path of this.#undeliverable.keys()) this.pushAgain(path)
+  }
+
+  /** True if the leader had acknowledged the version when the outbox was at `cursor`. */
+  isAcknowledged({ seq, from, entry }: SequencedEntry, cursor: number): boolean {
+    if (this.#undeliverable.get(entry.path)?.seq === seq) return false
+    return from === this.#host.leader || seq <= cursor
+  }
+
+  retryTransient(): void {
+    let left = RETRIES
+    for (const { path, status } of this.#undeliverable.values()) {
+      if (status < 500 && status !== HIDDEN) continue
+      if (left-- === 0) return
+      this.pushAgain(path)
+    }
+  }
+
+  /**
+   * Pushes one page of the feed and one of the retries.
+   * @param listed the leader's entries, if known; equal versions are skipped
+   * @throws the error of a failed push; the cursor stays before that change
+   */
+  async drain(listed: ReadonlyMap<string, Entry> | undefined): Promise<void> {
+    const { store } = this.#key
+    if (this.#cursor < store.seq) {
+      const page = await store.changesAfter(this.#cursor, PAGE)
+      this.#readUpTo = page.upTo
+      const due = page.changes.filter(
+        ({ entry, from }) => matches(this.#key.path, entry.path) && from !== this.#host.leader,
+      )
+      const failure = await this.#pushAll(due, listed)
+      this.#cursor = failure === undefined ? page.upTo : failure.placed.seq - 1
+      this.#readUpTo = this.#cursor
+      if (due.length > 0) await this.#saveCursor()
+      if (failure !== undefined) throw failure.error
+    }
+    const retries = [...this.#retries].slice(0, PAGE)
+    const placed = await Promise.all(retries.map(([path]) => store.placed(path)))
+    const due = placed.filter((one) => one !== undefined)
+    const failure = await this.#pushAll(due, listed)
+    if (failure !== undefined) throw failure.error
+    // A path that was queued again during the push may have changed, so it stays queued.
+    for (const [path, serial] of retries) {
+      if (this.#retries.get(path) === serial) this.#retries.delete(path)
+    }
+  }
+
+  async save(): Promise<void> {
+    if (this.#cursor > this.#savedCursor) await this.#saveCursor()
+  }
+
+  async #saveCursor(): Promise<void> {
+    const seq = this.#cursor
+    await this.#key.store.saveNotes([{ name: this.#cursorNote, value: pack(seq) }])
+    this.#savedCursor = seq
+  }
+
+  /** Pushes versions in parallel, and returns the oldest failure. A few isolated refusals are only recorded. */
+  async #pushAll(
+    due: readonly SequencedEntry[],
+    listed: ReadonlyMap<string, Entry> | undefined,
+  ): Promise<Failure | undefined> {
+    const failures: Failure[] = []
+    const queue = [...due]
+    const work = async (): Promise<void> => {
+      for (let placed = queue.shift(); placed !== undefined; placed = queue.shift()) {
+        try {
+          await this.#push(placed, listed)
+        } catch (error) {
+          failures.push({ placed, error })
+        }
+        // Stop early if the leader seems to be down.
+        if (failures.length >= PARALLEL) return
+      }
+    }
+    await Promise.all(Array.from({ length: Math.min(PARALLEL, due.length) }, work))
+    const areAllRefusals = failures.every(({ error }) => isRefusal(error))
+    if (areAllRefusals && failures.length < Math.min(PARALLEL, due.length)) {
+      for (const failure of failures) await this.#recordFailure(failure)
+      return undefined
+    }
+    return failures.sort((a, b) => a.placed.seq - b.placed.seq)[0]
+  }
+
+  /** Records a version as undeliverable after a server error, to be retried periodically. */
+  async #recordFailure({ placed, error }: Failure): Promise<void> {
+    const { entry, seq } = placed
+    await this.#recordUndeliverable({
+      path: entry.path,
+      seq,
+      status: 500,
+      reason: messageOf(error),
+    })
+  }
+
+  async #push(
+    placed: SequencedEntry,
+    listed: ReadonlyMap<string, Entry> | undefined,
+  ): Promise<void> {
+    const { entry, seq } = placed
+    const theirs = listed?.get(entry.path)
+    if (theirs !== undefined && isSameWrite(theirs, entry)) return this.#delivered(entry.path)
+    // Skip the delete of an entry that the leader lacks: Go leaders would answer 500.
+    if (listed !== undefined && theirs === undefined && entry.data === null) {
+      return this.#delivered(entry.path)
+    }
+    const shown = await this.#key.store.read(entry.path)
+    if (isDeferred(entry, shown)) {
+      return this.#recordUndeliverable({ path: entry.path, seq, status: 0, reason: AHEAD_REASON })
+    }
+    const pushed = await this.#host.push(entry)
+    if (pushed.status === 'delivered') {
+      if (pushed.deleted !== undefined) await this.#deleted(entry.path, pushed.deleted)
+      return this.#delivered(entry.path)
+    }
+    if (pushed.status === 'hidden') {
+      this.#host.hidden()
+      return this.#recordUndeliverable({
+        path: entry.path,
+        seq,
+        status: HIDDEN,
+        reason: HIDDEN_REASON,
+      })
+    }
+    const { http: status, reason } = pushed
+    await this.#recordUndeliverable({ path: entry.path, seq, status, reason })
+  }
+
+  async #deleted(path: string, at: bigint): Promise<void> {
+    await this.#key.store.merge([tombstone(path, at, '')], { peer: this.#host.leader })
+  }
+
+  async #delivered(path: string): Promise<void> {
+    if (!this.#undeliverable.delete(path)) return
+    await this.#key.store.saveNotes([{ name: this.#notePrefix + path }])
+  }
+
+  async #recordUndeliverable(refused: Omit<Undeliverable, 'since'>): Promise<void> {
+    const { path, seq, status, reason } = refused
+    if (this.#undeliverable.size >= MAX_UNDELIVERABLE && !this.#undeliverable.has(path)) {
+      throw skerryError('LEADER_REFUSES', MAX_UNDELIVERABLE)
+    }
+    const known = this.#undeliverable.get(path)
+    const since = known?.seq === seq ? known.since : this.#host.env.now()
+    const value = pack([seq, status, reason, since])
+    await this.#key.store.saveNotes([{ name: this.#notePrefix + path, value }])
+    // Move the path to the end of the map, so that retries go round robin.
+    this.#undeliverable.delete(path)
+    this.#undeliverable.set(path, { ...refused, since })
+  }
+}
+
+interface Failure {
+  readonly placed: SequencedEntry
+  readonly error: unknown
+}
+
+/** True if the leader answered with an error, as opposed to a network failure. */
+export function isRefusal(error: unknown): error is SkerryError {
+  return error instanceof SkerryError && error.code === 'SKERRY_PEER_REFUSED'
+}
+
+/** Status recorded for a version that the leader stored but hides. */
+const HIDDEN = 200
+
+const HIDDEN_REASON =
+  'the leader has it and shows it to nobody: its stamp is ahead of the clock there, or it may undo a forgotten ' +
+  'delete; see `skerry withheld` there'
+
+const AHEAD_REASON = 'its stamp is too far ahead; it goes out when its time has come'

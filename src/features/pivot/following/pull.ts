@@ -1,0 +1,262 @@
+import { pack, readCount, readStamp, readTuple, unpack } from '../../../core/codec.ts'
+import { type Entry, stampOf, tombstone } from '../../../core/entry.ts'
+import type { Env } from '../../../core/env.ts'
+import type { SequencedEntry } from '../../../store/store.ts'
+import { judgeAbsence, type PullRecord, type Verdict } from './absence.ts'
+import { mergeEntries } from '../protocol/collect.ts'
+import type { PivotKey } from '../protocol/keys.ts'
+import { isDelta, type Delta, runOf } from '../protocol/delta.ts'
+import type { Outbox } from './outbox.ts'
+import type { RemovedEntries } from './removed.ts'
+import { Resends } from './resends.ts'
+import type { Remote } from './remote.ts'
+import { isSameWrite } from '../protocol/wire.ts'
+import { readNote } from '../../../store/reading.ts'
+
+export interface PullerOptions {
+  readonly env: Env
+  readonly key: PivotKey
+  readonly remote: Remote
+  readonly leader: string
+  readonly outbox: Outbox
+  readonly removed: RemovedEntries
+}
+
+/**
+ * The reason for a pull: a local `read`, a notification or poll (`notified`), or catching up before a push (`behind`).
+ */
+export type PullReason = 'read' | 'notified' | 'behind'
+
+interface ListFingerprint {
+  readonly hash: string
+  /** This store's sequence number after the merge. */
+  readonly seq: number
+}
+
+/** The state captured before the leader's list is requested. */
+interface PullStart {
+  readonly lastEntry: bigint
+  readonly cursor: number
+  readonly incarnation: string | undefined
+}
+
+/** Pulls one key from its leader, and detects entries that the leader has deleted or lost. */
+export class Puller {
+  readonly #options: PullerOptions
+  readonly #noteName: string
+  #record: PullRecord | undefined
+  /** A Skerry leader's feed position at the last pull. */
+  #position: string | undefined
+  /** Counters of full pulls requested and done; one is due while they differ. */
+  #fullPullsAsked = 0
+  #fullPullsDone = 0
+  #refused = 0
+  #rewinds = 0
+  #lastList: ListFingerprint | undefined
+  readonly #resends: Resends
+
+  constructor(options: PullerOptions) {
+    this.#options = options
+    this.#resends = new Resends(options.env)
+    this.#noteName = `pivot/pull/${options.leader} ${options.key.path}`
+  }
+
+  async open(): Promise<void> {
+    const note = await readNote(this.#options.key.store, this.#noteName)
+    if (note === undefined) return
+    const [lastEntry, seq, cursor, rewound, incarnation] = readTuple(unpack(note), 'pull')
+    this.#record = {
+      lastEntry: readStamp(lastEntry, 'last entry'),
+      seq: readCount(seq, 'sequence'),
+      cursor: readCount(cursor, 'cursor'),
+      rewound: rewound === true,
+      incarnation: typeof incarnation === 'string' ? incarnation : undefined,
+    }
+  }
+
+  get lastEntry(): bigint | undefined {
+    return this.#record?.lastEntry
+  }
+
+  get isRewound(): boolean {
+    return this.#record?.rewound === true
+  }
+
+  get rewinds(): number {
+    return this.#rewinds
+  }
+
+  get refused(): number {
+    return this.#refused
+  }
+
+  get resendMs(): number {
+    return this.#resends.waitMs
+  }
+
+  /** Makes the next pull fetch and compare the full list. */
+  startOver(): void {
+    this.#fullPullsAsked++
+  }
+
+  /**
+   * Merges the leader's changes, if it has any. A Skerry leader sends a delta where it can. A Go leader's `lastEntry`
+   * misses writes that arrive late, so only pulls for a local read trust it to skip the list.
+   * @returns the leader's entries, if the full list was fetched
+   */
+  async pull(reason: PullReason): Promise<ReadonlyMap<string, Entry> | undefined> {
+    const { key, remote, outbox, env } = this.#options
+    // Read the cursor first: writes acknowledged later may be missing from the list.
+    const { cursor } = outbox
+    const fullPullsAsked = this.#fullPullsAsked
+    const { lastEntry, place } = await remote.activity(key)
+    const trustsLastEntry = place !== undefined || reason === 'read'
+    const isUnchanged = trustsLastEntry && this.#record?.lastEntry === lastEntry
+    if (isUnchanged && reason !== 'behind' && !this.isRewound) return undefined
+    const start = { lastEntry, cursor, incarnation: await this.#incarnationAt(place) }
+    const hasGoneBack = this.isRewound || lastEntry < (this.#record?.lastEntry ?? 0n)
+    const isFull = hasGoneBack || fullPullsAsked !== this.#fullPullsDone
+    const response = await remote.list(key, isFull ? undefined : this.#position)
+    // A failure from here on forces a full pull.
+    this.#position = undefined
+    if (isDelta(response)) {
+      await this.#mergeDelta(response, start)
+    } else {
+      this.#refused = response.refused
+      const hash = env.hash(response.text)
+      const isSame = this.#lastList?.hash === hash && this.#lastList.seq === key.store.seq
+      this.#lastList = undefined
+      if (!isSame || isFull) await this.#compare(response.entries, start)
+      if (this.#resends.isEmpty) this.#lastList = { hash, seq: key.store.seq }
+      this.#fullPullsDone = fullPullsAsked
+    }
+    this.#position = place
+    return isDelta(response) ? undefined : response.entries
+  }
+
+  /** Identifies the leader's current process, to detect restarts. */
+  async #incarnationAt(place: string | undefined): Promise<string | undefined> {
+    return place === undefined ? this.#options.remote.process() : runOf(place)
+  }
+
+  /** Merges the changes since the last pull. Deletes are explicit here, so a missing entry means nothing. */
+  async #mergeDelta(delta: Delta, { lastEntry, cursor, incarnation }: PullStart): Promise<void> {
+    const { key, leader } = this.#options
+    const { entries, deleted } = delta
+    const lost = await mergeEntries(key, [...entries.values()], leader)
+    this.#resend(await this.#overruled(lost, cursor))
+    const tombstones = [...deleted].map(([path, time]) => tombstone(path, time, ''))
+    if (tombstones.length > 0) await key.store.merge(tombstones, { peer: leader })
+    await this.#save({ lastEntry, cursor, incarnation, seq: key.store.seq, rewound: false })
+  }
+
+  /** Merges a full list, and decides whether missing entries were deleted or lost. */
+  async #compare(listed: ReadonlyMap<string, Entry>, start: PullStart): Promise<void> {
+    const { key, remote, leader, removed } = this.#options
+    const { lastEntry, cursor } = start
+    // Check before merging: a newly merged entry proves nothing about the last pull.
+    const hasUnchangedEntry = await this.#hasUnchangedEntry(listed)
+    const lost = await mergeEntries(key, [...listed.values()], leader)
+    const overruled = await this.#overruled(lost, cursor)
+    const missing = await this.#missing(listed, cursor)
+    // Identify the leader again: another process may have served the list.
+    const incarnation =
+      missing.length > 0
+        ? await this.#incarnationAt((await remote.activity(key)).place)
+        : start.incarnation
+    const verdict = judgeAbsence(this.#record, {
+      ...{ lastEntry, incarnation, hasUnchangedEntry },
+      listed: listed.size,
+      missing: highest(missing),
+    })
+    if (verdict === 'deleted') await removed.remove(missing, leader)
+    await this.#recordVerdict(verdict, start)
+    // Resend oldest first. The leader's `lastEntry` then stays low, so other nodes still detect the loss.
+    const oldestFirst = missing.sort((a, b) => (stampOf(a) < stampOf(b) ? -1 : 1))
+    const lacked = verdict === 'deleted' ? [] : oldestFirst.map(({ path }) => path)
+    this.#resend([...overruled, ...lacked])
+  }
+
+  async #recordVerdict(
+    verdict: Verdict,
+    { lastEntry, cursor, incarnation }: PullStart,
+  ): Promise<void> {
+    const before = this.#record
+    const rewound = verdict === 'rewound'
+    const seen = { lastEntry, seq: this.#options.key.store.seq, cursor, rewound, incarnation }
+    // Keep the record from before the loss until the leader has everything again.
+    await this.#save(rewound && before !== undefined ? { ...before, rewound } : seen)
+    if (rewound && before?.rewound !== true) this.#rewinds++
+  }
+
+  #resend(paths: readonly string[]): void {
+    for (const path of this.#resends.due(paths)) this.#options.outbox.pushAgain(path)
+  }
+
+  /** Finds paths where the leader lists an older version than the one it acknowledged. */
+  async #overruled(lost: readonly Entry[], cursor: number): Promise<string[]> {
+    const { key, outbox, removed } = this.#options
+    const overruled: string[] = []
+    for (const listed of lost) {
+      const stored = await key.store.placed(listed.path)
+      if (stored === undefined || !outbox.isAcknowledged(stored, cursor)) continue
+      const stamp = stampOf(stored.entry)
+      if (stamp === stampOf(listed) && (await removed.wasRemoved(listed.path, stamp))) {
+        // The entry is back unchanged, so deleting it was a mistake. One more nanosecond beats only that tombstone.
+        await key.store.merge([{ ...listed, updated: stamp + 1n }], { peer: '' })
+      } else {
+        overruled.push(listed.path)
+      }
+    }
+    return overruled
+  }
+
+  async #hasUnchangedEntry(entries: ReadonlyMap<string, Entry>): Promise<boolean> {
+    const record = this.#record
+    if (record === undefined) return false
+    const { key, outbox } = this.#options
+    for (const listed of entries.values()) {
+      const stored = await key.store.placed(listed.path)
+      if (stored === undefined || stored.seq > record.seq) continue
+      if (isSameWrite(stored.entry, listed) && outbox.isAcknowledged(stored, record.cursor))
+        return true
+    }
+    return false
+  }
+
+  /** Finds visible entries that the leader acknowledged but does not list. */
+  async #missing(listed: ReadonlyMap<string, Entry>, cursor: number): Promise<Entry[]> {
+    const { key, outbox } = this.#options
+    const { entries } = await key.store.list(key.path)
+    const missing: Entry[] = []
+    for (const entry of entries) {
+      if (listed.has(entry.path)) continue
+      const stored = await key.store.placed(entry.path)
+      if (isShown(stored, entry) && outbox.isAcknowledged(stored, cursor)) missing.push(entry)
+    }
+    return missing
+  }
+
+  async #save(record: PullRecord): Promise<void> {
+    const { lastEntry, seq, cursor, rewound, incarnation } = record
+    const value = pack([lastEntry, seq, cursor, rewound, incarnation ?? null])
+    await this.#options.key.store.saveNotes([{ name: this.#noteName, value }])
+    this.#record = record
+  }
+}
+
+/** True if the newest version is the one that readers see. */
+function isShown(stored: SequencedEntry | undefined, shown: Entry): stored is SequencedEntry {
+  return (
+    stored?.entry.data !== null && stored !== undefined && stampOf(stored.entry) === stampOf(shown)
+  )
+}
+
+function highest(entries: readonly Entry[]): bigint | undefined {
+  let most: bigint | undefined
+  for (const entry of entries) {
+    const stamp = stampOf(entry)
+    if (most === undefined || stamp > most) most = stamp
+  }
+  return most
+}

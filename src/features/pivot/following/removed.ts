@@ -1,0 +1,134 @@
+import { entryTuple, pack, readEntry, unpack } from '../../../core/codec.ts'
+import { type Entry, stampOf, tombstone } from '../../../core/entry.ts'
+import { type Env, NS_PER_MS } from '../../../core/env.ts'
+import { skerryError } from '../../../core/errors.ts'
+import { matches } from '../../../core/path.ts'
+import type { Change, Note, Store } from '../../../store/store.ts'
+import { readNote } from '../../../store/reading.ts'
+
+/** An entry deleted because the leader no longer listed it. */
+export interface RemovedEntry {
+  readonly entry: Entry
+  /** Wall time of the delete on this node, in nanoseconds. */
+  readonly removedAt: bigint
+}
+
+const PREFIX = 'pivot/removed/'
+
+const BATCH = 500
+
+/**
+ * Keeps restorable copies of entries deleted because a leader no longer listed them. A copy stays until its path is
+ * written again or it expires, even if its tombstone is collected.
+ */
+export class RemovedEntries {
+  readonly #store: Store
+  readonly #env: Env
+  readonly #keepMs: number
+  readonly #stamps = new Map<string, bigint>()
+
+  constructor(store: Store, env: Env, keepMs: number) {
+    this.#store = store
+    this.#env = env
+    this.#keepMs = keepMs
+  }
+
+  /** Loads the saved copies. The caller must already pass commits to `follow`. */
+  async open(): Promise<void> {
+    for (const { name, value } of await this.#store.notes(PREFIX)) {
+      const { entry } = read(value)
+      if (await this.#isInEffect(entry)) this.#stamps.set(entry.path, stampOf(entry))
+      else await this.#store.saveNotes([{ name }])
+    }
+  }
+
+  /** Drops the copies of paths that a commit wrote or deleted. */
+  follow(changes: readonly Change[]): void {
+    const dropped: Note[] = []
+    for (const { entry } of changes) {
+      const stamp = this.#stamps.get(entry.path)
+      if (stamp === undefined || stampOf(entry) === stamp) continue
+      this.#stamps.delete(entry.path)
+      dropped.push({ name: PREFIX + entry.path })
+    }
+    // If this fails, the next prune drops the copies.
+    if (dropped.length > 0) this.#store.saveNotes(dropped).catch(() => undefined)
+  }
+
+  /**
+   * Saves copies of the entries, then deletes them. Each tombstone takes its entry's stamp and origin, so all nodes
+   * make the same one and any newer write beats it.
+   */
+  async remove(entries: readonly Entry[], leader: string): Promise<void> {
+    const at = this.#env.now()
+    await this.#store.saveNotes(
+      entries.map((entry) => ({
+        name: PREFIX + entry.path,
+        value: pack([at, entryTuple(entry)]),
+      })),
+    )
+    for (const entry of entries) this.#stamps.set(entry.path, stampOf(entry))
+    const tombstones = entries.map((entry) => tombstone(entry.path, stampOf(entry), entry.origin))
+    await this.#store.merge(tombstones, { peer: leader })
+  }
+
+  async list(pattern = '**', limit = Infinity): Promise<RemovedEntry[]> {
+    const found: RemovedEntry[] = []
+    for (const { name, value } of await this.#store.notes(PREFIX)) {
+      if (found.length >= limit) break
+      if (!matches(pattern, name.slice(PREFIX.length))) continue
+      const removed = read(value)
+      if (this.#stamps.has(removed.entry.path)) found.push(removed)
+    }
+    return found
+  }
+
+  /** True if this node deleted the version only because the leader did not list it. */
+  async wasRemoved(path: string, stamp: bigint): Promise<boolean> {
+    const note = await readNote(this.#store, PREFIX + path)
+    if (note === undefined) return false
+    const { entry } = read(note)
+    return stampOf(entry) === stamp && this.#stamps.has(path)
+  }
+
+  /**
+   * Restores an entry as a new write, and returns it.
+   * @throws SKERRY_NOT_FOUND if the path has no copy
+   */
+  async restore(path: string): Promise<Entry> {
+    const [removed] = await this.list(path)
+    if (removed === undefined) throw skerryError('NOT_FOUND', path)
+    const { data } = removed.entry
+    const [written] = await this.#store.write([
+      { path, decide: (shown) => (shown === undefined ? data : undefined) },
+    ])
+    this.#stamps.delete(path)
+    await this.#store.saveNotes([{ name: PREFIX + path }])
+    return written!.entry!
+  }
+
+  async prune(): Promise<void> {
+    const oldest = this.#env.now() - BigInt(this.#keepMs) * NS_PER_MS
+    const dropped: Note[] = []
+    for (const { name, value } of await this.#store.notes(PREFIX)) {
+      const { entry, removedAt } = read(value)
+      if (removedAt >= oldest && this.#stamps.has(entry.path)) continue
+      this.#stamps.delete(entry.path)
+      dropped.push({ name })
+    }
+    for (let at = 0; at < dropped.length; at += BATCH) {
+      await this.#store.saveNotes(dropped.slice(at, at + BATCH))
+    }
+  }
+
+  /** True if the path was not written again since the entry was removed. */
+  async #isInEffect(entry: Entry): Promise<boolean> {
+    const held = await this.#store.newest(entry.path)
+    return held === undefined || (held.data === null && stampOf(held) === stampOf(entry))
+  }
+}
+
+function read(value: Uint8Array): RemovedEntry {
+  const [at, entry] = unpack(value) as [bigint, unknown]
+  return { entry: readEntry(entry), removedAt: BigInt(at) }
+}

@@ -1,0 +1,260 @@
+import type { CancelTimer, Env } from '../../../core/env.ts'
+import { stampOf } from '../../../core/entry.ts'
+import { matches } from '../../../core/path.ts'
+import type { Change, Store } from '../../../store/store.ts'
+import { nodeAddress, peerName } from '../protocol/address.ts'
+import type { Caller, HttpClient } from '../protocol/http.ts'
+import { activityOf, collectFrom } from '../protocol/collect.ts'
+import { Holds } from './holds.ts'
+import type { PivotKey } from '../protocol/keys.ts'
+import { type NodeHealth, type NodePeerOptions, NodePeer, UNKNOWN } from './nodes.ts'
+import type { PivotPeers } from '../protocol/peers.ts'
+import type { Registrars } from './registrars.ts'
+
+/** Limit on the nodes that a leader notifies; further ones are only counted. */
+export const MAX_NODES = 1024
+
+/** Limit on the nodes at a caller's IP address whose unsent writes are collected before the caller gets a list. */
+const MAX_COLLECTED_NODES = 8
+
+interface PeerChanges {
+  readonly entries: number
+  readonly stamp: bigint
+}
+
+export interface LeaderOptions {
+  readonly env: Env
+  readonly http: HttpClient
+  readonly keys: readonly PivotKey[]
+  readonly peers: PivotPeers
+  /** The glob under which nodes register their addresses, and its store. */
+  readonly nodesKey: { readonly path: string; readonly store: Store } | undefined
+  /** Limits each registered node to the rights of the principal that registered it. Default: no limit. */
+  readonly registrars?: Registrars | undefined
+  /** Configured nodes, as `host:port`. They are notified of all keys; registered nodes only of the keys led here. */
+  readonly extraNodes: readonly string[]
+  /** This node's own address, if known, so that it does not notify itself. */
+  readonly own: () => string | undefined
+  readonly checkIntervalMs: number
+  /** Raises a key's `lastEntry`, so that nodes pull again. */
+  readonly bumpLastEntry: (key: PivotKey, above?: bigint) => void
+  /** Returns the key's newest change time, as reported to Go nodes. */
+  readonly lastEntry: (key: PivotKey) => Promise<bigint>
+  readonly changed: () => void
+}
+
+/** The leader's side of the pivot protocol: tracks nodes, checks their health and notifies them of changes. */
+export class Leader {
+  readonly #options: LeaderOptions
+  readonly #led: readonly PivotKey[]
+  readonly #holds: Holds
+  readonly #nodes = new Map<string, NodePeer>()
+  readonly #registered = new Map<string, string>()
+  /** Addresses registered without the right to write any key. They appear in the status, but are never contacted. */
+  #barred: readonly string[] = []
+  #ignored = 0
+  #cancel: CancelTimer = () => undefined
+  #stopped = false
+
+  constructor(options: LeaderOptions) {
+    this.#options = options
+    this.#led = options.keys.filter(({ leader }) => leader === undefined)
+    this.#holds = new Holds(options.env, (key) => this.notifyAll(key))
+  }
+
+  /** Loads the registered nodes and starts their health checks. */
+  async start(): Promise<void> {
+    const { nodesKey } = this.#options
+    const listing = await nodesKey?.store.list(nodesKey.path)
+    for (const { path, data } of listing?.entries ?? []) {
+      const address = nodeAddress(data!)
+      if (address !== undefined) this.#registered.set(path, address)
+    }
+    await this.#options.registrars?.load([...this.#registered.keys()])
+    this.#reconcileNodes()
+    this.#schedule()
+  }
+
+  /** Updates registrations and notifies nodes after a commit. */
+  follow(store: Store, changes: readonly Change[]): void {
+    const { nodesKey, keys } = this.#options
+    const counts = new Map<PivotKey, Map<string, PeerChanges>>()
+    let moved = false
+    for (const change of changes) {
+      const { before, after, entry, from } = change
+      if (before === after) continue
+      if (nodesKey?.store === store && matches(nodesKey.path, entry.path)) {
+        moved = this.#register(change) || moved
+      }
+      const key = keys.find((own) => own.store === store && matches(own.path, entry.path))
+      if (key === undefined) continue
+      const byPeer = counts.get(key) ?? new Map<string, PeerChanges>()
+      const { entries, stamp } = byPeer.get(from) ?? { entries: 0, stamp: 0n }
+      const newest = stampOf(entry) > stamp ? stampOf(entry) : stamp
+      counts.set(key, byPeer.set(from, { entries: entries + 1, stamp: newest }))
+    }
+    if (moved) this.#reconcileNodes()
+    for (const [key, byPeer] of counts) this.#notify(key, byPeer)
+  }
+
+  notifyAll(key: PivotKey): void {
+    this.#notify(key, new Map([['', { entries: 1, stamp: 0n }]]))
+  }
+
+  /**
+   * True if a poll (`/activity`) must be refused. A Go node must not pull before its unsent writes are collected, since
+   * the pull would delete them.
+   */
+  async refuses(key: PivotKey, { address, isSkerry }: Caller): Promise<boolean> {
+    if (isSkerry) return this.#holds.refuses(key)
+    const there = this.#nodesAt(address, key)
+    // An unregistered IP address may belong to any node, and a node's host name may resolve to any address.
+    for (const node of this.#nodes.values()) {
+      if (there.length === 0 || there.includes(node) || node.hasHostName) node.recordPoll(key)
+    }
+    const unread = there.map((node) => node.needsCollecting())
+    if (!(await Promise.all(unread)).includes(true)) return this.#holds.refuses(key)
+    this.#holds.refused(key)
+    return true
+  }
+
+  /**
+   * Collects a Go node's unsent writes before it fetches a list, since it deletes every entry not listed.
+   * Don't postpone the list instead: a Go node deadlocks if it takes in hundreds of changes while it writes.
+   */
+  async collectBefore(key: PivotKey, { address, isSkerry }: Caller): Promise<void> {
+    if (isSkerry) return
+    const asking = this.#nodesAt(address, key).slice(0, MAX_COLLECTED_NODES)
+    // A node that can't be read still gets its list.
+    await Promise.allSettled(asking.map((node) => node.collectBefore(key)))
+  }
+
+  get health(): NodeHealth[] {
+    const barred = this.#barred.map((address) => ({
+      ...{ address, healthy: false, lastCheck: 0n, protocol: UNKNOWN, compatible: false },
+      ...{ reason: BARRED, lag: [], barredKeys: this.#led.map(({ path }) => path) },
+    }))
+    return [...[...this.#nodes.values()].map(({ health }) => health), ...barred]
+  }
+
+  get ignored(): number {
+    return this.#ignored
+  }
+
+  stop(): void {
+    this.#stopped = true
+    this.#cancel()
+    for (const node of this.#nodes.values()) node.stop()
+  }
+
+  #nodesAt(address: string, key: PivotKey): NodePeer[] {
+    return [...this.#nodes.values()].filter((node) => node.isAt(address) && node.keys.includes(key))
+  }
+
+  /** Merges a Go node's unsent writes, while {@link Holds} keeps the node from pulling. */
+  async #collect(address: string, key: PivotKey, isFetching: boolean): Promise<void> {
+    const { http, bumpLastEntry } = this.#options
+    const release = this.#holds.begin(key)
+    try {
+      const isLacking = await collectFrom(http, address, key)
+      // Raise lastEntry above the node's own, or it would not pull the older changes.
+      if (isLacking && !isFetching) bumpLastEntry(key, await activityOf(http, address, key))
+    } finally {
+      release()
+    }
+  }
+
+  #notify(key: PivotKey, byPeer: ReadonlyMap<string, PeerChanges>): void {
+    for (const node of this.#nodes.values()) {
+      const name = peerName(node.address)
+      let others = 0
+      for (const [from, { entries }] of byPeer) if (from !== name) others += entries
+      if (others > 0) node.recordChanges(key, others)
+      const own = byPeer.get(name)
+      if (own !== undefined) node.recordOwnWrites(key, own.entries, own.stamp)
+    }
+  }
+
+  /** Updates a registration. Returns true if the node's address or rights may have changed. */
+  #register(change: Change): boolean {
+    const { registrars } = this.#options
+    const { path } = change.entry
+    const address = change.after === undefined ? undefined : nodeAddress(change.after.data!)
+    // The same address written by another principal takes that principal's rights. A new stamp alone does not.
+    const moved = this.#registered.get(path) !== address
+    if (!moved && change.by === undefined) return false
+    if (address === undefined) {
+      this.#registered.delete(path)
+      registrars?.gone(path)
+    } else {
+      this.#registered.set(path, address)
+      registrars?.registered(change)
+    }
+    return true
+  }
+
+  #reconcileNodes(): void {
+    if (this.#stopped) return
+    const wanted = this.#wanted()
+    for (const [address, node] of this.#nodes) {
+      if (isSame(wanted.get(address), node.keys)) continue
+      node.stop()
+      this.#nodes.delete(address)
+    }
+    this.#barred = [...wanted].flatMap(([address, keys]) => (keys.length === 0 ? [address] : []))
+    for (const address of this.#barred) wanted.delete(address)
+    this.#ignored = Math.max(0, wanted.size - MAX_NODES)
+    for (const [address, keys] of wanted) {
+      if (this.#nodes.has(address) || this.#nodes.size >= MAX_NODES) continue
+      const node = new NodePeer(this.#optionsFor(keys), address)
+      this.#nodes.set(address, node)
+      node.check()
+    }
+    this.#options.changed()
+  }
+
+  /** The nodes to notify, each with the keys that it may change. */
+  #wanted(): Map<string, readonly PivotKey[]> {
+    const { extraNodes, keys, registrars, own } = this.#options
+    const wanted = new Map(extraNodes.map((address) => [address, keys]))
+    // Every node sees the registrations, but only a leader notifies.
+    for (const [path, address] of this.#led.length > 0 ? this.#registered : []) {
+      if (extraNodes.includes(address)) continue
+      const allowed = this.#led.filter((key) => registrars?.allows(path, key.path) ?? true)
+      const others = wanted.get(address) ?? []
+      wanted.set(
+        address,
+        this.#led.filter((key) => allowed.includes(key) || others.includes(key)),
+      )
+    }
+    const address = own()
+    if (address !== undefined) wanted.delete(address)
+    return wanted
+  }
+
+  #optionsFor(keys: readonly PivotKey[]): NodePeerOptions {
+    const barredKeys = this.#led.filter((key) => !keys.includes(key)).map(({ path }) => path)
+    return {
+      ...this.#options,
+      keys,
+      barredKeys,
+      collect: (address, key, isFetching) => this.#collect(address, key, isFetching),
+    }
+  }
+
+  #schedule(): void {
+    if (this.#stopped) return
+    const { env, checkIntervalMs } = this.#options
+    this.#cancel = env.setTimer(checkIntervalMs, () => {
+      for (const node of this.#nodes.values()) node.check()
+      this.#schedule()
+    })
+  }
+}
+
+const BARRED =
+  'who registered it may write none of the shared keys, so it is not called; register it with the rights to do so'
+
+function isSame(a: readonly PivotKey[] | undefined, b: readonly PivotKey[]): boolean {
+  return a?.length === b.length && a.every((key, at) => key === b[at])
+}

@@ -1,0 +1,372 @@
+import { type Entry, stampOf } from '../../core/entry.ts'
+import { skerryError } from '../../core/errors.ts'
+import { matches } from '../../core/path.ts'
+import type { Commit, Store, Writer } from '../../store/store.ts'
+import { Activity } from './activity.ts'
+import { type Caller, type HttpClient, LOCAL_CALLER } from './protocol/http.ts'
+import { ANONYMOUS, originatorName } from './protocol/address.ts'
+import { Follower, type FollowerOptions, type FollowerStatus } from './following/follower.ts'
+import { type PivotKey, polledKey, readKey } from './protocol/keys.ts'
+import { Leader, type LeaderOptions } from './leading/leader.ts'
+import { DeltaFeed } from './protocol/delta.ts'
+import type { NodeHealth } from './leading/nodes.ts'
+import type { PivotPeer } from './protocol/peers.ts'
+import { Receiver, type PostResult, type Target } from './protocol/receiver.ts'
+import { Registrars } from './leading/registrars.ts'
+import { RemovedEntries, type RemovedEntry } from './following/removed.ts'
+import {
+  isForGo,
+  isSameWrite,
+  type LeaderActivity,
+  parsePosted,
+  pivotJson,
+} from './protocol/wire.ts'
+
+export interface PivotOptions
+  extends
+    Pick<
+      LeaderOptions,
+      'env' | 'peers' | 'keys' | 'nodesKey' | 'extraNodes' | 'own' | 'checkIntervalMs'
+    >,
+    Pick<FollowerOptions, 'pollIntervalMs' | 'syncAtStart'> {
+  /** Client for calling nodes, whose registered addresses are untrusted. */
+  readonly nodeHttp: HttpClient
+  /** Client for calling leaders, whose addresses come from the configuration. */
+  readonly leaderHttp: HttpClient
+  /** Returns the keys shared with a linked peer, which limit the nodes it registers. Default: none. */
+  readonly sharedWith?: (peer: string) => readonly string[]
+  /** The time for which an entry can be restored, after its leader stopped listing it and it was deleted. */
+  readonly keepRemovedMs: number
+  readonly changed?: () => void
+}
+
+export interface PivotStatus {
+  readonly nodes: readonly NodeHealth[]
+  /** Number of registered nodes beyond the limit, which are not notified. */
+  readonly ignoredNodes: number
+  /** The number of entries hidden from Go nodes because they can't accept them, by key. */
+  readonly unsupportedPaths: readonly { readonly key: string; readonly count: number }[]
+  readonly leaders: readonly FollowerStatus[]
+  /** Peers for which tombstones are kept until they expire, since the pivot protocol has no acknowledgements. */
+  readonly peers: readonly PivotPeer[]
+}
+
+export interface ListRequest {
+  readonly caller?: Caller
+  /** A feed position; asks for the changes since then, if available. */
+  readonly since?: string | undefined
+  /** True if the caller accepts any path. Otherwise the list has only entries that Go nodes accept. */
+  readonly anyPath?: boolean
+}
+
+/** The sender of a posted entry, and the filter for its data. */
+export interface PostRequest {
+  readonly caller?: Caller
+  /** The value of the HTTP header that names the sending node. */
+  readonly originator: unknown
+  /** The writer's identity and rights; omitted for nodes with full rights. */
+  readonly by?: Writer | undefined
+  /** Maps the posted JSON text to the one to store. Default: the same. */
+  readonly admit?: ((path: string, data: string) => string) | undefined
+}
+
+export interface AttachOptions {
+  /** Called with the path of each entry that was written, wherever the write came from. */
+  readonly afterWrite?: (path: string) => void
+}
+
+const PRUNE_INTERVAL_MS = 3_600_000
+
+/**
+ * Replicates keys by the HTTP protocol of the Go library pivot. For each key, this node either leads other nodes or
+ * follows a leader.
+ */
+export class Pivot {
+  readonly #options: PivotOptions
+  readonly #activities: ReadonlyMap<PivotKey, Activity>
+  readonly #deltas: ReadonlyMap<PivotKey, DeltaFeed>
+  readonly #receiver: Receiver
+  readonly #leader: Leader
+  readonly #followers: readonly Follower[]
+  readonly #removed: ReadonlyMap<Store, RemovedEntries>
+  readonly #attached = new Map<Store, () => void>()
+  /** The number of entries left out of the last list for a Go node, by key. */
+  readonly #unsupported = new Map<string, number>()
+  #cancelPrune: () => void = () => undefined
+  #stopped = false
+
+  constructor(options: PivotOptions) {
+    const { env, nodeHttp, leaderHttp, keys, keepRemovedMs, peers } = options
+    const changed = (): void => options.changed?.()
+    this.#options = options
+    this.#activities = new Map(keys.map((key) => [key, new Activity(key)]))
+    this.#deltas = new Map(keys.map((key) => [key, new DeltaFeed(key)]))
+    const stores = new Set(keys.map(({ store }) => store))
+    this.#removed = new Map(
+      [...stores].map((store) => [store, new RemovedEntries(store, env, keepRemovedMs)]),
+    )
+    const bumpLastEntry = (key: PivotKey, above?: bigint): void =>
+      this.#activities.get(key)!.bump(above)
+    this.#receiver = new Receiver(peers, (key) => {
+      bumpLastEntry(key)
+      this.#leader.notifyAll(key)
+    })
+    const { nodesKey, sharedWith = () => [] } = options
+    const led = keys.filter(({ leader }) => leader === undefined).map(({ path }) => path)
+    const registrars = nodesKey && new Registrars({ store: nodesKey.store, keys: led, sharedWith })
+    this.#leader = new Leader({
+      ...options,
+      ...{ http: nodeHttp, registrars, changed, bumpLastEntry },
+      lastEntry: async (key) => (await this.#activities.get(key)!.lastEntry()).go,
+    })
+    const leaders = new Set(keys.flatMap(({ leader }) => leader ?? []))
+    this.#followers = [...leaders].map(
+      (url) =>
+        new Follower({
+          ...options,
+          ...{ http: leaderHttp, url, changed },
+          keys: keys.filter(({ leader }) => leader === url),
+          removedOf: (store) => this.#removed.get(store)!,
+        }),
+    )
+  }
+
+  /** Loads the saved state and watches the stores. Call it before serving requests. */
+  async open(): Promise<void> {
+    await this.#options.peers.load()
+    for (const store of this.#removed.keys()) if (!this.#attached.has(store)) this.attach(store)
+    for (const removed of this.#removed.values()) await removed.open()
+    for (const activity of this.#activities.values()) await activity.open()
+    for (const follower of this.#followers) await follower.open()
+  }
+
+  /** Starts the leader's side. Following a leader starts with {@link follow}. */
+  async start(): Promise<void> {
+    await this.#leader.start()
+    this.#prune()
+  }
+
+  /** Chooses between the pivot protocol and a native link for the leader at `url`. */
+  async follow(url: string, byPivot: boolean): Promise<void> {
+    const follower = this.#followers.find((one) => one.url === url)
+    if (byPivot) follower?.activate()
+    else await follower?.suspend()
+  }
+
+  get leaders(): string[] {
+    return this.#followers.map(({ url }) => url)
+  }
+
+  /**
+   * Watches the store of a key, and returns a function that stops watching. Stores are attached at startup anyway;
+   * call this to set `afterWrite`.
+   * @throws SKERRY_STORE_UNUSED if no key names the store
+   */
+  attach(store: Store, { afterWrite }: AttachOptions = {}): () => void {
+    if (!this.#removed.has(store)) throw skerryError('STORE_UNUSED')
+    this.#attached.get(store)?.()
+    const unwatch = store.watch((commit) => {
+      this.syncCallback(store, commit)
+      for (const { entry } of commit.changes) afterWrite?.(entry.path)
+    })
+    this.#attached.set(store, unwatch)
+    return unwatch
+  }
+
+  /** Handles a commit of a store that is not watched through {@link attach}. */
+  syncCallback(store: Store, { changes }: Commit): void {
+    for (const [key, activity] of this.#activities) {
+      if (key.store === store) for (const change of changes) activity.note(change)
+    }
+    for (const [key, deltas] of this.#deltas) {
+      if (key.store === store) for (const change of changes) deltas.note(change)
+    }
+    this.#removed.get(store)?.follow(changes)
+    this.#leader.follow(store, changes)
+    for (const follower of this.#followers) follower.follow(store, changes)
+  }
+
+  beforeRead(store: Store, path: string): void {
+    for (const follower of this.#followers) follower.beforeRead(store, path)
+  }
+
+  /**
+   * Serves a poll, `GET /activity/{base}`.
+   * @throws SKERRY_KEY_NOT_SHARED, SKERRY_KEY_HELD
+   */
+  async activity(base: string, caller = LOCAL_CALLER): Promise<LeaderActivity> {
+    const key = polledKey(this.#options.keys, base) ?? notShared(base)
+    if (await this.#leader.refuses(key, caller)) throw skerryError('KEY_HELD', key.path)
+    const { place } = this.#deltas.get(key)!
+    const { all, go } = await this.#activities.get(key)!.lastEntry()
+    return { lastEntry: caller.isSkerry ? all : go, place }
+  }
+
+  /** Returns the key that a `GET /pivot/{…}` reads; undefined if it is not shared. */
+  keyOf(target: string): string | undefined {
+    return readKey(this.#options.keys, target)?.path
+  }
+
+  /** Returns the key that a `GET /activity/{base}` polls; undefined if it is not shared. */
+  keyOfBase(base: string): string | undefined {
+    return polledKey(this.#options.keys, base)?.path
+  }
+
+  /**
+   * Serves `GET /pivot/{…}` as JSON text; undefined if a single entry does not exist.
+   * @throws SKERRY_KEY_NOT_SHARED
+   */
+  async read(
+    target: string,
+    originator: unknown,
+    { caller = LOCAL_CALLER, since, anyPath = false }: ListRequest = {},
+  ): Promise<string | undefined> {
+    const key = readKey(this.#options.keys, target) ?? notShared(target)
+    const { isGlob, path, store } = key
+    const { peers } = this.#options
+    const reader = originatorName(originator)
+    await (reader === ANONYMOUS ? peers.read(key) : peers.recordContact(reader, [key]))
+    if (isGlob && since !== undefined) {
+      const delta = await this.#deltas.get(key)!.since(since)
+      if (delta !== undefined) return delta
+    }
+    await this.#leader.collectBefore(key, caller)
+    const { entries } = await store.list(path)
+    if (isGlob) {
+      const taken = anyPath ? entries : entries.filter(isForGo)
+      if (!anyPath) this.#unsupported.set(path, entries.length - taken.length)
+      return `[${taken.map(pivotJson).join(',')}]`
+    }
+    return entries[0] && pivotJson(entries[0])
+  }
+
+  /**
+   * Serves a peer's write, `POST /pivot/{path}`.
+   * @throws SKERRY_KEY_NOT_SHARED, SKERRY_JSON_INVALID, SKERRY_PATH_INVALID, and errors of `admit`
+   */
+  async post(
+    path: string,
+    body: string,
+    { caller = LOCAL_CALLER, originator, admit, by }: PostRequest,
+  ): Promise<PostResult> {
+    const target = { ...this.#target(path, originator), by, isSkerry: caller.isSkerry }
+    const entry = parsePosted(body, path)
+    const data = admit?.(path, entry.data!) ?? entry.data
+    const stored = await target.key.store.newest(path)
+    const isKnown = caller.isSkerry || (stored !== undefined && isSameWrite(stored, entry))
+    if (data === entry.data && isKnown) return this.#receiver.post(target, entry)
+    // Stamp above the posted version, so that the sender pulls it. A Go node pulls only above its own newest stamp,
+    // and would otherwise miss recent writes of others.
+    return this.#receiver.post(target, { ...entry, data, updated: stampOf(entry) + 1n })
+  }
+
+  /**
+   * Serves a peer's delete, `DELETE /pivot/{path}/{time}`.
+   * @throws SKERRY_KEY_NOT_SHARED, SKERRY_PATH_INVALID
+   */
+  async delete(
+    path: string,
+    time: bigint,
+    originator: unknown,
+    caller = LOCAL_CALLER,
+  ): Promise<void> {
+    const target = this.#target(path, originator)
+    await this.#receiver.delete(target, time)
+    // A Go node pulls only if the leader's `lastEntry` is above the time of its own delete.
+    if (!caller.isSkerry) this.#activities.get(target.key)!.bump(time)
+  }
+
+  /**
+   * Pulls one key, or all, from the leaders.
+   * @returns false if this node follows no leader
+   */
+  async pull(path: string | undefined): Promise<boolean> {
+    if (this.#followers.length === 0) return false
+    await Promise.all(this.#followers.map((follower) => follower.pull(path)))
+    return true
+  }
+
+  /**
+   * Runs a full comparison with all leaders, in both directions.
+   * @returns false if this node follows no leader
+   */
+  async synchronize(): Promise<boolean> {
+    if (this.#followers.length === 0) return false
+    await Promise.all(this.#followers.map((follower) => follower.synchronize()))
+    return true
+  }
+
+  retry(): void {
+    for (const follower of this.#followers) follower.retry()
+  }
+
+  /** Lists the restorable entries that were deleted because a leader no longer listed them. */
+  async removed(pattern: string, limit: number): Promise<RemovedEntry[]> {
+    const found: RemovedEntry[] = []
+    for (const removed of this.#removed.values()) {
+      found.push(...(await removed.list(pattern, limit - found.length)))
+    }
+    return found
+  }
+
+  /**
+   * Restores an entry listed by {@link removed}.
+   * @throws SKERRY_NOT_FOUND, SKERRY_KEY_NOT_SHARED
+   */
+  async restore(path: string): Promise<Entry> {
+    return this.#removed.get(this.#covering(path).store)!.restore(path)
+  }
+
+  /**
+   * Measures the leaders' lag for {@link status}, unless a recent measurement exists.
+   * @throws errors from reading a store
+   */
+  async measureLag(): Promise<void> {
+    await Promise.all(this.#followers.map((follower) => follower.measureLag()))
+  }
+
+  get status(): PivotStatus {
+    return {
+      nodes: this.#leader.health,
+      ignoredNodes: this.#leader.ignored,
+      unsupportedPaths: [...this.#unsupported].flatMap(([key, count]) =>
+        count > 0 ? { key, count } : [],
+      ),
+      leaders: this.#followers.map(({ status }) => status),
+      peers: this.#options.peers.sharing,
+    }
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped = true
+    this.#cancelPrune()
+    this.#leader.stop()
+    for (const unwatch of this.#attached.values()) unwatch()
+    await Promise.all([this.#options.nodeHttp.close(), this.#options.leaderHttp.close()])
+    await Promise.all(this.#followers.map((follower) => follower.stop()))
+  }
+
+  #covering(path: string): PivotKey {
+    return this.#options.keys.find((key) => matches(key.path, path)) ?? notShared(path)
+  }
+
+  #target(path: string, originator: unknown): Target {
+    return { key: this.#covering(path), path, from: originatorName(originator) }
+  }
+
+  #prune(): void {
+    if (this.#stopped) return
+    this.#cancelPrune = this.#options.env.setTimer(PRUNE_INTERVAL_MS, () => {
+      const pruned = [...this.#removed.values()].map((removed) => removed.prune())
+      // If a prune fails, the next one catches up.
+      Promise.allSettled(pruned).then(
+        () => this.#prune(),
+        () => undefined,
+      )
+    })
+  }
+}
+
+function notShared(path: string): never {
+  throw skerryError('KEY_NOT_SHARED', path)
+}

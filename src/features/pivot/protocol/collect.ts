@@ -1,0 +1,98 @@
+import { type Entry, stampOf } from '../../../core/entry.ts'
+import { peerName } from './address.ts'
+import {
+  REQUEST_TIMEOUT_MS,
+  type HttpClient,
+  MAX_ANSWER_BYTES,
+  MAX_LIST_BYTES,
+  NOTIFY_TIMEOUT_MS,
+} from './http.ts'
+import type { PivotKey } from './keys.ts'
+import { isForGo, isSameWrite, parseActivity, parseList, PIVOT_ROUTE } from './wire.ts'
+
+const BATCH = 500
+
+/**
+ * Merges a Go node's entries of a key into this leader. A Go node never retries a failed push and deletes the entry
+ * at its next pull, so the leader must fetch first. Absence at the node deletes nothing here, and its versions
+ * compete with tombstones as usual.
+ * @returns true if the node lacks a write or a delete
+ */
+export async function collectFrom(
+  http: HttpClient,
+  address: string,
+  key: PivotKey,
+): Promise<boolean> {
+  const { status, body } = await http.request({
+    method: 'GET',
+    url: `http://${address}${PIVOT_ROUTE}/pivot/${key.path}`,
+    timeoutMs: REQUEST_TIMEOUT_MS,
+    maxBytes: MAX_LIST_BYTES,
+  })
+  // A Go node answers 500 for a single entry that does not exist.
+  const text = status !== 200 ? '[]' : key.isGlob ? body : `[${body}]`
+  const { entries } = parseList(text, key)
+  const outdated = await mergeEntries(key, [...entries.values()], peerName(address))
+  for (const lost of outdated) {
+    // A Go node accepts only later stamps, so the winner of a tie is written again.
+    const tied = (shown?: Entry) =>
+      shown && stampOf(shown) === stampOf(lost) ? shown.data : undefined
+    if (tied(await key.store.read(lost.path)) === undefined) continue
+    await key.store.write([{ path: lost.path, restated: true, decide: tied }])
+  }
+  if (outdated.length > 0) return true
+  const listing = await key.store.list(key.path)
+  return listing.entries.filter(isForGo).some((entry) => {
+    const theirs = entries.get(entry.path)
+    return theirs === undefined || stampOf(theirs) < stampOf(entry)
+  })
+}
+
+/** Fetches a Go node's newest change time of a key. The node pulls only if its leader reports a later one. */
+export async function activityOf(
+  http: HttpClient,
+  address: string,
+  { base }: PivotKey,
+): Promise<bigint> {
+  const url = `http://${address}${PIVOT_ROUTE}/activity/${base}`
+  const asked = { method: 'GET', url, timeoutMs: NOTIFY_TIMEOUT_MS } as const
+  const { status, body } = await http.request({ ...asked, maxBytes: MAX_ANSWER_BYTES })
+  return status === 200 ? parseActivity(body).lastEntry : 0n
+}
+
+/**
+ * Merges a peer's entries, and returns the entries that lost to local versions. Versions below the GC horizon are
+ * withheld, since pivot peers never report which deletes they have seen.
+ */
+export async function mergeEntries(
+  { store }: PivotKey,
+  entries: readonly Entry[],
+  from: string,
+): Promise<Entry[]> {
+  const lost: Entry[] = []
+  for (let at = 0; at < entries.length; at += BATCH) {
+    const newer: Entry[] = []
+    const ties: Entry[] = []
+    for (const entry of entries.slice(at, at + BATCH)) {
+      const stored = await store.newest(entry.path)
+      if (stored !== undefined && isSameWrite(stored, entry)) continue
+      if (stored !== undefined && stampOf(stored) > stampOf(entry)) {
+        lost.push(entry)
+        continue
+      }
+      newer.push(entry)
+      if (stored !== undefined && stampOf(stored) === stampOf(entry)) ties.push(entry)
+    }
+    if (newer.length > 0)
+      await store.merge(newer, { peer: from, repair: true, doubted: pathsOf(newer) })
+    for (const entry of ties) {
+      const stored = await store.newest(entry.path)
+      if (stored === undefined || !isSameWrite(stored, entry)) lost.push(entry)
+    }
+  }
+  return lost
+}
+
+function pathsOf(entries: readonly Entry[]): Set<string> {
+  return new Set(entries.map(({ path }) => path))
+}

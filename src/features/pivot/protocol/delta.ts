@@ -1,0 +1,116 @@
+import { type Entry, sizeOf, stampOf } from '../../../core/entry.ts'
+import { jsonElements, jsonMembers, parseInt64 } from '../../../core/json.ts'
+import { lastSegment, matches, pathFault, pathJson } from '../../../core/path.ts'
+import type { Change } from '../../../store/store.ts'
+import type { PivotKey } from './keys.ts'
+import { type Listed, parseList, pivotJson } from './wire.ts'
+import { feedPages } from '../../../store/reading.ts'
+
+/** Limits on the changes and characters of a delta; beyond either, the full list is sent. */
+export const MAX_DELTA_CHANGES = 10_000
+const MAX_DELTA_CHARACTERS = 16 * 1024 * 1024
+
+const PAGE = 1000
+
+/** A delta: the changes of a key since a position in the leader's feed. */
+export interface Delta extends Listed {
+  /** Deleted paths with their stamps, in nanoseconds. */
+  readonly deleted: ReadonlyMap<string, bigint>
+}
+
+/**
+ * Serves deltas of a key to Skerry nodes, so that a change costs the same however long the list is. A feed position
+ * (`place`) is opaque text, valid only in this process. The full list is needed if the position is unknown or too old,
+ * or if tombstones were collected since.
+ */
+export class DeltaFeed {
+  readonly #key: PivotKey
+  #seq: number
+  /** Counts changes that became visible out of order, such as deferred versions. Each invalidates earlier positions. */
+  #generation = 0
+
+  constructor(key: PivotKey) {
+    this.#key = key
+    this.#seq = key.store.seq
+  }
+
+  note({ seq }: Change): void {
+    if (seq <= this.#seq) this.#generation++
+    else this.#seq = seq
+  }
+
+  get place(): string {
+    const { epoch, run, seq } = this.#key.store
+    return `${epoch}.${run}.${this.#generation}.${seq}`
+  }
+
+  /** Returns the delta since a position as JSON; undefined if the full list is needed. */
+  async since(place: string): Promise<string | undefined> {
+    const key = this.#key
+    const { store } = key
+    const [from, after] = splitPlace(place)
+    if (from !== splitPlace(this.place)[0]) return undefined
+    if (!Number.isSafeInteger(after) || after < 0 || after > store.seq) return undefined
+    const changes = await this.#changes(after)
+    // Collected tombstones are gone from the feed. Check after reading, since a collection may run meanwhile.
+    if (changes === undefined || store.horizons().some(({ seq }) => seq > after)) return undefined
+    const entries: string[] = []
+    const deleted: string[] = []
+    for (const entry of changes) {
+      const shown = await store.read(entry.path)
+      if (shown !== undefined) entries.push(pivotJson(shown))
+      // A deferred version may hide a delete, which only the full list would show.
+      else if (entry.data !== null) return undefined
+      else deleted.push(`{"index":${pathJson(lastSegment(entry.path))},"time":${stampOf(entry)}}`)
+    }
+    return `{"entries":[${entries.join(',')}],"deleted":[${deleted.join(',')}]}`
+  }
+
+  /** Reads the key's changes after a sequence number; undefined if they exceed the limits. */
+  async #changes(after: number): Promise<Entry[] | undefined> {
+    const { store, path } = this.#key
+    const found: Entry[] = []
+    let read = 0
+    let characters = 0
+    for await (const { changes } of feedPages(store, after, PAGE)) {
+      for (const { entry } of changes) {
+        characters += sizeOf(entry)
+        if (matches(path, entry.path)) found.push(entry)
+      }
+      read += changes.length
+      if (read > MAX_DELTA_CHANGES || characters > MAX_DELTA_CHARACTERS) return undefined
+    }
+    return found
+  }
+}
+
+function splitPlace(place: string): [prefix: string, seq: number] {
+  const split = place.lastIndexOf('.')
+  return [place.slice(0, split), Number(place.slice(split + 1))]
+}
+
+export function runOf(place: string): string {
+  return place.split('.', 2).join('.')
+}
+
+/**
+ * Parses a leader's response: a delta or a full list.
+ * @throws SKERRY_JSON_INVALID
+ */
+export function parseDeltaOrList(text: string, key: PivotKey): Listed | Delta {
+  if (!text.trimStart().startsWith('{')) return parseList(text, key)
+  const members = jsonMembers(text)
+  const deleted = new Map<string, bigint>()
+  for (const element of jsonElements(members.get('deleted') ?? '[]')) {
+    const each = jsonMembers(element)
+    const index = JSON.parse(each.get('index') ?? '""') as unknown
+    const path = `${key.base}/${String(index)}`
+    if (String(index).includes('/') || pathFault(path) !== undefined) continue
+    deleted.set(path, parseInt64(each.get('time') ?? ''))
+  }
+  return { ...parseList(members.get('entries') ?? '[]', key), deleted }
+}
+
+export function isDelta<T extends Listed>(response: T | Delta): response is Delta {
+  return 'deleted' in response
+}

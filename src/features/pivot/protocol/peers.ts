@@ -1,0 +1,159 @@
+import { untilDone } from '../../../core/once.ts'
+import { pack, readStamp, readText, readTuple, unpack } from '../../../core/codec.ts'
+import { NS_PER_MS } from '../../../core/env.ts'
+import type { CollectionRule } from '../../../store/collection-rule.ts'
+import type { Store } from '../../../store/store.ts'
+import type { UnlinkedPeers } from '../../../sync/peers/unlinked.ts'
+import { httpUrl } from '../../../core/address.ts'
+import { ANONYMOUS, peerName } from './address.ts'
+import type { PivotKey } from './keys.ts'
+import { serial } from '../../../core/serial.ts'
+
+/** Limit on the pivot peers recorded by name; further ones count as the anonymous peer. */
+export const MAX_PIVOT_PEERS = 1000
+
+const NOTES = 'pivot/peer/'
+
+/** Minimum interval between saves of the time of a peer's last contact. */
+const CONTACT_NS = 3_600_000n * NS_PER_MS
+
+export interface PivotPeer {
+  /** The peer's name in feeds: `pivot:host:port`. */
+  readonly name: string
+  /** The keys exchanged with the peer; empty once tombstones no longer wait for it. */
+  readonly keys: readonly string[]
+  /** Time of the last contact in nanoseconds, accurate to an hour. */
+  readonly since: bigint
+}
+
+/**
+ * The durable record of pivot peers. They send no acknowledgements, so tombstones under their keys are kept until
+ * they expire. A peer silent for that long is no longer waited for; versions below the GC horizon are withheld from
+ * any pivot peer. Keys with their own store are left out, since nothing is collected there.
+ */
+export class PivotPeers implements UnlinkedPeers {
+  readonly #store: Store
+  readonly #peers = new Map<string, PivotPeer>()
+  readonly #inTurn = serial()
+
+  constructor(store: Store) {
+    this.#store = store
+  }
+
+  readonly load = untilDone(() => this.#load())
+
+  get sharing(): readonly PivotPeer[] {
+    return [...this.#peers.values()].filter(({ keys }) => keys.length > 0)
+  }
+
+  /** True if the key is in the node's own store, the only one that native links replicate. */
+  isLinked({ store }: PivotKey): boolean {
+    return store === this.#store
+  }
+
+  /**
+   * True if any peer is recorded. Dropped peers count too, since they may still have entries that were deleted here.
+   */
+  get any(): boolean {
+    return this.#peers.size > 0
+  }
+
+  has(name: string): boolean {
+    return (this.#peers.get(name)?.keys.length ?? 0) > 0
+  }
+
+  sharesAt(address: string): boolean {
+    return this.has(peerName(httpUrl(address) ?? address))
+  }
+
+  async expect(name: string, keys: readonly PivotKey[]): Promise<void> {
+    await this.#record(name, keys, () => false)
+  }
+
+  /** Records a contact with a peer. Call it before exchanging data. */
+  async recordContact(name: string, keys: readonly PivotKey[]): Promise<void> {
+    const now = this.#store.time()
+    await this.#record(name, keys, ({ since }) => now - since > CONTACT_NS)
+  }
+
+  /** Records an anonymous reader as a peer, unless a named peer shares the key. */
+  async read(key: PivotKey): Promise<void> {
+    await this.load()
+    const named = this.sharing.some(
+      ({ name, keys }) => name !== ANONYMOUS && keys.includes(key.path),
+    )
+    if (!named) await this.recordContact(ANONYMOUS, [key])
+  }
+
+  /**
+   * Stops keeping tombstones for a peer; false if none were kept. Its record stays, since it may still have deleted
+   * entries.
+   */
+  async drop(name: string): Promise<boolean> {
+    await this.load()
+    return this.#inTurn(async () => {
+      const known = this.#peers.get(name)
+      if (known === undefined || known.keys.length === 0) return false
+      await this.#put({ ...known, keys: [] })
+      return true
+    })
+  }
+
+  /**
+   * Lists the peers that tombstone collection must wait for.
+   * @param expired tombstones up to this stamp have expired, as have peers silent since then
+   */
+  waitFor(expired: bigint): CollectionRule['waitFor'] {
+    return this.sharing
+      .filter(({ since }) => since + CONTACT_NS > expired)
+      .map(({ name, keys }) => ({ peer: name, epoch: '', keys }))
+  }
+
+  async #record(
+    name: string,
+    shared: readonly PivotKey[],
+    isStale: (peer: PivotPeer) => boolean,
+  ): Promise<void> {
+    const keys = shared.filter(({ store }) => store === this.#store).map(({ path }) => path)
+    if (keys.length === 0) return
+    await this.load()
+    const needsSave = (peer: PivotPeer | undefined): boolean =>
+      peer === undefined || isStale(peer) || keys.some((key) => !peer.keys.includes(key))
+    if (!needsSave(this.#peers.get(name))) return
+    await this.#inTurn(async () => {
+      const known = this.#peers.get(name)
+      if (!needsSave(known)) return
+      const isTooMany = known === undefined && this.sharing.length >= MAX_PIVOT_PEERS
+      const as = isTooMany ? ANONYMOUS : name
+      const all = [...new Set([...(this.#peers.get(as)?.keys ?? []), ...keys])]
+      await this.#put({ name: as, keys: all, since: this.#store.time() })
+    })
+  }
+
+  async #put(peer: PivotPeer): Promise<void> {
+    const { name, keys, since } = peer
+    const evicted = this.#evictable(name)
+    const gone = evicted === undefined ? [] : [{ name: NOTES + evicted }]
+    await this.#store.saveNotes([...gone, { name: NOTES + name, value: pack([keys, since]) }])
+    if (evicted !== undefined) this.#peers.delete(evicted)
+    this.#peers.set(name, peer)
+  }
+
+  /** Picks a dropped peer to evict if the limit leaves no room for `name`. */
+  #evictable(name: string): string | undefined {
+    if (this.#peers.has(name) || this.#peers.size < MAX_PIVOT_PEERS) return undefined
+    return [...this.#peers.values()].find(({ keys }) => keys.length === 0)?.name
+  }
+
+  async #load(): Promise<void> {
+    for (const { name, value } of await this.#store.notes(NOTES)) {
+      const [keys, since] = readTuple(unpack(value), 'pivot peer')
+      const peer = name.slice(NOTES.length)
+      this.#peers.set(peer, {
+        name: peer,
+        keys: readTuple(keys, 'keys').map((key) => readText(key, 'key')),
+        since: readStamp(since, 'since'),
+      })
+    }
+  }
+}

@@ -1,0 +1,119 @@
+import { type Entry, stampOf, tombstone } from '../../../core/entry.ts'
+import type { Writer } from '../../../store/store.ts'
+import type { PivotKey } from './keys.ts'
+import type { PivotPeers } from './peers.ts'
+import { isSameWrite } from './wire.ts'
+
+export interface Target {
+  readonly key: PivotKey
+  readonly path: string
+  /** The sender's peer name. */
+  readonly from: string
+  /** True if the peer is a Skerry node, which may deliver a write long after it was made. */
+  readonly isSkerry?: boolean
+  /** The writer, if its rights are limited. */
+  readonly by?: Writer | undefined
+}
+
+export interface PostResult {
+  /** The stamp of the path's tombstone, if that beat the posted version. */
+  readonly deleted?: bigint
+  /** Set if the version is deferred or withheld. The sender must keep its copy. */
+  readonly hidden?: true
+}
+
+/**
+ * Applies peers' writes and deletes. The newest version wins, in any order of arrival. If a peer's version loses, the
+ * winner gets a new stamp so that the peer pulls it.
+ */
+export class Receiver {
+  readonly #peers: PivotPeers
+  readonly #notifyAll: (key: PivotKey) => void
+
+  constructor(peers: PivotPeers, notifyAll: (key: PivotKey) => void) {
+    this.#peers = peers
+    this.#notifyAll = notifyAll
+  }
+
+  /** Stores an entry with its own times, unless something newer is there. */
+  async post(target: Target, entry: Entry): Promise<PostResult> {
+    await this.#peers.recordContact(target.from, [target.key])
+    await this.#apply(target, entry)
+    const { store } = target.key
+    const stored = await store.newest(target.path)
+    // No version was stored, so the posted one is withheld.
+    if (stored === undefined) return { hidden: true }
+    if (stored.data === null) return { deleted: stampOf(stored) }
+    const isHidden = isSameWrite(stored, entry) && isDeferred(stored, await store.read(target.path))
+    return isHidden ? { hidden: true } : {}
+  }
+
+  async #apply(target: Target, entry: Entry): Promise<void> {
+    const { store } = target.key
+    const stored = await store.newest(target.path)
+    if (stored === undefined) return this.#merge(target, entry)
+    if (isSameWrite(stored, entry)) return
+    const stamp = stampOf(entry)
+    const shown = await store.read(target.path)
+    if (isDeferred(stored, shown)) {
+      if (stamp > stampOf(stored)) return this.#merge(target, entry)
+      if (shown !== undefined && stampOf(shown) >= stamp) return this.#notifyAll(target.key)
+      // The visible version is older, so write over the deferred one, as a local write would.
+      return write(target, entry.data)
+    }
+    if (stored.data !== null || stamp <= stampOf(stored)) return this.#merge(target, entry)
+    // The write re-creates a deleted entry. Peers compare only `updated`, and may still have the old entry.
+    if (!target.isSkerry && stamp <= store.time()) return write(target, entry.data)
+    await this.#merge(target, { ...entry, created: stamp, updated: stamp })
+  }
+
+  /**
+   * Deletes an entry as of `time`. A delete no newer than the stored version is ignored: Go nodes send those for
+   * entries that they merely lack.
+   */
+  async delete(target: Target, time: bigint): Promise<void> {
+    const { store } = target.key
+    const { path } = target
+    await this.#peers.recordContact(target.from, [target.key])
+    const stored = await store.newest(path)
+    const shown = await store.read(path)
+    if (stored !== undefined && isDeferred(stored, shown) && time <= stampOf(stored)) {
+      if (shown === undefined || time <= stampOf(shown)) return this.#notifyAll(target.key)
+      return write(target, null)
+    }
+    if (stored !== undefined && stored.data !== null && time <= stampOf(stored)) {
+      return this.#overrule(target)
+    }
+    await this.#merge(target, tombstone(path, time, ''))
+  }
+
+  async #merge(target: Target, entry: Entry): Promise<void> {
+    const { store } = target.key
+    // A version below the GC horizon may undo a delete, and is withheld.
+    const { from: peer, by, path } = target
+    await store.merge([entry], { peer, by, doubted: new Set([path]) })
+    if (entry.data === null) return
+    const stored = await store.newest(target.path)
+    const isOverruled = stored !== undefined && !isSameWrite(stored, entry)
+    if (isOverruled) await this.#overrule(target)
+  }
+
+  /** Gives the visible version a new stamp, so that the peer pulls it in place of its own. */
+  async #overrule(target: Target): Promise<void> {
+    const { store } = target.key
+    const [written] = await store.write([
+      { path: target.path, restated: true, decide: (shown) => shown?.data ?? undefined },
+    ])
+    if (written?.changed !== true) this.#notifyAll(target.key)
+  }
+}
+
+async function write({ key, path, by }: Target, data: string | null): Promise<void> {
+  await key.store.write([{ path, by, decide: () => data }])
+}
+
+/** True if the newest version is hidden from readers because its stamp is in the future. */
+export function isDeferred(newest: Entry, shown: Entry | undefined): boolean {
+  if (shown === undefined) return newest.data !== null
+  return newest.data === null || stampOf(shown) !== stampOf(newest)
+}

@@ -1,0 +1,136 @@
+import { headFault } from '../../../core/codec.ts'
+import { type Entry, entryJson, parseEntry, stampOf } from '../../../core/entry.ts'
+import { SkerryError } from '../../../core/errors.ts'
+import { isNarrow } from '../../../core/path.ts'
+import { equalJson, jsonElements, jsonMembers, parseInt64 } from '../../../core/json.ts'
+import type { PivotKey } from './keys.ts'
+
+/** The protocol version, which Go nodes compare as text. */
+export const PIVOT_PROTOCOL = '2.0'
+
+/** Query parameter that asks a Skerry leader to include paths that are invalid on Go nodes. */
+export const ANY_PATH = 'paths=any'
+
+export const PIVOT_ROUTE = '/_pivot'
+
+/** Serialises an entry for Go nodes. They compare only `updated`, so it is never less than `created`. */
+export function pivotJson(entry: Entry): string {
+  const json = entryJson({ ...entry, updated: stampOf(entry) })
+  // Go nodes ignore this flag. Without it, Skerry nodes would defer the entry for its stamp.
+  return entry.overrules ? `${json.slice(0, -1)},"overrules":true}` : json
+}
+
+/** A number can overflow a float64 only with a long exponent, or with this many digits. */
+const LONG_EXPONENT = /[eE](?<=\d.)\+?\d{3}/
+const LONG_DIGITS = 309
+
+/** True if Go nodes can accept the entry. A single number that overflows makes them refuse the whole list. */
+export function isForGo({ path, data }: Entry): boolean {
+  if (!isNarrow(path)) return false
+  if (data === null || !(hasLongDigits(data) || LONG_EXPONENT.test(data))) return true
+  return !hasInfinity(JSON.parse(data))
+}
+
+/** Searches backwards from the end of each possible run, as Boyer-Moore does, and so skips most of the text. */
+function hasLongDigits(text: string): boolean {
+  for (let start = 0; start + LONG_DIGITS <= text.length;) {
+    let at = start + LONG_DIGITS - 1
+    while (at >= start && text[at]! >= '0' && text[at]! <= '9') at--
+    if (at < start) return true
+    start = at + 1
+  }
+  return false
+}
+
+function hasInfinity(value: unknown): boolean {
+  if (typeof value === 'number') return !Number.isFinite(value)
+  return typeof value === 'object' && value !== null && Object.values(value).some(hasInfinity)
+}
+
+export interface Listed {
+  readonly entries: Map<string, Entry>
+  readonly refused: number
+}
+
+/**
+ * Parses a list of entries, skipping invalid ones.
+ * @throws SKERRY_JSON_INVALID if it is not a JSON array
+ */
+export function parseList(text: string, key: PivotKey): Listed {
+  const entries = new Map<string, Entry>()
+  let refused = 0
+  // A Go node sends null for an empty list.
+  for (const element of text.trim() === 'null' ? [] : jsonElements(text)) {
+    const entry = listedEntry(element, key)
+    if (entry === undefined) refused++
+    else entries.set(entry.path, entry)
+  }
+  return { entries, refused }
+}
+
+/**
+ * Parses an entry posted to `path`.
+ * @throws SKERRY_JSON_INVALID, SKERRY_PATH_INVALID
+ */
+export function parsePosted(text: string, path: string): Entry {
+  const parsed = parseEntry(text, path, '')
+  const overrules = text.includes('"overrules"') && jsonMembers(text).get('overrules') === 'true'
+  const entry: Entry = overrules ? { ...parsed, overrules } : parsed
+  const fault = headFault(entry)
+  if (fault !== undefined) throw new SkerryError('SKERRY_JSON_INVALID', 400, fault)
+  return entry
+}
+
+function listedEntry(text: string, { base, path, isGlob }: PivotKey): Entry | undefined {
+  try {
+    const index = JSON.parse(jsonMembers(text).get('index') ?? '""') as unknown
+    if (typeof index !== 'string' || index.includes('/')) return undefined
+    return parsePosted(text, isGlob ? `${base}/${index}` : path)
+  } catch {
+    return undefined
+  }
+}
+
+export interface LeaderActivity {
+  readonly lastEntry: bigint
+  /** The feed position of a Skerry leader. */
+  readonly place: string | undefined
+}
+
+/** Parses the response to a poll, ignoring unknown fields. */
+export function parseActivity(text: string): LeaderActivity {
+  const members = jsonMembers(text)
+  const place = members.get('place')
+  return {
+    lastEntry: parseInt64(members.get('lastEntry') ?? ''),
+    place: place === undefined ? undefined : String(JSON.parse(place)),
+  }
+}
+
+export interface PeerVersion {
+  readonly protocol: string
+  readonly isSkerry: boolean
+  /** True if the peer accepts native links. */
+  readonly offersLink: boolean
+}
+
+export function parseVersion(text: string): PeerVersion {
+  const members = jsonMembers(text)
+  const protocol = JSON.parse(members.get('protocol') ?? '""') as unknown
+  const skerry = JSON.parse(members.get('skerry') ?? 'null') as { link?: unknown } | null
+  return {
+    protocol: typeof protocol === 'string' ? protocol : '',
+    isSkerry: typeof skerry === 'object' && skerry !== null,
+    offersLink: skerry?.link === true,
+  }
+}
+
+/**
+ * Compares two versions by stamp and JSON value only: Go nodes reformat the JSON, drop the origin and get a different
+ * `updated`.
+ */
+export function isSameWrite(a: Entry, b: Entry): boolean {
+  if (stampOf(a) !== stampOf(b)) return false
+  if (a.data === null || b.data === null) return a.data === b.data
+  return equalJson(a.data, b.data)
+}

@@ -1,0 +1,67 @@
+import { httpUrl } from '../../../core/address.ts'
+import { EVERYTHING, isGlob } from '../../../core/path.ts'
+import { isPivotPath } from '../protocol/keys.ts'
+import type { KeyOptions, ResolvedKey } from '../../../server/options/keys.ts'
+import { invalid } from '../../../server/options/kinds.ts'
+import type { Checked } from '../../../server/options/option.ts'
+import type { AllOptions, OptionTable, ResolvedOptions } from '../../../server/options/resolve.ts'
+import type { pivotOptions } from './table.ts'
+
+export type PivotOptions = Checked<
+  Pick<OptionTable, keyof typeof pivotOptions | 'advertise' | 'allowedPeerNetworks'>
+>
+
+/** Defaults of `nodeCheckIntervalMs`. Go leaders check their nodes at the same interval. */
+const DEFAULT_CHECK_INTERVAL_MS = 3000
+const DEFAULT_POLL_INTERVAL_MS = 30_000
+
+export type ResolvedPivot = ReturnType<typeof resolvePivot>
+
+export function resolvePivot(options: ResolvedOptions) {
+  const { advertise, nodeCheckIntervalMs } = options
+  return {
+    ...options,
+    keys: options.allKeys,
+    extraNodeUrls: options.extraNodeUrls.map(hostAndPort),
+    nodeCheckIntervalMs: nodeCheckIntervalMs ?? DEFAULT_CHECK_INTERVAL_MS,
+    leaderPollIntervalMs: nodeCheckIntervalMs ?? DEFAULT_POLL_INTERVAL_MS,
+    advertise: advertise === undefined ? undefined : hostAndPort(advertise),
+  }
+}
+
+/**
+ * Adds `nodesKey` to the shared keys.
+ * @throws SKERRY_OPTION_INVALID for a key that needs the pivot protocol but can't be expressed in it
+ */
+export function withNodesKey(options: AllOptions): AllOptions {
+  const { keys, nodesKey, nativeLink } = options
+  for (const { path, store } of keys) {
+    if (store === undefined) continue
+    if (!isPivotPath(path))
+      invalid('keys', path, 'a key with a store of its own is one path, or ends in its only *')
+    if (path === nodesKey)
+      invalid('nodesKey', path, 'nodes register in the store of the node; give the key no store')
+  }
+  if (!nativeLink) keys.forEach(assertNamed)
+  const isShared = keys.some(({ path }) => path === nodesKey || path === EVERYTHING)
+  return nodesKey === undefined || isShared
+    ? options
+    : { ...options, keys: [...keys, { path: nodesKey }] }
+}
+
+/** Refuses a key that pivot can't express: without native links it would silently not replicate. */
+function assertNamed(key: KeyOptions): void {
+  if (isPivotKey(key)) return
+  const why =
+    'without native links a key is one path, or ends in its only *; name it, or leave nativeLink on'
+  invalid('keys', key.path, why)
+}
+
+export function isPivotKey({ path, direction }: KeyOptions | ResolvedKey): boolean {
+  if (direction !== undefined) return false
+  return path !== EVERYTHING && (!isGlob(path) || isPivotPath(path))
+}
+
+function hostAndPort(address: string): string {
+  return httpUrl(address)!.replace('http://', '')
+}

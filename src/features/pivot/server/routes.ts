@@ -1,0 +1,156 @@
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
+import { isUtf8 } from 'node:buffer'
+import { skerryError } from '../../../core/errors.ts'
+import { parseInt64 } from '../../../core/json.ts'
+import { type Caller, isSkerryAgent, ORIGINATOR_HEADER } from '../protocol/http.ts'
+import type { Pivot } from '../pivot.ts'
+import { PIVOT_PROTOCOL, PIVOT_ROUTE } from '../protocol/wire.ts'
+import { EVERYTHING } from '../../../core/path.ts'
+import type { Verb } from '../../../server/access/access.ts'
+import { type Access, MONITORS, writerIn } from '../../../server/access/policy.ts'
+import { targetPath, targetQuery } from '../../../server/http/address.ts'
+import { sendText } from '../../../server/rest/compression.ts'
+import type { PivotGate } from './gate.ts'
+import { nodesJson } from './status.ts'
+import { ClusterPrincipal } from '../../../server/trust/signed.ts'
+
+export interface PivotRoutesOptions {
+  readonly pivot: Pivot
+  readonly gate: PivotGate
+  readonly nodeId: string
+  readonly offersLink: boolean
+}
+
+const JSON_TYPE = 'application/json; charset=utf-8'
+const TEXT_TYPE = 'text/plain; charset=utf-8'
+
+/** Time after which a notification is answered although its pull continues, since leaders wait only 5 s. */
+const PULL_ANSWER_MS = 4000
+
+/** Adds the routes below `/_pivot`, which Go nodes and leaders call. Go nodes treat any status but 200 as failure. */
+export function pivotRoutes(options: PivotRoutesOptions) {
+  return async function pivot(app: FastifyInstance): Promise<void> {
+    app.removeAllContentTypeParsers()
+    app.addContentTypeParser('*', { parseAs: 'buffer' }, (_request, body, done) => done(null, body))
+    app.addHook('onRequest', (request) => options.gate.enter(request))
+    controlRoutes(app, options)
+    readRoutes(app, options)
+    writeRoutes(app, options)
+  }
+}
+
+/** Adds the routes that reveal and change no data. They need credentials only with a cluster secret. */
+function controlRoutes(app: FastifyInstance, options: PivotRoutesOptions): void {
+  const { pivot, gate, nodeId, offersLink } = options
+  const anybody = asks(gate.signed ? 'identity' : 'nothing')
+  app.get(`${PIVOT_ROUTE}/version`, anybody, async ({ principal }) => {
+    const maySeeId = principal instanceof ClusterPrincipal || principal.may('monitor', EVERYTHING)
+    const skerry = { ...(maySeeId && { node: nodeId }), link: offersLink }
+    return { protocol: PIVOT_PROTOCOL, package: 'skerry', skerry }
+  })
+  for (const route of ['/pivot', '/synchronize/pivot']) {
+    app.get(PIVOT_ROUTE + route, anybody, async (request, reply) =>
+      answerPull(reply, pivot.pull(targetQuery(request.raw.url!).get('key') ?? undefined)),
+    )
+  }
+  app.get(`${PIVOT_ROUTE}/synchronize/node`, anybody, async (_, reply) =>
+    answerPull(reply, pivot.synchronize()),
+  )
+}
+
+function readRoutes(app: FastifyInstance, { pivot, gate }: PivotRoutesOptions): void {
+  const baseOf = (request: FastifyRequest) => rest(request, '/activity/')
+  const polled = (request: FastifyRequest) => pivot.keyOfBase(baseOf(request)) ?? baseOf(request)
+  const read = (request: FastifyRequest) => pivot.keyOf(pathOf(request)) ?? pathOf(request)
+  app.get(`${PIVOT_ROUTE}/health/nodes`, asks(MONITORS), async (_, reply) =>
+    reply.type(JSON_TYPE).send(nodesJson(pivot.status)),
+  )
+  app.get(`${PIVOT_ROUTE}/activity/*`, asksOn('read', polled), async (request, reply) => {
+    gate.assertShown(request, polled(request))
+    const { lastEntry, place } = await pivot.activity(baseOf(request), callerOf(request))
+    const position = place === undefined ? '' : `,"place":${JSON.stringify(place)}`
+    return reply.type(JSON_TYPE).send(`{"lastEntry":${lastEntry}${position}}`)
+  })
+  app.get(`${PIVOT_ROUTE}/pivot/*`, asksOn('read', read), async (request, reply) => {
+    gate.assertShown(request, read(request))
+    const query = targetQuery(request.raw.url!)
+    const json = await pivot.read(pathOf(request), request.headers[ORIGINATOR_HEADER], {
+      caller: callerOf(request),
+      since: query.get('since') ?? undefined,
+      anyPath: query.get('paths') === 'any',
+    })
+    if (json === undefined) return reply.code(500).type(TEXT_TYPE).send('not found')
+    return sendText(reply.type(JSON_TYPE), json)
+  })
+}
+
+function writeRoutes(app: FastifyInstance, { pivot, gate }: PivotRoutesOptions): void {
+  app.post(`${PIVOT_ROUTE}/pivot/*`, asksOn('write', pathOf), async (request, reply) => {
+    const path = pathOf(request)
+    const body = bodyText(request.body as Buffer | undefined)
+    const { deleted, hidden } = await pivot.post(path, body, {
+      caller: callerOf(request),
+      originator: request.headers[ORIGINATOR_HEADER],
+      admit: gate.admission(request),
+      by: writerIn(request),
+    })
+    // Go nodes read only the status. Skerry nodes learn from the body why their version is not listed.
+    if (deleted !== undefined) return reply.type(JSON_TYPE).send(`{"deleted":${deleted}}`)
+    if (hidden) return reply.type(JSON_TYPE).send('{"hidden":true}')
+    return reply.send()
+  })
+  const deleting = asksOn('delete', (request) => deletionOf(request).path)
+  app.delete(`${PIVOT_ROUTE}/pivot/*`, deleting, async (request, reply) => {
+    const { path, time: digits } = deletionOf(request)
+    gate.assertDeletable(request, path)
+    const time = parseInt64(digits)
+    if (time < 0n) throw skerryError('REQUEST_INVALID', 'the time of a delete is negative')
+    await pivot.delete(path, time, request.headers[ORIGINATOR_HEADER], callerOf(request))
+    return reply.send()
+  })
+}
+
+/** Declares a route's rights. The pivot gate authenticates instead of the server, to admit nodes by IP address. */
+function asks(access: Access) {
+  return { config: { open: true, access } }
+}
+
+function asksOn(verb: Verb, target: (request: FastifyRequest) => string) {
+  return asks((request) => [[verb, target(request)]])
+}
+
+async function answerPull(reply: FastifyReply, pulled: Promise<boolean>): Promise<FastifyReply> {
+  let timer: NodeJS.Timeout | undefined
+  const late = new Promise<true>((resolve) => {
+    timer = setTimeout(() => resolve(true), PULL_ANSWER_MS)
+  })
+  const follows = await Promise.race([pulled, late]).finally(() => clearTimeout(timer))
+  if (follows) return reply.send()
+  return reply.code(400).type(TEXT_TYPE).send('no syncers configured')
+}
+
+function pathOf(request: FastifyRequest): string {
+  return rest(request, '/pivot/')
+}
+
+function callerOf({ ip, headers }: FastifyRequest): Caller {
+  // Dual-stack sockets report IPv4 addresses as IPv4-mapped IPv6.
+  return { address: ip.replace(/^::ffff:/, ''), isSkerry: isSkerryAgent(headers['user-agent']) }
+}
+
+function rest(request: FastifyRequest, prefix: string): string {
+  return targetPath(request.raw.url!).slice(PIVOT_ROUTE.length - 1 + prefix.length)
+}
+
+/** Splits the target of a DELETE into the path and the time in its last segment. */
+function deletionOf(request: FastifyRequest): { path: string; time: string } {
+  const target = pathOf(request)
+  const slash = target.lastIndexOf('/')
+  return { path: target.slice(0, Math.max(slash, 0)), time: target.slice(slash + 1) }
+}
+
+function bodyText(body: Buffer | undefined): string {
+  if (body === undefined) throw skerryError('JSON_INVALID', 'it is empty')
+  if (!isUtf8(body)) throw skerryError('JSON_INVALID', 'it is not UTF-8')
+  return body.toString('utf8')
+}

@@ -1,0 +1,119 @@
+import { type Env, NS_PER_MS } from '../../../core/env.ts'
+import { STATUS_PATH } from '../../../core/path.ts'
+import { State } from '../../../state/state.ts'
+import { LocalStore } from '../../../store/local.ts'
+import { MemoryEngine } from '../../../store/memory.ts'
+import type { PivotStatus as Status } from '../pivot.ts'
+import type { SyncStatus } from '../../../sync/status.ts'
+
+/** Formats nanoseconds as RFC 3339; null for 0. */
+export function timeText(nanoseconds: bigint): string | null {
+  if (nanoseconds === 0n) return null
+  return new Date(Number(nanoseconds / NS_PER_MS)).toISOString()
+}
+
+export function nodesJson({ nodes }: Status): string {
+  return JSON.stringify(nodes.map(nodeHealth))
+}
+
+function nodeHealth({ lastCheck, ...health }: Status['nodes'][number]) {
+  return { ...health, lastCheck: timeText(lastCheck) }
+}
+
+export function pivotStatus({ nodes, ignoredNodes, unsupportedPaths, leaders, peers }: Status) {
+  return {
+    nodes: nodes.map(nodeHealth),
+    ignoredNodes,
+    unsupportedPaths,
+    peers: peers.map(({ name, keys, since }) => ({ peer: name, keys, since: timeText(since) })),
+    leaders: leaders.map(({ keys, lastError, lastCheck, ...leader }) => ({
+      ...leader,
+      lastCheck: timeText(lastCheck),
+      lastError: lastError ?? null,
+      keys: keys.map(({ lastEntry, undeliverable, ...key }) => ({
+        ...key,
+        lastEntry: lastEntry === undefined ? null : lastEntry.toString(),
+        undeliverable: {
+          count: undeliverable.count,
+          named: undeliverable.named.map(({ since, ...one }) => ({
+            ...one,
+            since: timeText(since),
+          })),
+        },
+      })),
+    })),
+  }
+}
+
+/** Limit on the lagging keys shown for one natively linked peer. */
+const MAX_SHOWN_LAGS = 100
+
+function linkedPeer({ peer, linked, forgotten, lag }: SyncStatus['peers'][number]) {
+  if (forgotten) return []
+  const behind = lag.filter(({ entries, more }) => entries > 0 || more)
+  return [{ peer, linked, lag: behind.slice(0, MAX_SHOWN_LAGS) }]
+}
+
+/** Minimum interval between updates of the published status. */
+const PUBLISH_INTERVAL_MS = 100
+
+/**
+ * Publishes the status at {@link STATUS_PATH}, to be read and watched like any path. It has its own in-memory store,
+ * which is not replicated.
+ */
+export class StatusBoard {
+  readonly state: State
+  readonly #store: LocalStore
+  readonly #env: Env
+  readonly #status: () => Status
+  #peers: () => SyncStatus['peers'] = () => []
+  #cancelPublish: (() => void) | undefined
+  #closed = false
+
+  static async open(env: Env, status: () => Status): Promise<StatusBoard> {
+    const store = await LocalStore.open(new MemoryEngine(), env)
+    const board = new StatusBoard(store, env, status)
+    await board.#publish()
+    return board
+  }
+
+  constructor(store: LocalStore, env: Env, status: () => Status) {
+    this.#store = store
+    this.#env = env
+    this.#status = status
+    this.state = new State({ store, env })
+  }
+
+  followLinks(peers: () => SyncStatus['peers']): void {
+    this.#peers = peers
+    this.changed()
+  }
+
+  keysWith(nodeId: string): readonly string[] {
+    return this.#peers().find(({ peer }) => peer === nodeId)?.keys ?? []
+  }
+
+  changed(): void {
+    if (this.#closed) return
+    this.#cancelPublish ??= this.#env.setTimer(PUBLISH_INTERVAL_MS, () => {
+      this.#cancelPublish = undefined
+      // The write fails only after the store is closed.
+      this.#publish().catch(() => undefined)
+    })
+  }
+
+  async close(): Promise<void> {
+    this.#closed = true
+    this.#cancelPublish?.()
+    this.state.close()
+    await this.#store.close()
+  }
+
+  async #publish(): Promise<void> {
+    const linkedPeers = this.#peers().flatMap(linkedPeer)
+    const text = JSON.stringify({ ...pivotStatus(this.#status()), linkedPeers })
+    await this.#store.write([
+      { path: STATUS_PATH, decide: (held) => (held?.data === text ? undefined : text) },
+    ])
+  }
+}

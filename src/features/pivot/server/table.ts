@@ -1,0 +1,49 @@
+import { assertKey, EVERYTHING } from '../../../core/path.ts'
+import type { HttpClient } from '../protocol/http.ts'
+import { isPivotPath } from '../protocol/keys.ts'
+import { hostAndPort } from '../../../server/options/addresses.ts'
+import { list, text, toggle, value, whole } from '../../../server/options/kinds.ts'
+import { group } from '../../../server/options/option.ts'
+
+const pivotPath = text('<path>', 'one path, or a glob that ends in its only *', (given) => {
+  assertKey(given)
+  return given !== EVERYTHING && isPivotPath(given)
+})
+
+export const pivotOptions = group('Pivot protocol', {
+  nodesKey: {
+    kind: pivotPath,
+    text: 'Path or glob where nodes of the [pivot protocol](coming-from/pivot.md) register, such as `things/*`. It is shared too.',
+  },
+  extraNodeUrls: {
+    kind: list(hostAndPort),
+    text: 'Further node of the pivot protocol to tell of changes: `host:port`.',
+    flag: 'extraNode',
+    default: [],
+  },
+  nodeCheckIntervalMs: {
+    kind: whole('<ms>', 1),
+    text: 'How often nodes of the pivot protocol are checked, and leaders asked for news.',
+    unset: '3000 for nodes, 30000 for leaders',
+  },
+  autoSyncOnStart: {
+    kind: toggle,
+    text: 'Pull from the leader at the start, rather than at its first news.',
+    flag: false,
+    default: true,
+  },
+  nativeLink: {
+    kind: toggle,
+    text: 'Offer native links, and use one with a leader that offers it.',
+    flag: false,
+    default: true,
+  },
+  httpClient: {
+    kind: value<HttpClient>(
+      'an object with request() and close()',
+      (given) => typeof given?.request === 'function',
+    ),
+    text: 'Calls leaders and nodes in place of the built-in client.',
+    unset: 'pooled; 500 ms to connect, 30 s in all',
+  },
+})

@@ -1,0 +1,135 @@
+import type { HybridClock } from '../../../core/hlc.ts'
+import { skerryError } from '../../../core/errors.ts'
+import type { GroupContext } from '../../../store/commit/group-context.ts'
+import { Group } from '../../../store/commit/group.ts'
+import type { Held } from '../../../store/held.ts'
+import { type Grant, GroupClock, StampsExhausted } from './clock.ts'
+import { countChanges } from './commit.ts'
+
+/** Size limit of one commit, in characters of paths and data. */
+const MAX_GROUP_CHARACTERS = 16 * 1024 * 1024
+
+/** Limit of paths changed by one call, since they must fit into one script. */
+const MAX_CHANGES = 20_000
+
+/** Limit of attempts for a request that conflicts with other servers. */
+const MAX_ATTEMPTS = 64
+
+export interface Work<T> {
+  /** The paths to prefetch. */
+  readonly paths: readonly string[]
+  readonly run: (group: Group) => T
+  /** True if only the lease holder may run the operation. */
+  readonly fenced?: boolean
+  /** Replaces provisional sequence numbers in the result by the committed ones. */
+  renumbered?(result: T, renumber: (seq: number) => number): T
+}
+
+export interface Request {
+  readonly work: Work<unknown>
+  readonly resolve: (result: never) => void
+  readonly reject: (error: unknown) => void
+  /** Records read at submission, or after a conflict. */
+  readonly loaded: Map<string, Held | undefined>
+  attempts: number
+}
+
+export interface Accepted {
+  readonly request: Request
+  readonly result: unknown
+  /** The index range of this request's changes within the commit. */
+  readonly from: number
+  readonly to: number
+}
+
+export interface Attempt {
+  readonly group: Group
+  readonly accepted: readonly Accepted[]
+  readonly clock: GroupClock
+  readonly readSet: ReadonlyMap<string, Held | undefined>
+  readonly provisional: number
+  readonly remains: number
+  readonly postponed: readonly Request[]
+}
+
+export interface AttemptContext {
+  readonly clock: HybridClock
+  /** Timestamps reserved in Redis, after the first attempt's timestamps were too low. */
+  readonly grant: Grant | undefined
+  readonly context: Omit<GroupContext, 'held' | 'clock'>
+  /**
+   * The newest sequence number known to this server. Changes are numbered from it, until Redis
+   * assigns their final numbers.
+   */
+  readonly provisional: number
+  readonly remains: number
+  known(path: string): Held | undefined
+}
+
+/** Runs as many requests as fit into a new group commit, and rejects each request that throws. */
+export function attempt(requests: readonly Request[], context: AttemptContext): Attempt {
+  const { provisional, remains } = context
+  const clock = new GroupClock(context.clock, context.grant)
+  const readSet = new Map<string, Held | undefined>()
+  const loaded = newestOf(requests)
+  const held = (path: string): Held | undefined => {
+    const found = newer(loaded.get(path), context.known(path))
+    readSet.set(path, found)
+    return found
+  }
+  const group = new Group({ ...context.context, clock, held }, provisional)
+  const accepted: Accepted[] = []
+  const postponed: Request[] = []
+  for (const request of requests) {
+    const full = group.characters >= MAX_GROUP_CHARACTERS || countChanges(group) >= MAX_CHANGES
+    const ran = full ? 'postponed' : run(request, group)
+    if (ran === 'postponed') postponed.push(request)
+    else if (ran !== undefined) accepted.push(ran)
+  }
+  return { group, accepted, clock, readSet, provisional, remains, postponed }
+}
+
+/** Counts a failed attempt. After the last one, rejects the request and returns false. */
+export function mayTryAgain(request: Request): boolean {
+  if (++request.attempts < MAX_ATTEMPTS) return true
+  request.reject(skerryError('WRITE_CONTENDED', MAX_ATTEMPTS))
+  return false
+}
+
+function run(request: Request, group: Group): Accepted | 'postponed' | undefined {
+  const from = group.changes.length
+  const before = countChanges(group)
+  try {
+    const result = group.attempt((each) => {
+      const made = request.work.run(each)
+      if (countChanges(each) - before > MAX_CHANGES) {
+        throw skerryError('WRITE_FAILED', `one call may change ${MAX_CHANGES} paths; split it`)
+      }
+      return made
+    })
+    return { request, result, from, to: group.changes.length }
+  } catch (error) {
+    if (error instanceof StampsExhausted) return mayTryAgain(request) ? 'postponed' : undefined
+    request.reject(error)
+    return undefined
+  }
+}
+
+function newestOf(requests: readonly Request[]): ReadonlyMap<string, Held | undefined> {
+  if (requests.length === 1) return requests[0]!.loaded
+  const newest = new Map<string, Held | undefined>()
+  for (const { loaded } of requests) {
+    for (const [path, held] of loaded) newest.set(path, newer(held, newest.get(path)))
+  }
+  return newest
+}
+
+/**
+ * Picks the later of two records of a path. At equal sequence numbers, a visible version is later
+ * than a deferred one.
+ */
+function newer(a: Held | undefined, b: Held | undefined): Held | undefined {
+  if (a === undefined || b === undefined) return a ?? b
+  if (a.seq !== b.seq) return a.seq > b.seq ? a : b
+  return a.visibleEntry === undefined ? a : b
+}

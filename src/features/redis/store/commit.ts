@@ -1,0 +1,113 @@
+import type { Group } from '../../../store/commit/group.ts'
+import type { Held } from '../../../store/held.ts'
+import { isHeldStep } from '../../../store/store-engine.ts'
+import { indexOps } from './indexes.ts'
+import { deferredKey, escapePath, heldKey, packHeld, unescapePath } from '../../../store/layout.ts'
+import { seqAndPath } from './layout.ts'
+import { type Hash, stampOf } from '../../../core/entry.ts'
+import { type Point, stampDigits } from './head.ts'
+import { parseHeld } from './keyspace.ts'
+
+export interface Commit {
+  readonly hash: Hash
+  readonly group: Group
+  /** The records read; the commit fails if any of them has changed. */
+  readonly readSet: ReadonlyMap<string, Held | undefined>
+  /** The sequence number from which the commit's changes were provisionally numbered. */
+  readonly provisional: number
+  /** The highest sequence number seen by this server. A lower one in Redis proves data loss. */
+  readonly seen: number
+  /** The lease term if the commit requires the lease, else empty. */
+  readonly term: string
+  readonly server: string
+  /** The revision of the GC metadata that this commit read. */
+  readonly remains: number
+  /** The commit's lowest timestamp, if it must exceed the high-water mark in Redis. */
+  readonly first: bigint | undefined
+  /** Number of timestamps to reserve for a retry, if the commit's timestamps are too low. */
+  readonly stamps: number
+  readonly mark: bigint
+  readonly channel: string
+  readonly commit: number
+  readonly message: Buffer
+}
+
+type Argument = string | number | Buffer
+
+export function countChanges(group: Group): number {
+  return group.records.size + group.collected.size
+}
+
+export function commitArguments(commit: Commit): Argument[] {
+  const { group, provisional, first } = commit
+  const readSet: Argument[] = []
+  const deferredChecks: Argument[] = []
+  for (const [path, held] of commit.readSet) {
+    const name = escapePath(path)
+    readSet.push(name, held?.seq ?? '')
+    if (held?.visibleEntry !== undefined)
+      deferredChecks.push(deferredKey(stampOf(held.entry), path), name)
+  }
+  const records: Argument[] = []
+  const ops = bookkeeping(commit)
+  for (const [path, held] of group.records) {
+    const place = held.seq > provisional ? `+${held.seq - provisional}` : `${held.seq}`
+    records.push(escapePath(path), place, packHeld(held) as Buffer)
+    if (group.replaced(path) === undefined) ops.push(heldKey(path), '+', '')
+  }
+  for (const [path] of group.collected) {
+    records.push(escapePath(path), '-', '')
+    ops.push(heldKey(path), '-', '')
+  }
+  const storesNoData = [...group.records.values()].every(({ entry }) => entry.data === null)
+  return [
+    ...[group.epoch, commit.seen, commit.term, commit.server, commit.remains],
+    ...[first === undefined ? '' : stampDigits(first), commit.stamps, stampDigits(commit.mark)],
+    ...[commit.channel, commit.commit, commit.message],
+    ...[group.seq - provisional, readSet.length / 2, deferredChecks.length / 2],
+    ...[records.length / 3, ops.length / 3, storesNoData ? 1 : 0],
+    ...readSet,
+    ...deferredChecks,
+    ...records,
+    ...ops,
+  ]
+}
+
+function bookkeeping({ group, provisional, hash }: Commit): Argument[] {
+  const ops: Argument[] = []
+  const steps = group.steps().flatMap((step) => (isHeldStep(step) ? indexOps(step, hash) : step))
+  for (const { key, value } of steps) {
+    const bytes = Buffer.from(value ?? [])
+    const tombstone = key.startsWith('t') ? seqAndPath(key) : undefined
+    // A new tombstone's key contains its sequence number, which only the script knows.
+    if (tombstone !== undefined && tombstone.seq > provisional) {
+      ops.push(escapePath(tombstone.path), `t${tombstone.seq - provisional}`, bytes)
+    } else ops.push(key, value === undefined ? '-' : '+', bytes)
+  }
+  return ops
+}
+
+export type Outcome =
+  | { readonly kind: 'done'; readonly from: Point; readonly to: Point }
+  | { readonly kind: 'conflict'; readonly records: Map<string, Held | undefined> }
+  | { readonly kind: 'stamps'; readonly first: bigint }
+  | { readonly kind: 'fenced' | 'turned' | 'remains' }
+
+export function readOutcome(answer: readonly Buffer[]): Outcome {
+  const [what, ...rest] = answer
+  const kind = String(what)
+  if (kind === 'stamps') return { kind, first: BigInt(String(rest[0])) }
+  if (kind === 'fenced' || kind === 'remains') return { kind }
+  if (kind === 'done') {
+    const [fromSeq, fromReleased, seq, released] = rest.map(Number)
+    const from = { seq: fromSeq!, released: fromReleased! }
+    return { kind, from, to: { seq: seq!, released: released! } }
+  }
+  if (kind !== 'conflict') return { kind: 'turned' }
+  const records = new Map<string, Held | undefined>()
+  for (let at = 0; at < rest.length; at += 2) {
+    const value: Buffer | null = rest[at + 1] ?? null
+    records.set(unescapePath(String(rest[at])), value === null ? undefined : parseHeld(value))
+  }
+  return { kind, records }
+}

@@ -1,0 +1,300 @@
+import { sizeOf } from '../../../core/entry.ts'
+import type { HybridClock } from '../../../core/hlc.ts'
+import { messageOf, type SkerryError, skerryError, skerryErrorFrom } from '../../../core/errors.ts'
+import { ClockCache } from '../../../store/reads/cache.ts'
+import type { GroupContext } from '../../../store/commit/group-context.ts'
+import type { Group } from '../../../store/commit/group.ts'
+import type { Held } from '../../../store/held.ts'
+import { isRefusal } from '../connection.ts'
+import {
+  type Accepted,
+  type Attempt,
+  attempt,
+  mayTryAgain,
+  type Request,
+  type Work,
+} from './attempt.ts'
+import type { Grant } from './clock.ts'
+import { commitArguments, readOutcome } from './commit.ts'
+import type { Point } from './head.ts'
+import type { RedisHealth } from './health.ts'
+import type { Keyspace } from './keyspace.ts'
+import type { CommitNotice } from './follower.ts'
+import { packSteps, stepsOf } from './steps.ts'
+
+/** Limit of unfinished requests; further ones are refused. */
+const MAX_QUEUED = 100_000
+
+/** Limit of requests per commit. */
+const MAX_GROUP = 1024
+
+/** Extra timestamps to reserve for a retry, beyond the number that the first attempt used. */
+const SPARE_STAMPS = 16
+
+/** Size of the record cache, in characters of paths and data. */
+const CACHE_CHARACTERS = 8 * 1024 * 1024
+const RECORD_OVERHEAD = 200
+
+export interface CommitHost {
+  readonly server: string
+  readonly clock: HybridClock
+  readonly health: RedisHealth
+  seq(): number
+  term(): string | undefined
+  remains(): number
+  /** Reloads the GC metadata after Redis has reported another revision. */
+  reloadGcMetadata(): Promise<void>
+  context(): Omit<GroupContext, 'held' | 'clock'>
+  committed(group: Group, reached: CommitNotice, remains: number): void
+  /** Called when the store's epoch in Redis has changed, or Redis has lost writes. */
+  syncEpoch(): Promise<void>
+}
+
+/**
+ * Optimistic group commit. Writes are computed locally from prefetched records, and a Lua script applies them only if
+ * those records are unchanged. The next commit's records are fetched while a commit is in flight.
+ */
+export class Committer {
+  readonly #keyspace: Keyspace
+  readonly #host: CommitHost
+  #toPrefetch = new Set<string>()
+  #prefetching: Promise<ReadonlyMap<string, Held | undefined>> | undefined
+  #cache = new ClockCache<Held>(CACHE_CHARACTERS)
+  #waiting: Request[] = []
+  #draining: Promise<void> | undefined
+  #unfinished = 0
+  #commits = 0
+  /** The commit in flight, and its pub/sub notification if that arrived before the reply. */
+  #sent: { readonly commit: number; notified?: { from: Point; to: Point } } = { commit: 0 }
+  #closed = false
+  #finished: () => void = () => undefined
+
+  constructor(keyspace: Keyspace, host: CommitHost) {
+    this.#keyspace = keyspace
+    this.#host = host
+  }
+
+  /**
+   * Runs the operation in a group commit, and resolves once Redis has stored the result.
+   * @throws SKERRY_STORE_CLOSED, SKERRY_STORE_BUSY, SKERRY_REDIS_UNAVAILABLE, SKERRY_REDIS_FULL if not applied
+   * @throws SKERRY_WRITE_UNCERTAIN if Redis did not reply
+   * @throws SKERRY_WRITE_FAILED, SKERRY_WRITE_CONTENDED, SKERRY_LEASE_LOST, or what the operation throws
+   */
+  async submit<T>(work: Work<T>): Promise<T> {
+    if (this.#closed) throw skerryError('STORE_CLOSED')
+    if (this.#unfinished >= MAX_QUEUED) throw skerryError('STORE_BUSY')
+    this.#unfinished++
+    try {
+      const records = await this.#prefetch(work.paths)
+      const loaded = new Map(work.paths.map((path) => [path, records.get(path)]))
+      return await new Promise<T>((resolve, reject) => {
+        this.#waiting.push({ work, resolve, reject, loaded, attempts: 0 })
+        this.#draining ??= this.#drain()
+      })
+    } finally {
+      if (--this.#unfinished === 0) this.#finished()
+    }
+  }
+
+  known(path: string): Held | undefined {
+    return this.#cache.get(path)
+  }
+
+  cache(held: Held): void {
+    const { entry } = held
+    this.#cache.set(entry.path, held, sizeOf(entry) + RECORD_OVERHEAD)
+  }
+
+  /** Evicts a collected tombstone, unless a newer record is cached. */
+  collected(path: string, seq: number): void {
+    if (this.#cache.get(path)?.seq === seq) this.#cache.delete(path)
+  }
+
+  forget(): void {
+    this.#cache = new ClockCache(CACHE_CHARACTERS)
+  }
+
+  /** Handles the pub/sub notification of this server's commit; false if the commit is no longer in flight. */
+  notified(commit: number, at: { from: Point; to: Point }): boolean {
+    if (commit !== this.#sent.commit) return false
+    this.#sent.notified = at
+    return true
+  }
+
+  /** Refuses further work, and finishes pending requests. */
+  async close(): Promise<void> {
+    this.#closed = true
+    if (this.#unfinished > 0) await new Promise<void>((resolve) => (this.#finished = resolve))
+  }
+
+  /** Reads the paths of all calls of one turn in one round trip. Calls resolve in order. */
+  #prefetch(paths: readonly string[]): Promise<ReadonlyMap<string, Held | undefined>> {
+    for (const path of paths) this.#toPrefetch.add(path)
+    return (this.#prefetching ??= Promise.resolve().then(async () => {
+      const all = [...this.#toPrefetch]
+      this.#toPrefetch = new Set()
+      this.#prefetching = undefined
+      const records = all.length === 0 ? [] : await this.#keyspace.heldMany(all)
+      return new Map(all.map((path, i) => [path, records[i]]))
+    }))
+  }
+
+  async #drain(): Promise<void> {
+    // Lets requests of the same event-loop turn share a group commit.
+    await Promise.resolve()
+    while (this.#waiting.length > 0) await this.#commit(this.#waiting.splice(0, MAX_GROUP))
+    this.#draining = undefined
+  }
+
+  async #commit(requests: readonly Request[]): Promise<void> {
+    let grant: Grant | undefined
+    let rest = requests
+    while (rest.length > 0) {
+      const tried = this.#attempt(rest, grant)
+      grant = undefined
+      const { group, accepted, clock } = tried
+      if (accepted.length === 0) return
+      // Fenced work goes to Redis even without changes, to verify the lease and the GC revision.
+      const fenced = accepted.some(({ request }) => request.work.fenced === true)
+      if (group.isEmpty && !fenced) return accepted.forEach(settle)
+      const outcome = await this.#send(tried)
+      if (outcome === undefined) return
+      rest = accepted.map(({ request }) => request)
+      if (outcome.kind === 'done') {
+        this.#done(tried, outcome)
+        return
+      }
+      if (outcome.kind === 'stamps') {
+        grant = { first: outcome.first, count: clock.issued + SPARE_STAMPS }
+      } else if (outcome.kind === 'conflict') {
+        rest = this.#withoutConflicts(tried, outcome.records)
+      } else if (outcome.kind === 'fenced') {
+        rest = refuse(rest, ({ work }) => work.fenced === true)
+      } else {
+        rest = await this.#reload(rest, outcome.kind)
+      }
+    }
+  }
+
+  #attempt(requests: readonly Request[], grant: Grant | undefined): Attempt {
+    const tried = attempt(requests, {
+      clock: this.#host.clock,
+      grant,
+      context: this.#host.context(),
+      provisional: this.#host.seq(),
+      remains: this.#host.remains(),
+      known: (path) => this.#cache.get(path),
+    })
+    this.#waiting.unshift(...tried.postponed)
+    return tried
+  }
+
+  /** Sends a commit. On failure, rejects its requests and returns undefined. */
+  async #send({ group, accepted, clock, readSet, provisional, remains }: Attempt) {
+    const sent = (this.#sent = { commit: ++this.#commits })
+    const { server } = this.#host
+    const works = accepted.map(({ request }) => request.work)
+    const given = commitArguments({
+      hash: this.#host.context().hash,
+      group,
+      readSet,
+      provisional,
+      seen: this.#host.seq(),
+      term: works.some(({ fenced }) => fenced) ? (this.#host.term() ?? '-') : '',
+      server,
+      remains,
+      first: clock.first,
+      stamps: clock.issued + SPARE_STAMPS,
+      mark: clock.mark,
+      channel: this.#keyspace.channel,
+      commit: sent.commit,
+      message: packSteps(group, provisional),
+    })
+    try {
+      return readOutcome(await this.#keyspace.binaryScript('skerryCommit', given))
+    } catch (error) {
+      const { notified } = sent as { notified?: { from: Point; to: Point } }
+      if (notified !== undefined) return { kind: 'done' as const, ...notified }
+      const failure = failureOf(error)
+      if (failure.code === 'SKERRY_REDIS_FULL') this.#host.health.noteOutOfMemory()
+      for (const { request } of accepted) request.reject(failure)
+      return undefined
+    } finally {
+      this.#sent = { commit: 0 }
+    }
+  }
+
+  #done(
+    { group, accepted, provisional, remains }: Attempt,
+    { from, to }: { from: Point; to: Point },
+  ): void {
+    const renumber = (seq: number): number =>
+      seq > provisional ? seq - provisional + from.seq : seq
+    for (const path of group.collected.keys()) this.#cache.delete(path)
+    for (const held of group.records.values()) {
+      const seq = renumber(held.seq)
+      this.cache(seq === held.seq ? held : { ...held, seq })
+    }
+    const steps = stepsOf(group, provisional, from.seq)
+    this.#host.committed(group, { from, to, steps }, remains)
+    for (const { request, result } of accepted) {
+      request.resolve((request.work.renumbered?.(result, renumber) ?? result) as never)
+    }
+  }
+
+  #withoutConflicts(
+    { group, accepted }: Attempt,
+    records: ReadonlyMap<string, Held | undefined>,
+  ): Request[] {
+    for (const [path, held] of records) {
+      if (held === undefined) this.#cache.delete(path)
+      else this.cache(held)
+    }
+    const postponed: Request[] = []
+    const rest: Request[] = []
+    for (const { request, from, to } of accepted) {
+      const issued = group.changes.slice(from, to).map(({ entry }) => entry.path)
+      const touched = [...request.work.paths, ...issued].filter((path) => records.has(path))
+      for (const path of touched) request.loaded.set(path, records.get(path))
+      if (touched.length === 0) rest.push(request)
+      else if (mayTryAgain(request)) postponed.push(request)
+    }
+    this.#waiting.unshift(...postponed)
+    return rest
+  }
+
+  /** Reloads the epoch or the GC metadata, and returns the requests to retry. */
+  async #reload(
+    requests: readonly Request[],
+    what: 'turned' | 'remains',
+  ): Promise<readonly Request[]> {
+    try {
+      await (what === 'remains' ? this.#host.reloadGcMetadata() : this.#host.syncEpoch())
+    } catch (error) {
+      for (const { reject } of requests) reject(error)
+      return []
+    }
+    return requests.filter(mayTryAgain)
+  }
+}
+
+function failureOf(error: unknown): SkerryError {
+  if (!isRefusal(error)) return skerryErrorFrom(error, 'WRITE_UNCERTAIN', messageOf(error))
+  const reply = messageOf((error as Error).cause)
+  if (reply.startsWith('OOM')) return skerryErrorFrom(error, 'REDIS_FULL')
+  // These errors last only during a failover, so callers should retry.
+  const isTransient = /^(NOREPLICAS|READONLY|LOADING|MASTERDOWN)/.test(reply)
+  return skerryErrorFrom(error, isTransient ? 'REDIS_UNAVAILABLE' : 'WRITE_FAILED', reply)
+}
+
+function settle({ request, result }: Accepted): void {
+  request.resolve(result as never)
+}
+
+function refuse(requests: readonly Request[], when: (request: Request) => boolean): Request[] {
+  return requests.filter((request) => {
+    const refused = when(request)
+    if (refused) request.reject(skerryError('LEASE_LOST'))
+    return !refused
+  })
+}

@@ -1,0 +1,122 @@
+import type { Hash } from '../../../core/entry.ts'
+import { matches } from '../../../core/path.ts'
+import { Digest } from '../../../store/digest.ts'
+import { heldKey, patternRange } from '../../../store/layout.ts'
+import type { Point } from './head.ts'
+import { afterKey, type Keyspace, parseHeld } from './keyspace.ts'
+import type { Step } from './steps.ts'
+
+/** Limit of rebuilds of a digest after gaps in the feed. */
+const MAX_BUILDS = 10
+
+/** A scanned key range that ends at `to`, with the feed position at the time of the scan. */
+interface ScannedRange {
+  readonly to: string
+  readonly seq: number
+  readonly released: number
+}
+
+class CachedDigest {
+  readonly digest: Digest
+  readonly ready: Promise<Digest>
+  /** Key ranges read so far; dropped once the feed has passed them. */
+  scanned: ScannedRange[] = []
+  waiting: Step[] = []
+  building = true
+
+  constructor(hash: Hash, build: (cached: CachedDigest) => Promise<Digest>) {
+    this.digest = new Digest(hash)
+    this.ready = build(this)
+  }
+}
+
+/**
+ * In-memory hash trees, one per replicated key. Each is built page by page on first use, then updated from the change
+ * feed. A page's sequence number shows which concurrent changes it already includes.
+ */
+export class RedisDigests {
+  readonly #keyspace: Keyspace
+  readonly #hash: Hash
+  readonly #digests = new Map<string, CachedDigest>()
+
+  constructor(keyspace: Keyspace, hash: Hash) {
+    this.#keyspace = keyspace
+    this.#hash = hash
+  }
+
+  async of(key: string): Promise<Digest> {
+    for (let build = 1; ; build++) {
+      let cached = this.#digests.get(key)
+      if (cached === undefined) {
+        cached = new CachedDigest(this.#hash, (made) => this.#build(key, made))
+        this.#digests.set(key, cached)
+        cached.ready.catch(() => this.#drop(key, cached!))
+      }
+      const digest = await cached.ready
+      if (this.#digests.get(key) === cached || build === MAX_BUILDS) return digest
+    }
+  }
+
+  /** Applies a change to the digests. Call in feed order. */
+  apply(step: Step): void {
+    if (step.release) return
+    for (const [key, cached] of this.#digests) {
+      if (!matches(key, step.change.entry.path)) continue
+      if (!step.collected) follow(cached, step)
+      // Rebuilds the digest, since scanned pages may or may not include this removal.
+      else if (cached.building || cached.scanned.length > 0) this.#digests.delete(key)
+      else cached.digest.remove(step.change.entry)
+    }
+  }
+
+  /** Drops the records of scanned ranges, once the change feed has caught up with them. */
+  reached(point: Point): void {
+    for (const cached of this.#digests.values()) {
+      const passed = ({ seq, released }: ScannedRange) =>
+        seq <= point.seq && released <= point.released
+      if (!cached.building && cached.scanned.every(passed)) cached.scanned = []
+    }
+  }
+
+  reset(): void {
+    this.#digests.clear()
+  }
+
+  #drop(key: string, cached: CachedDigest): void {
+    if (this.#digests.get(key) === cached) this.#digests.delete(key)
+  }
+
+  async #build(key: string, cached: CachedDigest): Promise<Digest> {
+    const { from, to } = patternRange(key)
+    for (let next = from; ;) {
+      const { items, seq, released, last } = await this.#keyspace.page({ from: next, to })
+      for (const [, value] of items) {
+        const { entry } = parseHeld(value)
+        if (matches(key, entry.path)) cached.digest.add(entry)
+      }
+      next = last ? to : afterKey(items.at(-1)![0])
+      cached.scanned.push({ to: next, seq, released })
+      const arrived = cached.waiting
+      cached.waiting = []
+      cached.building = !last
+      // Applies changes within the scanned range; later pages already include the others.
+      for (const step of arrived) if (heldKey(step.change.entry.path) < next) apply(cached, step)
+      if (last) return cached.digest
+    }
+  }
+}
+
+function follow(cached: CachedDigest, step: Step): void {
+  const read = cached.scanned.at(-1)?.to ?? ''
+  if (!cached.building || heldKey(step.change.entry.path) < read) apply(cached, step)
+  else cached.waiting.push(step)
+}
+
+/** Applies a change to the digest, unless the scan already included the change. */
+function apply({ digest, scanned }: CachedDigest, { change, old }: Step): void {
+  const key = heldKey(change.entry.path)
+  const range = scanned.find(({ to }) => key < to)
+  if (range !== undefined && change.seq <= range.seq) return
+  if (old !== undefined) digest.remove(old)
+  digest.add(change.entry)
+}

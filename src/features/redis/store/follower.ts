@@ -1,0 +1,298 @@
+import { type Client, connect, newClient, subscribe } from '../connection.ts'
+import type { Env } from '../../../core/env.ts'
+import { Feed } from '../../../store/feed/feed.ts'
+import { type Held, visible } from '../../../store/held.ts'
+import type { Change, Commit, FeedPage } from '../../../store/store.ts'
+import type { Point } from './head.ts'
+import type { Keyspace } from './keyspace.ts'
+import type { ResolvedRedisOptions } from './options.ts'
+import { RELAYED } from './relay.ts'
+import { type Step, unpackSteps } from './steps.ts'
+
+/** Time that an out-of-order commit notification waits for its predecessor. */
+const GAP_MS = 50
+
+/** Limit of buffered out-of-order commits. Beyond it, changes are read from the feed. */
+const MAX_WAITING = 1000
+
+export interface CommitNotice {
+  readonly from: Point
+  readonly to: Point
+  /** The commit's changes; undefined if the notification did not include them. */
+  readonly steps: readonly Step[] | undefined
+  /** Runs just before listeners get the commit. */
+  readonly afterwards?: () => void
+}
+
+export interface FollowerHost {
+  readonly env: Env
+  /** This server's id, to recognise notifications of its own commits. */
+  readonly server: string
+  epoch(): string
+  known(path: string): Held | undefined
+  /** Called for each change, in feed order. */
+  seen(step: Step): void
+  /** Called once all changes up to this feed position have been delivered. */
+  reached(point: Point): void
+  /** Called when the follower has skipped ahead without delivering each change. */
+  missed(): void
+  /** Called with the notification of this server's own commit. The script's reply may arrive later, or never. */
+  ownCommitNotice(commit: number, reached: Omit<CommitNotice, 'steps'>): void
+  /** Called when the store's epoch or the lease has changed. */
+  headChanged(what: 'epoch' | 'lease'): void
+  /** Called with a request to the leading server, or with the reply to such a request. */
+  relayed(text: string): Promise<void>
+  /** Called when a background read fails. The next heartbeat retries the read. */
+  failed(error: unknown): void
+}
+
+/**
+ * Delivers the commits of all servers to local listeners, in order and without gaps. Pub/sub
+ * messages carry the changes; after a lost message they are read from the feed.
+ */
+export class Follower {
+  readonly #keyspace: Keyspace
+  readonly #host: FollowerHost
+  readonly #subscriber: Client
+  readonly #timeoutMs: number
+  readonly #waiting = new Map<string, CommitNotice>()
+  readonly #feed: Feed
+  #at: Point = { seq: 0, released: 0 }
+  #reading: Promise<void> | undefined
+  #readAgain = false
+  #gap: NodeJS.Timeout | undefined
+  #closed = false
+
+  constructor(keyspace: Keyspace, options: ResolvedRedisOptions, host: FollowerHost) {
+    this.#keyspace = keyspace
+    this.#host = host
+    this.#feed = new Feed(host.env, 0)
+    this.#timeoutMs = options.timeoutMs
+    this.#subscriber = newClient(options.connection)
+    this.#subscriber.on('messageBuffer', (_channel: Buffer, message: Buffer) =>
+      this.#receive(message),
+    )
+  }
+
+  async open(at: Point): Promise<void> {
+    this.#restart(at)
+    await connect(this.#subscriber, this.#timeoutMs)
+    await subscribe(this.#subscriber, this.#keyspace.channel, () => this.catchUpSoon())
+    await this.catchUp()
+  }
+
+  get seq(): number {
+    return this.#at.seq
+  }
+
+  /** The sequence number of the oldest change in memory. */
+  get oldest(): number {
+    return this.#feed.oldest
+  }
+
+  get at(): Point {
+    return this.#at
+  }
+
+  watch(listener: (commit: Commit) => void): () => void {
+    return this.#feed.watch(listener)
+  }
+
+  /** Reads the changes after `seq` from memory; undefined if memory no longer has them all. */
+  recent(seq: number, limit: number): FeedPage | undefined {
+    return this.#feed.after(seq, limit)
+  }
+
+  /** Publishes a commit once all earlier ones are published. */
+  take(reached: CommitNotice): void {
+    const { from, to } = reached
+    // A commit with only metadata does not advance the feed, and needs no ordering.
+    if (isSame(from, to) || isWithin(to, this.#at)) return reached.afterwards?.()
+    if (!isSame(from, this.#at) || this.#reading !== undefined) {
+      this.#buffer(reached)
+      this.#gap ??= setTimeout(() => this.#checkGap(), GAP_MS).unref()
+      return
+    }
+    this.#publish(reached)
+    this.#takeWaiting()
+  }
+
+  catchUp(): Promise<void> {
+    this.#readAgain = true
+    this.#reading ??= this.#readFeed().finally(() => {
+      this.#reading = undefined
+      this.#takeWaiting()
+    })
+    return this.#reading
+  }
+
+  catchUpSoon(): void {
+    if (!this.#closed) this.catchUp().catch((error: unknown) => this.#host.failed(error))
+  }
+
+  /** Continues from another feed position after a change of epoch. */
+  restartAt(at: Point): void {
+    this.#waiting.clear()
+    this.#restart(at)
+    this.#host.missed()
+  }
+
+  /** Notifies listeners that data was lost and cached entries must be reloaded. */
+  publishRewind(): void {
+    this.#feed.publish({ changes: [], seq: this.seq, rewound: true })
+  }
+
+  close(): void {
+    this.#closed = true
+    clearTimeout(this.#gap)
+    this.#subscriber.disconnect()
+  }
+
+  #restart(at: Point): void {
+    this.#at = at
+    this.#feed.restart(at.seq)
+  }
+
+  #receive(message: Buffer): void {
+    const end = message.indexOf('\n')
+    const line = message.toString('latin1', 0, end)
+    if (line === RELAYED) {
+      const text = message.toString('utf8', end + 1)
+      return void this.#host.relayed(text).catch((error: unknown) => this.#host.failed(error))
+    }
+    const [what, ...parts] = line.split(' ')
+    if (what === 'epoch' || what === 'lease') return this.#host.headChanged(what)
+    const [fromSeq, fromReleased, seq, released] = parts.slice(0, 4).map(Number)
+    const [server, commit, epoch] = parts.slice(4)
+    const from = { seq: fromSeq!, released: fromReleased! }
+    const to = { seq: seq!, released: released! }
+    if (server === this.#host.server)
+      return this.#host.ownCommitNotice(Number(commit), { from, to })
+    // The message belongs to a newer epoch, or comes from a deposed master.
+    if (epoch !== this.#host.epoch()) return this.#host.headChanged('epoch')
+    const payload = message.subarray(end + 1)
+    try {
+      this.take({
+        from,
+        to,
+        steps: payload.length === 0 ? undefined : unpackSteps(payload, from.seq),
+      })
+    } catch (error) {
+      this.#host.failed(error)
+      this.catchUpSoon()
+    }
+  }
+
+  #buffer(reached: CommitNotice): void {
+    const key = keyOf(reached.from)
+    if (!this.#waiting.has(key)) this.#waiting.set(key, reached)
+    if (this.#waiting.size <= MAX_WAITING) return
+    for (const { afterwards } of this.#waiting.values()) afterwards?.()
+    this.#waiting.clear()
+  }
+
+  #takeWaiting(): void {
+    for (;;) {
+      const next = this.#waiting.get(keyOf(this.#at))
+      if (next === undefined || this.#reading !== undefined) break
+      this.#waiting.delete(keyOf(this.#at))
+      this.#publish(next)
+    }
+    for (const [key, { to, afterwards }] of this.#waiting) {
+      if (!isWithin(to, this.#at)) continue
+      this.#waiting.delete(key)
+      afterwards?.()
+    }
+    if (this.#waiting.size > 0) this.#gap ??= setTimeout(() => this.#checkGap(), GAP_MS).unref()
+  }
+
+  #checkGap(): void {
+    this.#gap = undefined
+    const at = this.#at
+    // Reads the socket first: after a stall of this process, the missing message may wait there.
+    setImmediate(() => {
+      if (this.#waiting.size > 0 && this.#at === at) this.catchUpSoon()
+      else this.#takeWaiting()
+    })
+  }
+
+  #publish({ to, steps, afterwards }: CommitNotice): void {
+    if (steps === undefined) return this.catchUpSoon()
+    this.#at = to
+    for (const step of steps) this.#host.seen(step)
+    this.#host.reached(to)
+    for (const { change, collected } of steps) {
+      if (collected) this.#feed.drop(change.entry.path, change.seq)
+    }
+    afterwards?.()
+    const changes = steps.flatMap(({ change, collected }) => (collected ? [] : [change]))
+    if (changes.length > 0) this.#feed.publish({ changes, seq: to.seq })
+  }
+
+  async #readFeed(): Promise<void> {
+    while (this.#readAgain) {
+      this.#readAgain = false
+      const from = this.#at
+      // Publishes all pages as one commit, since only the last one completes a consistent state.
+      const records = new Map<string, Held>()
+      for (let seq = from.seq; ;) {
+        const page = await this.#keyspace.changes(seq, Infinity)
+        for (const held of page.changes) records.set(held.entry.path, held)
+        // Redis may have lost data. Keeps the changes in memory until the new epoch is known: they
+        // may be the only copy.
+        if (page.seq < from.seq || page.epoch !== this.#host.epoch()) {
+          if (this.#at === from) this.#host.headChanged('epoch')
+          break
+        }
+        seq = page.changes.at(-1)?.seq ?? page.seq
+        if (!page.last) continue
+        const to = { seq: page.seq, released: page.released }
+        if (to.released > from.released) {
+          for (const held of await this.#released(from)) records.set(held.entry.path, held)
+        }
+        if (!this.#closed && this.#at === from && !isSame(from, to)) {
+          this.#publishRead([...records.values()], to)
+        }
+        break
+      }
+    }
+  }
+
+  /**
+   * Reads the deferred versions that became visible since the feed position. Duplicates are
+   * harmless.
+   */
+  async #released({ released }: Point): Promise<Held[]> {
+    const paths = await this.#keyspace.releasedAfter(released)
+    const records = await this.#keyspace.heldMany(paths)
+    return records.filter((held) => held !== undefined && held.visibleEntry === undefined) as Held[]
+  }
+
+  #publishRead(records: readonly Held[], to: Point): void {
+    const changes = records.map((held) => this.#changeTo(held))
+    this.#restart(to)
+    this.#host.missed()
+    if (changes.length > 0) this.#feed.publish({ changes, seq: to.seq, summarized: true })
+  }
+
+  #changeTo(held: Held): Change {
+    const { entry, seq, from } = held
+    const after = visible(held)
+    const known = visible(this.#host.known(entry.path))
+    // Listeners ignore a delete without `before`, so the tombstone stands in for an unknown previous entry.
+    const before = after === undefined && held.visibleEntry === undefined ? (known ?? entry) : known
+    return { seq, entry, before, after, from }
+  }
+}
+
+function isSame(a: Point, b: Point): boolean {
+  return a.seq === b.seq && a.released === b.released
+}
+
+function isWithin(a: Point, b: Point): boolean {
+  return a.seq <= b.seq && a.released <= b.released
+}
+
+function keyOf({ seq, released }: Point): string {
+  return `${seq} ${released}`
+}

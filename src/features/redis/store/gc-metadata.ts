@@ -1,0 +1,92 @@
+import { skerryError } from '../../../core/errors.ts'
+import type { Group } from '../../../store/commit/group.ts'
+import { Horizons, unpackHorizon } from '../../../store/tombstones/horizons.ts'
+import { nameInKey, prefixRange } from '../../../store/layout.ts'
+import type { Withheld } from '../../../store/store.ts'
+import { isHeldStep } from '../../../store/store-engine.ts'
+import { unpackWithheld } from '../../../store/withheld/withheld.ts'
+import type { Keyspace } from './keyspace.ts'
+
+/** Limit of attempts to load a consistent revision. */
+const MAX_READS = 64
+
+/**
+ * Caches the GC metadata: GC horizons and withheld versions. Redis keeps a revision number for this
+ * data, and refuses a commit based on a stale revision.
+ */
+export class GcMetadata {
+  readonly #keyspace: Keyspace
+  #version = -1
+  #horizons = new Horizons()
+  #withheld = new Map<string, Withheld>()
+
+  constructor(keyspace: Keyspace) {
+    this.#keyspace = keyspace
+  }
+
+  /** The cached revision; -1 if there is none. */
+  get version(): number {
+    return this.#version
+  }
+
+  get horizons(): Horizons {
+    return this.#horizons
+  }
+
+  get count(): number {
+    return this.#withheld.size
+  }
+
+  withheld(path: string): Withheld | undefined {
+    return this.#withheld.get(path)
+  }
+
+  forget(): void {
+    this.#version = -1
+  }
+
+  /**
+   * Loads a consistent revision from Redis.
+   * @throws SKERRY_STORE_BUSY if the data changes during every attempt
+   */
+  async load(): Promise<void> {
+    let version = await this.#readRevision()
+    for (let read = 0; read < MAX_READS; read++) {
+      const horizons = await Horizons.load(this.#keyspace)
+      const withheld = new Map<string, Withheld>()
+      for await (const chunk of this.#keyspace.scan(prefixRange('w'))) {
+        for (const [key, value] of chunk) withheld.set(nameInKey(key), unpackWithheld(value))
+      }
+      const after = await this.#readRevision()
+      if (after === version) {
+        // This server has committed a newer revision meanwhile.
+        if (version < this.#version) return
+        this.#version = version
+        this.#horizons = horizons
+        this.#withheld = withheld
+        return
+      }
+      version = after
+    }
+    throw skerryError('STORE_BUSY')
+  }
+
+  /** Updates the cache after this server's own commit, which was based on revision `version`. */
+  apply(group: Group, version: number): void {
+    const ops = group.steps().flatMap((step) => {
+      return !isHeldStep(step) && /^[wz]/.test(step.key) ? step : []
+    })
+    // A reload in between already includes these changes.
+    if (ops.length === 0 || version !== this.#version) return
+    this.#version = version + 1
+    for (const { key, value } of ops) {
+      if (key.startsWith('z')) this.#horizons.set([unpackHorizon(nameInKey(key), value!)])
+      else if (value === undefined) this.#withheld.delete(nameInKey(key))
+      else this.#withheld.set(nameInKey(key), unpackWithheld(value))
+    }
+  }
+
+  async #readRevision(): Promise<number> {
+    return (await this.#keyspace.head())?.remains ?? 0
+  }
+}

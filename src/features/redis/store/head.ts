@@ -1,0 +1,122 @@
+import { skerryError } from '../../../core/errors.ts'
+import { FORMAT } from './layout.ts'
+import type { Identity } from '../../../store/epochs/identity.ts'
+
+export interface Lease {
+  /** The id of the server that holds the lease; empty if the lease is free. */
+  readonly holder: string
+  readonly term: string
+  readonly beat: string
+}
+
+/** A position in the change feed of a store on Redis. */
+export interface Point {
+  readonly seq: number
+  /**
+   * Counts updates without a new sequence number: deferred versions that became visible, and
+   * removed tombstones.
+   */
+  readonly released: number
+}
+
+/** An epoch, with the last surviving sequence number of the previous one. */
+export interface Rewind {
+  readonly epoch: string
+  readonly to: number
+}
+
+export interface Memory {
+  readonly isFull: boolean
+  readonly usedBytes: number
+  /** Redis's `maxmemory`; 0 for no limit. */
+  readonly maxBytes: number
+}
+
+export interface Head extends Point {
+  readonly identity: Identity
+  /** The highest timestamp issued by any server. */
+  readonly mark: bigint
+  /** The latest epochs, the newest last. */
+  readonly rewinds: readonly Rewind[]
+  readonly lease: Lease
+  /** The revision of the GC metadata: GC horizons and withheld versions. */
+  readonly remains: number
+  /** False if Redis has restarted or failed over since the epoch began. */
+  readonly sameRedis: boolean
+  /** The creation-time index includes all changes up to this sequence number. */
+  readonly indexedTo: number
+  /** Redis's memory use. Only the heartbeat script reports it. */
+  readonly memory: Memory | undefined
+}
+
+/**
+ * Parses the store's metadata from a script's reply; undefined if there is no store.
+ * @throws SKERRY_DATA_DIR_NEWER if a newer release wrote the store
+ */
+export function parseHead(fields: readonly (string | null)[]): Head | undefined {
+  const [format, nodeId, epoch, runs, seq, released] = fields
+  const [mark, rewinds, holder, term, beat, redis] = fields.slice(6)
+  const [formerly, acknowledgedTo, remains, indexedTo, full, used, max] = fields.slice(12)
+  if (format === null || format === undefined) return undefined
+  if (Number(format) > FORMAT) throw skerryError('DATA_DIR_NEWER', Number(format), FORMAT)
+  return {
+    identity: {
+      nodeId: nodeId!,
+      epoch: epoch!,
+      runs: parseRuns(runs!),
+      formerly: parseFormer(formerly!),
+      acknowledgedTo: Number(acknowledgedTo),
+    },
+    remains: Number(remains),
+    seq: Number(seq),
+    released: Number(released),
+    mark: BigInt(mark!),
+    rewinds: parseRuns(rewinds ?? '').map(({ id, firstSeq }) => ({ epoch: id, to: firstSeq })),
+    lease: { holder: holder!, term: term!, beat: beat! },
+    sameRedis: redis === 'same',
+    indexedTo: Number(indexedTo),
+    memory:
+      full === undefined
+        ? undefined
+        : { isFull: full !== '', usedBytes: Number(used), maxBytes: Number(max) },
+  }
+}
+
+function parseRuns(text: string): Identity['runs'] {
+  return text
+    .split(' ')
+    .filter((run) => run !== '')
+    .map((run) => {
+      const colon = run.indexOf(':')
+      return { id: run.slice(0, colon), firstSeq: Number(run.slice(colon + 1)) }
+    })
+}
+
+/** Serialises earlier epochs for Redis, each as `epoch=seq=run:first,run:first` or the epoch id alone. */
+export function formerText(formerly: Identity['formerly']): string {
+  return formerly
+    .map(({ epoch, ending }) => {
+      if (ending === undefined) return epoch
+      const runs = ending.runs.map(({ id, firstSeq }) => `${id}:${firstSeq}`)
+      return `${epoch}=${ending.seq}=${runs.join(',')}`
+    })
+    .join(' ')
+}
+
+function parseFormer(text: string): Identity['formerly'] {
+  return text
+    .split(' ')
+    .filter((former) => former !== '')
+    .map((former) => {
+      const [epoch, seq, runs] = former.split('=')
+      if (runs === undefined) return { epoch: epoch! }
+      return {
+        epoch: epoch!,
+        ending: { runs: parseRuns(runs.replaceAll(',', ' ')), seq: Number(seq) },
+      }
+    })
+}
+
+export function stampDigits(stamp: bigint): string {
+  return stamp.toString().padStart(19, '0')
+}

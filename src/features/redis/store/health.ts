@@ -1,0 +1,80 @@
+import type { Env } from '../../../core/env.ts'
+import type { DamageHealth, DiskHealth, Space } from '../../../store/disk-health.ts'
+import type { Trouble, TroubleListener } from '../../../store/engine.ts'
+import type { Memory } from './head.ts'
+
+const FULL: Trouble = { kind: 'full', why: 'Redis has reached its maxmemory' }
+
+/** Reports a full, unsafe or emptied Redis through the store's interface for disk health. */
+export class RedisHealth implements DiskHealth {
+  readonly medium = 'redis'
+  readonly reopening = undefined
+  readonly damage = new Loss()
+  space: Space | undefined
+  readonly #env: Env
+  readonly #holdMs: number
+  readonly #listeners: TroubleListener[] = []
+  #trouble: Trouble | undefined
+  #refusedAtMs = -Infinity
+
+  /** @param holdMs time to keep reporting "full" after a refused write, since small heartbeats may still succeed */
+  constructor(env: Env, holdMs: number) {
+    this.#env = env
+    this.#holdMs = holdMs
+  }
+
+  get trouble(): Trouble | undefined {
+    return this.#trouble
+  }
+
+  watch(listener: TroubleListener): void {
+    this.#listeners.push(listener)
+  }
+
+  noteMemory({ isFull, usedBytes, maxBytes }: Memory): void {
+    const freeBytes = Math.max(0, maxBytes - usedBytes)
+    this.space = maxBytes === 0 ? undefined : { usedBytes, freeBytes }
+    const hasRefused = this.#env.monotonicMs() - this.#refusedAtMs < this.#holdMs
+    this.#set(isFull || hasRefused ? FULL : undefined)
+  }
+
+  noteOutOfMemory(): void {
+    this.#refusedAtMs = this.#env.monotonicMs()
+    this.#set(FULL)
+  }
+
+  noteUnsafe(why: string): void {
+    this.#set({ kind: 'failed', why })
+  }
+
+  #set(trouble: Trouble | undefined): void {
+    if (trouble?.why === this.#trouble?.why) return
+    this.#trouble = trouble
+    for (const listener of this.#listeners) listener(trouble)
+  }
+}
+
+/** Reports lost writes as damage. Redis damages no single records, so the lists are empty. */
+class Loss implements DamageHealth {
+  readonly count = 0
+  lost: string | undefined
+  readonly #listeners: (() => void)[] = []
+
+  list(): readonly string[] {
+    return []
+  }
+
+  paths(): readonly string[] {
+    return []
+  }
+
+  watch(listener: () => void): void {
+    this.#listeners.push(listener)
+    if (this.lost !== undefined) listener()
+  }
+
+  note(lost: string): void {
+    this.lost = lost
+    for (const listener of this.#listeners) listener()
+  }
+}

@@ -1,0 +1,216 @@
+import { type Env, randomId } from '../../../core/env.ts'
+import type { Entry } from '../../../core/entry.ts'
+import { skerryError } from '../../../core/errors.ts'
+import { FORMAT } from './layout.ts'
+import {
+  type Identity,
+  inHistory,
+  remembersRun,
+  renewed,
+  rewound,
+} from '../../../store/epochs/identity.ts'
+import type { Position } from '../../../store/store.ts'
+import type { Follower } from './follower.ts'
+import { formerText, type Head, parseHead, type Rewind, stampDigits } from './head.ts'
+import type { Keyspace } from './keyspace.ts'
+
+const LOST_PAGE = 1000
+
+interface Renewal {
+  readonly before: string
+  /** The lease term if the operation requires the lease, else empty. */
+  readonly term: string
+  readonly mark?: bigint | undefined
+  readonly next: Identity
+  /** True if all changes in Redis count as acknowledged. */
+  readonly all?: boolean
+}
+
+export interface HistoryHost {
+  readonly server: string
+  readonly follower: Follower
+  checkDurability(): Promise<void>
+  /** Called when Redis has lost the changes after sequence number `to`, before the new epoch is announced. */
+  rewound(to: number): void
+  /**
+   * Called at a new epoch with the entries that Redis has lost. `own` is true if this server began
+   * the epoch.
+   */
+  renewed(head: Head, lost: readonly Entry[], own: boolean): void
+}
+
+/**
+ * Reads the store's metadata, and creates the store first if there is none.
+ *
+ * @throws SKERRY_OPTION_INVALID if the store belongs to another node
+ */
+export async function findOrCreate(
+  keyspace: Keyspace,
+  env: Env,
+  { nodeId, seq }: { readonly nodeId: string | undefined; readonly seq: number },
+): Promise<Head> {
+  const given = [FORMAT, nodeId ?? randomId(env), randomId(env), seq]
+  const head = parseHead((await keyspace.script('skerryFound', given)) as (string | null)[])
+  if (head === undefined) throw skerryError('CODEC_INVALID', 'what lies there is not a store')
+  const known = head.identity.nodeId
+  if (nodeId !== undefined && nodeId !== known) {
+    const why = `the store on Redis belongs to node '${known}'; leave the id out, or name another store`
+    throw skerryError('OPTION_INVALID', 'id', nodeId, why)
+  }
+  return head
+}
+
+/**
+ * Tracks the store's identity and epoch. A lower sequence number, a restart or a failover may mean
+ * lost writes. A new epoch then begins by compare-and-set, and this server writes its recent
+ * changes again.
+ */
+export class History {
+  readonly #keyspace: Keyspace
+  readonly #env: Env
+  readonly #host: HistoryHost
+  #identity: Identity
+  #run: string
+  #syncing: Promise<void> | undefined
+
+  constructor(keyspace: Keyspace, env: Env, host: HistoryHost, identity: Identity) {
+    this.#keyspace = keyspace
+    this.#env = env
+    this.#host = host
+    this.#identity = identity
+    this.#run = randomId(env)
+  }
+
+  get nodeId(): string {
+    return this.#identity.nodeId
+  }
+
+  get acknowledgedTo(): number {
+    return this.#identity.acknowledgedTo
+  }
+
+  /** Earlier epochs that ended without data loss, newest first. */
+  get formerly(): readonly string[] {
+    return this.#identity.formerly.map(({ epoch }) => epoch)
+  }
+
+  get epoch(): string {
+    return this.#identity.epoch
+  }
+
+  /** The id of this server's run. The store records it once this server wins the lease. */
+  get run(): string {
+    return this.#run
+  }
+
+  began(run: string, { identity }: Head): void {
+    this.#run = run
+    this.#identity = identity
+  }
+
+  knows(position: Position): boolean {
+    return inHistory(this.#identity, this.#host.follower.seq, position)
+  }
+
+  remembers(position: Position): boolean {
+    return remembersRun(this.#identity, position)
+  }
+
+  /** True if the metadata in Redis shows no restart, lost writes or new epoch. */
+  fits(head: Head | undefined): boolean {
+    if (head === undefined || !head.sameRedis || head.seq < this.#host.follower.seq) return false
+    return head.identity.epoch === this.epoch
+  }
+
+  /** Adopts the epoch stored in Redis. Begins a new one first if writes may be lost. */
+  syncEpoch(): Promise<void> {
+    this.#syncing ??= this.#syncEpoch().finally(() => (this.#syncing = undefined))
+    return this.#syncing
+  }
+
+  /**
+   * Starts a new epoch.
+   *
+   * @param mark a lower high-water mark for the clock, if it must change
+   * @throws SKERRY_LEASE_LOST
+   */
+  async renew(term: string, mark?: bigint): Promise<void> {
+    await this.#syncing
+    const before = this.epoch
+    // Lowering the clock loses no data, so it does not count as a rewind.
+    const begin = mark === undefined ? rewound : renewed
+    const next = begin(this.#env, this.#identity, this.#host.follower.seq + 1)
+    const done = await this.#renew({ before, term, mark, next })
+    if (!done && this.epoch === before) {
+      await this.syncEpoch()
+      if (this.epoch === before) throw skerryError('LEASE_LOST')
+      return
+    }
+    const head = await this.#keyspace.head()
+    if (head !== undefined && head.identity.epoch !== this.epoch) this.#adopt(head, true)
+  }
+
+  async #syncEpoch(): Promise<void> {
+    const { follower } = this.#host
+    const { seq } = follower
+    let head = await this.#keyspace.head()
+    if (!head?.sameRedis || head.seq < seq || head.identity.epoch !== this.epoch)
+      await this.#host.checkDurability()
+    head ??= await findOrCreate(this.#keyspace, this.#env, { nodeId: this.nodeId, seq })
+    if (!head.sameRedis || head.seq < seq) {
+      const next = renewed(this.#env, head.identity, seq + 1)
+      // The latest acknowledgements may be lost too, so all remaining changes count as acknowledged.
+      await this.#renew({
+        before: head.identity.epoch,
+        term: '',
+        next: { ...next, formerly: [] },
+        all: true,
+      })
+      head = (await this.#keyspace.head()) ?? head
+    }
+    if (head.identity.epoch !== this.epoch) this.#adopt(head, false)
+  }
+
+  async #renew({ before, term, mark, next, all }: Renewal): Promise<boolean> {
+    const { server, follower } = this.#host
+    const { epoch, runs, formerly, acknowledgedTo } = next
+    const lowered = mark === undefined ? '' : stampDigits(mark)
+    const given = [
+      ...[before, epoch, runs.at(-1)!.id, follower.seq, term, server],
+      ...[this.#keyspace.channel, lowered],
+      ...[formerText(formerly), all === true ? '' : acknowledgedTo],
+    ]
+    return Number(await this.#keyspace.script('skerryRenew', given)) === 1
+  }
+
+  #adopt(head: Head, own: boolean): void {
+    const left = lastSurvivingSeq(head.rewinds, this.epoch)
+    const lost = this.#lostSince(left)
+    if (left < this.#host.follower.seq) this.#host.rewound(left)
+    this.#identity = head.identity
+    this.#run = head.identity.runs.at(-1)?.id ?? this.#run
+    this.#host.renewed(head, lost, own)
+  }
+
+  /** Lists the newest versions in this server's memory that Redis may have lost. */
+  #lostSince(rewoundTo: number): Entry[] {
+    const { follower } = this.#host
+    const lost = new Map<string, Entry>()
+    for (let seq = rewoundTo; seq < follower.seq;) {
+      const page = follower.recent(seq, LOST_PAGE)
+      if (page === undefined) {
+        seq = Math.max(seq + 1, follower.oldest - 1)
+        continue
+      }
+      for (const { entry } of page.changes) lost.set(entry.path, entry)
+      seq = page.upTo
+    }
+    return [...lost.values()]
+  }
+}
+
+/** The last sequence number of `epoch` that survived all later rollbacks. Higher numbers may have been reused. */
+function lastSurvivingSeq(rewinds: readonly Rewind[], epoch: string): number {
+  const at = rewinds.findIndex((rewind) => rewind.epoch === epoch)
+  return Math.min(...rewinds.slice(at + 1).map(({ to }) => to))
+}

@@ -1,0 +1,233 @@
+import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../../core/errors.ts'
+import { type Client, connect, isRefusal, newClient } from '../connection.ts'
+import type { EngineItem, EngineRange } from '../../../store/engine.ts'
+import type { Held } from '../../../store/held.ts'
+import {
+  escapePath,
+  heldKey,
+  prefixRange,
+  unescapePath,
+  unpackHeld,
+} from '../../../store/layout.ts'
+import { hashKey, seqAndPath, stampAndPath, tombstoneKey } from './layout.ts'
+import type { Walk } from '../../../store/store-engine.ts'
+import { type Head, parseHead, type Point } from './head.ts'
+import type { ResolvedRedisOptions } from './options.ts'
+import { SCRIPT_KEYS, type ScriptName, scripts } from './scripts.ts'
+
+const LOAD_BATCH = 1000
+
+/** Limits of one page. The last item may exceed the byte limit. */
+const PAGE_ITEMS = 1000
+const PAGE_BYTES = 1024 * 1024
+
+/** Offsets of the path in the keys of records and hashes, counted from 1 as in Lua. */
+const PATH_AT = heldKey('a').length
+const HASHED_AT = hashKey('0'.repeat(16), 'a').length
+
+type Argument = string | number | Buffer
+
+/** A page of keys and values, with the feed position at the time of the read. */
+export interface KeyPage extends Point {
+  readonly items: readonly (readonly [key: string, value: Buffer])[]
+  readonly last: boolean
+}
+
+export interface ChangePage extends Point {
+  readonly changes: readonly Held[]
+  readonly last: boolean
+  /** The store epoch that the page's sequence numbers belong to. */
+  readonly epoch: string
+}
+
+/** The store's commands to Redis. Every failure becomes a Skerry error. */
+export class Keyspace {
+  readonly base: string
+  readonly #client: Client
+  readonly #timeoutMs: number
+  #closed = false
+  #failed: () => void = () => undefined
+
+  constructor({ connection, base, timeoutMs }: ResolvedRedisOptions) {
+    this.base = base
+    this.#timeoutMs = timeoutMs
+    this.#client = newClient(connection)
+    for (const [name, lua] of scripts) {
+      this.#client.defineCommand(name, { numberOfKeys: SCRIPT_KEYS.length, lua })
+    }
+  }
+
+  get channel(): string {
+    return `${this.base}news`
+  }
+
+  get client(): Client {
+    return this.#client
+  }
+
+  async connect(): Promise<void> {
+    try {
+      await connect(this.#client, this.#timeoutMs)
+      // Tests the permission to publish now, since a commit would fail only after its writes. The
+      // message is harmless.
+      await this.#client.publish(this.channel, 'lease\n')
+    } catch (error) {
+      throw skerryErrorFrom(error, 'REDIS_UNAVAILABLE', messageOf(error))
+    }
+  }
+
+  /** Registers callbacks for a reconnect, and for a failed connection or command. */
+  follow(events: { readonly back: () => void; readonly failed: () => void }): void {
+    this.#failed = events.failed
+    this.#client.on('ready', events.back)
+    this.#client.on('close', events.failed)
+  }
+
+  close(): void {
+    this.#closed = true
+    this.#client.disconnect()
+  }
+
+  async head(): Promise<Head | undefined> {
+    return parseHead((await this.script('skerryHead', [])) as (string | null)[])
+  }
+
+  /** Heartbeat: renews the lease if this server holds it, and reads the store's metadata. */
+  async beat(server: string, term: string): Promise<Head | undefined> {
+    return parseHead((await this.script('skerryBeat', [server, term])) as (string | null)[])
+  }
+
+  async held(path: string): Promise<Held | undefined> {
+    const value = await this.try(() =>
+      this.#client.hgetBuffer(this.#key('entries'), escapePath(path)),
+    )
+    return value === null ? undefined : parseHeld(value)
+  }
+
+  async data(key: string): Promise<Buffer | undefined> {
+    return (await this.try(() => this.#client.hgetBuffer(this.#key('data'), key))) ?? undefined
+  }
+
+  async heldMany(paths: readonly string[]): Promise<(Held | undefined)[]> {
+    const batches: Promise<(Buffer | null)[]>[] = []
+    for (let at = 0; at < paths.length; at += LOAD_BATCH) {
+      const batch = paths.slice(at, at + LOAD_BATCH).map(escapePath)
+      batches.push(this.try(() => this.#client.hmgetBuffer(this.#key('entries'), ...batch)))
+    }
+    const values = (await Promise.all(batches)).flat()
+    return values.map((value) => (value === null ? undefined : parseHeld(value)))
+  }
+
+  async page({ from, to, limit = PAGE_ITEMS }: EngineRange): Promise<KeyPage> {
+    const given = [from, to, Math.min(limit, PAGE_ITEMS), PAGE_BYTES, PATH_AT, HASHED_AT]
+    const [point, flat] = readPage(await this.binaryScript('skerryPage', given))
+    const items: [string, Buffer][] = []
+    for (let at = 0; at < flat.length; at += 2) items.push([String(flat[at]), flat[at + 1]!])
+    return { ...point, items }
+  }
+
+  /** Reads a page of the changes after `seq` up to `upTo`, oldest first. */
+  async changes(seq: number, upTo: number, limit = PAGE_ITEMS): Promise<ChangePage> {
+    const to = upTo === Infinity ? '+inf' : upTo
+    const given = [seq, to, Math.min(limit, PAGE_ITEMS), PAGE_BYTES]
+    const [point, flat] = readPage(await this.binaryScript('skerryChanges', given))
+    const changes: Held[] = []
+    for (let at = 1; at < flat.length; at += 2) changes.push(parseHeld(flat[at]!))
+    return { ...point, changes }
+  }
+
+  /**
+   * Lists the paths updated without a new sequence number since the counter value `released`. Redis
+   * keeps only the latest 10,000.
+   */
+  async releasedAfter(released: number): Promise<string[]> {
+    const range = [`(${released}`, '+inf'] as const
+    const found = this.try(() => this.#client.zrangebyscore(this.#key('released'), ...range))
+    return (await found).map(unescapePath)
+  }
+
+  /** Scans keys with their values. Pages do not share a snapshot. */
+  async *scan({ from, to, limit = Infinity }: EngineRange): AsyncGenerator<readonly EngineItem[]> {
+    let next = from
+    let left = limit
+    while (left > 0) {
+      const { items, last } = await this.page({ from: next, to, limit: left })
+      if (items.length > 0) yield items
+      if (last) return
+      left -= items.length
+      next = afterKey(items.at(-1)![0])
+    }
+  }
+
+  /**
+   * Scans deferred versions by due time, or tombstones in feed order. Pages do not share a
+   * snapshot.
+   */
+  async *walk(walk: Walk): AsyncGenerator<readonly Held[]> {
+    const { by, limit = Infinity } = walk
+    if (by !== 'due' && by !== 'deletion') throw new TypeError(`no walk by ${by}`)
+    const all = prefixRange(by === 'due' ? 'a' : 't')
+    const from = by === 'due' ? all.from : tombstoneKey(walk.after + 1, '')
+    for await (const chunk of this.scan({ ...all, from, limit })) {
+      const paths = chunk.map(([key]) => (by === 'due' ? stampAndPath(key) : seqAndPath(key)).path)
+      const found = (await this.heldMany(paths)).filter((held) => held !== undefined)
+      yield found.filter(({ entry, visibleEntry }) =>
+        by === 'due' ? visibleEntry !== undefined : entry.data === null,
+      )
+    }
+  }
+
+  async script(name: ScriptName, given: readonly Argument[]): Promise<unknown> {
+    return this.#run(name, given)
+  }
+
+  async binaryScript(name: ScriptName, given: readonly Argument[]): Promise<Buffer[]> {
+    return (await this.#run(`${name}Buffer`, given)) as Buffer[]
+  }
+
+  async try<T>(step: () => Promise<T>): Promise<T> {
+    if (this.#closed) throw skerryError('STORE_CLOSED')
+    try {
+      return await step()
+    } catch (error) {
+      if (this.#closed) throw skerryError('STORE_CLOSED')
+      if (!isRefusal(error)) this.#failed()
+      throw error instanceof SkerryError
+        ? error
+        : skerryErrorFrom(error, 'REDIS_UNAVAILABLE', messageOf(error))
+    }
+  }
+
+  #run(method: string, given: readonly Argument[]): Promise<unknown> {
+    // `defineCommand` adds the scripts as methods that the types don't know.
+    const run = (this.#client as unknown as Record<string, Script>)[method]!
+    const keys = SCRIPT_KEYS.map((key) => this.#key(key))
+    // Passes one list, since tens of thousands of arguments overflow the stack.
+    return this.try(() => run.call(this.#client, ...keys, given))
+  }
+
+  #key(name: string): string {
+    return this.base + name
+  }
+}
+
+type Script = (...given: (string | readonly Argument[])[]) => Promise<unknown>
+
+/** The smallest key above `key`. */
+export function afterKey(key: string): string {
+  return `${key}\0`
+}
+
+/** Decodes a stored record: a decimal sequence number, a space, and the output of `packHeld`. */
+export function parseHeld(value: Buffer): Held {
+  const space = value.indexOf(' ')
+  const seq = Number(value.toString('latin1', 0, space))
+  return { ...unpackHeld(value.subarray(space + 1)), seq }
+}
+
+function readPage(answer: Buffer[]): [Point & { last: boolean; epoch: string }, Buffer[]] {
+  const [seq, released, last, epoch, ...flat] = answer
+  const at = { seq: Number(seq), released: Number(released) }
+  const point = { ...at, last: String(last) === '1', epoch: String(epoch) }
+  return [point, flat]
+}

@@ -1,0 +1,54 @@
+import type { EngineRange } from '../../../store/engine.ts'
+import { escapePath, unescapePath } from '../../../store/layout.ts'
+
+// The keys of indexes, which Redis keeps beside the records of a store:
+//
+//   h <path hash> <path>      by hash, for repair
+//   i <depth> <parent> <created> <segment>   by creation
+//   a <stamp> <path>          paths whose newest version is deferred until that time
+//   t <seq> <path>            tombstones, in the order of the feed
+
+/** The version of the data layout in Redis. */
+export const FORMAT = 2
+
+export function hashKey(hash: string, path: string): string {
+  return `h${hash}${escapePath(path)}`
+}
+
+export function hashAndPath(key: string): { hash: string; path: string } {
+  return { hash: key.slice(1, HASH_KEY_PATH), path: unescapePath(key.slice(HASH_KEY_PATH)) }
+}
+
+export function hashRange(from: string, to: string): EngineRange {
+  return { from: `h${from}`, to: `h${to}`, keysOnly: true }
+}
+
+/** An upper bound for all keys of the hash index that begin with this hash. */
+export function afterHash(hash: string): string {
+  return `${hash}\x7f`
+}
+
+const HASH_KEY_PATH = 17
+
+/** Extracts timestamp and path from the index key of a deferred version. */
+export function stampAndPath(key: string): { stamp: bigint; path: string } {
+  return {
+    stamp: BigInt(`0x${key.slice(1, DEFERRED_KEY_PATH)}`),
+    path: unescapePath(key.slice(DEFERRED_KEY_PATH)),
+  }
+}
+
+const DEFERRED_KEY_PATH = 17
+
+export function tombstoneKey(seq: number, path: string): string {
+  return `t${seq.toString(16).padStart(14, '0')}${escapePath(path)}`
+}
+
+export function seqAndPath(key: string): { seq: number; path: string } {
+  return {
+    seq: parseInt(key.slice(1, TOMBSTONE_KEY_PATH), 16),
+    path: unescapePath(key.slice(TOMBSTONE_KEY_PATH)),
+  }
+}
+
+const TOMBSTONE_KEY_PATH = 15

@@ -1,0 +1,47 @@
+import { stampOf } from '../../../core/entry.ts'
+import type { Group } from '../../../store/commit/group.ts'
+import { prefixRange } from '../../../store/layout.ts'
+import { DriftSurvey, mayLower } from '../../../store/clock/restamp.ts'
+import { parseHeld } from './keyspace.ts'
+import type { NodeServer } from './server.ts'
+
+/**
+ * Gives new timestamps, in order, to this node's unacknowledged versions that are dated too far in the future.
+ * @returns the number of corrected versions
+ */
+export async function restamp(server: NodeServer): Promise<number> {
+  const { clock, keyspace, follower } = server
+  if (!clock.isAhead(clock.mark)) return 0
+  const survey = new DriftSurvey(clock)
+  const stop = follower.watch(({ changes }) => changes.forEach(({ entry }) => survey.note(entry)))
+  try {
+    for await (const chunk of keyspace.scan(prefixRange('e'))) {
+      for (const [, value] of chunk) survey.note(parseHeld(value as Buffer).entry)
+    }
+    clock.lower(survey.highest)
+    // Begins a new epoch to force a full repair, since a peer may have merged versions without acknowledging them.
+    // Other servers learn the lowered mark with it.
+    await server.renewEpoch(survey.highest)
+    return await server.submitFenced(
+      (group) => restampOwn(server, survey, group),
+      [...survey.ahead],
+    )
+  } finally {
+    stop()
+  }
+}
+
+function restampOwn(server: NodeServer, survey: DriftSurvey, group: Group): number {
+  const { clock } = server
+  const knowledge = {
+    nodeId: server.history.nodeId,
+    acknowledged: (path: string, seq: number) => server.ledger.wasAcknowledged(path, seq),
+  }
+  for (const { entry } of group.records.values()) survey.note(entry)
+  const own = [...survey.ahead]
+    .flatMap((path) => group.held(path) ?? [])
+    .filter((held) => clock.isAhead(stampOf(held.entry)) && mayLower(held, knowledge))
+    .sort((a, b) => (stampOf(a.entry) < stampOf(b.entry) ? -1 : 1))
+  for (const held of own) group.restamp(held)
+  return own.length
+}

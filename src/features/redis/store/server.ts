@@ -1,0 +1,336 @@
+import { type Entry, stampOf } from '../../../core/entry.ts'
+import { type Env, randomId } from '../../../core/env.ts'
+import { SkerryError, skerryError } from '../../../core/errors.ts'
+import { DEFAULT_MAX_CLOCK_DRIFT_MS, HybridClock } from '../../../core/hlc.ts'
+import { DeferredVersions } from '../../../store/clock/deferred.ts'
+import type { Group } from '../../../store/commit/group.ts'
+import { PeerLedger } from '../../../store/epochs/peer-ledger.ts'
+import { Committer } from './committer.ts'
+import { RedisDigests } from './digests.ts'
+import { checkDurability } from './durability.ts'
+import { Follower, type CommitNotice } from './follower.ts'
+import type { Head } from './head.ts'
+import { RedisHealth } from './health.ts'
+import { History } from './history.ts'
+import type { Keyspace } from './keyspace.ts'
+import { Lease } from './lease.ts'
+import type { ResolvedRedisOptions } from './options.ts'
+import { RedisRelay } from './relay.ts'
+import { GcMetadata } from './gc-metadata.ts'
+import { heldAfter, type Step } from './steps.ts'
+
+export interface Opened {
+  readonly keyspace: Keyspace
+  readonly options: ResolvedRedisOptions
+  readonly env: Env
+  readonly maxClockDriftMs: number | undefined
+  readonly head: Head
+  readonly durable: boolean
+}
+
+/**
+ * Wires committer, follower, epochs and lease of one server. All servers of a store are one node.
+ */
+export class NodeServer {
+  readonly id: string
+  readonly keyspace: Keyspace
+  readonly clock: HybridClock
+  readonly history: History
+  readonly committer: Committer
+  readonly follower: Follower
+  readonly lease: Lease
+  readonly digests: RedisDigests
+  readonly health: RedisHealth
+  readonly relay: RedisRelay
+  readonly #env: Env
+  readonly #options: ResolvedRedisOptions
+  readonly #leadListeners = new Set<(leads: boolean) => void>()
+  readonly gcMetadata: GcMetadata
+  #ledger: PeerLedger
+  #deferred: DeferredVersions
+  #durable: boolean
+  #available = true
+  /** Redis's sequence number at the last heartbeat. If this server is still behind it, a notification was missed. */
+  #seqAtLastBeat = 0
+  #lost: readonly Entry[] = []
+  /** True while listeners may hold entries that Redis has lost. */
+  #isRewound = false
+  /**
+   * True if another server may have written deferred versions, which need a timer to become
+   * visible.
+   */
+  #mayHaveDeferred = false
+  #closing: Promise<void> | undefined
+
+  constructor({ keyspace, options, env, maxClockDriftMs, head, durable }: Opened) {
+    this.id = randomId(env)
+    this.#env = env
+    this.#options = options
+    this.keyspace = keyspace
+    this.#durable = durable
+    this.health = new RedisHealth(env, options.leaseMs)
+    this.relay = new RedisRelay(keyspace, env, options.timeoutMs)
+    const drift = maxClockDriftMs ?? DEFAULT_MAX_CLOCK_DRIFT_MS
+    this.clock = new HybridClock(() => env.now(), head.mark, drift)
+    this.#ledger = new PeerLedger(head.identity.acknowledgedTo)
+    this.gcMetadata = new GcMetadata(keyspace)
+    this.digests = new RedisDigests(keyspace, env.hash)
+    this.follower = new Follower(keyspace, options, this.#followerHost())
+    this.history = new History(keyspace, env, this.#historyHost(), head.identity)
+    this.committer = new Committer(keyspace, this.#commitHost())
+    this.lease = new Lease(keyspace, options.leaseMs, this.#leaseHost())
+    this.#deferred = this.#newDeferred()
+  }
+
+  get durable(): boolean {
+    return this.#durable
+  }
+
+  get available(): boolean {
+    return this.#available
+  }
+
+  get closed(): boolean {
+    return this.#closing !== undefined
+  }
+
+  /** Checkpoints and acknowledgements of peers. Only the lease holder's copy is current. */
+  get ledger(): PeerLedger {
+    return this.#ledger
+  }
+
+  get deferred(): DeferredVersions {
+    return this.#deferred
+  }
+
+  /** Reports whether this server holds the lease, at once and on each change. Returns a function that unsubscribes. */
+  lead(listener: (leads: boolean) => void): () => void {
+    this.#leadListeners.add(listener)
+    listener(this.lease.holds)
+    return () => this.#leadListeners.delete(listener)
+  }
+
+  async begin(head: Head): Promise<void> {
+    await this.follower.open({ seq: head.seq, released: head.released })
+    this.keyspace.follow({
+      back: () => this.#beatNow(),
+      failed: () => (this.#available = false),
+    })
+    if (!this.history.fits(head)) await this.history.syncEpoch()
+    await this.gcMetadata.load()
+    await this.lease.open(head)
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.#close()
+    return this.#closing
+  }
+
+  async #close(): Promise<void> {
+    this.#deferred.close()
+    await this.committer.close()
+    await this.lease.close()
+    this.follower.close()
+    this.keyspace.close()
+  }
+
+  submitFenced<T>(run: (group: Group) => T, paths: readonly string[]): Promise<T> {
+    return this.committer.submit({ paths, fenced: true, run })
+  }
+
+  /** @param mark a lower high-water mark for the clock, if it must change */
+  async renewEpoch(mark?: bigint): Promise<void> {
+    const { term } = this.lease
+    if (term === undefined) throw skerryError('LEASE_LOST')
+    await this.history.renew(term, mark)
+  }
+
+  #newDeferred(): DeferredVersions {
+    const submit = this.submitFenced.bind(this)
+    return new DeferredVersions(this.#env, this.keyspace, this.clock, submit)
+  }
+
+  /** Runs a heartbeat immediately. After a failure, the next scheduled heartbeat retries. */
+  #beatNow(): void {
+    if (this.#closing !== undefined) return
+    this.lease.beatNow().catch(() => (this.#available = false))
+  }
+
+  #commitHost(): ConstructorParameters<typeof Committer>[1] {
+    return {
+      server: this.id,
+      clock: this.clock,
+      health: this.health,
+      seq: () => this.follower.seq,
+      term: () => this.lease.term,
+      context: () => ({
+        nodeId: this.history.nodeId,
+        epoch: this.history.epoch,
+        hash: this.#env.hash,
+        tallyScope: () => this.ledger.tallyScope(this.history),
+        horizon: (path) => this.gcMetadata.horizons.at(path),
+        withheld: (path) => this.gcMetadata.withheld(path),
+        acknowledged: (path, seq) => this.ledger.wasAcknowledged(path, seq),
+      }),
+      remains: () => this.gcMetadata.version,
+      reloadGcMetadata: () => this.gcMetadata.load(),
+      committed: (group, reached, remains) => this.#committed(group, reached, remains),
+      syncEpoch: () => this.history.syncEpoch(),
+    }
+  }
+
+  #committed(group: Group, reached: CommitNotice, remains: number): void {
+    const afterwards = (): void => {
+      this.gcMetadata.apply(group, remains)
+      group.finish()
+      if (this.lease.holds) this.#deferred.follow(group)
+    }
+    this.follower.take({ ...reached, afterwards })
+  }
+
+  #followerHost(): ConstructorParameters<typeof Follower>[2] {
+    return {
+      env: this.#env,
+      server: this.id,
+      epoch: () => this.history.epoch,
+      known: (path) => this.committer.known(path),
+      seen: (step) => this.#applyStep(step),
+      reached: (point) => this.digests.reached(point),
+      missed: () => {
+        this.digests.reset()
+        this.#mayHaveDeferred = true
+      },
+      relayed: (text) => this.relay.receive(text),
+      ownCommitNotice: (commit, reached) => {
+        if (!this.committer.notified(commit, reached)) {
+          this.follower.take({ ...reached, steps: undefined })
+        }
+      },
+      headChanged: () => this.#beatNow(),
+      // The next heartbeat retries the read.
+      failed: () => undefined,
+    }
+  }
+
+  #applyStep(step: Step): void {
+    if (step.collected) {
+      this.committer.collected(step.change.entry.path, step.change.seq)
+    } else {
+      const held = heldAfter(step)
+      this.committer.cache(held)
+      this.#mayHaveDeferred ||= held.visibleEntry !== undefined
+    }
+    this.clock.observe(stampOf(step.change.entry))
+    this.digests.apply(step)
+  }
+
+  #historyHost(): ConstructorParameters<typeof History>[2] {
+    return {
+      server: this.id,
+      follower: this.follower,
+      checkDurability: () => this.#checkDurability(),
+      rewound: (to) => this.#rewound(to),
+      renewed: (head, lost, own) => this.#renewed(head, lost, own),
+    }
+  }
+
+  async #checkDurability(): Promise<void> {
+    try {
+      this.#durable = await checkDurability(this.keyspace.client, this.#options.durability)
+    } catch (error) {
+      if (error instanceof SkerryError && error.code === 'SKERRY_REDIS_NOT_DURABLE') {
+        this.#durable = false
+        this.health.noteUnsafe(error.message)
+      }
+      throw error
+    }
+  }
+
+  #rewound(to: number): void {
+    const { seq, oldest } = this.follower
+    // Reports no damage if this server can write all lost changes again.
+    if (to > 0 && oldest <= to + 1) return
+    this.#isRewound = true
+    const loss = to === 0 ? 'was emptied' : `went back to change ${to}`
+    this.health.damage.note(
+      `Redis ${loss} after change ${seq}; this server writes the last ${seq - oldest + 1} again`,
+    )
+  }
+
+  #renewed(head: Head, lost: readonly Entry[], own: boolean): void {
+    this.#ledger.clearCheckpoints()
+    this.#ledger.raiseFloor(head.identity.acknowledgedTo)
+    this.committer.forget()
+    this.gcMetadata.forget()
+    // Another server may have lowered the high-water mark after a clock ran ahead.
+    if (this.clock.isAhead(this.clock.mark)) this.clock.lower(head.mark)
+    const { seq, released } = this.follower.at
+    const at = { seq: Math.min(seq, head.seq), released: Math.min(released, head.released) }
+    this.follower.restartAt(at)
+    this.follower.catchUpSoon()
+    this.#lost = [...this.#lost, ...lost]
+    if (own || !this.lease.holds) return
+    // Restarts the links, since their handshakes named the old epoch.
+    this.#announceLead(false)
+    this.#announceLead(true)
+  }
+
+  /** Merges the lost entries back; newer versions in Redis win. */
+  async #restore(): Promise<void> {
+    const lost = this.#lost
+    if (lost.length === 0) return
+    await this.committer.submit({
+      paths: lost.map(({ path }) => path),
+      run: (group) => group.merge(lost, { peer: '' }),
+    })
+    this.#lost = this.#lost.slice(lost.length)
+  }
+
+  #leaseHost(): ConstructorParameters<typeof Lease>[2] {
+    return {
+      server: this.id,
+      newRun: () => randomId(this.#env),
+      beaten: (head) => this.#onBeat(head),
+      won: (run) => this.#onLeaseWon(run),
+      ready: () => this.#announceLead(true),
+      lost: () => {
+        this.#deferred.close()
+        this.#announceLead(false)
+      },
+      failed: () => (this.#available = false),
+    }
+  }
+
+  async #onBeat(head: Head | undefined): Promise<void> {
+    if (!this.history.fits(head)) await this.history.syncEpoch()
+    else if (this.follower.seq < this.#seqAtLastBeat) await this.follower.catchUp()
+    if (head !== undefined) this.#seqAtLastBeat = head.seq
+    if (head !== undefined && head.remains !== this.gcMetadata.version) await this.gcMetadata.load()
+    if (head?.memory) this.health.noteMemory(head.memory)
+    await this.#restore()
+    if (this.#isRewound) this.follower.publishRewind()
+    this.#isRewound = false
+    if (this.#mayHaveDeferred && this.lease.holds) {
+      this.#mayHaveDeferred = false
+      await this.#deferred.review()
+    }
+    this.#available = true
+  }
+
+  async #onLeaseWon(run: string): Promise<void> {
+    const head = await this.keyspace.head()
+    if (head === undefined || !this.history.fits(head)) await this.history.syncEpoch()
+    else this.history.began(run, head)
+    await this.follower.catchUp()
+    await this.gcMetadata.load()
+    const floor = this.history.acknowledgedTo
+    this.#ledger = await PeerLedger.load(this.keyspace, floor)
+    this.#deferred = this.#newDeferred()
+    await this.#deferred.review()
+    await this.#deferred.trim()
+  }
+
+  #announceLead(leads: boolean): void {
+    for (const listener of [...this.#leadListeners]) listener(leads)
+  }
+}

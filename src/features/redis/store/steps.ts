@@ -1,0 +1,113 @@
+import {
+  entryTuple,
+  pack,
+  type Packable,
+  readCount,
+  readEntry,
+  readText,
+  readTuple,
+  unpack,
+} from '../../../core/codec.ts'
+import type { Entry } from '../../../core/entry.ts'
+import type { Group } from '../../../store/commit/group.ts'
+import type { Held, Replaced } from '../../../store/held.ts'
+import { readReplaced, replacedTuple } from '../../../store/layout.ts'
+import type { Change } from '../../../store/store.ts'
+
+/** The largest message with changes, in characters. Servers read larger commits from the feed. */
+const MAX_MESSAGE_CHARACTERS = 256 * 1024
+
+/** A change with the previous version of its path, which digests subtract. */
+export interface Step {
+  readonly change: Change
+  readonly old: Entry | undefined
+  /** True if the new version is deferred: hidden, because its timestamp is in the future. */
+  readonly isDeferred: boolean
+  /** For a local write: the timestamps of the overwritten versions. */
+  readonly replaced: Replaced | undefined
+  /** True if a deferred version became visible. Its sequence number is unchanged. */
+  readonly release: boolean
+  readonly collected: boolean
+}
+
+/**
+ * Returns a commit's changes with their final sequence numbers.
+ * @param provisional the sequence number that this server assumed before the commit
+ * @param seq the actual sequence number in Redis before the commit
+ */
+export function stepsOf(group: Group, provisional: number, seq: number): Step[] {
+  const newest = new Map<string, Entry | undefined>()
+  const gone = [...group.collected.values()].map(collectedStep)
+  const done = group.changes.map((change) => {
+    const { path } = change.entry
+    const old = newest.has(path) ? newest.get(path) : group.replaced(path)?.entry
+    newest.set(path, change.entry)
+    const release = change.seq <= provisional
+    const at = release ? change.seq : change.seq - provisional + seq
+    const newestOf = group.records.get(path)
+    const record = newestOf?.entry === change.entry ? newestOf : undefined
+    const isDeferred = record?.visibleEntry !== undefined
+    const { replaced } = record ?? {}
+    return { change: { ...change, seq: at }, old, isDeferred, replaced, release, collected: false }
+  })
+  return [...gone, ...done]
+}
+
+/** Encodes a commit's changes for other servers, with relative sequence numbers; empty if they are too large. */
+export function packSteps(group: Group, provisional: number): Buffer {
+  if (group.characters > MAX_MESSAGE_CHARACTERS) return Buffer.alloc(0)
+  return pack(stepsOf(group, provisional, 0).map(packStep)) as Buffer
+}
+
+export function unpackSteps(bytes: Buffer, seq: number): Step[] {
+  return readTuple(unpack(bytes), 'steps').map((step) => {
+    const [place, from, entryPart, beforePart, oldPart, replacedPart, ...flags] = readTuple(
+      step,
+      'step',
+    )
+    const [hidden, isDeferred, release, collected] = flags.map((flag) => flag === true)
+    const entry = readEntry(entryPart)
+    const before = beforePart === null ? undefined : readEntry(beforePart)
+    const shown = entry.data === null ? undefined : entry
+    const number = readCount(place, 'place')
+    const change = {
+      seq: release || collected ? number : seq + number,
+      entry,
+      before,
+      after: hidden ? before : shown,
+      from: readText(from, 'peer'),
+    }
+    const old = oldPart === true ? before : oldPart === null ? undefined : readEntry(oldPart)
+    const replaced = replacedPart === null ? undefined : readReplaced(replacedPart)
+    return {
+      change,
+      old,
+      isDeferred: isDeferred!,
+      replaced,
+      release: release!,
+      collected: collected!,
+    }
+  })
+}
+
+export function heldAfter({ change, isDeferred, replaced }: Step): Held {
+  const { entry, seq, from, before } = change
+  const held = { entry, seq, from, ...(replaced && { replaced }) }
+  return isDeferred ? { ...held, visibleEntry: before ?? null } : held
+}
+
+function collectedStep({ entry, seq, from }: Held): Step {
+  const change = { seq, entry, before: undefined, after: undefined, from }
+  const step = { change, old: entry, isDeferred: false, replaced: undefined, release: false }
+  return { ...step, collected: true }
+}
+
+function packStep({ change, old, isDeferred, replaced, release, collected }: Step): Packable {
+  const { seq, from, entry, before, after } = change
+  const hidden = after !== (entry.data === null ? undefined : entry)
+  const tuple = (of: Entry | undefined) => (of === undefined ? null : entryTuple(of))
+  const oldPart = old !== undefined && old === before ? true : tuple(old)
+  const replacedPart = replaced === undefined ? null : replacedTuple(replaced)
+  const fields = [seq, from, entryTuple(entry), tuple(before), oldPart, replacedPart]
+  return [...fields, hidden, isDeferred, release, collected]
+}

@@ -1,0 +1,326 @@
+import { type Entry, NODE_ID } from '../../../core/entry.ts'
+import type { Env } from '../../../core/env.ts'
+import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../../core/errors.ts'
+import type { Turns } from '../../../core/turns.ts'
+import { Collection, takeHorizonsOver } from '../../../store/tombstones/collection.ts'
+import { deliver, deliveryKeys } from '../../../store/feed/delivery.ts'
+import type { Digest } from '../../../store/digest.ts'
+import type { Group } from '../../../store/commit/group.ts'
+import { visible } from '../../../store/held.ts'
+import * as layout from '../../../store/layout.ts'
+import type { StoreNode } from '../../../store/opener.ts'
+import type { DiskHealth } from '../../../store/disk-health.ts'
+import { RedisCreations } from './creations.ts'
+import { checkDurability } from './durability.ts'
+import { findOrCreate } from './history.ts'
+import { Keyspace } from './keyspace.ts'
+import { hashedPage, listing } from './listing.ts'
+import type { ResolvedRedisOptions } from './options.ts'
+import { restamp } from './restamp.ts'
+import { NodeServer } from './server.ts'
+import type { CollectionRule } from '../../../store/collection-rule.ts'
+import type * as port from '../../../store/store.ts'
+import { unpackWithheld, withheldAfter } from '../../../store/withheld/withheld.ts'
+
+/**
+ * A store on Redis or Valkey. All servers that open it are one node, whose id, epoch, clock and
+ * feed are in Redis. One server at a time holds a fenced lease, and runs links and tombstone
+ * collection.
+ */
+export class RedisStore implements port.Store {
+  readonly disk: DiskHealth
+  readonly relay: port.LeaderRelay
+  readonly creations: RedisCreations
+  readonly #server: NodeServer
+
+  /**
+   * Opens the store, and creates it if there is none.
+   *
+   * @throws SKERRY_REDIS_UNAVAILABLE, SKERRY_REDIS_NOT_DURABLE, SKERRY_DATA_DIR_NEWER,
+   * SKERRY_OPTION_INVALID
+   * @throws SKERRY_HISTORY_UNAVAILABLE if the option `history` keeps versions
+   */
+  static async open(
+    options: ResolvedRedisOptions,
+    env: Env,
+    node: StoreNode = {},
+  ): Promise<RedisStore> {
+    const { nodeId, maxClockDriftMs, history } = node
+    if (history?.keepsSome === true) throw skerryError('HISTORY_UNAVAILABLE')
+    if (nodeId !== undefined && !NODE_ID.test(nodeId)) {
+      throw skerryError('OPTION_INVALID', 'id', nodeId, 'use 1 to 64 of A-Z a-z 0-9 _ . -')
+    }
+    const keyspace = new Keyspace(options)
+    let server: NodeServer | undefined
+    try {
+      await keyspace.connect()
+      const durable = await checkDurability(keyspace.client, options.durability)
+      const head = await findOrCreate(keyspace, env, { nodeId, seq: 0 })
+      server = new NodeServer({ keyspace, options, env, maxClockDriftMs, head, durable })
+      await server.begin(head)
+      return new RedisStore(server)
+    } catch (error) {
+      await server?.close()
+      keyspace.close()
+      if (error instanceof SkerryError) throw error
+      throw skerryErrorFrom(error, 'REDIS_UNAVAILABLE', messageOf(error))
+    }
+  }
+
+  constructor(server: NodeServer) {
+    this.#server = server
+    this.disk = server.health
+    this.relay = server.relay
+    this.creations = new RedisCreations(server.keyspace, () => this.available)
+  }
+
+  get nodeId(): string {
+    return this.#server.history.nodeId
+  }
+
+  get epoch(): string {
+    return this.#server.history.epoch
+  }
+
+  get formerly(): readonly string[] {
+    return this.#server.history.formerly
+  }
+
+  get run(): string {
+    return this.#server.history.run
+  }
+
+  get seq(): number {
+    return this.#server.follower.seq
+  }
+
+  get durable(): boolean {
+    return this.#server.durable
+  }
+
+  get available(): boolean {
+    return this.#server.available && this.disk.trouble === undefined
+  }
+
+  lead(listener: (leads: boolean) => void): () => void {
+    return this.#server.lead(listener)
+  }
+
+  async read(path: string): Promise<Entry | undefined> {
+    return visible(await this.#server.keyspace.held(path))
+  }
+
+  async newest(path: string): Promise<Entry | undefined> {
+    return (await this.#server.keyspace.held(path))?.entry
+  }
+
+  async placed(path: string): Promise<port.SequencedEntry | undefined> {
+    return this.#server.keyspace.held(path)
+  }
+
+  list(pattern: string): Promise<port.Listing> {
+    return listing(this.#server.keyspace, pattern)
+  }
+
+  /** Loads the whole listing before visiting it, because only the complete listing is a consistent snapshot. */
+  async visit(pattern: string, visitor: (entry: Entry) => void, turns?: Turns): Promise<number> {
+    const { seq, entries } = await this.list(pattern)
+    if (turns === undefined) entries.forEach(visitor)
+    else await turns.each(entries, visitor)
+    return seq
+  }
+
+  write(writes: readonly port.Write[]): Promise<port.Written[]> {
+    return this.#server.committer.submit({
+      paths: writes.flatMap(({ path }) => (typeof path === 'string' ? [path] : [])),
+      run: (group) => writes.map((write) => group.write(write)),
+      renumbered: (written, renumber) =>
+        written.map((each) => ({ ...each, seq: renumber(each.seq) })),
+    })
+  }
+
+  async deliver(origin: string, deliveries: readonly port.Delivery[]): Promise<port.Delivered[]> {
+    const keys = deliveryKeys(origin, deliveries)
+    const notes = await Promise.all(keys.map((key) => this.#server.keyspace.data(key)))
+    const engine = { get: (key: string) => notes[keys.indexOf(key)] }
+    const { clock } = this.#server
+    return this.#server.committer.submit({
+      paths: deliveries.map(({ path }) => path),
+      run: (group) => deliver(group, origin, deliveries, { engine, clock }),
+    })
+  }
+
+  merge(entries: readonly Entry[], source: port.MergeSource): Promise<port.Merged> {
+    return this.#server.committer.submit({
+      paths: entries.map(({ path }) => path),
+      // An import comes from no peer, so it needs no lease.
+      fenced: source.peer !== '',
+      run: (group) => {
+        const merged = group.merge(entries, source)
+        this.#server.ledger.keepCheckpoints(group, source.checkpoints ?? [])
+        return merged
+      },
+      renumbered: (merged, renumber) => ({
+        ...merged,
+        contests: merged.contests.map((each) => ({ ...each, seq: renumber(each.seq) })),
+        beaten: merged.beaten.map(({ entry, by }) => ({
+          entry,
+          by: { ...by, seq: renumber(by.seq) },
+        })),
+      }),
+    })
+  }
+
+  watch(listener: (commit: port.Commit) => void): () => void {
+    return this.#server.follower.watch(listener)
+  }
+
+  async changesAfter(seq: number, limit: number): Promise<port.FeedPage> {
+    this.#assertOpen()
+    const recent = this.#server.follower.recent(seq, limit)
+    if (recent !== undefined) return recent
+    const newest = this.seq
+    const { changes, last } = await this.#server.keyspace.changes(seq, newest, limit)
+    return { changes, upTo: last ? newest : changes.at(-1)!.seq }
+  }
+
+  async digest(key: string): Promise<Digest> {
+    this.#assertOpen()
+    return this.#server.digests.of(key)
+  }
+
+  hashed(key: string, from: string, to: string, limit: number): Promise<port.HashedPage> {
+    return hashedPage(this.#server.keyspace, key, { from, to, limit })
+  }
+
+  checkpoint(peer: string, key: string): port.Position | undefined {
+    return this.#server.ledger.checkpoint(peer, key)
+  }
+
+  saveCheckpoints(checkpoints: readonly port.Checkpoint[]): Promise<void> {
+    return this.#keep((group) => this.#server.ledger.keepCheckpoints(group, checkpoints))
+  }
+
+  acknowledged(peer: string, key: string): port.Acknowledgement | undefined {
+    return this.#server.ledger.acknowledged(peer, key)
+  }
+
+  wasAcknowledged(path: string, seq: number): boolean {
+    return this.#server.ledger.wasAcknowledged(path, seq)
+  }
+
+  hear(heard: port.AckRange): void {
+    this.#server.ledger.hear(heard)
+  }
+
+  saveAcknowledgements(acknowledgements: readonly port.Acknowledgement[]): Promise<void> {
+    return this.#keep((group) => this.#server.ledger.keepAcknowledgements(group, acknowledgements))
+  }
+
+  async notes(prefix: string): Promise<Required<port.Note>[]> {
+    const notes: Required<port.Note>[] = []
+    for await (const chunk of this.#server.keyspace.scan(
+      layout.prefixRange(layout.noteKey(prefix)),
+    )) {
+      for (const [key, value] of chunk) notes.push({ name: layout.nameInKey(key), value })
+    }
+    return notes
+  }
+
+  saveNotes(notes: readonly port.Note[]): Promise<void> {
+    return this.#keep((group) => {
+      for (const { name, ...note } of notes) group.keep({ key: layout.noteKey(name), ...note })
+    })
+  }
+
+  knows(position: port.Position): boolean {
+    return this.#server.history.knows(position)
+  }
+
+  remembers(position: port.Position): boolean {
+    return this.#server.history.remembers(position)
+  }
+
+  async renewEpoch(): Promise<void> {
+    this.#assertOpen()
+    await this.#server.renewEpoch()
+  }
+
+  collect(rule: CollectionRule): Promise<number> {
+    const server = this.#server
+    return new Collection({
+      engine: server.keyspace,
+      ledger: server.ledger,
+      // A getter, since other servers may change the horizons before the commit.
+      get horizons() {
+        return server.gcMetadata.horizons
+      },
+      submit: (run, paths) => server.submitFenced(run, paths),
+    }).run(rule)
+  }
+
+  horizons(): readonly port.Horizon[] {
+    return this.#server.gcMetadata.horizons.list()
+  }
+
+  raiseHorizons(horizons: readonly Pick<port.Horizon, 'key' | 'stamp'>[]): Promise<void> {
+    return this.#keep((group) => {
+      takeHorizonsOver(group, this.#server.gcMetadata.horizons, horizons)
+      for (const { stamp } of horizons) this.#server.clock.observe(stamp)
+    })
+  }
+
+  async withheld(limit: number, after?: string): Promise<port.Withheld[]> {
+    const withheld: port.Withheld[] = []
+    for await (const chunk of this.#server.keyspace.scan({ ...withheldAfter(after), limit })) {
+      for (const [, value] of chunk) withheld.push(unpackWithheld(value))
+    }
+    return withheld
+  }
+
+  get withheldCount(): number {
+    return this.#server.gcMetadata.count
+  }
+
+  resolveWithheld(paths: readonly string[], how: 'release' | 'drop'): Promise<number> {
+    return this.#server.submitFenced(
+      (group) => paths.filter((path) => group.resolve(path, how)).length,
+      paths,
+    )
+  }
+
+  time(): bigint {
+    return this.#server.clock.time()
+  }
+
+  correctClock(offsetNs: bigint): void {
+    this.#server.clock.correct(offsetNs)
+    this.#server.deferred.recheck()
+  }
+
+  restamp(): Promise<number> {
+    return restamp(this.#server)
+  }
+
+  async aside(limit: number): Promise<Entry[]> {
+    const paths = await this.#server.deferred.list(limit)
+    const records = await this.#server.keyspace.heldMany(paths)
+    return records.flatMap((held) => held?.entry ?? [])
+  }
+
+  overruled(limit: number): Promise<Entry[]> {
+    return this.#server.deferred.overruled(limit)
+  }
+
+  close(): Promise<void> {
+    return this.#server.close()
+  }
+
+  #assertOpen(): void {
+    if (this.#server.closed) throw skerryError('STORE_CLOSED')
+  }
+
+  #keep(run: (group: Group) => void): Promise<void> {
+    return this.#server.submitFenced(run, [])
+  }
+}

@@ -1,0 +1,12 @@
+import { readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { root } from './sources.ts'
+
+/** The folders of `src/features`. */
+export const FEATURES = readdirSync(join(root, 'src/features'))
+
+/** The features that a feature imports, and is deleted with. */
+export const NEEDS: Record<string, readonly string[]> = {
+  events: ['cluster'],
+  redis: ['cluster'],
+}
