@@ -1,7 +1,9 @@
 import { cluster } from '../features/cluster/plugin.ts'
 import { events } from '../features/events/plugin.ts'
+import { metrics } from '../features/metrics/plugin.ts'
+import { openapi } from '../features/openapi/plugin.ts'
 import { pivot } from '../features/pivot/plugin.ts'
 import type { Plugin } from '../server/feature.ts'
 
 /** The built-in features, in the order of their start. Events need the cluster. */
-export const plugins: readonly Plugin[] = [pivot, cluster, events]
+export const plugins: readonly Plugin[] = [metrics, openapi, pivot, cluster, events]

@@ -1,21 +1,26 @@
-import type { FastifyInstance } from 'fastify'
-import type { IncomingMessage } from 'node:http'
+import type { FastifyInstance, FastifyRequest } from 'fastify'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Registry } from 'prom-client'
 import type { Env } from '../core/env.ts'
 import type { State } from '../state/state.ts'
 import type { ValueState } from '../state/values.ts'
 import type { PartDamage } from '../store/disk-health.ts'
 import type { Store } from '../store/store.ts'
-import type { SyncOptions } from '../sync/options.ts'
+import type { Conflict, SyncOptions } from '../sync/options.ts'
 import type { KeyLag } from '../sync/peers/lag.ts'
 import type { PeerStatus } from '../sync/status.ts'
 import type { AccessControl } from './access-control.ts'
 import type { BackupPart, Restored } from './data/backup.ts'
+import type { NodeStatus } from './health/health.ts'
+import type { Links } from './links/links.ts'
 import type { Streams } from './streams.ts'
-import type { Operation } from './openapi/operations.ts'
+import type { Operation } from './operation.ts'
 import type { Table } from './options/option.ts'
 import type { AllOptions, ResolvedOptions } from './options/resolve.ts'
 import type { PeerHeaders } from './trust/credentials.ts'
+
+/** The most peers that one metric names. */
+export const MAX_NAMED_PEERS = 100
 
 /** A node as its features see it. Built-in features add their members to this interface. */
 export interface FeatureNode {
@@ -24,6 +29,7 @@ export interface FeatureNode {
   readonly state: ValueState
   readonly store: Store
   readonly metrics: Registry
+  status(): NodeStatus
 }
 
 /**
@@ -54,6 +60,14 @@ export interface Feature {
 export interface BuiltInFeature extends Feature {
   /** Getters and methods that the node gains. */
   readonly members?: Partial<FeatureNode>
+  /** Runs once, before any route exists: takes the inner parts of the node, and adds hooks for all routes. */
+  attach?(parts: NodeParts): void
+  /** Runs after each HTTP response, with the time since the headers of its request. */
+  answered?(request: IncomingMessage, response: ServerResponse, elapsedMs: number): void
+  /** Runs for each error answer; `request` is missing for a message on a socket. */
+  refused?(code: string, request?: FastifyRequest): void
+  /** Runs for each version that lost to a concurrent write. */
+  conflict?(conflict: Conflict): void
   backup?(): BackupPart[]
   damage?(): readonly PartDamage[]
   readonly protocol?: PeerProtocol
@@ -65,6 +79,17 @@ export interface BuiltInFeature extends Feature {
     version(): string
     watch(listener: () => void): void
   }
+}
+
+/** The inner parts of a node, for built-in features. */
+export interface NodeParts {
+  readonly node: FeatureNode
+  readonly app: FastifyInstance
+  readonly links: Links
+  /** All features in the order of their start; the list grows until the node listens. */
+  readonly features: readonly BuiltInFeature[]
+  /** Waits briefly for up-to-date figures of replication lag. */
+  fresh(): Promise<void>
 }
 
 /** A second protocol that keeps the store in step, for peers without native links. */
@@ -96,9 +121,9 @@ export interface NodeContext {
 
 /** The entry of a built-in feature: its options, and the way to open it. `assembly/plugins.ts` lists all. */
 export interface Plugin {
-  readonly options: Table
+  readonly options?: Table
   /** Changes or refuses options that depend on those of the feature. */
   adjust?(options: AllOptions): AllOptions
-  open(context: NodeContext): Promise<BuiltInFeature>
+  open(context: NodeContext): BuiltInFeature | Promise<BuiltInFeature>
   readonly restored?: Restored
 }

@@ -1,7 +1,12 @@
-import { fastify, type FastifyInstance, type FastifyServerFactory } from 'fastify'
+import {
+  fastify,
+  type FastifyInstance,
+  type FastifyRequest,
+  type FastifyServerFactory,
+} from 'fastify'
 import type { Server as HttpsServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
-import type { Registry } from 'prom-client'
+import { Registry } from 'prom-client'
 import { type Env, NS_PER_MS } from '../core/env.ts'
 import { messageOf, skerryError, skerryErrorFrom } from '../core/errors.ts'
 import type { State } from '../state/state.ts'
@@ -32,9 +37,7 @@ import { listenerFactory } from './http/listener.ts'
 import { Links } from './links/links.ts'
 import { standingOf } from './links/standing.ts'
 import { type Logger, silent } from './log.ts'
-import { Metrics, type MetricsSource } from './health/metrics.ts'
 import type { ResolvedOptions } from './options/resolve.ts'
-import { Routes } from './openapi/document.ts'
 import { httpTimeouts } from './http/timeouts.ts'
 import type { AccessControl } from './access-control.ts'
 import { pulledKeys } from './options/keys.ts'
@@ -73,8 +76,8 @@ export class Server {
   readonly store: Store
   /** The HTTP application; add routes and hooks of your own before {@link listen}. */
   readonly app: FastifyInstance
-  /** The routes, and their OpenAPI document. */
-  readonly routes = new Routes()
+  /** The registry behind `GET /metrics`, of prom-client; add metrics of your own, without the prefix `skerry_`. */
+  readonly metrics = new Registry()
   readonly #text: State
   readonly #options: ResolvedOptions
   readonly #site: BuiltInFeature['site']
@@ -89,7 +92,6 @@ export class Server {
   readonly #journal: Journal
   readonly #live: LiveSockets
   readonly #upgrades: Upgrades
-  readonly #metrics: Metrics
   readonly #lag: LagWatch
   readonly #space: DiskSpace
   readonly #inFlight: InFlight
@@ -136,31 +138,30 @@ export class Server {
     this.#journal = new Journal({ ...node, inspector: this.#text.inspector })
     const { overruled } = this.#findings
     const measured = { accessControl, headers, log, about, clock, overruled }
-    const native = syncOptions(store, env, options, { ...measured, journal: this.#journal })
+    const native = syncOptions(store, env, options, {
+      ...measured,
+      journal: this.#journal,
+      conflict: (conflict) => features.forEach((feature) => feature.conflict?.(conflict)),
+    })
     const sync = protocol?.adapt(native, () => this.#links.peers) ?? native
     this.#links = new Links(
       store,
       () => new Sync(sync),
       (error) => this.#logger.error({ err: error }, 'links were not closed in order'),
     )
-    this.#lag = new LagWatch(env, {
-      asked: () => this.#links.look(),
-      measure: () => this.#links.measureLag().then(() => protocol?.measureLag()),
-      measured: () => {
-        this.#live.sendLeaderState()
-        log.follow(this.#links.repairs)
-      },
-      failed: (error) => this.#logger.warn({ err: error }, 'what peers lack was not counted'),
-    })
+    this.#lag = this.#createLagWatch(log)
     this.#live = this.#createLiveSockets()
     const board = protocol?.board ?? this.#text
     const reached = { state: this.#text, board, env, links: this.#links }
     const targets = new SocketTargets({ ...reached, live: this.#live })
     this.#upgrades = new Upgrades(targets, accessControl, options)
-    this.#metrics = new Metrics(this.#metricsSource())
-    const { requests } = this.#metrics
-    this.#inFlight = new InFlight(env, (...answer) => requests.answered(...answer))
+    const counting = features.filter((feature) => 'answered' in feature)
+    this.#inFlight = new InFlight(env, (request, response, elapsedMs) => {
+      for (const feature of counting) feature.answered!(request, response, elapsedMs)
+    })
     this.app = this.#application()
+    this.#attach(features)
+    this.#addRoutes(this.app)
     accessControl.followAnswers(() => this.#inFlight.answers())
     accessControl.certificates?.follow(this.app.server as HttpsServer)
     this.app.server.on('upgrade', (request, stream, head) =>
@@ -188,7 +189,6 @@ export class Server {
     this.#features.push(feature)
     if (feature.leave) this.#closeHooks.add('stopping', () => feature.leave!(), name)
     if (feature.stop) this.#closeHooks.add('drained', () => feature.stop!(), name)
-    Object.assign(this.routes.operations, feature.operations)
     void this.app.register(async (scope) => {
       declareAccess(scope, OPERATORS)
       feature.routes?.(scope, this)
@@ -199,11 +199,6 @@ export class Server {
   /** The node's id. */
   get id(): string {
     return this.store.nodeId
-  }
-
-  /** The registry behind `GET /metrics`, of prom-client; add metrics of your own. */
-  get metrics(): Registry {
-    return this.#metrics.registry
   }
 
   /** The node's URL on its own machine. With port 0 it is known only after {@link listen}. */
@@ -315,26 +310,30 @@ export class Server {
     this.app.server.closeAllConnections()
     await whole.within(CLOSE_MS, closed)
     this.#accessControl.close()
-    this.#metrics.close()
     await whole.within(STOP_WITH_STORE_MS, this.store.close())
     await this.#closeHooks.run('stopped', whole, this.#logger)
   }
 
-  #metricsSource(): MetricsSource {
-    const { store } = this
-    const state = this.#text
-    return {
-      status: () => this.status(),
-      fresh: () => this.#lag.fresh(),
-      unlinkedLags: () => this.#protocol?.lags() ?? [],
-      watch: (listener) => store.watch(listener),
-      get collapses() {
-        return state.collapses
+  #attach(features: readonly BuiltInFeature[]): void {
+    const fresh = () => this.#lag.fresh()
+    const parts = { node: this, app: this.app, links: this.#links, features: this.#features, fresh }
+    for (const feature of features) feature.attach?.(parts)
+  }
+
+  #refused(code: string, request?: FastifyRequest): void {
+    for (const feature of this.#features) feature.refused?.(code, request)
+  }
+
+  #createLagWatch(log: LinkLog): LagWatch {
+    return new LagWatch(this.#env, {
+      asked: () => this.#links.look(),
+      measure: () => this.#links.measureLag().then(() => this.#protocol?.measureLag()),
+      measured: () => {
+        this.#live.sendLeaderState()
+        log.follow(this.#links.repairs)
       },
-      get subscribers() {
-        return state.subscribers
-      },
-    }
+      failed: (error) => this.#logger.warn({ err: error }, 'what peers lack was not counted'),
+    })
   }
 
   #createLiveSockets(): LiveSockets {
@@ -345,7 +344,7 @@ export class Server {
       logger: this.#logger,
       options: this.#options,
       refused: this.#findings.refused,
-      countRefusal: (code) => this.#metrics.refusals.inc({ code }),
+      countRefusal: (code) => this.#refused(code),
       applied: (path, report) => this.applied(path, report),
       leader: () => standingOf(this.#links.status()),
       counted: (remote) => this.#accessControl.limits.count(remote),
@@ -379,9 +378,8 @@ export class Server {
         answerFailure(failureOf(error, bodyLimitBytes), request, reply, this.#logger),
     })
     app.setErrorHandler((error, request, reply) => {
-      this.#metrics.requests.refused(request)
       const failure = failureOf(error, bodyLimitBytes)
-      this.#metrics.refusals.inc({ code: failure.code })
+      this.#refused(failure.code, request)
       answerFailure(failure, request, reply, this.#logger)
     })
     app.setNotFoundHandler(async (request, reply) => {
@@ -397,11 +395,12 @@ export class Server {
       }
       done()
     })
-    this.#metrics.requests.follow(app)
     this.#accessControl.guard(app)
     addNodeHeader(app, this.id)
-    this.routes.serve(app)
-    this.#metrics.serve(app)
+    return app
+  }
+
+  #addRoutes(app: FastifyInstance): void {
     const source = {
       ...{ state: this.#text, store: this.store, env: this.#env, journal: this.#journal },
       status: () => this.status(),
@@ -424,7 +423,6 @@ export class Server {
     const status = this.#protocol?.board ?? this.#text
     const beforeRead = (pattern: string) => this.#protocol?.beforeRead(pattern)
     void app.register(restRoutes(this.#text, { status, beforeRead }))
-    return app
   }
 }
 

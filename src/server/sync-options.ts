@@ -25,6 +25,8 @@ interface SyncParts {
   readonly clock: SteadyClock
   readonly overruled: Overruled
   readonly journal: Journal
+  /** Passes a conflict to the features. */
+  readonly conflict: (conflict: Conflict) => void
 }
 
 /** Derives the options of replication from those of the server. */
@@ -32,7 +34,7 @@ export function syncOptions(
   store: Store,
   env: Env,
   options: ResolvedOptions,
-  { accessControl, headers, log, about, clock, overruled, journal }: SyncParts,
+  { accessControl, headers, log, about, clock, overruled, journal, conflict: tell }: SyncParts,
 ): SyncOptions {
   const { keys, otherLeaders, peers, tombstoneTtlMs, leaderWins, maxClockDriftMs } = options
   const { secrets } = accessControl
@@ -57,6 +59,7 @@ export function syncOptions(
     onConflict: (conflict) => {
       overruled.note(conflict)
       journal.noteConflict(conflict)
+      tell(conflict)
       hook(conflict)
     },
     onEvent: (event) => log.tell(event),

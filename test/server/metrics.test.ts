@@ -4,7 +4,6 @@ import { expect, test, vi } from 'vitest'
 import { skerryError } from '../../src/core/errors.ts'
 import { generateKey } from '../../src/events.ts'
 import { keyTimeMs } from '../../src/features/events/log/key.ts'
-import { Metrics } from '../../src/server/health/metrics.ts'
 import { read } from '../repo/sources.ts'
 import { ManualEnv } from '../state/manual-env.ts'
 import { Client } from './client.ts'
@@ -69,21 +68,11 @@ test('reset by prom-client, durations begin anew', async () => {
 
 test('a scrape makes the status once, and the next one makes it anew', async () => {
   const node = await runningNode()
-  const source = {
-    ...{
-      collapses: 0,
-      subscribers: 0,
-      fresh: () => Promise.resolve(),
-      watch: () => () => undefined,
-    },
-    status: vi.fn(() => node.status()),
-  }
-  const figures = new Metrics(source)
+  const status = vi.spyOn(node, 'status')
   for (let scrapes = 1; scrapes <= 3; scrapes++) {
-    expect(await figures.registry.metrics()).toContain('skerry_ready 1')
-    expect(source.status).toHaveBeenCalledTimes(scrapes)
+    expect(await node.metrics.metrics()).toContain('skerry_ready 1')
+    expect(status).toHaveBeenCalledTimes(scrapes)
   }
-  figures.close()
 })
 
 test('metrics name the worst hundred peers, each with its worst key of 64', async () => {

@@ -5,7 +5,7 @@ import { writeFile } from 'node:fs/promises'
 import { expect, test } from 'vitest'
 import { WebSocket } from 'ws'
 import type { Server, ServerOptions } from '../../src/index.ts'
-import { openapiPath } from '../../src/server/openapi/document.ts'
+import { openapiPath } from '../../src/features/openapi/server/document.ts'
 import { directory } from './directory.ts'
 import { runningNode } from './running.ts'
 
@@ -79,7 +79,7 @@ test('the document lists every route of a node, and no other', async () => {
       .filter((key) => !keys.includes(key))
       .map((key) => `remove '${key}': no node serves it`),
   ]
-  expect(faults, 'src/server/openapi/operations.ts does not fit the routes').toEqual([])
+  expect(faults, 'src/features/openapi/server/operations.ts does not fit the routes').toEqual([])
   const { paths, openapi } = (await (await fetch(`${server.url}/openapi.json`)).json()) as Document
   expect(openapi).toBe('3.1.0')
   const listed = Object.entries(paths).flatMap(([path, methods]) =>

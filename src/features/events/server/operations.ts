@@ -1,5 +1,4 @@
-import { act, JSON_BODY, look, NDJSON, type Operation } from '../../../server/openapi/operations.ts'
-import { ref } from '../../../server/openapi/schemas.ts'
+import { act, JSON_BODY, look, NDJSON, type Operation, ref } from '../../../server/operation.ts'
 
 export const operations: Record<string, Operation> = {
   'POST /_skerry/events': {

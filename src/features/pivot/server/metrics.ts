@@ -1,5 +1,5 @@
 import { Gauge, type Registry } from 'prom-client'
-import { MAX_NAMED_PEERS } from '../../../server/health/fleet-metrics.ts'
+import { MAX_NAMED_PEERS } from '../../../server/feature.ts'
 import { peerName } from '../protocol/address.ts'
 import type { pivotStatus } from './status.ts'
 

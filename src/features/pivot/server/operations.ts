@@ -1,5 +1,4 @@
-import { JSON_BODY, type Operation } from '../../../server/openapi/operations.ts'
-import { listOf, ref } from '../../../server/openapi/schemas.ts'
+import { JSON_BODY, type Operation, listOf, ref } from '../../../server/operation.ts'
 import { ORIGINATOR_HEADER } from '../protocol/http.ts'
 
 /** Go nodes read only the status; error bodies are plain text. */

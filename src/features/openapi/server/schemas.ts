@@ -1,12 +1,4 @@
-export type Schema = Readonly<Record<string, unknown>>
-
-export function ref(name: keyof typeof schemas): Schema {
-  return { $ref: `#/components/schemas/${name}` }
-}
-
-export function listOf(items: Schema): Schema {
-  return { type: 'array', items }
-}
+import { listOf, type Schema } from '../../../server/operation.ts'
 
 const text = { type: 'string' }
 const whole = { type: 'integer', minimum: 0 }

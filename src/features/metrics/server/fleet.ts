@@ -1,9 +1,7 @@
 import { Gauge, type Registry } from 'prom-client'
-import { type Verdict, verdictOf } from '../../core/fleet/verdict.ts'
-import type { NodeStatus } from './health.ts'
-
-/** The most peers that one metric names. */
-export const MAX_NAMED_PEERS = 100
+import { type Verdict, verdictOf } from '../../../core/fleet/verdict.ts'
+import { MAX_NAMED_PEERS } from '../../../server/feature.ts'
+import type { NodeStatus } from '../../../server/health/health.ts'
 
 /** The most pairs of a peer and a key that one metric names. */
 const MAX_NAMED_PAIRS = 1000

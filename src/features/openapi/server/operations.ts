@@ -1,23 +1,5 @@
-import { listOf, ref, type Schema } from './schemas.ts'
+import { JSON_BODY, listOf, NDJSON, type Operation, ref } from '../../../server/operation.ts'
 
-/** A response body: a JSON Schema, or the content type of text or bytes. */
-export type Answer = Schema | string
-
-export interface Operation {
-  readonly summary: string
-  /** Responses by status, apart from errors; null means no body. */
-  readonly answers: Readonly<Record<number, Answer | null | readonly (Answer | null)[]>>
-  /** Error statuses besides the common ones. */
-  readonly errors?: readonly number[]
-  readonly query?: readonly string[]
-  readonly headers?: readonly string[]
-  readonly responseHeaders?: Readonly<Record<string, string>>
-  /** Content types of the request body. */
-  readonly body?: readonly string[]
-}
-
-export const JSON_BODY = ['application/json']
-export const NDJSON = 'application/x-ndjson'
 const COMMIT = ['commit', 'timeoutMs']
 const CONDITIONS = ['If-Match', 'If-None-Match']
 
@@ -189,20 +171,6 @@ const transfer: Record<string, Operation> = {
     query: ['key'],
     body: [NDJSON],
   },
-}
-
-/** Describes a route that takes JSON. */
-export function act(summary: string): Operation {
-  return {
-    summary,
-    answers: { 200: ref('Any') },
-    errors: [404, 409, 413, 415, 504],
-    body: JSON_BODY,
-  }
-}
-
-export function look(summary: string, ...query: string[]): Operation {
-  return { summary, answers: { 200: ref('Any') }, errors: [404], query }
 }
 
 export const operations: Readonly<Record<string, Operation>> = {

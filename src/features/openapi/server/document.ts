@@ -1,7 +1,9 @@
 import type { FastifyInstance } from 'fastify'
-import { LINK_PATH, LIVE_PATH } from '../http/address.ts'
-import { type Answer, type Operation, operations } from './operations.ts'
-import { ref, type Schema, schemas } from './schemas.ts'
+import { LINK_PATH, LIVE_PATH } from '../../../server/http/address.ts'
+import type { Feature } from '../../../server/feature.ts'
+import { type Answer, type Operation, ref, type Schema } from '../../../server/operation.ts'
+import { operations } from './operations.ts'
+import { schemas } from './schemas.ts'
 
 /** Error statuses that any route may return. */
 const COMMON_ERRORS = [400, 401, 403, 429, 431, 500, 503]
@@ -25,13 +27,13 @@ const webSockets = {
 
 /** Collects the routes of a server, and generates their OpenAPI document. */
 export class Routes {
-  /** The descriptions of routes, by method and pattern. Features add theirs. */
-  readonly operations = { ...operations }
+  #features: readonly Feature[] = []
   readonly #keys = new Set<string>()
   readonly #undeclared = new Set<string>()
 
-  /** Records all routes added later, and adds `/openapi.json`. */
-  serve(app: FastifyInstance): void {
+  /** Records all routes added later. */
+  record(app: FastifyInstance, features: readonly Feature[]): void {
+    this.#features = features
     app.addHook('onRoute', ({ method, url, config }) => {
       for (const name of [method].flat()) {
         // Fastify adds a HEAD to each GET.
@@ -40,12 +42,22 @@ export class Routes {
         if (config?.access === undefined) this.#undeclared.add(`${name} ${url}`)
       }
     })
+  }
+
+  /** Adds `/openapi.json`. */
+  serve(app: FastifyInstance): void {
     let text: string | undefined
     app.get('/openapi.json', { config: { access: 'nothing' } }, async (_request, reply) => {
       // Generated at the first request, when all routes are registered.
       text ??= JSON.stringify(this.document())
       return reply.type('application/json; charset=utf-8').send(text)
     })
+  }
+
+  /** The descriptions of routes, by method and pattern, with those of all features. */
+  get operations(): Readonly<Record<string, Operation>> {
+    const added = this.#features.flatMap((feature) => Object.entries(feature.operations ?? {}))
+    return { ...operations, ...Object.fromEntries(added) }
   }
 
   /** Every route, as `GET /_skerry/status`. */
@@ -61,8 +73,9 @@ export class Routes {
   /** The OpenAPI 3.1 document. Routes without a description are left out. */
   document(): Schema {
     const paths: Record<string, Record<string, unknown>> = {}
+    const described = this.operations
     for (const key of this.#keys) {
-      const operation = this.operations[key]
+      const operation = described[key]
       if (operation === undefined) continue
       const [method = '', url = ''] = key.split(' ')
       const path = openapiPath(url)

@@ -1,14 +1,14 @@
 import type { FastifyInstance } from 'fastify'
 import type { Socket } from 'node:net'
 import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks'
-import { Counter, Gauge, Registry } from 'prom-client'
-import type { Commit } from '../../store/store.ts'
-import type { KeyLag } from '../../sync/peers/lag.ts'
-import { MONITORS } from '../access/policy.ts'
-import { redactedMetrics } from '../access/redaction.ts'
-import { VERSION } from '../version.ts'
-import { addFleetMetrics, MAX_NAMED_PEERS, type Series, worstOf } from './fleet-metrics.ts'
-import type { NodeStatus } from './health.ts'
+import { Counter, Gauge, type Registry } from 'prom-client'
+import { MAX_NAMED_PEERS, type NodeParts } from '../../../server/feature.ts'
+import type { KeyLag } from '../../../sync/peers/lag.ts'
+import { MONITORS } from '../../../server/access/policy.ts'
+import { redactedMetrics } from '../../../server/access/redaction.ts'
+import { VERSION } from '../../../server/version.ts'
+import { addFleetMetrics, type Series, worstOf } from './fleet.ts'
+import type { NodeStatus } from '../../../server/health/health.ts'
 import { RequestFigures } from './requests.ts'
 
 /** Interval at which the delay of the event loop is sampled. Each sample wakes an idle node. */
@@ -16,32 +16,12 @@ const LOOP_RESOLUTION_MS = 100
 
 const NS_PER_SECOND = 1e9
 
-export interface MetricsSource {
-  status(): NodeStatus
-  /** Lists the lag of peers without a native link. */
-  unlinkedLags?(): { peer: string; lag: readonly KeyLag[] }[]
-  /** Waits briefly for up-to-date lag figures. */
-  fresh(): Promise<void>
-  /** The number of times that a slow subscriber got a snapshot instead of patches. */
-  readonly collapses: number
-  /** The number of subscribers over all patterns. */
-  readonly subscribers: number
-  watch(listener: (commit: Commit) => void): () => void
-}
-
-/** The Prometheus metrics of a node, in a registry of their own. */
+/** The Prometheus metrics of a node. */
 export class Metrics {
-  /** Add your own metrics here; avoid the prefix `skerry_`. */
-  readonly registry = new Registry()
-  /** Must be notified of every response. */
-  readonly requests = new RequestFigures(this.registry)
-  readonly refusals = new Counter({
-    name: 'skerry_refusals_total',
-    help: 'Requests over HTTP and sockets that ended in an error.',
-    labelNames: ['code'] as const,
-    registers: [this.registry],
-  })
-  readonly #source: MetricsSource
+  readonly registry: Registry
+  readonly requests: RequestFigures
+  readonly refusals: Counter<'code'>
+  readonly #parts: NodeParts
   readonly #loop: IntervalHistogram = monitorEventLoopDelay({ resolution: LOOP_RESOLUTION_MS })
   readonly #connections = new Set<Socket>()
   readonly #unwatch: () => void
@@ -49,10 +29,19 @@ export class Metrics {
   #closedBytes = 0
   #cachedStatus: NodeStatus | undefined
 
-  constructor(source: MetricsSource) {
-    this.#source = source
+  constructor(parts: NodeParts) {
+    this.#parts = parts
+    this.registry = parts.node.metrics
+    this.requests = new RequestFigures(this.registry)
+    this.refusals = new Counter({
+      name: 'skerry_refusals_total',
+      help: 'Requests over HTTP and sockets that ended in an error.',
+      labelNames: ['code'],
+      registers: [this.registry],
+    })
+    this.#follow(parts.app)
     this.#loop.enable()
-    this.#unwatch = source.watch((commit) => (this.#changes += commit.changes.length))
+    this.#unwatch = parts.node.store.watch((commit) => (this.#changes += commit.changes.length))
     const stored = 'Changes stored, own and of peers.'
     this.#counter('skerry_changes_total', stored, () => this.#changes)
     this.#storeGauges()
@@ -62,8 +51,8 @@ export class Metrics {
     addFleetMetrics(this.registry, () => this.#status())
   }
 
-  /** Follows the application's connections, and adds the route. */
-  serve(app: FastifyInstance): void {
+  #follow(app: FastifyInstance): void {
+    this.requests.follow(app)
     app.server.on('connection', (socket) => {
       this.#connections.add(socket)
       socket.once('close', () => {
@@ -71,8 +60,12 @@ export class Metrics {
         this.#closedBytes += socket.bytesWritten
       })
     })
+  }
+
+  /** Adds `/metrics`. */
+  serve(app: FastifyInstance): void {
     app.get('/metrics', { config: { access: MONITORS } }, async ({ principal }, reply) => {
-      await this.#source.fresh()
+      await this.#parts.fresh()
       void reply.type(this.registry.contentType)
       return redactedMetrics(await this.registry.metrics(), principal)
     })
@@ -89,7 +82,7 @@ export class Metrics {
    */
   #status(): NodeStatus {
     if (this.#cachedStatus === undefined) queueMicrotask(() => (this.#cachedStatus = undefined))
-    this.#cachedStatus ??= this.#source.status()
+    this.#cachedStatus ??= this.#parts.node.status()
     return this.#cachedStatus
   }
 
@@ -140,12 +133,12 @@ export class Metrics {
       gauge.set(this.#status().watched),
     )
     this.#gauge('skerry_subscribers', 'Subscriptions, all paths and globs together.', (gauge) =>
-      gauge.set(this.#source.subscribers),
+      gauge.set(this.#parts.node.state.text.subscribers),
     )
     this.#counter(
       'skerry_subscriber_collapses_total',
       'Times that a slow subscriber got a snapshot in the place of patches.',
-      () => this.#source.collapses,
+      () => this.#parts.node.state.text.collapses,
     )
     const sent = 'Bytes written to connections, sockets and links that clients and peers opened.'
     this.#counter('skerry_sent_bytes_total', sent, () => this.#sentBytes())
@@ -218,7 +211,8 @@ export class Metrics {
       registers: [this.registry],
       collect: () => {
         gauge.reset()
-        const peers = [...this.#status().sync.peers, ...(this.#source.unlinkedLags?.() ?? [])]
+        const unlinked = this.#parts.features.flatMap(({ protocol }) => protocol?.lags() ?? [])
+        const peers = [...this.#status().sync.peers, ...unlinked]
         const all = peers.flatMap(({ peer, lag }) =>
           lag.map((one): Series => [{ peer, key: one.key }, figure(one)]),
         )

@@ -1,0 +1,23 @@
+import type { Plugin } from '../../server/feature.ts'
+import type { Routes } from './server/document.ts'
+
+export type { Routes }
+
+export const openapi: Plugin = {
+  async open() {
+    const routes = new (await import('./server/document.ts')).Routes()
+    return {
+      name: 'openapi',
+      members: { routes },
+      attach: ({ app, features }) => routes.record(app, features),
+      routes: (app) => routes.serve(app),
+    }
+  },
+}
+
+declare module '../../server/feature.ts' {
+  interface FeatureNode {
+    /** The routes, and their OpenAPI document. */
+    readonly routes: Routes
+  }
+}

@@ -1,0 +1,42 @@
+/** A JSON Schema. */
+export type Schema = Readonly<Record<string, unknown>>
+
+/** A response body: a JSON Schema, or the content type of text or bytes. */
+export type Answer = Schema | string
+
+/** The description of one route, for `/openapi.json` and the manual. */
+export interface Operation {
+  readonly summary: string
+  /** Responses by status, apart from errors; null means no body. */
+  readonly answers: Readonly<Record<number, Answer | null | readonly (Answer | null)[]>>
+  /** Error statuses besides the common ones. */
+  readonly errors?: readonly number[]
+  readonly query?: readonly string[]
+  readonly headers?: readonly string[]
+  readonly responseHeaders?: Readonly<Record<string, string>>
+  /** Content types of the request body. */
+  readonly body?: readonly string[]
+}
+
+export const JSON_BODY = ['application/json']
+export const NDJSON = 'application/x-ndjson'
+
+/** Refers to a named schema of the OpenAPI document. */
+export function ref(name: string): Schema {
+  return { $ref: `#/components/schemas/${name}` }
+}
+
+export function listOf(items: Schema): Schema {
+  return { type: 'array', items }
+}
+
+/** Describes a route that takes and returns JSON. */
+export function act(summary: string): Operation {
+  const errors = [404, 409, 413, 415, 504]
+  return { summary, answers: { 200: ref('Any') }, errors, body: JSON_BODY }
+}
+
+/** Describes a route that returns JSON. */
+export function look(summary: string, ...query: string[]): Operation {
+  return { summary, answers: { 200: ref('Any') }, errors: [404], query }
+}
