@@ -26,8 +26,8 @@ export interface ClusterParts {
   readonly prober: Prober
   readonly options: ResolvedClusterOptions
   /**
-   * Creates the error for calls before the first connection. If it is set, workers can be created
-   * before connecting.
+   * Creates the error thrown by calls made before the registry is connected. If set, `worker()` may
+   * be called before then.
    */
   readonly waiting?: (() => Error) | undefined
 }
@@ -35,10 +35,11 @@ export interface ClusterParts {
 const POLLS_PER_LEASE = 10
 
 /**
- * Monitors members' health, and distributes work among them. Create a cluster with `createCluster`.
+ * Monitors the health of a cluster's members, and distributes work among them. Create one with
+ * `createCluster`.
  *
- * All processes that use the same registry and name are one cluster: they see the same members, the same owners and
- * the same events.
+ * All processes that use the same registry and name form one cluster: they see the same members,
+ * key owners and events.
  */
 export class Cluster extends EventStream<ClusterEvent> {
   readonly #parts: ClusterParts
@@ -88,7 +89,7 @@ export class Cluster extends EventStream<ClusterEvent> {
     }
   }
 
-  /** Connects like {@link start}, but can be retried after a failure. */
+  /** Connects to the registry. Unlike {@link start}, it may be called again after a failure. */
   async connect(): Promise<void> {
     if (this.#state !== 'new') throw skerryError('CLUSTER_CLOSED')
     this.#state = 'starting'
@@ -164,15 +165,16 @@ export class Cluster extends EventStream<ClusterEvent> {
       if (others.length === 0) throw skerryError('DRAIN_IMPOSSIBLE', id)
       return member.draining ? undefined : { members: [{ ...member, draining: true }] }
     })
-    while (this.#state === 'started' && (await this.#holdsRights(id))) {
+    while (this.#state === 'started' && (await this.#holdsLeases(id))) {
       await sleep(this.#parts.env, this.#parts.options.leaseMs / POLLS_PER_LEASE)
     }
     this.#assertStarted()
   }
 
   /**
-   * Takes a member out of the ring before its process stops, so that no `died` follows. The member gets work again
-   * once it joins or passes a health check. With `restartGraceMs` it keeps its slots for that time.
+   * Announces a member's graceful shutdown, so that it is not reported as dead. Its work moves to
+   * other members, at once or after `restartGraceMs`. It gets work again once it rejoins or passes
+   * a health check.
    * @throws SKERRY_MEMBER_UNKNOWN
    */
   async stepAside(id: string): Promise<void> {
@@ -195,7 +197,7 @@ export class Cluster extends EventStream<ClusterEvent> {
   async distribute(keys: Iterable<string>): Promise<number> {
     this.#assertStarted()
     const added = await this.#workload.add(keys)
-    if (added > 0) await this.#spreadKeys()
+    if (added > 0) await this.#rebalanceKeys()
     return added
   }
 
@@ -207,7 +209,7 @@ export class Cluster extends EventStream<ClusterEvent> {
   async release(keys: Iterable<string>): Promise<number> {
     this.#assertStarted()
     const removed = await this.#workload.remove(keys)
-    if (removed > 0) await this.#spreadKeys()
+    if (removed > 0) await this.#rebalanceKeys()
     return removed
   }
 
@@ -222,13 +224,19 @@ export class Cluster extends EventStream<ClusterEvent> {
     return this.#workload.of(id, this.#replica.view.owners)
   }
 
-  /** The owner of `key`, distributed or not; undefined without members. Needs no round trip. */
+  /**
+   * Returns the id of the member responsible for `key`, from the local slot table; undefined if
+   * there is no member.
+   */
   getKeyNode(key: string): string | undefined {
     this.#assertNotWaiting()
     return this.#replica.view.owners[this.#slotOf(key)] || undefined
   }
 
-  /** Up to `n` members for `key`: its owner, then other working members, spread over zones. */
+  /**
+   * Returns up to `n` member ids for `key`: the owner first, then fallbacks spread over
+   * availability zones.
+   */
   getKeyNodes(key: string, n: number): string[] {
     this.#assertNotWaiting()
     const { view } = this.#replica
@@ -240,7 +248,6 @@ export class Cluster extends EventStream<ClusterEvent> {
       : spread(ownerFirst(owner, slot, this.#rendezvous.rendezvous), n)
   }
 
-  /** All members, sorted by id. */
   members(): Member[] {
     this.#assertNotWaiting()
     return sorted(this.#replica.view)
@@ -276,7 +283,8 @@ export class Cluster extends EventStream<ClusterEvent> {
   }
 
   /**
-   * Returns the worker of a member in this process, or a new one if the last has stopped.
+   * Returns this process's worker for a member. Creates one if there is none or the last has
+   * stopped.
    * @throws SKERRY_MEMBER_INVALID
    */
   worker(id: string): Worker {
@@ -296,8 +304,8 @@ export class Cluster extends EventStream<ClusterEvent> {
   }
 
   /**
-   * Shuts down: workers hand over, a leader resigns, timers and sockets are closed. A pending
-   * `start()` fails at once.
+   * Shuts down: workers hand over their jobs, a leader resigns, and timers and sockets are closed.
+   * A pending `start()` fails at once.
    */
   async destroy(): Promise<void> {
     this.#destroying ??= this.#shutDown()
@@ -326,8 +334,8 @@ export class Cluster extends EventStream<ClusterEvent> {
   }
 
   /**
-   * Raises an incarnation to at least the wall clock, so that it also exceeds those of removed
-   * members.
+   * Returns a member's next incarnation number. It is at least the current time, so that it stays
+   * unique if a removed member rejoins.
    */
   #nextIncarnation(incarnation: number): number {
     return Math.max(incarnation, this.#nowMs)
@@ -338,10 +346,10 @@ export class Cluster extends EventStream<ClusterEvent> {
   }
 
   /**
-   * Rebalances by key count while keys are few, and notifies all workers. During a recovery of the
-   * registry, the leader rebalances later. Errors are only reported, since the keys are stored.
+   * Rebalances slots after work keys were added or removed, and notifies the workers. Errors are
+   * reported but not thrown, since the keys are already stored.
    */
-  async #spreadKeys(): Promise<void> {
+  async #rebalanceKeys(): Promise<void> {
     try {
       await this.#replica.change(() => (refusesChanges(this.#replica.head) ? undefined : {}))
       await this.#parts.registry.publish({ type: 'changed' })
@@ -354,7 +362,7 @@ export class Cluster extends EventStream<ClusterEvent> {
     return slotOf(key, this.#parts.options.slots)
   }
 
-  async #holdsRights(id: string): Promise<boolean> {
+  async #holdsLeases(id: string): Promise<boolean> {
     const { registry } = this.#parts
     const [sessions, rights] = await Promise.all([registry.sessions(), registry.rights()])
     const mine = new Set(

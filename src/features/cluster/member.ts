@@ -34,19 +34,22 @@ export interface Member extends Readonly<Required<MemberInput>> {
   /** Consecutive failed health checks. */
   readonly failures: number
   /**
-   * A number that grows with each join and reset, so that results of earlier health checks are
-   * ignored.
+   * A number that grows each time the member rejoins or is reset, so that older health check
+   * results are ignored.
    */
   readonly incarnation: number
-  /** The time for which a restarting member keeps its slots, in milliseconds. 0 or absent unless restarting. */
+  /**
+   * Grace period in which a restarting member keeps its work, in milliseconds. 0 or absent unless
+   * it is restarting.
+   */
   readonly restartGraceMs?: number
   /** True once the member runs a worker. */
   readonly hasWorker?: boolean
   /** True from a graceful shutdown until the member returns. */
   readonly stopped?: boolean
   /**
-   * Time of the stop or the first failed check, in milliseconds since 1970. Set only while the member is away, and
-   * not by version 0.1.
+   * Time of the member's shutdown or first failed health check, in milliseconds since 1970. Absent
+   * while it is healthy.
    */
   readonly awaySinceMs?: number
 }
@@ -67,7 +70,10 @@ export function withHealth(
   return { ...found, awaySinceMs: awaySinceMs ?? nowMs, ...(stopped && { stopped }) }
 }
 
-/** Returns the members that may own slots. Once a living member has a worker, members without one are left out. */
+/**
+ * Returns the members that can be assigned work. If any live member runs a worker, only such
+ * members qualify.
+ */
 export function workforceOf(members: Iterable<Member>): Member[] {
   const living = [...members].filter(({ status, weight }) => status !== 'dead' && weight > 0)
   const working = living.filter(({ hasWorker = false }) => hasWorker)

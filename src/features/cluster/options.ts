@@ -13,29 +13,41 @@ export interface ClusterOptions {
   id?: string
   /** Whether this process may be elected to run the members' health checks; default true. */
   monitor?: boolean
-  /** Time between two probes of one member, in milliseconds; default 30,000. */
+  /** Time between two health checks of one member, in milliseconds; default 30,000. */
   heartbeatIntervalMs?: number
-  /** Time until an unanswered probe is a miss, in milliseconds; default 5,000. */
+  /** Timeout of a health check, in milliseconds; default 5,000. */
   heartbeatTimeoutMs?: number
-  /** Maximum number of concurrent probes, not counting probes that hang; default 16. */
+  /** Maximum number of concurrent health checks, not counting slow ones; default 16. */
   heartbeatConcurrency?: number
-  /** Consecutive misses until a member is dead; default 3. */
+  /** Number of consecutive failed health checks after which a member is dead; default 3. */
   heartbeatMaxFailures?: number
   /** Lease period of leaders and workers, in milliseconds. A new leader takes over within two periods. Default 10,000. */
   leaseMs?: number
-  /** The algorithm that assigns slots to nodes; default `slots`, which moves the fewest. */
+  /**
+   * The hashing algorithm that assigns work to members. The default `slots` moves the fewest keys
+   * when members change.
+   */
   ring?: RingAlgorithm
   /** Ring points per node, for `ketama` and `crc32`; default 160. */
   virtualNodes?: number
   /** Number of hash slots for keys; use at least 20 per member. Can't be changed later; default 4,096. */
   slots?: number
-  /** Tolerated ratio of a member's slots to its fair share, before existing members are rebalanced; default 1.05. */
+  /**
+   * Allowed imbalance: a member may hold this multiple of its fair share of slots before they are
+   * rebalanced; default 1.05.
+   */
   balanceFactor?: number
-  /** Limit of slots that a worker hands over concurrently; default 64. */
+  /** Maximum number of slots that a worker hands over to other workers at a time; default 64. */
   moveConcurrency?: number
-  /** Time after which slots are handed over with work unfinished, in milliseconds; default 30,000. */
+  /**
+   * Maximum wait for running jobs before their slots move to another worker, in milliseconds;
+   * default 30,000.
+   */
   handoverTimeoutMs?: number
-  /** Time for which a member keeps its slots after `stepAside`, in milliseconds; default 0. */
+  /**
+   * Time for which a member keeps its work after a graceful shutdown, to allow a restart, in
+   * milliseconds; default 0.
+   */
   restartGraceMs?: number
 }
 

@@ -15,13 +15,15 @@ export interface NodeHealth {
 }
 
 export interface ClusterStatus {
-  /** The id of this process. */
   readonly id: string
   /** The leading monitor's id; empty while there is no leader. */
   readonly leader: string
   readonly term: number
   readonly version: number
-  /** True for one lease period after the registry restarts, while workers can't claim slots. */
+  /**
+   * True for one lease period after the registry restarts. Workers can't claim slots during that
+   * time.
+   */
   readonly recovering: boolean
   readonly members: readonly (Member & { readonly slots: number })[]
 }

@@ -57,7 +57,10 @@ export function addCluster(program: Command): void {
   )
 }
 
-/** Wraps a command. Commander passes its arguments, then the flags, then itself. */
+/**
+ * Wraps a cluster command as a Commander action, which receives the arguments first and then the
+ * flags.
+ */
 function act<F extends ClusterFlags>(
   command: (control: ClusterControl, flags: F, first?: string, second?: string) => Promise<void>,
 ) {
@@ -134,7 +137,7 @@ async function showKeys(control: ClusterControl, { json }: ClusterFlags, id: str
   for (const key of keys) await print(key)
 }
 
-/** Prints a result: `{ left: 'n1' }` → "n1 left". */
+/** Prints the result of a command: `{ left: 'n1' }` becomes "n1 left". */
 async function printResult(
   { json }: ClusterFlags,
   done: Readonly<Record<string, string>>,

@@ -4,7 +4,10 @@ import type { Member, MemberStatus } from '../member.ts'
 export interface DetectorOptions {
   readonly intervalMs: number
   readonly timeoutMs: number
-  /** Limit of concurrent probes. Probes that hang are not counted. */
+  /**
+   * Limit of concurrent health checks. Slow checks stop counting, so that dead members can't block
+   * the rest.
+   */
   readonly concurrency: number
   readonly maxFailures: number
 }
@@ -14,9 +17,9 @@ export type ProbeOutcome = 'alive' | 'unready' | 'missed'
 
 /** An action for the detector's caller to perform. */
 export type DetectorEffect =
-  /** Probe the member, and pass the result to `recordProbe`. A timeout counts as `missed`. */
+  /** Run a health check of the member, and pass the result to `recordProbe`. */
   | { readonly kind: 'probe'; readonly id: string; readonly incarnation: number }
-  /** Ask the other monitors to probe the member, and pass a success to `recordVouch`. */
+  /** Ask the other monitors to check the member too, and report their success to `recordVouch`. */
   | { readonly kind: 'ask'; readonly id: string; readonly incarnation: number }
   | ({ readonly kind: 'health'; readonly id: string; readonly incarnation: number } & Health)
 
@@ -26,18 +29,30 @@ export interface Health {
   readonly failures: number
 }
 
-/** Lifeguard's upper bound of the local health score. */
+/**
+ * Upper bound of a monitor's local health score (from the Lifeguard protocol); higher means less
+ * healthy.
+ */
 const SCORE_MAX = 7
-/** Rounds of widespread failure before this monitor blames the members instead of itself. */
+/**
+ * Number of rounds for which a monitor suspects its own network when most health checks fail,
+ * before it declares members dead.
+ */
 const SELF_SUSPICION_ROUNDS = 3
-/** Failure counts as widespread once this share of the members is suspect. */
-const BROAD_SHARE = 0.75
-const BROAD_MEMBERS_MIN = 4
-/** Share of the timeout after which a probe hangs, and no longer counts against `concurrency`. */
+/** Fraction of suspect members from which a failure counts as widespread. */
+const WIDESPREAD_SHARE = 0.75
+const WIDESPREAD_MEMBERS_MIN = 4
+/**
+ * Fraction of the timeout after which a health check counts as slow, and is exempt from the
+ * concurrency limit.
+ */
 const HANGING_SHARE = 0.1
-/** Share of the timeout to wait for other monitors, if the member's worker is silent too. */
+/**
+ * Fraction of the timeout to wait for other monitors' checks, if the suspect member has also
+ * stopped its heartbeats.
+ */
 const SILENT_SHARE = 0.3
-/** Share of the timeout by which a timer must be late to show a stall of this process. */
+/** Fraction of the timeout by which a timer must fire late to count as an event loop stall. */
 const LATE_SHARE = 0.25
 
 /**
@@ -64,7 +79,8 @@ export class Detector {
   }
 
   /**
-   * This monitor's own health, from 0 (best) to 7. Probes come every `intervalMs × (1 + score)`.
+   * This monitor's own health score, from 0 (best) to 7. A higher score makes health checks less
+   * frequent.
    */
   get score(): number {
     return this.#score
@@ -122,7 +138,7 @@ export class Detector {
     return this.#takeEffects()
   }
 
-  /** Records that another monitor has reached a suspect member, which prevents its death. */
+  /** Records that another monitor has reached a suspect member, so that it is not declared dead. */
   recordVouch(id: string, incarnation: number): void {
     const target = this.#targets.get(id)
     if (target?.incarnation !== incarnation || target.status !== 'suspect') return
@@ -131,8 +147,8 @@ export class Detector {
   }
 
   /**
-   * Records the members whose workers have stopped their heartbeats. Each is probed at once, and is
-   * dead after one miss.
+   * Records the members whose workers have stopped sending heartbeats. They are checked at once,
+   * and one failed check declares them dead.
    */
   recordSilence(silent: ReadonlySet<string>, now: number): void {
     for (const target of this.#targets.values()) {
@@ -164,10 +180,10 @@ export class Detector {
     this.#effects.push({ kind: 'probe', id, incarnation })
     const mayBeLast = target.failures > 0 && target.failures >= maxFailures - 1
     const asks = target.status === 'suspect' && mayBeLast && target.askedAt === undefined
-    if (asks) this.#ask(target, now)
+    if (asks) this.#requestChecks(target, now)
   }
 
-  #ask(target: Target, now: number): void {
+  #requestChecks(target: Target, now: number): void {
     target.askedAt = now
     target.vouched = false
     this.#effects.push({ kind: 'ask', id: target.id, incarnation: target.incarnation })
@@ -180,13 +196,16 @@ export class Detector {
     target.status = 'suspect'
     this.#report(target)
     if (target.failures < this.#options.maxFailures && !target.silent) return
-    if (target.askedAt === undefined) this.#ask(target, now)
+    if (target.askedAt === undefined) this.#requestChecks(target, now)
     const waitMs = this.#options.timeoutMs * (target.silent ? SILENT_SHARE : 1)
     target.deadAt = target.askedAt! + waitMs
     if (target.deadAt <= now) this.#declareDead(target)
   }
 
-  /** Declares the member dead, unless a monitor has vouched for it or this monitor is unhealthy. */
+  /**
+   * Declares a member dead, unless another monitor has reached it or this monitor suspects its own
+   * network.
+   */
   #declareDead(target: Target): void {
     target.deadAt = undefined
     target.askedAt = undefined
@@ -209,21 +228,24 @@ export class Detector {
     this.#effects.push({ kind: 'health', id, incarnation, status, ready, failures })
   }
 
-  /** Updates this monitor's own health score (Lifeguard) once per interval. Stalls or widespread failures raise it. */
+  /**
+   * Updates this monitor's own health score once per interval. Event loop stalls and widespread
+   * check failures worsen it.
+   */
   #endRound(now: number): void {
     this.#roundEndsAt ??= now + this.#options.intervalMs
     if (now < this.#roundEndsAt) return
     this.#roundEndsAt = now + this.#options.intervalMs
-    const bad = this.#lagged || this.#failsBroadly()
+    const bad = this.#lagged || this.#isFailureWidespread()
     this.#score = Math.min(SCORE_MAX, Math.max(0, this.#score + (bad ? 1 : -1)))
     this.#lagged = false
   }
 
   #suspectsItself(): boolean {
-    return this.#failsBroadly() && this.#score < SELF_SUSPICION_ROUNDS
+    return this.#isFailureWidespread() && this.#score < SELF_SUSPICION_ROUNDS
   }
 
-  #failsBroadly(): boolean {
+  #isFailureWidespread(): boolean {
     let counted = 0
     let failing = 0
     for (const { status } of this.#targets.values()) {
@@ -231,10 +253,13 @@ export class Detector {
       counted++
       if (status === 'suspect') failing++
     }
-    return counted >= BROAD_MEMBERS_MIN && failing >= counted * BROAD_SHARE
+    return counted >= WIDESPREAD_MEMBERS_MIN && failing >= counted * WIDESPREAD_SHARE
   }
 
-  /** Spreads first probes over the interval, so that a new leader sends no burst. */
+  /**
+   * Returns the time of a member's first health check. Checks are spread over the interval to avoid
+   * a burst.
+   */
   #firstProbeAt(id: string, now: number): number {
     return now + (murmur3(id) / 0x1_0000_0000) * this.#options.intervalMs
   }
@@ -260,7 +285,7 @@ interface Target {
   askedAt: number | undefined
   vouched: boolean
   silent: boolean
-  /** Time at which the member is declared dead, unless it answers or a monitor vouches for it. */
+  /** Time at which the member is declared dead, unless a health check succeeds first. */
   deadAt: number | undefined
 }
 

@@ -10,7 +10,6 @@ import type { Prober, ProbeResult } from './prober.ts'
 /** Maximum bytes read from a health check's response body. Only the status code matters. */
 const BODY_BYTES_MAX = 65_536
 
-/** Options of health checks. */
 export interface ProbeOptions {
   /** Headers for every health check of every member, such as `authorization`. */
   readonly headers?: Readonly<Record<string, string>>
@@ -36,9 +35,9 @@ export type ProbeFetch = (
 }>
 
 export interface NodeProbeOptions {
-  /** Certificates to use without the option `tls`. */
+  /** Returns the node's own TLS certificates, used if the probe options specify none. */
   readonly tls?: (() => SecureContextOptions) | undefined
-  /** Limits the addresses that may be probed; by default there is no limit. */
+  /** Returns the network restrictions for a health check URL. Default: none. */
   readonly reachFor?: (url: string) => Reach | undefined
 }
 

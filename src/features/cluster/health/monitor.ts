@@ -24,33 +24,40 @@ export interface MonitorParts {
   readonly onError: (error: unknown) => void
 }
 
-/**
- * Registry polls per lease. The loss of a process with both leader and worker is noticed two polls
- * late.
- */
+/** Number of registry polls per lease period. */
 const POLLS_PER_LEASE = 15
-/** Share of the lease after which a worker counts as silent: two missed heartbeats. */
+/**
+ * Fraction of the lease period without heartbeats after which a worker is suspected of having
+ * failed.
+ */
 const SILENT_SHARE = 0.5
 /**
- * Share of the lease after which a silent leader is replaced. An early takeover is safe, since the term fences the
- * old leader.
+ * Fraction of the lease period without heartbeats after which the leader is replaced. An early
+ * takeover is safe, since the old leader's term is then rejected.
  */
 const TAKEOVER_SHARE = 0.5
-/** Leases without a worker session after which a member's `hasWorker` is cleared. */
+/**
+ * Number of lease periods without a worker session after which a member is marked as having no
+ * worker.
+ */
 const ABSENT_LEASES = 3
 /** Safety factor when waiting out another process's lease, since clocks run at different rates. */
 export const LEASE_MARGIN = 1.25
-/** Detector ticks per interval; probes are spread over them. */
+/** Number of failure detector ticks per health check interval. Checks are spread over the ticks. */
 const TICKS_PER_INTERVAL = 200
 const TICK_MIN_MS = 5
 const TICK_MAX_MS = 100
-/** Limit of concurrent second-opinion probes; further requests of the leader are ignored. */
-const OPINIONS_MAX = 64
+/**
+ * Limit of health checks that a monitor runs concurrently for the leader, to confirm a suspected
+ * failure.
+ */
+const SUSPECT_CHECKS_MAX = 64
 
 /**
- * Monitors members' health. The elected leader probes members, fences unresponsive workers and ends registry
- * recoveries. Other monitors double-check suspects on request, and take over when the leader's lease ends. Each
- * action of a leader carries its term, so a deposed leader can do no harm.
+ * Monitors the health of a cluster's members. One monitor is elected leader: it runs the health
+ * checks and ends the sessions of unresponsive workers. The others double-check suspects on
+ * request, and take over when the leader's lease expires. Each write of a leader carries its term,
+ * so a deposed leader can do no harm.
  */
 export class Monitor {
   readonly id: string
@@ -58,7 +65,7 @@ export class Monitor {
   readonly #poll: PeriodicTask
   readonly #leaderBeats = new StallTimer()
   readonly #workerBeats = new StallTimer()
-  readonly #opinions = new Set<string>()
+  readonly #suspectChecks = new Set<string>()
   #unsubscribe: () => void = () => {}
   #leaderTerm: LeaderTerm | undefined
 
@@ -89,7 +96,7 @@ export class Monitor {
     if (leaderTerm) await this.#parts.registry.resign(leaderTerm.term).catch(this.#parts.onError)
   }
 
-  /** Passes changed members to the detector, ahead of the next poll. */
+  /** Passes the current member list to the failure detector, without waiting for the next poll. */
   onView(view: View): void {
     this.#leaderTerm?.onView(view)
   }
@@ -107,7 +114,10 @@ export class Monitor {
     }
   }
 
-  /** True if another monitor now leads. Compares ids too, since a registry that lost data may reissue a term. */
+  /**
+   * True if another monitor has become leader. Compares ids too, since a registry that lost data
+   * may reuse a term number.
+   */
   #isDeposed({ term }: LeaderTerm, { leadership }: Head): boolean {
     return leadership.term >= term && leadership.monitor !== this.id
   }
@@ -139,18 +149,18 @@ export class Monitor {
         // `Cluster` refreshes the replica; the monitor reacts at its next poll.
         return
       case 'ask':
-        if (this.#leaderTerm === undefined) await this.#giveOpinion(notice.id, notice.incarnation)
+        if (this.#leaderTerm === undefined) await this.#checkSuspect(notice.id, notice.incarnation)
         return
       case 'vouch':
         this.#leaderTerm?.detector.recordVouch(notice.id, notice.incarnation)
     }
   }
 
-  async #giveOpinion(id: string, incarnation: number): Promise<void> {
+  async #checkSuspect(id: string, incarnation: number): Promise<void> {
     const member = this.#parts.replica.view.members.get(id)
     if (member?.incarnation !== incarnation) return
-    if (this.#opinions.has(id) || this.#opinions.size >= OPINIONS_MAX) return
-    this.#opinions.add(id)
+    if (this.#suspectChecks.has(id) || this.#suspectChecks.size >= SUSPECT_CHECKS_MAX) return
+    this.#suspectChecks.add(id)
     try {
       const { outcome } = await this.#parts.prober.probe(
         probeUrl(member),
@@ -161,7 +171,7 @@ export class Monitor {
     } catch (error) {
       this.#parts.onError(error)
     } finally {
-      this.#opinions.delete(id)
+      this.#suspectChecks.delete(id)
     }
   }
 }
@@ -206,7 +216,7 @@ class LeaderTerm {
 
   async supervise(head: Head): Promise<void> {
     await this.#endRecovery(head)
-    const working = await this.#fenceSilent()
+    const working = await this.#fenceSilentWorkers()
     // A registry that lost data accepts no change until its recovery has ended.
     if (head.recovering && !head.isWhole) return
     await this.#updateWorkerFlags(working)
@@ -257,7 +267,7 @@ class LeaderTerm {
    * Triggers health checks for workers that miss heartbeats, and ends their sessions once the lease expires.
    * @returns the members that have a worker
    */
-  async #fenceSilent(): Promise<ReadonlySet<string>> {
+  async #fenceSilentWorkers(): Promise<ReadonlySet<string>> {
     const sessions = await this.#parts.registry.sessions()
     const now = this.#parts.env.monotonicMs()
     const { leaseMs } = this.#parts.options
@@ -265,10 +275,10 @@ class LeaderTerm {
     const isSilent = (index: number): boolean => silences[index]! >= leaseMs * SILENT_SHARE
     const beating = workersOf(sessions.filter((_, index) => !isSilent(index)))
     const working = workersOf(sessions)
-    const idle = this.#missingFor(0, working)
+    const idle = this.#withoutSessionFor(0, working)
     this.#silent = new Set([
       ...workersOf(sessions.filter((_, index) => isSilent(index))),
-      ...this.#missingFor(leaseMs * SILENT_SHARE, working),
+      ...this.#withoutSessionFor(leaseMs * SILENT_SHARE, working),
       // A silent member stays silent after its session is fenced.
       ...idle.filter((id) => this.#silent.has(id)),
     ])
@@ -283,8 +293,8 @@ class LeaderTerm {
     return working
   }
 
-  /** Lists the members with `hasWorker` but without a session for at least `leastMs`. */
-  #missingFor(leastMs: number, working: ReadonlySet<string>): string[] {
+  /** Lists the members that should have a worker but have had no session for at least `leastMs`. */
+  #withoutSessionFor(leastMs: number, working: ReadonlySet<string>): string[] {
     const now = this.#parts.env.monotonicMs()
     const idle = [...this.#parts.replica.view.members.values()].filter(
       (member) =>
@@ -297,7 +307,7 @@ class LeaderTerm {
   }
 
   async #updateWorkerFlags(working: ReadonlySet<string>): Promise<void> {
-    const gone = this.#missingFor(this.#parts.options.leaseMs * ABSENT_LEASES, working)
+    const gone = this.#withoutSessionFor(this.#parts.options.leaseMs * ABSENT_LEASES, working)
     await this.#workforce.update(working, new Set(gone), this.term)
   }
 
@@ -319,13 +329,13 @@ class LeaderTerm {
         this.#probe(effect.id, effect.incarnation).catch(this.#parts.onError)
       else if (effect.kind === 'health') this.#pendingHealth.set(effect.id, effect)
       else {
-        void this.#ask(effect.id, effect.incarnation)
+        void this.#requestChecks(effect.id, effect.incarnation)
       }
     }
     if (this.#pendingHealth.size > 0) void this.#commitHealth().catch(this.#parts.onError)
   }
 
-  async #ask(id: string, incarnation: number): Promise<void> {
+  async #requestChecks(id: string, incarnation: number): Promise<void> {
     try {
       await this.#parts.registry.publish({ type: 'ask', id, incarnation })
     } catch (error) {
@@ -387,7 +397,7 @@ function withChangedHealth(
 class StallTimer {
   readonly #seen = new Map<string, { count: string; at: number }>()
 
-  /** Milliseconds since `count` was first seen for `name`. */
+  /** Returns the milliseconds since the counter `name` last changed its value. */
   since(name: string, count: string, now: number): number {
     const seen = this.#seen.get(name)
     if (seen?.count === count) return now - seen.at

@@ -2,7 +2,6 @@ import type { ProbeOutcome } from './detector.ts'
 
 export interface ProbeResult {
   readonly outcome: ProbeOutcome
-  /** The HTTP status of the response; undefined without a response. */
   readonly status?: number
   /** Milliseconds until the response or the failure. */
   readonly tookMs: number

@@ -13,16 +13,16 @@ export class Ballot {
    */
   readonly result: Promise<number | undefined>
   readonly #electorate: Electorate
-  #end: (silentMs: number | undefined) => void = () => {}
+  #resolve: (silentMs: number | undefined) => void = () => {}
   #silentMs: number
   #granted = 1
   #refused = 0
 
-  /** @param silentMs the time since the candidate last heard from a leader */
+  /** @param silentMs the time since the candidate's last message from a leader */
   constructor(electorate: Electorate, silentMs: number) {
     this.#electorate = electorate
     this.#silentMs = silentMs
-    this.result = new Promise((resolve) => (this.#end = resolve))
+    this.result = new Promise((resolve) => (this.#resolve = resolve))
     this.#decide()
   }
 
@@ -37,7 +37,7 @@ export class Ballot {
 
   #decide(): void {
     const { voters, needed } = this.#electorate
-    if (this.#granted >= needed) this.#end(this.#silentMs)
-    else if (this.#refused > voters - needed) this.#end(undefined)
+    if (this.#granted >= needed) this.#resolve(this.#silentMs)
+    else if (this.#refused > voters - needed) this.#resolve(undefined)
   }
 }

@@ -23,7 +23,10 @@ export interface FollowersParts {
 interface Follower {
   readonly id: string
   position?: Position
-  /** The latest round of leadership confirmation acknowledged by the follower. */
+  /**
+   * The latest round of heartbeats that the follower has acknowledged. Confirms that the sender
+   * still leads.
+   */
   confirmed: number
   lastContactAt: number
   isInFlight: boolean
@@ -76,7 +79,7 @@ export class Followers {
     this.#replicateAll()
   }
 
-  /** Resolves once a majority has replicated the log up to this position of the current term. */
+  /** Resolves once a majority of nodes has stored the log up to this position. */
   replicated({ term, index }: Position): Promise<void> {
     return this.#until(({ position }) => position?.term === term && position.index >= index)
   }

@@ -16,8 +16,8 @@ export interface KeeperParts {
   /** Sends a Raft message. Rejects on timeout. */
   ask(peer: string, message: KeeperMessage): Promise<KeeperReply>
   /**
-   * Called when this node has won an election.
-   * @param silentMs a lower bound on the time since an earlier leader could last serve a request
+   * Called when this node has won a Raft election.
+   * @param silentMs the least time that has passed since the previous leader served a request
    */
   elected(term: number, silentMs: number): void
   deposed(): void
@@ -64,7 +64,6 @@ export class Keeper {
     })
   }
 
-  /** The leader's id; empty if unknown. */
   get leader(): string {
     return this.#leader
   }
@@ -192,7 +191,9 @@ export class Keeper {
     await this.#save({ ...this.#record, term, vote: '' })
   }
 
-  /** Adopts the term of a reply. If that write fails, the next message of the term retries it. */
+  /**
+   * Switches to a higher Raft term in the background. If saving it fails, the next message retries.
+   */
   #adoptTermSoon(term: number): void {
     this.#inTurn(() => this.#adoptTerm(term)).catch(() => undefined)
   }
@@ -222,7 +223,7 @@ export class Keeper {
     this.#resetElectionTimer()
   }
 
-  /** Schedules a campaign. Each message from a leader postpones it. */
+  /** Restarts the Raft election timer. When it fires, this node runs for leader. */
   #resetElectionTimer(delayMs = this.#electionTimeoutMs()): void {
     this.#cancelTimer()
     if (this.#isClosed || this.#role === 'leading') return

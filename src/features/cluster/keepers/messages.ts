@@ -1,7 +1,7 @@
 import type { Row } from '../registry/embedded.ts'
 import { count, fields, invalidRequest, list, text } from '../registry/verbs.ts'
 
-/** A position in the Raft log. Equal positions mean equal contents. */
+/** A position in the Raft log. Two nodes at the same position have the same data. */
 export interface Position {
   readonly term: number
   readonly index: number
@@ -14,7 +14,7 @@ export interface LogEntry {
 }
 
 export type KeeperMessage =
-  /** Asks for a vote. A trial is Raft's pre-vote, and changes no term. */
+  /** Asks for a vote. With `isTrial` it is a Raft pre-vote, which does not raise the term. */
   | {
       readonly type: 'elect'
       readonly term: number

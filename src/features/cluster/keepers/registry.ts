@@ -19,8 +19,8 @@ export interface KeptRegistryParts {
 }
 
 /**
- * One node of a Raft-replicated registry. The leader serves all calls from memory. Before it replies, changes are
- * durable on a majority, and a majority has confirmed its leadership. So a deposed leader can't grant a slot.
+ * One node of a registry replicated by Raft. The leader serves all calls from memory, and replies
+ * once a majority has stored the change and confirmed its leadership.
  */
 export class KeptRegistry extends ForwardingRegistry {
   readonly #parts: KeptRegistryParts

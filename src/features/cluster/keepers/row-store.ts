@@ -4,7 +4,6 @@ import type { Position } from './messages.ts'
 /** A Raft node's persistent state. */
 export interface KeeperRecord {
   readonly term: number
-  /** The candidate voted for in this term; empty if none. */
   readonly vote: string
   readonly position: Position
 }
@@ -12,7 +11,10 @@ export interface KeeperRecord {
 const RECORD = 'cluster/keeper'
 
 const EMPTY: KeeperRecord = { term: 0, vote: '', position: { term: 0, index: 0 } }
-/** Initial Raft state for data from a single-node registry. Its log position wins elections against empty nodes. */
+/**
+ * Initial Raft state of a node that has data from before replication was enabled. Its higher log
+ * index wins elections against empty nodes.
+ */
 const SINGLE_NODE: KeeperRecord = { term: 0, vote: '', position: { term: 0, index: 1 } }
 
 /** Stores the Raft state with the registry's rows. Each write is atomic, and durable when it resolves. */

@@ -74,7 +74,8 @@ export class SeveralRegistry extends ForwardingRegistry {
   }
 
   /**
-   * Searches for the leader, unless `lost` was replaced already. Concurrent calls share one search.
+   * Searches for the current leader, unless the connection `lost` was replaced already. Concurrent
+   * calls share one search.
    */
   #findLeader(lost: LeaderConnection | undefined): Promise<void> {
     if (this.#leader !== lost) return Promise.resolve()
@@ -82,7 +83,7 @@ export class SeveralRegistry extends ForwardingRegistry {
     return this.#search
   }
 
-  /** Polls all nodes until one accepts `open`; only the leader does. */
+  /** Finds the leader by polling all nodes: only the leader accepts an `open` call. */
   async #pollAll(): Promise<void> {
     const until = elapsedMs(this.#env) + SEARCH_MS
     const found = new Pledge<Registry>()

@@ -28,7 +28,10 @@ const KEYS = 'cluster/keys'
 const CHECKPOINTS = 'cluster/checkpoints'
 export const ROW_FOLDERS: readonly string[] = [MEMBERS, KEYS, CHECKPOINTS]
 const WRITES_MAX = 500
-/** Fencing epochs reserved per disk write, so that none is reused even if the clock goes back. */
+/**
+ * Number of fencing tokens reserved with one disk write. None is reused after a restart, even if
+ * the clock goes back.
+ */
 const EPOCHS_RESERVED = 3_600_000
 
 export type RegistryStore = Pick<Store, 'newest' | 'list' | 'write' | 'close'> &
@@ -43,8 +46,8 @@ export interface EmbeddedOptions {
   /** Persists rows atomically and durably. Default: the store's own `write`. */
   readonly write?: ((rows: readonly Row[]) => Promise<void>) | undefined
   /**
-   * True if other processes use this registry. Their workers may still hold slots after this process restarts, so no
-   * slot is granted for one lease period. Default false.
+   * True if other processes use this registry. After a restart it then grants no slot until their
+   * old leases have expired. Default false.
    */
   readonly shared?: boolean
 }
@@ -300,9 +303,9 @@ export class EmbeddedRegistry extends RegistryProxy {
 }
 
 /**
- * Makes a registry restored from a backup safe, although slots were granted after the backup. Advances the fencing
- * epochs by `aheadMs`, and forces a recovery: no slot is granted for one lease period, and running processes write
- * back newer members and slot owners.
+ * Makes a registry restored from a backup safe to use. Advances its fencing tokens by `aheadMs`,
+ * past those issued since the backup. Also forces a recovery, in which running processes write back
+ * newer members and slot owners.
  */
 export async function supersedeEpochs(store: Store, env: Env, aheadMs: number): Promise<void> {
   const nowMs = Number(env.now() / NS_PER_MS)
@@ -320,13 +323,12 @@ type KeyChange = (held: ReadonlySet<string>, names: readonly string[]) => Readon
 interface TableRecord {
   readonly version: number
   readonly tableVersion: number
-  /** The highest reserved fencing epoch. After a restart, only higher epochs are issued. */
+  /** The highest reserved fencing token. After a restart, only higher tokens are issued. */
   readonly epoch: number
   readonly slots: number
-  /** See {@link Head.life}. Absent in data of version 0.1. */
   readonly life?: string
   readonly owners: string
-  /** Set by a restore from a backup, until the next change. */
+  /** True if the registry was restored from a backup and has not been changed since. */
   readonly isRewound?: boolean
 }
 

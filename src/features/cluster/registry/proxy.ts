@@ -16,8 +16,8 @@ import type {
 export type StateVerb = Exclude<keyof Registry, 'open' | 'close' | 'publish' | 'subscribe'>
 
 /**
- * Base class that forwards registry methods to `call`. Subclasses implement `call` on in-memory state or over the
- * network, and override methods that need more.
+ * Base class of registries. Routes every registry method through `call`, which a subclass
+ * implements in memory or over the network.
  */
 export abstract class RegistryProxy implements Required<Registry> {
   protected readonly listeners = new NoticeListeners()

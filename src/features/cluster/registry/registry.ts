@@ -23,10 +23,16 @@ export interface Registry extends Partial<Checkpoints> {
 
   head(): Promise<Head>
   read(): Promise<Snapshot>
-  /** The changes after `version`, in order; undefined if the log was trimmed or the registry's `run` id has changed. */
+  /**
+   * Returns the changes after `version`, in order; undefined if they were trimmed from the log or
+   * the registry has restarted.
+   */
   changesAfter(run: string, version: number): Promise<Change[] | undefined>
   commit(proposal: Proposal): Promise<CommitAnswer>
-  /** Writes lost data back to a recovering registry. Does nothing unless `snapshot` is newer. */
+  /**
+   * Writes a process's cached data back to a registry that lost changes in a restart. Does nothing
+   * unless `snapshot` is newer.
+   */
   restore(snapshot: Snapshot): Promise<void>
 
   /** Adds work keys, grouped by slot. @returns the number of new keys */
@@ -36,19 +42,28 @@ export interface Registry extends Partial<Checkpoints> {
   /** Lists the keys of these slots. Empty slots may be left out. */
   keysIn(slots: readonly number[]): Promise<Map<number, string[]>>
 
-  /** Claims leadership if the leader's term and heartbeat count still equal `seen`. @returns the new term on success */
+  /**
+   * Tries to become leader, by compare-and-set: succeeds only if the leader record still equals
+   * `seen`.
+   */
   campaign(monitor: string, seen: Leadership): Promise<number | undefined>
   /** Records the leader's heartbeat. @returns false if the caller no longer leads */
   lead(term: number): Promise<boolean>
   resign(term: number): Promise<void>
-  /** Ends the recovery after a restart. Call once all earlier slot leases have been re-registered or have expired. */
+  /**
+   * Ends the recovery after a registry restart, so that slots are granted again. Call it once all
+   * earlier leases are re-registered or expired.
+   */
   endRecovery(term: number, run: string): Promise<void>
 
   openSession(session: string, worker: string): Promise<void>
   /** Records a worker's heartbeat. The lease runs from the time that the heartbeat was sent. */
   beatSession(session: string): Promise<SessionAnswer>
   sessions(): Promise<Session[]>
-  /** Ends a session whose heartbeat count has not changed for a lease period. @returns true if the session was ended */
+  /**
+   * Ends a worker's session and frees its slots, unless it has sent a heartbeat since `session` was
+   * read.
+   */
   fence(term: number, session: Session): Promise<boolean>
   closeSession(session: string): Promise<void>
   /**
@@ -62,12 +77,15 @@ export interface Registry extends Partial<Checkpoints> {
    */
   release(session: string, version: number, slots: readonly number[]): Promise<boolean>
   /**
-   * Re-registers a worker's slots while the registry recovers from a restart. The higher fencing epoch wins.
+   * Re-registers a worker's slot leases after the registry lost them in a restart. If two workers
+   * claim a slot, the higher fencing token wins.
    * @returns the slots that are still held, or `closed` if the recovery has ended
    */
   reassert(session: Omit<Session, 'beat'>, rights: readonly Right[]): Promise<number[] | 'closed'>
 
-  /** The session holding each slot. The read is not atomic, so use it only for status. */
+  /**
+   * Returns the session that holds each slot. The read is not atomic, so use it only for display.
+   */
   rights(): Promise<Map<number, string>>
 
   /** Broadcasts a notice to all processes of the cluster, with at-most-once delivery. */
@@ -78,10 +96,10 @@ export interface Registry extends Partial<Checkpoints> {
 export type Given<V extends keyof Registry> = Parameters<Required<Registry>[V]>
 export type Result<V extends keyof Registry> = Awaited<ReturnType<Required<Registry>[V]>>
 
-/** The progress of jobs, by key. Optional for a custom registry. */
+/** Stores the saved progress of jobs, by work key. Optional for a custom registry. */
 export interface Checkpoints {
   checkpoint(key: string): Promise<string | undefined>
-  /** Saves a job's checkpoint, provided that the session holds the slot with this fencing epoch. */
+  /** Saves a job's progress, provided that the session still holds the lease on its slot. */
   saveCheckpoint(session: string, right: Right, checkpoint: Checkpoint): Promise<CheckpointAnswer>
 }
 
@@ -90,29 +108,43 @@ export interface Checkpoint {
   readonly text: string
 }
 
-/** `moved`: the session does not hold the slot. `unknown`: the session was fenced, closed, or lost in a restart. */
+/**
+ * The result of saving a job's progress. `moved`: another worker holds the slot. `unknown`: the
+ * session has ended.
+ */
 export type CheckpointAnswer = 'done' | 'moved' | 'unknown'
 
-/** The fields that every process polls. */
+/** A small summary of the registry. Every process polls it to detect changes. */
 export interface Head {
-  /** An id that changes whenever the registry may have lost changes. */
+  /** A random id that changes whenever the registry restarts and may have lost changes. */
   readonly run: string
-  /** A counter of the changes to members and slot table. */
+  /** A counter that grows with each change of the members or slot owners. */
   readonly version: number
   readonly recovering: boolean
-  /** Set during a recovery that lost no members or slot owners. Changes are accepted, but slots can't be claimed. */
+  /**
+   * True during a recovery in which only leases were lost. Members can then be changed, but slots
+   * can't be claimed yet.
+   */
   readonly isWhole?: boolean
-  /** An id that changes whenever the registry lost all its data. Absent on nodes of version 0.1. */
+  /**
+   * A random id that changes whenever the registry has lost all its data. Absent if the registry
+   * runs Skerry 0.1.
+   */
   readonly life?: string
-  /** A token that changes whenever work keys are added or removed. Absent on nodes of version 0.1. */
+  /**
+   * A token that changes whenever work keys are added or removed. Absent if the registry runs
+   * Skerry 0.1.
+   */
   readonly keysStamp?: string
   readonly leadership: Leadership
 }
 
 export interface Leadership {
-  /** The leader's id; empty while there is no leader. */
   readonly monitor: string
-  /** The fencing epoch of leadership: grows with every change of leader. */
+  /**
+   * The election term. Grows with every change of leader, so that writes of a former leader can be
+   * rejected.
+   */
   readonly term: number
   readonly beat: number
 }
@@ -123,7 +155,10 @@ export interface Snapshot {
   readonly members: readonly Member[]
   /** The owner's id for each slot; `''` if unassigned. */
   readonly owners: readonly string[]
-  /** Errors of unreadable rows. Those rows stay untouched. */
+  /**
+   * One error for each record that could not be parsed. Such records stay in the registry
+   * unchanged.
+   */
   readonly faults: readonly Error[]
 }
 
@@ -142,10 +177,16 @@ export interface Proposal extends Omit<Change, 'version'> {
   readonly owners: readonly string[]
 }
 
-/** `stale`: the version is no longer `base`. `deposed`: the term is over. */
+/**
+ * The result of a commit. `stale`: another change came first. `deposed`: the caller is no longer
+ * leader. `recovering`: try again later.
+ */
 export type CommitAnswer = 'done' | 'stale' | 'deposed' | 'recovering'
 
-/** The reply to a heartbeat. `unknown` means that the session was fenced, closed, or lost in a restart. */
+/**
+ * The reply to a worker's heartbeat. `unknown`: its session has ended. `recovering`: the registry
+ * has restarted, so leases must be re-registered.
+ */
 export type SessionAnswer = 'held' | 'unknown' | 'recovering'
 
 export interface Session {

@@ -49,7 +49,7 @@ export class RemoteRegistry extends RegistryProxy {
   }
 
   async open(slots: number): Promise<void> {
-    await this.#ask('open', slots)
+    await this.#request('open', slots)
     await this.#listen()
   }
 
@@ -82,14 +82,14 @@ export class RemoteRegistry extends RegistryProxy {
   }
 
   async publish(notice: Notice): Promise<void> {
-    await this.#ask('publish', notice)
+    await this.#request('publish', notice)
   }
 
   protected call<V extends StateVerb>(verb: V, ...given: Given<V>): Promise<Result<V>> {
-    return this.#ask(verb, ...given)
+    return this.#request(verb, ...given)
   }
 
-  async #ask<V extends RegistryVerb>(verb: V, ...given: Given<V>): Promise<Result<V>> {
+  async #request<V extends RegistryVerb>(verb: V, ...given: Given<V>): Promise<Result<V>> {
     const body = requestText(verb, given)
     try {
       const reply = await postToRegistry(this.#options, body, this.#agents, REPLY_BYTES_MAX)
@@ -103,8 +103,8 @@ export class RemoteRegistry extends RegistryProxy {
   }
 
   /**
-   * Opens the stream of notices, and reopens it after a failure; polling covers the gap. Resolves after the first
-   * attempt.
+   * Subscribes to the registry's change notifications, and reconnects after a failure. Resolves
+   * after the first attempt.
    */
   async #listen(): Promise<void> {
     if (this.#isClosed) return
@@ -112,11 +112,11 @@ export class RemoteRegistry extends RegistryProxy {
       await this.#follow(this.#openStream())
     } catch {
       // The next poll fails for the same reason, such as unreadable credentials, and reports it.
-      this.#listenSoon()
+      this.#scheduleReconnect()
     }
   }
 
-  #listenSoon(): void {
+  #scheduleReconnect(): void {
     if (!this.#isClosed) this.#reconnect = setTimeout(() => void this.#listen(), RECONNECT_MS)
   }
 
@@ -143,7 +143,7 @@ export class RemoteRegistry extends RegistryProxy {
       })
       stream.on('close', () => {
         resolve()
-        this.#listenSoon()
+        this.#scheduleReconnect()
       })
       stream.end()
     })

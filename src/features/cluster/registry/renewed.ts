@@ -7,31 +7,31 @@ import type { Registry } from './registry.ts'
  * stays closed.
  */
 export class RenewedRegistry extends ForwardingRegistry {
-  readonly #make: () => Registry
-  #latest: Registry | undefined
+  readonly #createClient: () => Registry
+  #client: Registry | undefined
   #isClosed = false
 
   constructor(make: () => Registry) {
     super()
-    this.#make = make
+    this.#createClient = make
   }
 
   async open(slots: number): Promise<void> {
-    await this.#latest?.close()
+    await this.#client?.close()
     if (this.#isClosed) throw skerryError('CLUSTER_CLOSED')
-    const registry = this.#make()
-    this.#latest = registry
+    const registry = this.#createClient()
+    this.#client = registry
     registry.subscribe((notice) => this.listeners.notify(notice))
     await registry.open(slots)
   }
 
   async close(): Promise<void> {
     this.#isClosed = true
-    await this.#latest?.close()
+    await this.#client?.close()
   }
 
   protected async forward<T>(call: (registry: Registry) => Promise<T>): Promise<T> {
-    if (this.#latest) return call(this.#latest)
+    if (this.#client) return call(this.#client)
     throw skerryError('REGISTRY_UNAVAILABLE', 'it is not open yet')
   }
 }

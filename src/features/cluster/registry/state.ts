@@ -28,7 +28,6 @@ export interface RegistryData {
   owners: string[]
   keys: Map<number, Set<string>>
   checkpoints: Map<string, string>
-  /** See {@link Head.life}. */
   life: string
   leadership: Leadership
   epoch: number
@@ -46,12 +45,12 @@ export class RegistryState implements StateVerbs {
   readonly #nowMs: () => number
   #recovering: boolean
   /**
-   * True if commits are accepted during recovery, because the registry started empty or lost only sessions and
-   * leases.
+   * True if changes are accepted while the registry recovers from a restart: it started empty, or
+   * lost only leases.
    */
   #writable = false
   readonly #isWhole: boolean
-  /** The data's version when this run began. */
+  /** The data's version when the registry started. */
   readonly #firstVersion: number
   #keyChanges = 0
   #log: Change[] = []
@@ -59,9 +58,10 @@ export class RegistryState implements StateVerbs {
   readonly #rights = new Map<number, { session: string; epoch: number }>()
 
   /**
-   * @param nowMs the wall clock; a lower bound for fencing epochs, so they keep rising after data loss
-   * @param recovering whether other processes may still hold slots from before a restart; `whole` if `data` is
-   * otherwise complete
+   * @param nowMs the wall clock; fencing tokens never fall below it, so they keep rising after data
+   * loss
+   * @param recovering true if workers may still hold leases from before a restart; `whole` if
+   * nothing but those leases was lost
    */
   constructor(
     run: string,

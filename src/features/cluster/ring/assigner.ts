@@ -10,8 +10,8 @@ export type SlotAssigner = (
 ) => Promise<readonly string[]>
 
 /**
- * Creates the slot assigner for a cluster's options.
- * @param usedSlots lists the non-empty slots to spread evenly, in ascending order
+ * Creates the function that assigns slots to members, by the configured algorithm.
+ * @param usedSlots lists the slots that contain keys, in ascending order; these are spread evenly
  */
 export function slotAssignerFor(
   { algorithm, virtualNodes, balanceFactor }: AssignerOptions,

@@ -5,17 +5,19 @@ import { RendezvousRing } from './rendezvous.ts'
 import type { Ring } from './ring.ts'
 import { SlotRing } from './slots.ts'
 
-/** The algorithm of a ring; {@link createRing} compares them. */
+/** The consistent hashing algorithm of a ring; {@link createRing} compares them. */
 export type RingAlgorithm = 'ketama' | 'crc32' | 'maglev' | 'rendezvous' | 'slots'
 
 export interface RingOptions {
-  /** The hashing algorithm; default `slots`. */
   algorithm?: RingAlgorithm
-  /** Ring points of a node of weight 1, for `ketama` and `crc32`; default 160. */
+  /** Number of virtual nodes for a node of weight 1, for `ketama` and `crc32`; default 160. */
   virtualNodes?: number
   /** Number of slots for the algorithm `slots`; use at least 20 per node. Default 16,384. */
   slots?: number
-  /** Tolerated ratio of a node's slots to its fair share, before `slots` rebalances existing nodes; default 1.05. */
+  /**
+   * Allowed imbalance of the algorithm `slots`: a node may hold this multiple of its fair share;
+   * default 1.05.
+   */
   balanceFactor?: number
 }
 

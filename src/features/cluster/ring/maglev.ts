@@ -2,7 +2,7 @@ import { avalanche, murmur3 } from './hash.ts'
 import { NodeRing } from './ring.ts'
 import type { RingMember } from './ring.ts'
 
-/** The paper's table size: a prime above 100 times the number of nodes. */
+/** Size of the Maglev lookup table. It must be a prime, and above 100 times the number of nodes. */
 const TABLE_SIZE = 65_537
 
 /**

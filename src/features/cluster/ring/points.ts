@@ -9,7 +9,10 @@ interface PointRule {
   hash(key: string): number
 }
 
-/** Places members on the ring as the Go library pantheon does, so that both agree on every owner. */
+/**
+ * Hashes nodes and keys by CRC-32, like the Go library pantheon, so that both choose the same owner
+ * for every key.
+ */
 export const crc32Rule: PointRule = {
   points: (id, count) => Array.from({ length: count }, (_, index) => crc32(`${id}:${index}`)),
   hash: crc32,

@@ -1,7 +1,6 @@
 import { skerryError } from '../../../core/errors.ts'
 
 export interface RingNode {
-  /** The node's id: any non-empty string. */
   id: string
   /** Relative share of the keys; 0 for none; default 1. */
   weight?: number
@@ -10,9 +9,9 @@ export interface RingNode {
 }
 
 /**
- * Maps keys to nodes. The result does not depend on the order in which nodes were added. The
- * exception is `slots` after its first lookup: to move as few keys as possible, its table depends
- * on its history.
+ * A consistent hash ring, which maps keys to nodes. The order in which nodes were added does not
+ * matter, except for the algorithm `slots`: it keeps earlier assignments, to move as few keys as
+ * possible.
  */
 export interface Ring {
   /** Adds a node, or updates its weight and zone. */

@@ -10,8 +10,8 @@ export function slotOf(key: string, slots: number): number {
 }
 
 /**
- * Hashes keys to a fixed number of slots, and assigns slots to nodes with minimal movement. This ring has the best
- * balance and fastest lookups. The assignment depends on its history, so processes must share the table.
+ * Hashes keys to a fixed number of slots, and assigns slots to nodes with minimal movement. The
+ * assignment depends on the order of past changes, so processes must share one table.
  */
 export class SlotRing extends NodeRing {
   #owners: string[]

@@ -35,7 +35,8 @@ export function rebalance(
 }
 
 /**
- * Rebalances when few slots have keys. Non-empty slots are spread first, and empty slots even out the totals.
+ * Rebalances when only a few slots contain keys. Spreads those evenly first, then evens out the
+ * totals with the empty slots.
  * @param used the non-empty slots in ascending order; at most half of all slots
  */
 export function rebalanceUsed(

@@ -25,7 +25,7 @@ interface KeepingOptions {
   readonly failed: (error: unknown) => void
 }
 
-/** This node's replica of a Raft-replicated registry. */
+/** This node's copy of a registry replicated by Raft, with its storage. */
 export interface Keeping {
   readonly registry: KeptRegistry
   readonly store: LocalStore

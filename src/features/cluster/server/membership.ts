@@ -32,7 +32,6 @@ export interface MembershipParts {
   readonly reach: Reach | undefined
 }
 
-/** The status of a node in its cluster. */
 export interface MembershipStatus extends Partial<ClusterStatus> {
   readonly name: string
   /** The address of the registry without its password, or `own`. */
@@ -49,16 +48,16 @@ const RETRY_MAX_MS = 10_000
 const LOGGED = ['joined', 'suspect', 'died', 'revived', 'stopped', 'left', 'draining'] as const
 const COUNTED = [...LOGGED, 'rebalanced', 'error'] as const
 
-/** The path of health checks. It reports readiness, so a 503 takes the node out of the ring. */
+/** The URL path for health checks of a node. While it returns 503, the node is assigned no work. */
 const HEARTBEAT_PATH = '/readyz'
 
 /**
- * A node's membership in a cluster. The node joins under its own id, and serves its data while it retries. A node
- * that stops stays a member, since it is expected back.
+ * Manages a node's membership in a cluster. Retries the join in the background while the node
+ * serves its data. A stopped node stays a member, since it is expected back.
  */
 export class Membership {
   readonly eventCounts = new Map<ClusterEventType, number>(COUNTED.map((type) => [type, 0]))
-  readonly #own: EmbeddedRegistry | undefined
+  readonly #embedded: EmbeddedRegistry | undefined
   #keeping: Keeping | undefined
   readonly #parts: MembershipParts
   readonly #cluster: Cluster
@@ -75,7 +74,7 @@ export class Membership {
   constructor(parts: MembershipParts) {
     this.#parts = parts
     const { options, env, directory } = parts
-    if (options.registry === undefined) this.#own = ownRegistry(env, directory)
+    if (options.registry === undefined) this.#embedded = ownRegistry(env, directory)
     // Validates the options now, before the first attempt.
     else void distantRegistry(options.registry, options.cluster).close()
     this.#cluster = this.#newCluster()
@@ -88,7 +87,10 @@ export class Membership {
     throw this.#joiningError()
   }
 
-  /** The cluster, even before the node has joined. Until then, only `worker` works. */
+  /**
+   * The cluster, without a check that the node has joined it. Before the join, only `worker()` may
+   * be called.
+   */
   get uncheckedCluster(): Cluster {
     return this.#cluster
   }
@@ -111,10 +113,10 @@ export class Membership {
    */
   registryFor(name: string): Registry {
     const { registry } = this.#parts.options
-    const own = this.#own ?? this.#keeping?.registry
+    const own = this.#embedded ?? this.#keeping?.registry
     if (!own) throw skerryError('REGISTRY_ELSEWHERE', describeRegistry(registry))
     if (name !== this.name) throw skerryError('CLUSTER_MISMATCH', 'the name', this.name, name)
-    if (this.#own?.isOpen === false) throw skerryError('CLUSTER_JOINING', 'it is not open')
+    if (this.#embedded?.isOpen === false) throw skerryError('CLUSTER_JOINING', 'it is not open')
     return own
   }
 
@@ -126,11 +128,11 @@ export class Membership {
 
   /** Streams a backup of the registry; undefined if this node does not store the registry. */
   backup(): AsyncIterable<Uint8Array> | undefined {
-    return this.#own?.backup() ?? this.#keeping?.store.backup()
+    return this.#embedded?.backup() ?? this.#keeping?.store.backup()
   }
 
   get damage(): DamageHealth | undefined {
-    return this.#own?.damage ?? this.#keeping?.store.disk?.damage
+    return this.#embedded?.damage ?? this.#keeping?.store.disk?.damage
   }
 
   get #id(): string {
@@ -165,7 +167,10 @@ export class Membership {
     return { ...about, state: isMember ? 'joined' : 'left', ...lastError, ...status }
   }
 
-  /** Takes the node out of the ring before it stops, without waiting for a health check. */
+  /**
+   * Announces this node's shutdown, so that its work moves at once instead of after failed health
+   * checks.
+   */
   async stepAside(): Promise<void> {
     try {
       if (this.status().state === 'joined') await this.cluster.stepAside(this.#id)
@@ -204,7 +209,10 @@ export class Membership {
     this.#onJoined()
   }
 
-  /** Starts the Raft replica, if this node's address is among several registry addresses. */
+  /**
+   * Starts this node's copy of a Raft-replicated registry, if its own address is among the
+   * registry's addresses.
+   */
   async #startKeeper(): Promise<Keeping | undefined> {
     const { registry, cluster: options } = this.#parts.options
     if (typeof registry !== 'string') return undefined
@@ -240,19 +248,19 @@ export class Membership {
     return new Cluster({
       env,
       registry:
-        this.#own ??
+        this.#embedded ??
         new RenewedRegistry(() => distantRegistry(registry!, cluster, { headers, tls })),
       prober: new HttpProber(options.probe, {
         tls,
-        reachFor: (url) => (this.#isOwn(url) ? undefined : reach),
+        reachFor: (url) => (this.#isOwnProbe(url) ? undefined : reach),
       }),
       options: cluster,
       waiting: () => this.#joiningError(),
     })
   }
 
-  /** True for this node's own health check, which is allowed at any address. */
-  #isOwn(url: string): boolean {
+  /** True if `url` is this node's own health check, which is exempt from network restrictions. */
+  #isOwnProbe(url: string): boolean {
     return url === probeUrl({ ...this.#address, path: HEARTBEAT_PATH })
   }
 

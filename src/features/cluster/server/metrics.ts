@@ -4,7 +4,7 @@ import { isReady } from '../member.ts'
 import type { Member } from '../member.ts'
 import type { Membership } from './membership.ts'
 
-/** The labels of the member gauge. Each member has exactly one. */
+/** The label values of the metric that counts members by state. */
 const CONDITIONS = ['alive', 'unready', 'draining', 'suspect', 'stopped', 'dead'] as const
 type Condition = (typeof CONDITIONS)[number]
 

@@ -12,10 +12,16 @@ import { clusterMetrics } from './metrics.ts'
 import { resolveServerCluster, type ServerClusterOptions } from './options.ts'
 import { clusterRoutes, operations } from './routes.ts'
 
-/** The node's start waits this long for the join, which then continues in the background. */
+/**
+ * Maximum time that a starting node waits to join its cluster. Joining then continues in the
+ * background.
+ */
 const JOIN_MS = 5000
 
-/** A restored registry advances its fencing epochs by a year, beyond all epochs issued since the backup. */
+/**
+ * A restored registry advances its time-based fencing tokens by a year, past all tokens issued
+ * since the backup.
+ */
 const EPOCHS_AHEAD_MS = 366 * 86_400_000
 
 export function clusterFeature(context: NodeContext, given: ServerClusterOptions): BuiltInFeature {
@@ -48,7 +54,7 @@ export function clusterFeature(context: NodeContext, given: ServerClusterOptions
   }
 }
 
-/** Prevents a registry restored from a backup from reissuing fencing epochs. */
+/** Prevents a registry restored from a backup from issuing a fencing token twice. */
 export async function supersedeRegistry(engine: StoreEngine): Promise<void> {
   const registry = await LocalStore.open(engine, machineEnv)
   await registry.renewEpoch()

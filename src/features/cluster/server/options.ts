@@ -5,7 +5,7 @@ import type { RedisOptions } from '../../redis/connection.ts'
 import { skerryError } from '../../../core/errors.ts'
 import { assertRegistryUrl } from './registries.ts'
 
-/** Cluster options of a node, besides all options of `createCluster`. */
+/** The cluster options of a server node. They extend those of `createCluster`. */
 export interface ServerClusterOptions extends Omit<ClusterOptions, 'id'> {
   /**
    * The cluster's registry: `http://host:port` of its node, three or five such addresses separated

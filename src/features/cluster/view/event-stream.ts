@@ -67,7 +67,7 @@ export class EventStream<E extends Typed> extends Emitter<ByType<E>> {
 
 class Reader<E> implements AsyncIterableIterator<E> {
   readonly #detach: () => void
-  readonly #waiting: E[] = []
+  readonly #buffer: E[] = []
   #wake: (() => void) | undefined
   #ended = false
   #overrun = false
@@ -77,7 +77,7 @@ class Reader<E> implements AsyncIterableIterator<E> {
   }
 
   push(event: E): void {
-    if (this.#waiting.length < BUFFER_MAX) this.#waiting.push(event)
+    if (this.#buffer.length < BUFFER_MAX) this.#buffer.push(event)
     else this.#overrun = true
     this.#wake?.()
   }
@@ -90,7 +90,7 @@ class Reader<E> implements AsyncIterableIterator<E> {
 
   async next(): Promise<IteratorResult<E, undefined>> {
     for (;;) {
-      const event = this.#waiting.shift()
+      const event = this.#buffer.shift()
       if (event !== undefined) return { done: false, value: event }
       if (this.#overrun) {
         this.end()

@@ -9,14 +9,14 @@ export type MemberEventType =
 
 /** An event of a cluster. Every process of the cluster sees the same events in the same order. */
 export type ClusterEvent =
-  /** This process is ready; `nodeId` is its id. */
+  /** This process has connected to the cluster; `nodeId` is its id. */
   | { readonly type: 'started'; readonly nodeId: string }
   | { readonly type: MemberEventType; readonly nodeId: string; readonly version: number }
   /** Slots were reassigned from `from` to `nodeId`; either may be empty. */
   | ({ readonly type: 'moved'; readonly nodeId: string; readonly version: number } & SlotMove)
   /**
-   * All moves of one change. `nodeId` is the member that caused it; empty if keys were spread or a damaged table
-   * was repaired.
+   * Summarises the slot moves of one change. `nodeId` is the member that caused them; empty if no
+   * member did.
    */
   | {
       readonly type: 'rebalanced'
@@ -85,7 +85,7 @@ function hasNewAddress(was: Member, is: Member): boolean {
   )
 }
 
-/** Returns the fields that decide a member's share of the work. */
+/** Returns a string that changes whenever the member's share of the work must change. */
 function shareOf(member: Member | undefined): string {
   if (member === undefined || !isReady(member) || member.weight === 0) return ''
   const { weight, hasWorker = false } = member

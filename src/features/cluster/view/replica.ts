@@ -13,7 +13,10 @@ import type { Draft, View } from './view.ts'
 /** Limit of attempts at one change, under contention. */
 const ATTEMPTS_MAX = 100
 const BACKOFF_MAX_MS = 200
-/** Fraction of an attempt that a retry costs during a recovery, which lasts up to two leases. */
+/**
+ * A retry while the registry recovers counts as this fraction of an attempt, since recovery may
+ * take two lease periods.
+ */
 const RECOVERY_COST = 0.2
 
 export class Replica {
@@ -22,7 +25,7 @@ export class Replica {
   readonly #assigner: SlotAssigner
   readonly #onEvent: (event: ClusterEvent) => void
   readonly #onView: (view: View) => void
-  /** The faults of the latest snapshot, so that each is reported once. */
+  /** Error messages from the latest registry snapshot, kept so that each is reported once. */
   #faults: ReadonlySet<string> = new Set()
   #view: View = { run: '', version: 0, members: new Map(), owners: [] }
   #head: Head | undefined
@@ -65,7 +68,8 @@ export class Replica {
   }
 
   /**
-   * Commits the change that `draft` derives from the newest view, if any. Retries after concurrent changes.
+   * Calls `draft` with the current cluster state, and commits the change that it returns. Retries
+   * if another process commits first.
    * @param term the leader's term, for changes that only the leader may make
    * @returns false if the term is over
    * @throws SKERRY_CLUSTER_CONTENDED, SKERRY_REGISTRY_UNAVAILABLE, and what `draft` throws
@@ -123,7 +127,9 @@ export class Replica {
     this.#onEvent({ type: 'error', nodeId: '', error: skerryError('REGISTRY_EMPTIED') })
   }
 
-  /** Writes this process's view back to a registry that has lost changes. */
+  /**
+   * Writes this process's cached members and slot owners back to a registry that has lost changes.
+   */
   async #writeBack(run: string): Promise<void> {
     const known = this.#view
     await this.#registry.restore({

@@ -27,7 +27,10 @@ export function advance(view: View, { version, members, left, moves }: Change): 
   return { ...view, version, members: next, owners }
 }
 
-/** A requested change: members to add or replace, and ids to remove. An empty draft asks for a rebalance. */
+/**
+ * A requested membership change: members to add or replace, and ids to remove. An empty change only
+ * rebalances the slots.
+ */
 export interface Draft {
   readonly members?: readonly Member[]
   readonly left?: readonly string[]
@@ -64,8 +67,8 @@ export async function planFor(
 }
 
 /**
- * True if a slot lacks a working owner though one is available. Causes are a damaged registry, or version 0.1
- * assigning slots to members without a worker.
+ * True if a slot has no usable owner although a member could take it, as after damage to the
+ * registry.
  */
 export function hasOrphans({ members, owners }: View): boolean {
   const takers = new Set(workforceOf(members.values()).map(({ id }) => id))
@@ -78,7 +81,7 @@ function sameShares(before: readonly Share[], after: readonly Share[]): boolean 
   return after.every(({ id, weight }) => weights.get(id) === weight)
 }
 
-/** Builds the rendezvous hash that ranks the working members for each slot. */
+/** Builds the rendezvous hash that chooses the fallback members of each slot. */
 export function rendezvousOf({ members }: View): Rendezvous {
   const candidates = workforceOf(members.values()).map(({ id, weight, zone, region }) => {
     // Zones of the same name in different regions are different zones.

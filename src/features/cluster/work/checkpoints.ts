@@ -7,7 +7,10 @@ import type { Registry, Right } from '../registry/registry.ts'
 const CHECKPOINT_MAX = 65_536
 const RETRY_MS = 200
 
-/** A value that moves with a job from worker to worker, until the key is released. */
+/**
+ * The saved progress of a job. It survives a move to another worker, and is deleted with the work
+ * key.
+ */
 export interface JobCheckpoint {
   /** Reads the last saved value; undefined if there is none. */
   get(): Promise<unknown>
@@ -25,7 +28,7 @@ export interface CheckpointContext {
   readonly env: Env
   readonly registry: Registry
   readonly leaseMs: number
-  /** The worker's session while it holds the slot, including during a handover. */
+  /** Returns the worker's session id if the worker still holds this lease; otherwise undefined. */
   sessionFor(right: Right): string | undefined
   /** Sends a heartbeat now, which re-registers the worker's slots after a registry restart. */
   beatNow(): void

@@ -5,7 +5,10 @@ import type { Head, Registry } from '../registry/registry.ts'
 const RENEW_TIMEOUT_MS = 500
 
 interface Keys {
-  /** The number of the read, so that a late reply does not replace a newer one. */
+  /**
+   * Sequence number of the request that read these keys, so that a late reply does not replace a
+   * newer one.
+   */
   readonly readNumber: number
   readonly names: readonly string[]
 }
@@ -14,13 +17,13 @@ interface Keys {
 export class HeldKeys {
   readonly #env: Env
   readonly #registry: Registry
-  /** The polling period for a registry of version 0.1, which has no `keysStamp`. */
+  /** Time between reloads of the keys, if the registry is too old to signal their changes. */
   readonly #periodMs: number
   readonly #slots = new Map<number, Keys>()
   #reads = 0
   #readAt = -Infinity
-  #stamp: string | undefined
-  #life: string | undefined
+  #keysStamp: string | undefined
+  #registryLife: string | undefined
 
   constructor(env: Env, registry: Registry, periodMs: number) {
     this.#env = env
@@ -44,9 +47,10 @@ export class HeldKeys {
     const readNumber = ++this.#reads
     const found = await this.#registry.keysIn(slots)
     const { life } = await this.#registry.head()
-    const isEmptied = ![undefined, this.#life].includes(life) && this.#life !== undefined
+    const isEmptied =
+      ![undefined, this.#registryLife].includes(life) && this.#registryLife !== undefined
     if (isEmptied) await this.#restore()
-    this.#life = life
+    this.#registryLife = life
     if (isEmptied) return this.read(slots)
     for (const slot of slots) {
       if ((this.#slots.get(slot)?.readNumber ?? 0) > readNumber) continue
@@ -54,7 +58,7 @@ export class HeldKeys {
     }
   }
 
-  /** Tries {@link read}, and keeps the known keys after a timeout or failure. */
+  /** Reloads the keys of these slots. Keeps the cached keys after a timeout or failure. */
   async renew(slots: readonly number[]): Promise<void> {
     const settled = new AbortController()
     const end = (): void => settled.abort()
@@ -66,11 +70,11 @@ export class HeldKeys {
   async follow({ keysStamp }: Head, slots: readonly number[]): Promise<boolean> {
     const now = elapsedMs(this.#env)
     const isCurrent =
-      keysStamp === undefined ? now - this.#readAt < this.#periodMs : keysStamp === this.#stamp
+      keysStamp === undefined ? now - this.#readAt < this.#periodMs : keysStamp === this.#keysStamp
     if (isCurrent) return false
     await this.read(slots)
     this.#readAt = now
-    this.#stamp = keysStamp
+    this.#keysStamp = keysStamp
     return true
   }
 

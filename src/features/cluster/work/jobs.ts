@@ -8,7 +8,9 @@ import { type CheckpointContext, checkpointOf, type JobCheckpoint } from './chec
 export type { JobCheckpoint }
 
 export interface Job {
-  /** Aborted once the job must end: its key moves or was released, or the worker stops. */
+  /**
+   * Aborted when the job must end: its key was reassigned or removed, or the worker is stopping.
+   */
   readonly signal: AbortSignal
   /** A fencing token, higher than that of every earlier worker on this key. */
   readonly epoch: number
@@ -67,7 +69,10 @@ export class Jobs {
     })
   }
 
-  /** Runs a job with retries. Resolves only after the abort, so that a finished job is not started again. */
+  /**
+   * Runs a job, and retries it after errors. Resolves only once the job is aborted, so that a
+   * finished job is not restarted.
+   */
   async #run(key: string, { right, abort }: Running): Promise<void> {
     const { signal } = abort
     const job = { signal, epoch: right.epoch, checkpoint: checkpointOf(this.#worker, key, right) }

@@ -70,19 +70,21 @@ const BATCH = 256
  * })
  */
 export class Worker extends EventStream<WorkerEvent> {
-  /** The id of the member that this worker belongs to. */
   readonly id: string
   readonly #parts: WorkerParts
   readonly #task: PeriodicTask
   readonly #held = new Map<number, number>()
   /** Revoked slots whose jobs are still finishing, with their epochs. */
   readonly #leaving = new Map<number, number>()
-  /** Slots that the registry may still attribute to this worker: just revoked, or claimed without a reply. */
+  /**
+   * Slots that this worker does not use but may still hold in the registry, such as after a claim
+   * whose reply was lost.
+   */
   readonly #unreleased = new Set<number>()
   readonly #workforce: Workforce
   readonly #keys: HeldKeys
   #jobs: Jobs | undefined
-  #flagging: Promise<void> | undefined
+  #flagUpdate: Promise<void> | undefined
   #session: string | undefined
   #validUntil = 0
   #cancelExpiry: CancelTimer = () => {}
@@ -98,7 +100,6 @@ export class Worker extends EventStream<WorkerEvent> {
     this.#task = new PeriodicTask(parts.env, periodMs, () => this.#step())
   }
 
-  /** True once `stop` has been called. */
   get stopped(): boolean {
     return this.#stopping
   }
@@ -113,13 +114,14 @@ export class Worker extends EventStream<WorkerEvent> {
     await this.#parts.started
     if (this.#stopping) throw skerryError('CLUSTER_CLOSED')
     await this.#task.wake()
-    await this.#flagging
+    await this.#flagUpdate
   }
 
   /**
-   * Calls `work` for each key that this worker owns, now or later, and aborts its signal when the key is revoked. The
-   * key moves once `work` has returned. A call that throws is retried after a pause; a call that returns early is
-   * not. Also starts the worker, and resolves once it has started.
+   * Starts the worker, and calls `work` for each key that it owns now or later. When a key is
+   * reassigned, the job's signal is aborted, and the key moves once `work` has returned. A call
+   * that throws is retried after a pause; a call that returns is not. Resolves once the worker has
+   * started.
    *
    * @example
    * await cluster.worker('node-1').run(async (feed, { signal }) => {
@@ -133,7 +135,7 @@ export class Worker extends EventStream<WorkerEvent> {
       {
         ...{ env, registry, leaseMs: options.leaseMs },
         keys: () => this.#heldKeys(),
-        sessionFor: (right) => (this.#mayFinish(right) ? this.#session : undefined),
+        sessionFor: (right) => (this.#holdsLease(right) ? this.#session : undefined),
         beatNow: () => this.look(),
         failed: (error) => this.#fail(error),
       },
@@ -147,9 +149,9 @@ export class Worker extends EventStream<WorkerEvent> {
   async stop(): Promise<void> {
     this.#stopping = true
     // Keeps renewing the lease, since finishing jobs still need their rights.
-    await this.#giveBack([...this.#held.keys()], 'moved')
+    await this.#stopWork([...this.#held.keys()], 'moved')
     await this.#task.stop()
-    await this.#giveBack([...this.#held.keys()], 'moved')
+    await this.#stopWork([...this.#held.keys()], 'moved')
     this.#cancelExpiry()
     if (this.#session !== undefined) {
       await this.#reportingErrors(async () => {
@@ -170,12 +172,12 @@ export class Worker extends EventStream<WorkerEvent> {
 
   /** The fencing token for a slot; undefined if this worker does not hold the slot now. */
   epochOfSlot(slot: number): number | undefined {
-    return this.#isValid() ? this.#held.get(slot) : undefined
+    return this.#isLeaseValid() ? this.#held.get(slot) : undefined
   }
 
   /** The slots that this worker holds now, with their fencing tokens. */
   rights(): Right[] {
-    if (!this.#isValid()) return []
+    if (!this.#isLeaseValid()) return []
     return Array.from(this.#held, ([slot, epoch]) => ({ slot, epoch }))
   }
 
@@ -196,26 +198,26 @@ export class Worker extends EventStream<WorkerEvent> {
     return found
   }
 
-  /** Checks for changed slot assignments immediately. */
+  /** Makes the worker check its slot assignments now, without waiting for its next poll. */
   look(): void {
     if (this.#session !== undefined) void this.#task.wake()
   }
 
   async #step(): Promise<void> {
     try {
-      await this.#beat()
+      await this.#heartbeat()
       // Not awaited: under contention it could outlast the lease.
-      this.#flagging ??= this.#flagWorkers().finally(() => (this.#flagging = undefined))
+      this.#flagUpdate ??= this.#updateWorkerFlags().finally(() => (this.#flagUpdate = undefined))
       await this.#reconcile()
     } catch (error) {
       this.#fail(error)
     }
   }
 
-  async #beat(): Promise<void> {
+  async #heartbeat(): Promise<void> {
     const { env, registry } = this.#parts
-    if (this.#session !== undefined && !this.#isValid()) {
-      await this.#giveBack([...this.#held.keys()], 'lost')
+    if (this.#session !== undefined && !this.#isLeaseValid()) {
+      await this.#stopWork([...this.#held.keys()], 'lost')
       await this.#closeSession()
     }
     if (this.#session === undefined && this.#stopping) return
@@ -226,16 +228,16 @@ export class Worker extends EventStream<WorkerEvent> {
       await registry.openSession(session, this.id)
       this.#session = session
       this.#unreleased.clear()
-      this.#extend(sentAt)
+      this.#extendLease(sentAt)
       return
     }
     const answer = await registry.beatSession(this.#session)
-    if (answer === 'held') this.#extend(sentAt)
-    else if (answer === 'recovering' && this.#isValid()) await this.#reassert(sentAt)
+    if (answer === 'held') this.#extendLease(sentAt)
+    else if (answer === 'recovering' && this.#isLeaseValid()) await this.#reassert(sentAt)
     else this.#expire()
   }
 
-  async #flagWorkers(): Promise<void> {
+  async #updateWorkerFlags(): Promise<void> {
     const { registry, replica } = this.#parts
     const member = replica.view.members.get(this.id)
     if (!this.started || member === undefined || member.hasWorker) return
@@ -281,7 +283,7 @@ export class Worker extends EventStream<WorkerEvent> {
 
   async #accept(session: string, granted: readonly Right[]): Promise<void> {
     await this.#keys.read(granted.map(({ slot }) => slot))
-    if (this.#session !== session || !this.#isValid()) return
+    if (this.#session !== session || !this.#isLeaseValid()) return
     for (const { slot, epoch } of granted) this.#held.set(slot, epoch)
     const slots = granted.map((right) => ({ ...right, keys: this.#keys.of(right.slot) }))
     this.publish({ type: 'assigned', nodeId: this.id, slots })
@@ -290,12 +292,15 @@ export class Worker extends EventStream<WorkerEvent> {
 
   async #handOver(slots: readonly number[]): Promise<void> {
     if (slots.length === 0) return
-    await this.#giveBack(slots, 'moved')
+    await this.#stopWork(slots, 'moved')
     this.look()
   }
 
-  /** Revokes slots and waits for jobs and listeners; only then may the slots be released. */
-  async #giveBack(slots: readonly number[], reason: 'moved' | 'lost'): Promise<void> {
+  /**
+   * Stops work on these slots, and waits for their jobs and listeners to finish. The slots may then
+   * be released.
+   */
+  async #stopWork(slots: readonly number[], reason: 'moved' | 'lost'): Promise<void> {
     const rights: Right[] = []
     for (const slot of slots) {
       const epoch = this.#held.get(slot)
@@ -315,8 +320,8 @@ export class Worker extends EventStream<WorkerEvent> {
   }
 
   /**
-   * Releases slots that the registry may still attribute to this session. Runs between claims and names the table
-   * version, so a late release can't undo a newer claim.
+   * Releases the leases on slots that are no longer assigned to this worker. Sends the slot table's
+   * version, so that a delayed release can't undo a newer claim.
    */
   async #releaseUnassigned(session: string): Promise<void> {
     const { registry, replica } = this.#parts
@@ -362,9 +367,9 @@ export class Worker extends EventStream<WorkerEvent> {
       if (answer === 'closed') return this.#expire()
       for (const slot of answer) kept.add(slot)
     }
-    this.#extend(sentAt)
+    this.#extendLease(sentAt)
     const lost = [...this.#held.keys()].filter((slot) => !kept.has(slot))
-    await this.#giveBack(lost, 'lost')
+    await this.#stopWork(lost, 'lost')
   }
 
   async #closeSession(): Promise<void> {
@@ -373,7 +378,7 @@ export class Worker extends EventStream<WorkerEvent> {
     if (session !== undefined) await this.#parts.registry.closeSession(session)
   }
 
-  #extend(sentAt: number): void {
+  #extendLease(sentAt: number): void {
     const { options } = this.#parts
     this.#validUntil = sentAt + options.leaseMs
     this.#watchExpiry()
@@ -385,8 +390,8 @@ export class Worker extends EventStream<WorkerEvent> {
     this.#cancelExpiry()
     const restMs = Math.max(0, this.#validUntil - elapsedMs(env))
     this.#cancelExpiry = env.setTimer(Math.min(restMs, EXPIRY_POLL_MS), () => {
-      if (this.#isValid()) return this.#watchExpiry()
-      void this.#giveBack([...this.#held.keys()], 'lost').catch((error: unknown) =>
+      if (this.#isLeaseValid()) return this.#watchExpiry()
+      void this.#stopWork([...this.#held.keys()], 'lost').catch((error: unknown) =>
         this.#fail(error),
       )
     })
@@ -398,11 +403,11 @@ export class Worker extends EventStream<WorkerEvent> {
   }
 
   /** True while this worker holds the slot with this epoch, including during a handover. */
-  #mayFinish({ slot, epoch }: Right): boolean {
-    return this.#isValid() && (this.#held.get(slot) ?? this.#leaving.get(slot)) === epoch
+  #holdsLease({ slot, epoch }: Right): boolean {
+    return this.#isLeaseValid() && (this.#held.get(slot) ?? this.#leaving.get(slot)) === epoch
   }
 
-  #isValid(): boolean {
+  #isLeaseValid(): boolean {
     return elapsedMs(this.#parts.env) < this.#validUntil
   }
 

@@ -8,7 +8,10 @@ export function workersOf(sessions: readonly Session[]): Set<string> {
   return new Set(sessions.map(({ worker }) => worker))
 }
 
-/** Pause between attempts if a registry of version 0.1 drops `hasWorker`. */
+/**
+ * Pause before setting the `hasWorker` flag again, if a registry running Skerry 0.1 did not store
+ * it.
+ */
 const RETRY_MS = 60_000
 
 /**
@@ -26,6 +29,7 @@ export class Workforce {
   }
 
   /**
+   * Updates the members' `hasWorker` flags in the registry.
    * @param working members with a worker
    * @param gone members that have lost their worker
    * @param term the leader's term, if the caller is the leader

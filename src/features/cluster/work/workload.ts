@@ -4,9 +4,9 @@ import type { Registry } from '../registry/registry.ts'
 import { slotOf } from '../ring/slots.ts'
 
 const KEYS_BATCH = 100_000
-/** Work is balanced by non-empty slots only while there are at least this many slots per key. */
+/** With fewer slots per key than this, hashing alone spreads the keys evenly enough. */
 const SLOTS_PER_KEY = 4
-/** Slots sampled first, to detect a large number of keys cheaply. */
+/** Number of slots read first, to find out cheaply whether there are many keys. */
 const SAMPLE = 16
 const SAMPLE_GROWTH = 8
 
@@ -37,7 +37,10 @@ export class Workload {
     return [...keys.values()].flat()
   }
 
-  /** The non-empty slots in ascending order; an empty list once there are enough keys for hashing to balance them. */
+  /**
+   * Lists the slots that contain keys, in ascending order. Returns an empty list if there are
+   * enough keys for hashing alone to balance them.
+   */
   async usedSlots(): Promise<number[]> {
     const used: number[] = []
     let keys = 0
