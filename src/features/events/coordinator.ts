@@ -49,7 +49,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   readonly #store: ReplicaStore | undefined
   readonly #reader: Reader | undefined
   readonly #peers = new PeerBook()
-  readonly #places: ReplicaPlaces
+  readonly #placement: ReplicaPlaces
   readonly #local: LocalNode
   readonly #antiEntropy: AntiEntropy
   readonly #puts: Puts
@@ -68,7 +68,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   constructor(storage: EventStorage | ReplicaStore, options: CoordinatorOptions) {
     super(options.env)
     this.#options = resolveOptions(options)
-    this.#places = new ReplicaPlaces(this.#options, this.#peers)
+    this.#placement = new ReplicaPlaces(this.#options, this.#peers)
     this.#sender = new ReplicaSender(this.#options, storage, this.#peers, () =>
       this.listeners('_put'),
     )
@@ -80,7 +80,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     this.#antiEntropy = new AntiEntropy({
       options: this.#options,
       nodes,
-      places: this.#places,
+      places: this.#placement,
       isDropped: (key) => this.#isDropped(key),
       peers: this.#peers,
       deliver: (target, key, text) => this.#sender.deliver(target, { key, text }),
@@ -95,7 +95,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     this.#reader =
       nodes &&
       new Reader({
-        ...{ options: this.#options, nodes, peers: this.#peers, places: this.#places },
+        ...{ options: this.#options, nodes, peers: this.#peers, places: this.#placement },
         conflict: (key, ids) => this.#reportConflict(key, ids),
         list: (key, holders, reason) => this.#antiEntropy.list(key, holders, reason),
       })
@@ -120,7 +120,10 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     this.#opening.catch((error: unknown) => this.#failed(error))
   }
 
-  /** Resolves once hints and under-replicated events are loaded. Puts wait for this by themselves. */
+  /**
+   * Resolves once the pending repair work is loaded from the disk. Puts wait for this by
+   * themselves.
+   */
   ready(): Promise<void> {
     return this.#opening
   }
@@ -138,8 +141,8 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   }
 
   /**
-   * Removes a peer, if known, and re-replicates its events in the background. The second argument is ignored; it exists
-   * for compatibility with the alldata library.
+   * Removes a peer, and copies its events to other nodes in the background. The second argument is
+   * ignored; the older alldata library had it.
    */
   dropPeer(peer: Pick<Peer, 'id'>, _location?: PeerLocation): void {
     if (!this.#peers.drop(peer.id)) return
@@ -151,19 +154,23 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   }
 
   /**
-   * Sets this node's placement weight. It must match the peers' view, so that all nodes pick the same repair targets.
+   * Sets this node's weight in replica placement. All nodes must use the same weights, so that they
+   * choose the same replicas.
    * @throws SKERRY_EVENTS_PEER_INVALID
    */
   setWeight(weight: number): void {
-    this.#places.weight = weight
+    this.#placement.weight = weight
   }
 
-  /** Set to false while the peer list is incomplete, so that reads report that they could miss events. */
+  /**
+   * Set to false while the list of peers is incomplete. Reads then fail instead of silently missing
+   * events.
+   */
   set knowsPeers(known: boolean) {
     this.#peers.isComplete = known
   }
 
-  /** Marks a peer as up or down. Writes for a peer that is down are stored as hints. */
+  /** Marks a peer as up or down. Writes for a peer that is down are kept for hinted handoff. */
   setAvailable(id: string, available: boolean): void {
     if (!this.#peers.setAvailable(id, available)) return
     if (available) this.#peerReturned(id)
@@ -215,8 +222,8 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   }
 
   /**
-   * Stores many events at once, each as {@link put} does: faster, and with an answer for each in their
-   * order, like `Promise.allSettled`.
+   * Stores many events at once, faster than single calls of {@link put}. Returns one result per
+   * event, in order, like `Promise.allSettled`.
    * @throws SKERRY_EVENTS_BATCH_TOO_LARGE nothing was written: beyond 10,000 events or 8 Mi characters
    * @example
    * const results = await coordinator.putMany(readings.map((event) => ({ key: generateKey(), event })))
@@ -251,7 +258,8 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   }
 
   /**
-   * Reads an event from its intended nodes, else from the others. Missing replicas are repaired in the background.
+   * Reads an event from its replica nodes, or else from any other node. Missing replicas are
+   * repaired in the background.
    * @returns the event; undefined if no node has it
    * @throws SKERRY_EVENTS_INCOMPLETE if the event was not found, but unreachable nodes may have it
    */
@@ -263,7 +271,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   /** Like {@link get}, but returns the event's JSON text. */
   async getText(key: string): Promise<string | undefined> {
     await this.#opening
-    const reader = this.#readable('get')
+    const reader = this.#readerFor('get')
     if (this.#isDropped(key)) return undefined
     return new Promise((resolve, reject) => {
       this.#antiEntropy.runInBackground(() => reader.get(key, resolve).catch(reject))
@@ -271,7 +279,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   }
 
   /**
-   * The events of the whole cluster in key order, each once, in bounded memory.
+   * Yields the events of the whole cluster in key order, without duplicates and in bounded memory.
    * @throws SKERRY_EVENTS_INCOMPLETE when so many nodes are out of reach that it could miss events
    * @example
    * for await (const { key, event } of coordinator.scan({ from: '20260101' })) …
@@ -285,7 +293,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
   /** Like {@link scan}, but yields batches of JSON texts. */
   async *scanTexts(options: ScanOptions = {}): AsyncGenerator<readonly StoredText[], void> {
     await this.#opening
-    yield* this.#readable('scan').scan(options)
+    yield* this.#readerFor('scan').scan(options)
   }
 
   /**
@@ -296,7 +304,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
    * const consumer = server.events.consume('billing', async ({ key, event }) => bill(key, event))
    */
   consume(name: string, handler: EventHandler, options: ConsumeOptions = {}): Consumer {
-    this.#readable('consume')
+    this.#readerFor('consume')
     return this.#consumers.begin(name, handler, options)
   }
 
@@ -372,7 +380,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
       ...{ options: this.#options, store: storage, nodes, peers: this.#peers },
       firstKey: async (from, to) => {
         if (!nodes) return (await storage.rangeReplicas({ from, below: to, limit: 1 })).rows[0]?.[0]
-        for await (const [first] of this.#readable('beforeDrop').scan({ from, to })) {
+        for await (const [first] of this.#readerFor('beforeDrop').scan({ from, to })) {
           if (first) return first.key
         }
         return undefined
@@ -387,7 +395,7 @@ export class Coordinator extends Emitter<CoordinatorEvents> {
     return this.#retention !== undefined && key < this.#retention.start
   }
 
-  #readable(what: string): Reader {
+  #readerFor(what: string): Reader {
     if (!this.#reader) throw skerryError('EVENTS_WRITE_ONLY', what)
     return this.#reader
   }

@@ -16,16 +16,10 @@ export interface EventMember {
 }
 
 /**
- * Keeps a coordinator's peers in step with the members of a cluster. The result is to be called
- * with all members whenever one of them joins, leaves, dies or comes back.
+ * Returns a function that updates a coordinator's peers from the members of a cluster. Call it with
+ * all members after each membership change.
  *
- * @param self id of this node among the members; until it is one of them, no peer is known
- * @example
- * const follow = followMembers(coordinator, 'n1')
- * for (const event of ['joined', 'left', 'stopped', 'died', 'revived'] as const) {
- *   cluster.on(event, () => follow(cluster.members()))
- * }
- * follow(cluster.members())
+ * @param self this node's member id; no peer is added until it appears among the members
  */
 export function followMembers(
   coordinator: Coordinator,

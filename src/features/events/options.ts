@@ -27,11 +27,17 @@ export interface CoordinatorOptions {
   readonly replicaTimeoutMs?: number | undefined
   /** Maximum number of puts in flight; further puts are refused. Default 100,000. */
   readonly maxInFlight?: number | undefined
-  /** Maximum number of stored hints; further missed events are only recorded as under-replicated. Default 100,000. */
+  /**
+   * Maximum number of writes kept for hinted handoff; further ones are left to repair. Default
+   * 100,000.
+   */
   readonly maxHints?: number | undefined
   /** Maximum number of under-replicated events; at the limit, puts are refused. Default 1,000,000. */
   readonly maxUnderReplicated?: number | undefined
-  /** Lifetime of a hint in milliseconds, after which its event is recorded as under-replicated. Default 3 hours. */
+  /**
+   * How long a write is kept for hinted handoff, in milliseconds; after that it is left to repair.
+   * Default 3 hours.
+   */
   readonly hintWindowMs?: number | undefined
   /** Rate limit of hinted handoff, per second and peer; default 2,000. */
   readonly hintsPerSecond?: number | undefined
@@ -45,20 +51,27 @@ export interface CoordinatorOptions {
   /** Rows fetched from each node per page of a scan or repair; default 500. */
   readonly pageRows?: number | undefined
   /**
-   * Age at which events are deleted, such as `P400D`, `P52W` or `PT36H`; default: never. Only whole intervals are
-   * deleted, and only once all nodes agree. Requires an event log.
+   * Age at which events are deleted, as an ISO 8601 duration such as `P400D` or `PT36H`; default:
+   * never. Only whole time partitions are deleted, and only once all nodes agree. Requires an event
+   * log.
    */
   readonly retention?: string | undefined
   /**
-   * Called before an interval is deleted, for instance to export it. The deletion waits for the returned promise. After
-   * a restart, the same interval may be passed again.
+   * Called before a time partition is deleted, for instance to export it. The deletion waits for
+   * the returned promise. After a restart, the same partition may be passed again.
    */
   readonly beforeDrop?: ((interval: Interval) => unknown) | undefined
-  /** The JSON field that events can be filtered by, such as `vehicle`. Must match the event log's option. */
+  /**
+   * The JSON field that scans can filter by, such as `vehicle`. The event log must index the same
+   * field.
+   */
   readonly subject?: string | undefined
   /** Storage for hints and the list of under-replicated events; default: in memory. */
   readonly engine?: Engine | undefined
-  /** Sends events to peers and reads them back. Default: `_put` listeners send events, and reads are unavailable. */
+  /**
+   * Sends replicas to peers and reads them back. Without it, listeners of the `_put` event must
+   * send them, and reading is not possible.
+   */
   readonly transport?: PeerTransport | undefined
   /** Clocks, timers and randomness. `createCoordinator` supplies the system's. */
   readonly env: Env
@@ -72,7 +85,6 @@ export type ResolvedOptions = Readonly<
     >
   >
 > & {
-  /** Undefined if events are kept for ever. */
   readonly retentionMs: number | undefined
   readonly beforeDrop: ((interval: Interval) => unknown) | undefined
   readonly replicationStrategy: ReplicationStrategy

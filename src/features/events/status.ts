@@ -8,13 +8,13 @@ import type { RetentionStatus } from './retention/retention.ts'
 export interface CoordinatorEvents {
   /** Asks the listener to send a replica to a peer. The listener calls back or returns a promise. */
   _put: [peer: Peer, key: string, event: unknown, callback: Answer]
-  /** An event was recorded as having too few replicas. */
+  /** Emitted when an event is found to have too few replicas. */
   underReplicated: [event: UnderReplicated]
-  /** Nodes have different events under one key. */
+  /** Emitted when nodes have different events under one key. */
   conflict: [key: string, nodes: readonly string[]]
-  /** Hinted events were delivered to a peer that had been unavailable. */
+  /** Emitted when hinted handoff has delivered missed events to a peer. */
   handedOff: [peer: string, events: number]
-  /** A background task failed, and will be retried. */
+  /** Emitted when a background task fails. The task is retried. */
   error: [error: unknown]
 }
 

@@ -110,7 +110,7 @@ const MINUTE = 13
 
 const BATCH = 1_000
 
-/** Exports events to a file, which gets its final name only when complete. */
+/** Exports events to a temporary file, and renames it once it is complete. */
 async function exportTo(file: string, flags: RangeFlags): Promise<void> {
   const progress = new EventProgress(flags)
   let events = 0

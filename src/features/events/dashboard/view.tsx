@@ -30,7 +30,10 @@ interface EventsStatus {
   readonly errors: number
   readonly puts: Readonly<Record<string, number>>
   readonly repair: Readonly<Record<string, number>>
-  /** The log's retention status; absent on nodes of version 0.1.0. */
+  /**
+   * The oldest event's time, and the nodes that block the deletion of expired events. Absent on
+   * nodes running Skerry 0.1.
+   */
   readonly log?: { readonly oldestMs?: number; readonly waitingFor: readonly string[] }
 }
 

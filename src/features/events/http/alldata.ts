@@ -9,9 +9,9 @@ import { exchange } from '../../cluster/http-exchange.ts'
 // 400 for invalid JSON and 500 for a refusal.
 
 export interface AlldataServerOptions {
-  /** Default `localhost`. */
+  /** The host name to listen on; default `localhost`. */
   readonly hostname?: string | undefined
-  /** Default 8080; 0 picks a free one. */
+  /** The port to listen on; default 8080. 0 picks a free one. */
   readonly port?: number | undefined
   /** Size limit of a request body in bytes; larger ones get 413. Default 10 MiB. */
   readonly bodyLimit?: number | undefined
@@ -20,20 +20,20 @@ export interface AlldataServerOptions {
 /** The default address that a peer client sends to. */
 export interface AlldataClientOptions {
   readonly hostname?: string | undefined
-  /** Default 80. */
+  /** The peer's port; default 80. */
   readonly port?: number | undefined
-  /** Default `/`. */
+  /** The URL path of requests; default `/`. */
   readonly path?: string | undefined
-  /** Default `POST`. */
+  /** The HTTP method; default `POST`. */
   readonly method?: string | undefined
-  /** Default 5,000. */
+  /** Timeout of a request, in milliseconds; default 5,000. */
   readonly timeoutMs?: number | undefined
 }
 
 const BODY_LIMIT = 10 * 1024 * 1024
 const MAX_REPLY_BYTES = 64 * 1024
 
-/** Sends replicas to peer servers that speak the protocol of the alldata library. */
+/** Sends replicas over HTTP, in the protocol of alldata, the event store that Skerry replaces. */
 export class AlldataPeerClient {
   readonly #options: AlldataClientOptions
 
@@ -96,7 +96,10 @@ abstract class AlldataHttpServer<
 
   protected abstract failed(error: Error): void
 
-  /** Passes a posted body to listeners. Their exceptions become `error` events. */
+  /**
+   * Emits a request's body to the listeners. Fails the request if there is no listener or one
+   * throws.
+   */
   protected deliver(emitted: () => boolean, callback: Answer): void {
     try {
       if (!emitted()) callback(new Error('nobody listens'))

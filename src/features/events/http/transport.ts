@@ -187,7 +187,10 @@ function readPage(value: unknown): ReplicaPage {
   return { rows, more, log: isLogExtent(log) ? log : undefined }
 }
 
-/** Validates the retention bounds in a peer's reply. Nodes of version 0.1.0 omit them. */
+/**
+ * True if a value from a peer is a valid pair of retention cutoffs. Nodes running Skerry 0.1 send
+ * none.
+ */
 function isLogExtent(value: unknown): value is LogExtent {
   const { start, droppable } = (value ?? {}) as Readonly<Record<keyof LogExtent, unknown>>
   return typeof start === 'string' && typeof droppable === 'string'

@@ -28,14 +28,20 @@ export interface Interval {
  */
 export class IntervalCalendar {
   readonly #lengthMs: number
-  /** Cached result of {@link openAt}, with the start time of the interval for which it is valid. */
+  /**
+   * The cached range of keys that accept writes, and the start time of the interval for which it
+   * was computed.
+   */
   #open: { readonly current: number; readonly keys: Interval } | undefined
 
   constructor(length: IntervalLength) {
     this.#lengthMs = LENGTHS_MS[length]
   }
 
-  /** The range of keys that new events may have at this time. */
+  /**
+   * Returns the range of keys that new events may have at this time: the previous, current and next
+   * interval.
+   */
   openAt(nowMs: number): Interval {
     const current = this.#startOf(nowMs)
     if (this.#open?.current !== current) {

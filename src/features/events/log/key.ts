@@ -16,9 +16,10 @@ const NS_PER_US = 1_000n
 const PROCESSES = 1_000_000
 
 /**
- * Makes a generator of event keys, `YYYYMMDDThhmmsslllnnnnnnnnn` in UTC: the time to the microsecond, then six digits
- * for the process. The process id is offset by a hash of the node's name, since containers often share the id 1. Keys
- * sort by time and never repeat, even if the clock stops or steps back.
+ * Creates a generator of unique, time-ordered event keys. A key is the UTC time to the microsecond
+ * (`YYYYMMDDThhmmssffffff`) and six digits that identify the process. These include a hash of the
+ * node's name, since containers often share the process id 1. Keys never repeat, even if the clock
+ * stops or steps back.
  *
  * @example
  * const generateKey = createKeyGenerator({ env, process: 4242, node: 'n1' })
@@ -67,7 +68,7 @@ function secondMs(second: string): number | undefined {
 
 type Parts = [number, number, number, number, number, number]
 
-/** Returns the lowest possible key at a moment, for the bounds of ranges. */
+/** Returns the lowest possible event key for a time, to be used as a range bound. */
 export function keyAt(timeMs: number): string {
   return timeText(timeMs).padEnd(27, '0')
 }

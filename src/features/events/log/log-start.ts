@@ -16,7 +16,7 @@ export class LogStart {
 
   /**
    * @param prefix the storage key prefix of events
-   * @param besides returns the index deletes that accompany the deletion of an event
+   * @param indexChanges returns the index deletes that accompany the deletion of an event
    */
   constructor(
     records: Records,
@@ -29,7 +29,7 @@ export class LogStart {
     this.#key = records.get(START) ?? ''
   }
 
-  /** The lowest key that an event can have; empty until the first deletion. */
+  /** The retention cutoff: events with lower keys are deleted. Empty until the first deletion. */
   get key(): string {
     return this.#key
   }
@@ -49,12 +49,12 @@ export class LogStart {
       }
     }
     if (this.#isClean) return 0
-    const deleted = await this.#clean()
+    const deleted = await this.#deleteBelowCutoff()
     this.#isClean = true
     return deleted
   }
 
-  async #clean(): Promise<number> {
+  async #deleteBelowCutoff(): Promise<number> {
     const range = { from: this.#prefix, below: this.#prefix + this.#key }
     let deleted = 0
     for await (const found of this.#records.pages(range)) {

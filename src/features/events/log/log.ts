@@ -28,11 +28,11 @@ export interface EventLogOptions {
   /** Length of the log's time partitions; default `P1D`. */
   readonly interval?: IntervalLength | undefined
   /**
-   * Delay between an interval's last accepted put and its `intervalClosed` event, in milliseconds; default 10,000. It
-   * must cover the coordinator's `putTimeoutMs` plus clock skew, so that puts in flight have ended.
+   * Time to wait for puts in flight before a finished time partition is announced as closed, in
+   * milliseconds; default 10,000. It must exceed `putTimeoutMs` plus clock skew.
    */
   readonly closeGraceMs?: number | undefined
-  /** The JSON field to index as each event's subject, such as `vehicle`. Default: no subject index. */
+  /** The JSON field by which events are indexed, such as `vehicle`. Default: no index. */
   readonly subject?: string | undefined
 }
 
@@ -41,9 +41,9 @@ export interface IntervalStatus extends Interval {
 }
 
 export interface EventLogEvents {
-  /** An interval accepts no more events, and can be exported. */
+  /** Emitted when a time partition of the log accepts no more events, and can be exported. */
   intervalClosed: [interval: Interval]
-  /** Closing an interval failed; it is tried again. */
+  /** Emitted when closing a time partition failed. It is tried again. */
   error: [error: unknown]
 }
 
@@ -60,8 +60,8 @@ const CLOSED = 'closed/upto'
 const PAGE_CHARACTERS = 1 << 20
 
 /**
- * A node's events in key order, partitioned into time intervals; the storage for `createCoordinator`. The current and
- * previous intervals accept new events. A closed interval accepts only replicas of events written while it was open.
+ * Stores a node's events in key order, partitioned by time. Only recent partitions accept new
+ * events; older ones accept only replicas copied by repair.
  */
 export class EventLog extends Emitter<EventLogEvents> implements EventStorage, DroppingStore {
   readonly #env: Env
@@ -75,7 +75,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
   #newest = ''
   #droppable = ''
   #closedUpTo: string
-  #cancel: CancelTimer | undefined
+  #cancelRotation: CancelTimer | undefined
   #isClosed = false
 
   constructor(records: Records, options: EventLogOptions) {
@@ -99,7 +99,10 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
     })
   }
 
-  /** Announces intervals that closed since the last run, and starts watching the clock. */
+  /**
+   * Opens the log, and starts the timer that closes old time partitions. Announces those that ended
+   * while the node was down.
+   */
   async open(): Promise<void> {
     await this.#subjects?.open(EVENTS)
     await this.#findOldest()
@@ -107,13 +110,13 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
     const [newest] = await this.#records.range(end)
     if (newest) this.#newest = newest[0].slice(EVENTS.length)
     await this.#rotate()
-    this.#watch()
+    this.#scheduleRotation()
   }
 
-  /** Stops watching the clock. The engine stays open. */
+  /** Stops the timer that closes time partitions. The storage engine stays open. */
   close(): void {
     this.#isClosed = true
-    this.#cancel?.()
+    this.#cancelRotation?.()
   }
 
   /**
@@ -143,7 +146,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
     if (key < open.from || key >= open.below) {
       throw skerryError('EVENTS_KEY_OUT_OF_WINDOW', key, open.from, open.below)
     }
-    this.#assertSame(key, text)
+    this.#assertNoConflict(key, text)
   }
 
   async writeReplica(key: string, text: string): Promise<void> {
@@ -225,7 +228,9 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
     return dropped
   }
 
-  /** Yields the intervals in which this node has events, in order, starting at the key `from`. */
+  /**
+   * Yields the time partitions in which this node has events, in order, starting at the key `from`.
+   */
   async *intervals(from = ''): AsyncGenerator<IntervalStatus, void> {
     for (;;) {
       const { rows } = await this.rangeReplicas({ from, limit: 1 })
@@ -237,7 +242,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
     }
   }
 
-  /** The interval that a key belongs to. @throws SKERRY_EVENTS_KEY_INVALID */
+  /** Returns the time partition that an event key belongs to. */
   intervalOf(key: string): IntervalStatus {
     const interval = this.#calendar.of(key)
     return { ...interval, state: this.#stateOf(interval) }
@@ -263,7 +268,7 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
   #write({ key, text }: StoredReplica, below: string): Promise<void> | undefined {
     this.#assertKey(key)
     if (key >= below) throw skerryError('EVENTS_KEY_OUT_OF_WINDOW', key, keyAt(0), below)
-    if (this.#assertSame(key, text) && this.#records.get(EVENTS + key) !== undefined)
+    if (this.#assertNoConflict(key, text) && this.#records.get(EVENTS + key) !== undefined)
       return undefined
     if (this.#oldest === undefined || key < this.#oldest) this.#oldest = key
     if (key > this.#newest) this.#newest = key
@@ -275,14 +280,17 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
    * Throws if the key has a different event, stored or pending.
    * @returns true if the same event is already stored or pending
    */
-  #assertSame(key: string, text: string): boolean {
+  #assertNoConflict(key: string, text: string): boolean {
     if (key > this.#newest) return false
     const held = this.#records.latest(EVENTS + key)
     if (held !== undefined && !sameEvent(held, text)) throw skerryError('EVENTS_CONFLICT', key)
     return held !== undefined
   }
 
-  /** The keys that are accepted now. A closed interval stays closed if the clock goes back. */
+  /**
+   * Returns the range of keys that new events may have now. A closed partition stays closed if the
+   * clock goes back.
+   */
   #openInterval(): Interval {
     const { from, below } = this.#calendar.openAt(wallMs(this.#env))
     return { from: from > this.#closedUpTo ? from : this.#closedUpTo, below }
@@ -306,20 +314,19 @@ export class EventLog extends Emitter<EventLogEvents> implements EventStorage, D
     for (const { from, below } of closing) this.emit('intervalClosed', { from, below })
   }
 
-  #watch(): void {
+  #scheduleRotation(): void {
     if (this.#isClosed) return
     const waitMs = this.#calendar.untilNextMs(wallMs(this.#env) - this.#graceMs)
-    this.#cancel = this.#env.setTimer(Math.min(waitMs, MAX_WAIT_MS), () => {
+    this.#cancelRotation = this.#env.setTimer(Math.min(waitMs, MAX_WAIT_MS), () => {
       void this.#rotate()
         .catch((error: unknown) => this.emit('error', error))
-        .finally(() => this.#watch())
+        .finally(() => this.#scheduleRotation())
     })
   }
 }
 
 /**
- * Opens the event log that `engine` holds. The engine is for events only; a coordinator needs
- * another one for its hints.
+ * Opens the event log stored in `engine`. Use that engine for nothing else.
  * @throws SKERRY_OPTION_INVALID
  * @example
  * const log = await openEventLog(await openEngine('data/events'), { env, interval: 'PT1H' })

@@ -37,7 +37,7 @@ const PAGE = 1_000
 export class Records {
   readonly #engine: Engine
   readonly #prefix: string
-  /** Changes that are not durable yet, the newest of each record. */
+  /** The latest uncommitted change of each record. */
   readonly #staged = new Map<string, RecordChange>()
   #waiting: Group[] = []
   #isWriting = false

@@ -1,12 +1,15 @@
 import { type RecordChange, type Records, segment, under } from './records.ts'
 
 const BY_SUBJECT = 'subject/by/'
-/** The storage key that records which JSON field is indexed. */
+/** The storage key under which the name of the indexed JSON field is saved. */
 const MEMBER = 'subject/of'
-/** Maximum subject length. An event with a longer subject is not indexed. */
+/** Maximum length of an indexed value. Events with longer values are not indexed. */
 const SUBJECT_MAX = 256
 
-/** An event's subject: the value of the JSON field `member`, if it is a string or number. */
+/**
+ * Returns the value by which an event is indexed: its JSON field `member`, if that is a string or
+ * number.
+ */
 export function subjectOf(text: string, member: string): string | undefined {
   const event = JSON.parse(text) as unknown
   if (typeof event !== 'object' || event === null || !Object.hasOwn(event, member)) return undefined
@@ -16,7 +19,10 @@ export function subjectOf(text: string, member: string): string | undefined {
   return isValid ? subject : undefined
 }
 
-/** A secondary index of event keys by subject, so that reading one subject needs no full scan. */
+/**
+ * A secondary index on one JSON field of the events (their "subject"), so that filtering by it
+ * needs no full scan.
+ */
 export class SubjectIndex {
   readonly #records: Records
   readonly #member: string

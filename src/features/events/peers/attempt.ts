@@ -11,8 +11,8 @@ export type LocalNode = {
 export type WriteNode = PlacedPeer | LocalNode
 
 /**
- * The outcome of a replica write. `down`: the node was not contacted. `conflict`: it has a different event at the
- * key.
+ * The outcome of writing a replica to one node. `silent`: it timed out. `down`: the node was not
+ * contacted. `conflict`: it has a different event under the key.
  */
 export type Outcome = 'pending' | 'ok' | 'failed' | 'conflict' | 'silent' | 'down'
 
@@ -22,16 +22,22 @@ export interface AttemptHost {
 }
 
 /**
- * A request to one node to store one replica. A class instead of closures, since these allocations dominate the
- * cost of a put.
+ * One request to one node to store a replica. It is a class because closures would cost more
+ * allocations per put.
  */
 export class Attempt {
   readonly node: WriteNode
-  /** For a write to a substitute node: the failed attempt that it replaces. Otherwise this attempt itself. */
+  /**
+   * The first attempt to store this replica: this one, or the failed one that this attempt
+   * replaces.
+   */
   readonly original: Attempt
   readonly startedMs: number
   outcome: Outcome = 'pending'
-  /** True once the intended node or a substitute has the replica. Set on the original only. */
+  /**
+   * True once the replica is stored, on the chosen node or on a substitute. Set only on the first
+   * attempt.
+   */
   isFilled = false
   readonly #host: AttemptHost
 
@@ -51,14 +57,14 @@ export class Attempt {
     return this.original !== this
   }
 
-  /** True if this is an intended node that failed, timed out or is down. */
+  /** True if the node originally chosen for the replica failed, timed out or is down. */
   get isMissed(): boolean {
     const { outcome } = this
     const isGivenUp = outcome === 'failed' || outcome === 'silent' || outcome === 'down'
     return isGivenUp && !this.isSubstitute
   }
 
-  /** Records the node's reply: an error, or undefined for success. May be called twice. */
+  /** Records the node's reply: an error, or undefined for success. Further calls are ignored. */
   answer(error?: unknown): void {
     this.#host.take(this, error)
   }
@@ -72,7 +78,7 @@ export function outcomeOf(error: unknown): Outcome {
   return isConflict(error) ? 'conflict' : 'failed'
 }
 
-/** True if a node refused an event because it is below the node's retention cutoff. */
+/** True if a node refused an event because it is older than the retention period. */
 export function isExpired(error: unknown): boolean {
   return error instanceof SkerryError && error.code === 'SKERRY_EVENTS_EXPIRED'
 }

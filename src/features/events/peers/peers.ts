@@ -16,7 +16,9 @@ export interface PeerLocation {
   readonly zone?: string | undefined
   /** The peer's region, if that differs from this node's. */
   readonly region?: string | undefined
-  /** The peer's zone within its remote region, used to place repaired replicas. */
+  /**
+   * The peer's zone within its own region, if that region is not this node's. Only repair uses it.
+   */
   readonly zoneInRegion?: string | undefined
   /** The peer's relative share of the replicas; default 1. */
   readonly weight?: number | undefined
@@ -32,14 +34,14 @@ export interface PlacedPeer {
   /** The peer's zone within a remote region; undefined if unknown, or if the peer is in this node's region. */
   readonly zoneInRegion: string | undefined
   readonly weight: number
-  /** False while the node is known to be down: it gets hints instead of replicas. */
+  /** False while the node is known to be down. Its writes are then kept for hinted handoff. */
   readonly available: boolean
   /** Hash of the id, cached for rendezvous hashing. */
   readonly seed: number
 }
 
 export class PeerBook {
-  /** False while further peers may be unknown. */
+  /** False until this node has learned the full list of peers. */
   isComplete = true
   readonly #peers = new Map<string, PlacedPeer>()
   #list: readonly PlacedPeer[] | undefined

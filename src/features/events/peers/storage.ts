@@ -4,14 +4,17 @@ import { equalJson } from '../../../core/json.ts'
 /** A completion callback, called with an error on failure and with no argument on success. */
 export type Answer = (error?: unknown) => void
 
-/** Receives the result of a replica write: an error, or undefined for success. May be called twice. */
+/**
+ * Receives the result of a replica write: an error, or undefined for success. Must tolerate
+ * repeated calls.
+ */
 export interface Recipient {
   answer(error?: unknown): void
 }
 
 /**
- * A write-only storage, compatible with the alldata library: `put` calls back or returns a promise. The storage
- * receives its own copy of the event, and may modify it.
+ * A write-only storage for events. `put` signals completion by its callback or by a promise, and
+ * may modify the event.
  */
 export interface EventStorage {
   put(key: string, event: unknown, callback: Answer): unknown
@@ -22,22 +25,27 @@ export interface ReplicaRange {
   readonly from: string
   /** Upper bound of keys, exclusive. Default: none. */
   readonly below?: string | undefined
-  /** Maximum number of rows in the page. */
   readonly limit: number
   /** True to return the SHA-256 of each event instead of its text. */
   readonly digests?: boolean | undefined
-  /** Filters by subject. A node without a subject index ignores the filter. */
+  /**
+   * Returns only events whose indexed field has this value. A node without that index ignores the
+   * filter.
+   */
   readonly subject?: string | undefined
 }
 
 /** The key of an event with its JSON text, or with the digest of that text. */
 export type ReplicaRow = readonly [key: string, value: string]
 
-/** The retention bounds of a node's log, exchanged so that all nodes drop the same events. */
+/**
+ * A node's current and proposed retention cutoff. Nodes exchange them, so that all delete the same
+ * events.
+ */
 export interface LogExtent {
   /** The retention cutoff: this node has dropped all events with lower keys. */
   readonly start: string
-  /** The node agrees to drop all events below this key. */
+  /** The proposed retention cutoff: the node is ready to delete all events below this key. */
   readonly droppable: string
 }
 
@@ -45,7 +53,7 @@ export interface LogExtent {
 export interface ReplicaPage {
   readonly rows: readonly ReplicaRow[]
   readonly more: boolean
-  /** The node's retention bounds; absent if the node never drops events. */
+  /** The node's current and proposed retention cutoff; absent if it never deletes events. */
   readonly log?: LogExtent | undefined
 }
 
@@ -55,8 +63,8 @@ export interface StoredReplica {
 }
 
 /**
- * A readable storage, as `get`, `scan` and `repair` require. Events stay JSON texts, so that they are never parsed and
- * serialised again.
+ * A storage from which replicas can be read back, as reads and repair require. Events are passed as
+ * JSON text, to avoid parsing.
  */
 export interface ReplicaStore {
   /**
@@ -80,13 +88,19 @@ export interface DroppingStore extends ReplicaStore {
   readonly start: string
   /** The key of the oldest stored event, if any. */
   readonly oldest: string | undefined
-  /** Agrees to drop events below this key. Peers learn the key from later scan replies. */
+  /**
+   * Proposes a retention cutoff: this node is ready to delete the events below this key. Peers read
+   * it with their next scan.
+   */
   agreeToDrop(droppable: string): void
-  /** The highest retention cutoff that keeps all events since `timeMs`, and all open intervals. */
+  /**
+   * Returns the highest retention cutoff that deletes neither events since `timeMs` nor a partition
+   * that is still open.
+   */
   startFor(timeMs: number): string
   intervalOf(key: string): { readonly from: string; readonly below: string }
   /**
-   * Permanently deletes the intervals below a key. Also resumes an interrupted deletion.
+   * Permanently deletes the events below a key. Also resumes an interrupted deletion.
    * @returns the number of deleted events
    */
   dropBefore(start: string): Promise<number>
@@ -101,8 +115,9 @@ export function isReplicaStore(storage: EventStorage | ReplicaStore): storage is
 }
 
 /**
- * Calls a function that completes by callback or by promise. A rejected promise always counts as failure.
- * @param byCallback true if only the callback signals success, since an async function may return earlier
+ * Calls a function that completes by callback or by promise, and passes its outcome to `answer`.
+ * @param byCallback true if only the callback signals success; a rejected promise still counts as
+ * failure
  */
 export function answerOf(
   call: (callback: Answer) => unknown,

@@ -2,7 +2,9 @@ import type { Peer } from './peers.ts'
 import type { ReplicaPage, ReplicaRange, StoredReplica } from './storage.ts'
 
 export interface Replica extends StoredReplica {
-  /** The id of the intended peer, if the receiver is a substitute. */
+  /**
+   * The id of the unavailable peer that this replica was meant for, if it is sent to a substitute.
+   */
   readonly onBehalfOf?: string | undefined
 }
 

@@ -18,8 +18,8 @@ export interface RepairPlan {
 }
 
 /**
- * Chooses the nodes that an event has to be copied to. A node that does not answer counts as having
- * the event, so that a short absence does not cause copies of everything. A dropped node does not.
+ * Chooses the nodes that an under-replicated event must be copied to. Unreachable nodes are assumed
+ * to have it, so that a short outage does not trigger a copy of everything.
  */
 export function planRepair(
   census: ReplicaCensus,
@@ -47,7 +47,12 @@ function inOrder(replicationFactor: number): CopyRule {
   return { missing, next: (_holders, [first]) => first }
 }
 
-/** Adds candidate nodes to `holders` until no replica is missing. @returns the added nodes */
+/**
+ * Picks candidate nodes by the placement rule, and adds them to `holders` until the event has
+ * enough replicas.
+ * @param useful true to stop at the first node that doesn't lower the number of missing replicas
+ * @returns the added nodes
+ */
 function choose(rule: CopyRule, holders: string[], candidates: readonly string[], useful: boolean) {
   const chosen: string[] = []
   for (let missing = rule.missing(holders); missing > 0; missing = rule.missing(holders)) {
@@ -62,12 +67,12 @@ function choose(rule: CopyRule, holders: string[], candidates: readonly string[]
 }
 
 export interface RepairReport {
-  /** Distinct events seen. */
+  /** The number of distinct events that the repair checked. */
   readonly events: number
   readonly copied: number
   /** The number of events that remain under-replicated. */
   readonly missing: number
-  /** Events whose remaining replicas may be on nodes that did not answer. */
+  /** The number of events that have enough replicas only if unreachable nodes hold them. */
   readonly unconfirmed: number
   /** The number of keys under which nodes have different events. */
   readonly conflicts: number

@@ -1,4 +1,4 @@
-/** The replicas that a put waits for. */
+/** The consistency level of a put: how many replicas must be stored before it is acknowledged. */
 export type CommitLevel = 'ONE' | 'QUORUM' | 'ALL' | 'LOCAL_QUORUM' | 'EACH_QUORUM'
 
 export const COMMIT_LEVELS: readonly CommitLevel[] = [
@@ -23,7 +23,10 @@ export interface ReplicaNode {
   readonly region: string | undefined
 }
 
-/** A condition of a commit level: `needed` distinct nodes of those that it `covers` must have the event. */
+/**
+ * A condition for acknowledging a put: at least `needed` nodes for which `covers` is true must have
+ * stored the event.
+ */
 export interface Requirement {
   readonly needed: number
   covers(node: ReplicaNode): boolean
@@ -87,10 +90,10 @@ function counterOf(requirement: Requirement): Counter {
 }
 
 /**
- * Counts acknowledgements and failures to decide a put, regardless of their order. A put succeeds with enough
- * distinct nodes, and fails once too few candidates remain.
+ * Decides a put by counting the nodes' acknowledgements and failures, in any order. It succeeds
+ * once enough distinct nodes have acknowledged, and fails once that is no longer possible.
  *
- * After Cassandra's AbstractWriteResponseHandler, with substitutes counted as candidates.
+ * After Cassandra's AbstractWriteResponseHandler, with substitute nodes counted too.
  */
 export class CommitTracker {
   readonly #counters: readonly Counter[]

@@ -119,7 +119,9 @@ function kindOf(peer: Pick<PlacedPeer, 'zone' | 'region'>): Kind {
   return peer.region === undefined ? 'own zone' : 'other region'
 }
 
-/** The substitute for a failed replica: an untried peer of the same zone or region, else of the nearest kind. */
+/**
+ * Picks a substitute for a failed replica node. Prefers an untried peer in the same zone or region.
+ */
 export function substituteFor(
   failed: Pick<PlacedPeer, 'zone' | 'region'>,
   untried: readonly PlacedPeer[],

@@ -8,7 +8,10 @@ interface CopyOptions {
   readonly replicationStrategy: ReplicationStrategy
 }
 
-/** A node with its location. An empty region or zone is that of this node; a remote zone may also be unknown. */
+/**
+ * A node and its location. An empty region or zone means the same as this node's, or an unknown
+ * zone in another region.
+ */
 interface Site {
   readonly id: string
   readonly seed: number
@@ -23,7 +26,10 @@ interface Share {
   readonly places: number
 }
 
-/** The replicas that the strategy requires, relative to the node that took the put. */
+/**
+ * The number of replicas required in other zones, other regions and the same zone, as seen from the
+ * node that accepted the put.
+ */
 interface RequiredReplicas {
   readonly otherZones: Share
   readonly otherRegions: Share
@@ -33,27 +39,31 @@ interface RequiredReplicas {
 interface MissingReplicas {
   /** The number of copies needed to satisfy both the replication factor and the zone and region rules. */
   readonly missing: number
-  /** Missing copies that belong in another zone or region. */
+  /** The number of replicas missing from other zones or regions. */
   readonly elsewhere: number
-  /** The number of replicas missing from the zone of the put. These alone trigger no repair. */
+  /**
+   * The number of replicas missing from the zone in which the event was written. Only breaks ties
+   * between candidate nodes.
+   */
   readonly nearby: number
 }
 
 const MAX_SETS = 10_000
 
 /**
- * Checks an event's replicas against the replication strategy, and picks the node for the next replica. A placement
- * is valid if it is valid with any replica as the origin, so all nodes reach the same result.
+ * Checks that an event's replicas are spread over enough zones and regions, and picks the node for
+ * the next replica. The original writer is unknown, so a placement counts as valid if it is valid
+ * from any replica's location.
  */
 export class ReplicaPlaces {
   readonly #options: CopyOptions
   readonly #peers: PeerBook
   #weight = 1
-  #list: readonly PlacedPeer[] | undefined
+  #peerList: readonly PlacedPeer[] | undefined
   #sites: ReadonlyMap<string, Site> = new Map()
-  readonly #required = new Map<string, RequiredReplicas>()
+  readonly #requiredCache = new Map<string, RequiredReplicas>()
   /** Caches the missing-replica count per set of nodes, since a repair sees the same few sets repeatedly. */
-  readonly #missing = new Map<string, number>()
+  readonly #missingCache = new Map<string, number>()
 
   constructor(options: CopyOptions, peers: PeerBook) {
     this.#options = options
@@ -63,12 +73,12 @@ export class ReplicaPlaces {
   set weight(weight: number) {
     assertWeight(weight)
     this.#weight = weight
-    this.#list = undefined
+    this.#peerList = undefined
   }
 
   /** Ids of all nodes, this one first. */
   get ids(): readonly string[] {
-    return [...this.#known().keys()]
+    return [...this.#currentSites().keys()]
   }
 
   /** The number of copies that an event needs to satisfy the replication factor and the zone and region rules. */
@@ -78,13 +88,13 @@ export class ReplicaPlaces {
     if (otherZoneReplicas + otherRegionReplicas === 0) {
       return Math.max(0, replicationFactor - holders.length)
     }
-    this.#known() // forgets the answers if the peers have changed
+    this.#currentSites() // forgets the answers if the peers have changed
     const set = JSON.stringify(holders)
-    let missing = this.#missing.get(set)
+    let missing = this.#missingCache.get(set)
     if (missing === undefined) {
       missing = this.#missingReplicas(holders, holders).missing
-      if (this.#missing.size >= MAX_SETS) this.#missing.clear()
-      this.#missing.set(set, missing)
+      if (this.#missingCache.size >= MAX_SETS) this.#missingCache.clear()
+      this.#missingCache.set(set, missing)
     }
     return missing
   }
@@ -107,7 +117,7 @@ export class ReplicaPlaces {
     },
   ): string | undefined {
     const { origins, held, candidates } = event
-    const sites = this.#known()
+    const sites = this.#currentSites()
     const known = candidates.flatMap((id) => sites.get(id) ?? [])
     let best: { readonly id: string; readonly left: MissingReplicas } | undefined
     for (const { id } of rank(key, known)) {
@@ -120,21 +130,24 @@ export class ReplicaPlaces {
     return isTooFew || helps ? best.id : undefined
   }
 
-  /** Counts the missing replicas. Any node of `origins` may have taken the put, so the best case counts. */
+  /**
+   * Counts an event's missing replicas. The rules depend on where it was written, so the best case
+   * among `origins` counts.
+   */
   #missingReplicas(holders: readonly string[], origins: readonly string[]): MissingReplicas {
     const tooFew = Math.max(0, this.#options.replicationFactor - holders.length)
-    const sites = this.#known()
+    const sites = this.#currentSites()
     const held = holders.flatMap((id) => sites.get(id) ?? [])
     let least: MissingReplicas | undefined
     for (const id of origins) {
       const origin = sites.get(id)
-      const seen = origin && this.#seenFrom(origin, held, tooFew)
+      const seen = origin && this.#missingFrom(origin, held, tooFew)
       if (seen && (!least || compare(seen, least) < 0)) least = seen
     }
     return least ?? { missing: tooFew, elsewhere: 0, nearby: 0 }
   }
 
-  #seenFrom(origin: Site, held: readonly Site[], tooFew: number): MissingReplicas {
+  #missingFrom(origin: Site, held: readonly Site[], tooFew: number): MissingReplicas {
     const { otherZones, otherRegions, ownZone } = this.#requiredFrom(origin)
     const near = held.filter((site) => site !== origin && isSameZone(site, origin)).length
     const elsewhere =
@@ -144,14 +157,17 @@ export class ReplicaPlaces {
     return { missing, elsewhere, nearby: Math.max(0, ownZone - near) }
   }
 
-  /** The replicas that a put at `origin` would place in other zones, other regions and its own zone. */
+  /**
+   * Computes how many replicas an event written at `origin` needs in other zones, other regions and
+   * the same zone.
+   */
   #requiredFrom(origin: Site): RequiredReplicas {
     const place = JSON.stringify([origin.region, origin.zone])
-    const known = this.#required.get(place)
+    const known = this.#requiredCache.get(place)
     if (known) return known
     const { replicationFactor, replicationStrategy } = this.#options
     const { otherZoneReplicas, otherRegionReplicas } = replicationStrategy
-    const sites = [...this.#known().values()]
+    const sites = [...this.#currentSites().values()]
     const others = replicationFactor - 1
     const otherZones = atMost(
       shareOf(inOtherZones(sites, origin)),
@@ -163,19 +179,19 @@ export class ReplicaPlaces {
       Math.min(otherRegionReplicas, left),
     )
     const wanted = { otherZones, otherRegions, ownZone: left - otherRegions.copies }
-    this.#required.set(place, wanted)
+    this.#requiredCache.set(place, wanted)
     return wanted
   }
 
-  #known(): ReadonlyMap<string, Site> {
+  #currentSites(): ReadonlyMap<string, Site> {
     const { list } = this.#peers
-    if (this.#list === list) return this.#sites
+    if (this.#peerList === list) return this.#sites
     const { id } = this.#options
     const own = { id, seed: hashOf(id), weight: this.#weight, region: '', zone: '' }
     this.#sites = new Map([own, ...list.map(siteOf)].map((site) => [site.id, site]))
-    this.#list = list
-    this.#required.clear()
-    this.#missing.clear()
+    this.#peerList = list
+    this.#requiredCache.clear()
+    this.#missingCache.clear()
     return this.#sites
   }
 }

@@ -34,8 +34,8 @@ export interface BatchHost {
   /** Sends a batch of replicas to a node. Resolves to an error or undefined for each. */
   sendMany(id: string, replicas: readonly Replica[]): Promise<readonly unknown[]>
   /**
-   * Retries one event as a single put. Some nodes may already have the event, so it must not be reported as
-   * unwritten.
+   * Retries one event of a batch as an individual put. It skips validation, since some nodes may
+   * have stored the event already.
    */
   putSingly(request: PutRequest): void
   /** Called with the number of events that have reached all their nodes. */
@@ -61,12 +61,12 @@ export class Batch {
     this.#plan = plan
     this.#requests = requests
     this.#tracker = new CommitTracker(plan.requirements, plan.intended)
-    this.#cancel = host.env.setTimer(host.replicaTimeoutMs, () => this.#putSingly())
+    this.#cancel = host.env.setTimer(host.replicaTimeoutMs, () => this.#retryAll())
     const sent = requests.map(({ replica }) => replica)
     for (const node of plan.intended) {
       host.sendMany(node.id, sent).then(
         (answers) => this.#answered(node, requests, answers),
-        () => this.#putSingly(),
+        () => this.#retryAll(),
       )
     }
   }
@@ -75,7 +75,7 @@ export class Batch {
     if (this.#isOver) return
     const refused = new Set(sent.filter((_, index) => isRefusal(answers[index])))
     if (refused.size > 0) {
-      for (const request of this.#requests) if (refused.has(request)) this.#single(request)
+      for (const request of this.#requests) if (refused.has(request)) this.#retryOne(request)
       this.#requests = this.#requests.filter((request) => !refused.has(request))
     }
     this.#replicas.push(node.id)
@@ -92,13 +92,13 @@ export class Batch {
     for (const { resolve } of this.#requests) resolve(result)
   }
 
-  #putSingly(): void {
+  #retryAll(): void {
     if (this.#isOver) return
     this.#end()
-    for (const request of this.#requests) this.#single(request)
+    for (const request of this.#requests) this.#retryOne(request)
   }
 
-  #single(request: PutRequest): void {
+  #retryOne(request: PutRequest): void {
     this.#host.putSingly(
       this.#isAcknowledged ? { ...request, resolve: ignore, reject: ignore } : request,
     )

@@ -15,8 +15,8 @@ export class Deadline<Item> {
 }
 
 /**
- * A queue of items with equal timeouts, on a single timer. A linked list, since a hash map would be the largest
- * cost of a put here.
+ * A queue of timeouts of equal length, served by one timer. It is a linked list, since a hash map
+ * would dominate the cost of a put.
  */
 export class Deadlines<Item> {
   readonly #env: Env

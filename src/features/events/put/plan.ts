@@ -21,14 +21,20 @@ export interface Plan {
   readonly isPossible: boolean
 }
 
-/** Plans puts: the same key, level and peers give the same plan. */
+/**
+ * Chooses the replica nodes for each put. The same key, commit level and peers always give the same
+ * result.
+ */
 export class Planner {
   readonly #options: ResolvedOptions
   readonly #peers: PeerBook
   readonly #local: LocalNode
-  /** Cached key-independent plans by commit level; cleared when the peers change. */
+  /**
+   * Cached placements by commit level, used when every node gets a replica. Cleared when the peers
+   * change.
+   */
   readonly #plans = new Map<CommitLevel, Plan>()
-  #planned: readonly PlacedPeer[] = []
+  #peerList: readonly PlacedPeer[] = []
 
   constructor(options: ResolvedOptions, peers: PeerBook, local: LocalNode) {
     this.#options = options
@@ -38,14 +44,14 @@ export class Planner {
 
   plan(key: string, level: CommitLevel): Plan {
     const { list } = this.#peers
-    if (this.#planned !== list) {
+    if (this.#peerList !== list) {
       this.#plans.clear()
-      this.#planned = list
+      this.#peerList = list
     }
-    return this.#plans.get(level) ?? this.#make(key, level)
+    return this.#plans.get(level) ?? this.#newPlan(key, level)
   }
 
-  #make(key: string, level: CommitLevel): Plan {
+  #newPlan(key: string, level: CommitLevel): Plan {
     const { replicationFactor, replicationStrategy } = this.#options
     const { list, up, size } = this.#peers
     const { replicas, spares } = place(key, list, replicationFactor - 1, replicationStrategy)

@@ -33,7 +33,7 @@ export class Puts implements WriteHost {
   /** Pending writes, ordered by their next replica timeout. */
   readonly #writes: Deadlines<Write>
   readonly #deadlines: Deadlines<Write>
-  readonly #idle: (() => void)[] = []
+  readonly #idleWaiters: (() => void)[] = []
   #inBatches = 0
   readonly #counts = new Map<CommitLevel, Record<PutOutcome, number>>(
     COMMIT_LEVELS.map((level) => [level, noPuts()]),
@@ -73,8 +73,8 @@ export class Puts implements WriteHost {
   }
 
   /**
-   * Starts many puts. Events with the same replica nodes are batched if all those nodes are up. Of events with the
-   * same key, the first is started first.
+   * Starts many puts. Events with the same replica nodes are sent as one batch, if all those nodes
+   * are up.
    */
   beginMany(requests: readonly PutRequest[]): void {
     const batches = new Map<string, { readonly plan: Plan; readonly requests: PutRequest[] }>()
@@ -82,7 +82,7 @@ export class Puts implements WriteHost {
     const keys = new Set<string>()
     for (const request of requests) {
       const { key } = request.replica
-      const plan = keys.has(key) ? undefined : this.#planOfMany(request, this.size + keys.size)
+      const plan = keys.has(key) ? undefined : this.#planInBatch(request, this.size + keys.size)
       if (plan === undefined) {
         single.push(request)
         continue
@@ -97,7 +97,10 @@ export class Puts implements WriteHost {
     for (const request of single) this.#beginSingly(request)
   }
 
-  /** Offers a new or recovered peer to pending writes as a substitute. */
+  /**
+   * Makes a new or recovered peer available to the puts in flight, as a substitute for failed
+   * replicas.
+   */
   join(peer: PlacedPeer): void {
     for (const write of this.#writes.items) write.join(peer)
   }
@@ -109,7 +112,7 @@ export class Puts implements WriteHost {
 
   /** Resolves once no put is in flight. */
   async settled(): Promise<void> {
-    while (this.size > 0) await new Promise<void>((resolve) => this.#idle.push(resolve))
+    while (this.size > 0) await new Promise<void>((resolve) => this.#idleWaiters.push(resolve))
   }
 
   close(): void {
@@ -166,8 +169,11 @@ export class Puts implements WriteHost {
     return store?.checkReplica(key, text)
   }
 
-  /** Plans the put of an event in a batch. Returns undefined if the event must be put singly. */
-  #planOfMany(request: PutRequest, size: number): Plan | undefined {
+  /**
+   * Chooses the replica nodes for one event of a batch. Returns undefined if the event needs an
+   * individual put.
+   */
+  #planInBatch(request: PutRequest, size: number): Plan | undefined {
     if (!this.#host.sender.canBatch) return undefined
     try {
       if (this.#check(request, size)) return undefined
@@ -210,7 +216,7 @@ export class Puts implements WriteHost {
   }
 
   #wakeIfIdle(): void {
-    if (this.size === 0) for (const wake of this.#idle.splice(0)) wake()
+    if (this.size === 0) for (const wake of this.#idleWaiters.splice(0)) wake()
   }
 
   #start(request: PutRequest): void {

@@ -14,7 +14,10 @@ import type { Replica } from '../peers/transport.ts'
 
 type PutListener = Listener<[peer: Peer, key: string, event: unknown, callback: Answer]>
 
-/** Sends replicas to nodes: to the local storage, to `_put` listeners, or over a transport. */
+/**
+ * Delivers a replica to one node: to the local storage, or to a peer through the transport or the
+ * user's `_put` listeners.
+ */
 export class ReplicaSender {
   readonly #options: ResolvedOptions
   readonly #storage: EventStorage | ReplicaStore
@@ -74,7 +77,7 @@ export class ReplicaSender {
     return this.#options.transport!.putMany!(peer, replicas)
   }
 
-  /** Like {@link send}, but returns a promise that rejects after the replica timeout. */
+  /** Sends a replica to a node. Resolves once it is stored, and rejects on failure or timeout. */
   deliver(id: string, replica: Replica): Promise<void> {
     const { env, replicaTimeoutMs } = this.#options
     return new Promise((resolve, reject) => {
@@ -119,7 +122,10 @@ function settle(called: Promise<void> | void, recipient: Recipient): void {
   )
 }
 
-/** Calls a `_put` listener with its own copy of the event, which it may modify. */
+/**
+ * Calls the user's function that sends a replica to a peer. Passes a fresh copy of the event, which
+ * it may modify.
+ */
 function call(listener: PutListener, peer: Peer, { key, text }: Replica, answer: Answer): void {
   const event: unknown = JSON.parse(text)
   answerOf((callback) => listener(peer, key, event, callback), listener.length > 3, answer)

@@ -11,7 +11,9 @@ export interface PutResult {
   readonly acknowledged: true
   /** Ids of the nodes that have the event so far. The other replicas are written in the background. */
   readonly replicas: readonly string[]
-  /** Ids of the peers that have failed so far. A hint is stored for each until it returns. */
+  /**
+   * Ids of the peers whose write has failed so far. They get the event later, by hinted handoff.
+   */
   readonly hinted: readonly string[]
 }
 
@@ -28,9 +30,12 @@ export class PutError extends SkerryError {
 
 export interface WriteHost {
   nowMs(): number
-  /** Sends the event to a node. Must report the result through `attempt.answer`; a second report is allowed. */
+  /** Sends the event to a node, and reports the result through `attempt.answer`. */
   send(write: Write, attempt: Attempt): void
-  /** Called when an intended node fails or times out, to store a hint for that node. */
+  /**
+   * Called when the write to a replica node fails or times out, to keep the event for hinted
+   * handoff.
+   */
   missed(write: Write, node: WriteNode): void
   late(write: Write, node: WriteNode): void
   conflict(write: Write, node: WriteNode): void
@@ -45,7 +50,10 @@ interface QueuedAnswer {
 }
 
 export interface PutRequest {
-  /** The replica to send. It has only key and text, since custom transports get it. */
+  /**
+   * The event's key and JSON text. Custom transports receive this object, so it has no other
+   * fields.
+   */
   readonly replica: Replica
   readonly level: CommitLevel
   /** Settles the put's promise. Exactly one of `resolve` and `reject` is called, and neither may throw. */
@@ -68,7 +76,7 @@ export class Write {
   readonly #plan: Plan
   readonly #tracker: CommitTracker
   readonly #attempts: Attempt[]
-  /** Possible substitutes that have not been tried, best first. */
+  /** Peers that can still replace a failed replica node, best first. */
   readonly #untried: PlacedPeer[]
   /** Failed replica writes for which no substitute node is available. */
   #unfilled: Attempt[] | undefined
@@ -114,7 +122,7 @@ export class Write {
     return ids
   }
 
-  /** Ids of the intended nodes that failed, timed out or are down. */
+  /** Ids of the chosen replica nodes that failed, timed out or are down. */
   get hinted(): string[] {
     const ids: string[] = []
     for (const { isMissed, node } of this.#attempts) if (isMissed) ids.push(node.id)
@@ -179,7 +187,9 @@ export class Write {
     this.timeOut(Infinity)
   }
 
-  /** Handles a node's reply. Re-entrant calls are queued. */
+  /**
+   * Handles a node's reply to a replica write. Replies that arrive during the handling are queued.
+   */
   take(attempt: Attempt, error: unknown): void {
     if (this.#isProcessing) {
       this.#queue(attempt, error)
@@ -218,16 +228,16 @@ export class Write {
       this.#answers = undefined
       this.#isProcessing = false
     }
-    this.#conclude()
+    this.#finishIfDone()
   }
 
   #applyAnswer(attempt: Attempt, error: unknown): void {
-    if (error === undefined || error === null) this.#ok(attempt)
+    if (error === undefined || error === null) this.#acknowledged(attempt)
     else this.#failed(attempt, error)
   }
 
   /** Counts a node's acknowledgement once, even if it arrives after the timeout. */
-  #ok(attempt: Attempt): void {
+  #acknowledged(attempt: Attempt): void {
     const { outcome, node } = attempt
     if (outcome !== 'pending' && outcome !== 'silent') return
     if (outcome === 'pending') this.#pending--
@@ -268,7 +278,7 @@ export class Write {
     }
   }
 
-  #conclude(): void {
+  #finishIfDone(): void {
     if (!this.#decided) {
       const { verdict } = this.#tracker
       if (verdict !== 'pending') this.#decide(verdict)
@@ -279,10 +289,7 @@ export class Write {
     this.#host.finished(this)
   }
 
-  /**
-   * True if a node that timed out may still reply. Untried peers don't count, since a node with a conflicting event
-   * gets no substitute.
-   */
+  /** True if a node has timed out but may still acknowledge the write. */
   get #mayGetLateAnswer(): boolean {
     return this.#attempts.some(({ outcome }) => outcome === 'silent')
   }

@@ -23,19 +23,21 @@ export interface ConsumerHost {
   /** Stores the consumers' positions and the keys of handled events. */
   readonly records: Records
   scan(options: ScanOptions): AsyncIterable<readonly StoredText[]>
-  /** The key below which all intervals are closed to new events. */
+  /** Returns the key below which the log accepts no new events. */
   closedUpTo(): string
   failed(error: unknown): void
 }
 
-/** Overlap of two polls, since events don't arrive in the order of their keys. */
+/**
+ * How far each poll reaches back before the previous one, since events can arrive out of key order.
+ */
 const OVERLAP_MS = 10_000
-/** Pause between two scans for late events while a node is out of reach. */
+/** Pause between two scans for late events while a node is unreachable. */
 const INCOMPLETE_MS = 60_000
 
 /**
- * Passes each event of a cluster to a handler once, and resumes after a restart. Handled keys are recorded until their
- * interval is closed and has been read from all nodes.
+ * Passes each event of a cluster to a handler once, and resumes after a restart. Remembers the
+ * handled keys until no older event can arrive.
  */
 export class Consumer {
   readonly name: string
@@ -67,7 +69,10 @@ export class Consumer {
     this.ended = this.#run()
   }
 
-  /** Stops after the current handler has returned. The next consumer of this name resumes there. */
+  /**
+   * Stops the consumer once the current event is handled. A later consumer with the same name
+   * resumes from there.
+   */
   async close(): Promise<void> {
     this.#closing.abort()
     await this.ended
@@ -90,7 +95,10 @@ export class Consumer {
     }
   }
 
-  /** Handles events that arrived late, and advances the saved position past intervals read from all nodes. */
+  /**
+   * Rescans from the saved position to handle events that arrived late. If all nodes answered,
+   * advances that position.
+   */
   async #scanForLate(): Promise<void> {
     const { env } = this.#host
     const upTo = this.#host.closedUpTo()

@@ -48,15 +48,15 @@ export class Nodes {
     return {
       sources: [
         local,
-        ...list.filter(({ available }) => available).map((peer) => this.#from(peer)),
+        ...list.filter(({ available }) => available).map((peer) => this.#sourceOf(peer)),
       ],
       down: list.filter(({ available }) => !available).map(({ id }) => id),
     }
   }
 
-  /** Fetches a one-row page from a peer, to learn the retention bounds included in every page. */
+  /** Fetches one row from a peer. The reply also carries the peer's retention cutoff. */
   first(peer: PlacedPeer): Promise<ReplicaPage> {
-    return this.#from(peer).range({ from: '', limit: 1, digests: true })
+    return this.#sourceOf(peer).range({ from: '', limit: 1, digests: true })
   }
 
   async put(id: string, replica: Replica): Promise<void> {
@@ -69,7 +69,7 @@ export class Nodes {
     return this.#withTimeout(this.#transport.get(this.#peer(id).peer, key))
   }
 
-  #from(placed: PlacedPeer): WalkSource {
+  #sourceOf(placed: PlacedPeer): WalkSource {
     const range = (range: ReplicaRange) =>
       this.#withTimeout(this.#transport.range(placed.peer, range))
     return { id: placed.id, range }

@@ -27,11 +27,14 @@ export interface ScanOptions {
   /** Upper bound of keys, exclusive. Default: none. */
   readonly to?: string | undefined
   /**
-   * Maximum number of unreachable nodes before the scan fails. Default: one less than the replicas that the commit
-   * level guarantees, so that no acknowledged event is missed.
+   * Maximum number of unreachable nodes before the scan fails. Default: the most at which no
+   * acknowledged event can be missed.
    */
   readonly maxUnreachable?: number | undefined
-  /** Returns only the events with this subject. Requires the coordinator's option `subject`. */
+  /**
+   * Returns only events whose indexed field has this value. The coordinator's option `subject`
+   * names the field.
+   */
   readonly subject?: string | undefined
 }
 
@@ -49,13 +52,16 @@ interface Census {
 interface Lookup {
   readonly key: string
   readonly replicationFactor: number
-  /** All node ids, starting with the event's intended replicas. */
+  /** The ids of all nodes, with the event's replica nodes first. */
   readonly ids: readonly string[]
   /** Called with the event's JSON text as soon as a node returns it. */
   readonly found: (text: string) => void
 }
 
-/** Reads an event from its intended nodes, and from all other nodes if one of these lacks it. */
+/**
+ * Finds out which nodes have an event. Asks its replica nodes first, and all others only if a
+ * replica is missing.
+ */
 async function takeCensus(nodes: Nodes, lookup: Lookup): Promise<Census> {
   const { ids, replicationFactor } = lookup
   const down = new Set(nodes.all().down)
@@ -162,7 +168,10 @@ export class Reader {
     }
   }
 
-  /** Builds a filter by subject, since nodes without an index also return other subjects' events. */
+  /**
+   * Builds a filter on the events' indexed field, since nodes without the index return unfiltered
+   * rows.
+   */
   #filterBy(subject: string | undefined): (event: StoredText) => boolean {
     const { subject: member } = this.#host.options
     if (subject === undefined) return () => true
@@ -176,7 +185,7 @@ export class Reader {
   }
 }
 
-/** The minimum number of replicas of an event acknowledged at the default commit level. */
+/** The least number of replicas that an acknowledged event has, at the configured commit level. */
 function minReplicas({ commitLevel, replicationFactor }: ResolvedOptions): number {
   if (commitLevel === 'QUORUM') return quorum(replicationFactor)
   return commitLevel === 'ALL' ? replicationFactor : 1

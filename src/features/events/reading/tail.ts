@@ -25,8 +25,8 @@ export interface TailOptions {
 const SEEN_MAX = 200_000
 
 /**
- * Follows the events of a cluster from a key on, each once. Events arrive out of order, so each poll covers the
- * last `overlapMs` again. Later arrivals are missed; a scan finds them.
+ * Follows the new events of a cluster by polling, like `tail -f`. Each poll overlaps the previous
+ * one to catch late events, and skips duplicates. Events later than `overlapMs` are missed.
  */
 export class Tail {
   readonly #source: TailSource

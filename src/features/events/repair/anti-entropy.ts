@@ -16,7 +16,9 @@ import type { PeerBook } from '../peers/peers.ts'
 
 export interface AntiEntropyHost {
   readonly options: ResolvedOptions
-  /** Access to all nodes' replicas; absent if the storage or transport is write-only. */
+  /**
+   * Reads and writes the replicas on all nodes; absent if the storage or transport can't be read.
+   */
   readonly nodes: Nodes | undefined
   readonly peers: PeerBook
   readonly places: ReplicaPlaces
@@ -103,7 +105,10 @@ export class AntiEntropy {
     void task.then(() => this.#tasks.delete(task))
   }
 
-  /** Stores a hint for a node that missed an event. At the hint limit, records the event as under-replicated instead. */
+  /**
+   * Keeps an event for hinted handoff to a node that missed it. If too many are kept, records the
+   * event as under-replicated instead.
+   */
   storeHint(target: string, key: string, text: string): void {
     this.runInBackground(async () => {
       const isKnown = target === this.#host.options.id || this.#host.peers.get(target) !== undefined
@@ -115,7 +120,7 @@ export class AntiEntropy {
     })
   }
 
-  /** Removes the hint for a node that acknowledged the event after its timeout. */
+  /** Cancels the hinted handoff of an event, because the node acknowledged it after the timeout. */
   acknowledgedLate(target: string, key: string, holders: readonly string[]): void {
     this.runInBackground(async () => {
       await this.hints.remove(target, [key])
@@ -154,8 +159,8 @@ export class AntiEntropy {
   /** Starts handoff and repair for a peer that has joined or returned. */
   peerReturned(target: string): void {
     this.#fruitlessRetries = 0
-    if (this.hints.countFor(target) > 0) this.runInBackground(() => this.#handOver(target))
-    if (this.underReplicated.size > 0) this.runInBackground(() => this.#completeListed())
+    if (this.hints.countFor(target) > 0) this.runInBackground(() => this.#handOff(target))
+    if (this.underReplicated.size > 0) this.runInBackground(() => this.#repairUnderReplicated())
   }
 
   /** Drops the hints for a removed peer, and re-replicates the events that it stored. */
@@ -169,8 +174,9 @@ export class AntiEntropy {
   }
 
   /**
-   * Restores events to their replication factor.
-   * @param shared true if all nodes repair concurrently, so that each event is left to a single node
+   * Scans all nodes, and copies events until each has enough replicas.
+   * @param shared true if all nodes repair concurrently; each event is then repaired by only one of
+   * them
    */
   async repair(options: RepairOptions, shared: boolean): Promise<RepairReport> {
     const { nodes } = this.#host
@@ -179,7 +185,7 @@ export class AntiEntropy {
       ...this.#host,
       nodes,
       underReplicated: this.underReplicated,
-      list: (key, holders, reason) => this.#relist(key, holders, reason),
+      list: (key, holders, reason) => this.#replaceHolders(key, holders, reason),
       isClosed: () => this.#isClosed,
     })
     const report = await sweep.run(options, shared)
@@ -193,20 +199,23 @@ export class AntiEntropy {
   }
 
   /** Replaces an under-replicated event's known replicas with the replicas found by a repair scan. */
-  async #relist(key: string, holders: readonly string[], reason: string): Promise<void> {
+  async #replaceHolders(key: string, holders: readonly string[], reason: string): Promise<void> {
     if (this.underReplicated.has(key) && this.#host.places.missing(holders) > 0) {
       await this.underReplicated.remove(key)
     }
     await this.list(key, holders, reason)
   }
 
-  async #handOver(target: string): Promise<number> {
+  async #handOff(target: string): Promise<number> {
     const taken = await this.#handoff.run(target)
     if (taken > 0) this.#host.handedOff(target, taken)
     return taken
   }
 
-  /** Drops the expired hints for an unavailable node, and records their events as under-replicated. */
+  /**
+   * Deletes the expired hints for an unavailable node, and records their events as
+   * under-replicated.
+   */
   async #expire(target: string): Promise<void> {
     const { env, hintWindowMs } = this.#host.options
     const dueMs = wallMs(env) - hintWindowMs
@@ -253,36 +262,33 @@ export class AntiEntropy {
 
   async #retry(): Promise<void> {
     const work = this.hints.targets.map((target) =>
-      this.#isAvailable(target) ? this.#handOver(target) : this.#expire(target),
+      this.#isAvailable(target) ? this.#handOff(target) : this.#expire(target),
     )
     await Promise.all(work)
-    if (this.underReplicated.size > 0) await this.#completeListed()
+    if (this.underReplicated.size > 0) await this.#repairUnderReplicated()
   }
 
-  /**
-   * Repairs under-replicated events, by scanning their key range or from their saved texts. Waits for the
-   * rate-limited hinted handoff first.
-   */
-  async #completeListed(): Promise<void> {
+  /** Repairs the events recorded as under-replicated, once hinted handoff has finished. */
+  async #repairUnderReplicated(): Promise<void> {
     await this.#handoff.settled()
-    if (!this.#host.nodes) return this.#completeFromTexts()
+    if (!this.#host.nodes) return this.#repairFromTexts()
     const span = this.underReplicated.span()
     if (span) await this.repair({ from: span.first, to: `${span.last}\0` }, false)
   }
 
-  async #completeFromTexts(): Promise<void> {
+  async #repairFromTexts(): Promise<void> {
     let after: string | undefined
     while (!this.#isClosed) {
       const page = await this.underReplicated.page(after, 100)
       for (const { key, text, holders } of page) {
         after = key
-        if (text !== undefined) await this.#complete(key, text, holders)
+        if (text !== undefined) await this.#replicate(key, text, holders)
       }
       if (page.length === 0) return
     }
   }
 
-  async #complete(key: string, text: string, known: readonly string[]): Promise<void> {
+  async #replicate(key: string, text: string, known: readonly string[]): Promise<void> {
     const { places } = this.#host
     const rule = places.ruleFor(key, known)
     const holders = [...known]

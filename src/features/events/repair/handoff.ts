@@ -17,7 +17,7 @@ export interface HandoffHost {
   isClosed(): boolean
 }
 
-/** Hints delivered per page. The rate limit is applied between pages. */
+/** Number of hints delivered per batch. The rate limit is applied between batches. */
 const PAGE = 64
 
 /**

@@ -1,7 +1,7 @@
 import { NS_PER_MS, type Env } from '../../../core/env.ts'
 import { segment, under, unsegment, type Records } from '../log/records.ts'
 
-/** A replica kept for a peer that missed the put of its event. */
+/** A write kept for a peer that missed it, to be delivered by hinted handoff. */
 export interface Hint {
   readonly key: string
   /** The event's JSON text, so that the hint does not depend on the local replica. */
@@ -13,8 +13,8 @@ export interface Hint {
 const PREFIX = 'hint/'
 
 /**
- * The durable hints of this node. Peer and event key identify a hint, so storing or delivering it twice does no
- * harm.
+ * Durably stores the writes that peers have missed, for hinted handoff. Storing or delivering one
+ * twice does no harm.
  */
 export class Hints {
   readonly #records: Records

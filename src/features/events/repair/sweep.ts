@@ -42,7 +42,11 @@ export class Sweep {
     this.#host = host
   }
 
-  /** @param shared true if all nodes repair concurrently, so that each event is left to a single node */
+  /**
+   * Scans the key range, and creates the missing replicas.
+   * @param shared true if all nodes repair concurrently; each event is then repaired by only one of
+   * them
+   */
   async run(options: RepairOptions, shared: boolean): Promise<RepairReport> {
     const { pageRows } = this.#host.options
     const { sources, down } = this.#host.nodes.all()
@@ -70,7 +74,10 @@ export class Sweep {
     const { nodes, underReplicated, places, conflict } = this.#host
     this.#counts.events++
     const holders = held.map(({ id }) => id)
-    if (new Set(held.map(({ value }) => value)).size > 1 && !(await this.#agree(key, holders))) {
+    if (
+      new Set(held.map(({ value }) => value)).size > 1 &&
+      !(await this.#replicasAgree(key, holders))
+    ) {
       this.#counts.conflicts++
       conflict(key, holders)
       return
@@ -88,7 +95,10 @@ export class Sweep {
     await this.#host.list(key, holders, reasons.join('; ') || this.#whyMissing(plan))
   }
 
-  /** Creates an event's missing replicas, trying the next best node after a failure. Returns the remaining plan. */
+  /**
+   * Creates an event's missing replicas, trying the next best node after a failure. The result
+   * counts those still missing.
+   */
   async #copy(key: string, holders: string[], reasons: string[]): Promise<RepairPlan> {
     const { places } = this.#host
     const { replicationFactor } = this.#host.options
@@ -134,7 +144,7 @@ export class Sweep {
   }
 
   /** True if the nodes' copies are equal as JSON. Digests can differ merely because fields are ordered differently. */
-  async #agree(key: string, holders: readonly string[]): Promise<boolean> {
+  async #replicasAgree(key: string, holders: readonly string[]): Promise<boolean> {
     const asked = await Promise.allSettled(holders.map((id) => this.#fetch(key, [id])))
     const texts = asked.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : []))
     return texts.every((text) => sameEvent(texts[0] as string, text))

@@ -9,7 +9,7 @@ export interface UnderReplicated {
   readonly reason: string
   /** The time at which the event was recorded as under-replicated, in wall-clock milliseconds. */
   readonly sinceMs: number
-  /** The event's JSON text, kept only if the storage or transport is write-only. */
+  /** The event's JSON text. Kept only if the event can't be read back from a replica. */
   readonly text?: string | undefined
 }
 
@@ -72,7 +72,9 @@ export class UnderReplicatedEvents {
     return records.map(([key, value]) => parse(unsegment(key.slice(PREFIX.length)), value))
   }
 
-  /** The lowest and highest listed key; undefined if the list is empty. */
+  /**
+   * Returns the lowest and highest key of the under-replicated events; undefined if there are none.
+   */
   span(): { readonly first: string; readonly last: string } | undefined {
     let span: { first: string; last: string } | undefined
     for (const key of this.#keys) {

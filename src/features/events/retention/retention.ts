@@ -8,7 +8,7 @@ import type { DroppingStore, LogExtent } from '../peers/storage.ts'
 export interface RetentionHost {
   readonly options: ResolvedOptions
   readonly store: DroppingStore
-  /** Access to the peers. Absent without a transport, in which case nothing is dropped while peers exist. */
+  /** Reads from the peers. Absent without a transport; a node with peers then deletes nothing. */
   readonly nodes: Nodes | undefined
   readonly peers: PeerBook
   /** The lowest event key in the range, across all nodes. */
@@ -24,7 +24,10 @@ export interface RetentionStatus {
   readonly oldestMs?: number | undefined
   /** The retention cutoff: events with lower keys were deleted. Empty until the first deletion. */
   readonly start: string
-  /** Ids of the nodes that block the next deletion, because they are away, exporting, or have no retention set. */
+  /**
+   * Ids of the nodes that block the deletion of expired events: they are unreachable, still
+   * exporting, or have no retention set.
+   */
   readonly waitingFor: readonly string[]
 }
 
@@ -37,23 +40,26 @@ const TRUST_MS = 3_600_000
 const ABSENCE_SHARE = 0.1
 
 /**
- * Deletes expired events in whole intervals, consistently across nodes.
+ * Deletes expired events in whole time partitions, consistently across nodes.
  *
- * An interval is deleted only once all nodes agree, so a single fast clock deletes nothing. A node of an older
- * release, or a node that is still exporting, blocks the deletion. An unreachable node blocks it for a tenth of the
- * retention period, and catches up when it returns.
+ * A partition is deleted only once all nodes agree, so a single fast clock deletes nothing. A node
+ * that is still exporting, or too old to know retention, blocks the deletion. An unreachable node
+ * blocks it for a tenth of the retention period, and catches up when it returns.
  */
 export class Retention {
   readonly #host: RetentionHost
 
   readonly #task: PeriodicTask
-  /** The key below which the `beforeDrop` hook has finished for all intervals. */
+  /** The `beforeDrop` hook has been run for all events below this key. */
   #hookDoneBelow = ''
   #peerStart = ''
   #waitingFor: readonly string[] = []
   #reportedStart = ''
   #trusted = ''
-  /** A cutoff that has yet to be trusted, and the monotonic time at which it became due. */
+  /**
+   * A new retention cutoff that is not applied yet in case the clock is wrong, and the monotonic
+   * time when it was computed.
+   */
   #candidate: { readonly start: string; readonly atMs: number } | undefined
 
   constructor(host: RetentionHost) {
@@ -99,7 +105,7 @@ export class Retention {
     const droppable = least(trusted, this.#hookDoneBelow)
     store.agreeToDrop(droppable)
     const withoutAbsent = store.startFor(wallMs(env) - retentionMs * (1 + ABSENCE_SHARE))
-    await this.#dropBefore(this.#agreed(extents, droppable, withoutAbsent))
+    await this.#dropBefore(this.#agreedCutoff(extents, droppable, withoutAbsent))
   }
 
   /**
@@ -119,7 +125,10 @@ export class Retention {
     return this.#trusted
   }
 
-  /** Fetches the retention bounds of all reachable peers. The value is undefined for peers of older releases. */
+  /**
+   * Fetches the current and proposed retention cutoff of each reachable peer; undefined for peers
+   * too old to report them.
+   */
   async #fetchExtents(): Promise<PeerExtents> {
     const { nodes, peers } = this.#host
     const asked = peers.up.map(async (peer) => {
@@ -137,7 +146,7 @@ export class Retention {
   }
 
   /** The retention cutoff that all nodes agree on; empty unless a majority answered. */
-  #agreed(extents: PeerExtents, droppable: string, withoutAbsent: string): string {
+  #agreedCutoff(extents: PeerExtents, droppable: string, withoutAbsent: string): string {
     const { list, size } = this.#host.peers
     let agreed = droppable
     const waitingFor: string[] = []
@@ -152,7 +161,7 @@ export class Retention {
     return isMajority ? agreed : ''
   }
 
-  /** Calls the `beforeDrop` hook for each non-empty interval below `upTo`, in order. */
+  /** Calls the `beforeDrop` hook for each non-empty time partition below `upTo`, in order. */
   async #runBeforeDrop(upTo: string): Promise<void> {
     const { options, store } = this.#host
     if (this.#hookDoneBelow < this.start) this.#hookDoneBelow = this.start

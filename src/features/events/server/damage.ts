@@ -10,14 +10,17 @@ export interface EventDamageParts {
   readonly repair: () => Promise<unknown>
 }
 
-/** Tracks damage to the stored events, and restores them from other nodes after the join. */
+/**
+ * Detects corrupt events on this node's disk, and restores them from other nodes once this node has
+ * joined the cluster.
+ */
 export class EventDamage {
   readonly found: readonly PartDamage[]
   readonly #all: readonly Damage[]
-  #join: () => void = () => undefined
+  #resolveJoined: () => void = () => undefined
 
   constructor({ env, log, hints, repair }: EventDamageParts) {
-    const joined = new Promise<void>((resolve) => (this.#join = resolve))
+    const joined = new Promise<void>((resolve) => (this.#resolveJoined = resolve))
     const mend = async (): Promise<void> => {
       await joined
       await repair()
@@ -45,7 +48,7 @@ export class EventDamage {
 
   /** Signals that the node has joined the cluster, so repair from peers can start. */
   joined(): void {
-    this.#join()
+    this.#resolveJoined()
   }
 
   close(): void {

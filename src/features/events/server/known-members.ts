@@ -7,17 +7,20 @@ const LATEST = 'latest'
 /** Persists the last known cluster members, so that the node can start while the registry is unreachable. */
 export class KnownMembers {
   readonly #records: Records
-  #kept: string | undefined
+  #savedText: string | undefined
 
   constructor(engine: Engine) {
     this.#records = new Records(engine, 'members/')
-    this.#kept = this.#records.get(LATEST)
+    this.#savedText = this.#records.get(LATEST)
   }
 
-  /** Returns the saved members, all as alive since absent ones may be back. Undefined before the first join. */
+  /**
+   * Returns the saved members, all marked alive since their state may have changed. Undefined
+   * before the first join.
+   */
   read(): EventMember[] | undefined {
-    if (this.#kept === undefined) return undefined
-    const members = JSON.parse(this.#kept) as EventMember[]
+    if (this.#savedText === undefined) return undefined
+    const members = JSON.parse(this.#savedText) as EventMember[]
     return members.map((member) => ({ ...member, status: 'alive' }))
   }
 
@@ -27,8 +30,8 @@ export class KnownMembers {
         return { id, address, port, zone, region, weight }
       }),
     )
-    if (text === this.#kept) return
-    this.#kept = text
+    if (text === this.#savedText) return
+    this.#savedText = text
     await this.#records.write([{ key: LATEST, value: text }])
   }
 }

@@ -60,9 +60,9 @@ export class EventNode {
   readonly #parts: EventNodeParts
   readonly #opened: Opened
   readonly #generateKey: KeyGenerator
-  readonly #known: KnownMembers
-  readonly #follow: ReturnType<typeof followMembers>
-  #sweep: Promise<unknown> = Promise.resolve()
+  readonly #knownMembers: KnownMembers
+  readonly #updatePeers: ReturnType<typeof followMembers>
+  #startupRepair: Promise<unknown> = Promise.resolve()
 
   constructor(parts: EventNodeParts, opened: Opened) {
     this.#parts = parts
@@ -84,10 +84,10 @@ export class EventNode {
     })
     this.log.on('error', (error) => logger.error({ err: error }, 'event log'))
     this.log.on('intervalClosed', (interval) => logger.info({ interval }, 'interval closed'))
-    this.#known = new KnownMembers(hints)
-    this.#follow = followMembers(coordinator, id)
-    const members = this.#known.read()
-    if (members) this.#follow(members)
+    this.#knownMembers = new KnownMembers(hints)
+    this.#updatePeers = followMembers(coordinator, id)
+    const members = this.#knownMembers.read()
+    if (members) this.#updatePeers(members)
     else coordinator.knowsPeers = !parts.isRegistryElsewhere
   }
 
@@ -96,8 +96,8 @@ export class EventNode {
     const failed = (error: unknown) => logger.warn({ err: error }, 'events')
     const follow = (): void => {
       const members = cluster.members()
-      this.#follow(members)
-      this.#known.keep(members).catch(failed)
+      this.#updatePeers(members)
+      this.#knownMembers.keep(members).catch(failed)
     }
     for (const type of ['joined', 'left', 'stopped', 'died', 'revived'] as const) {
       cluster.on(type, follow)
@@ -107,7 +107,7 @@ export class EventNode {
     this.damage.joined()
     // Repair at startup, since the disk may be new or restored from a backup.
     const sweeps = options.coordinator.sweepIntervalMs !== 0 && cluster.members().length > 1
-    if (sweeps) this.#sweep = this.coordinator.repair().catch(failed)
+    if (sweeps) this.#startupRepair = this.coordinator.repair().catch(failed)
   }
 
   routes(app: FastifyInstance, streams: Streams): void {
@@ -123,7 +123,10 @@ export class EventNode {
     })
   }
 
-  /** Returns the parts of a backup. Hints come first, so that the log has every event they refer to. */
+  /**
+   * Returns the streams that make up a backup. Hints come first, so that the log contains every
+   * event that they refer to.
+   */
   backup(): BackupPart[] {
     const { engine, hints } = this.#opened
     return [
@@ -137,7 +140,7 @@ export class EventNode {
     const { engine, hints, log, transport, coordinator } = this.#opened
     this.damage.close()
     await coordinator.close()
-    await this.#sweep
+    await this.#startupRepair
     log.close()
     transport.close()
     for (const opened of [engine, hints]) await opened.close()
@@ -197,7 +200,10 @@ export async function openEventNode(parts: EventNodeParts): Promise<EventNode> {
 /** Length of an event key's prefix up to the minute, such as `20260101T0000`. */
 const MINUTE = 13
 
-/** Exports an interval's events from all nodes to one file. Skips an existing file, which is always complete. */
+/**
+ * Exports the events of one time partition, from all nodes, to a file. Does nothing if the file
+ * exists.
+ */
 async function exportInterval(
   coordinator: Coordinator,
   { from, below }: Interval,

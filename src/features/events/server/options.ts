@@ -3,16 +3,19 @@ import { skerryError } from '../../../core/errors.ts'
 import { isIntervalLength, type IntervalLength } from '../log/interval.ts'
 import { resolveOptions, type CoordinatorOptions } from '../options.ts'
 
-/** Event options of a node: those of `createCoordinator` and of the log. */
+/** The event options of a server node: those of `createCoordinator`, and those of the event log. */
 export interface ServerEventsOptions extends Omit<
   CoordinatorOptions,
   'id' | 'engine' | 'transport' | 'env'
 > {
   /** Length of the log's time partitions; default `P1D`. */
   readonly interval?: IntervalLength | undefined
-  /** Delay before a finished interval is announced as closed, in milliseconds; default 10,000. */
+  /**
+   * Time to wait for puts in flight before a finished time partition is announced as closed, in
+   * milliseconds; default 10,000.
+   */
   readonly closeGraceMs?: number | undefined
-  /** Directory to which each interval is written before `retention` drops it; default: none. */
+  /** Directory to which expired events are exported before they are deleted; default: none. */
   readonly exportDirectory?: string | undefined
 }
 

@@ -34,9 +34,9 @@ const REPLICAS_BODY_LIMIT = 32 * 1024 * 1024
  * - `GET /_skerry/events/{key}` one event; 404
  * - `GET /_skerry/events?from=&to=` the events of the cluster in key order, NDJSON
  * - `GET /_skerry/events/intervals`, `…/latest`, `…/status`, `…/under-replicated`
- * - `POST /_skerry/events/repair?from=&to=` a sweep, and what it found; with `progress=1` as NDJSON,
+ * - `POST /_skerry/events/repair?from=&to=` runs a repair and reports; with `progress=1` as NDJSON,
  *   how far it is first
- * - `…/replicas` what nodes say to each other
+ * - `…/replicas` replication between nodes
  */
 export function eventRoutes(app: FastifyInstance, options: EventRoutesOptions): void {
   void app.register(
