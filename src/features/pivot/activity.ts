@@ -8,40 +8,46 @@ import { feedPages, readNote } from '../../store/reading.ts'
 
 const PAGE = 1000
 
-/** Stamps further in the future than this are not adopted as `lastEntry`, since nodes would miss later changes. */
+/**
+ * A write's timestamp is not reported as the last-change time if it is this far in the future,
+ * since followers would then miss later changes.
+ */
 const MAX_AHEAD_NS = 300_000_000_000n
 
-/** The `lastEntry` of a key as reported to Skerry nodes (`all`) and to Go nodes (`go`). */
+/** A key's last-change time, as reported to Skerry followers (`all`) and to Go followers (`go`). */
 export interface Last {
   readonly all: bigint
   readonly go: bigint
 }
 
 /**
- * Tracks the `lastEntry` of a key, the timestamp that nodes poll to detect changes. Each visible change raises it to
- * the change's stamp, or by one if that stamp is older, so a slow clock hides nothing. The value is saved before it is
- * reported, and never decreases.
+ * Tracks a key's last-change time (`lastEntry`), which followers poll to detect changes. Each
+ * change raises it to the change's timestamp, or by one if that is older, so a slow clock hides
+ * nothing. It is saved before it is reported, and never decreases.
  *
- * Go nodes get a separate value that ignores entries they can't accept; otherwise they would fetch the whole list on
- * every read.
+ * Go followers get a separate value that ignores entries they can't accept. Otherwise they would
+ * fetch the whole list on every read.
  */
 export class Activity {
   readonly #key: PivotKey
   readonly #noteName: string
   #last: Last = { all: 0n, go: 0n }
-  /** Sequence number of the last change counted. */
+  /** Sequence number of the last change that is reflected in the last-change time. */
   #seq = 0
   #saved: Last = { all: 0n, go: 0n }
   #saving = Promise.resolve()
-  /** Changes that arrived while `open` was catching up. */
-  #early: SequencedEntry[] | undefined = []
+  /** Changes that arrived while the saved state was being loaded; undefined afterwards. */
+  #bufferedChanges: SequencedEntry[] | undefined = []
 
   constructor(key: PivotKey) {
     this.#key = key
     this.#noteName = `pivot/activity/${key.path}`
   }
 
-  /** Loads the saved state and catches up with the feed. The caller must already pass new changes to `note`. */
+  /**
+   * Loads the saved state and applies the changes made since. The caller must already be passing
+   * new changes to `note`.
+   */
   async open(): Promise<void> {
     const { store } = this.#key
     const note = await readNote(store, this.#noteName)
@@ -53,25 +59,26 @@ export class Activity {
       this.#saved = this.#last
     }
     for await (const page of feedPages(store, this.#seq, PAGE)) {
-      for (const change of page.changes) this.#count(change)
+      for (const change of page.changes) this.#apply(change)
       this.#seq = Math.max(this.#seq, page.upTo)
     }
-    const early = this.#early ?? []
-    this.#early = undefined
+    const early = this.#bufferedChanges ?? []
+    this.#bufferedChanges = undefined
     for (const change of early) if (change.seq > this.#seq) this.note(change)
   }
 
   note(change: SequencedEntry & Partial<Pick<Change, 'before' | 'after'>>): void {
-    if (this.#early !== undefined) {
-      this.#early.push(change)
+    if (this.#bufferedChanges !== undefined) {
+      this.#bufferedChanges.push(change)
       return
     }
     this.#seq = Math.max(this.#seq, change.seq)
-    if (change.before !== change.after) this.#count(change)
+    if (change.before !== change.after) this.#apply(change)
   }
 
   /**
-   * Raises `lastEntry` without a change, so that diverged nodes pull again.
+   * Raises the key's last-change time although nothing changed, so that followers with different
+   * data pull again.
    * @param above a timestamp that the new value must exceed
    */
   bump(above = 0n): void {
@@ -81,7 +88,7 @@ export class Activity {
     this.#last = { all: later(all + 1n, least), go: later(go + 1n, least) }
   }
 
-  /** Returns the current `lastEntry`, after saving it. */
+  /** Returns the key's last-change time, once it is saved to the disk. */
   async lastEntry(): Promise<Last> {
     if (this.#last !== this.#saved) {
       this.#saving = this.#saving.catch(() => undefined).then(() => this.#save())
@@ -98,7 +105,7 @@ export class Activity {
     this.#saved = last
   }
 
-  #count({ entry }: SequencedEntry): void {
+  #apply({ entry }: SequencedEntry): void {
     if (!matches(this.#key.path, entry.path)) return
     const stamp = stampOf(entry)
     const isAhead = stamp > this.#key.store.time() + MAX_AHEAD_NS

@@ -29,44 +29,62 @@ export interface PivotOptions
       'env' | 'peers' | 'keys' | 'nodesKey' | 'extraNodes' | 'own' | 'checkIntervalMs'
     >,
     Pick<FollowerOptions, 'pollIntervalMs' | 'syncAtStart'> {
-  /** Client for calling nodes, whose registered addresses are untrusted. */
+  /**
+   * The HTTP client for calling followers. Their addresses come from stored data, and are not
+   * trusted.
+   */
   readonly nodeHttp: HttpClient
-  /** Client for calling leaders, whose addresses come from the configuration. */
+  /** The HTTP client for calling leaders. Their addresses come from the configuration. */
   readonly leaderHttp: HttpClient
-  /** Returns the keys shared with a linked peer, which limit the nodes it registers. Default: none. */
+  /**
+   * Returns the keys replicated with a linked peer. Followers registered through that peer may
+   * change only these. Default: none.
+   */
   readonly sharedWith?: (peer: string) => readonly string[]
-  /** The time for which an entry can be restored, after its leader stopped listing it and it was deleted. */
+  /**
+   * How long an entry can be restored after it was deleted for being missing from the leader's
+   * list.
+   */
   readonly keepRemovedMs: number
   readonly changed?: () => void
 }
 
 export interface PivotStatus {
   readonly nodes: readonly NodeHealth[]
-  /** Number of registered nodes beyond the limit, which are not notified. */
+  /** Number of registered followers beyond the limit. They are not notified of changes. */
   readonly ignoredNodes: number
-  /** The number of entries hidden from Go nodes because they can't accept them, by key. */
+  /**
+   * For each key, the number of entries that are not sent to Go followers because they can't parse
+   * them.
+   */
   readonly unsupportedPaths: readonly { readonly key: string; readonly count: number }[]
   readonly leaders: readonly FollowerStatus[]
-  /** Peers for which tombstones are kept until they expire, since the pivot protocol has no acknowledgements. */
+  /**
+   * The peers that use the pivot protocol. It has no acknowledgements, so tombstones are kept for
+   * them until they expire.
+   */
   readonly peers: readonly PivotPeer[]
 }
 
 export interface ListRequest {
   readonly caller?: Caller
-  /** A feed position; asks for the changes since then, if available. */
+  /** A position in the change feed. If set, only later changes are returned where possible. */
   readonly since?: string | undefined
-  /** True if the caller accepts any path. Otherwise the list has only entries that Go nodes accept. */
+  /**
+   * True if the caller accepts every entry. Otherwise entries that Go followers can't parse are
+   * left out.
+   */
   readonly anyPath?: boolean
 }
 
-/** The sender of a posted entry, and the filter for its data. */
+/** The context of a peer's write request: its sender, and the filter for its data. */
 export interface PostRequest {
   readonly caller?: Caller
   /** The value of the HTTP header that names the sending node. */
   readonly originator: unknown
-  /** The writer's identity and rights; omitted for nodes with full rights. */
+  /** The writer's identity and permissions; omitted for a fully trusted peer. */
   readonly by?: Writer | undefined
-  /** Maps the posted JSON text to the one to store. Default: the same. */
+  /** A filter that validates or changes the posted JSON text before it is stored. Default: none. */
   readonly admit?: ((path: string, data: string) => string) | undefined
 }
 
@@ -78,8 +96,8 @@ export interface AttachOptions {
 const PRUNE_INTERVAL_MS = 3_600_000
 
 /**
- * Replicates keys by the HTTP protocol of the Go library pivot. For each key, this node either leads other nodes or
- * follows a leader.
+ * Replicates data with servers built on the Go library pivot, by its HTTP protocol. For each shared
+ * key, this node is either the leader or a follower.
  */
 export class Pivot {
   readonly #options: PivotOptions
@@ -90,7 +108,10 @@ export class Pivot {
   readonly #followers: readonly Follower[]
   readonly #removed: ReadonlyMap<Store, RemovedEntries>
   readonly #attached = new Map<Store, () => void>()
-  /** The number of entries left out of the last list for a Go node, by key. */
+  /**
+   * For each key, the number of entries left out of the last response because Go followers can't
+   * parse them.
+   */
   readonly #unsupported = new Map<string, number>()
   #cancelPrune: () => void = () => undefined
   #stopped = false
@@ -140,13 +161,16 @@ export class Pivot {
     for (const follower of this.#followers) await follower.open()
   }
 
-  /** Starts the leader's side. Following a leader starts with {@link follow}. */
+  /** Starts notifying and checking this node's followers. */
   async start(): Promise<void> {
     await this.#leader.start()
     this.#prune()
   }
 
-  /** Chooses between the pivot protocol and a native link for the leader at `url`. */
+  /**
+   * Starts following the leader at `url` by the pivot HTTP protocol, or stops because a WebSocket
+   * link has taken over.
+   */
   async follow(url: string, byPivot: boolean): Promise<void> {
     const follower = this.#followers.find((one) => one.url === url)
     if (byPivot) follower?.activate()
@@ -158,8 +182,8 @@ export class Pivot {
   }
 
   /**
-   * Watches the store of a key, and returns a function that stops watching. Stores are attached at startup anyway;
-   * call this to set `afterWrite`.
+   * Starts replicating the changes of a store, and returns a function that stops it. All stores are
+   * attached at startup; call this only to set `afterWrite`.
    * @throws SKERRY_STORE_UNUSED if no key names the store
    */
   attach(store: Store, { afterWrite }: AttachOptions = {}): () => void {
@@ -173,7 +197,10 @@ export class Pivot {
     return unwatch
   }
 
-  /** Handles a commit of a store that is not watched through {@link attach}. */
+  /**
+   * Replicates a commit. Call it for each commit of a store that is not attached with {@link
+   * attach}.
+   */
   syncCallback(store: Store, { changes }: Commit): void {
     for (const [key, activity] of this.#activities) {
       if (key.store === store) for (const change of changes) activity.note(change)
@@ -191,7 +218,7 @@ export class Pivot {
   }
 
   /**
-   * Serves a poll, `GET /activity/{base}`.
+   * Answers a follower's poll with the key's last-change time: `GET /activity/{base}`.
    * @throws SKERRY_KEY_NOT_SHARED, SKERRY_KEY_HELD
    */
   async activity(base: string, caller = LOCAL_CALLER): Promise<LeaderActivity> {
@@ -202,18 +229,24 @@ export class Pivot {
     return { lastEntry: caller.isSkerry ? all : go, place }
   }
 
-  /** Returns the key that a `GET /pivot/{…}` reads; undefined if it is not shared. */
+  /**
+   * Returns the shared key that contains the path of a read request; undefined if there is none.
+   */
   keyOf(target: string): string | undefined {
     return readKey(this.#options.keys, target)?.path
   }
 
-  /** Returns the key that a `GET /activity/{base}` polls; undefined if it is not shared. */
+  /**
+   * Returns the shared key for a base path, such as `users/*` for `users`; undefined if there is
+   * none.
+   */
   keyOfBase(base: string): string | undefined {
     return polledKey(this.#options.keys, base)?.path
   }
 
   /**
-   * Serves `GET /pivot/{…}` as JSON text; undefined if a single entry does not exist.
+   * Answers a follower's pull, `GET /pivot/{…}`, with the key's entries as JSON text; undefined if
+   * a single entry does not exist.
    * @throws SKERRY_KEY_NOT_SHARED
    */
   async read(
@@ -310,15 +343,16 @@ export class Pivot {
   }
 
   /**
-   * Restores an entry listed by {@link removed}.
+   * Restores an entry that was deleted because the leader no longer listed it.
    * @throws SKERRY_NOT_FOUND, SKERRY_KEY_NOT_SHARED
    */
   async restore(path: string): Promise<Entry> {
-    return this.#removed.get(this.#covering(path).store)!.restore(path)
+    return this.#removed.get(this.#keyCovering(path).store)!.restore(path)
   }
 
   /**
-   * Measures the leaders' lag for {@link status}, unless a recent measurement exists.
+   * Measures how many local writes each leader has yet to receive, unless a recent measurement
+   * exists.
    * @throws errors from reading a store
    */
   async measureLag(): Promise<void> {
@@ -346,12 +380,12 @@ export class Pivot {
     await Promise.all(this.#followers.map((follower) => follower.stop()))
   }
 
-  #covering(path: string): PivotKey {
+  #keyCovering(path: string): PivotKey {
     return this.#options.keys.find((key) => matches(key.path, path)) ?? notShared(path)
   }
 
   #target(path: string, originator: unknown): Target {
-    return { key: this.#covering(path), path, from: originatorName(originator) }
+    return { key: this.#keyCovering(path), path, from: originatorName(originator) }
   }
 
   #prune(): void {

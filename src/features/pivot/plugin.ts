@@ -16,7 +16,7 @@ export const pivot: Plugin = {
 
 declare module '../../server/feature.ts' {
   interface FeatureNode {
-    /** Replication with Go nodes and leaders, also of keys with their own store. */
+    /** Replicates data with servers built on the Go library pivot, by its HTTP protocol. */
     readonly pivot: Pivot
   }
 }

@@ -35,7 +35,7 @@ const REPLICAS_BODY_LIMIT = 32 * 1024 * 1024
  * - `GET /_skerry/events?from=&to=` the events of the cluster in key order, NDJSON
  * - `GET /_skerry/events/intervals`, `…/latest`, `…/status`, `…/under-replicated`
  * - `POST /_skerry/events/repair?from=&to=` runs a repair and reports; with `progress=1` as NDJSON,
- *   how far it is first
+ *   with progress lines first
  * - `…/replicas` replication between nodes
  */
 export function eventRoutes(app: FastifyInstance, options: EventRoutesOptions): void {

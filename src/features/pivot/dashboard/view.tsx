@@ -15,7 +15,10 @@ interface PivotNode {
 
 interface PivotLeader {
   readonly leader: string
-  /** False while a native link replaces the pivot protocol. */
+  /**
+   * False if this leader is reached over Skerry's own WebSocket link instead of the pivot HTTP
+   * protocol.
+   */
   readonly active: boolean
   readonly failures: number
   readonly lastError: string | null
@@ -48,7 +51,7 @@ export const pivot: FeatureView = {
   Content: Pivot,
 }
 
-/** Shows the nodes and leaders of the pivot protocol, if there are any. */
+/** Shows the followers and leaders that replicate by the pivot HTTP protocol, if there are any. */
 function Pivot({ status }: ViewProps) {
   const { nodes, leaders, ignoredNodes } = status.pivot!
   return (

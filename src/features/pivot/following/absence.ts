@@ -1,49 +1,56 @@
-/** The state saved at the last pull that showed no data loss at the leader. */
+/**
+ * A follower's record of its last successful pull. The next pull is compared with it, to detect
+ * data loss at the leader.
+ */
 export interface PullRecord {
-  /** The key's newest change time, as the leader reported it at that pull. */
+  /** The key's last-change time, as the leader reported it at that pull. */
   readonly lastEntry: bigint
-  /** This store's sequence number at that pull. */
+  /** The local store's sequence number at the time of the pull. */
   readonly seq: number
-  /** The last local sequence number acknowledged by the leader before that pull. */
+  /** The sequence number up to which the leader had acknowledged local writes before the pull. */
   readonly cursor: number
-  /** True if the leader has lost entries since, and some have yet to be pushed again. */
+  /**
+   * True if the leader has lost entries since the pull, and they have not all been pushed again.
+   */
   readonly rewound: boolean
-  /** The leader's incarnation, if known; see {@link PullFindings.incarnation}. */
+  /** An id of the leader's process, which changes with each restart; undefined if unknown. */
   readonly incarnation: string | undefined
 }
 
 export interface PullFindings {
   readonly lastEntry: bigint
   /**
-   * Identifies the leader's process after it served the list, to detect restarts. For a Skerry leader it is
-   * `epoch.run`. Undefined if unknown.
+   * An id of the leader's process, read after the pull to detect a restart; undefined if unknown.
    */
   readonly incarnation: string | undefined
   readonly listed: number
   /**
-   * True if some listed entry is unchanged since the last consistent pull, which shows that the leader kept its data.
+   * True if the leader still has an entry from the previous pull, which shows that it kept its
+   * data.
    */
   readonly hasUnchangedEntry: boolean
-  /** The highest stamp among acknowledged entries missing from the list; undefined if none is missing. */
+  /**
+   * The newest timestamp among the entries that the leader once acknowledged but no longer lists;
+   * undefined if there are none.
+   */
   readonly missing: bigint | undefined
 }
 
 /**
- * The explanation for entries missing from a leader's list.
- * - `fine`: nothing is missing
- * - `deleted`: they were deleted at the leader
- * - `unproven`: a Skerry leader restarted on its data; its answer to a push says whether a path was deleted
- * - `rewound`: the leader lost them; they are pushed again
+ * The reason why entries are missing from a leader's list. `fine`: none is missing. `deleted`: the
+ * leader deleted them. `rewound`: it lost them, so they are pushed again. `unproven`: it has
+ * restarted; they are pushed again, and its reply settles it.
  */
 export type Verdict = 'fine' | 'deleted' | 'unproven' | 'rewound'
 
 /**
- * Decides whether a leader deleted the missing entries or lost them. A restart empties a Go leader by default, and a
- * new leader may have taken the address. So absence proves a delete only if the same process served this list and the
- * previous one.
+ * Decides whether entries missing from a leader's list were deleted or lost. A restart may empty a
+ * leader, so absence proves a delete only if the same process served this list and the previous
+ * one.
  *
- * If a Go leader's process can't be identified, its `lastEntry` must not have decreased. Its list must also have an
- * unchanged entry, or be empty with a `lastEntry` above every known stamp.
+ * If the process can't be identified, the leader's last-change time must not have decreased. Its
+ * list must also contain an unchanged entry, or be empty with a last-change time newer than every
+ * missing entry.
  */
 export function judgeAbsence(record: PullRecord | undefined, findings: PullFindings): Verdict {
   const { lastEntry, listed, hasUnchangedEntry, missing, incarnation } = findings

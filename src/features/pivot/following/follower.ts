@@ -18,8 +18,8 @@ import type { RemovedEntries } from './removed.ts'
 const READ_PAUSE_MS = 1000
 
 /**
- * Poll interval for keys with their own store while a native link carries the other keys. The leader sends no
- * notifications in that case.
+ * Poll interval for keys in a separate store, while the other keys replicate over a WebSocket link.
+ * The leader sends no notifications then.
  */
 const BESIDE_LINK_POLL_MS = 500
 
@@ -36,7 +36,7 @@ export interface FollowerOptions {
   readonly own: () => string | undefined
   /** Interval between polls of the leader, in case a notification is lost. */
   readonly pollIntervalMs: number
-  /** Pulls at startup, rather than at the first notification or poll. */
+  /** True to pull at startup, rather than at the first notification or poll. */
   readonly syncAtStart: boolean
   readonly changed: () => void
 }
@@ -50,14 +50,14 @@ export interface FollowedKey {
   readonly rewinds: number
   /** Local writes not yet delivered to the leader, as last measured. */
   readonly lag: KeyLag
-  /** Number of invalid entries in the leader's list. */
+  /** Number of entries in the leader's last response that were skipped as invalid. */
   readonly refused: number
   readonly undeliverable: { readonly count: number; readonly named: readonly Undeliverable[] }
 }
 
 export interface FollowerStatus {
   readonly leader: string
-  /** False while a native link carries all keys. */
+  /** False while all keys replicate over a WebSocket link instead of this HTTP protocol. */
   readonly active: boolean
   /** True if the last sync with the leader succeeded. */
   readonly healthy: boolean
@@ -72,11 +72,14 @@ interface Followed {
   readonly key: PivotKey
   readonly outbox: Outbox
   readonly puller: Puller
-  /** True if a pull must come before the next push. */
+  /** True if the follower must pull the leader's changes before it pushes its own. */
   behind: boolean
-  /** True if the next pull must fetch a Go leader's list, even if the leader reports no newer change. */
+  /**
+   * True if the leader may have new changes, so the next pull fetches its entries even if its
+   * last-change time is unchanged.
+   */
   notified: boolean
-  /** The leader's list from the last catch-up pull, kept to skip pushing versions that the leader already has. */
+  /** The leader's entries as last pulled, kept to avoid pushing versions that it already has. */
   listed: ReadonlyMap<string, Entry> | undefined
 }
 
@@ -85,11 +88,14 @@ interface Waiter {
   readonly reject: (error: unknown) => void
 }
 
-/** Replicates the keys of one leader by the pivot protocol. Local reads and writes never wait for it. */
+/**
+ * Replicates keys with one leader over the pivot HTTP protocol: pulls its changes, and pushes local
+ * ones. Local reads and writes never wait for it.
+ */
 export class Follower {
   readonly url: string
   readonly #options: FollowerOptions
-  readonly #all: readonly Followed[]
+  readonly #allKeys: readonly Followed[]
   #followed: readonly Followed[]
   readonly #survey: LagSurvey
   /** The keys due for a pull, with the callers waiting for each. */
@@ -98,7 +104,9 @@ export class Follower {
   #running: Promise<void> | undefined
   #isActive = false
   #isOpen = false
-  /** True if local writes must be checked for stamps from a fast clock before the next push. */
+  /**
+   * True if the next push must first correct timestamps that were taken from a clock running ahead.
+   */
   #needsRestamp = true
   #failures = 0
   #lastError: string | undefined
@@ -112,7 +120,7 @@ export class Follower {
     this.url = url
     const leader = peerName(url)
     const remote = new Remote(http, url, own)
-    this.#all = keys.map((key) => {
+    this.#allKeys = keys.map((key) => {
       const push = (entry: Entry) => remote.push(entry)
       const hidden = (): void => void (this.#needsRestamp = true)
       const outbox = new Outbox({ env, leader, push, hidden }, key)
@@ -120,14 +128,14 @@ export class Follower {
       const puller = new Puller({ env, key, remote, leader, outbox, removed })
       return { key, outbox, puller, behind: true, notified: false, listed: undefined }
     })
-    this.#followed = this.#all
+    this.#followed = this.#allKeys
     this.#survey = new LagSurvey(env, () =>
       this.#isFollowed ? this.#followed.map((followed) => this.#replicationPosition(followed)) : [],
     )
   }
 
   async open(): Promise<void> {
-    for (const { outbox, puller } of this.#all) {
+    for (const { outbox, puller } of this.#allKeys) {
       await outbox.open()
       await puller.open()
     }
@@ -135,13 +143,16 @@ export class Follower {
   }
 
   activate(): void {
-    this.#setFollowed(this.#all)
+    this.#setFollowed(this.#allKeys)
   }
 
-  /** Hands replication over to a native link, except for keys with their own store, which links don't carry. */
+  /**
+   * Stops replicating over HTTP, because a WebSocket link to the leader has taken over. Keys in a
+   * separate store continue, since links don't carry them.
+   */
   async suspend(): Promise<void> {
     const { peers } = this.#options
-    this.#setFollowed(this.#all.filter(({ key }) => !peers.isLinked(key)))
+    this.#setFollowed(this.#allKeys.filter(({ key }) => !peers.isLinked(key)))
     // Tombstones now wait for the leader's acknowledgements on the link instead.
     await peers.drop(peerName(this.url))
   }
@@ -167,7 +178,7 @@ export class Follower {
     let hasChanges = false
     for (const change of changes) {
       if (change.from === leader) continue
-      const followed = this.#covering(store, change.entry.path)
+      const followed = this.#keyCovering(store, change.entry.path)
       if (followed === undefined) continue
       followed.outbox.note(change)
       hasChanges ||= this.#followed.includes(followed)
@@ -175,7 +186,10 @@ export class Follower {
     if (hasChanges && this.#isActive && this.#failures === 0) this.#wake()
   }
 
-  /** Pulls one key, or all; resolves once the leader's current state is merged. */
+  /**
+   * Pulls one key from the leader, or all keys if `path` is omitted. Resolves once the changes are
+   * merged.
+   */
   async pull(path?: string): Promise<void> {
     if (!this.#isActive || this.#stopped) return
     const asked = this.#followed.filter(({ key }) => path === undefined || key.path === path)
@@ -202,7 +216,7 @@ export class Follower {
     const nowMs = this.#options.env.monotonicMs()
     if (!this.#isActive || this.#failures > 0 || this.#running !== undefined) return
     if (nowMs - this.#lastReadMs < READ_PAUSE_MS) return
-    const followed = this.#covering(store, path)
+    const followed = this.#keyCovering(store, path)
     if (followed === undefined || !this.#followed.includes(followed)) return
     this.#lastReadMs = nowMs
     this.#requestPull(followed)
@@ -223,7 +237,7 @@ export class Follower {
       lastCheck: this.#lastCheck,
       failures: this.#failures,
       lastError: this.#lastError,
-      keys: this.#all.map(({ key, outbox, puller }) => {
+      keys: this.#allKeys.map(({ key, outbox, puller }) => {
         const undeliverable = [...outbox.undeliverable]
         return {
           key: key.path,
@@ -249,7 +263,7 @@ export class Follower {
     this.#settleWaiters(undefined)
   }
 
-  /** True while the pivot protocol is in use, and after a restart until the leader's protocol is known. */
+  /** True if the leader is followed over the pivot protocol, or was before this node restarted. */
   get #isFollowed(): boolean {
     return this.#isActive || this.#options.peers.has(peerName(this.url))
   }
@@ -269,8 +283,8 @@ export class Follower {
     return { ...lag, entries: lag.entries + retryLag.entries, seconds }
   }
 
-  #covering(store: Store, path: string): Followed | undefined {
-    return this.#all.find(({ key }) => key.store === store && matches(key.path, path))
+  #keyCovering(store: Store, path: string): Followed | undefined {
+    return this.#allKeys.find(({ key }) => key.store === store && matches(key.path, path))
   }
 
   #requestPull(followed: Followed): void {
@@ -295,7 +309,7 @@ export class Follower {
     try {
       await this.#recordPeer()
       await this.#restampIfDue()
-      await this.#round()
+      await this.#syncAll()
       await this.#restampIfDue()
       this.#recordResult(undefined)
       const resendMs = this.#followed.map(({ puller }) => puller.resendMs)
@@ -311,11 +325,13 @@ export class Follower {
 
   get #pollIntervalMs(): number {
     const { pollIntervalMs } = this.#options
-    const isBesideLink = this.#followed.length < this.#all.length
+    const isBesideLink = this.#followed.length < this.#allKeys.length
     return isBesideLink ? Math.min(pollIntervalMs, BESIDE_LINK_POLL_MS) : pollIntervalMs
   }
 
-  /** Records the leader as a peer before any exchange, so that tombstones wait for it. */
+  /**
+   * Records the leader as a peer before any data is exchanged, so that tombstones are kept for it.
+   */
   async #recordPeer(): Promise<void> {
     const keys = this.#followed.map(({ key }) => key)
     await this.#options.peers.recordContact(peerName(this.url), keys)
@@ -332,7 +348,10 @@ export class Follower {
     this.#needsRestamp = true
   }
 
-  /** Gives new stamps to writes made while the clock was far ahead, before they are pushed. */
+  /**
+   * Corrects the timestamps of writes made while the local clock was far ahead, before they are
+   * pushed.
+   */
   async #restampIfDue(): Promise<void> {
     if (!this.#needsRestamp) return
     this.#needsRestamp = false
@@ -340,8 +359,11 @@ export class Follower {
     for (const store of stores) await store.restamp()
   }
 
-  /** Pulls and pushes until nothing is left. A refusal for one key does not block the others. */
-  async #round(): Promise<void> {
+  /**
+   * Pulls and pushes all keys until they are in sync. An error response for one key does not block
+   * the others.
+   */
+  async #syncAll(): Promise<void> {
     let refusal: SkerryError | undefined
     const failed = new Set<Followed>()
     const attempt = async (followed: Followed, step: () => Promise<void>): Promise<void> => {

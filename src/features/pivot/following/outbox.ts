@@ -13,21 +13,33 @@ import { readNote } from '../../../store/reading.ts'
 export interface Undeliverable {
   readonly path: string
   readonly seq: number
-  /** HTTP status of the refusal; 0 if held back for a future stamp, 200 if the leader stored it but hides it. */
+  /**
+   * HTTP status of the leader's refusal. 0: not sent, since its timestamp is in the future. 200:
+   * the leader stored it but hides it from readers.
+   */
   readonly status: number
   readonly reason: string
   /** Wall time of the first refusal, in nanoseconds. */
   readonly since: bigint
 }
 
-/** Result of a push: delivered, stored but hidden, or refused permanently. Transient failures are thrown. */
+/**
+ * The result of pushing a version to the leader. `hidden`: stored there, but not yet visible to
+ * readers. `refused`: a permanent error.
+ */
 export type Pushed =
-  /** `deleted` is the stamp of the leader's tombstone, if that beat the pushed version. */
+  /**
+   * The leader has the version. If it had deleted the entry later, `deleted` is the time of that
+   * delete.
+   */
   | { readonly status: 'delivered'; readonly deleted: bigint | undefined }
   | { readonly status: 'hidden' }
   | { readonly status: 'refused'; readonly http: number; readonly reason: string }
 
-/** Limit on versions recorded as undeliverable. At the limit, a further refusal blocks the outbox. */
+/**
+ * Limit on the versions recorded as refused by the leader. At the limit, a further refusal stops
+ * all pushing.
+ */
 const MAX_UNDELIVERABLE = 10_000
 
 const RETRIES = 256
@@ -37,24 +49,32 @@ const PARALLEL = 8
 
 export interface OutboxHost {
   readonly env: Env
-  /** The leader's peer name, which marks the changes received from it. */
+  /**
+   * The leader's name as a peer. Changes received from it carry this name, and are not pushed back.
+   */
   readonly leader: string
   /** Sends a version to the leader. Rejects after a failure that is worth a retry. */
   push(entry: Entry): Promise<Pushed>
-  /** Called when the leader stores a version but hides it, a sign that the local clock may be ahead. */
+  /**
+   * Called when the leader hides a pushed version from readers, a sign that the local clock may be
+   * ahead.
+   */
   hidden(): void
 }
 
 /**
- * The changes of one key not yet delivered to a leader. The outbox is only a durable cursor into the store's feed, so
- * it survives crashes, has the newest version of each path, and never outgrows the data.
+ * Pushes the local changes of one key to the leader. It keeps only a durable cursor into the
+ * store's change feed, so it survives crashes and never outgrows the data.
  */
 export class Outbox {
   readonly #host: OutboxHost
   readonly #key: PivotKey
   readonly #notePrefix: string
   readonly #undeliverable = new Map<string, Undeliverable>()
-  /** Paths to push again although the cursor has passed them. A serial number shows whether one was queued again. */
+  /**
+   * Paths to push again although the feed cursor has passed them. Each has a serial number, to
+   * detect that it was queued again during a push.
+   */
   readonly #retries = new Map<string, number>()
   #retrySerial = 0
   readonly #cursorNote: string
@@ -107,7 +127,10 @@ export class Outbox {
     return { entries, seconds: entries === 0 ? 0 : waitedMs / 1000 }
   }
 
-  /** Queues a change that the cursor has already passed, such as a deferred version that became visible. */
+  /**
+   * Queues a change for pushing if the feed cursor has already passed it, as with a future-dated
+   * version that has just become visible.
+   */
   note(change: SequencedEntry): void {
     if (change.seq <= Math.max(this.#cursor, this.#readUpTo)) this.pushAgain(change.entry.path)
   }
@@ -122,7 +145,10 @@ export class Outbox {
     for (const path of this.#undeliverable.keys()) this.pushAgain(path)
   }
 
-  /** True if the leader had acknowledged the version when the outbox was at `cursor`. */
+  /**
+   * True if the leader has acknowledged this version, given that all changes up to `cursor` were
+   * pushed.
+   */
   isAcknowledged({ seq, from, entry }: SequencedEntry, cursor: number): boolean {
     if (this.#undeliverable.get(entry.path)?.seq === seq) return false
     return from === this.#host.leader || seq <= cursor
@@ -138,7 +164,7 @@ export class Outbox {
   }
 
   /**
-   * Pushes one page of the feed and one of the retries.
+   * Pushes one page of new changes and one page of retries to the leader.
    * @param listed the leader's entries, if known; equal versions are skipped
    * @throws the error of a failed push; the cursor stays before that change
    */
@@ -177,7 +203,10 @@ export class Outbox {
     this.#savedCursor = seq
   }
 
-  /** Pushes versions in parallel, and returns the oldest failure. A few isolated refusals are only recorded. */
+  /**
+   * Pushes versions in parallel, and returns the oldest failed one. If the leader refuses only a
+   * few, they are set aside for a later retry instead.
+   */
   async #pushAll(
     due: readonly SequencedEntry[],
     listed: ReadonlyMap<string, Entry> | undefined,
@@ -221,10 +250,10 @@ export class Outbox {
   ): Promise<void> {
     const { entry, seq } = placed
     const theirs = listed?.get(entry.path)
-    if (theirs !== undefined && isSameWrite(theirs, entry)) return this.#delivered(entry.path)
+    if (theirs !== undefined && isSameWrite(theirs, entry)) return this.#markDelivered(entry.path)
     // Skip the delete of an entry that the leader lacks: Go leaders would answer 500.
     if (listed !== undefined && theirs === undefined && entry.data === null) {
-      return this.#delivered(entry.path)
+      return this.#markDelivered(entry.path)
     }
     const shown = await this.#key.store.read(entry.path)
     if (isDeferred(entry, shown)) {
@@ -232,8 +261,8 @@ export class Outbox {
     }
     const pushed = await this.#host.push(entry)
     if (pushed.status === 'delivered') {
-      if (pushed.deleted !== undefined) await this.#deleted(entry.path, pushed.deleted)
-      return this.#delivered(entry.path)
+      if (pushed.deleted !== undefined) await this.#applyRemoteDelete(entry.path, pushed.deleted)
+      return this.#markDelivered(entry.path)
     }
     if (pushed.status === 'hidden') {
       this.#host.hidden()
@@ -248,11 +277,11 @@ export class Outbox {
     await this.#recordUndeliverable({ path: entry.path, seq, status, reason })
   }
 
-  async #deleted(path: string, at: bigint): Promise<void> {
+  async #applyRemoteDelete(path: string, at: bigint): Promise<void> {
     await this.#key.store.merge([tombstone(path, at, '')], { peer: this.#host.leader })
   }
 
-  async #delivered(path: string): Promise<void> {
+  async #markDelivered(path: string): Promise<void> {
     if (!this.#undeliverable.delete(path)) return
     await this.#key.store.saveNotes([{ name: this.#notePrefix + path }])
   }
@@ -282,7 +311,7 @@ export function isRefusal(error: unknown): error is SkerryError {
   return error instanceof SkerryError && error.code === 'SKERRY_PEER_REFUSED'
 }
 
-/** Status recorded for a version that the leader stored but hides. */
+/** The status recorded for a version that the leader accepted but hides from readers. */
 const HIDDEN = 200
 
 const HIDDEN_REASON =

@@ -23,17 +23,20 @@ export interface PullerOptions {
 }
 
 /**
- * The reason for a pull: a local `read`, a notification or poll (`notified`), or catching up before a push (`behind`).
+ * The trigger of a pull. `read`: a local read. `notified`: a notification or the poll timer.
+ * `behind`: catching up before a push.
  */
 export type PullReason = 'read' | 'notified' | 'behind'
 
 interface ListFingerprint {
   readonly hash: string
-  /** This store's sequence number after the merge. */
+  /** The local store's sequence number after the leader's list was merged. */
   readonly seq: number
 }
 
-/** The state captured before the leader's list is requested. */
+/**
+ * The replication state captured at the start of a pull, before the leader's entries are requested.
+ */
 interface PullStart {
   readonly lastEntry: bigint
   readonly cursor: number
@@ -45,7 +48,10 @@ export class Puller {
   readonly #options: PullerOptions
   readonly #noteName: string
   #record: PullRecord | undefined
-  /** A Skerry leader's feed position at the last pull. */
+  /**
+   * The position in the leader's change feed that the last pull reached; undefined if the next pull
+   * must fetch everything.
+   */
   #position: string | undefined
   /** Counters of full pulls requested and done; one is due while they differ. */
   #fullPullsAsked = 0
@@ -100,8 +106,9 @@ export class Puller {
   }
 
   /**
-   * Merges the leader's changes, if it has any. A Skerry leader sends a delta where it can. A Go leader's `lastEntry`
-   * misses writes that arrive late, so only pulls for a local read trust it to skip the list.
+   * Fetches and merges the leader's changes: as a delta if the leader supports that, else as a full
+   * list. A Go leader's last-change time misses late writes, so only pulls triggered by a read rely
+   * on it to skip the fetch.
    * @returns the leader's entries, if the full list was fetched
    */
   async pull(reason: PullReason): Promise<ReadonlyMap<string, Entry> | undefined> {
@@ -126,7 +133,7 @@ export class Puller {
       const hash = env.hash(response.text)
       const isSame = this.#lastList?.hash === hash && this.#lastList.seq === key.store.seq
       this.#lastList = undefined
-      if (!isSame || isFull) await this.#compare(response.entries, start)
+      if (!isSame || isFull) await this.#mergeFullList(response.entries, start)
       if (this.#resends.isEmpty) this.#lastList = { hash, seq: key.store.seq }
       this.#fullPullsDone = fullPullsAsked
     }
@@ -139,26 +146,29 @@ export class Puller {
     return place === undefined ? this.#options.remote.process() : runOf(place)
   }
 
-  /** Merges the changes since the last pull. Deletes are explicit here, so a missing entry means nothing. */
+  /** Merges the leader's changes since the last pull. A delta lists its deletes explicitly. */
   async #mergeDelta(delta: Delta, { lastEntry, cursor, incarnation }: PullStart): Promise<void> {
     const { key, leader } = this.#options
     const { entries, deleted } = delta
     const lost = await mergeEntries(key, [...entries.values()], leader)
-    this.#resend(await this.#overruled(lost, cursor))
+    this.#resend(await this.#findLostWrites(lost, cursor))
     const tombstones = [...deleted].map(([path, time]) => tombstone(path, time, ''))
     if (tombstones.length > 0) await key.store.merge(tombstones, { peer: leader })
     await this.#save({ lastEntry, cursor, incarnation, seq: key.store.seq, rewound: false })
   }
 
-  /** Merges a full list, and decides whether missing entries were deleted or lost. */
-  async #compare(listed: ReadonlyMap<string, Entry>, start: PullStart): Promise<void> {
+  /**
+   * Merges the leader's full list, and decides whether local entries missing from it were deleted
+   * or lost there.
+   */
+  async #mergeFullList(listed: ReadonlyMap<string, Entry>, start: PullStart): Promise<void> {
     const { key, remote, leader, removed } = this.#options
     const { lastEntry, cursor } = start
     // Check before merging: a newly merged entry proves nothing about the last pull.
     const hasUnchangedEntry = await this.#hasUnchangedEntry(listed)
     const lost = await mergeEntries(key, [...listed.values()], leader)
-    const overruled = await this.#overruled(lost, cursor)
-    const missing = await this.#missing(listed, cursor)
+    const overruled = await this.#findLostWrites(lost, cursor)
+    const missing = await this.#findUnlisted(listed, cursor)
     // Identify the leader again: another process may have served the list.
     const incarnation =
       missing.length > 0
@@ -193,8 +203,11 @@ export class Puller {
     for (const path of this.#resends.due(paths)) this.#options.outbox.pushAgain(path)
   }
 
-  /** Finds paths where the leader lists an older version than the one it acknowledged. */
-  async #overruled(lost: readonly Entry[], cursor: number): Promise<string[]> {
+  /**
+   * Finds the paths for which the leader has lost a write: it lists an older version than one that
+   * it acknowledged.
+   */
+  async #findLostWrites(lost: readonly Entry[], cursor: number): Promise<string[]> {
     const { key, outbox, removed } = this.#options
     const overruled: string[] = []
     for (const listed of lost) {
@@ -224,8 +237,8 @@ export class Puller {
     return false
   }
 
-  /** Finds visible entries that the leader acknowledged but does not list. */
-  async #missing(listed: ReadonlyMap<string, Entry>, cursor: number): Promise<Entry[]> {
+  /** Finds the local entries that the leader once acknowledged but no longer lists. */
+  async #findUnlisted(listed: ReadonlyMap<string, Entry>, cursor: number): Promise<Entry[]> {
     const { key, outbox } = this.#options
     const { entries } = await key.store.list(key.path)
     const missing: Entry[] = []
@@ -245,7 +258,7 @@ export class Puller {
   }
 }
 
-/** True if the newest version is the one that readers see. */
+/** True if the newest stored version of a path is the one that readers see. */
 function isShown(stored: SequencedEntry | undefined, shown: Entry): stored is SequencedEntry {
   return (
     stored?.entry.data !== null && stored !== undefined && stampOf(stored.entry) === stampOf(shown)

@@ -27,7 +27,7 @@ import {
   pivotJson,
 } from '../protocol/wire.ts'
 
-/** Peers report a missing entry by this text in a 500 response. */
+/** Matches the body of the 500 response by which a pivot server reports a missing entry. */
 const MISSING = /\bnot found\b/i
 
 const TRANSIENT = new Set([408, 425, 429])
@@ -35,7 +35,7 @@ const TRANSIENT = new Set([408, 425, 429])
 const TOO_OLD =
   'it has no /_pivot/version: its pivot is too old; those from 19 January 2026 on have protocol 2.0'
 
-/** A parsed full list, with its JSON text. */
+/** A leader's full list of entries, both parsed and as JSON text. */
 export interface ListAnswer extends Listed {
   readonly text: string
 }
@@ -43,13 +43,16 @@ export interface ListAnswer extends Listed {
 export class Remote {
   readonly url: string
   readonly #http: HttpClient
-  readonly #own: () => string | undefined
+  readonly #ownAddress: () => string | undefined
 
-  /** @param own this node's `host:port`, if known, so that the leader need not notify it of its own writes */
+  /**
+   * @param own returns this node's `host:port`, if known; the leader uses it to avoid notifying
+   * this node of its own writes
+   */
   constructor(http: HttpClient, url: string, own: () => string | undefined) {
     this.#http = http
     this.url = url
-    this.#own = own
+    this.#ownAddress = own
   }
 
   /**
@@ -59,22 +62,25 @@ export class Remote {
   async version(): Promise<PeerVersion> {
     const answer = await this.#get(`${PIVOT_ROUTE}/version`, MAX_ANSWER_BYTES)
     if (answer.status === 404) throw skerryError('PEER_REFUSED', this.url, TOO_OLD)
-    return this.#read(answer, parseVersion)
+    return this.#parse(answer, parseVersion)
   }
 
   async activity({ base }: PivotKey): Promise<LeaderActivity> {
     const answer = await this.#get(`${PIVOT_ROUTE}/activity/${urlPath(base)}`, MAX_ANSWER_BYTES)
-    return this.#read(answer, parseActivity)
+    return this.#parse(answer, parseActivity)
   }
 
-  /** Identifies the running process of a Go leader; undefined if that is not possible. */
+  /**
+   * Returns an id of the Go leader's process, to detect restarts; undefined if it can't be
+   * determined.
+   */
   async process(): Promise<string | undefined> {
     return this.#http.processAt?.(this.url)
   }
 
   /**
-   * Fetches the entries of a key, or a delta since a feed position if the leader has one. Only an explicit "not
-   * found" counts as empty.
+   * Fetches a key's entries from the leader: only the changes after the feed position `since` if
+   * possible, else all.
    * @throws SKERRY_PEER_UNREACHABLE, SKERRY_PEER_REFUSED
    */
   async list(key: PivotKey, since: string | undefined): Promise<ListAnswer | Delta> {
@@ -82,11 +88,11 @@ export class Remote {
     if (!key.isGlob) {
       const answer = await this.#get(route, MAX_LIST_BYTES)
       if (isMissing(answer)) return { entries: new Map(), refused: 0, text: '' }
-      return this.#read(answer, (text) => ({ ...parseList(`[${text}]`, key), text }))
+      return this.#parse(answer, (text) => ({ ...parseList(`[${text}]`, key), text }))
     }
     const query = since === undefined ? '' : `since=${encodeURIComponent(since)}&`
     const answer = await this.#get(`${route}?${query}${ANY_PATH}`, MAX_LIST_BYTES)
-    return this.#read(answer, (text) => ({ ...parseDeltaOrList(text, key), text }))
+    return this.#parse(answer, (text) => ({ ...parseDeltaOrList(text, key), text }))
   }
 
   /**
@@ -94,7 +100,7 @@ export class Remote {
    * @throws SKERRY_PEER_UNREACHABLE, SKERRY_PEER_REFUSED if a retry may succeed
    */
   async push(entry: Entry): Promise<Pushed> {
-    const own = this.#own()
+    const own = this.#ownAddress()
     const isDelete = entry.data === null
     const suffix = isDelete ? `/${stampOf(entry)}` : ''
     const answer = await this.#request({
@@ -135,7 +141,7 @@ export class Remote {
     }
   }
 
-  #read<T>(answer: HttpAnswer, parse: (text: string) => T): T {
+  #parse<T>(answer: HttpAnswer, parse: (text: string) => T): T {
     if (answer.status !== 200) throw this.#refusal(answer)
     try {
       return parse(answer.body)
@@ -153,7 +159,10 @@ function isMissing({ status, body }: HttpAnswer): boolean {
   return status === 500 && MISSING.test(body.slice(0, 200))
 }
 
-/** Parses the stamp of a winning tombstone from a Skerry leader's response. */
+/**
+ * Parses the response to a push. Returns the time of the delete if the leader had already deleted
+ * the entry.
+ */
 function deletedAt(body: string): bigint | undefined {
   const [, digits] = /^\{"deleted":(\d{1,19})\}$/.exec(body) ?? []
   return digits === undefined ? undefined : parseInt64(digits)

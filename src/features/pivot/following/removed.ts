@@ -33,7 +33,10 @@ export class RemovedEntries {
     this.#keepMs = keepMs
   }
 
-  /** Loads the saved copies. The caller must already pass commits to `follow`. */
+  /**
+   * Loads the saved copies of deleted entries. The caller must already be passing commits to
+   * `follow`.
+   */
   async open(): Promise<void> {
     for (const { name, value } of await this.#store.notes(PREFIX)) {
       const { entry } = read(value)
@@ -42,7 +45,7 @@ export class RemovedEntries {
     }
   }
 
-  /** Drops the copies of paths that a commit wrote or deleted. */
+  /** Discards the saved copy of a deleted entry once its path is written or deleted again. */
   follow(changes: readonly Change[]): void {
     const dropped: Note[] = []
     for (const { entry } of changes) {
@@ -56,8 +59,8 @@ export class RemovedEntries {
   }
 
   /**
-   * Saves copies of the entries, then deletes them. Each tombstone takes its entry's stamp and origin, so all nodes
-   * make the same one and any newer write beats it.
+   * Deletes entries that the leader no longer lists, after saving restorable copies. Each tombstone
+   * has its entry's timestamp, so any newer write wins.
    */
   async remove(entries: readonly Entry[], leader: string): Promise<void> {
     const at = this.#env.now()
@@ -92,7 +95,7 @@ export class RemovedEntries {
   }
 
   /**
-   * Restores an entry as a new write, and returns it.
+   * Restores a deleted entry from its saved copy, as a new write.
    * @throws SKERRY_NOT_FOUND if the path has no copy
    */
   async restore(path: string): Promise<Entry> {

@@ -7,8 +7,8 @@ interface Resend {
 }
 
 /**
- * Backoff for paths that the leader acknowledged but does not list. The first resend is immediate; later ones wait
- * longer and longer, since a leader may accept a write and never list it.
+ * Delays repeated pushes of entries that the leader accepts but never lists. The first resend is
+ * immediate; later ones back off exponentially.
  */
 export class Resends {
   readonly #env: Env

@@ -2,11 +2,12 @@ import type { Env } from '../../../core/env.ts'
 import type { PivotKey } from '../protocol/keys.ts'
 
 /**
- * Time limit for refusing the polls of a key. It can be short, since a Go node polls right before it serves its list.
+ * Maximum time for which a leader refuses its followers' polls of a key while it fetches one
+ * follower's unsent writes.
  */
 export const HOLD_LIMIT_MS = 5000
 
-/** Delay between a one-off refusal of a poll and the notification that makes nodes poll again. */
+/** Delay after refusing a follower's poll, until the followers are told to poll again. */
 const REFUSED_MS = 500
 
 interface Hold {
@@ -15,14 +16,14 @@ interface Hold {
 }
 
 /**
- * Briefly refuses polls (`/activity`) for a key while the leader fetches a returning Go node's entries. A Go node pulls
- * before it serves its own list, and that pull would delete its unsent writes. After a refusal it skips the pull. Nodes
- * are notified when the hold ends.
+ * Briefly refuses followers' polls of a key while the leader fetches a Go follower's unsent writes.
+ * Otherwise that follower would pull first, and delete those writes because the leader lacks them.
+ * Followers are notified when polls are allowed again.
  */
 export class Holds {
   readonly #env: Env
   readonly #notifyAll: (key: PivotKey) => void
-  readonly #held = new Map<PivotKey, Hold>()
+  readonly #holds = new Map<PivotKey, Hold>()
   readonly #refused = new Set<PivotKey>()
 
   constructor(env: Env, notifyAll: (key: PivotKey) => void) {
@@ -32,9 +33,9 @@ export class Holds {
 
   /** Refuses polls for a key until the returned function is called, at most for {@link HOLD_LIMIT_MS}. */
   begin(key: PivotKey): () => void {
-    const hold = this.#held.get(key) ?? { holders: 0, hasRefused: false }
+    const hold = this.#holds.get(key) ?? { holders: 0, hasRefused: false }
     hold.holders++
-    this.#held.set(key, hold)
+    this.#holds.set(key, hold)
     let isOver = false
     const end = (): void => {
       if (isOver) return
@@ -46,15 +47,21 @@ export class Holds {
     return end
   }
 
-  /** True if polls for the key are being refused. Nodes are then notified when the hold ends. */
+  /**
+   * True if polls of the key are currently refused. If so, also arranges to notify the followers
+   * afterwards.
+   */
   refuses(key: PivotKey): boolean {
-    const hold = this.#held.get(key)
+    const hold = this.#holds.get(key)
     if (hold === undefined) return false
     hold.hasRefused = true
     return true
   }
 
-  /** Schedules a notification of all nodes after a one-off refusal of a poll. */
+  /**
+   * Records that a poll of the key was refused, and tells all followers to poll again after a short
+   * delay.
+   */
   refused(key: PivotKey): void {
     if (this.#refused.has(key)) return
     this.#refused.add(key)
@@ -67,7 +74,7 @@ export class Holds {
   #release(key: PivotKey, hold: Hold): void {
     hold.holders--
     if (hold.holders > 0) return
-    this.#held.delete(key)
+    this.#holds.delete(key)
     if (hold.hasRefused) this.#notifyAll(key)
   }
 }

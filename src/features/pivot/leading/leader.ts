@@ -11,10 +11,13 @@ import { type NodeHealth, type NodePeerOptions, NodePeer, UNKNOWN } from './node
 import type { PivotPeers } from '../protocol/peers.ts'
 import type { Registrars } from './registrars.ts'
 
-/** Limit on the nodes that a leader notifies; further ones are only counted. */
+/** Limit on the followers that a leader notifies of changes; further ones are only counted. */
 export const MAX_NODES = 1024
 
-/** Limit on the nodes at a caller's IP address whose unsent writes are collected before the caller gets a list. */
+/**
+ * Limit on the followers behind one IP address whose unsent writes the leader fetches before it
+ * answers a pull from there.
+ */
 const MAX_COLLECTED_NODES = 8
 
 interface PeerChanges {
@@ -27,30 +30,44 @@ export interface LeaderOptions {
   readonly http: HttpClient
   readonly keys: readonly PivotKey[]
   readonly peers: PivotPeers
-  /** The glob under which nodes register their addresses, and its store. */
+  /**
+   * The path pattern under which followers register their addresses, and the store that holds it.
+   */
   readonly nodesKey: { readonly path: string; readonly store: Store } | undefined
-  /** Limits each registered node to the rights of the principal that registered it. Default: no limit. */
+  /**
+   * Restricts each registered follower to the write permissions of whoever registered it. Default:
+   * no restriction.
+   */
   readonly registrars?: Registrars | undefined
-  /** Configured nodes, as `host:port`. They are notified of all keys; registered nodes only of the keys led here. */
+  /**
+   * Followers named in the configuration, as `host:port`. They are notified of all keys, even those
+   * that this node does not lead.
+   */
   readonly extraNodes: readonly string[]
   /** This node's own address, if known, so that it does not notify itself. */
   readonly own: () => string | undefined
   readonly checkIntervalMs: number
-  /** Raises a key's `lastEntry`, so that nodes pull again. */
+  /** Raises a key's last-change time, so that followers pull again. */
   readonly bumpLastEntry: (key: PivotKey, above?: bigint) => void
-  /** Returns the key's newest change time, as reported to Go nodes. */
+  /** Returns a key's last-change time, as reported to Go followers. */
   readonly lastEntry: (key: PivotKey) => Promise<bigint>
   readonly changed: () => void
 }
 
-/** The leader's side of the pivot protocol: tracks nodes, checks their health and notifies them of changes. */
+/**
+ * The leader's side of the pivot HTTP protocol: tracks followers, checks their health and notifies
+ * them of changes.
+ */
 export class Leader {
   readonly #options: LeaderOptions
-  readonly #led: readonly PivotKey[]
+  readonly #ledKeys: readonly PivotKey[]
   readonly #holds: Holds
   readonly #nodes = new Map<string, NodePeer>()
   readonly #registered = new Map<string, string>()
-  /** Addresses registered without the right to write any key. They appear in the status, but are never contacted. */
+  /**
+   * Followers registered by a user who may write no shared key. They appear in the status, but are
+   * never contacted.
+   */
   #barred: readonly string[] = []
   #ignored = 0
   #cancel: CancelTimer = () => undefined
@@ -58,11 +75,11 @@ export class Leader {
 
   constructor(options: LeaderOptions) {
     this.#options = options
-    this.#led = options.keys.filter(({ leader }) => leader === undefined)
+    this.#ledKeys = options.keys.filter(({ leader }) => leader === undefined)
     this.#holds = new Holds(options.env, (key) => this.notifyAll(key))
   }
 
-  /** Loads the registered nodes and starts their health checks. */
+  /** Loads the registered followers and starts their health checks. */
   async start(): Promise<void> {
     const { nodesKey } = this.#options
     const listing = await nodesKey?.store.list(nodesKey.path)
@@ -75,7 +92,10 @@ export class Leader {
     this.#schedule()
   }
 
-  /** Updates registrations and notifies nodes after a commit. */
+  /**
+   * Handles a commit: updates the list of registered followers, and notifies them of the changed
+   * keys.
+   */
   follow(store: Store, changes: readonly Change[]): void {
     const { nodesKey, keys } = this.#options
     const counts = new Map<PivotKey, Map<string, PeerChanges>>()
@@ -102,8 +122,8 @@ export class Leader {
   }
 
   /**
-   * True if a poll (`/activity`) must be refused. A Go node must not pull before its unsent writes are collected, since
-   * the pull would delete them.
+   * True if a follower's poll must be refused for now. A Go follower's pull deletes its unsent
+   * writes, so the leader has to fetch those first.
    */
   async refuses(key: PivotKey, { address, isSkerry }: Caller): Promise<boolean> {
     if (isSkerry) return this.#holds.refuses(key)
@@ -119,8 +139,9 @@ export class Leader {
   }
 
   /**
-   * Collects a Go node's unsent writes before it fetches a list, since it deletes every entry not listed.
-   * Don't postpone the list instead: a Go node deadlocks if it takes in hundreds of changes while it writes.
+   * Fetches a Go follower's unsent writes before answering its pull, since it deletes every entry
+   * missing from the answer. The pull is not postponed instead: a large backlog can deadlock a Go
+   * follower.
    */
   async collectBefore(key: PivotKey, { address, isSkerry }: Caller): Promise<void> {
     if (isSkerry) return
@@ -132,7 +153,7 @@ export class Leader {
   get health(): NodeHealth[] {
     const barred = this.#barred.map((address) => ({
       ...{ address, healthy: false, lastCheck: 0n, protocol: UNKNOWN, compatible: false },
-      ...{ reason: BARRED, lag: [], barredKeys: this.#led.map(({ path }) => path) },
+      ...{ reason: BARRED, lag: [], barredKeys: this.#ledKeys.map(({ path }) => path) },
     }))
     return [...[...this.#nodes.values()].map(({ health }) => health), ...barred]
   }
@@ -151,7 +172,10 @@ export class Leader {
     return [...this.#nodes.values()].filter((node) => node.isAt(address) && node.keys.includes(key))
   }
 
-  /** Merges a Go node's unsent writes, while {@link Holds} keeps the node from pulling. */
+  /**
+   * Fetches and merges a Go follower's unsent writes. Polls of the key are refused meanwhile, so
+   * that the follower can't pull and delete them.
+   */
   async #collect(address: string, key: PivotKey, isFetching: boolean): Promise<void> {
     const { http, bumpLastEntry } = this.#options
     const release = this.#holds.begin(key)
@@ -175,7 +199,10 @@ export class Leader {
     }
   }
 
-  /** Updates a registration. Returns true if the node's address or rights may have changed. */
+  /**
+   * Applies a change to a follower's registration. Returns true if its address or permissions may
+   * have changed.
+   */
   #register(change: Change): boolean {
     const { registrars } = this.#options
     const { path } = change.entry
@@ -195,7 +222,7 @@ export class Leader {
 
   #reconcileNodes(): void {
     if (this.#stopped) return
-    const wanted = this.#wanted()
+    const wanted = this.#keysByAddress()
     for (const [address, node] of this.#nodes) {
       if (isSame(wanted.get(address), node.keys)) continue
       node.stop()
@@ -213,18 +240,18 @@ export class Leader {
     this.#options.changed()
   }
 
-  /** The nodes to notify, each with the keys that it may change. */
-  #wanted(): Map<string, readonly PivotKey[]> {
+  /** Returns the address of each follower to notify, with the keys that it may change. */
+  #keysByAddress(): Map<string, readonly PivotKey[]> {
     const { extraNodes, keys, registrars, own } = this.#options
     const wanted = new Map(extraNodes.map((address) => [address, keys]))
     // Every node sees the registrations, but only a leader notifies.
-    for (const [path, address] of this.#led.length > 0 ? this.#registered : []) {
+    for (const [path, address] of this.#ledKeys.length > 0 ? this.#registered : []) {
       if (extraNodes.includes(address)) continue
-      const allowed = this.#led.filter((key) => registrars?.allows(path, key.path) ?? true)
+      const allowed = this.#ledKeys.filter((key) => registrars?.allows(path, key.path) ?? true)
       const others = wanted.get(address) ?? []
       wanted.set(
         address,
-        this.#led.filter((key) => allowed.includes(key) || others.includes(key)),
+        this.#ledKeys.filter((key) => allowed.includes(key) || others.includes(key)),
       )
     }
     const address = own()
@@ -233,7 +260,7 @@ export class Leader {
   }
 
   #optionsFor(keys: readonly PivotKey[]): NodePeerOptions {
-    const barredKeys = this.#led.filter((key) => !keys.includes(key)).map(({ path }) => path)
+    const barredKeys = this.#ledKeys.filter((key) => !keys.includes(key)).map(({ path }) => path)
     return {
       ...this.#options,
       keys,

@@ -14,16 +14,18 @@ export interface NodeHealth {
   readonly healthy: boolean
   /** Wall time of the last health check, in nanoseconds; 0 before the first. */
   readonly lastCheck: bigint
-  /** The node's protocol version, or `unknown`. */
+  /** The follower's protocol version, or `unknown`. */
   readonly protocol: string
   readonly compatible: boolean
   readonly reason: string
   /**
-   * The changes that the node has yet to fetch, by key. `more` means that the lag is unknown, because the node was not
-   * notified since it returned or this leader started.
+   * The changes that the follower has yet to fetch, by key. `more` is set if the true number is
+   * unknown, as after an outage.
    */
   readonly lag: readonly KeyLag[]
-  /** Keys not exchanged with the node, because the principal that registered it may not write them. */
+  /**
+   * Keys not replicated with this follower, because the user who registered it may not write them.
+   */
   readonly barredKeys: readonly string[]
 }
 
@@ -37,16 +39,23 @@ export interface NodePeerOptions {
   changed(): void
   lastEntry(key: PivotKey): Promise<bigint>
   /**
-   * Merges a Go node's unsent writes of a key.
-   * @param isFetching true if the node is about to fetch the key; otherwise `lastEntry` is raised as needed
+   * Fetches and merges a Go follower's unsent writes of a key.
+   * @param isFetching true if the follower is pulling right now; otherwise it is prompted to pull
+   * if it lacks changes
    */
   collect(address: string, key: PivotKey, isFetching: boolean): Promise<void>
 }
 
-/** Minimum interval between notifications of a Go node: each may make it fetch the whole list. */
+/**
+ * Minimum interval between notifications to a Go follower, since each may make it fetch all entries
+ * of a key.
+ */
 const NOTIFY_PAUSE_MS = 200
 
-/** Factor and upper bound for the longer health check interval of nodes that link natively or never pull. */
+/**
+ * Health checks are this many times less frequent for followers that use a WebSocket link or never
+ * pull.
+ */
 const IDLE_CHECK_FACTOR = 10
 const MAX_IDLE_CHECK_MS = 30_000
 
@@ -54,7 +63,9 @@ const NEVER_POLLS =
   'it answers the call and never asks for news: it may lack the rights to read here, follow another leader, or have ' +
   'no way to this address'
 
-/** Clock skew allowed when deciding whether a node's write overlapped with a notification. */
+/**
+ * Clock skew allowed when deciding whether a follower's write was concurrent with a notification.
+ */
 const OVERLAP_NS = 1_000_000_000n
 
 interface Backlog {
@@ -66,36 +77,41 @@ interface Backlog {
 const NO_BACKLOG: Backlog = { entries: 0, sinceMs: 0, more: false }
 
 /**
- * A leader's connection to one node. The node is notified of changed keys, one request at a time. An unhealthy node
- * only gets health checks, and is notified of every key once it is back.
+ * A leader's connection to one follower. Notifies it of changed keys, one request at a time. An
+ * unhealthy follower gets only health checks, and is notified of every key once it is back.
  */
 export class NodePeer {
   readonly address: string
   readonly #options: NodePeerOptions
-  readonly #pending = new Map<PivotKey, Backlog>()
-  readonly #due = new Set<PivotKey>()
+  readonly #backlogs = new Map<PivotKey, Backlog>()
+  readonly #keysToNotify = new Set<PivotKey>()
   #healthy = false
   #protocol = UNKNOWN
   #isSkerry = false
   #isLinking = false
-  /** The health check in progress; resolves to whether the node responds. */
+  /** The health check in progress; resolves to true if the follower responds. */
   #healthCheck: Promise<boolean> | undefined
   #nextCheckMs = 0
-  /** True once the writes that the node made while away are collected. */
+  /**
+   * True once the leader has fetched the writes that the follower made while it was disconnected.
+   */
   #isCollected = false
-  /** True if a poll came from the node's host since its unsent writes were last collected. */
+  /**
+   * True if a poll came from the follower's IP address while its unsent writes were still to be
+   * fetched.
+   */
   #hostHasPolled = false
-  /** Keys whose notifications the node has ignored since it last polled. */
+  /** Keys for which the follower was notified but did not poll. */
   readonly #ignoredKeys = new Set<PivotKey>()
-  /** True if the node may have polled during the current notification. */
+  /** True if the follower may have polled while the current notification was in flight. */
   #hasPolled = false
-  /** The newest change time of each key, as the node reported it at the last check. */
+  /** Each key's last-change time, as the follower reported it at the last health check. */
   readonly #lastEntries = new Map<PivotKey, bigint>()
   #isPausing = false
   #isRecorded = false
   #lastCheck = 0n
   #reason = 'it has not been checked yet'
-  /** The key of the notification in flight, and the backlog that it covers. */
+  /** The key that the follower is being notified of right now, if any. */
   #notifying: PivotKey | undefined
   #inFlight: Backlog = NO_BACKLOG
   readonly #notifiedAt = new Map<PivotKey, bigint>()
@@ -130,11 +146,11 @@ export class NodePeer {
     }
   }
 
-  /** Counts changes made by others, and notifies the node at once. */
+  /** Adds changes to the follower's backlog, and notifies it at once. */
   recordChanges(key: PivotKey, entries: number): void {
-    this.#count(key, entries)
+    this.#addToBacklog(key, entries)
     if (!this.#options.keys.includes(key)) return
-    this.#due.add(key)
+    this.#keysToNotify.add(key)
     this.#notifyNext()
   }
 
@@ -152,8 +168,9 @@ export class NodePeer {
   }
 
   /**
-   * Handles a poll from the node's host.
-   * @returns true if the poll must be refused, because it may come from this node and would delete unsent writes
+   * Handles a poll from this follower's IP address, and starts fetching its unsent writes if
+   * needed.
+   * @returns true if the poll must be refused until they are fetched
    */
   async needsCollecting(): Promise<boolean> {
     if (this.#isCollected || this.#stopped) return false
@@ -163,27 +180,31 @@ export class NodePeer {
     return true
   }
 
-  /** Collects a healthy Go node's unsent writes before it fetches the key. */
+  /** Fetches a healthy Go follower's unsent writes of a key, before its pull is answered. */
   async collectBefore(key: PivotKey): Promise<void> {
     if (!this.#isCollected || this.#isSkerry || !this.#healthy || this.#stopped) return
     await this.#options.collect(this.address, key, true)
   }
 
   /**
-   * Counts writes that claim to come from this node. It is notified at the next check, in case the claim is false. A
-   * write during a notification causes another one at once, since a Go node ignores changes older than its own newest
-   * write.
+   * Handles writes that name this follower as their sender. It is still notified at the next health
+   * check, in case the name is false. If a write overlapped a notification, it is notified at once,
+   * since it may have skipped that pull.
    */
   recordOwnWrites(key: PivotKey, entries: number, stamp: bigint): void {
     const notifiedAt = this.#notifiedAt.get(key) ?? 0n
-    if (this.#due.has(key) || this.#notifying === key || stamp <= notifiedAt + OVERLAP_NS) {
+    if (
+      this.#keysToNotify.has(key) ||
+      this.#notifying === key ||
+      stamp <= notifiedAt + OVERLAP_NS
+    ) {
       this.recordChanges(key, entries)
     } else {
-      this.#count(key, 0)
+      this.#addToBacklog(key, 0)
     }
   }
 
-  /** Checks the node's health if a check is due, and notifies it of missed changes. */
+  /** Checks the follower's health if a check is due, and notifies it of missed changes. */
   check(): void {
     if (this.#options.env.monotonicMs() >= this.#nextCheckMs) void this.#check()
   }
@@ -192,7 +213,10 @@ export class NodePeer {
     this.#stopped = true
   }
 
-  /** Starts or joins a health check. Resolves as soon as it is known whether the node responds. */
+  /**
+   * Runs a health check, or joins the one in progress. Resolves to true as soon as the follower
+   * responds.
+   */
   #check(): Promise<boolean> {
     if (this.#stopped) return Promise.resolve(false)
     this.#healthCheck ??= new Promise((answers) => void this.#runCheck(answers))
@@ -220,22 +244,22 @@ export class NodePeer {
 
   #markLagUnknown(): void {
     for (const key of this.#options.keys) {
-      this.#count(key, 0)
-      this.#pending.get(key)!.more = true
+      this.#addToBacklog(key, 0)
+      this.#backlogs.get(key)!.more = true
     }
   }
 
-  #count(key: PivotKey, entries: number): void {
+  #addToBacklog(key: PivotKey, entries: number): void {
     if (!this.#options.keys.includes(key)) return
-    const pending = this.#pending.get(key)
+    const pending = this.#backlogs.get(key)
     if (pending !== undefined) pending.entries += entries
-    else this.#pending.set(key, { entries, sinceMs: this.#options.env.monotonicMs(), more: false })
+    else this.#backlogs.set(key, { entries, sinceMs: this.#options.env.monotonicMs(), more: false })
   }
 
   #notifyNext(): void {
     if (this.#notifying !== undefined || this.#isPausing || this.#stopped || !this.#healthy) return
     if (this.#protocol !== PIVOT_PROTOCOL) return
-    const [key] = this.#due
+    const [key] = this.#keysToNotify
     if (key === undefined) return
     this.#notifying = key
     this.#notify(key)
@@ -258,21 +282,21 @@ export class NodePeer {
   }
 
   async #notify(key: PivotKey): Promise<void> {
-    const before = this.#pending.get(key) ?? {
+    const before = this.#backlogs.get(key) ?? {
       ...NO_BACKLOG,
       sinceMs: this.#options.env.monotonicMs(),
     }
     this.#inFlight = before
-    this.#due.delete(key)
+    this.#keysToNotify.delete(key)
     // Changes from now on may miss this fetch, so they start a new backlog.
-    this.#pending.delete(key)
+    this.#backlogs.delete(key)
     this.#hasPolled = false
     try {
       await this.#get(`${PIVOT_ROUTE}/synchronize/pivot?key=${urlPath(key.path)}`)
       this.#recordResponse(key, this.#isSkerry || this.#hasPolled)
       this.#setHealth(true, '')
     } catch (error) {
-      this.#pending.set(key, this.#backlog(key))
+      this.#backlogs.set(key, this.#backlog(key))
       throw error
     } finally {
       this.#inFlight = NO_BACKLOG
@@ -285,13 +309,17 @@ export class NodePeer {
     else this.#ignoredKeys.add(key)
     if (this.#neverPolls) this.#markLagUnknown()
     // The node may just not share this key, so the next check notifies it of the others.
-    else if (!hasPolled) for (const other of this.keys) if (other !== key) this.#count(other, 0)
+    else if (!hasPolled)
+      for (const other of this.keys) if (other !== key) this.#addToBacklog(other, 0)
     if (this.#neverPolls !== neverPolled) this.#options.changed()
   }
 
-  /** The backlog of a key, including the changes of an unanswered notification. */
+  /**
+   * Returns the changes of a key that the follower has not fetched, including those of a
+   * notification in flight.
+   */
   #backlog(key: PivotKey): Backlog {
-    const later = this.#pending.get(key)
+    const later = this.#backlogs.get(key)
     if (this.#notifying !== key || this.#inFlight === NO_BACKLOG) return later ?? NO_BACKLOG
     const { entries, sinceMs, more } = this.#inFlight
     return { entries: entries + (later?.entries ?? 0), sinceMs, more: more || later?.more === true }
@@ -324,11 +352,14 @@ export class NodePeer {
       this.#hostHasPolled = false
       this.#markLagUnknown()
     } else if (!isSkerry) await this.#collectUnsent()
-    for (const key of this.#pending.keys()) this.#due.add(key)
+    for (const key of this.#backlogs.keys()) this.#keysToNotify.add(key)
     this.#setHealth(true, '')
   }
 
-  /** Collects writes whose push failed since the last check. A Go node never retries a push. */
+  /**
+   * Fetches the writes that a Go follower failed to push since the last health check. It never
+   * retries a push itself.
+   */
   async #collectUnsent(): Promise<void> {
     for (const key of this.keys) {
       const theirs = await activityOf(this.#options.http, this.address, key)
@@ -336,25 +367,32 @@ export class NodePeer {
       this.#lastEntries.set(key, theirs)
       if (theirs <= (await this.#options.lastEntry(key))) continue
       await this.#options.collect(this.address, key, false)
-      this.#count(key, 0)
+      this.#addToBacklog(key, 0)
     }
   }
 
-  /** Records the node as a peer before first contact, since it may already have shared data. */
+  /**
+   * Records the follower as a peer before the first contact, so that tombstones are kept for it.
+   */
   async #recordPeer(): Promise<void> {
     if (this.#isRecorded) return
     await this.#options.peers.expect(peerName(this.address), this.#options.keys)
     this.#isRecorded = true
   }
 
-  /** Records the contact. A natively linked node is tracked by its acknowledgements instead. */
+  /**
+   * Records that the follower was reached, so that tombstones are kept for it. A follower with a
+   * WebSocket link is dropped from this record, since the link tracks it.
+   */
   async #recordContact(linksNatively: boolean): Promise<void> {
     const { peers, keys } = this.#options
     if (linksNatively) await peers.drop(peerName(this.address))
     else await peers.recordContact(peerName(this.address), keys)
   }
 
-  /** Fetches the node's protocol version as JSON. Old nodes lack the route, which yields an empty object. */
+  /**
+   * Fetches the follower's protocol version as JSON. Returns `{}` if it is too old to report one.
+   */
   async #version(): Promise<string> {
     try {
       return await this.#get(`${PIVOT_ROUTE}/version`)
@@ -387,5 +425,4 @@ export class NodePeer {
 
 export const UNKNOWN = 'unknown'
 
-/** A response with a status other than 200. */
 class Refusal extends Error {}

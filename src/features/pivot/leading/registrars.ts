@@ -5,28 +5,31 @@ import { peerName } from '../protocol/address.ts'
 import { readNote } from '../../../store/reading.ts'
 import { serial } from '../../../core/serial.ts'
 
-/** Name prefix of the stored rights of each registration. */
+/** Prefix of the metadata records that hold each registered follower's permissions. */
 const NOTES = 'pivot/registrar/'
 
-/** Name of a stored marker, set once rights are recorded. Registrations made before it keep full rights. */
+/**
+ * A metadata record that exists once followers' permissions are tracked. Followers registered
+ * before then keep full permissions.
+ */
 const RECORDING_MARKER = 'pivot/registrars'
 
-/** Prefix of the peer names of pivot nodes. */
+/** Prefix of the names of peers that use the pivot protocol. */
 const PIVOT_PEER = peerName('')
 
-/** The keys that a node may change; undefined means all. */
+/** The keys that a follower may change; undefined means all. */
 type Keys = readonly string[] | undefined
 
 export interface RegistrarsOptions {
   readonly store: Store
   readonly keys: readonly string[]
-  /** Returns the keys shared with a natively linked peer. */
+  /** Returns the keys replicated with a peer over its WebSocket link. */
   readonly sharedWith: (peer: string) => readonly string[]
 }
 
 /**
- * Records the write rights of the principal that registered each node. A node may change only the keys that this
- * principal could write at the time.
+ * Records the permissions of the user who registered each follower. A follower may change only the
+ * keys that this user could write at the time.
  */
 export class Registrars {
   readonly #options: RegistrarsOptions
@@ -37,7 +40,10 @@ export class Registrars {
     this.#options = options
   }
 
-  /** Loads the recorded rights. On the first run, existing registrations get full rights. */
+  /**
+   * Loads the followers' recorded permissions. On the first run, existing followers get full
+   * permissions.
+   */
   async load(registered: readonly string[]): Promise<void> {
     const { store } = this.#options
     for (const { name, value } of await store.notes(NOTES)) {
@@ -68,7 +74,10 @@ export class Registrars {
     if (this.#rights.delete(path)) this.#save({ name: NOTES + path })
   }
 
-  /** True if the node registered at `path` may change the key; false without recorded rights. */
+  /**
+   * True if the follower registered at `path` may change the key; false if no permissions are
+   * recorded for it.
+   */
   allows(path: string, key: string): boolean {
     if (!this.#rights.has(path)) return false
     return this.#rights.get(path)?.includes(key) ?? true
@@ -83,7 +92,10 @@ export class Registrars {
     return allowedKeys(keys, (key) => shared.some((one) => covers(one, key)))
   }
 
-  /** Saves rights in the background. If that fails, the node has no rights after a restart, and the status says so. */
+  /**
+   * Saves a follower's permissions in the background. If that fails, the follower has none after a
+   * restart, and the status says so.
+   */
   #save(note: { name: string; value?: Uint8Array }): void {
     const { store } = this.#options
     this.#inTurn(() => store.saveNotes([note])).catch(() => undefined)

@@ -5,8 +5,8 @@ const PORT = /^[1-9]\d{0,4}$/
 const MAX_PORT = 65_535
 
 /**
- * Parses a node's registration into `host:port`; undefined if invalid. The JSON has `ip` and `port`, or `IP` and
- * `Port`. The port is a number or a string.
+ * Parses a follower's registration entry into `host:port`; undefined if it is invalid. The JSON has
+ * `ip` and `port`, or `IP` and `Port`.
  */
 export function nodeAddress(data: string): string | undefined {
   const value = JSON.parse(data) as unknown
@@ -25,7 +25,10 @@ function portOf(value: unknown): number | undefined {
   return port <= MAX_PORT ? port : undefined
 }
 
-/** Returns the name of a pivot peer in the store. It can't collide with a node id. */
+/**
+ * Returns the name under which a pivot peer is recorded: `pivot:host:port`. The prefix keeps it
+ * apart from node ids.
+ */
 export function peerName(address: string): string {
   return `pivot:${address.replace(/^https?:\/\//, '')}`
 }
@@ -34,7 +37,10 @@ export const ANONYMOUS = peerName('')
 
 const ORIGINATOR = /^[A-Za-z0-9_.:[\]-]{1,270}$/
 
-/** The peer name from an originator header; {@link ANONYMOUS} if missing or invalid. */
+/**
+ * Returns the sender's peer name from the value of the `x-pivot-originator` header; an anonymous
+ * name if it is missing or invalid.
+ */
 export function originatorName(header: unknown): string {
   return peerName(typeof header === 'string' && ORIGINATOR.test(header) ? header : '')
 }

@@ -13,10 +13,10 @@ import { isForGo, isSameWrite, parseActivity, parseList, PIVOT_ROUTE } from './w
 const BATCH = 500
 
 /**
- * Merges a Go node's entries of a key into this leader. A Go node never retries a failed push and deletes the entry
- * at its next pull, so the leader must fetch first. Absence at the node deletes nothing here, and its versions
- * compete with tombstones as usual.
- * @returns true if the node lacks a write or a delete
+ * Fetches a Go follower's entries of a key, and merges them into this leader. Such a follower never
+ * retries a failed push, and would delete the entry at its next pull. Entries that it lacks are not
+ * deleted here.
+ * @returns true if the follower lacks a write or a delete
  */
 export async function collectFrom(
   http: HttpClient,
@@ -48,7 +48,10 @@ export async function collectFrom(
   })
 }
 
-/** Fetches a Go node's newest change time of a key. The node pulls only if its leader reports a later one. */
+/**
+ * Fetches a Go follower's last-change time of a key. That follower pulls only if its leader reports
+ * a later one.
+ */
 export async function activityOf(
   http: HttpClient,
   address: string,
@@ -61,8 +64,8 @@ export async function activityOf(
 }
 
 /**
- * Merges a peer's entries, and returns the entries that lost to local versions. Versions below the GC horizon are
- * withheld, since pivot peers never report which deletes they have seen.
+ * Merges a peer's entries, and returns those that lost to local versions. A version older than the
+ * purged tombstones is held for an operator's decision, since it could undo a delete.
  */
 export async function mergeEntries(
   { store }: PivotKey,

@@ -6,7 +6,7 @@ import type { PivotKey } from './keys.ts'
 import { type Listed, parseList, pivotJson } from './wire.ts'
 import { feedPages } from '../../../store/reading.ts'
 
-/** Limits on the changes and characters of a delta; beyond either, the full list is sent. */
+/** Limit on the changes in a delta. Beyond it, or beyond the size limit, the full list is sent. */
 export const MAX_DELTA_CHANGES = 10_000
 const MAX_DELTA_CHARACTERS = 16 * 1024 * 1024
 
@@ -14,19 +14,21 @@ const PAGE = 1000
 
 /** A delta: the changes of a key since a position in the leader's feed. */
 export interface Delta extends Listed {
-  /** Deleted paths with their stamps, in nanoseconds. */
   readonly deleted: ReadonlyMap<string, bigint>
 }
 
 /**
- * Serves deltas of a key to Skerry nodes, so that a change costs the same however long the list is. A feed position
- * (`place`) is opaque text, valid only in this process. The full list is needed if the position is unknown or too old,
- * or if tombstones were collected since.
+ * Serves the changes of a key since a follower's last pull, so that it need not fetch all entries.
+ * The follower's position (`place`) is an opaque token. The full list is still needed after a
+ * restart, or if tombstones were purged since.
  */
 export class DeltaFeed {
   readonly #key: PivotKey
   #seq: number
-  /** Counts changes that became visible out of order, such as deferred versions. Each invalidates earlier positions. */
+  /**
+   * Counts changes that became visible out of feed order, such as future-dated versions. Each
+   * invalidates all positions handed out before.
+   */
   #generation = 0
 
   constructor(key: PivotKey) {

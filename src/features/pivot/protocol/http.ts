@@ -14,20 +14,20 @@ export interface HttpAnswer {
   readonly body: string
 }
 
-/** The HTTP client for calling pivot peers. It never follows redirects. */
+/** The HTTP client for calling other servers of the pivot protocol. It never follows redirects. */
 export interface HttpClient {
   /** Sends a request. Rejects unless a complete response arrives, whatever its status. */
   request(request: HttpRequest): Promise<HttpAnswer>
   /**
-   * Identifies the running process of the Go server at a base URL. An unchanged name proves that the server has not
-   * restarted. Undefined if unknown, as when this method is omitted.
+   * Returns an id of the Go server's process at a base URL. An unchanged id proves that it has not
+   * restarted. Undefined if unknown.
    */
   processAt?(url: string): Promise<string | undefined>
   /** Aborts the requests in flight, and closes the client. */
   close(): Promise<void>
 }
 
-/** Timeout of most requests, the same as in the Go library. */
+/** Timeout of a pull or push request, the same as in the Go library pivot. */
 export const REQUEST_TIMEOUT_MS = 30_000
 
 /** Timeout of a notification or health check. */
@@ -36,15 +36,18 @@ export const NOTIFY_TIMEOUT_MS = 5000
 /** Size limit of a response with a list of entries. */
 export const MAX_LIST_BYTES = 256 * 1024 * 1024
 
-/** Size limit of any other response. */
+/** Size limit of a response that is not a list of entries. */
 export const MAX_ANSWER_BYTES = 64 * 1024
 
-/** Names the node that sends a write, as `host:port`. */
+/** The HTTP header that names the sender of a write, as `host:port`. */
 export const ORIGINATOR_HEADER = 'x-pivot-originator'
 
 export interface Caller {
   readonly address: string
-  /** True for Skerry nodes, which accept every path and can fetch deltas instead of full lists. */
+  /**
+   * True if the caller is a Skerry node rather than a Go server. Skerry nodes accept every path,
+   * and can pull deltas.
+   */
   readonly isSkerry: boolean
 }
 
@@ -52,7 +55,10 @@ export const LOCAL_CALLER: Caller = { address: '', isSkerry: true }
 
 export const SKERRY_AGENT = 'skerry'
 
-/** Recognises Skerry by its User-Agent. Earlier releases send none, while Go always sends one. */
+/**
+ * True if a request comes from Skerry, judged by its User-Agent. Older Skerry releases send none;
+ * Go servers always send one.
+ */
 export function isSkerryAgent(userAgent: string | undefined): boolean {
   return userAgent === undefined || userAgent === SKERRY_AGENT
 }

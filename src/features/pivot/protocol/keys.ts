@@ -1,18 +1,24 @@
 import { depthOf, isGlob } from '../../../core/path.ts'
 import type { Store } from '../../../store/store.ts'
 
-/** A shared key of the pivot protocol: one path, or a glob that ends in its only `*`. */
+/**
+ * A set of entries replicated by the pivot protocol: one path, or all paths directly below a
+ * prefix.
+ */
 export interface PivotKey {
   /** The path or glob, such as `settings` or `users/*`. */
   readonly path: string
   readonly base: string
   readonly isGlob: boolean
   readonly store: Store
-  /** The URL of the key's leader; undefined if this node leads. */
+  /** The URL of the leader for this key; undefined if this node is the leader. */
   readonly leader: string | undefined
 }
 
-/** True if the pivot protocol can express the key: Go nodes support no glob but a single trailing `/*`. */
+/**
+ * True if the pivot protocol can replicate this pattern: a plain path, or one with a single
+ * trailing `/*`.
+ */
 export function isPivotPath(path: string): boolean {
   if (!isGlob(path)) return true
   return path.endsWith('/*') && !path.slice(0, -2).includes('*')
@@ -23,12 +29,15 @@ export function pivotKey(path: string, store: Store, leader: string | undefined)
   return { path, base: glob ? path.slice(0, -2) : path, isGlob: glob, store, leader }
 }
 
-/** Finds the key that a poll names by its path without `/*`. */
+/** Finds the shared key for a base path, such as `users/*` for `users`. */
 export function polledKey(keys: readonly PivotKey[], base: string): PivotKey | undefined {
   return keys.find((key) => key.base === base)
 }
 
-/** Finds the key that a GET reads. Any path directly below a glob's base means the whole list. */
+/**
+ * Finds the shared key that a read request refers to. For a key like `users/*`, any path directly
+ * below `users` matches.
+ */
 export function readKey(keys: readonly PivotKey[], target: string): PivotKey | undefined {
   const depth = depthOf(target)
   return keys.find(({ path, base, isGlob: glob }) =>

@@ -9,27 +9,27 @@ import { ANONYMOUS, peerName } from './address.ts'
 import type { PivotKey } from './keys.ts'
 import { serial } from '../../../core/serial.ts'
 
-/** Limit on the pivot peers recorded by name; further ones count as the anonymous peer. */
+/** Limit on the peers recorded by name. Further ones share one anonymous record. */
 export const MAX_PIVOT_PEERS = 1000
 
 const NOTES = 'pivot/peer/'
 
-/** Minimum interval between saves of the time of a peer's last contact. */
+/** A peer's last contact time is saved at most once in this interval. */
 const CONTACT_NS = 3_600_000n * NS_PER_MS
 
 export interface PivotPeer {
-  /** The peer's name in feeds: `pivot:host:port`. */
+  /** The peer's name, `pivot:host:port`, with which its changes are tagged. */
   readonly name: string
-  /** The keys exchanged with the peer; empty once tombstones no longer wait for it. */
+  /** The keys replicated with the peer; empty once tombstones are no longer kept for it. */
   readonly keys: readonly string[]
   /** Time of the last contact in nanoseconds, accurate to an hour. */
   readonly since: bigint
 }
 
 /**
- * The durable record of pivot peers. They send no acknowledgements, so tombstones under their keys are kept until
- * they expire. A peer silent for that long is no longer waited for; versions below the GC horizon are withheld from
- * any pivot peer. Keys with their own store are left out, since nothing is collected there.
+ * Durably records the peers that use the pivot protocol, so that tombstones are kept for them.
+ * These peers send no acknowledgements, so the tombstones stay until they expire. A peer that has
+ * been silent for that long no longer counts.
  */
 export class PivotPeers implements UnlinkedPeers {
   readonly #store: Store
@@ -46,13 +46,14 @@ export class PivotPeers implements UnlinkedPeers {
     return [...this.#peers.values()].filter(({ keys }) => keys.length > 0)
   }
 
-  /** True if the key is in the node's own store, the only one that native links replicate. */
+  /** True if the key is in the node's main store. WebSocket links replicate only that store. */
   isLinked({ store }: PivotKey): boolean {
     return store === this.#store
   }
 
   /**
-   * True if any peer is recorded. Dropped peers count too, since they may still have entries that were deleted here.
+   * True if a pivot peer was ever recorded. Even a former peer may still have entries that were
+   * deleted here.
    */
   get any(): boolean {
     return this.#peers.size > 0
@@ -76,7 +77,10 @@ export class PivotPeers implements UnlinkedPeers {
     await this.#record(name, keys, ({ since }) => now - since > CONTACT_NS)
   }
 
-  /** Records an anonymous reader as a peer, unless a named peer shares the key. */
+  /**
+   * Records an unidentified reader of a key as a peer, so that tombstones are kept for it. Does
+   * nothing if a named peer shares the key.
+   */
   async read(key: PivotKey): Promise<void> {
     await this.load()
     const named = this.sharing.some(
@@ -86,8 +90,8 @@ export class PivotPeers implements UnlinkedPeers {
   }
 
   /**
-   * Stops keeping tombstones for a peer; false if none were kept. Its record stays, since it may still have deleted
-   * entries.
+   * Stops keeping tombstones for a peer; returns false if none were kept. The peer stays on record,
+   * since it may still have deleted entries.
    */
   async drop(name: string): Promise<boolean> {
     await this.load()
@@ -100,8 +104,9 @@ export class PivotPeers implements UnlinkedPeers {
   }
 
   /**
-   * Lists the peers that tombstone collection must wait for.
-   * @param expired tombstones up to this stamp have expired, as have peers silent since then
+   * Lists the peers for which tombstones must still be kept.
+   * @param expired the timestamp up to which tombstones have expired; peers silent since then are
+   * left out
    */
   waitFor(expired: bigint): CollectionRule['waitFor'] {
     return this.sharing
@@ -139,7 +144,7 @@ export class PivotPeers implements UnlinkedPeers {
     this.#peers.set(name, peer)
   }
 
-  /** Picks a dropped peer to evict if the limit leaves no room for `name`. */
+  /** Picks a former peer whose record can be deleted, if the limit leaves no room for `name`. */
   #evictable(name: string): string | undefined {
     if (this.#peers.has(name) || this.#peers.size < MAX_PIVOT_PEERS) return undefined
     return [...this.#peers.values()].find(({ keys }) => keys.length === 0)?.name

@@ -9,22 +9,27 @@ export interface Target {
   readonly path: string
   /** The sender's peer name. */
   readonly from: string
-  /** True if the peer is a Skerry node, which may deliver a write long after it was made. */
+  /**
+   * True if the sender is a Skerry node rather than a Go server. It may deliver a write long after
+   * it was made.
+   */
   readonly isSkerry?: boolean
-  /** The writer, if its rights are limited. */
+  /** The writer's identity and permissions; omitted for a fully trusted peer. */
   readonly by?: Writer | undefined
 }
 
 export interface PostResult {
-  /** The stamp of the path's tombstone, if that beat the posted version. */
+  /** The time of the entry's deletion, if that is newer than the posted version. */
   readonly deleted?: bigint
-  /** Set if the version is deferred or withheld. The sender must keep its copy. */
+  /**
+   * Set if the version was stored but is not yet visible to readers. The sender must keep its copy.
+   */
   readonly hidden?: true
 }
 
 /**
- * Applies peers' writes and deletes. The newest version wins, in any order of arrival. If a peer's version loses, the
- * winner gets a new stamp so that the peer pulls it.
+ * Applies the writes and deletes that peers push; the last writer wins. If a pushed version loses,
+ * the winner gets a new timestamp so that the peer pulls it.
  */
 export class Receiver {
   readonly #peers: PivotPeers
@@ -35,7 +40,7 @@ export class Receiver {
     this.#notifyAll = notifyAll
   }
 
-  /** Stores an entry with its own times, unless something newer is there. */
+  /** Stores a peer's entry with its original timestamps, unless a newer version exists. */
   async post(target: Target, entry: Entry): Promise<PostResult> {
     await this.#peers.recordContact(target.from, [target.key])
     await this.#apply(target, entry)
@@ -68,8 +73,8 @@ export class Receiver {
   }
 
   /**
-   * Deletes an entry as of `time`. A delete no newer than the stored version is ignored: Go nodes send those for
-   * entries that they merely lack.
+   * Applies a peer's delete with timestamp `time`. It is ignored unless newer than the stored
+   * version, since Go servers also send deletes for entries that they merely lack.
    */
   async delete(target: Target, time: bigint): Promise<void> {
     const { store } = target.key
@@ -82,7 +87,7 @@ export class Receiver {
       return write(target, null)
     }
     if (stored !== undefined && stored.data !== null && time <= stampOf(stored)) {
-      return this.#overrule(target)
+      return this.#restampWinner(target)
     }
     await this.#merge(target, tombstone(path, time, ''))
   }
@@ -95,11 +100,14 @@ export class Receiver {
     if (entry.data === null) return
     const stored = await store.newest(target.path)
     const isOverruled = stored !== undefined && !isSameWrite(stored, entry)
-    if (isOverruled) await this.#overrule(target)
+    if (isOverruled) await this.#restampWinner(target)
   }
 
-  /** Gives the visible version a new stamp, so that the peer pulls it in place of its own. */
-  async #overrule(target: Target): Promise<void> {
+  /**
+   * Rewrites the current version with a new timestamp, so that the peer pulls it in place of its
+   * own losing version.
+   */
+  async #restampWinner(target: Target): Promise<void> {
     const { store } = target.key
     const [written] = await store.write([
       { path: target.path, restated: true, decide: (shown) => shown?.data ?? undefined },
@@ -112,7 +120,7 @@ async function write({ key, path, by }: Target, data: string | null): Promise<vo
   await key.store.write([{ path, by, decide: () => data }])
 }
 
-/** True if the newest version is hidden from readers because its stamp is in the future. */
+/** True if the newest version is hidden from readers because its timestamp is in the future. */
 export function isDeferred(newest: Entry, shown: Entry | undefined): boolean {
   if (shown === undefined) return newest.data !== null
   return newest.data === null || stampOf(shown) !== stampOf(newest)

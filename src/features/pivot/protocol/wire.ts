@@ -5,33 +5,42 @@ import { isNarrow } from '../../../core/path.ts'
 import { equalJson, jsonElements, jsonMembers, parseInt64 } from '../../../core/json.ts'
 import type { PivotKey } from './keys.ts'
 
-/** The protocol version, which Go nodes compare as text. */
+/** The version of the pivot protocol. Go servers require this exact string. */
 export const PIVOT_PROTOCOL = '2.0'
 
-/** Query parameter that asks a Skerry leader to include paths that are invalid on Go nodes. */
+/** Query parameter that asks a Skerry leader to also list paths that Go servers would reject. */
 export const ANY_PATH = 'paths=any'
 
 export const PIVOT_ROUTE = '/_pivot'
 
-/** Serialises an entry for Go nodes. They compare only `updated`, so it is never less than `created`. */
+/**
+ * Serialises an entry for a Go server. It orders versions by `updated` alone, so that field is set
+ * even for a new entry.
+ */
 export function pivotJson(entry: Entry): string {
   const json = entryJson({ ...entry, updated: stampOf(entry) })
   // Go nodes ignore this flag. Without it, Skerry nodes would defer the entry for its stamp.
   return entry.overrules ? `${json.slice(0, -1)},"overrules":true}` : json
 }
 
-/** A number can overflow a float64 only with a long exponent, or with this many digits. */
+/** Matches an exponent of three digits, which may overflow a float64. */
 const LONG_EXPONENT = /[eE](?<=\d.)\+?\d{3}/
 const LONG_DIGITS = 309
 
-/** True if Go nodes can accept the entry. A single number that overflows makes them refuse the whole list. */
+/**
+ * True if a Go server can accept the entry: its path uses only the allowed characters, and no
+ * number overflows a float64.
+ */
 export function isForGo({ path, data }: Entry): boolean {
   if (!isNarrow(path)) return false
   if (data === null || !(hasLongDigits(data) || LONG_EXPONENT.test(data))) return true
   return !hasInfinity(JSON.parse(data))
 }
 
-/** Searches backwards from the end of each possible run, as Boyer-Moore does, and so skips most of the text. */
+/**
+ * True if the text has a run of digits long enough to overflow a float64. Skips most characters, as
+ * Boyer-Moore does.
+ */
 function hasLongDigits(text: string): boolean {
   for (let start = 0; start + LONG_DIGITS <= text.length;) {
     let at = start + LONG_DIGITS - 1
@@ -93,11 +102,11 @@ function listedEntry(text: string, { base, path, isGlob }: PivotKey): Entry | un
 
 export interface LeaderActivity {
   readonly lastEntry: bigint
-  /** The feed position of a Skerry leader. */
+  /** The leader's current position in its change feed; undefined for a Go leader. */
   readonly place: string | undefined
 }
 
-/** Parses the response to a poll, ignoring unknown fields. */
+/** Parses a leader's response to a poll for changes, ignoring unknown fields. */
 export function parseActivity(text: string): LeaderActivity {
   const members = jsonMembers(text)
   const place = members.get('place')
@@ -110,7 +119,7 @@ export function parseActivity(text: string): LeaderActivity {
 export interface PeerVersion {
   readonly protocol: string
   readonly isSkerry: boolean
-  /** True if the peer accepts native links. */
+  /** True if the peer can replicate over Skerry's own WebSocket link. */
   readonly offersLink: boolean
 }
 
@@ -126,8 +135,8 @@ export function parseVersion(text: string): PeerVersion {
 }
 
 /**
- * Compares two versions by stamp and JSON value only: Go nodes reformat the JSON, drop the origin and get a different
- * `updated`.
+ * True if two versions have the same timestamp and JSON value. Other fields are ignored, since Go
+ * servers change or drop them.
  */
 export function isSameWrite(a: Entry, b: Entry): boolean {
   if (stampOf(a) !== stampOf(b)) return false

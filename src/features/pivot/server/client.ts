@@ -6,7 +6,7 @@ import type { PeerHeaders } from '../../../server/trust/credentials.ts'
 import type { PeerTls } from '../../../server/access/tls.ts'
 import { ProcessNames } from './processes.ts'
 
-/** Connect timeout, the same as in the Go library. */
+/** Connect timeout, the same as in the Go library pivot. */
 const CONNECT_LIMIT_MS = 500
 
 const KEEP_ALIVE_MS = 90_000

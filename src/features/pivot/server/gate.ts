@@ -14,16 +14,16 @@ export interface PivotGateOptions {
   readonly authenticator: Authenticator
   /** True if the node has a cluster secret. Requests then need a signature or a token. */
   readonly signed: boolean
-  /** IP addresses that need neither signature nor token, for Go nodes, which can send neither. */
+  /** IP addresses that may call without credentials. Meant for Go servers, which can't send any. */
   readonly unsigned: AddressList
 }
 
-/** The data filters that apply to callers other than nodes. */
+/** The user-defined read and write filters. They apply to all callers except trusted nodes. */
 export type Filtering = Pick<State, 'assertUnfiltered' | 'admitted' | 'assertDeletable'>
 
 /**
- * Authenticates pivot requests. Nodes exchange data unfiltered; all other callers pass the filters, as on every other
- * route.
+ * Authenticates requests of the pivot protocol. Trusted nodes exchange data unfiltered; all other
+ * callers pass the user-defined filters.
  */
 export class PivotGate {
   readonly #options: PivotGateOptions
@@ -34,7 +34,7 @@ export class PivotGate {
     this.#filters = filters
   }
 
-  /** True if even routes that reveal and change nothing need credentials. */
+  /** True if a cluster secret is set, so that every route needs credentials. */
   get signed(): boolean {
     return this.#options.signed
   }
@@ -65,20 +65,24 @@ export class PivotGate {
   }
 
   /**
-   * Refuses to list a key with read filters, unless the caller is a node.
+   * Throws if the key has read filters and the caller is not a trusted node, since replication
+   * would bypass them.
    * @throws SKERRY_ROUTE_CLOSED, SKERRY_NODE_UNPROVEN
    */
   assertShown({ principal }: FastifyRequest, key: string): void {
     if (!isNode(principal)) this.#filters.assertUnfiltered(key)
   }
 
-  /** Returns the filter for posted data; undefined if the caller is exempt. */
+  /** Returns the write filter for a caller's data; undefined for a trusted node. */
   admission({ principal }: FastifyRequest): Filtering['admitted'] | undefined {
     if (isNode(principal)) return undefined
     return (path, data) => this.#filters.admitted(path, data, principal)
   }
 
-  /** @throws SKERRY_ROUTE_CLOSED, SKERRY_FILTER_REFUSED */
+  /**
+   * Throws if a filter forbids the caller to delete the path. Trusted nodes are exempt.
+   * @throws SKERRY_ROUTE_CLOSED, SKERRY_FILTER_REFUSED
+   */
   assertDeletable({ principal }: FastifyRequest, path: string): void {
     if (!isNode(principal)) this.#filters.assertDeletable(path, principal)
   }

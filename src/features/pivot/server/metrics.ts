@@ -33,7 +33,7 @@ export function pivotMetrics(registry: Registry, status: () => Status): void {
   )
 }
 
-/** Lists the lag of each node and leader, under the name `pivot:host:port`. */
+/** Lists the replication lag of each follower and leader, under the name `pivot:host:port`. */
 export function pivotLags({ nodes, leaders }: Status) {
   return [
     ...nodes.map(({ address, lag }) => ({ peer: peerName(address), lag })),

@@ -11,7 +11,10 @@ export type PivotOptions = Checked<
   Pick<OptionTable, keyof typeof pivotOptions | 'advertise' | 'allowedPeerNetworks'>
 >
 
-/** Defaults of `nodeCheckIntervalMs`. Go leaders check their nodes at the same interval. */
+/**
+ * Default interval between a leader's health checks of its followers, the same as in the Go library
+ * pivot.
+ */
 const DEFAULT_CHECK_INTERVAL_MS = 3000
 const DEFAULT_POLL_INTERVAL_MS = 30_000
 
@@ -30,7 +33,7 @@ export function resolvePivot(options: ResolvedOptions) {
 }
 
 /**
- * Adds `nodesKey` to the shared keys.
+ * Adds the path under which followers register (`nodesKey`) to the replicated keys.
  * @throws SKERRY_OPTION_INVALID for a key that needs the pivot protocol but can't be expressed in it
  */
 export function withNodesKey(options: AllOptions): AllOptions {
@@ -49,7 +52,10 @@ export function withNodesKey(options: AllOptions): AllOptions {
     : { ...options, keys: [...keys, { path: nodesKey }] }
 }
 
-/** Refuses a key that pivot can't express: without native links it would silently not replicate. */
+/**
+ * Throws if the pivot protocol can't replicate the key. With WebSocket links turned off, the key
+ * would silently not replicate.
+ */
 function assertNamed(key: KeyOptions): void {
   if (isPivotKey(key)) return
   const why =

@@ -5,15 +5,21 @@ import type { PeerHeaders } from '../../../server/trust/credentials.ts'
 
 const ANSWER_LIMIT_MS = 2000
 
-/** A path that is never written. A Go server reports the same version for it until the process ends. */
+/**
+ * A path that is never written. A Go server reports a constant version for it, which changes only
+ * with a restart.
+ */
 const QUIET_PATH = '/skerry/process'
 
-/** The path of a Go server's clock, a fallback for servers that refuse unknown paths. */
+/**
+ * The path at which a Go server streams its clock. Used to detect restarts if the server refuses
+ * other subscriptions.
+ */
 const CLOCK_PATH = '/'
 
 const VERSION = /^\{"snapshot":true,"version":"([0-9a-f]{1,16})"/
 
-/** Size limit of a message, enough for the response at {@link QUIET_PATH}. */
+/** Size limit of a WebSocket message from the Go server. Only short ones are expected. */
 const MAX_MESSAGE_BYTES = 64 * 1024
 
 export interface SocketCredentials {
@@ -27,9 +33,9 @@ interface Contact {
 }
 
 /**
- * Identifies the running process of a Go server, to detect restarts. The version of an unwritten path is the time of
- * its first subscription in that process. If only the clock path is open, a random name lasts as long as the
- * connection.
+ * Detects restarts of Go servers, by giving each running process an id. The id is the version that
+ * the server reports for an unwritten path. Failing that, it is random, and lasts as long as a
+ * WebSocket to the server stays open.
  */
 export class ProcessNames {
   readonly #credentials: SocketCredentials
@@ -39,7 +45,10 @@ export class ProcessNames {
     this.#credentials = credentials
   }
 
-  /** The name of the process now at the address; undefined if unknown. */
+  /**
+   * Returns an id of the server process at this URL, which changes with each restart; undefined if
+   * unknown.
+   */
   async nameOf(url: string): Promise<string | undefined> {
     const known = this.#contacts.get(url)
     if (known !== undefined && (await answers(known.socket))) return known.name

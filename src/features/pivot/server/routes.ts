@@ -24,10 +24,16 @@ export interface PivotRoutesOptions {
 const JSON_TYPE = 'application/json; charset=utf-8'
 const TEXT_TYPE = 'text/plain; charset=utf-8'
 
-/** Time after which a notification is answered although its pull continues, since leaders wait only 5 s. */
+/**
+ * Maximum wait for a pull before the leader's notification is answered anyway. Leaders time out
+ * after 5 s.
+ */
 const PULL_ANSWER_MS = 4000
 
-/** Adds the routes below `/_pivot`, which Go nodes and leaders call. Go nodes treat any status but 200 as failure. */
+/**
+ * Adds the routes of the pivot protocol, below `/_pivot`. Go servers treat any status but 200 as
+ * failure.
+ */
 export function pivotRoutes(options: PivotRoutesOptions) {
   return async function pivot(app: FastifyInstance): Promise<void> {
     app.removeAllContentTypeParsers()
@@ -39,7 +45,10 @@ export function pivotRoutes(options: PivotRoutesOptions) {
   }
 }
 
-/** Adds the routes that reveal and change no data. They need credentials only with a cluster secret. */
+/**
+ * Adds the routes that report the protocol version and trigger pulls. They need credentials only if
+ * a cluster secret is set.
+ */
 function controlRoutes(app: FastifyInstance, options: PivotRoutesOptions): void {
   const { pivot, gate, nodeId, offersLink } = options
   const anybody = asks(gate.signed ? 'identity' : 'nothing')
@@ -110,7 +119,10 @@ function writeRoutes(app: FastifyInstance, { pivot, gate }: PivotRoutesOptions):
   })
 }
 
-/** Declares a route's rights. The pivot gate authenticates instead of the server, to admit nodes by IP address. */
+/**
+ * Returns route options that require these permissions. The server's own authentication is skipped,
+ * since these routes also admit peers by IP address.
+ */
 function asks(access: Access) {
   return { config: { open: true, access } }
 }

@@ -61,7 +61,11 @@ export async function openPivot(context: NodeContext): Promise<BuiltInFeature> {
   }
 }
 
-/** @param listensAt returns the node's `host:port`; undefined before it listens, or on a wildcard address */
+/**
+ * Creates and opens the parts of the pivot feature.
+ * @param listensAt returns the node's `host:port`; undefined before it listens, or on a wildcard
+ * address
+ */
 async function openSide(context: NodeContext, listensAt: () => string | undefined): Promise<Side> {
   const { store, env, headers: headersFor, accessControl } = context
   const resolved = resolvePivot(context.options)
@@ -122,8 +126,9 @@ function protocolOf(side: Side, store: Store, nativeLink: boolean): PeerProtocol
 }
 
 /**
- * Wraps a transport to fall back to pivot if a leader offers no native links. Each dial asks again, so that a Go
- * leader can be replaced by a Skerry node.
+ * Wraps a link transport, so that a leader without WebSocket links is followed by the pivot HTTP
+ * protocol. The leader is asked again on each dial, so a Go server can be replaced by a Skerry
+ * node.
  */
 function withPivotFallback({ pivot, leaderHttp }: Side, links: Transport): Transport {
   return {

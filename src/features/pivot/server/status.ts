@@ -45,7 +45,7 @@ export function pivotStatus({ nodes, ignoredNodes, unsupportedPaths, leaders, pe
   }
 }
 
-/** Limit on the lagging keys shown for one natively linked peer. */
+/** Limit on the lagging keys shown in the status for one linked peer. */
 const MAX_SHOWN_LAGS = 100
 
 function linkedPeer({ peer, linked, forgotten, lag }: SyncStatus['peers'][number]) {
@@ -58,8 +58,8 @@ function linkedPeer({ peer, linked, forgotten, lag }: SyncStatus['peers'][number
 const PUBLISH_INTERVAL_MS = 100
 
 /**
- * Publishes the status at {@link STATUS_PATH}, to be read and watched like any path. It has its own in-memory store,
- * which is not replicated.
+ * Publishes the replication status as an entry, so that clients can read and watch it like other
+ * data. It lives in a separate in-memory store, and is not replicated.
  */
 export class StatusBoard {
   readonly state: State
