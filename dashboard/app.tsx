@@ -23,7 +23,7 @@ import { views } from './views.ts'
 /** Interval between polls of the status, while the page is visible. */
 const STATUS_INTERVAL_MS = 2000
 
-/** Polls between reloads of a list, for visitors who may not read the status and so can't detect changes. */
+/** A list is reloaded after this many polls if the visitor may not read the status, which would show changes. */
 const RELOAD_POLLS = 2
 
 /** The root component. A new token starts a new session, so no data of the old one stays on the screen. */
@@ -75,7 +75,7 @@ function SessionPage({ changed }: { readonly changed: () => void }) {
 
 /**
  * Loads the visitor's rights, and the reason if access is refused.
- * @param refusals the number of 401 responses so far; the first one reloads the rights, as the token may have expired
+ * @param refusals the number of 401 responses so far; the first one triggers a reload, since the token may have expired
  */
 function useRightsOf(session: Session, refusals: number) {
   const { value, error } = useLoaded(() => rightsOf(session), [session, refusals > 0])
@@ -102,7 +102,7 @@ function useTitle(verdict: Verdict | undefined): void {
   }, [count, name])
 }
 
-/** The tabs that the visitor may see. Without the right to read the status, that is only the data. */
+/** Lists the tabs for the visitor's rights. A visitor without access to the status gets only the data tab. */
 function tabsOf(status: Status | undefined, rights: Rights): string[] {
   if (status === undefined) return ['data']
   const own = ['fleet']
@@ -144,7 +144,7 @@ function Tabs({ tabs, tab, verdict }: TabsProps) {
   )
 }
 
-/** The number of open problems, shown on every page. */
+/** Shows the number of the fleet's open problems beside the tab's name. */
 function Badge({ verdict }: { verdict: Verdict | undefined }) {
   const items = verdict?.items ?? []
   if (items.length === 0) return null

@@ -6,13 +6,13 @@ import { hashOf, type Place } from './place.ts'
 import type { Status } from './status.ts'
 import { dayAndTime } from './time.ts'
 
-/** The nodes of the fleet, shared by all tabs. It is empty without the right to read the status. */
+/** The nodes of the fleet, for all tabs. The lists are empty if the visitor may not read the status. */
 export interface FleetView {
   /** All nodes, starting with this one. */
   readonly nodes: readonly FleetNode[]
   /** The nodes that are or were linked directly with this one. */
   readonly peers: readonly FleetNode[]
-  /** The leaders that this node can't reach, or all absent nodes if it reaches none. */
+  /** The unreachable leaders of this node. For an isolated node without a leader: all unreachable nodes. */
   readonly cutOffFrom: readonly FleetNode[]
 }
 

@@ -103,8 +103,8 @@ function stringEnd(text: string, start: number): number {
 }
 
 /**
- * Characters that move other text or are invisible: control characters, marks of direction, spaces without width.
- * Joiners stay, as letters and emoji are made with them.
+ * Matches invisible characters: control characters, bidirectional marks and zero-width spaces.
+ * Zero-width joiners are exempt, since some scripts and emoji need them.
  */
 const UNSEEN =
   /[\x00-\x08\x0b-\x1f\x7f-\x9f\xad\u061c\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff\ufff9-\ufffb]/g

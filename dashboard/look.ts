@@ -10,7 +10,7 @@ export interface PolledStatus {
   readonly turn: number
 }
 
-/** Makes the function that polls the status. After a refusal it only checks that the node answers. */
+/** Makes the function that polls the status. After a 401 or 403, the function only checks that the node is alive. */
 export function useStatusLoader(session: Session): () => Promise<PolledStatus> {
   return useMemo(() => {
     let isRefused = false

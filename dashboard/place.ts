@@ -1,6 +1,6 @@
 import { useEffect, useState } from 'preact/hooks'
 
-/** The navigation state of the page. It is kept in the URL's fragment, so it can be bookmarked and stays private. */
+/** The navigation state of the page. The URL's fragment holds it, so it can be bookmarked and reaches no server log. */
 export interface Place {
   readonly tab: string
   /** The list on the data tab: `deleted`, `conflicts`, `differences` or `withheld`; empty for the entries. */
@@ -11,13 +11,13 @@ export interface Place {
   readonly filter: string
   /** The order of the entries, as `GET /?api=browse` takes it. */
   readonly sort: string
-  /** Non-empty if the search should open its result, provided that is a single entry. */
+  /** A flag: if non-empty, a search with exactly one result opens that entry. */
   readonly jump: string
   readonly page: number
   readonly open: string
-  /** The time around which the fleet's past is shown, in milliseconds since the epoch. */
+  /** The time on which the timeline of incidents is centred, in milliseconds since the epoch. */
   readonly at: string
-  /** The end of the 24 hours of the fleet's past that are shown, in milliseconds since the epoch. */
+  /** The end of the timeline's 24 hours, in milliseconds since the epoch. */
   readonly until: string
 }
 

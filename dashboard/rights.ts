@@ -8,13 +8,13 @@ export type Verb = 'read' | 'write' | 'delete' | 'monitor' | 'admin'
 /** The answer of `GET /?api=rights`. */
 export interface RightsAnswer {
   readonly name: string
-  /** The paths and globs of each verb. */
+  /** The paths and globs on which each verb, such as `read`, is granted. */
   readonly rights: Readonly<Record<Verb, readonly string[]>>
   /** The token's expiry in milliseconds since the epoch; absent without a token, or if it never expires. */
   readonly expiresMs?: number
 }
 
-/** The rights of the visitor. The page offers only actions that they allow. */
+/** The rights of the visitor. The page hides actions that the node would refuse. */
 export class Rights {
   readonly answer: RightsAnswer | undefined
 

@@ -1,6 +1,6 @@
 import { type Client, connect } from '../src/client.ts'
 
-/** The node's base URL. It is derived from the script's URL, since the page itself is served at several. */
+/** The node's base URL. The script's URL gives it, since the page itself has several URLs. */
 export const NODE_URL = new URL('../../', import.meta.url).href
 
 /** The token's key in `sessionStorage`, which is cleared with the tab and keeps the token out of URLs. */
@@ -137,7 +137,7 @@ function unreached(error: unknown, isRead: boolean): RequestError {
   return new RequestError('UNREACHED', 0, `${what}: ${why}.`)
 }
 
-/** Reads the error of an answer. It may come from a proxy, in any format. */
+/** Parses an error response. A proxy may have sent it, so any format is accepted. */
 async function refusalOf(response: Response): Promise<RequestError> {
   const { status, statusText } = response
   try {

@@ -9,7 +9,7 @@ export interface KeyLag {
   readonly key: string
   readonly entries: number
   readonly seconds: number
-  /** True if both figures are lower bounds. */
+  /** True if `entries` and `seconds` are only lower bounds. */
   readonly more?: boolean
 }
 
@@ -118,7 +118,7 @@ export interface Status extends FleetStatus {
 export interface ViewProps {
   readonly session: Session
   readonly status: Status
-  /** The number of the poll that brought the status, to trigger reloads. */
+  /** A counter that rises with each poll of the status; a view reloads its own data when it changes. */
   readonly tick: number
 }
 

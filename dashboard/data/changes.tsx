@@ -3,7 +3,7 @@ import { cut, visible } from '../json.ts'
 import { dayAndTime } from '../time.ts'
 import { compare } from './merge.ts'
 
-/** Number of changed members shown at first, and after a click on "more". */
+/** Limits on the changed JSON members shown: at first, and after a click on "more". */
 const FIRST_CHANGES = 6
 const MAX_CHANGES = 500
 
@@ -14,7 +14,7 @@ const CONTEXT_CHARACTERS = 16
 
 export interface Written {
   readonly atMs: number
-  /** The node or offline client that made the write; empty for a pivot peer. */
+  /** The node or offline client that made the write; empty for a Go peer, which sends no name. */
   readonly origin: string
   /** The name of the principal that made the write. */
   readonly by?: string | undefined

@@ -17,7 +17,7 @@ const MOST = 0.8
 const MAX_CELL_CHARACTERS = 48
 
 /**
- * Picks table columns: the first members that most entries have, with differing values. Numbers keep all their digits.
+ * Picks JSON members as table columns. A member qualifies if most entries have it and its values differ.
  * @param most the number of columns that fit
  * @param wanted members that always get a column, because the list is sorted or filtered by them
  */

@@ -24,7 +24,7 @@ interface Conflict {
   readonly loser: ConflictSide
   /** The path's current version. */
   readonly current?: string
-  /** True if only some members were in conflict. Both texts then have only those members. */
+  /** True if only some JSON members were in conflict. Winner and loser then show only those members. */
   readonly partial: boolean
   readonly restorable: boolean
 }

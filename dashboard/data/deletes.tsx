@@ -31,7 +31,7 @@ interface Deleted extends Previewed {
   readonly version?: string
 }
 
-/** Entries of one group that were deleted at almost the same time. */
+/** Deletes in quick succession whose paths share the first segment (`group`). */
 interface Burst {
   readonly group: string
   readonly fromMs: number

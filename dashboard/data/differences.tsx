@@ -12,7 +12,7 @@ import { Preview } from './preview.tsx'
 interface Difference {
   readonly path: string
   readonly here: Side
-  /** The version that the peer had when the link ended, if the history has it. */
+  /** The peer's version at the end of its last link; absent if this node's history has dropped that version. */
   readonly there?: Side
 }
 

@@ -16,7 +16,7 @@ export interface EditorProps {
   readonly path: string
   /** The stored entry, which may change during the edit. */
   readonly entry: VersionedEntry | null
-  /** The stored entry's version in the history, which names its author. */
+  /** The history record of the stored entry, used to show its author. */
   readonly current: Version | undefined
   readonly done: () => void
 }
@@ -139,7 +139,7 @@ function textOf(entry: VersionedEntry | null): string {
   return text
 }
 
-/** Saves an edit as a merge patch if possible. Other members may be hidden by a filter, or changed on another node. */
+/** Saves an edit as a merge patch if possible, so that hidden or concurrently changed JSON members survive. */
 export async function saveChanges(
   session: Session,
   path: string,
@@ -153,7 +153,7 @@ export async function saveChanges(
 }
 
 /**
- * Writes JSON without its indentation, or pushes it to a glob.
+ * Writes compact JSON to a path. For a glob such as `users/*`, the node creates a new path.
  * @param version the version that the path must still have; undefined if it must be empty
  * @returns the last segment of the entry's path
  * @throws RequestError

@@ -10,7 +10,7 @@ export interface Line extends Previewed {
   readonly changedMs?: number
   /** The error code if the entry can't be read. */
   readonly error?: string
-  /** True if the value was skipped because earlier values of the page are large. */
+  /** True if the node did not read the value, because the page had reached its size limit. */
   readonly unread?: boolean
 }
 

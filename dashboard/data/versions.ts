@@ -13,7 +13,7 @@ export interface Version extends Written {
   readonly isFirst: boolean
   /** The JSON text; null for a delete. */
   readonly data: string | null
-  /** The author and time of each separately merged member's last change, keyed by the change's JSON text. */
+  /** The author and time of each JSON member's last change. The key identifies the change across versions. */
   readonly memberChanges: ReadonlyMap<string, Written>
 }
 

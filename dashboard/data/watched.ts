@@ -12,7 +12,7 @@ export interface WatchedEntry {
   readonly entry: VersionedEntry | null | undefined
   /** True while changes arrive over the socket. */
   readonly live: boolean
-  /** True if the node reports that it is not in step with its leader. */
+  /** True if the node reports that it lags behind its leader or is cut off from it. */
   readonly isBehindLeader: boolean
   readonly error: RequestError | undefined
 }

@@ -8,7 +8,7 @@ import { useFleet } from '../fleet-view.ts'
 export function CutOff() {
   const { cutOffFrom, peers } = useFleet()
   const mayRead = useRights().mayAny('read')
-  // The last node reached gives the time of the cut, and lacks exactly the changes that no other node has.
+  // The peer that was lost last dates the outage, and its lag counts the changes that exist only here.
   const [last] = [...cutOffFrom].sort((a, b) => (b.sinceMs ?? 0) - (a.sinceMs ?? 0))
   if (last === undefined) return null
   const { id, sinceMs, missing = 0, more } = last

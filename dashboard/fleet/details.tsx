@@ -16,7 +16,7 @@ export interface DetailsProps {
   readonly session: Session
 }
 
-/** Shows advice and further facts about a node. On a phone it also shows the hidden columns. */
+/** Shows advice and further facts about a node. On a phone, adds the table columns that don't fit. */
 export function Details({ node, verdict: { items, survey }, session }: DetailsProps) {
   const { id, state, sinceMs, startedMs, via, version, disk } = node
   const isSelf = id === survey.nodes[0]!.id

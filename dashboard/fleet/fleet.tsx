@@ -12,7 +12,7 @@ import { FleetMap } from './map.tsx'
 import { Icon } from './marks.tsx'
 import { Nodes } from './nodes.tsx'
 
-/** Number of problems up to which recent incidents fit into the same panel. */
+/** The panel of problems also lists recent incidents if it has at most this many problems. */
 const MAX_ITEMS_BESIDE = 3
 
 const LATELY_LINES = 6

@@ -14,7 +14,7 @@ export interface MapProps {
   readonly open: (id: string) => void
 }
 
-/** Draws the nodes and their links. The drawing takes no focus, since its caption and the table say the same. */
+/** Draws the nodes and their links. Keyboard focus skips the drawing, since the table has the same information. */
 export function FleetMap({ survey, items, open }: MapProps) {
   const shape = useMemo(() => shapeOf(survey), [survey])
   const box = useRef<SVGSVGElement>(null)
@@ -137,7 +137,7 @@ interface NamesProps {
 
 const LINE_HEIGHT = 15
 
-/** Labels the nodes: inner nodes and chains below, outer nodes to the side. */
+/** Draws the node names: beside the outer nodes of a tree, and below all others. */
 function Names({ spots, shape: { parents, isMesh }, isNamed, size }: NamesProps) {
   const [first] = spots
   const flat = isFlat(spots)

@@ -21,10 +21,10 @@ function extentOf(period: Period, fromMs: number, toMs = Infinity) {
 
 export interface BarProps {
   readonly period: Period
-  /** The start of the journal's record for this node. */
+  /** The time from which the journal has all incidents of the node. */
   readonly sinceMs: number
   readonly incidents: readonly Incident[]
-  /** Outages of other nodes during which this node's state was unknown. */
+  /** Outages of the nodes that relay this node's reports; its own state was unknown meanwhile. */
   readonly blind: readonly Incident[]
   readonly conflicts: readonly LogLine[]
 }
