@@ -1,5 +1,5 @@
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
-import type { Verdict } from '../src/core/fleet/verdict.ts'
+import type { Verdict } from '../src/features/status/verdict.ts'
 import { Access, TokenForm } from './access.tsx'
 import { QuickSearch } from './data/controls.tsx'
 import { Data } from './data/data.tsx'

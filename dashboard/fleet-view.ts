@@ -1,6 +1,6 @@
 import { createContext } from 'preact'
 import { useContext } from 'preact/hooks'
-import type { FleetNode, Survey } from '../src/core/fleet/survey.ts'
+import type { FleetNode, Survey } from '../src/features/status/survey.ts'
 import { clockWords } from '../src/core/fleet/words.ts'
 import { hashOf, type Place } from './place.ts'
 import type { Status } from './status.ts'

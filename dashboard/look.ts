@@ -1,5 +1,5 @@
 import { useMemo } from 'preact/hooks'
-import { type Verdict, verdictOf } from '../src/core/fleet/verdict.ts'
+import { type Verdict, verdictOf } from '../src/features/status/verdict.ts'
 import { RequestError, type Session } from './session.ts'
 import type { Status } from './status.ts'
 import { shortMoment } from './time.ts'

@@ -1,6 +1,6 @@
 import { counted } from '../../src/core/fleet/words.ts'
 import { joinMembers } from '../../src/core/json.ts'
-import { termsOf } from '../../src/core/search.ts'
+import { termsOf } from '../../src/features/dashboard/search-terms.ts'
 import { membersOf } from '../json.ts'
 import { Failure } from '../parts.tsx'
 import type { Session } from '../session.ts'

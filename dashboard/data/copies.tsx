@@ -1,4 +1,4 @@
-import { type FleetNode, isBehind } from '../../src/core/fleet/survey.ts'
+import { type FleetNode, isBehind } from '../../src/features/status/survey.ts'
 import { counted, listed } from '../../src/core/fleet/words.ts'
 import { awayWords, pageOf, useFleet } from '../fleet-view.ts'
 import { useLoaded } from '../poll.ts'

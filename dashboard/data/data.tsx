@@ -1,5 +1,5 @@
 import { useEffect, useState } from 'preact/hooks'
-import { termsOf } from '../../src/core/search.ts'
+import { termsOf } from '../../src/features/dashboard/search-terms.ts'
 import { go, type Place, placeOf } from '../place.ts'
 import { Composer } from './composer.tsx'
 import { Conflicts } from './conflicts.tsx'

@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks'
 import { counted, countOf } from '../../src/core/fleet/words.ts'
-import { termsOf } from '../../src/core/search.ts'
+import { termsOf } from '../../src/features/dashboard/search-terms.ts'
 import { Ask } from '../ask.tsx'
 import { visible } from '../json.ts'
 import { Failure } from '../parts.tsx'

@@ -1,6 +1,6 @@
-import type { FleetNode } from '../../src/core/fleet/survey.ts'
+import type { FleetNode } from '../../src/features/status/survey.ts'
 import { counted, listed } from '../../src/core/fleet/words.ts'
-import { termsOf } from '../../src/core/search.ts'
+import { termsOf } from '../../src/features/dashboard/search-terms.ts'
 import { awayWords, pageOf, useFleet } from '../fleet-view.ts'
 import { Failure, Pill } from '../parts.tsx'
 import { go, type Place } from '../place.ts'

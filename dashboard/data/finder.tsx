@@ -1,6 +1,6 @@
 import { useEffect } from 'preact/hooks'
 import { counted, countOf } from '../../src/core/fleet/words.ts'
-import { termsOf } from '../../src/core/search.ts'
+import { termsOf } from '../../src/features/dashboard/search-terms.ts'
 import { Failure } from '../parts.tsx'
 import { go, hashOf, type Place } from '../place.ts'
 import { useRights } from '../rights.ts'

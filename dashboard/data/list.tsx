@@ -1,4 +1,4 @@
-import { termsOf } from '../../src/core/search.ts'
+import { termsOf } from '../../src/features/dashboard/search-terms.ts'
 import { visible } from '../json.ts'
 import { go, type Place } from '../place.ts'
 import { shortMoment } from '../time.ts'

@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks'
-import type { FleetNode } from '../../src/core/fleet/survey.ts'
-import type { Verdict } from '../../src/core/fleet/verdict.ts'
+import type { FleetNode } from '../../src/features/status/survey.ts'
+import type { Verdict } from '../../src/features/status/verdict.ts'
 import { spanOf } from '../../src/core/fleet/words.ts'
 import { Ask } from '../ask.tsx'
 import { clockOf, pageOf, useFleet } from '../fleet-view.ts'

@@ -1,6 +1,6 @@
 import { useMemo, useRef, useState } from 'preact/hooks'
-import type { JournalPage } from '../../src/core/fleet/journal.ts'
-import type { Item, Verdict } from '../../src/core/fleet/verdict.ts'
+import type { JournalPage } from '../../src/features/dashboard/journal.ts'
+import type { Item, Verdict } from '../../src/features/status/verdict.ts'
 import { logLinesOf } from '../past/log-lines.ts'
 import { useJournal } from '../past/journal.ts'
 import { Log } from '../past/log.tsx'

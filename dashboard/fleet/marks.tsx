@@ -1,5 +1,5 @@
-import { type Group, groupOf, type Item } from '../../src/core/fleet/verdict.ts'
-import type { FleetNode } from '../../src/core/fleet/survey.ts'
+import { type Group, groupOf, type Item } from '../../src/features/status/verdict.ts'
+import type { FleetNode } from '../../src/features/status/survey.ts'
 
 /** The state that a node's icon shows by its shape. The colour shows the urgency. */
 export type Mark = 'ok' | 'behind' | 'look' | 'away' | 'far' | 'well'

@@ -1,5 +1,5 @@
 import { useRef, useState } from 'preact/hooks'
-import type { FleetNode } from '../../src/core/fleet/survey.ts'
+import type { FleetNode } from '../../src/features/status/survey.ts'
 import {
   CLOCK_OFF_MS,
   type Group,
@@ -8,7 +8,7 @@ import {
   type Item,
   NEARLY_FULL,
   type Verdict,
-} from '../../src/core/fleet/verdict.ts'
+} from '../../src/features/status/verdict.ts'
 import { countOf, spanOf } from '../../src/core/fleet/words.ts'
 import { clockOf, useFleet } from '../fleet-view.ts'
 import type { Session } from '../session.ts'

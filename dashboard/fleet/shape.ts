@@ -1,4 +1,4 @@
-import type { FleetNode, Survey } from '../../src/core/fleet/survey.ts'
+import type { FleetNode, Survey } from '../../src/features/status/survey.ts'
 import { counted, countOf, listed } from '../../src/core/fleet/words.ts'
 
 /** The topology of a fleet. */

@@ -1,4 +1,4 @@
-import { type Incident, type JournalPage, SAMPLE_MS } from '../../src/core/fleet/journal.ts'
+import { type Incident, type JournalPage, SAMPLE_MS } from '../../src/features/dashboard/journal.ts'
 import { hashOf } from '../place.ts'
 import { dayAndTime, timeOfDay } from '../time.ts'
 import { type LogLine, wordsOf } from './log-lines.ts'

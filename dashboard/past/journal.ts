@@ -1,4 +1,4 @@
-import type { JournalPage } from '../../src/core/fleet/journal.ts'
+import type { JournalPage } from '../../src/features/dashboard/journal.ts'
 import { type Loaded, useLoaded } from '../poll.ts'
 import type { Session } from '../session.ts'
 import { useFleet } from '../fleet-view.ts'

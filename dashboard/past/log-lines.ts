@@ -1,4 +1,4 @@
-import type { Incident, JournalPage } from '../../src/core/fleet/journal.ts'
+import type { Incident, JournalPage } from '../../src/features/dashboard/journal.ts'
 import { counted, listed, spanOf } from '../../src/core/fleet/words.ts'
 
 /** Conflicts within this time of each other share a log line, since a returning node causes many at once. */

@@ -1,5 +1,5 @@
 import { useEffect, useRef } from 'preact/hooks'
-import type { JournalPage } from '../../src/core/fleet/journal.ts'
+import type { JournalPage } from '../../src/features/dashboard/journal.ts'
 import { Failure } from '../parts.tsx'
 import { hashOf, type Place } from '../place.ts'
 import type { Loaded } from '../poll.ts'

@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks'
-import type { Incident, JournalPage } from '../../src/core/fleet/journal.ts'
-import type { FleetNode } from '../../src/core/fleet/survey.ts'
+import type { Incident, JournalPage } from '../../src/features/dashboard/journal.ts'
+import type { FleetNode } from '../../src/features/status/survey.ts'
 import { clockWords, counted, countOf } from '../../src/core/fleet/words.ts'
 import { useFleet } from '../fleet-view.ts'
 import { Axis, Bar, Curve, type Point } from './charts.tsx'

@@ -1,9 +1,19 @@
 import { cluster } from '../features/cluster/plugin.ts'
+import { dashboard } from '../features/dashboard/plugin.ts'
 import { events } from '../features/events/plugin.ts'
 import { metrics } from '../features/metrics/plugin.ts'
 import { openapi } from '../features/openapi/plugin.ts'
 import { pivot } from '../features/pivot/plugin.ts'
+import { status } from '../features/status/plugin.ts'
 import type { Plugin } from '../server/feature.ts'
 
 /** The built-in features, in the order of their start. Events need the cluster. */
-export const plugins: readonly Plugin[] = [metrics, openapi, pivot, cluster, events]
+export const plugins: readonly Plugin[] = [
+  metrics,
+  openapi,
+  status,
+  dashboard,
+  pivot,
+  cluster,
+  events,
+]

@@ -15,7 +15,10 @@ export const commandFiles: readonly CommandFile[] = [
   { names: ['demo'], load: async () => (await import('./demo.ts')).addDemo },
   { names: ['new'], load: async () => (await import('./new.ts')).addNew },
   { names: ['token'], load: async () => (await import('./token.ts')).addToken },
-  { names: ['status'], load: async () => (await import('./status.ts')).addStatus },
+  {
+    names: ['status'],
+    load: async () => (await import('../features/status/cli/commands.ts')).addStatus,
+  },
   {
     names: ['get', 'list', 'set', 'push', 'patch', 'add', 'delete'],
     load: async () => (await import('./data.ts')).addData,

@@ -9,6 +9,7 @@ import type { Store } from '../store/store.ts'
 import type { Conflict, SyncOptions } from '../sync/options.ts'
 import type { KeyLag } from '../sync/peers/lag.ts'
 import type { PeerStatus } from '../sync/status.ts'
+import type { Principal } from './access/access.ts'
 import type { AccessControl } from './access-control.ts'
 import type { BackupPart, Restored } from './data/backup.ts'
 import type { NodeStatus } from './health/health.ts'
@@ -68,6 +69,8 @@ export interface BuiltInFeature extends Feature {
   refused?(code: string, request?: FastifyRequest): void
   /** Runs for each version that lost to a concurrent write. */
   conflict?(conflict: Conflict): void
+  /** Returns fields for the top level of the status; `caller` is missing inside the process. */
+  statusFields?(caller?: Principal): Partial<NodeStatus>
   backup?(): BackupPart[]
   damage?(): readonly PartDamage[]
   readonly protocol?: PeerProtocol

@@ -18,18 +18,15 @@ import { CloseHooks, type ClosePhase } from './close-hooks.ts'
 import { TimeBudget } from './http/budget.ts'
 import type { BuiltInFeature, Feature, FeatureNode, NodeContext, PeerProtocol } from './feature.ts'
 import type { Streams } from './streams.ts'
+import type { Principal } from './access/access.ts'
 import { declareAccess, OPERATORS } from './access/policy.ts'
 import { answerClientError, answerFailure, failureOf } from './http/failure.ts'
-import { Dashboard } from './pages/dashboard.ts'
-import { frontRoute } from './pages/front.ts'
 import { healthRoutes, type NodeStatus, storeStatus } from './health/health.ts'
 import { InFlight } from './health/inflight.ts'
 import { DiskSpace } from './health/space.ts'
 import { LagWatch } from './health/lag.ts'
 import { LiveSockets } from './sockets/live.ts'
-import { Findings } from './health/findings.ts'
 import { logDamage, logDisk } from './disk-log.ts'
-import { Journal } from './journal/journal.ts'
 import { LinkLog } from './links/log.ts'
 import type { SteadyClock } from './machine/steady.ts'
 import { addNodeHeader } from './http/ending.ts'
@@ -49,6 +46,7 @@ import { leaderRoute } from './data/leader.ts'
 import { changesRoutes } from './data/changes.ts'
 import { tombstoneRoutes } from './data/tombstones.ts'
 import { transferRoutes } from './data/transfer.ts'
+import { RefusedWrites } from './sockets/refused.ts'
 import { SocketTargets } from './sockets/targets.ts'
 import { Upgrades } from './sockets/upgrade.ts'
 import { VERSION } from './version.ts'
@@ -88,8 +86,7 @@ export class Server {
   readonly #accessControl: AccessControl
   readonly #protocol: PeerProtocol | undefined
   readonly #links: Links
-  readonly #findings: Findings
-  readonly #journal: Journal
+  readonly #refusedWrites = new RefusedWrites()
   readonly #live: LiveSockets
   readonly #upgrades: Upgrades
   readonly #lag: LagWatch
@@ -133,14 +130,8 @@ export class Server {
       app: this.#site?.version(),
       url: outsideUrl(this.url, options),
     })
-    this.#findings = new Findings(store, options.keys, this.#logger)
-    const node = { store, env, logger: this.#logger, status: () => this.status() }
-    this.#journal = new Journal({ ...node, inspector: this.#text.inspector })
-    const { overruled } = this.#findings
-    const measured = { accessControl, headers, log, about, clock, overruled }
     const native = syncOptions(store, env, options, {
-      ...measured,
-      journal: this.#journal,
+      ...{ accessControl, headers, log, about, clock },
       conflict: (conflict) => features.forEach((feature) => feature.conflict?.(conflict)),
     })
     const sync = protocol?.adapt(native, () => this.#links.peers) ?? native
@@ -167,7 +158,6 @@ export class Server {
     this.app.server.on('upgrade', (request, stream, head) =>
       this.#upgrades.handle(request, stream, head),
     )
-    this.use(this.#journal)
     for (const feature of [...features, rolloutFeature(context, this.#links, this.#site)]) {
       Object.defineProperties(this, hiddenProperties(feature.members ?? {}))
       this.use(feature)
@@ -210,6 +200,10 @@ export class Server {
 
   /** The response of `GET /_skerry/status`. The lag is that of the last measurement. */
   status(): NodeStatus {
+    return this.#status()
+  }
+
+  #status(caller?: Principal): NodeStatus {
     const own = {
       id: this.id,
       version: VERSION,
@@ -227,12 +221,13 @@ export class Server {
       sockets: this.#upgrades.size,
       watched: this.#text.watched,
       indexes: this.#text.indexes(),
-      ...this.#findings.status(),
+      refusedWrites: this.#refusedWrites.status(),
       sync: this.#links.status(),
       fleet: this.#links.fleet,
     } satisfies Partial<NodeStatus>
     const added = this.#features.map((one) => one.status && { [one.name]: one.status() })
-    return Object.assign(own, ...added) as NodeStatus
+    const fields = this.#features.map((one) => one.statusFields?.(caller))
+    return Object.assign(own, ...fields, ...added) as NodeStatus
   }
 
   /**
@@ -254,7 +249,6 @@ export class Server {
     this.#accessControl.names.listening(bound)
     this.#lag.start()
     void this.#space.start()
-    this.#findings.start()
     for (const feature of this.#features) await feature.start?.(this)
   }
 
@@ -293,7 +287,6 @@ export class Server {
     this.#endDrain()
     this.#lag.stop()
     this.#space.stop()
-    this.#findings.stop()
     const budget = new TimeBudget(this.#env, STOP_MS)
     const whole = new TimeBudget(this.#env, STOP_WITH_STORE_MS)
     await this.#closeHooks.run('stopping', budget, this.#logger)
@@ -343,7 +336,7 @@ export class Server {
       env: this.#env,
       logger: this.#logger,
       options: this.#options,
-      refused: this.#findings.refused,
+      refused: this.#refusedWrites,
       countRefusal: (code) => this.#refused(code),
       applied: (path, report) => this.applied(path, report),
       leader: () => standingOf(this.#links.status()),
@@ -401,15 +394,8 @@ export class Server {
   }
 
   #addRoutes(app: FastifyInstance): void {
-    const source = {
-      ...{ state: this.#text, store: this.store, env: this.#env, journal: this.#journal },
-      status: () => this.status(),
-      positions: () => this.#links.positions,
-    }
-    const dashboard = this.#options.static ? undefined : Dashboard.built()
-    frontRoute(app, { source, authenticator: this.#accessControl.authenticator, dashboard })
-    healthRoutes(app, () => this.status(), {
-      state: this.#text,
+    healthRoutes(app, {
+      status: (caller) => this.#status(caller),
       fresh: () => this.#lag.fresh(),
       isFilled: async () => !this.#options.waitForSync || this.#links.hasSynced(),
     })

@@ -7,8 +7,6 @@ import type { Conflict, SyncOptions } from '../sync/options.ts'
 import type { PeerHeaders } from './trust/credentials.ts'
 import type { AccessControl } from './access-control.ts'
 import { silent } from './log.ts'
-import type { Overruled } from './health/overruled.ts'
-import type { Journal } from './journal/journal.ts'
 import type { LinkLog } from './links/log.ts'
 import type { SteadyClock } from './machine/steady.ts'
 import type { ResolvedOptions } from './options/resolve.ts'
@@ -23,8 +21,6 @@ interface SyncParts {
   readonly about: () => OwnFacts
   /** Notified of each measurement of clock offsets. */
   readonly clock: SteadyClock
-  readonly overruled: Overruled
-  readonly journal: Journal
   /** Passes a conflict to the features. */
   readonly conflict: (conflict: Conflict) => void
 }
@@ -34,7 +30,7 @@ export function syncOptions(
   store: Store,
   env: Env,
   options: ResolvedOptions,
-  { accessControl, headers, log, about, clock, overruled, journal, conflict: tell }: SyncParts,
+  { accessControl, headers, log, about, clock, conflict: tell }: SyncParts,
 ): SyncOptions {
   const { keys, otherLeaders, peers, tombstoneTtlMs, leaderWins, maxClockDriftMs } = options
   const { secrets } = accessControl
@@ -57,8 +53,6 @@ export function syncOptions(
     about,
     onClockMeasured: () => clock.measured(),
     onConflict: (conflict) => {
-      overruled.note(conflict)
-      journal.noteConflict(conflict)
       tell(conflict)
       hook(conflict)
     },

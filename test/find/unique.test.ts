@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { verdictOf } from '../../src/core/fleet/verdict.ts'
+import { verdictOf } from '../../src/features/status/verdict.ts'
 import { createServer } from '../../src/index.ts'
 import { State } from '../../src/state/state.ts'
 import { VirtualEnv } from '../../tools/testing/env.ts'

@@ -22,9 +22,9 @@ const arrows: Record<string, readonly string[]> = {
   tools: ['cli', 'testing', 'core'],
   sim: ['testing', 'client', 'sync', 'state', 'store', 'core', ...FEATURES],
   examples: ['door'],
-  // Of the doors only that of clients, see below: it is a user of nodes as any other. The command
-  // line and the page judge and word the state of a fleet by the same values.
-  dashboard: ['door', 'core'],
+  // The folder `dashboard`. Of the doors it imports only that of clients, see below. It shares the verdict on a
+  // fleet with the command line, and the journal's format and search terms with its server side.
+  page: ['door', 'core', 'status', 'dashboard'],
 }
 
 for (const name of FEATURES)
@@ -57,14 +57,14 @@ function folderOf(path: string): string {
   const [top = '', second = '', ...rest] = path
     .replace(/^(src\/features|tools(?=\/testing))/, 'src')
     .split('/')
-  if (top !== 'src') return top
+  if (top !== 'src') return top === 'dashboard' ? 'page' : top
   return rest.length > 0 ? second : 'door'
 }
 
 /** The parts of a feature that plug it into a node, the command line or the dashboard may import those. */
 function plugsInto(path: string): readonly string[] {
   if (/^src\/features\/\w+\/cli\//.test(path)) return ['cli', 'door']
-  if (/^src\/features\/\w+\/dashboard\//.test(path)) return ['dashboard']
+  if (/^src\/features\/\w+\/dashboard\//.test(path)) return ['page', 'dashboard']
   return /^src\/features\/\w+\/(server\/|plugin\.ts)/.test(path) ? ['server', 'redis'] : []
 }
 

@@ -7,6 +7,8 @@ export const FEATURES = readdirSync(join(root, 'src/features'))
 
 /** The features that a feature imports, and is deleted with. */
 export const NEEDS: Record<string, readonly string[]> = {
+  dashboard: ['status'],
   events: ['cluster'],
+  metrics: ['status'],
   redis: ['cluster'],
 }

@@ -14,7 +14,7 @@ const LIGHT = ['commander']
 const ON_DEMAND = ['undici', 'cli-progress']
 
 /** Commands that ask a node and print what it says. */
-const ASKING = ['data', 'history', 'withheld', 'status', 'export', 'import']
+const ASKING = ['data', 'history', 'withheld', 'export', 'import']
 
 /** Packages and folders that are loaded with a file, by the file that names them. */
 function reached(start: string, importsOf: (path: string) => ReturnType<typeof loadedWith>) {
@@ -47,12 +47,15 @@ test('a command that asks a node never loads one', () => {
   for (const path of [
     ...ASKING.map((name) => `src/cli/${name}.ts`),
     'src/features/events/cli/commands.ts',
+    'src/features/status/cli/commands.ts',
   ]) {
     const { files } = reached(path, loadedWith)
     const all = files.flatMap((file) => graph.get(file)!.packages)
     const packages = all.filter((one) => !/^node:/.test(one))
     expect([...LIGHT, ...ON_DEMAND], path).toEqual(expect.arrayContaining(packages))
-    const folders = files.filter((file) => !/^src\/(cli|core|features\/events)\//.test(file))
+    const folders = files.filter(
+      (file) => !/^src\/(cli|core|features\/(events|status))\//.test(file),
+    )
     expect({ path, folders }).toEqual({ path, folders: [] })
   }
 })

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { FirstKeys, keyPage } from '../../src/state/reads/keys.ts'
+import { keyPage } from '../../src/features/dashboard/server/pages/key-page.ts'
+import { FirstKeys } from '../../src/state/reads/keys.ts'
 import type { KeyRange } from '../../src/state/reads/range.ts'
 
 test('the first keys are those of the sorted whole, whatever the order in which they come', () => {

@@ -3,6 +3,9 @@ import { NODE_ID } from '../entry.ts'
 /** Limit on the characters of a peer's report; the report of a leader with 1,000 nodes fits. */
 const MAX_REPORT_CHARACTERS = 256 * 1024
 
+/** The period for which a node counts the losses of each link. */
+export const LOSS_WINDOW_MS = 900_000
+
 export interface DiskReport {
   /** `full`: only deletes are accepted; `failed`: no writes are. */
   readonly state: 'ok' | 'full' | 'failed'

@@ -5,13 +5,10 @@ import type { Trouble } from '../../store/engine.ts'
 import type { PartDamage, Space } from '../../store/disk-health.ts'
 import type { Store } from '../../store/store.ts'
 import type { SyncStatus } from '../../sync/status.ts'
+import type { Principal } from '../access/access.ts'
 import { MONITORS } from '../access/policy.ts'
 import { redactedStatus } from '../access/redaction.ts'
 import type { RefusedWrites } from '../sockets/refused.ts'
-import type { NegativeCount } from './below-zero.ts'
-import type { OverruledVersion } from './overruled.ts'
-import type { UnsharedEntries } from './unshared.ts'
-import type { State } from '../../state/state.ts'
 import type { IndexStatus } from '../../state/indexes/index.ts'
 
 /** The response of `GET /_skerry/status`. */
@@ -54,12 +51,6 @@ export interface NodeStatus {
   readonly app?: { readonly version: string; readonly problem: string | undefined }
   /** Writes that this node refused and that connected clients still keep. */
   readonly refusedWrites: ReturnType<RefusedWrites['status']>
-  /** The latest versions that lost to a concurrent write; `sync.conflicts` counts all. */
-  readonly overruled: readonly OverruledVersion[]
-  /** Negative counts seen since the start, for the 20 most recently changed entries. */
-  readonly belowZero: readonly NegativeCount[]
-  /** Entries that no other node gets, as no shared key covers them. */
-  readonly unshared: readonly UnsharedEntries[]
   /** The state of replication. */
   readonly sync: SyncStatus
   /** The latest known report of each node, this one first. */
@@ -94,19 +85,18 @@ export function storeStatus(
   }
 }
 
-/**
- * Adds the routes for liveness, readiness and status.
- * @param fresh waits briefly for up-to-date lag figures
- * @param isFilled false while load balancers should wait for the first sync
- */
+interface HealthSource {
+  readonly status: (caller?: Principal) => NodeStatus
+  /** Waits briefly for up-to-date figures of replication lag. */
+  readonly fresh: () => Promise<void>
+  /** False while load balancers should wait for the first sync. */
+  readonly isFilled: () => Promise<boolean>
+}
+
+/** Adds the routes for liveness, readiness and status. */
 export function healthRoutes(
   app: FastifyInstance,
-  status: () => NodeStatus,
-  {
-    state,
-    fresh,
-    isFilled,
-  }: { state: State; fresh: () => Promise<void>; isFilled: () => Promise<boolean> },
+  { status, fresh, isFilled }: HealthSource,
 ): void {
   app.get('/healthz', { config: { access: 'nothing' } }, async () => ({ status: 'ok' }))
   app.get('/readyz', { config: { access: 'nothing' } }, async () => {
@@ -120,14 +110,6 @@ export function healthRoutes(
   })
   app.get('/_skerry/status', { config: { access: MONITORS } }, async ({ principal }) => {
     await fresh()
-    const all = status()
-    // Counts are data, so rights and read filters apply to them.
-    const belowZero = all.belowZero.filter(
-      ({ path }) =>
-        principal.may('read', path) &&
-        state.isOpen(path, 'read') &&
-        !state.inspector.isFiltered(path),
-    )
-    return redactedStatus({ ...all, belowZero }, principal)
+    return redactedStatus(status(principal), principal)
   })
 }

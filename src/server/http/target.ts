@@ -12,3 +12,8 @@ export function originForm(request: IncomingMessage): string {
   request.headers.host = host
   return path.startsWith('/') ? path : `/${path}`
 }
+
+/** True if an `Accept` header names JSON and not HTML, as that of ooo-client does. */
+export function asksForJson(accept = ''): boolean {
+  return accept.includes('application/json') && !accept.includes('text/html')
+}

@@ -1,6 +1,6 @@
 import type { Env } from '../../core/env.ts'
 import type { SkerryError } from '../../core/errors.ts'
-import { LOSS_WINDOW_MS } from '../../core/fleet/troubles.ts'
+import { LOSS_WINDOW_MS } from '../../core/fleet/report.ts'
 import type { KeyLag } from '../peers/lag.ts'
 
 /** Limit on the link losses remembered for each peer. */

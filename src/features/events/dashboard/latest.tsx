@@ -1,4 +1,4 @@
-import { SAMPLE_MS } from '../../../core/fleet/journal.ts'
+import { SAMPLE_MS } from '../../dashboard/journal.ts'
 import { counted, spanOf } from '../../../core/fleet/words.ts'
 import { Preview } from '../../../../dashboard/data/preview.tsx'
 import { Failure, Panel } from '../../../../dashboard/parts.tsx'

@@ -1,5 +1,5 @@
 import { Gauge, type Registry } from 'prom-client'
-import { type Verdict, verdictOf } from '../../../core/fleet/verdict.ts'
+import { type Verdict, verdictOf } from '../../status/verdict.ts'
 import { MAX_NAMED_PEERS } from '../../../server/feature.ts'
 import type { NodeStatus } from '../../../server/health/health.ts'
 

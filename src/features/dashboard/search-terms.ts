@@ -1,0 +1,28 @@
+import { isGlob } from '../../core/path.ts'
+
+/** The terms of a search box. An entry is found if it meets all of them. */
+export interface SearchTerms {
+  /** Lower-case words; each must occur in the path or the value. */
+  readonly words: readonly string[]
+  readonly globs: readonly string[]
+  /** Conditions in the syntax of the list parameter `where`, such as `stock<5`. */
+  readonly conditions: readonly { readonly member: string; readonly text: string }[]
+}
+
+/** Matches a member, an operator and a value. The colon of `https://` is no operator. */
+const CONDITION = /([\p{L}_][\p{L}\p{N}_.-]*)(?: ?[<>=]=? ?(?!=)|:(?!\/))(?:"[^"]*"|[^\s"])+/u
+
+const TERM = new RegExp(String.raw`${CONDITION.source}|"([^"]*)"?|\S+`, 'gu')
+
+/** Splits a text such as `prices/* dark "250 g" price<5` into its terms. */
+export function termsOf(search: string): SearchTerms {
+  const words: string[] = []
+  const globs: string[] = []
+  const conditions = []
+  for (const [text, member, phrase] of search.matchAll(TERM)) {
+    if (member !== undefined) conditions.push({ member, text })
+    else if (phrase === undefined && isGlob(text)) globs.push(text)
+    else if (phrase !== '') words.push((phrase ?? text).toLowerCase())
+  }
+  return { words, globs, conditions }
+}

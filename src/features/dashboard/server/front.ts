@@ -1,0 +1,41 @@
+import type { FastifyInstance } from 'fastify'
+import { EVERYTHING } from '../../../core/path.ts'
+import { assertMay, type Authenticator } from '../../../server/access/access.ts'
+import { targetQuery } from '../../../server/http/address.ts'
+import { asksForJson } from '../../../server/http/target.ts'
+import { type Dashboard, dashboardRoutes } from './bundle.ts'
+import { apiPage } from './pages/pages.ts'
+import type { PagesSource } from './pages/source.ts'
+import { PAGE } from './plain-page.ts'
+
+export interface Front {
+  readonly source: PagesSource
+  readonly authenticator: Authenticator
+  /** Undefined: a plain page is served instead. */
+  readonly dashboard: Dashboard | undefined
+}
+
+/**
+ * `GET /` serves the dashboard, or with the parameter `api` a page of {@link apiPage}. The dashboard needs no token,
+ * since Go nodes use it as a health check. A client that accepts JSON but not HTML, like ooo-client, gets all paths
+ * instead; that needs the right to read everything.
+ */
+export function frontRoute(
+  app: FastifyInstance,
+  { source, authenticator, dashboard }: Front,
+): void {
+  void app.register(dashboardRoutes(dashboard))
+  app.get('/', { config: { open: true, access: 'within' } }, async (request, reply) => {
+    const { headers } = request
+    const query = targetQuery(request.raw.url!)
+    if (query.has('api')) {
+      return apiPage(source, query, await authenticator.principalOf(request.raw))
+    }
+    void reply.header('vary', 'accept')
+    if (!asksForJson(headers.accept)) {
+      return dashboard?.sendPage(reply) ?? reply.type('text/html; charset=utf-8').send(PAGE)
+    }
+    assertMay(await authenticator.principalOf(request.raw), 'read', EVERYTHING)
+    return { keys: await source.state.keys() }
+  })
+}

@@ -1,0 +1,77 @@
+import type { Author } from '../../../../core/author.ts'
+import type { Entry } from '../../../../core/entry.ts'
+import { matches } from '../../../../core/path.ts'
+import type { Inspector } from '../../../../state/reads/inspector.ts'
+import type { Conflict } from '../../../../sync/options.ts'
+import { writeOf } from '../../../status/server/overruled.ts'
+import { NoteLog, type NoteStore } from './note-log.ts'
+
+export const MAX_CONFLICTS = 500
+
+/** Longer values are not logged; the path's history may have them. */
+export const MAX_VALUE_CHARACTERS = 8192
+
+const KEPT_MS = 30 * 86_400_000
+
+/** A version as JSON. `data` is absent for values that are too long or expire. */
+export interface LoggedVersion extends Author {
+  readonly created: string
+  readonly updated: string
+  /** The origin as shown to readers; see `Inspector.originOf`. */
+  readonly origin: string
+  readonly data?: string | null
+}
+
+export interface LoggedConflict {
+  readonly atMs: number
+  readonly path: string
+  readonly winner: LoggedVersion
+  readonly loser: LoggedVersion
+  /** The members whose values lost; absent if the whole version lost. */
+  readonly members?: readonly string[] | undefined
+}
+
+/** The latest conflicts with both values, also for paths without a history. */
+export class ConflictLog extends NoteLog<LoggedConflict> {
+  readonly #inspector: Inspector
+
+  constructor(store: NoteStore, inspector: Inspector) {
+    super(store, 'conflicts')
+    this.#inspector = inspector
+  }
+
+  note(conflict: Conflict, atMs: number): void {
+    const winner = this.#logged(conflict.winner, conflict.members?.[0])
+    const loser = this.#logged(conflict.loser, conflict.members?.[0])
+    // Member names are useless without the values, and their size is unbounded.
+    const members = loser.data === undefined ? undefined : conflict.members
+    this.add(atMs, { atMs, path: conflict.winner.path, winner, loser, members })
+    this.trim(MAX_CONFLICTS)
+  }
+
+  dropOld(nowMs: number): void {
+    this.trim(0, ({ atMs }) => atMs < nowMs - KEPT_MS)
+  }
+
+  drop(pattern: string): void {
+    this.trim(0, ({ path }) => matches(pattern, path))
+  }
+
+  #logged(entry: Entry, member: string | undefined): LoggedVersion {
+    const { path, created, data } = entry
+    const { stamp: updated, author } = writeOf(entry, member)
+    const { by, via } = author
+    // A value with a time to live must not outlive it in this log.
+    const isKept =
+      data === null || (data.length <= MAX_VALUE_CHARACTERS && !this.#inspector.expires(path))
+    const origin = this.#inspector.originOf({ path, created, updated, data, origin: author.origin })
+    return {
+      created: String(created),
+      updated: String(updated),
+      origin,
+      by,
+      via,
+      ...(isKept && { data }),
+    }
+  }
+}

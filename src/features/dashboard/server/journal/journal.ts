@@ -1,0 +1,125 @@
+import { type Env, NS_PER_MS } from '../../../../core/env.ts'
+import { type FleetStatus, surveyOf } from '../../../status/survey.ts'
+import { PeriodicTask } from '../../../../core/periodic-task.ts'
+import type { Inspector } from '../../../../state/reads/inspector.ts'
+import type { Store } from '../../../../store/store.ts'
+import type { Conflict } from '../../../../sync/options.ts'
+import type { Logger } from '../../../../server/log.ts'
+import { ConflictLog } from './conflicts.ts'
+import { Incidents } from './incidents.ts'
+import { Samples } from './samples.ts'
+
+export const SURVEY_INTERVAL_MS = 5000
+
+/** Save interval of a quiet node, to spare its disk. A crash is dated to within this interval. */
+export const SAVE_INTERVAL_MS = 300_000
+
+export interface JournalOptions {
+  readonly store: Store
+  readonly env: Env
+  readonly logger: Logger
+  readonly inspector: Inspector
+  readonly status: () => FleetStatus & {
+    /**
+     * True if this server runs the links. Of several servers on one store, only that one writes the
+     * journal.
+     */
+    readonly leads: boolean
+    readonly events?: { readonly puts: { readonly acknowledged: number } }
+  }
+}
+
+/** Records incidents, figures and conflicts of the fleet as seen by this node, in its store. */
+export class Journal {
+  readonly incidents: Incidents
+  readonly samples: Samples
+  readonly conflicts: ConflictLog
+  readonly #options: JournalOptions
+  readonly #task: PeriodicTask
+  #unwatch: () => void = () => undefined
+  #loading: Promise<unknown> | undefined
+  #isRecording = false
+  #isFailing = false
+  /** The next save, by the monotonic clock; undefined before the first survey. */
+  #saveDueMs: number | undefined
+
+  constructor(options: JournalOptions) {
+    const { store, env, inspector } = options
+    this.#options = options
+    this.incidents = new Incidents(store)
+    this.samples = new Samples(store, store.nodeId)
+    this.conflicts = new ConflictLog(store, inspector)
+    this.#task = new PeriodicTask(env, SURVEY_INTERVAL_MS, () => this.#step(false))
+    inspector.history.onClear(async (pattern) => {
+      await this.refresh()
+      this.conflicts.drop(pattern)
+      await this.conflicts.save()
+    })
+  }
+
+  get nowMs(): number {
+    return Number(this.#options.env.now() / NS_PER_MS)
+  }
+
+  start(): void {
+    this.#unwatch = this.#options.store.watch((commit) => this.samples.count(commit))
+    void this.#task.wake()
+  }
+
+  /** Records an orderly stop. The links are still open, so no peer counts as away. */
+  async stop(): Promise<void> {
+    this.#unwatch()
+    await this.#task.stop()
+    if (this.#isRecording) await this.#step(true)
+  }
+
+  noteConflict(conflict: Conflict): void {
+    this.conflicts.note(conflict, this.nowMs)
+  }
+
+  async refresh(): Promise<void> {
+    if (!this.#isRecording) await this.#load()
+    const status = this.#options.status()
+    const { nowMs } = this
+    if (status.leads && !this.#isRecording) this.incidents.begin(status.id, nowMs)
+    this.#isRecording = status.leads
+    if (!status.leads) return
+    const survey = surveyOf(status, nowMs)
+    this.incidents.observe(survey)
+    this.samples.observe(survey, status.events?.puts.acknowledged ?? 0)
+    this.conflicts.dropOld(nowMs)
+  }
+
+  #load(): Promise<unknown> {
+    const logs = [this.incidents, this.samples, this.conflicts]
+    this.#loading ??= Promise.all(logs.map((log) => log.load())).finally(() => {
+      this.#loading = undefined
+    })
+    return this.#loading
+  }
+
+  async #step(isLast: boolean): Promise<void> {
+    const { env, status, logger } = this.#options
+    try {
+      if (this.#isRecording || status().leads) await this.refresh()
+      if (!this.#isRecording) return
+      // The first save waits for the second survey, since a starting node has more urgent writes.
+      if (this.#saveDueMs === undefined && !isLast) this.#saveDueMs = env.monotonicMs()
+      else await this.#saveIfDue(isLast)
+      this.#isFailing = false
+    } catch (error) {
+      if (!this.#isFailing) logger.warn({ err: error }, 'the journal was not brought up to date')
+      this.#isFailing = true
+    }
+  }
+
+  async #saveIfDue(isLast: boolean): Promise<void> {
+    const { env, status } = this.#options
+    const hasNews = this.incidents.hasUnsaved || this.conflicts.hasUnsaved
+    if (!isLast && !hasNews && env.monotonicMs() < this.#saveDueMs!) return
+    // Leaves the last space of a full disk for deletes.
+    if ((status().disk ?? 'ok') !== 'ok') return
+    await Promise.all([this.incidents.save(isLast), this.samples.save(), this.conflicts.save()])
+    this.#saveDueMs = env.monotonicMs() + SAVE_INTERVAL_MS
+  }
+}

@@ -1,0 +1,105 @@
+import { pack, readText, unpack } from '../../../../core/codec.ts'
+import type { Note, Store } from '../../../../store/store.ts'
+import { turnEnd } from '../../../../server/http/turn.ts'
+
+/** Records read or written before yielding to the event loop. */
+const RECORDS_PER_TURN = 100
+
+export type NoteStore = Pick<Store, 'notes' | 'saveNotes'>
+
+/**
+ * A log of JSON records, stored as notes (local metadata) of a store, oldest first. All records
+ * stay in memory, so a full disk loses none.
+ */
+export class NoteLog<T> {
+  readonly #store: NoteStore
+  readonly #prefix: string
+  #records = new Map<string, T>()
+  /** The keys that may be on disk, and so need a delete when their record is dropped. */
+  readonly #stored = new Set<string>()
+  readonly #unsaved = new Set<string>()
+  #added = 0
+
+  constructor(store: NoteStore, name: string) {
+    this.#store = store
+    this.#prefix = `journal/${name}/`
+  }
+
+  get records(): ReadonlyMap<string, T> {
+    return this.#records
+  }
+
+  get hasUnsaved(): boolean {
+    return this.#unsaved.size > 0
+  }
+
+  async load(): Promise<void> {
+    const records = new Map<string, T>()
+    for (const { name, value } of await this.#store.notes(this.#prefix)) {
+      records.set(name.slice(this.#prefix.length), JSON.parse(readText(unpack(value), name)) as T)
+      if (records.size % RECORDS_PER_TURN === 0) await turnEnd()
+    }
+    this.#stored.clear()
+    for (const key of records.keys()) this.#stored.add(key)
+    for (const key of this.#unsaved) {
+      if (this.#records.has(key)) records.set(key, this.#records.get(key)!)
+      else records.delete(key)
+    }
+    this.#records = records
+  }
+
+  add(nowMs: number, record: T): string {
+    const key = `${sortable(nowMs)}.${sortable(this.#added++)}`
+    this.set(key, record)
+    return key
+  }
+
+  set(key: string, record: T): void {
+    this.#records.set(key, record)
+    this.#unsaved.add(key)
+  }
+
+  delete(key: string): void {
+    this.#records.delete(key)
+    if (this.#stored.has(key)) this.#unsaved.add(key)
+    else this.#unsaved.delete(key)
+  }
+
+  /** Deletes the oldest records beyond `most`, and returns them. */
+  trim(most: number, mayGo: (record: T) => boolean = () => true): T[] {
+    const deleted: T[] = []
+    for (const [key, record] of this.#records) {
+      if (this.#records.size <= most) break
+      if (!mayGo(record)) continue
+      this.delete(key)
+      deleted.push(record)
+    }
+    return deleted
+  }
+
+  /** @throws the store's error; the next call retries */
+  async save(): Promise<void> {
+    const unsaved = [...this.#unsaved]
+    while (unsaved.length > 0) {
+      const batch = unsaved.splice(0, RECORDS_PER_TURN).map((key) => {
+        this.#stored.add(key)
+        return [key, this.#records.get(key)] as const
+      })
+      await this.#store.saveNotes(batch.map(([key, record]) => this.#noteOf(key, record)))
+      for (const [key, record] of batch) {
+        if (this.#records.get(key) === record) this.#unsaved.delete(key)
+        if (record === undefined) this.#stored.delete(key)
+      }
+    }
+  }
+
+  #noteOf(key: string, record: T | undefined): Note {
+    const name = this.#prefix + key
+    return record === undefined ? { name } : { name, value: pack(JSON.stringify(record)) }
+  }
+}
+
+/** Formats a whole number so that text order equals numeric order. */
+export function sortable(count: number): string {
+  return count.toString(36).padStart(9, '0')
+}

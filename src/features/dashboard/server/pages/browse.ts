@@ -1,0 +1,92 @@
+import { stampOf } from '../../../../core/entry.ts'
+import { SkerryError } from '../../../../core/errors.ts'
+import { EVERYTHING } from '../../../../core/path.ts'
+import { SortedPaths } from '../../../../state/reads/sorted-paths.ts'
+import type { State } from '../../../../state/state.ts'
+import { assertMay, type Principal } from '../../../../server/access/access.ts'
+import { turnEnd } from '../../../../server/http/turn.ts'
+import { msOf, previewOf } from './line.ts'
+import { Matcher, MAX_SEARCHED_CHARACTERS } from './matcher.ts'
+import { searchIn } from './query.ts'
+import { Ranking } from './ranking.ts'
+import { searchPaths } from './search.ts'
+import type { PagesSource } from './source.ts'
+
+/** The most groups that are listed; a node with flat paths has as many as entries. */
+const MAX_GROUPS = 200
+
+/** The total size of values after which a page reads no more. */
+const MAX_READ_CHARACTERS = 16 * 1024 * 1024
+
+/** Counts entries by the first segment of their paths, and lists a page of those that a search finds. */
+export async function browsePage(
+  { state }: PagesSource,
+  query: URLSearchParams,
+  principal: Principal,
+) {
+  const search = searchIn(query)
+  const { page, limit, filter } = search
+  const sort = query.get('sort') || 'path'
+  const matcher = new Matcher(search)
+  const isPlain = sort === 'path' && !matcher.needsValues && !/[\s"]/.test(filter)
+  const index = isPlain && principal.may('read', EVERYTHING) ? await state.paths() : undefined
+  const { all, keys, ...counts } =
+    index === undefined
+      ? await scan(state, principal, matcher, new Ranking(sort, search))
+      : { all: index, ...(await searchPaths(index, search)) }
+  if (principal.anonymous && all.size === 0) assertMay(principal, 'read', EVERYTHING)
+  const groups = all.firstGroups(MAX_GROUPS).map((name) => ({ name, count: all.groups.get(name)! }))
+  const entries = await linesOf(state, keys, matcher)
+  return { groups, groupCount: all.groups.size, held: all.size, entries, ...counts, page, limit }
+}
+
+/** Reads every entry that the principal may read. `partlySearched` counts the values that were too long. */
+async function scan(state: State, principal: Principal, matcher: Matcher, ranking: Ranking) {
+  const all = new SortedPaths()
+  const readsAll = principal.may('read', EVERYTHING)
+  let partlySearched = 0
+  await state.inspector.scan(matcher.needsValues || ranking.needsValues, (entry) => {
+    const { path, data } = entry
+    if (!readsAll && !principal.may('read', path)) return
+    all.add(path)
+    if (!matcher.covers(path)) return
+    if (matcher.accepts(path, data!)) ranking.add(entry)
+    else if (data!.length > MAX_SEARCHED_CHARACTERS) partlySearched++
+  })
+  return {
+    all,
+    keys: ranking.paths,
+    total: ranking.total,
+    ...(partlySearched > 0 && { partlySearched }),
+  }
+}
+
+interface Line extends Partial<ReturnType<typeof previewOf>> {
+  readonly changedMs?: number
+  readonly error?: string
+  readonly unread?: boolean
+}
+
+async function linesOf(state: State, paths: readonly string[], matcher: Matcher) {
+  const lines = []
+  let read = 0
+  for (const path of paths) {
+    const line: Line =
+      read < MAX_READ_CHARACTERS ? await lineOf(state, path, matcher) : { unread: true }
+    read += line.characters ?? 0
+    lines.push({ path, ...line })
+    if (read > MAX_SEARCHED_CHARACTERS) await turnEnd()
+  }
+  return lines
+}
+
+/** Reads an entry as a row: empty if it was deleted meanwhile, or with an error code if it is unreadable. */
+async function lineOf(state: State, path: string, matcher: Matcher): Promise<Line> {
+  try {
+    const entry = await state.get(path)
+    return entry ? { changedMs: msOf(stampOf(entry)), ...previewOf(entry, matcher) } : {}
+  } catch (error) {
+    if (error instanceof SkerryError) return { error: error.code }
+    throw error
+  }
+}

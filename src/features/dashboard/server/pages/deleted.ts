@@ -1,0 +1,74 @@
+import { groupOf } from '../../../../state/reads/sorted-paths.ts'
+import type { Principal } from '../../../../server/access/access.ts'
+import { msOf, previewOf } from './line.ts'
+import { Matcher } from './matcher.ts'
+import { isOnPage, searchIn, timeIn } from './query.ts'
+import type { PagesSource } from './source.ts'
+
+/** The longest gap between two deletes of one burst. */
+const BURST_GAP_MS = 2000
+
+/** The most deletes in the short list of `api=deletes`. */
+const MAX_DELETES = 100
+
+/** Deletes within one group that follow each other closely. */
+interface Burst {
+  readonly group: string
+  fromMs: number
+  readonly toMs: number
+  count: number
+}
+
+/** Lists a page of the deleted entries that a search finds, newest first, with the bursts that they belong to. */
+export async function deletedPage(
+  { state }: PagesSource,
+  query: URLSearchParams,
+  principal: Principal,
+) {
+  const { inspector } = state
+  const search = searchIn(query)
+  const matcher = new Matcher(search)
+  const [fromMs, toMs] = [timeIn(query, 'from', 0), timeIn(query, 'to', Infinity)]
+  const latestBursts = new Map<string, Burst>()
+  const bursts = new Set<Burst>()
+  const entries = []
+  let [held, total] = [0, 0]
+  for await (const deletion of inspector.deletions((path) => principal.may('read', path))) {
+    const { path } = deletion
+    const deletedMs = msOf(deletion.stamp)
+    const burst = joinBurst(latestBursts, groupOf(path), deletedMs)
+    held++
+    if (deletedMs < fromMs || deletedMs > toMs || !matcher.covers(path)) continue
+    const explained = matcher.needsValues ? await inspector.explain(deletion) : undefined
+    if (explained && !matcher.accepts(path, explained.last?.entry.data ?? '{}')) continue
+    if (!isOnPage(search, total++)) continue
+    const { writer: by, last } = explained ?? (await inspector.explain(deletion))
+    if (last) bursts.add(burst)
+    const kept = last && { version: last.version, ...previewOf(last.entry, matcher) }
+    entries.push({ path, deletedMs, by, ...kept })
+  }
+  return { entries, total, held, bursts: [...bursts].filter(({ count }) => count > 1) }
+}
+
+/** Counts a delete for the latest burst of its group, or begins another. Deletes come newest first. */
+function joinBurst(latest: Map<string, Burst>, group: string, deletedMs: number): Burst {
+  let burst = latest.get(group)
+  if (burst === undefined || burst.fromMs - deletedMs > BURST_GAP_MS) {
+    latest.set(group, (burst = { group, fromMs: deletedMs, toMs: deletedMs, count: 0 }))
+  }
+  burst.fromMs = deletedMs
+  burst.count++
+  return burst
+}
+
+/** Lists the last deletes without their values, newest first. */
+export async function deletesPage(
+  { state }: PagesSource,
+  _query: URLSearchParams,
+  principal: Principal,
+) {
+  const deletes = await state.deletes(MAX_DELETES, (path) => principal.may('read', path))
+  return deletes.map(({ path, deleted, writer, version }) => {
+    return { path, deletedMs: msOf(deleted), by: writer, version }
+  })
+}

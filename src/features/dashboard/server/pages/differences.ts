@@ -1,0 +1,114 @@
+import { type Entry, stampOf } from '../../../../core/entry.ts'
+import { skerryError } from '../../../../core/errors.ts'
+import { EVERYTHING, matches } from '../../../../core/path.ts'
+import { Turns } from '../../../../core/turns.ts'
+import type { PathVersion } from '../../../../state/reads/history-reader.ts'
+import type { SequencedEntry } from '../../../../store/store.ts'
+import type { ReplicationPosition } from '../../../../sync/peers/lag.ts'
+import type { PeerStatus } from '../../../../sync/status.ts'
+import { assertMay, type Principal } from '../../../../server/access/access.ts'
+import { msOf, sideOf } from './line.ts'
+import { Matcher } from './matcher.ts'
+import { isOnPage, searchIn } from './query.ts'
+import type { PagesSource } from './source.ts'
+
+// Nodes differ mostly while they can't reach each other. So these pages ask no peer: they compare this node's feed
+// with the place that the peer has acknowledged.
+
+/** The most changes that one answer looks at, and how many are read at once. */
+const MAX_CHANGES = 100_000
+const CHANGES_AT_ONCE = 256
+
+/** The most lagging peers whose version of the path is shown. */
+const MAX_COMPARED_PEERS = 20
+
+/** Lists a page of the changes that the peer `node` has not acknowledged, oldest first. */
+export async function differencesPage(
+  source: PagesSource,
+  query: URLSearchParams,
+  principal: Principal,
+) {
+  assertMay(principal, 'monitor', EVERYTHING)
+  const { state, store } = source
+  const search = searchIn(query)
+  const matcher = new Matcher(search)
+  const peer = source.status().sync.peers.find((one) => one.peer === query.get('node'))
+  if (peer === undefined) throw skerryError('REQUEST_INVALID', "'node' names no peer of this node")
+  const positions = source.positions().filter((one) => one.peer === peer.peer)
+  const turns = new Turns(source.env)
+  const differences = []
+  const { seq } = store
+  let after = Math.min(seq, ...positions.map(({ position }) => position))
+  let total = 0
+  for (let read = 0; after < seq && read < MAX_CHANGES; read += CHANGES_AT_ONCE) {
+    const { changes, upTo } = await store.changesAfter(after, CHANGES_AT_ONCE)
+    for (const change of changes) {
+      if (turns.isOver) await turns.next()
+      const { path } = change.entry
+      if (!lacks(positions, change) || !matcher.covers(path) || !principal.may('read', path))
+        continue
+      const here = state.inspector.shown(change.entry)
+      if (!here || !matcher.accepts(path, here.data ?? '{}') || !isOnPage(search, total++)) continue
+      const there = versionAtEndOfLink(await versionsOf(source, path), peer)
+      differences.push({ path, here: sideOf(state, here), there: there && sideOf(state, there) })
+    }
+    after = upTo
+  }
+  return { differences, total, more: after < seq, keys: positions.map(({ key }) => key) }
+}
+
+/** Lists for each peer whether it has the newest version of `path`. */
+export async function copiesPage(
+  source: PagesSource,
+  query: URLSearchParams,
+  principal: Principal,
+) {
+  const { state, store } = source
+  const path = query.get('path') ?? ''
+  assertMay(principal, 'monitor', EVERYTHING)
+  assertMay(principal, 'read', path)
+  const isHidden = (await state.get(path)) === undefined && state.inspector.isFiltered(path)
+  const change = isHidden ? undefined : await store.placed(path)
+  if (change === undefined) return { copies: [] }
+  const positions = source.positions().filter(({ key }) => matches(key, path))
+  const versions = await versionsOf(source, path)
+  const peers = source
+    .status()
+    .sync.peers.filter((one) => !one.forgotten && (one.durable || one.linked))
+  let compared = 0
+  const copies = peers.map((peer) => {
+    const node = peer.peer
+    const shared = positions.filter((one) => one.peer === node)
+    if (shared.length === 0 && change.from !== node) return { node, state: 'unshared' }
+    if (!lacks(shared, change)) return { node, state: 'has' }
+    const there = compared++ < MAX_COMPARED_PEERS ? versionAtEndOfLink(versions, peer) : undefined
+    return { node, state: 'lacks', there: there && sideOf(state, there) }
+  })
+  return { copies }
+}
+
+function lacks(
+  positions: readonly ReplicationPosition[],
+  { seq, from, entry }: SequencedEntry,
+): boolean {
+  const shared = positions.filter(({ key, peer }) => peer !== from && matches(key, entry.path))
+  return shared.length > 0 && shared.every(({ position }) => position < seq)
+}
+
+async function versionsOf(
+  { state, store }: PagesSource,
+  path: string,
+): Promise<readonly PathVersion[]> {
+  return store.history === undefined ? [] : (await state.history(path)).versions
+}
+
+/** The version that this node held when its link with the peer ended, if the history still has it. */
+function versionAtEndOfLink(
+  versions: readonly PathVersion[],
+  { linked, endedMs }: PeerStatus,
+): Entry | undefined {
+  if (linked || endedMs === undefined) return undefined
+  const replaced = versions.filter(({ keptAt }) => keptAt !== undefined && msOf(keptAt) >= endedMs)
+  const entry = replaced.findLast(({ kind }) => kind === 'superseded')?.entry
+  return entry && msOf(stampOf(entry)) <= endedMs ? entry : undefined
+}

@@ -1,0 +1,26 @@
+import { type Entry, stampOf } from '../../../../core/entry.ts'
+import { NS_PER_MS } from '../../../../core/env.ts'
+import type { State } from '../../../../state/state.ts'
+import { MAX_VALUE_CHARACTERS } from '../journal/conflicts.ts'
+import type { Matcher } from './matcher.ts'
+
+/** The most characters of a value in a line of a list. */
+const MAX_TEXT_CHARACTERS = 1000
+
+export function msOf(stamp: bigint): number {
+  return Number(stamp / NS_PER_MS)
+}
+
+/** Truncates a value for a list, and then adds an excerpt around the search hit. */
+export function previewOf({ path, data }: Entry, matcher: Matcher) {
+  const characters = data!.length
+  const excerpt = characters > MAX_TEXT_CHARACTERS ? matcher.excerpt(path, data!) : undefined
+  return { characters, text: data!.slice(0, MAX_TEXT_CHARACTERS), excerpt }
+}
+
+/** Describes one side of a comparison. `text` is null for a delete, and absent for a long value. */
+export function sideOf(state: State, entry: Entry) {
+  const { data, by, via } = entry
+  const text = (data?.length ?? 0) <= MAX_VALUE_CHARACTERS ? data : undefined
+  return { atMs: msOf(stampOf(entry)), origin: state.inspector.originOf(entry), by, via, text }
+}

@@ -1,0 +1,81 @@
+import { skerryError } from '../../../../core/errors.ts'
+import { matches } from '../../../../core/path.ts'
+import { fieldsOf } from '../../../../core/query/fields.ts'
+import { type Clause, Query } from '../../../../core/query/query.ts'
+import { invalidRange, whereOf } from '../../../../core/query/words.ts'
+import { type SearchTerms, termsOf } from '../../search-terms.ts'
+import { groupOf } from '../../../../state/reads/sorted-paths.ts'
+import type { Search } from './search.ts'
+
+/** The searched prefix of a value, so that a large one does not block the event loop. */
+export const MAX_SEARCHED_CHARACTERS = 256 * 1024
+
+const MAX_FILTER_CHARACTERS = 1100
+const MAX_TERMS = 16
+
+/** Characters of an excerpt before and after the start of a word. */
+const EXCERPT_BEFORE = 30
+const EXCERPT_AFTER = 70
+
+const ESCAPES = /(?:\\u[\da-fA-F]{4}|\\["\\/bfnrt]){1,64}/g
+
+/** Tests entries against the text of a search box. */
+export class Matcher {
+  readonly #terms: SearchTerms
+  readonly #group: string
+  readonly #clauses: readonly Clause[]
+
+  /** @throws SKERRY_REQUEST_INVALID, SKERRY_RANGE_INVALID */
+  constructor({ filter, group }: Search) {
+    this.#terms = termsOf(filter.slice(0, MAX_FILTER_CHARACTERS))
+    this.#group = group
+    if (
+      filter.length > MAX_FILTER_CHARACTERS ||
+      Object.values(this.#terms).flat().length > MAX_TERMS
+    ) {
+      const most = `${MAX_TERMS} terms and ${MAX_FILTER_CHARACTERS} characters`
+      throw skerryError('REQUEST_INVALID', `a search has at most ${most}`)
+    }
+    const where = whereOf(this.#terms.conditions.map(({ text }) => text))
+    this.#clauses = new Query({ where }, invalidRange).clauses
+  }
+
+  /** False if the path alone decides. */
+  get needsValues(): boolean {
+    return this.#terms.words.length + this.#terms.conditions.length > 0
+  }
+
+  /** True if the path is in the group and fits the globs. */
+  covers(path: string): boolean {
+    if (this.#group !== '' && groupOf(path) !== this.#group) return false
+    return this.#terms.globs.every((glob) => matches(glob, path))
+  }
+
+  /** True if the entry has all words and meets all conditions. */
+  accepts(path: string, data: string): boolean {
+    const { words, conditions } = this.#terms
+    const text = words.length === 0 ? '' : `${path}\n${searched(data)}`.toLowerCase()
+    if (!words.every((word) => text.includes(word))) return false
+    // A path such as `user:42` looks like a condition.
+    if (conditions.every((condition) => path.includes(condition.text))) return true
+    if (data.length > MAX_SEARCHED_CHARACTERS) return false
+    const fields = fieldsOf({ path, data })
+    return this.#clauses.every(({ member, holds }) => holds(fields(member)))
+  }
+
+  /** The surroundings of the first word that is in the value and not in the path. */
+  excerpt(path: string, data: string): string | undefined {
+    const word = this.#terms.words.find((one) => !path.toLowerCase().includes(one))
+    if (word === undefined) return undefined
+    const text = searched(data)
+    const at = text.toLowerCase().indexOf(word)
+    return at === -1 ? undefined : text.slice(Math.max(0, at - EXCERPT_BEFORE), at + EXCERPT_AFTER)
+  }
+}
+
+/** The beginning of a JSON text with its escapes resolved: many programs write `ë` as `\u00eb`. */
+function searched(data: string): string {
+  const text = data.slice(0, MAX_SEARCHED_CHARACTERS)
+  if (!text.includes('\\')) return text
+  return text.replace(ESCAPES, (escapes) => JSON.parse(`"${escapes}"`) as string)
+}

@@ -1,0 +1,95 @@
+import { assertPattern, EVERYTHING, isGlob } from '../../../../core/path.ts'
+import { skerryError } from '../../../../core/errors.ts'
+import { grantedTo } from '../../../../server/access/granted.ts'
+import { assertMay, type Principal } from '../../../../server/access/access.ts'
+import { redactedStatus } from '../../../../server/access/redaction.ts'
+import { browsePage } from './browse.ts'
+import { deletedPage, deletesPage } from './deleted.ts'
+import { copiesPage, differencesPage } from './differences.ts'
+import { keyPage } from './key-page.ts'
+import { conflictsPage, journalPage } from './past.ts'
+import { searchIn } from './query.ts'
+import { finds, searchPaths } from './search.ts'
+import type { PagesSource } from './source.ts'
+
+/** The most keys of one page. */
+const MAX_PAGE_KEYS = 500
+
+/** The most subscribed patterns that are listed. */
+const MAX_PATTERNS = 1000
+
+type Page = (source: PagesSource, query: URLSearchParams, principal: Principal) => unknown
+
+/** The JSON pages by the parameter `api`, compatible with ooo. */
+const pages: Readonly<Record<string, Page>> = {
+  keys: keysPage,
+  browse: browsePage,
+  deletes: deletesPage,
+  deleted: deletedPage,
+  conflicts: conflictsPage,
+  differences: differencesPage,
+  copies: copiesPage,
+  journal: journalPage,
+  rights: rightsPage,
+  info: (source, _query, principal) => {
+    assertMay(principal, 'monitor', EVERYTHING)
+    const { id, url, ready, epoch, run, seq, durable, uptimeMs, sockets, watched } = source.status()
+    return { id, url, ready, epoch, run, seq, durable, uptimeMs, sockets, watched }
+  },
+  filters: ({ state }, _query, principal) => {
+    assertMay(principal, 'admin', EVERYTHING)
+    return state.filters()
+  },
+  state: ({ state }, _query, principal) => {
+    assertMay(principal, 'monitor', EVERYTHING)
+    // An operator without read rights must not learn any paths.
+    return state.subscriptions(MAX_PATTERNS).filter(({ pattern }) => principal.may('read', pattern))
+  },
+  pivot: (source, _query, principal) => {
+    assertMay(principal, 'monitor', EVERYTHING)
+    return redactedStatus(source.status().sync, principal)
+  },
+}
+
+/**
+ * The page that `api` names; none of a static node, unless a filter opens `**` to reading.
+ * @throws SKERRY_REQUEST_INVALID if there is no such page, SKERRY_FORBIDDEN, SKERRY_RANGE_INVALID,
+ * SKERRY_ROUTE_CLOSED
+ */
+export function apiPage(
+  source: PagesSource,
+  query: URLSearchParams,
+  principal: Principal,
+): unknown {
+  source.state.assertOpen(EVERYTHING, 'read')
+  const name = query.get('api') ?? ''
+  if (Object.hasOwn(pages, name)) return pages[name]!(source, query, principal)
+  throw skerryError('REQUEST_INVALID', `'api' is one of ${Object.keys(pages).join(', ')}`)
+}
+
+/** The rights of the principal, so that a page offers nothing that would be refused. */
+function rightsPage(_source: PagesSource, _query: URLSearchParams, principal: Principal) {
+  const { name, expiresMs } = principal
+  return { name, rights: grantedTo(principal), ...(expiresMs !== undefined && { expiresMs }) }
+}
+
+/** The paths that the principal may read, in order, a page of them. */
+async function keysPage({ state }: PagesSource, query: URLSearchParams, principal: Principal) {
+  const { page, limit, filter } = searchIn(query, MAX_PAGE_KEYS)
+  const glob = isGlob(filter) ? filter : EVERYTHING
+  if (glob !== EVERYTHING) assertPattern(glob)
+  const search = { filter, group: '', page, limit }
+  const mayRead = principal.may('read', EVERYTHING)
+    ? undefined
+    : (path: string): boolean => principal.may('read', path)
+  const paths = await state.paths()
+  const { keys, total } =
+    paths === undefined
+      ? await keyPage((range) => state.keys(glob, range), {
+          ...{ skip: (page - 1) * limit, limit },
+          accepts: (path) => finds(search, path) && mayRead?.(path) !== false,
+        })
+      : await searchPaths(paths, search, mayRead)
+  if (principal.anonymous && total === 0) assertMay(principal, 'read', glob)
+  return { keys, total, page, limit, filter }
+}

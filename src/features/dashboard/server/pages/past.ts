@@ -1,0 +1,121 @@
+import type { Entry } from '../../../../core/entry.ts'
+import { skerryError } from '../../../../core/errors.ts'
+import type { JournalPage } from '../../journal.ts'
+import { joinMembers } from '../../../../core/json.ts'
+import { valuesOf } from '../../../../core/members/version.ts'
+import { EVERYTHING } from '../../../../core/path.ts'
+import { Turns } from '../../../../core/turns.ts'
+import { assertMay, type Principal } from '../../../../server/access/access.ts'
+import {
+  type LoggedConflict,
+  type LoggedVersion,
+  MAX_VALUE_CHARACTERS,
+} from '../journal/conflicts.ts'
+import { sideOf } from './line.ts'
+import { Matcher } from './matcher.ts'
+import { isOnPage, searchIn, timeIn } from './query.ts'
+import type { PagesSource } from './source.ts'
+
+const DAY_MS = 86_400_000
+
+/** Reads up to 24 hours of the journal, by default the last ones. */
+export async function journalPage(
+  source: PagesSource,
+  query: URLSearchParams,
+  principal: Principal,
+): Promise<JournalPage> {
+  assertMay(principal, 'monitor', EVERYTHING)
+  const { journal, state } = source
+  await journal.refresh()
+  const toMs = Math.min(timeIn(query, 'to', Infinity), journal.nowMs)
+  const fromMs = timeIn(query, 'from', toMs - DAY_MS)
+  if (fromMs >= toMs || toMs - fromMs > DAY_MS) {
+    throw skerryError(
+      'RANGE_INVALID',
+      'from',
+      fromMs,
+      "use a past time within 24 hours before 'to'",
+    )
+  }
+  const conflicts = [...journal.conflicts.records.values()]
+    .filter(({ atMs }) => atMs >= fromMs && atMs <= toMs)
+    .map(({ atMs, path }) => {
+      const isNamed = principal.may('read', path) && !state.inspector.isFiltered(path)
+      return isNamed ? { atMs, path } : { atMs }
+    })
+  const samples = journal.samples.between(fromMs, toMs)
+  return { fromMs, toMs, ...journal.incidents.between(fromMs, toMs), samples, conflicts }
+}
+
+/** Lists a page of the conflicts, newest first, with both values. */
+export async function conflictsPage(
+  source: PagesSource,
+  query: URLSearchParams,
+  principal: Principal,
+) {
+  assertMay(principal, 'monitor', EVERYTHING)
+  const search = searchIn(query)
+  const matcher = new Matcher(search)
+  await source.journal.refresh()
+  const turns = new Turns(source.env)
+  const conflicts = []
+  let total = 0
+  for (const logged of [...source.journal.conflicts.records.values()].reverse()) {
+    if (turns.isOver) await turns.next()
+    const { path } = logged
+    if (!principal.may('read', path) || !matcher.covers(path)) continue
+    const conflict = await shownConflict(source, logged)
+    if (conflict === undefined) continue
+    const sides = [conflict.winner, conflict.loser]
+    if (!sides.some(({ text }) => matcher.accepts(path, text ?? '{}'))) continue
+    if (isOnPage(search, total++)) conflicts.push(conflict)
+  }
+  return { conflicts, total }
+}
+
+/** A conflict as readers see it; undefined if a filter hides one of its versions, or the present one. */
+async function shownConflict({ state }: PagesSource, logged: LoggedConflict) {
+  const { atMs, path, members } = logged
+  const { inspector } = state
+  const winner = inspector.shown(entryOf(path, logged.winner))
+  const loser = inspector.shown(entryOf(path, logged.loser))
+  if (winner === undefined || loser === undefined) return undefined
+  const current = await state.get(path)
+  if (current === undefined && inspector.isFiltered(path)) return undefined
+  const present = current === undefined ? null : current.data!
+  const isSmall = (present?.length ?? 0) <= MAX_VALUE_CHARACTERS
+  const side = (entry: Entry, { data, origin }: LoggedVersion) => {
+    if (data === undefined) return { ...sideOf(state, entry), origin, text: undefined }
+    const text = only(members, entry.data)
+    return {
+      ...sideOf(state, entry),
+      origin,
+      text,
+      stands: isSmall && text === only(members, present),
+    }
+  }
+  return {
+    atMs,
+    path,
+    winner: side(winner, logged.winner),
+    loser: side(loser, logged.loser),
+    partial: members !== undefined,
+    current: current && state.versionOf(current),
+    // Writing a filtered value back would erase the members that the filter hides.
+    restorable:
+      loser.data !== null &&
+      loser.data === logged.loser.data &&
+      (members === undefined || (present !== null && winner.data !== null)),
+  }
+}
+
+/** Narrows a value to the members that were in conflict. */
+function only(members: readonly string[] | undefined, data: string | null): string | null {
+  if (members === undefined || data === null) return data
+  const names = new Set(members)
+  return joinMembers(new Map([...valuesOf(data)].filter(([name]) => names.has(name))))
+}
+
+function entryOf(path: string, { created, updated, data = null, ...author }: LoggedVersion): Entry {
+  return { path, created: BigInt(created), updated: BigInt(updated), data, ...author }
+}

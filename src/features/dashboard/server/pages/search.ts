@@ -1,0 +1,51 @@
+import { isGlob, literalPrefix, matches } from '../../../../core/path.ts'
+import { groupOf, type SortedPaths } from '../../../../state/reads/sorted-paths.ts'
+import { turnEnd } from '../../../../server/http/turn.ts'
+
+/** The chunks searched before yielding to the event loop. */
+const CHUNKS_PER_TURN = 32
+
+/** A search for paths, and the page of its result. */
+export interface Search {
+  /** A glob, or a text that the path contains. */
+  readonly filter: string
+  /** The first segment of the paths; empty for all. */
+  readonly group: string
+  /** From 1. */
+  readonly page: number
+  readonly limit: number
+}
+
+/** True if the search finds the path. */
+export function finds({ filter, group }: Search, path: string): boolean {
+  if (group !== '' && groupOf(path) !== group) return false
+  return isGlob(filter) ? matches(filter, path) : path.includes(filter)
+}
+
+/**
+ * A page of the paths that the search finds, and how many there are in all.
+ * @param mayRead tells which paths the caller may read; undefined for all
+ */
+export async function searchPaths(
+  paths: SortedPaths,
+  search: Search,
+  mayRead?: (path: string) => boolean,
+): Promise<{ keys: string[]; total: number }> {
+  const { filter, group, page, limit } = search
+  const first = (page - 1) * limit
+  if (filter === '' && group === '' && mayRead === undefined) {
+    return { keys: paths.slice(first, limit), total: paths.size }
+  }
+  const keys: string[] = []
+  let total = 0
+  const chunks = paths.chunksOf(isGlob(filter) ? literalPrefix(filter) : group)
+  for (const [at, chunk] of chunks.entries()) {
+    if (at % CHUNKS_PER_TURN === CHUNKS_PER_TURN - 1) await turnEnd()
+    for (const path of chunk) {
+      if (!finds(search, path) || mayRead?.(path) === false) continue
+      if (total >= first && keys.length < limit) keys.push(path)
+      total++
+    }
+  }
+  return { keys, total }
+}

@@ -1,0 +1,21 @@
+import type { Plugin } from '../../server/feature.ts'
+import type { NegativeCount } from './server/below-zero.ts'
+import type { OverruledVersion } from './server/overruled.ts'
+import type { UnsharedEntries } from './server/unshared.ts'
+
+export type { OverruledVersion }
+
+export const status: Plugin = {
+  open: async (context) => (await import('./server/feature.ts')).statusFeature(context),
+}
+
+declare module '../../server/health/health.ts' {
+  interface NodeStatus {
+    /** The latest versions that lost to a concurrent write; `sync.conflicts` counts all. */
+    readonly overruled: readonly OverruledVersion[]
+    /** Counters that fell below 0 since the start, for the 20 most recently changed entries. */
+    readonly belowZero: readonly NegativeCount[]
+    /** Entries that are not replicated, because no shared key covers their paths. */
+    readonly unshared: readonly UnsharedEntries[]
+  }
+}

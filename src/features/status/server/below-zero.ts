@@ -1,0 +1,53 @@
+import type { Entry } from '../../../core/entry.ts'
+import { versionIn } from '../../../core/members/entries.ts'
+import { valuesOf } from '../../../core/members/version.ts'
+import type { Commit } from '../../../store/store.ts'
+import type { Logger } from '../../../server/log.ts'
+
+/** The most paths listed; the newest are kept. */
+const MAX_NAMED = 20
+
+/** A number that additions have taken below 0. */
+export interface NegativeCount {
+  readonly path: string
+  readonly member: string
+  readonly value: number
+}
+
+/** Reports counts below 0. Nodes that are cut off can't prevent them: each may sell the last piece. */
+export class BelowZero {
+  readonly #logger: Logger
+  readonly #named = new Map<string, readonly NegativeCount[]>()
+
+  constructor(logger: Logger) {
+    this.#logger = logger
+  }
+
+  /** Newest first. */
+  get named(): NegativeCount[] {
+    return [...this.#named.values()].reverse().flat()
+  }
+
+  follow({ changes }: Commit): void {
+    for (const { entry, before, after } of changes) {
+      if (this.#named.size > 0) this.#named.delete(entry.path)
+      if (after?.members !== undefined) this.#note(after, before)
+    }
+  }
+
+  #note(after: Entry, before: Entry | undefined): void {
+    const counts = negativeCounts(after)
+    if (counts.length === 0) return
+    this.#named.set(after.path, counts)
+    if (this.#named.size > MAX_NAMED) this.#named.delete(this.#named.keys().next().value!)
+    const earlier = valuesOf(before?.data ?? null)
+    const fallen = counts.find(({ member }) => !earlier.get(member)?.startsWith('-'))
+    if (fallen !== undefined) this.#logger.warn({ ...fallen }, 'a count has fallen below 0')
+  }
+}
+
+function negativeCounts(entry: Entry): NegativeCount[] {
+  return [...valuesOf(entry.data)]
+    .filter(([name, text]) => text[0] === '-' && versionIn(entry).members.get(name)?.tallies.size)
+    .map(([member, text]) => ({ path: entry.path, member, value: Number(text) }))
+}

@@ -1,0 +1,39 @@
+import type { Principal } from '../../../server/access/access.ts'
+import type { BuiltInFeature, NodeContext } from '../../../server/feature.ts'
+import { silent } from '../../../server/log.ts'
+import type { State } from '../../../state/state.ts'
+import { BelowZero } from './below-zero.ts'
+import { Overruled } from './overruled.ts'
+import { Unshared } from './unshared.ts'
+
+/** Adds problems of the data to the node's status: lost conflicts, negative counters and unshared entries. */
+export function statusFeature({ store, options }: NodeContext): BuiltInFeature {
+  const { keys, logger = silent } = options
+  const overruled = new Overruled()
+  const unshared = new Unshared(store, keys)
+  const belowZero = new BelowZero(logger)
+  const unwatch = store.watch((commit) => belowZero.follow(commit))
+  let state: State
+  const mayRead = (caller: Principal, path: string): boolean =>
+    caller.may('read', path) && state.isOpen(path, 'read') && !state.inspector.isFiltered(path)
+  return {
+    name: 'status',
+    setup: (node) => void (state = node.state.text),
+    conflict: (conflict) => overruled.note(conflict),
+    statusFields: (caller) => ({
+      overruled: overruled.named,
+      // Counters are data, so rights and read filters apply to them.
+      belowZero: belowZero.named.filter(({ path }) => !caller || mayRead(caller, path)),
+      unshared: unshared.status(),
+    }),
+    start() {
+      unshared.start((error) => {
+        logger.warn({ err: error }, 'entries outside of the shared keys were not counted')
+      })
+    },
+    stop() {
+      unshared.stop()
+      unwatch()
+    },
+  }
+}

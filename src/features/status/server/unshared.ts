@@ -1,0 +1,109 @@
+import { EVERYTHING, literalPrefix, matches } from '../../../core/path.ts'
+import type { Commit, EntryStore } from '../../../store/entry-store.ts'
+
+/** The most groups reported; further entries are counted under an empty name. */
+const MAX_GROUPS = 100
+
+/** The largest edit distance that counts as a typo. */
+const MAX_TYPOS = 2
+
+/** Entries that no other node gets, as no shared key covers them. */
+export interface UnsharedEntries {
+  /** The first segment of their paths. */
+  readonly below: string
+  readonly count: number
+  /** A path among them. */
+  readonly path: string
+  /** A shared key with a similar name, if any: the path may have a typo. */
+  readonly nearest?: string
+}
+
+/** Counts the entries outside of the shared keys: once at the start, and then with each commit. */
+export class Unshared {
+  readonly #store: EntryStore
+  readonly #keys: readonly string[]
+  readonly #groups = new Map<string, { count: number; path: string }>()
+  #unwatch: () => void = () => undefined
+  /** Commits that arrive during a count; undefined while none runs. */
+  #missed: Commit[] | undefined
+  #failed: (error: unknown) => void = () => undefined
+
+  constructor(store: EntryStore, keys: readonly string[]) {
+    this.#store = store
+    this.#keys = keys
+  }
+
+  /** @param failed is called if the store can't be read */
+  start(failed: (error: unknown) => void): void {
+    if (this.#keys.includes(EVERYTHING)) return
+    this.#failed = failed
+    this.#unwatch = this.#store.watch((commit) => this.#follow(commit))
+    this.#count().catch(failed)
+  }
+
+  stop(): void {
+    this.#missed?.splice(0)
+    this.#unwatch()
+  }
+
+  status(): readonly UnsharedEntries[] {
+    return [...this.#groups]
+      .filter(([, { count }]) => count > 0)
+      .map(([below, { count, path }]) => {
+        const nearest = nearestOf(below, this.#keys)
+        return { below, count, path, ...(nearest !== undefined && { nearest }) }
+      })
+  }
+
+  async #count(): Promise<void> {
+    const missed: Commit[] = (this.#missed = [])
+    this.#groups.clear()
+    let upTo: number
+    try {
+      upTo = await this.#store.visit(EVERYTHING, ({ path }) => this.#add(path, 1))
+    } finally {
+      this.#missed = undefined
+    }
+    for (const commit of missed) if (commit.seq > upTo || commit.rewound) this.#follow(commit)
+  }
+
+  #follow(commit: Commit): void {
+    const { changes, deleted = [], rewound } = commit
+    if (this.#missed) return void this.#missed.push(commit)
+    // A range delete does not list its entries, so count again.
+    if (rewound || deleted.length > 0) return void this.#count().catch(this.#failed)
+    for (const { entry, before, after } of changes) {
+      const change = Number(after !== undefined) - Number(before !== undefined)
+      if (change !== 0) this.#add(entry.path, change)
+    }
+  }
+
+  #add(path: string, change: number): void {
+    if (this.#keys.some((key) => matches(key, path))) return
+    const [first] = path.split('/') as [string]
+    const below = this.#groups.has(first) || this.#groups.size < MAX_GROUPS ? first : ''
+    const group = this.#groups.get(below) ?? { count: 0, path }
+    this.#groups.set(below, { count: Math.max(0, group.count + change), path: group.path })
+  }
+}
+
+/** The key whose first segment is closest to the name, within the distance of a typo. */
+function nearestOf(name: string, keys: readonly string[]): string | undefined {
+  const found = keys
+    .map((key) => ({ key, typos: editDistance(name, literalPrefix(key).split('/')[0]!) }))
+    .filter(({ key, typos }) => typos <= MAX_TYPOS && typos < literalPrefix(key).length - 1)
+  return found.sort((a, b) => a.typos - b.typos)[0]?.key
+}
+
+/** The Levenshtein distance. */
+function editDistance(a: string, b: string): number {
+  let row = Array.from({ length: b.length + 1 }, (_, at) => at)
+  for (const [i, letter] of [...a].entries()) {
+    const next = [i + 1]
+    for (let j = 0; j < b.length; j++) {
+      next.push(Math.min(row[j]! + Number(letter !== b[j]), row[j + 1]! + 1, next[j]! + 1))
+    }
+    row = next
+  }
+  return row.at(-1)!
+}

@@ -1,0 +1,394 @@
+import type { DiskReport, NodeReport, PeerReport } from '../../core/fleet/report.ts'
+
+/** A node without a disk is dropped from the survey after this absence, since its data is gone. */
+const GONE_MS = 3_600_000
+
+/** Lag below this age is normal after any write. */
+const CATCHING_UP_MS = 2000
+
+interface Lag {
+  readonly entries: number
+  readonly seconds: number
+  readonly more?: boolean
+}
+
+/** The members of a status that a survey reads. Members added in later versions are optional. */
+export interface FleetStatus {
+  readonly id: string
+  readonly version: string
+  readonly disk?: DiskReport['state']
+  readonly ready?: boolean
+  readonly space?: { readonly usedBytes: number; readonly freeBytes: number } | undefined
+  readonly lostWrites?: string
+  readonly accessErrors?: readonly string[]
+  readonly damagedCount?: number
+  readonly deferred?: number
+  readonly fleet?: readonly NodeReport[]
+  readonly sync: {
+    readonly withheld: number
+    readonly links: readonly {
+      readonly peer?: string | undefined
+      readonly bounded?: true
+      readonly keys?: readonly string[]
+      readonly unshared?: readonly string[]
+      readonly oversized?: { readonly count: number }
+      readonly unsupportedPaths?: { readonly count: number }
+      readonly unaccepted?: { readonly count: number }
+    }[]
+    readonly clones?: readonly {
+      readonly peer: string
+      readonly holders: readonly { readonly address?: string | undefined }[]
+    }[]
+    readonly relocation?:
+      | {
+          readonly url: string
+          readonly nodes: readonly { readonly node: string; readonly state: string }[]
+        }
+      | undefined
+    readonly waiting: readonly {
+      readonly url: string
+      readonly peer?: string | undefined
+      readonly failures: number
+      readonly lastError?: string | undefined
+    }[]
+    readonly peers: readonly {
+      readonly peer: string
+      readonly linked: boolean
+      readonly forgotten: boolean
+      readonly sinceMs: number
+      readonly lag?: readonly Lag[]
+      readonly withheld?: number
+      readonly recentLosses?: number
+      readonly lateMs?: number
+    }[]
+  }
+  readonly pivot?: {
+    readonly nodes: readonly {
+      readonly address: string
+      readonly healthy: boolean
+      readonly lastCheck: string | null
+      readonly lag?: readonly Lag[]
+    }[]
+    readonly leaders: readonly {
+      readonly leader: string
+      readonly active: boolean
+      readonly healthy?: boolean
+      readonly failures: number
+      readonly lastCheck?: string | null
+      readonly keys: readonly { readonly undeliverable: { readonly count: number } }[]
+    }[]
+  }
+  readonly events?: { readonly underReplicated: number }
+  readonly indexes?: readonly {
+    readonly pattern: string
+    readonly state: string
+    readonly error?: string
+    readonly duplicateCount: number
+    readonly duplicates: readonly { readonly member: string; readonly paths: readonly string[] }[]
+  }[]
+  readonly unshared?: readonly {
+    readonly below: string
+    readonly count: number
+    readonly path: string
+    readonly nearest?: string
+  }[]
+  readonly refusedWrites?: {
+    readonly count: number
+    readonly named: readonly {
+      readonly client: string
+      readonly count: number
+      readonly path: string
+      readonly code: string
+    }[]
+  }
+}
+
+/** `far`: reachable only through a node that is away, so its state is unknown. */
+export type NodeState = 'linked' | 'away' | 'far'
+
+/** A node as the fleet sees it. Unknown values are undefined. */
+export interface FleetNode {
+  readonly id: string
+  readonly state: NodeState
+  /** The start of the node's current state, in milliseconds since the epoch. */
+  readonly sinceMs: number | undefined
+  /** True if the state may have begun before `sinceMs`. */
+  readonly atLeast: boolean
+  /** The end of the node's previous link. */
+  readonly endedMs: number | undefined
+  /** The next hop from the node towards the queried node; undefined for that node itself. */
+  readonly via: string | undefined
+  readonly missing: number | undefined
+  /** True if `missing` is only a lower bound. */
+  readonly more: boolean
+  /** The age of the oldest change that the node lacks. */
+  readonly behindMs: number
+  /** The node's clock minus the fleet's median clock. */
+  readonly clockOffsetMs: number | undefined
+  readonly version: string | undefined
+  readonly app?: string | undefined
+  readonly disk: DiskReport | undefined
+  readonly startedMs: number | undefined
+  readonly url?: string | undefined
+  readonly isLeader: boolean
+  readonly replacedBy: string | undefined
+  readonly lastError: string | undefined
+  /** True if the node was never reached; `id` is then its address. */
+  readonly isStranger: boolean
+}
+
+/** The fleet as one node sees it: that node first, then the others by name. */
+export interface Survey {
+  readonly nodes: readonly FleetNode[]
+  /** The pairs of nodes that are or were linked. */
+  readonly links: readonly (readonly [a: string, b: string, isUp: boolean])[]
+  /** The time at the queried node. */
+  readonly nowMs: number
+}
+
+/** True if a linked node has been missing changes for more than a moment. */
+export function isBehind({ state, missing, more, behindMs }: FleetNode): boolean {
+  return state === 'linked' && ((missing ?? 0) > 0 || more) && behindMs >= CATCHING_UP_MS
+}
+
+/**
+ * Combines the reports of all nodes into one view of the fleet.
+ * @param nowMs the time, used if the status has no report
+ */
+export function surveyOf(status: FleetStatus, nowMs: number): Survey {
+  const reports = new Map(reportsOf(status, nowMs).map((report) => [report.id, report]))
+  const self = reports.get(status.id)!
+  const routes = new Routes(self.id, reports)
+  const reference = referenceOffset(self, routes)
+  const errors = new Map(status.sync.waiting.map(({ peer, lastError }) => [peer, lastError]))
+  const nodes = routes.all.map((route): FleetNode => {
+    const { id, by, peer, state, offsetMs } = route
+    const report = reports.get(id)
+    // A link without a recorded end ended before the start of the reporting node.
+    const atLeast = state === 'away' && peer?.sinceMs === undefined
+    return {
+      ...lagIn(peer, self.madeMs),
+      ...{ id, state, via: by, atLeast, isLeader: routes.leaders.has(id), isStranger: false },
+      sinceMs: atLeast ? reports.get(by!)?.startedMs : peer?.sinceMs,
+      endedMs: peer?.endedMs,
+      replacedBy: peer?.replacedBy,
+      clockOffsetMs: offsetMs === undefined ? undefined : offsetMs - reference,
+      version: report?.version || undefined,
+      app: report?.app,
+      disk: report?.disk,
+      startedMs: report?.startedMs,
+      url: report?.url,
+      lastError: errors.get(id),
+      ...(state === 'far' && OUT_OF_SIGHT),
+    }
+  })
+  const shown = [...nodes, ...pivotNodes(status, self), ...neverReached(status, self)]
+    .filter((node) => !isGone(node, routes, self.madeMs))
+    .sort((a, b) => Number(b.id === self.id) - Number(a.id === self.id) || (a.id < b.id ? -1 : 1))
+  return { nodes: shown, links: linksOf(shown, reports, routes), nowMs: self.madeMs }
+}
+
+/** Returns the reports in a status. For an older node, builds one from its list of peers. */
+function reportsOf(
+  { id, version, fleet, sync }: FleetStatus,
+  nowMs: number,
+): readonly NodeReport[] {
+  if (fleet !== undefined && fleet.length > 0) return fleet
+  const peers = sync.peers.filter(({ forgotten }) => !forgotten)
+  return [
+    {
+      ...{ id, version, madeMs: nowMs },
+      peers: peers.map(({ peer, linked, sinceMs, lag = [] }) => ({
+        ...{ id: peer, linked, ...(linked && { sinceMs }), ...lagOf(lag, nowMs) },
+      })),
+    },
+  ]
+}
+
+function lagOf(lag: readonly Lag[], nowMs: number): Partial<PeerReport> {
+  const missing = lag.reduce((sum, { entries }) => sum + entries, 0)
+  const seconds = Math.max(0, ...lag.map((one) => one.seconds))
+  return { missing, more: lag.some(({ more }) => more), behindSinceMs: nowMs - seconds * 1000 }
+}
+
+interface Route {
+  readonly id: string
+  readonly state: NodeState
+  /** The node that reports this one; undefined for the queried node. */
+  readonly by: string | undefined
+  readonly peer: PeerReport | undefined
+  /** The node's clock minus that of the queried node. */
+  readonly offsetMs: number | undefined
+}
+
+/**
+ * Finds routes: first to reachable nodes, then to nodes that are away, then to nodes linked only
+ * with those.
+ */
+class Routes {
+  /** Leaders of reachable nodes. */
+  readonly leaders = new Set<string>()
+  /** Nodes that every report describes as having no disk. */
+  readonly inMemory = new Set<string>()
+  readonly #self: string
+  readonly #reports: ReadonlyMap<string, NodeReport>
+  readonly #routes = new Map<string, Route>()
+
+  constructor(self: string, reports: ReadonlyMap<string, NodeReport>) {
+    this.#self = self
+    this.#reports = reports
+    this.#add({ id: self, state: 'linked', by: undefined, peer: undefined, offsetMs: 0 })
+    this.#follow('linked')
+    this.#addAway()
+    this.#follow('far')
+    const peers = [...reports.values()].flatMap((report) => report.peers)
+    for (const { id, durable } of peers) if (durable === false) this.inMemory.add(id)
+    for (const { id, durable } of peers) if (durable !== false) this.inMemory.delete(id)
+  }
+
+  get all(): readonly Route[] {
+    return [...this.#routes.values()]
+  }
+
+  isUp(id: string): boolean {
+    return this.#routes.get(id)?.state === 'linked'
+  }
+
+  #add(route: Route): void {
+    if (!this.#routes.has(route.id)) this.#routes.set(route.id, route)
+  }
+
+  /** Adds the peers of all known nodes, breadth first. */
+  #follow(state: 'linked' | 'far'): void {
+    for (const [by, { offsetMs: base }] of this.#routes) {
+      const report = this.#reports.get(by)
+      for (const peer of report?.peers ?? []) {
+        if (state === 'linked' && peer.leads && peer.linked) this.leaders.add(peer.id)
+        if (state === 'linked' && !peer.linked) continue
+        this.#add({ id: peer.id, state, by, peer, offsetMs: this.#offset(by, base, peer) })
+      }
+      // An older node sends no report, so its links come from the reports of its peers.
+      if (state === 'linked' && report === undefined) this.#addReportersOf(by)
+    }
+  }
+
+  #addReportersOf(by: string): void {
+    for (const { id, peers } of this.#reports.values()) {
+      const peer = peers.find((one) => one.id === by)
+      if (peer?.leads) this.leaders.add(by)
+      if (!peer?.linked) continue
+      const { sinceMs } = peer
+      const itself = { id, linked: true, sinceMs }
+      this.#add({ id, state: 'linked', by, peer: itself, offsetMs: undefined })
+    }
+  }
+
+  /** Adds the nodes that a reachable node reports as away; the latest report counts. */
+  #addAway(): void {
+    const reachable = [...this.#routes.values()]
+    const missed = reachable.flatMap(({ id: by, offsetMs: base }) => {
+      const peers = this.#reports.get(by)?.peers.filter(({ linked }) => !linked) ?? []
+      return peers.map((peer) => ({ by, base, peer }))
+    })
+    missed.sort((a, b) => (b.peer.sinceMs ?? 0) - (a.peer.sinceMs ?? 0))
+    for (const { by, base, peer } of missed) {
+      const offsetMs = peer.clockOffsetMs === undefined ? undefined : this.#offset(by, base, peer)
+      const { replacedBy } =
+        missed.find((one) => one.peer.id === peer.id && one.peer.replacedBy)?.peer ?? {}
+      this.#add({ id: peer.id, state: 'away', by, peer: { ...peer, replacedBy }, offsetMs })
+    }
+  }
+
+  #offset(by: string, base: number | undefined, { clockOffsetMs }: PeerReport): number | undefined {
+    // Reports of other nodes leave out offsets below a second.
+    const its = by === this.#self ? clockOffsetMs : (clockOffsetMs ?? 0)
+    return base === undefined || its === undefined ? undefined : base + its
+  }
+}
+
+/**
+ * The offset of the reference clock from this node's: the median of all clocks.
+ * With two nodes it is the leader's clock, or else this node's.
+ */
+function referenceOffset(self: NodeReport, routes: Routes): number {
+  const offsets = routes.all.flatMap(({ state, offsetMs }) => {
+    return state === 'linked' && offsetMs !== undefined ? [offsetMs] : []
+  })
+  const sorted = offsets.sort((a, b) => a - b)
+  if (sorted.length > 2) return sorted[Math.floor((sorted.length - 1) / 2)]!
+  return self.peers.find(({ leads, linked }) => leads && linked)?.clockOffsetMs ?? 0
+}
+
+function lagIn(peer: PeerReport | undefined, nowMs: number) {
+  const { missing = 0, more = false, behindSinceMs = nowMs } = peer ?? {}
+  // Uncounted lag is unknown, not zero.
+  return {
+    missing: missing === 0 && more ? undefined : missing,
+    more,
+    behindMs: missing === 0 ? 0 : Math.max(0, nowMs - behindSinceMs),
+  }
+}
+
+function isGone({ id, state, sinceMs = 0 }: FleetNode, routes: Routes, nowMs: number): boolean {
+  return state !== 'linked' && routes.inMemory.has(id) && nowMs - sinceMs > GONE_MS
+}
+
+/** Clears the figures of a `far` node, since its last report is outdated. */
+const OUT_OF_SIGHT = { missing: undefined, more: false, behindMs: 0, clockOffsetMs: undefined }
+
+const UNKNOWN = {
+  ...{ endedMs: undefined, clockOffsetMs: undefined, version: undefined, disk: undefined },
+  ...{ startedMs: undefined, replacedBy: undefined, lastError: undefined, sinceMs: undefined },
+  ...{ atLeast: false, isStranger: false, isLeader: false },
+}
+
+function pivotNodes({ pivot }: FleetStatus, self: NodeReport): FleetNode[] {
+  if (pivot === undefined) return []
+  const stateOf = (healthy: boolean): NodeState => (healthy ? 'linked' : 'away')
+  return [
+    ...pivot.nodes.map(({ address, healthy, lag = [] }) => ({
+      ...UNKNOWN,
+      ...lagIn({ id: address, linked: healthy, ...lagOf(lag, self.madeMs) }, self.madeMs),
+      ...{ id: address, state: stateOf(healthy), via: self.id },
+    })),
+    ...pivot.leaders
+      .filter(({ active }) => active)
+      .map(({ leader, failures }) => ({
+        ...{ ...UNKNOWN, isLeader: true, id: leader, via: self.id },
+        ...{ state: stateOf(failures === 0), missing: undefined, more: false, behindMs: 0 },
+      })),
+  ]
+}
+
+/** Lists the addresses at which no node ever answered. */
+function neverReached({ sync }: FleetStatus, self: NodeReport): FleetNode[] {
+  return sync.waiting
+    .filter(({ peer, failures }) => peer === undefined && failures > 0)
+    .map(({ url, lastError }) => ({
+      ...{ ...UNKNOWN, lastError, isStranger: true, id: url, via: self.id },
+      ...{ state: 'away', missing: undefined, more: false, behindMs: 0, sinceMs: self.startedMs },
+    }))
+}
+
+/** Lists each linked pair once. */
+function linksOf(
+  nodes: readonly FleetNode[],
+  reports: ReadonlyMap<string, NodeReport>,
+  routes: Routes,
+): Survey['links'] {
+  const pairs = new Map<string, readonly [string, string, boolean]>()
+  const shown = new Set(nodes.map(({ id }) => id))
+  const add = (a: string, b: string, isUp: boolean): void => {
+    const pair = a < b ? ([a, b] as const) : ([b, a] as const)
+    const before = pairs.get(pair.join(' '))
+    if (shown.has(a) && shown.has(b))
+      pairs.set(pair.join(' '), [...pair, isUp || before?.[2] === true])
+  }
+  for (const { id, peers } of reports.values()) {
+    // The last report of an unreachable node does not prove that a link is up.
+    for (const peer of peers)
+      add(id, peer.id, peer.linked && routes.isUp(id) && routes.isUp(peer.id))
+  }
+  for (const { id, via, state } of nodes) if (via !== undefined) add(via, id, state === 'linked')
+  return [...pairs.values()]
+}

@@ -1,0 +1,427 @@
+import { type FleetNode, type FleetStatus, isBehind, type Survey, surveyOf } from './survey.ts'
+import { troublesOf } from './troubles.ts'
+import { clockWords, counted, countOf, listed, spanOf } from '../../core/fleet/words.ts'
+
+/** The absence from which a node is reported; most nodes return earlier. */
+export const AWAY_MS = 300_000
+
+/** A node that has been away for longer than this is reported as urgent. */
+export const LONG_AWAY_MS = 3_600_000
+
+/** The clock offset from which a node is reported. */
+export const CLOCK_OFF_MS = 60_000
+
+/** The used share from which a disk counts as nearly full. */
+export const NEARLY_FULL = 0.85
+
+/** `now`: the problem grows, or writes are refused; `later`: it can wait. */
+export type Urgency = 'now' | 'later'
+
+/** The kinds of problems, most urgent first. */
+export const ITEM_KINDS = [
+  'disk-full',
+  'disk-failed',
+  'not-ready',
+  'lost-writes',
+  'no-rights',
+  'cloned',
+  'away',
+  'cut-off',
+  'refused-writes',
+  'space-low',
+  'flapping',
+  'slow',
+  'access-files',
+  'clock',
+  'unshared',
+  'damaged',
+  'withheld',
+  'index',
+  'relocation',
+  'undeliverable',
+  'replaced',
+  'events',
+] as const
+export type ItemKind = (typeof ITEM_KINDS)[number]
+
+/** A problem and its remedy. */
+export interface Item {
+  readonly kind: ItemKind
+  readonly urgency: Urgency
+  /** The affected node; undefined for the whole fleet. */
+  readonly node: string | undefined
+  /** The problem as a sentence. It follows the name of the node, if there is one. */
+  readonly says: string
+  /** The remedy as a button label; ends in `…` if it asks for confirmation. */
+  readonly action: string
+  readonly advice: string
+  readonly command?: string
+}
+
+export interface Verdict {
+  readonly survey: Survey
+  readonly items: readonly Item[]
+  readonly headline: string
+  /** The number of nodes in each state. */
+  readonly tally: string
+  /** True if there is no problem and no node is away. */
+  readonly isWell: boolean
+}
+
+/**
+ * Finds the problems of a fleet.
+ * @param nowMs the time, used if the status has no report
+ * @param moment formats a time: `13:52` of today, else `3 Dec`
+ */
+export function verdictOf(
+  status: FleetStatus,
+  nowMs: number,
+  moment: (ms: number) => string,
+): Verdict {
+  const survey = surveyOf(status, nowMs)
+  const context = { survey, status, moment }
+  const items = [...nodeItems(context), ...statusItems(context)].sort(
+    (a, b) => rankOf(a) - rankOf(b),
+  )
+  const away = survey.nodes.filter(({ state }) => state === 'away')
+  return {
+    ...{ survey, items, tally: tallyOf(survey.nodes) },
+    headline: headlineOf(items, away),
+    isWell: items.length === 0 && away.length === 0,
+  }
+}
+
+interface Context {
+  readonly survey: Survey
+  readonly status: FleetStatus
+  readonly moment: (ms: number) => string
+}
+
+function rankOf({ urgency, kind }: Item): number {
+  return (urgency === 'now' ? 0 : ITEM_KINDS.length) + ITEM_KINDS.indexOf(kind)
+}
+
+function nodeItems(context: Context): Item[] {
+  const { nodes } = context.survey
+  const cutOff = cutOffItem(context)
+  return [
+    ...nodes.flatMap((node) => [diskItem(node, context), clockItem(node), damageItem(node)]),
+    ...(cutOff ? [cutOff] : nodes.map((node) => awayItem(node, context))),
+    ...nodes.map(replacedItem),
+  ].filter((item) => item !== undefined)
+}
+
+function diskItem({ id, disk }: FleetNode, { moment }: Context): Item | undefined {
+  if (disk === undefined || disk.state === 'ok') return undefined
+  const { refusingSinceMs: since } = disk
+  const refuses = `it refuses writes${since === undefined ? '' : ` since ${moment(since)}`}.`
+  if (disk.medium === 'redis') {
+    const isFull = disk.state === 'full'
+    return {
+      ...{ kind: `disk-${disk.state}`, urgency: 'now', node: id, action: 'What to do' },
+      says: `has a Redis that ${isFull ? 'is out of memory' : 'may lose data'}: ${refuses}`,
+      advice: isFull ? 'Raise its maxmemory, or delete entries.' : 'The log names the setting.',
+    }
+  }
+  if (disk.state === 'full') {
+    return {
+      ...{ kind: 'disk-full', urgency: 'now', node: id, action: 'See what fills it' },
+      says: `has no space left on its disk: ${refuses}`,
+      advice: 'Free some space there. It takes writes again by itself.',
+    }
+  }
+  return {
+    ...{ kind: 'disk-failed', urgency: 'now', node: id, action: 'What to check' },
+    says: `has a disk that fails: ${refuses}`,
+    advice:
+      'Look at the free space, the log of the system and the limits of the process there. It tries again by itself.',
+  }
+}
+
+function damageItem({ id, disk }: FleetNode): Item | undefined {
+  const { damaged = 0 } = disk ?? {}
+  if (damaged === 0) return undefined
+  return {
+    ...{ kind: 'damaged', urgency: 'later', node: id, action: 'What to do' },
+    says: `has ${counted(damaged, 'damaged record')} on its disk.`,
+    advice:
+      'They come back from a linked node that has them. Where none has, write them again or restore a backup.',
+  }
+}
+
+function clockItem({ id, state, clockOffsetMs = 0 }: FleetNode): Item | undefined {
+  if (state !== 'linked' || Math.abs(clockOffsetMs) < CLOCK_OFF_MS) return undefined
+  return {
+    ...{ kind: 'clock', urgency: 'later', node: id, action: 'How to set it' },
+    says: `has a clock that is ${clockWords(clockOffsetMs)}.`,
+    advice:
+      'Turn on time synchronisation there. As long as it is linked, its writes get the time of the others.',
+  }
+}
+
+function awayItem(node: FleetNode, { survey: { nodes, nowMs } }: Context): Item | undefined {
+  const { id, state, sinceMs = nowMs, isStranger } = node
+  const awayMs = nowMs - sinceMs
+  if (state !== 'away' || awayMs < AWAY_MS || node.replacedBy !== undefined) return undefined
+  // A node with a disk problem ends its links, and that problem is listed already.
+  if (node.disk !== undefined && node.disk.state !== 'ok') return undefined
+  const behind = nodesBehind(id, nodes)
+  const atLeast = node.atLeast ? 'at least ' : ''
+  const away = isStranger ? 'was never reached' : `has been away for ${atLeast}${spanOf(awayMs, 1)}`
+  return {
+    ...{ kind: 'away', node: id, action: 'What to check' },
+    urgency: awayMs >= LONG_AWAY_MS || behind > 0 ? 'now' : 'later',
+    says: `${away}${awayDetail(node, behind)}.`,
+    advice: isStranger
+      ? `Check the address, and whether a node runs there.${errorOf(node)}`
+      : `It links again by itself once it runs and has a connection: check its power, then its line. Nothing that was written there is lost.${errorOf(node)}`,
+    ...(!isStranger && { command: `skerry forget ${id}` }),
+  }
+}
+
+function errorOf({ lastError }: FleetNode): string {
+  return lastError === undefined ? '' : ` The last attempt failed: ${lastError}`
+}
+
+function awayDetail({ missing = 0, more }: FleetNode, behind: number): string {
+  if (behind > 0) {
+    const them = behind === 1 ? '1 node behind it is' : `${countOf(behind)} nodes behind it are`
+    return `, and ${them} out of sight`
+  }
+  if (missing === 0) return ''
+  return ` and is missing ${more ? 'at least ' : ''}${counted(missing, 'change')}`
+}
+
+function nodesBehind(id: string, nodes: readonly FleetNode[]): number {
+  const next = nodes.filter(({ via, state }) => via === id && state === 'far')
+  return next.reduce((sum, node) => sum + 1 + nodesBehind(node.id, nodes), 0)
+}
+
+/** Blames this node's own connection if all other nodes are away at once. */
+function cutOffItem({ survey: { nodes, nowMs }, moment }: Context): Item | undefined {
+  const [self, ...others] = nodes.filter(({ replacedBy, isStranger }) => !replacedBy && !isStranger)
+  if (others.length < 3 || others.some(({ state }) => state === 'linked')) return undefined
+  const sinceMs = Math.max(...others.map((node) => node.sinceMs ?? 0))
+  if (nowMs - sinceMs < AWAY_MS) return undefined
+  return {
+    ...{ kind: 'cut-off', urgency: 'now', node: self!.id, action: 'What to check' },
+    says: `is linked with none of ${countOf(others.length)} nodes since ${moment(sinceMs)}.`,
+    advice: 'Check the connection of this node first: the others may be well.',
+  }
+}
+
+function replacedItem({ id, state, replacedBy }: FleetNode): Item | undefined {
+  if (state === 'linked' || replacedBy === undefined) return undefined
+  return {
+    ...{ kind: 'replaced', urgency: 'later', node: id, action: 'Forget it…' },
+    says: `was replaced by ${replacedBy}, and deletes still wait for it.`,
+    advice:
+      'Deletes are kept until each known node has them. Once it is forgotten, nothing waits for it.',
+    command: `skerry forget ${id}`,
+  }
+}
+
+function statusItems({ status }: Context): Item[] {
+  const underReplicated = status.events?.underReplicated ?? 0
+  const undeliverable = undeliverableOf(status)
+  const items: (Item | false)[] = [
+    undeliverable > 0 && {
+      ...{ kind: 'undeliverable', urgency: 'later', node: undefined, action: 'See which' },
+      says: `${counted(undeliverable, 'version')} can’t be delivered.`,
+      advice: 'The status names them, with the reason.',
+      command: 'skerry status --json',
+    },
+    underReplicated > 0 && {
+      ...{ kind: 'events', urgency: 'later', node: undefined, action: 'Copy them now' },
+      says: `${counted(underReplicated, 'event')} ${underReplicated === 1 ? 'has' : 'have'} fewer copies than ${underReplicated === 1 ? 'it' : 'they'} should.`,
+      advice: 'Copies are made by themselves once enough nodes are there. A sweep does it now.',
+      command: 'skerry events repair',
+    },
+  ]
+  return [
+    ...troublesOf(status),
+    ...cloneItems(status),
+    ...refusedWriteItems(status),
+    ...deferredItems(status),
+    ...unsharedItems(status),
+    ...withheldItems(status),
+    ...relocationItems(status),
+    ...items.filter((item) => item !== false),
+  ]
+}
+
+const CLONE_ADVICE =
+  'A data directory was copied. Start each but one with an id of its own, and keep its data: what was written there arrives then.'
+
+/** Reports node ids used by several processes, including this node's own id. */
+function cloneItems({ id, sync: { clones = [], waiting } }: FleetStatus): Item[] {
+  const item = { kind: 'cloned' as const, urgency: 'now' as const, action: 'What to do' }
+  const items: Item[] = clones.map(({ peer, holders }) => {
+    const places = holders.flatMap(({ address }) => address ?? [])
+    return {
+      ...{ ...item, node: peer },
+      says: `runs ${countOf(holders.length)} times${places.length > 0 ? `, at ${listed(places)}` : ''}: only one of them is linked.`,
+      advice: CLONE_ADVICE,
+    }
+  })
+  const refusing = waiting.filter(({ lastError }) => lastError?.includes('SKERRY_NODE_CLONED'))
+  if (refusing.length === 0) return items
+  const by = listed(refusing.map(({ peer, url }) => peer ?? url))
+  const says = `is not let in by ${by}, as another process with this id is linked there.`
+  return [...items, { ...item, node: id, says, advice: CLONE_ADVICE }]
+}
+
+/** Reports writes that are stuck on clients because this node refuses them. */
+function refusedWriteItems({ refusedWrites }: FleetStatus): Item[] {
+  const { count = 0, named = [] } = refusedWrites ?? {}
+  const [first] = named
+  if (first === undefined) return []
+  const names = [...new Set(named.map(({ client }) => client || 'a client without a name'))]
+  return [
+    {
+      ...{ kind: 'refused-writes', urgency: 'now', node: undefined, action: 'See which' },
+      says: `${counted(count, 'write')} of ${listed(names)} ${count === 1 ? 'is' : 'are'} refused by this node: ${first.code} at ${first.path}.`,
+      advice:
+        'They are on these clients only. Mend the right, filter or schema that refuses them, and they arrive by themselves.',
+      command: 'skerry status --json',
+    },
+  ]
+}
+
+/** Reports versions deferred because their stamps lie in the future. */
+function deferredItems({ id, deferred = 0 }: FleetStatus): Item[] {
+  if (deferred === 0) return []
+  const hides = `hides ${counted(deferred, 'version')} until ${deferred === 1 ? 'its' : 'their'} time has come`
+  return [
+    {
+      ...{ kind: 'clock', urgency: 'now', node: id, action: 'What to do' },
+      says: `${hides}: the clock of a node that wrote was ahead.`,
+      advice:
+        'Set the clock of that node right. To have the data at once, write it again on a node whose clock is right.',
+    },
+  ]
+}
+
+/** Reports unshared entries whose path looks like a typo of a shared key. */
+function unsharedItems({ unshared = [] }: FleetStatus): Item[] {
+  return unshared
+    .filter(({ nearest }) => nearest !== undefined)
+    .map(({ below, count, path, nearest }) => ({
+      ...{ kind: 'unshared', urgency: 'now', node: undefined, action: 'See which' },
+      says: `${counted(count, 'entry', 'entries')} below ${below} ${count === 1 ? 'stays' : 'stay'} on this node: no shared key covers ${path}.`,
+      advice: `Was ${nearest} meant? Write them there, and correct what wrote them.`,
+      command: `skerry list '${below}/*'`,
+    }))
+}
+
+/** Reports followers that don't know this node's new address yet. */
+function relocationItems({ sync: { relocation } }: FleetStatus): Item[] {
+  const { url, nodes = [] } = relocation ?? {}
+  const named = (...states: readonly string[]): string[] =>
+    nodes.filter(({ state }) => states.includes(state)).map(({ node }) => node)
+  const [unaware, stuck] = [named('unaware'), named('refuses', 'outdated')]
+  const item = {
+    ...{ kind: 'relocation' as const, urgency: 'later' as const, node: undefined },
+    ...{ action: 'See which', command: 'skerry leader' },
+  }
+  const items: Item[] = []
+  if (unaware.length > 0) {
+    items.push({
+      ...{ ...item, says: `${listed(unaware)} can’t know yet that this node moves to ${url}.` },
+      advice: 'They learn it at their next link. Keep the old address in use until then.',
+    })
+  }
+  if (stuck.length > 0) {
+    items.push({
+      ...{ ...item, says: `${listed(stuck)} won’t follow this node to ${url}.` },
+      advice: 'The list has the reason. Name the new address at these nodes, before the move.',
+    })
+  }
+  return items
+}
+
+/** Reports withheld versions, by the peer that sent them. */
+function withheldItems({ sync }: FleetStatus): Item[] {
+  const byPeer = sync.peers.filter(({ withheld = 0 }) => withheld > 0)
+  const rest = byPeer.reduce((sum, { withheld }) => sum - withheld!, sync.withheld)
+  const decided = {
+    ...{ kind: 'withheld' as const, urgency: 'later' as const, action: 'Decide…' },
+    advice:
+      'A node was away for longer than deletes are kept, and still has what others deleted. Decide what stays.',
+    command: 'skerry withheld',
+  }
+  const withheldOf = (count: number): string =>
+    `${counted(count, 'version')} that may undo deletes: ${count === 1 ? 'it is' : 'they are'} withheld.`
+  const items: Item[] = byPeer.map(({ peer, withheld }) => {
+    return { ...decided, node: peer, says: `brought ${withheldOf(withheld!)}` }
+  })
+  if (rest > 0) items.push({ ...decided, node: undefined, says: `There are ${withheldOf(rest)}` })
+  for (const { peer, unaccepted } of sync.links) {
+    if (peer === undefined || !unaccepted?.count) continue
+    const they = unaccepted.count === 1 ? 'it' : 'they'
+    const says = `withholds ${counted(unaccepted.count, 'version')} of this node, as ${they} may undo deletes.`
+    const advice = `Decide what stays on the page of ${peer}, or with skerry withheld there.`
+    items.push({
+      kind: 'withheld',
+      urgency: 'later',
+      node: peer,
+      says,
+      advice,
+      action: 'What to do',
+    })
+  }
+  return items
+}
+
+function undeliverableOf({ sync, pivot }: FleetStatus): number {
+  const waiting = sync.links.map(
+    ({ oversized, unsupportedPaths }) => (oversized?.count ?? 0) + (unsupportedPaths?.count ?? 0),
+  )
+  const keys = pivot?.leaders.flatMap((leader) => leader.keys) ?? []
+  const refused = keys.map((key) => key.undeliverable.count)
+  return [...waiting, ...refused].reduce((sum, count) => sum + count, 0)
+}
+
+function headlineOf(items: readonly Item[], away: readonly FleetNode[]): string {
+  const now = items.filter(({ urgency }) => urgency === 'now').length
+  const later = items.length - now
+  if (now > 0) {
+    const rest = later > 0 ? `, ${countOf(later)} can wait` : ''
+    return `${counted(now, 'thing needs', 'things need')} you now${rest}`
+  }
+  if (later > 0) return `${counted(later, 'thing')} to look into, none urgent`
+  if (away.length === 0) return 'All is well'
+  // A node that has just left may return in a moment.
+  const names = listed(away.map(({ id }) => id))
+  return `${names} ${away.length === 1 ? 'has' : 'have'} just gone out of reach`
+}
+
+function tallyOf(nodes: readonly FleetNode[]): string {
+  if (nodes.length === 1) return 'This node is linked with no other.'
+  const groups = groupsOf(nodes)
+  const step = groups.step.length
+  if (step === nodes.length) return `All ${countOf(step)} nodes are linked and in step.`
+  const rest = [
+    [groups.behind, 'catching up'],
+    [groups.away, 'away'],
+    [groups.far, 'out of sight'],
+  ] as const
+  const others = rest
+    .filter(([some]) => some.length > 0)
+    .map(([some, are]) => `${countOf(some.length)} ${are}`)
+  const are = step === 1 ? 'is' : 'are'
+  return `${countOf(step)} of ${countOf(nodes.length)} nodes ${are} in step, ${others.join(', ')}.`
+}
+
+export type Group = 'away' | 'far' | 'behind' | 'step'
+
+export function groupOf(node: FleetNode): Group {
+  if (node.state !== 'linked') return node.state
+  return isBehind(node) ? 'behind' : 'step'
+}
+
+export function groupsOf(nodes: readonly FleetNode[]): Record<Group, readonly FleetNode[]> {
+  const groups = { away: [], far: [], behind: [], step: [] } as Record<Group, FleetNode[]>
+  for (const node of nodes) groups[groupOf(node)].push(node)
+  return groups
+}
