@@ -27,7 +27,7 @@ const STAMP = 'node_modules/.cache/build'
 /** Parts of fastify for routes with schemas, and for tests: the command line's nodes have no such route. */
 const UNUSED = /^(@fastify\/(ajv-compiler|fast-json-stringify-compiler)|light-my-request)$/
 
-const state = stateOf(INPUTS)
+const state = stateOf(INPUTS.filter(existsSync))
 if (!existsSync('node_modules/typescript-7')) {
   const isPacked = ['pack', 'publish'].includes(process.env.npm_command)
   if (isPacked) {
@@ -36,7 +36,7 @@ if (!existsSync('node_modules/typescript-7')) {
   }
   // `npm ci --omit=dev` runs this too, as part of the installation.
   console.error('dist/ is left as it is: the development packages are not installed')
-} else if (!existsSync('dist/dashboard/main.js') || read(STAMP) !== state) {
+} else if (!existsSync('dist/src/cli/main.js') || read(STAMP) !== state) {
   rmSync('dist', { recursive: true, force: true })
   const { status } = spawnSync(
     process.execPath,
@@ -69,18 +69,7 @@ async function describeOptions() {
  */
 async function bundle() {
   const { build } = await import('esbuild')
-  await build({
-    entryPoints: ['dashboard/main.tsx', 'dashboard/index.html', 'dashboard/icon.svg'],
-    outdir: 'dist/dashboard',
-    bundle: true,
-    minify: true,
-    format: 'esm',
-    target: 'es2022',
-    platform: 'browser',
-    loader: { '.html': 'copy', '.svg': 'copy' },
-    legalComments: 'inline',
-    logLevel: 'warning',
-  })
+  if (existsSync('src/features/dashboard')) await bundlePage(build)
   const { metafile } = await build({
     entryPoints: ['src/cli/main.ts'],
     outdir: 'dist/src/cli',
@@ -101,6 +90,21 @@ async function bundle() {
     logLevel: 'warning',
   })
   writeFileSync('dist/src/cli/LICENSES', licenses(Object.keys(metafile.inputs)))
+}
+
+function bundlePage(build) {
+  return build({
+    entryPoints: ['dashboard/main.tsx', 'dashboard/index.html', 'dashboard/icon.svg'],
+    outdir: 'dist/dashboard',
+    bundle: true,
+    minify: true,
+    format: 'esm',
+    target: 'es2022',
+    platform: 'browser',
+    loader: { '.html': 'copy', '.svg': 'copy' },
+    legalComments: 'inline',
+    logLevel: 'warning',
+  })
 }
 
 /** Leaves out what is never called, a sixth of all code, and finds the machine code of LevelDB by its package. */

@@ -1,6 +1,6 @@
 import type { Entry } from '../core/entry.ts'
 import { skerryError } from '../core/errors.ts'
-import { assertPattern, EVERYTHING } from '../core/path.ts'
+import { assertPattern } from '../core/path.ts'
 import type { Turns } from '../core/turns.ts'
 import type { EntryStore } from '../store/entry-store.ts'
 import {
@@ -20,11 +20,8 @@ import { Search } from './reads/search.ts'
 import type { IndexStatus } from './indexes/index.ts'
 import { Indexes } from './indexes/indexes.ts'
 import { Uniqueness } from './indexes/uniqueness.ts'
-import { PathIndex } from './reads/path-index.ts'
-import { type DeletedPath, Inspector } from './reads/inspector.ts'
-import type { HistoryOptions, PathVersions } from './reads/history-reader.ts'
+import { type HistoryOptions, HistoryReader, type PathVersions } from './reads/history-reader.ts'
 import { Evictor } from './retention/retention.ts'
-import type { SortedPaths } from './reads/sorted-paths.ts'
 import { type FilterDescription, Rules, type StateVerb } from './rules/rules.ts'
 import type { Subscriber, Subscription } from './live/subscription.ts'
 import { Versions } from './writes/version.ts'
@@ -33,6 +30,13 @@ import { type PatchForm, Planner, type WriteRequest, type WriteResult } from './
 
 /** The most characters of one entry's data, by default. */
 const DEFAULT_MAX_DATA_CHARACTERS = 10 * 1024 * 1024
+
+export interface StateParts extends Pick<StateOptions, 'store' | 'env'> {
+  readonly rules: Rules
+  readonly versions: Versions
+  readonly search: Search
+  readonly history: HistoryReader
+}
 
 export type PatchOptions = WriteOptions & {
   /** The format of the patch. Default `merge`. */
@@ -52,8 +56,8 @@ export type PatchOptions = WriteOptions & {
  * for (const { path, data } of await state.list('users/*')) …
  */
 export class State extends Queries {
-  /** Searches for the dashboard; not meant for programs, and free to change. */
-  readonly inspector: Inspector
+  /** Inner parts for built-in features; not meant for programs, and free to change. */
+  readonly parts: StateParts
   readonly #store: EntryStore
   readonly #live: Live
   readonly #versions: Versions
@@ -62,7 +66,6 @@ export class State extends Queries {
   readonly #rules: Rules
   readonly #indexes: Indexes
   readonly #uniqueness: Uniqueness
-  readonly #paths: PathIndex
   readonly #evictors: readonly Evictor[]
   #unfollow: () => void = () => undefined
 
@@ -82,10 +85,9 @@ export class State extends Queries {
     this.#indexes = indexes
     const uniqueness = (this.#uniqueness = new Uniqueness(store, indexes))
     this.#versions = new Versions(env.hash)
-    this.#paths = new PathIndex(store, env)
     const parts = { store, env, uniqueness, versions: this.#versions, rules: this.#rules }
     this.#planner = new Planner({ ...parts, maxDataCharacters, merge: options.merge })
-    this.inspector = new Inspector(parts, search)
+    this.parts = { ...parts, search, history: new HistoryReader(parts) }
     const { committer = new LoneCommitter(store) } = options
     this.#writer = new Writer({ ...parts, store: uniqueness, planner: this.#planner, committer })
     this.#live = new Live(options, this.#rules, search)
@@ -163,16 +165,6 @@ export class State extends Queries {
   assertDeletable(path: string, by?: WriteRequest['by']): void {
     this.#rules.assertOpen(path, 'delete')
     this.#rules.delete(path, by)
-  }
-
-  /**
-   * All visible paths, cached for paging. Undefined if there are too many or a filter may hide entries; use {@link
-   * State.keys} then.
-   * @throws SKERRY_ROUTE_CLOSED
-   */
-  async paths(): Promise<SortedPaths | undefined> {
-    this.#rules.assertOpen(EVERYTHING, 'read')
-    return this.#rules.reader(EVERYTHING) === undefined ? this.#paths.read() : undefined
   }
 
   /** The version id of an entry, which is the same on every node. */
@@ -341,16 +333,7 @@ export class State extends Queries {
    * @throws SKERRY_HISTORY_UNAVAILABLE if the store keeps none
    */
   history(path: string, options: HistoryOptions = {}): Promise<PathVersions> {
-    return this.inspector.history.read(path, options)
-  }
-
-  /**
-   * Recent deletes, newest first, without those of entries hidden by read filters.
-   * @param isAsked selects the paths
-   * @throws SKERRY_ROUTE_CLOSED, SKERRY_FILTER_REFUSED
-   */
-  deletes(limit: number, isAsked: (path: string) => boolean = () => true): Promise<DeletedPath[]> {
-    return this.inspector.deletes(limit, isAsked)
+    return this.parts.history.read(path, options)
   }
 
   /**
@@ -367,7 +350,7 @@ export class State extends Queries {
    * @throws SKERRY_VERSION_UNKNOWN, SKERRY_VERSION_DELETED, and what {@link State.history} throws
    */
   versionData(path: string, version: string): Promise<string> {
-    return this.inspector.history.dataOf(path, version)
+    return this.parts.history.dataOf(path, version)
   }
 
   /**
@@ -376,7 +359,7 @@ export class State extends Queries {
    * @throws SKERRY_PATH_INVALID, SKERRY_HISTORY_UNAVAILABLE, SKERRY_WRITE_FAILED
    */
   clearHistory(pattern: string): Promise<number> {
-    return this.inspector.history.clear(pattern)
+    return this.parts.history.clear(pattern)
   }
 
   /** Saves the indexes for the next start. A node calls this when it stops. */
@@ -387,7 +370,6 @@ export class State extends Queries {
   /** Ends subscriptions and evictions. Reads and writes work until the store closes. */
   close(): void {
     this.#unfollow()
-    this.#paths.close()
     this.#indexes.close()
     for (const evictor of this.#evictors) evictor.close()
     this.#live.close()

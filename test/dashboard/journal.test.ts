@@ -17,6 +17,7 @@ import {
   SAVE_INTERVAL_MS,
   SURVEY_INTERVAL_MS,
 } from '../../src/features/dashboard/server/journal/journal.ts'
+import { Inspector } from '../../src/features/dashboard/server/inspector.ts'
 import { silent } from '../../src/server/log.ts'
 import { State } from '../../src/state/state.ts'
 import { LocalStore } from '../../src/store/local.ts'
@@ -69,7 +70,7 @@ async function office() {
       store,
       env: own,
       logger: silent,
-      inspector: state.inspector,
+      inspector: new Inspector(state.parts),
       status,
     })
     journal.start()

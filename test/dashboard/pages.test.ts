@@ -1,4 +1,6 @@
 import { writeFile } from 'node:fs/promises'
+import { get, type IncomingMessage } from 'node:http'
+import { json } from 'node:stream/consumers'
 import { expect, test } from 'vitest'
 import { Client } from '../server/client.ts'
 import { directory } from '../server/directory.ts'
@@ -166,4 +168,14 @@ test('what was deleted of late is told newest first, with what can be restored, 
   expect((await state.text.get('docs/b'))?.data).toBe('"held"')
   const loose = (await state.text.deletes(9)).find(({ path }) => path === 'loose/a')
   expect(loose).toMatchObject({ version: undefined })
+})
+
+test('an absolute target without a path asks for the front route', async () => {
+  const { url, state } = await runningNode()
+  await state.set('a', 1)
+  const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+    get(url, { path: `${url}?api=keys`, agent: false }, resolve).on('error', reject)
+  })
+  expect(answer.statusCode).toBe(200)
+  expect(await json(answer)).toMatchObject({ keys: ['a'] })
 })

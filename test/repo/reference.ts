@@ -3,6 +3,7 @@ import { format, resolveConfig } from 'prettier'
 import { expect } from 'vitest'
 import { addCommands } from '../../src/cli/commands.ts'
 import { commandOptions, flagOf, flags, serveOptions, variableOf } from '../../src/cli/options.ts'
+import { operations as dashboard } from '../../src/features/dashboard/server/operations.ts'
 import { openapiPath } from '../../src/features/openapi/server/document.ts'
 import { operations } from '../../src/features/openapi/server/operations.ts'
 import { defaultText, type Option } from '../../src/server/options/option.ts'
@@ -74,7 +75,7 @@ const code = (text: string) => `\`${text}\``
 const escaped = (text: string) => text.replaceAll(/[*<]/g, '\\$&')
 
 export function routesPage(): string {
-  const routes = Object.entries({ ...operations, ...rollouts })
+  const routes = Object.entries({ ...operations, ...dashboard, ...rollouts })
   const rows = routes.map(([route, { summary, query, answers, errors }]) => [
     code(openapiPath(route)),
     summary,

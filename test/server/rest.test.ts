@@ -225,7 +225,6 @@ test('a target that names its host in front is taken, and the header Host is not
   await post(`${url}/a`, '1')
   expect(await ask(`${url}/a?x=1`, 'evil.example')).toMatch(/^HTTP\/1.1 200 [^]*"data":1/)
   expect(await ask(`HTTP://localhost/a/*`, 'localhost')).toMatch(/^HTTP\/1.1 200 [^]*\[\]$/)
-  expect(await ask(`${url}?api=keys`, 'localhost')).toMatch(/^HTTP\/1.1 200 [^]*"keys":\["a"\]/)
   const foreign = await ask('http://evil.example/a', 'localhost')
   expect(foreign).toMatch(/^HTTP\/1.1 403 [^]*"SKERRY_HOST_REFUSED"/)
 })

@@ -2,7 +2,10 @@ import type { BuiltInFeature, NodeContext } from '../../../server/feature.ts'
 import { silent } from '../../../server/log.ts'
 import { Dashboard } from './bundle.ts'
 import { frontRoute } from './front.ts'
+import { Inspector } from './inspector.ts'
 import { Journal } from './journal/journal.ts'
+import { operations } from './operations.ts'
+import type { PagesSource } from './pages/source.ts'
 
 /**
  * Serves the web page and its JSON pages at `/`, and keeps the journal for them.
@@ -13,22 +16,28 @@ export function dashboardFeature(
   bundle: URL,
 ): BuiltInFeature {
   const { logger = silent } = options
+  const { authenticator } = accessControl
   const dashboard = options.static ? undefined : Dashboard.built(bundle)
-  let journal: Journal | undefined
-  let addRoutes: BuiltInFeature['routes']
+  // Undefined only if the node fails to open before `attach`.
+  let source: PagesSource | undefined
   return {
     name: 'dashboard',
+    operations,
     attach({ node, links }) {
       const state = node.state.text
       const status = () => node.status()
-      journal = new Journal({ store, env, logger, status, inspector: state.inspector })
-      const source = { state, store, env, journal, status, positions: () => links.positions }
-      const { authenticator } = accessControl
-      addRoutes = (app) => frontRoute(app, { source, authenticator, dashboard })
+      const inspector = new Inspector(state.parts)
+      const journal = new Journal({ store, env, logger, status, inspector })
+      source = { state, store, env, inspector, journal, status, positions: () => links.positions }
+      state.paths = () => inspector.paths()
+      state.deletes = (limit, isAsked = () => true) => inspector.deletes(limit, isAsked)
     },
-    routes: (app, node) => addRoutes?.(app, node),
-    conflict: (conflict) => journal?.noteConflict(conflict),
-    start: () => journal?.start(),
-    stop: () => journal?.stop(),
+    routes: (app) => frontRoute(app, { source: source!, authenticator, dashboard }),
+    conflict: (conflict) => source?.journal.noteConflict(conflict),
+    start: () => source?.journal.start(),
+    stop() {
+      source?.inspector.close()
+      return source?.journal.stop()
+    },
   }
 }

@@ -69,36 +69,6 @@ const state: Record<string, Operation> = {
     answers: { 200: ref('Cleared') },
     errors: [501],
   },
-  'GET /': {
-    summary:
-      'Shows the dashboard, or the view that `api` names. A caller that accepts only JSON gets `{"keys":[…]}`, the paths of all entries.',
-    answers: {
-      200: [
-        {
-          anyOf: [
-            ref('Keys'),
-            ref('AllKeys'),
-            ref('Browse'),
-            ref('Deletes'),
-            ...(['Deleted', 'Conflicts', 'Differences', 'Copies', 'Journal'] as const).map(ref),
-            ref('Rights'),
-            ref('Info'),
-            ref('Watched'),
-            ref('Sync'),
-            ref('Filters'),
-          ],
-        },
-        'text/html',
-      ],
-    },
-    query: ['api', 'page', 'limit', 'filter', 'group', 'sort', 'node', 'path', 'from', 'to'],
-  },
-  'GET /_skerry/dashboard/:file': {
-    summary: 'Serves a file of the dashboard.',
-    answers: { 200: ['text/javascript', 'text/css', 'image/svg+xml'], 304: null },
-    errors: [404],
-    headers: ['If-None-Match'],
-  },
 }
 
 const node: Record<string, Operation> = {

@@ -15,7 +15,7 @@ export function statusFeature({ store, options }: NodeContext): BuiltInFeature {
   const unwatch = store.watch((commit) => belowZero.follow(commit))
   let state: State
   const mayRead = (caller: Principal, path: string): boolean =>
-    caller.may('read', path) && state.isOpen(path, 'read') && !state.inspector.isFiltered(path)
+    caller.may('read', path) && state.isOpen(path, 'read') && !state.parts.rules.reader(path)
   return {
     name: 'status',
     setup: (node) => void (state = node.state.text),

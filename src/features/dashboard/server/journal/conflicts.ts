@@ -1,7 +1,7 @@
 import type { Author } from '../../../../core/author.ts'
 import type { Entry } from '../../../../core/entry.ts'
 import { matches } from '../../../../core/path.ts'
-import type { Inspector } from '../../../../state/reads/inspector.ts'
+import type { Inspector } from '../inspector.ts'
 import type { Conflict } from '../../../../sync/options.ts'
 import { writeOf } from '../../../status/server/overruled.ts'
 import { NoteLog, type NoteStore } from './note-log.ts'

@@ -1,7 +1,7 @@
 import { type Env, NS_PER_MS } from '../../../../core/env.ts'
 import { type FleetStatus, surveyOf } from '../../../status/survey.ts'
 import { PeriodicTask } from '../../../../core/periodic-task.ts'
-import type { Inspector } from '../../../../state/reads/inspector.ts'
+import type { Inspector } from '../inspector.ts'
 import type { Store } from '../../../../store/store.ts'
 import type { Conflict } from '../../../../sync/options.ts'
 import type { Logger } from '../../../../server/log.ts'

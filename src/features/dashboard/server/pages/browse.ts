@@ -1,10 +1,11 @@
 import { stampOf } from '../../../../core/entry.ts'
 import { SkerryError } from '../../../../core/errors.ts'
 import { EVERYTHING } from '../../../../core/path.ts'
-import { SortedPaths } from '../../../../state/reads/sorted-paths.ts'
+import { SortedPaths } from '../sorted-paths.ts'
 import type { State } from '../../../../state/state.ts'
 import { assertMay, type Principal } from '../../../../server/access/access.ts'
 import { turnEnd } from '../../../../server/http/turn.ts'
+import type { Inspector } from '../inspector.ts'
 import { msOf, previewOf } from './line.ts'
 import { Matcher, MAX_SEARCHED_CHARACTERS } from './matcher.ts'
 import { searchIn } from './query.ts'
@@ -20,7 +21,7 @@ const MAX_READ_CHARACTERS = 16 * 1024 * 1024
 
 /** Counts entries by the first segment of their paths, and lists a page of those that a search finds. */
 export async function browsePage(
-  { state }: PagesSource,
+  { state, inspector }: PagesSource,
   query: URLSearchParams,
   principal: Principal,
 ) {
@@ -29,10 +30,10 @@ export async function browsePage(
   const sort = query.get('sort') || 'path'
   const matcher = new Matcher(search)
   const isPlain = sort === 'path' && !matcher.needsValues && !/[\s"]/.test(filter)
-  const index = isPlain && principal.may('read', EVERYTHING) ? await state.paths() : undefined
+  const index = isPlain && principal.may('read', EVERYTHING) ? await inspector.paths() : undefined
   const { all, keys, ...counts } =
     index === undefined
-      ? await scan(state, principal, matcher, new Ranking(sort, search))
+      ? await scan(inspector, principal, matcher, new Ranking(sort, search))
       : { all: index, ...(await searchPaths(index, search)) }
   if (principal.anonymous && all.size === 0) assertMay(principal, 'read', EVERYTHING)
   const groups = all.firstGroups(MAX_GROUPS).map((name) => ({ name, count: all.groups.get(name)! }))
@@ -41,11 +42,16 @@ export async function browsePage(
 }
 
 /** Reads every entry that the principal may read. `partlySearched` counts the values that were too long. */
-async function scan(state: State, principal: Principal, matcher: Matcher, ranking: Ranking) {
+async function scan(
+  inspector: Inspector,
+  principal: Principal,
+  matcher: Matcher,
+  ranking: Ranking,
+) {
   const all = new SortedPaths()
   const readsAll = principal.may('read', EVERYTHING)
   let partlySearched = 0
-  await state.inspector.scan(matcher.needsValues || ranking.needsValues, (entry) => {
+  await inspector.scan(matcher.needsValues || ranking.needsValues, (entry) => {
     const { path, data } = entry
     if (!readsAll && !principal.may('read', path)) return
     all.add(path)

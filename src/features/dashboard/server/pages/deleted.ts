@@ -1,4 +1,4 @@
-import { groupOf } from '../../../../state/reads/sorted-paths.ts'
+import { groupOf } from '../sorted-paths.ts'
 import type { Principal } from '../../../../server/access/access.ts'
 import { msOf, previewOf } from './line.ts'
 import { Matcher } from './matcher.ts'
@@ -21,11 +21,10 @@ interface Burst {
 
 /** Lists a page of the deleted entries that a search finds, newest first, with the bursts that they belong to. */
 export async function deletedPage(
-  { state }: PagesSource,
+  { inspector }: PagesSource,
   query: URLSearchParams,
   principal: Principal,
 ) {
-  const { inspector } = state
   const search = searchIn(query)
   const matcher = new Matcher(search)
   const [fromMs, toMs] = [timeIn(query, 'from', 0), timeIn(query, 'to', Infinity)]
@@ -63,11 +62,11 @@ function joinBurst(latest: Map<string, Burst>, group: string, deletedMs: number)
 
 /** Lists the last deletes without their values, newest first. */
 export async function deletesPage(
-  { state }: PagesSource,
+  { inspector }: PagesSource,
   _query: URLSearchParams,
   principal: Principal,
 ) {
-  const deletes = await state.deletes(MAX_DELETES, (path) => principal.may('read', path))
+  const deletes = await inspector.deletes(MAX_DELETES, (path) => principal.may('read', path))
   return deletes.map(({ path, deleted, writer, version }) => {
     return { path, deletedMs: msOf(deleted), by: writer, version }
   })

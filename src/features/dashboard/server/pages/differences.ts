@@ -29,7 +29,7 @@ export async function differencesPage(
   principal: Principal,
 ) {
   assertMay(principal, 'monitor', EVERYTHING)
-  const { state, store } = source
+  const { inspector, store } = source
   const search = searchIn(query)
   const matcher = new Matcher(search)
   const peer = source.status().sync.peers.find((one) => one.peer === query.get('node'))
@@ -47,10 +47,14 @@ export async function differencesPage(
       const { path } = change.entry
       if (!lacks(positions, change) || !matcher.covers(path) || !principal.may('read', path))
         continue
-      const here = state.inspector.shown(change.entry)
+      const here = inspector.shown(change.entry)
       if (!here || !matcher.accepts(path, here.data ?? '{}') || !isOnPage(search, total++)) continue
       const there = versionAtEndOfLink(await versionsOf(source, path), peer)
-      differences.push({ path, here: sideOf(state, here), there: there && sideOf(state, there) })
+      differences.push({
+        path,
+        here: sideOf(inspector, here),
+        there: there && sideOf(inspector, there),
+      })
     }
     after = upTo
   }
@@ -63,11 +67,11 @@ export async function copiesPage(
   query: URLSearchParams,
   principal: Principal,
 ) {
-  const { state, store } = source
+  const { state, inspector, store } = source
   const path = query.get('path') ?? ''
   assertMay(principal, 'monitor', EVERYTHING)
   assertMay(principal, 'read', path)
-  const isHidden = (await state.get(path)) === undefined && state.inspector.isFiltered(path)
+  const isHidden = (await state.get(path)) === undefined && inspector.isFiltered(path)
   const change = isHidden ? undefined : await store.placed(path)
   if (change === undefined) return { copies: [] }
   const positions = source.positions().filter(({ key }) => matches(key, path))
@@ -82,7 +86,7 @@ export async function copiesPage(
     if (shared.length === 0 && change.from !== node) return { node, state: 'unshared' }
     if (!lacks(shared, change)) return { node, state: 'has' }
     const there = compared++ < MAX_COMPARED_PEERS ? versionAtEndOfLink(versions, peer) : undefined
-    return { node, state: 'lacks', there: there && sideOf(state, there) }
+    return { node, state: 'lacks', there: there && sideOf(inspector, there) }
   })
   return { copies }
 }

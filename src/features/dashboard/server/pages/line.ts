@@ -1,6 +1,6 @@
 import { type Entry, stampOf } from '../../../../core/entry.ts'
 import { NS_PER_MS } from '../../../../core/env.ts'
-import type { State } from '../../../../state/state.ts'
+import type { Inspector } from '../inspector.ts'
 import { MAX_VALUE_CHARACTERS } from '../journal/conflicts.ts'
 import type { Matcher } from './matcher.ts'
 
@@ -19,8 +19,8 @@ export function previewOf({ path, data }: Entry, matcher: Matcher) {
 }
 
 /** Describes one side of a comparison. `text` is null for a delete, and absent for a long value. */
-export function sideOf(state: State, entry: Entry) {
+export function sideOf(inspector: Inspector, entry: Entry) {
   const { data, by, via } = entry
   const text = (data?.length ?? 0) <= MAX_VALUE_CHARACTERS ? data : undefined
-  return { atMs: msOf(stampOf(entry)), origin: state.inspector.originOf(entry), by, via, text }
+  return { atMs: msOf(stampOf(entry)), origin: inspector.originOf(entry), by, via, text }
 }

@@ -4,7 +4,7 @@ import { fieldsOf } from '../../../../core/query/fields.ts'
 import { type Clause, Query } from '../../../../core/query/query.ts'
 import { invalidRange, whereOf } from '../../../../core/query/words.ts'
 import { type SearchTerms, termsOf } from '../../search-terms.ts'
-import { groupOf } from '../../../../state/reads/sorted-paths.ts'
+import { groupOf } from '../sorted-paths.ts'
 import type { Search } from './search.ts'
 
 /** The searched prefix of a value, so that a large one does not block the event loop. */

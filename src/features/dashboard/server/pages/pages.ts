@@ -74,7 +74,11 @@ function rightsPage(_source: PagesSource, _query: URLSearchParams, principal: Pr
 }
 
 /** The paths that the principal may read, in order, a page of them. */
-async function keysPage({ state }: PagesSource, query: URLSearchParams, principal: Principal) {
+async function keysPage(
+  { state, inspector }: PagesSource,
+  query: URLSearchParams,
+  principal: Principal,
+) {
   const { page, limit, filter } = searchIn(query, MAX_PAGE_KEYS)
   const glob = isGlob(filter) ? filter : EVERYTHING
   if (glob !== EVERYTHING) assertPattern(glob)
@@ -82,7 +86,7 @@ async function keysPage({ state }: PagesSource, query: URLSearchParams, principa
   const mayRead = principal.may('read', EVERYTHING)
     ? undefined
     : (path: string): boolean => principal.may('read', path)
-  const paths = await state.paths()
+  const paths = await inspector.paths()
   const { keys, total } =
     paths === undefined
       ? await keyPage((range) => state.keys(glob, range), {

@@ -25,7 +25,7 @@ export async function journalPage(
   principal: Principal,
 ): Promise<JournalPage> {
   assertMay(principal, 'monitor', EVERYTHING)
-  const { journal, state } = source
+  const { journal, inspector } = source
   await journal.refresh()
   const toMs = Math.min(timeIn(query, 'to', Infinity), journal.nowMs)
   const fromMs = timeIn(query, 'from', toMs - DAY_MS)
@@ -40,7 +40,7 @@ export async function journalPage(
   const conflicts = [...journal.conflicts.records.values()]
     .filter(({ atMs }) => atMs >= fromMs && atMs <= toMs)
     .map(({ atMs, path }) => {
-      const isNamed = principal.may('read', path) && !state.inspector.isFiltered(path)
+      const isNamed = principal.may('read', path) && !inspector.isFiltered(path)
       return isNamed ? { atMs, path } : { atMs }
     })
   const samples = journal.samples.between(fromMs, toMs)
@@ -74,9 +74,8 @@ export async function conflictsPage(
 }
 
 /** A conflict as readers see it; undefined if a filter hides one of its versions, or the present one. */
-async function shownConflict({ state }: PagesSource, logged: LoggedConflict) {
+async function shownConflict({ state, inspector }: PagesSource, logged: LoggedConflict) {
   const { atMs, path, members } = logged
-  const { inspector } = state
   const winner = inspector.shown(entryOf(path, logged.winner))
   const loser = inspector.shown(entryOf(path, logged.loser))
   if (winner === undefined || loser === undefined) return undefined
@@ -85,10 +84,10 @@ async function shownConflict({ state }: PagesSource, logged: LoggedConflict) {
   const present = current === undefined ? null : current.data!
   const isSmall = (present?.length ?? 0) <= MAX_VALUE_CHARACTERS
   const side = (entry: Entry, { data, origin }: LoggedVersion) => {
-    if (data === undefined) return { ...sideOf(state, entry), origin, text: undefined }
+    if (data === undefined) return { ...sideOf(inspector, entry), origin, text: undefined }
     const text = only(members, entry.data)
     return {
-      ...sideOf(state, entry),
+      ...sideOf(inspector, entry),
       origin,
       text,
       stands: isSmall && text === only(members, present),

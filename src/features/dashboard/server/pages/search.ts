@@ -1,5 +1,5 @@
 import { isGlob, literalPrefix, matches } from '../../../../core/path.ts'
-import { groupOf, type SortedPaths } from '../../../../state/reads/sorted-paths.ts'
+import { groupOf, type SortedPaths } from '../sorted-paths.ts'
 import { turnEnd } from '../../../../server/http/turn.ts'
 
 /** The chunks searched before yielding to the event loop. */

@@ -3,6 +3,7 @@ import type { State } from '../../../../state/state.ts'
 import type { Store } from '../../../../store/store.ts'
 import type { ReplicationPosition } from '../../../../sync/peers/lag.ts'
 import type { NodeStatus } from '../../../../server/health/health.ts'
+import type { Inspector } from '../inspector.ts'
 import type { Journal } from '../journal/journal.ts'
 
 /** The node that the pages of `GET /?api=` describe. */
@@ -10,6 +11,7 @@ export interface PagesSource {
   readonly state: State
   readonly store: Store
   readonly env: Env
+  readonly inspector: Inspector
   readonly journal: Journal
   status(): NodeStatus
   /** The position of each peer in this node's feed, by shared key. */

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { matches } from '../../src/core/path.ts'
-import { groupOf, SortedPaths } from '../../src/state/reads/sorted-paths.ts'
+import { groupOf, SortedPaths } from '../../src/features/dashboard/server/sorted-paths.ts'
 
 const segment = fc.constantFrom('a', 'b', 'a-b', 'a b', 'é', 'z0')
 const path = fc.array(segment, { minLength: 1, maxLength: 3 }).map((segments) => segments.join('/'))

@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { PathIndex } from '../../src/state/reads/path-index.ts'
+import { PathIndex } from '../../src/features/dashboard/server/path-index.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { ManualEnv } from './manual-env.ts'
+import { ManualEnv } from '../state/manual-env.ts'
 
 async function indexed(maxCharacters?: number) {
   const env = new ManualEnv()

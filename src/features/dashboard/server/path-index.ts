@@ -1,7 +1,7 @@
-import type { CancelTimer, Env } from '../../core/env.ts'
-import { EVERYTHING } from '../../core/path.ts'
-import type { EntryStore } from '../../store/entry-store.ts'
-import type { Commit } from '../../store/store.ts'
+import type { CancelTimer, Env } from '../../../core/env.ts'
+import { EVERYTHING } from '../../../core/path.ts'
+import type { EntryStore } from '../../../store/entry-store.ts'
+import type { Commit } from '../../../store/store.ts'
 import { SortedPaths } from './sorted-paths.ts'
 
 /** The time for which the paths stay cached after their last use. */

@@ -1,4 +1,4 @@
-import { literalPrefix, matches } from '../../core/path.ts'
+import { literalPrefix, matches } from '../../../core/path.ts'
 
 /** The most paths in a chunk; a larger chunk is split. */
 const MAX_CHUNK = 1024

@@ -1,13 +1,14 @@
-import { type Entry, isTombstone, stampOf } from '../../core/entry.ts'
-import type { Env } from '../../core/env.ts'
-import { EVERYTHING, matches } from '../../core/path.ts'
-import { BTree } from '../../core/tree.ts'
-import { Turns } from '../../core/turns.ts'
-import type { EntryStore } from '../../store/entry-store.ts'
-import type { Deletion } from '../../store/history.ts'
-import { feedPages } from '../../store/reading.ts'
-import { HistoryReader, type HistoryReaderParts, type PathVersion } from './history-reader.ts'
-import type { Search } from './search.ts'
+import { type Entry, isTombstone, stampOf } from '../../../core/entry.ts'
+import { EVERYTHING, matches } from '../../../core/path.ts'
+import { BTree } from '../../../core/tree.ts'
+import { Turns } from '../../../core/turns.ts'
+import type { EntryStore } from '../../../store/entry-store.ts'
+import type { Deletion } from '../../../store/history.ts'
+import { feedPages } from '../../../store/reading.ts'
+import type { PathVersion } from '../../../state/reads/history-reader.ts'
+import type { StateParts } from '../../../state/state.ts'
+import { PathIndex } from './path-index.ts'
+import type { SortedPaths } from './sorted-paths.ts'
 
 /** The most deletions that are listed, the newest ones. */
 const MAX_DELETIONS = 100_000
@@ -30,20 +31,27 @@ export interface DeletedPath {
   readonly version: string | undefined
 }
 
-interface InspectorOptions extends HistoryReaderParts {
-  readonly env: Env
-}
-
 /** Searches a whole store and its history. Read filters apply, and long reads yield to the event loop. */
 export class Inspector {
-  readonly history: HistoryReader
-  readonly #options: InspectorOptions
-  readonly #search: Search
+  readonly history: StateParts['history']
+  readonly #parts: StateParts
+  readonly #paths: PathIndex
 
-  constructor(options: InspectorOptions, search: Search) {
-    this.history = new HistoryReader(options)
-    this.#options = options
-    this.#search = search
+  constructor(parts: StateParts) {
+    this.history = parts.history
+    this.#parts = parts
+    this.#paths = new PathIndex(parts.store, parts.env)
+  }
+
+  /** Returns all paths from a cache; undefined if they are too many, or if a read filter may hide entries. */
+  async paths(): Promise<SortedPaths | undefined> {
+    this.#parts.rules.assertOpen(EVERYTHING, 'read')
+    return this.isFiltered(EVERYTHING) ? undefined : this.#paths.read()
+  }
+
+  /** Drops the cache of paths. */
+  close(): void {
+    this.#paths.close()
   }
 
   /**
@@ -51,36 +59,36 @@ export class Inspector {
    * @param usesValues false if the visitor looks only at paths: no `beforeRead` filter runs then
    */
   async scan(usesValues: boolean, visitor: (entry: Entry) => void): Promise<void> {
-    const { rules } = this.#options
+    const { rules, search } = this.#parts
     rules.assertOpen(EVERYTHING, 'read')
     if (usesValues) await rules.beforeRead(EVERYTHING)
-    await this.#search.scan(EVERYTHING, visitor)
+    await search.scan(EVERYTHING, visitor)
   }
 
   isFiltered(pattern: string): boolean {
-    return this.#options.rules.reader(pattern) !== undefined
+    return this.#parts.rules.reader(pattern) !== undefined
   }
 
   /** Applies the read filters to a version; undefined if it is hidden. Under a filter, all tombstones are hidden. */
   shown(entry: Entry): Entry | undefined {
-    const reader = this.#options.rules.reader(entry.path)
+    const reader = this.#parts.rules.reader(entry.path)
     if (reader === undefined) return entry
     return isTombstone(entry) ? undefined : reader.all([entry])[0]
   }
 
   /** The origin of a version, in the form that readers may see. */
   originOf(entry: Entry): string {
-    return this.#options.versions.writerOf(entry)
+    return this.#parts.versions.writerOf(entry)
   }
 
   /** True if a time to live or a limit applies to the path. */
   expires(path: string): boolean {
-    return this.#options.rules.terms().some(({ pattern }) => matches(pattern, path))
+    return this.#parts.rules.terms().some(({ pattern }) => matches(pattern, path))
   }
 
   /** Lists the deleted paths that the read filters allow, newest first. */
   async *deletions(isAsked: (path: string) => boolean): AsyncGenerator<Deletion> {
-    const { rules, store, env } = this.#options
+    const { rules, store, env } = this.#parts
     rules.assertOpen(EVERYTHING, 'read')
     const newest = new BTree<Deletion, undefined>(undefined, newestFirst)
     const turns = new Turns(env)
@@ -99,7 +107,7 @@ export class Inspector {
 
   /** Finds the writer of a deletion, and the last version with data if one is kept. */
   async explain({ path, tombstone }: Deletion): Promise<{ writer: string; last?: PathVersion }> {
-    const keepsHistory = this.#options.store.history !== undefined
+    const keepsHistory = this.#parts.store.history !== undefined
     const { versions = [] } = keepsHistory
       ? await this.history.read(path, { limit: VERSIONS_BEFORE })
       : {}
@@ -108,7 +116,7 @@ export class Inspector {
     return { writer: deleter ? (deleter.by ?? this.originOf(deleter)) : '', ...(last && { last }) }
   }
 
-  /** See `State.deletes`. */
+  /** Lists up to `limit` deletes of the selected paths, newest first, each with its writer. */
   async deletes(limit: number, isAsked: (path: string) => boolean): Promise<DeletedPath[]> {
     const found: DeletedPath[] = []
     for await (const deletion of this.deletions(isAsked)) {
