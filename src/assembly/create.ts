@@ -9,7 +9,6 @@ import type { Store } from '../store/store.ts'
 import { peerHeaders } from '../server/trust/credentials.ts'
 import { AccessControl } from '../server/access-control.ts'
 import { warnIfReadable } from '../server/access/secret-file.ts'
-import { appFeature } from '../server/app/feature.ts'
 import type { BuiltInFeature } from '../server/feature.ts'
 import { Streams } from '../server/streams.ts'
 import { guarded, machineEnv } from '../server/machine/env.ts'
@@ -54,7 +53,6 @@ export async function createServer(
     const headers = peerHeaders(env, { tokenFile: resolved.peerTokenFile, secrets })
     const streams = new Streams(env)
     const context = { store, options: resolved, env, accessControl, headers, streams }
-    features.push(await appFeature(context))
     for (const plugin of plugins) features.push(await plugin.open(context))
     return new Server(context, clock, features)
   } catch (error) {

@@ -1,3 +1,4 @@
+import { app } from '../features/app/plugin.ts'
 import { cluster } from '../features/cluster/plugin.ts'
 import { dashboard } from '../features/dashboard/plugin.ts'
 import { events } from '../features/events/plugin.ts'
@@ -13,6 +14,7 @@ export const plugins: readonly Plugin[] = [
   openapi,
   status,
   dashboard,
+  app,
   pivot,
   cluster,
   events,

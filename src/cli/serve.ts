@@ -1,5 +1,5 @@
 import { type Command, Option as Flag } from 'commander'
-import { messageOf, skerryErrorFrom } from '../core/errors.ts'
+import { plugins } from '../assembly/plugins.ts'
 import { defaultText, type Option } from '../server/options/option.ts'
 import { flagOf, flags } from './options.ts'
 import { type Flags, resolveSettings } from './settings.ts'
@@ -14,7 +14,10 @@ export function addServe(program: Command): void {
   command.addOption(new Flag('--config <file>', about).helpGroup('Basics:'))
   command.action(async (given: Flags) => {
     const settings = resolveSettings(given, process.env)
-    await assertUnserved(given['config'] ?? process.env['SKERRY_CONFIG'], settings.app)
+    const file = given['config'] ?? process.env['SKERRY_CONFIG']
+    if (typeof file === 'string') {
+      for (const plugin of plugins) await plugin.checkConfigFile?.(file, settings)
+    }
     const { serve } = await import('./serve/service.ts')
     await serve(settings)
   })
@@ -34,13 +37,4 @@ function helpOf(option: Option): string {
   const unset = defaultText(option)
   const note = unset === 'none' || unset === 'off' ? '' : ` (default: ${unset})`
   return `${sentence}${again}${note}`.replace(/\[([^\]]+)\]\([^)]+\)/g, '$1').replaceAll('`', '')
-}
-
-/** Refuses a config file in the folder of the app, since it may hold the password of Redis. */
-async function assertUnserved(config: unknown, app: string | undefined): Promise<void> {
-  if (typeof config !== 'string' || app === undefined) return
-  const { assertOutside } = await import('../server/app/folder.ts')
-  await assertOutside(app, config).catch((error: unknown) => {
-    throw skerryErrorFrom(error, 'OPTION_INVALID', 'app', app, messageOf(error))
-  })
 }

@@ -17,7 +17,7 @@ import type { Links } from './links/links.ts'
 import type { Streams } from './streams.ts'
 import type { Operation } from './operation.ts'
 import type { Table } from './options/option.ts'
-import type { AllOptions, ResolvedOptions } from './options/resolve.ts'
+import type { AllOptions, ResolvedOptions, ServerConfig } from './options/resolve.ts'
 import type { PeerHeaders } from './trust/credentials.ts'
 
 /** The most peers that one metric names. */
@@ -127,6 +127,8 @@ export interface Plugin {
   readonly options?: Table
   /** Changes or refuses options that depend on those of the feature. */
   adjust?(options: AllOptions): AllOptions
+  /** Validates the location of the config file of `skerry serve`, before the node is created. */
+  checkConfigFile?(file: string, options: ServerConfig): Promise<void>
   open(context: NodeContext): BuiltInFeature | Promise<BuiltInFeature>
   readonly restored?: Restored
 }

@@ -36,7 +36,7 @@ const exceptions: Record<string, readonly string[]> = {
   'src/testing.ts': ['sim'],
   // The flags of a node come from its table of options.
   'src/cli/options.ts': ['assembly', 'server'],
-  'src/cli/serve.ts': ['server'],
+  'src/cli/serve.ts': ['assembly', 'server'],
   'src/cli/settings.ts': ['server'],
   // A new token is checked as a node would check it.
   'src/cli/token.ts': ['server'],

@@ -47,8 +47,6 @@ export interface NodeStatus {
   readonly watched: number
   /** The indexes, how far each is built, and values of unique members that several entries have. */
   readonly indexes: readonly IndexStatus[]
-  /** The version of the folder at `/`, and why newer files there are not served. Only with the option `app`. */
-  readonly app?: { readonly version: string; readonly problem: string | undefined }
   /** Writes that this node refused and that connected clients still keep. */
   readonly refusedWrites: ReturnType<RefusedWrites['status']>
   /** The state of replication. */

@@ -60,10 +60,6 @@ const basics = group('Basics', {
     text: 'Port to listen on; 0 picks a free one.',
     default: 8800,
   },
-  app: {
-    kind: directory,
-    text: 'Folder with your page, served to everybody at `/`. It opens offline too. The dashboard is then at `/_skerry/dashboard/`.',
-  },
   insecure: {
     kind: toggle,
     text: 'Allow an address that others can reach, although nobody has to authenticate.',

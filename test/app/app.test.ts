@@ -1,10 +1,10 @@
 import { rmSync, symlinkSync, truncateSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { AppFolder } from '../../src/server/app/folder.ts'
+import { AppFolder } from '../../src/features/app/server/folder.ts'
 import { run } from '../cli/command.ts'
 import { run as runHere } from '../cli/in-process.ts'
-import { folderWith } from './app-folder.ts'
-import { runningNode } from './running.ts'
+import { folderWith } from '../server/app-folder.ts'
+import { runningNode } from '../server/running.ts'
 
 const FILES = { 'index.html': '<script src="/main.js"></script>', 'main.js': 'sell()' }
 const TOKENS = { 'tokens.json': '{"tokens":[]}' }

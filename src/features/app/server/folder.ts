@@ -1,6 +1,6 @@
 import { readFile, realpath } from 'node:fs/promises'
 import { isAbsolute, join, relative, sep } from 'node:path'
-import { messageOf } from '../../core/errors.ts'
+import { messageOf } from '../../../core/errors.ts'
 import { type FileListing, listFiles } from './files.ts'
 import { type Release, releaseOf } from './release.ts'
 

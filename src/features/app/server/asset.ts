@@ -2,9 +2,9 @@ import type { FastifyReply } from 'fastify'
 import { hash } from 'node:crypto'
 import { promisify } from 'node:util'
 import { brotliCompress, constants, gzip } from 'node:zlib'
-import { targetQuery } from '../http/address.ts'
-import { encodingOf } from '../rest/compression.ts'
-import { conditionOf } from '../rest/conditions.ts'
+import { targetQuery } from '../../../server/http/address.ts'
+import { encodingOf } from '../../../server/rest/compression.ts'
+import { conditionOf } from '../../../server/rest/conditions.ts'
 import { contentTypeOf } from './files.ts'
 
 const COMPRESSIBLE = /^text\/|json|xml|wasm|ttf/

@@ -1,13 +1,13 @@
 import type { FastifyInstance } from 'fastify'
 import type { IncomingMessage } from 'node:http'
 import { unescape } from 'node:querystring'
-import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
-import { PeriodicTask } from '../../core/periodic-task.ts'
-import type { BuiltInFeature, NodeContext } from '../feature.ts'
-import { targetQuery } from '../http/address.ts'
-import { silent } from '../log.ts'
-import { asksForJson } from '../http/target.ts'
-import { AppFolder } from './folder.ts'
+import { messageOf, skerryError, skerryErrorFrom } from '../../../core/errors.ts'
+import { PeriodicTask } from '../../../core/periodic-task.ts'
+import type { BuiltInFeature, NodeContext } from '../../../server/feature.ts'
+import { targetQuery } from '../../../server/http/address.ts'
+import { silent } from '../../../server/log.ts'
+import { asksForJson } from '../../../server/http/target.ts'
+import { AppFolder, assertOutside } from './folder.ts'
 import type { Release } from './release.ts'
 import { WORKER_PATH } from './scripts.ts'
 
@@ -33,9 +33,7 @@ const operations: NonNullable<BuiltInFeature['operations']> = {
 export async function appFeature({ options, env }: NodeContext): Promise<BuiltInFeature> {
   const { app: directory, logger = silent } = options
   if (directory === undefined) return withoutApp
-  const folder = await AppFolder.open(directory, secretsOf(options)).catch((error: unknown) => {
-    throw skerryErrorFrom(error, 'OPTION_INVALID', 'app', directory, messageOf(error))
-  })
+  const folder = await AppFolder.open(directory, secretsOf(options)).catch(refusal(directory))
   const status = () => ({ version: folder.release.version, problem: folder.problem })
   let changed = (): void => undefined
   let logged = ''
@@ -60,6 +58,17 @@ export async function appFeature({ options, env }: NodeContext): Promise<BuiltIn
       targetOf: (request) => targetOf(request, folder.release),
       watch: (listener) => void (changed = listener),
     },
+  }
+}
+
+/** Refuses a config file in the folder of the app, since the file may hold the password of Redis. */
+export function assertUnserved(directory: string, configFile: string): Promise<void> {
+  return assertOutside(directory, configFile).catch(refusal(directory))
+}
+
+function refusal(directory: string): (error: unknown) => never {
+  return (error) => {
+    throw skerryErrorFrom(error, 'OPTION_INVALID', 'app', directory, messageOf(error))
   }
 }
 

@@ -1,6 +1,6 @@
 import { readdir, stat } from 'node:fs/promises'
 import { extname, join } from 'node:path'
-import { isReserved } from '../../core/path.ts'
+import { isReserved } from '../../../core/path.ts'
 
 /** Limits of an app: the node holds all files in memory, and each browser fetches them all. */
 const MAX_FILES = 2000

@@ -1,0 +1,37 @@
+import type { Plugin } from '../../server/feature.ts'
+import { directory } from '../../server/options/kinds.ts'
+import { group } from '../../server/options/option.ts'
+
+const options = group('Basics', {
+  app: {
+    kind: directory,
+    text: 'Folder with your page, served to everybody at `/`. It opens offline too. The dashboard is then at `/_skerry/dashboard/`.',
+  },
+})
+
+export const app: Plugin = {
+  options,
+  async checkConfigFile(file, { app }) {
+    if (app !== undefined) await (await import('./server/feature.ts')).assertUnserved(app, file)
+  },
+  open: async (context) => (await import('./server/feature.ts')).appFeature(context),
+}
+
+/** The state of the folder that a node serves at `/`. */
+export interface AppStatus {
+  /** A hash of the served files. */
+  readonly version: string
+  /** The reason why newer files in the folder are not served. */
+  readonly problem: string | undefined
+}
+
+declare module '../../server/health/health.ts' {
+  interface NodeStatus {
+    /** Present only with the option `app`. */
+    readonly app?: AppStatus
+  }
+}
+
+declare module '../../server/options/resolve.ts' {
+  interface OptionTable extends Readonly<typeof options> {}
+}
