@@ -42,7 +42,9 @@ export async function createServer(
   const env = guarded(time, faultsTo(resolved.logger))
   await warmUp()
   if (Object.values(resolved.filters).some((filter) => filter?.schema)) await loadValidators()
-  const accessControl = await AccessControl.open(resolved, env)
+  const checking = resolved.authenticates ? plugins.find((one) => 'authenticate' in one) : undefined
+  const tokens = await checking?.authenticate?.(resolved, env)
+  const accessControl = await AccessControl.open(resolved, env, tokens)
   let store: Store | undefined
   const features: BuiltInFeature[] = []
   try {
@@ -53,7 +55,7 @@ export async function createServer(
     const headers = peerHeaders(env, { tokenFile: resolved.peerTokenFile, secrets })
     const streams = new Streams(env)
     const context = { store, options: resolved, env, accessControl, headers, streams }
-    for (const plugin of plugins) features.push(await plugin.open(context))
+    for (const plugin of plugins) if (plugin.open) features.push(await plugin.open(context))
     return new Server(context, clock, features)
   } catch (error) {
     for (const feature of features.toReversed()) await feature.stop?.()

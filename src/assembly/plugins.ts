@@ -6,10 +6,12 @@ import { metrics } from '../features/metrics/plugin.ts'
 import { openapi } from '../features/openapi/plugin.ts'
 import { pivot } from '../features/pivot/plugin.ts'
 import { status } from '../features/status/plugin.ts'
+import { tokens } from '../features/tokens/plugin.ts'
 import type { Plugin } from '../server/feature.ts'
 
 /** The built-in features, in the order of their start. Events need the cluster. */
 export const plugins: readonly Plugin[] = [
+  tokens,
   metrics,
   openapi,
   status,

@@ -14,7 +14,10 @@ export const commandFiles: readonly CommandFile[] = [
   { names: ['serve'], load: async () => (await import('./serve.ts')).addServe },
   { names: ['demo'], load: async () => (await import('./demo.ts')).addDemo },
   { names: ['new'], load: async () => (await import('./new.ts')).addNew },
-  { names: ['token'], load: async () => (await import('./token.ts')).addToken },
+  {
+    names: ['token'],
+    load: async () => (await import('../features/tokens/cli/commands.ts')).addToken,
+  },
   {
     names: ['status'],
     load: async () => (await import('../features/status/cli/commands.ts')).addStatus,

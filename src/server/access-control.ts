@@ -9,9 +9,10 @@ import {
   EVERYONE,
   openAccess,
   type Principal,
+  type Session,
   staticAccess,
+  type TokenAuthenticator,
 } from './access/access.ts'
-import type { Authentication } from './access/authentication.ts'
 import { Capacity } from './access/capacity.ts'
 import { HostPolicy } from './access/host.ts'
 import { Limits } from './access/limits.ts'
@@ -20,7 +21,6 @@ import type { ResolvedOptions } from './options/resolve.ts'
 import { OriginPolicy } from './access/origin.ts'
 import { addressList, type AddressList } from './access/addresses.ts'
 import { enforceAccess } from './access/policy.ts'
-import type { Session } from './access/sessions.ts'
 import { Certificates, type PeerTls } from './access/tls.ts'
 import { SignedAuthenticator } from './trust/authenticator.ts'
 import { namesIn, OwnNames } from './trust/names.ts'
@@ -30,7 +30,7 @@ import { checkSignedBodies } from './trust/signed.ts'
 
 /** The components that watch files and must be closed. */
 interface AccessControlParts {
-  authentication?: Authentication | undefined
+  authentication?: TokenAuthenticator | undefined
   certificates?: Certificates | undefined
   secrets?: ClusterSecrets | undefined
 }
@@ -47,7 +47,7 @@ export class AccessControl {
   readonly limits: Limits
   readonly #hosts: HostPolicy
   readonly #origins: OriginPolicy
-  readonly #authentication: Authentication | undefined
+  readonly #authentication: TokenAuthenticator | undefined
   /** Addresses from which nodes may link without a signature. */
   readonly #unsignedAddresses: AddressList
 
@@ -77,22 +77,17 @@ export class AccessControl {
   }
 
   /**
-   * Reads tokens, keys, certificate and secrets.
+   * Reads certificate and secrets, and takes over the closing of `authentication`.
    * @throws SKERRY_OPTION_INVALID if one of them can't be read
    */
-  static async open(options: ResolvedOptions, env: Env): Promise<AccessControl> {
-    const { tokenFile, jwt, tls, secretFile, logger = silent } = options
-    const parts: AccessControlParts = {}
+  static async open(
+    options: ResolvedOptions,
+    env: Env,
+    authentication?: TokenAuthenticator,
+  ): Promise<AccessControl> {
+    const { tls, secretFile, logger = silent } = options
+    const parts: AccessControlParts = { authentication }
     try {
-      if (tokenFile !== undefined || jwt !== undefined) {
-        // Loaded on demand: it pulls in the schema validator and the JWT library.
-        const { Authentication } = await import('./access/authentication.ts')
-        parts.authentication = await Authentication.open(
-          { tokenFile, jwt, tokenGraceMs: options.tokenGraceMs },
-          env,
-          logger,
-        )
-      }
       if (tls !== undefined) parts.certificates = await Certificates.open(tls, env, logger)
       if (secretFile !== undefined) {
         parts.secrets = await ClusterSecrets.open(secretFile, env, logger)
@@ -152,23 +147,17 @@ export class AccessControl {
 
   /** Calls `end` once the principal's token expires or is revoked. Returns undefined on a node without tokens. */
   follow(principal: Principal, end: (reason: string) => void): Session | undefined {
-    return this.#authentication?.sessions.begin(principal, end)
+    return this.#authentication?.follow({ principal, end })
   }
 
   /** Also cuts off long-running responses when their token expires or is revoked. */
   followAnswers(answers: () => Iterable<[ServerResponse, IncomingMessage]>): void {
-    this.#authentication?.sessions.include(function* () {
+    this.#authentication?.followAnswers(function* () {
       for (const [response, request] of answers()) {
         const principal = principalOfRequest(request)
         if (principal !== undefined) yield { principal, end: () => response.destroy() }
       }
     })
-  }
-
-  /** Continues a session with a new token; see `Authentication.successorOf`. */
-  async renew(session: Session, token: string): Promise<void> {
-    const next = await this.#authentication!.successorOf(session.principal, token)
-    session.renew(next)
   }
 
   /** True if a linking node needs no token: it signs its frames, or (without authentication) its address is listed. */

@@ -10,6 +10,7 @@ import type { Conflict, SyncOptions } from '../sync/options.ts'
 import type { KeyLag } from '../sync/peers/lag.ts'
 import type { PeerStatus } from '../sync/status.ts'
 import type { Principal } from './access/access.ts'
+import type { TokenAuthenticator } from './access/access.ts'
 import type { AccessControl } from './access-control.ts'
 import type { BackupPart, Restored } from './data/backup.ts'
 import type { NodeStatus } from './health/health.ts'
@@ -129,6 +130,8 @@ export interface Plugin {
   adjust?(options: AllOptions): AllOptions
   /** Validates the location of the config file of `skerry serve`, before the node is created. */
   checkConfigFile?(file: string, options: ServerConfig): Promise<void>
-  open(context: NodeContext): BuiltInFeature | Promise<BuiltInFeature>
+  /** Opens the check of tokens, before the store; called if `adjust` has set `authenticates`. */
+  authenticate?(options: ResolvedOptions, env: Env): Promise<TokenAuthenticator>
+  open?(context: NodeContext): BuiltInFeature | Promise<BuiltInFeature>
   readonly restored?: Restored
 }

@@ -1,6 +1,6 @@
 import { chmodSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { Tokens } from '../../src/server/access/tokens.ts'
+import { Tokens } from '../../src/features/tokens/server/tokens.ts'
 import { run, scratchDir } from './command.ts'
 
 const add = (file: string, words: string) =>

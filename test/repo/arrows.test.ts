@@ -39,7 +39,7 @@ const exceptions: Record<string, readonly string[]> = {
   'src/cli/serve.ts': ['assembly', 'server'],
   'src/cli/settings.ts': ['server'],
   // A new token is checked as a node would check it.
-  'src/cli/token.ts': ['server'],
+  'src/features/tokens/cli/commands.ts': ['server'],
   // The only files that name the features.
   'src/assembly/plugins.ts': FEATURES,
   'src/cli/commands.ts': FEATURES,

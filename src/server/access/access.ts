@@ -59,6 +59,29 @@ export interface Authenticator {
   principalOf(asked: Asked): Principal | Promise<Principal>
 }
 
+/** An open socket, link or response of a principal. */
+export interface Open {
+  principal: Principal
+  readonly end: (reason: string) => void
+}
+
+/** A socket or link that a token has opened. */
+export interface Session {
+  /** Switches to a new token. @throws SKERRY_UNAUTHENTICATED if it has another holder or fewer rights */
+  renew(token: string): Promise<void>
+  close(): void
+}
+
+/** Identifies callers by tokens, and ends their sockets and responses when a token expires or is revoked. */
+export interface TokenAuthenticator extends Authenticator {
+  /** The reason why tokens or keys are out of date, if they are. */
+  readonly fault: string | undefined
+  follow(open: Open): Session
+  /** Takes a function that lists the responses in flight. */
+  followAnswers(answers: () => Iterable<Open>): void
+  close(): void
+}
+
 /** The authenticator of a node without authentication. */
 export const openAccess: Authenticator = { principalOf: () => EVERYONE }
 

@@ -1,36 +1,17 @@
-import { JWT_ALGORITHMS } from '../access/algorithms.ts'
-import type { JwtOptions } from '../access/jwt.ts'
 import type { TlsOptions } from '../access/tls.ts'
-import { hostPattern, keySource, network, origin } from './addresses.ts'
-import { file, list, object, oneOf, text, toggle, whole } from './kinds.ts'
+import { hostPattern, network, origin } from './addresses.ts'
+import { file, list, object, text, toggle, whole } from './kinds.ts'
 import { group } from './option.ts'
 
 const DAY_MS = 86_400_000
 const MIB = 1024 * 1024
 
-const jwt = {
-  jwks: keySource,
-  issuer: text('<text>'),
-  audience: text('<text>'),
-  algorithms: list(oneOf('<name>', JWT_ALGORITHMS)),
-  rightsClaim: text('<name>'),
-}
 const tls = { cert: file, key: file, ca: file, requestClientCertificate: toggle }
 
 /** A limit of open connections; 0 would refuse all clients. */
 const bound = whole('<number>', 1, 10_000_000)
 
 export const access = group('Access', {
-  tokenFile: {
-    kind: file,
-    text: '[Tokens](access.md) and what each may do. Read again when it changes.',
-  },
-  tokenGraceMs: {
-    kind: whole('<ms>', 0, 7 * DAY_MS),
-    text: 'How long an expired token stays valid for open sockets and links, at most a week.',
-    default: 60_000,
-    unset: 'a minute',
-  },
   allowedOrigins: {
     kind: list(origin),
     text: 'Other web origin whose pages may use this node; `*` for any.',
@@ -44,43 +25,6 @@ export const access = group('Access', {
     flag: 'allowedHost',
     default: [],
     unset: 'on loopback only those of loopback, elsewhere any',
-  },
-  jwt: {
-    kind: object<JwtOptions>(jwt, ['jwks', 'issuer', 'audience']),
-    text: 'The options of JSON Web Tokens as one object.',
-  },
-  jwks: {
-    kind: jwt.jwks,
-    text: 'Keys of JSON Web Tokens: an `https://` address or a file.',
-    into: 'jwt.jwks',
-    needs: ['jwtIssuer', 'jwtAudience'],
-    unset: 'no such tokens',
-  },
-  jwtIssuer: {
-    kind: jwt.issuer,
-    text: 'Required issuer of these tokens. Needed with `--jwks`.',
-    into: 'jwt.issuer',
-    needs: ['jwks'],
-  },
-  jwtAudience: {
-    kind: jwt.audience,
-    text: 'Required audience of these tokens. Needed with `--jwks`.',
-    into: 'jwt.audience',
-    needs: ['jwks'],
-  },
-  jwtAlgorithm: {
-    kind: jwt.algorithms,
-    text: 'Accepted algorithm.',
-    into: 'jwt.algorithms',
-    needs: ['jwks'],
-    unset: 'RS256, ES256, EdDSA',
-  },
-  jwtRightsClaim: {
-    kind: jwt.rightsClaim,
-    text: 'Claim that holds the rights.',
-    into: 'jwt.rightsClaim',
-    needs: ['jwks'],
-    unset: '`skerry`',
   },
   secretFile: {
     kind: file,

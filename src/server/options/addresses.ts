@@ -1,7 +1,5 @@
 import { httpUrl } from '../../core/address.ts'
 import { addressList } from '../access/addresses.ts'
-import { isKeyFile } from '../access/algorithms.ts'
-import { isLoopback } from '../access/host.ts'
 import { linkUrl } from '../http/address.ts'
 import { text } from './kinds.ts'
 
@@ -34,18 +32,6 @@ export const network = text('<cidr>', 'a CIDR block such as 10.0.0.0/8 or fd00::
     return false
   }
 })
-
-/** Refuses plain HTTP to other machines: a forged answer would let anybody sign tokens. */
-export const keySource = text(
-  '<url>',
-  'the path of a file, or https:// (http:// on loopback only)',
-  (given) => {
-    if (isKeyFile(given)) return true
-    if (!URL.canParse(given)) return false
-    const { protocol, hostname } = new URL(given)
-    return protocol === 'https:' || isLoopback(withoutBrackets(hostname))
-  },
-)
 
 export function withoutBrackets(host: string): string {
   return host.replace(/^\[(.*)\]$/, '$1')

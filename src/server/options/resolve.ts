@@ -35,6 +35,8 @@ export interface AllOptions extends Completed<OptionTable> {
   readonly keys: readonly KeyOptions[]
   /** The addresses that this node advertises to other nodes. */
   readonly advertised: readonly (string | undefined)[]
+  /** True if callers are identified by tokens. */
+  readonly authenticates: boolean
   /** Directories outside of `data` to which features write data. They are never served. */
   readonly outputs: readonly (string | undefined)[]
 }
@@ -58,7 +60,13 @@ export function completeOptions(table: Table, options: ServerConfig): AllOptions
   assertOneOf(['memory', 'store', 'data'], given)
   const values = Object.entries(table).map(([name, row]) => [name, given[name] ?? row.default])
   const all = Object.fromEntries(values) as Completed<OptionTable>
-  return { ...all, keys: keysOf(all), advertised: [all.advertise], outputs: [] }
+  return {
+    ...all,
+    keys: keysOf(all),
+    advertised: [all.advertise],
+    outputs: [],
+    authenticates: false,
+  }
 }
 
 /**
@@ -66,9 +74,9 @@ export function completeOptions(table: Table, options: ServerConfig): AllOptions
  * @throws SKERRY_OPTION_INVALID, SKERRY_HOST_INSECURE
  */
 export function combineOptions(options: AllOptions): ResolvedOptions {
-  const { insecure, tokenFile, jwt, tls, tlsClientCa: ca } = options
+  const { insecure, authenticates, tls, tlsClientCa: ca } = options
   const host = withoutBrackets(options.host)
-  if (!insecure && !tokenFile && !jwt && !isLoopback(host)) throw skerryError('HOST_INSECURE', host)
+  if (!insecure && !authenticates && !isLoopback(host)) throw skerryError('HOST_INSECURE', host)
   const [leader, ...otherLeaders] = options.leader ?? []
   const allKeys = resolveKeys(options.keys, leader)
   return Object.freeze({

@@ -3,14 +3,13 @@ import type { Duplex } from 'node:stream'
 import { WebSocketServer, type WebSocket } from 'ws'
 import { skerryError } from '../../core/errors.ts'
 import { assertPattern, EVERYTHING, isGlob, isReserved, STATUS_PATH } from '../../core/path.ts'
-import { assertMay, BEARER_PROTOCOL, type Principal } from '../access/access.ts'
+import { assertMay, BEARER_PROTOCOL, type Principal, type Session } from '../access/access.ts'
 import { LINK_PATH, LIVE_PATH, targetPath, targetQuery } from '../http/address.ts'
 import { MAX_FRAME_BYTES } from '../../sync/protocol/carrier.ts'
 import { clientOf, ClientCounts } from '../access/client.ts'
 import { LINK_RIGHT } from '../access/policy.ts'
 import { answerRaw, failureOf } from '../http/failure.ts'
 import type { AccessControl } from '../access-control.ts'
-import type { Session } from '../access/sessions.ts'
 import type { CompressMode } from '../../sync/protocol/terms.ts'
 import { acceptsDeflate, AGREE_ONLY } from './deflate.ts'
 import { closeReason } from './reason.ts'
@@ -186,7 +185,7 @@ export class Upgrades {
     socket.on('message', (data, isBinary) => {
       const token = renewalIn(data as Buffer, isBinary)
       if (token === undefined) return
-      this.#accessControl.renew(session, token).catch((error: unknown) => {
+      session.renew(token).catch((error: unknown) => {
         const { code, message } = failureOf(error, MAX_CLIENT_MESSAGE_BYTES)
         // While the keys are unavailable, the old token and its grace period still apply.
         if (code !== 'SKERRY_KEYS_UNAVAILABLE') end(message)

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import { NS_PER_MS } from '../../../src/core/env.ts'
 import { OriginPolicy } from '../../../src/server/access/origin.ts'
-import { Holder } from '../../../src/server/access/rights.ts'
-import { Sessions } from '../../../src/server/access/sessions.ts'
+import { Holder } from '../../../src/features/tokens/server/rights.ts'
+import { Sessions } from '../../../src/features/tokens/server/sessions.ts'
 import {
   signature,
   SIGNATURE_WINDOW_MS,

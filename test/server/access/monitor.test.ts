@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
 import type { Server } from '../../../src/index.ts'
 import { redactedStatus } from '../../../src/server/access/redaction.ts'
-import { Holder } from '../../../src/server/access/rights.ts'
+import { Holder } from '../../../src/features/tokens/server/rights.ts'
 import { directory } from '../directory.ts'
 import { runningNode } from '../running.ts'
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { VERBS } from '../../../src/server/access/access.ts'
-import { Holder } from '../../../src/server/access/rights.ts'
-import { Tokens } from '../../../src/server/access/tokens.ts'
+import { Holder } from '../../../src/features/tokens/server/rights.ts'
+import { Tokens } from '../../../src/features/tokens/server/tokens.ts'
 
 const TEMPLATES = [{ verbs: ['write'], paths: ['sales/{sub}/*', 'stock/{node}/**'] }] as const
 

@@ -9,30 +9,14 @@ import {
   type JWTPayload,
   type JWTVerifyGetKey,
 } from 'jose'
-import { type Env, NS_PER_MS } from '../../core/env.ts'
-import { messageOf, skerryError, skerryErrorFrom } from '../../core/errors.ts'
-import type { Principal } from './access.ts'
-import type { Logger } from '../log.ts'
-import { isKeyFile } from './algorithms.ts'
+import { type Env, NS_PER_MS } from '../../../core/env.ts'
+import { messageOf, skerryError, skerryErrorFrom } from '../../../core/errors.ts'
+import type { Principal } from '../../../server/access/access.ts'
+import type { Logger } from '../../../server/log.ts'
+import { isKeyFile, type JwtOptions } from './table.ts'
 import { RemoteKeys } from './jwks.ts'
 import { Holder, nodesSchema, type Right, rightsSchema } from './rights.ts'
-import { decodedText } from './secret-file.ts'
-
-export interface JwtOptions {
-  /** The keys that tokens are signed with: the `https://` address of a JWKS, or a file that holds one. */
-  readonly jwks: string
-  /** The required `iss` claim. */
-  readonly issuer: string
-  /** The required `aud` claim. */
-  readonly audience: string
-  /** Algorithms that are accepted, all of them asymmetric. Default `['RS256', 'ES256', 'EdDSA']`. */
-  readonly algorithms?: readonly string[]
-  /**
-   * The claim with the rights, in the format of token files. Default `skerry`. The claim with the suffix `_nodes`
-   * lists the ids of the nodes that may link with the token; without it any may.
-   */
-  readonly rightsClaim?: string
-}
+import { decodedText } from '../../../server/access/secret-file.ts'
 
 const DEFAULT_ALGORITHMS = ['RS256', 'ES256', 'EdDSA']
 const DEFAULT_RIGHTS_CLAIM = 'skerry'

@@ -1,8 +1,8 @@
 import { createRemoteJWKSet, type JWTVerifyGetKey } from 'jose'
 import { unescape } from 'node:querystring'
-import type { CancelTimer, Env } from '../../core/env.ts'
-import { messageOf } from '../../core/errors.ts'
-import type { Logger } from '../log.ts'
+import type { CancelTimer, Env } from '../../../core/env.ts'
+import { messageOf } from '../../../core/errors.ts'
+import type { Logger } from '../../../server/log.ts'
 
 /** The timeout for fetching the keys. */
 const TIMEOUT_MS = 5000

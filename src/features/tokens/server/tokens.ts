@@ -1,8 +1,8 @@
 import { Ajv } from 'ajv'
 import { hash, timingSafeEqual } from 'node:crypto'
-import type { Principal, Verb } from './access.ts'
-import { momentIn } from '../../core/moment.ts'
-import { EVERYTHING } from '../../core/path.ts'
+import type { Principal, Verb } from '../../../server/access/access.ts'
+import { momentIn } from '../../../core/moment.ts'
+import { EVERYTHING } from '../../../core/path.ts'
 import { Holder, nodesSchema, type Right, rightsSchema } from './rights.ts'
 
 const MAX_TOKENS = 10_000

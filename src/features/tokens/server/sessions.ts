@@ -1,21 +1,14 @@
-import type { Env } from '../../core/env.ts'
-import { NS_PER_MS } from '../../core/env.ts'
-import type { Principal } from './access.ts'
+import { type Env, NS_PER_MS } from '../../../core/env.ts'
+import type { Open, Principal } from '../../../server/access/access.ts'
 
 /** The longest delay of Node's timers. */
 const MAX_TIMER_MS = 2 ** 31 - 1
-
-/** An open socket, link or response of a principal. */
-export interface Open {
-  principal: Principal
-  readonly end: (reason: string) => void
-}
 
 /** The interval for checking the tokens of running responses for expiry. */
 const LOOK_MS = 5_000
 
 /** A socket or link that a token has opened. */
-export interface Session {
+export interface Tracked {
   /** The principal of the present token. */
   readonly principal: Principal
   /** Switches to a new token of the same holder. */
@@ -41,7 +34,7 @@ export class Sessions {
    * Tracks a socket or link.
    * @param end called with the reason when the token expires or is revoked
    */
-  begin(principal: Principal, end: (reason: string) => void): Session {
+  begin(principal: Principal, end: (reason: string) => void): Tracked {
     const open = { principal, end }
     this.#open.add(open)
     let cancel = this.#expire(open)

@@ -2,8 +2,8 @@ import type { Command } from 'commander'
 import { hash, randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { open, realpath, rename, rm, stat } from 'node:fs/promises'
-import { messageOf, skerryError, skerryErrorFrom } from '../core/errors.ts'
-import { fileFailure } from './file.ts'
+import { messageOf, skerryError, skerryErrorFrom } from '../../../core/errors.ts'
+import { fileFailure } from '../../../cli/file.ts'
 
 interface TokenFlags {
   readonly tokenFile: string
@@ -62,8 +62,8 @@ async function add(name: string, flags: TokenFlags): Promise<void> {
 
 /** Returns the file's text with the new entry. Both texts are validated as a node would do. */
 async function textWith(file: string, entry: { readonly name: string }): Promise<string> {
-  const { readSecretFile } = await import('../server/access/secret-file.ts')
-  const { Tokens } = await import('../server/access/tokens.ts')
+  const { readSecretFile } = await import('../../../server/access/secret-file.ts')
+  const { Tokens } = await import('../server/tokens.ts')
   const before = existsSync(file) ? readSecretFile(file) : '{"tokens":[]}'
   new Tokens(before)
   const content = JSON.parse(before) as { tokens: object[] }

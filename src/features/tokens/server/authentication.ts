@@ -1,31 +1,33 @@
 import type { IncomingHttpHeaders } from 'node:http'
-import { type Env, NS_PER_MS } from '../../core/env.ts'
-import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../core/errors.ts'
-import { type Asked, type Authenticator, BEARER_PROTOCOL, type Principal, VERBS } from './access.ts'
-import { isKeyFile } from './algorithms.ts'
-import { Jwt, type JwtOptions } from './jwt.ts'
-import type { Logger } from '../log.ts'
-import { readSecretFile, shownName, warnIfWritable } from './secret-file.ts'
+import { type Env, NS_PER_MS } from '../../../core/env.ts'
+import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../../core/errors.ts'
+import {
+  type Asked,
+  type Open,
+  type Session,
+  type TokenAuthenticator,
+  BEARER_PROTOCOL,
+  type Principal,
+  VERBS,
+} from '../../../server/access/access.ts'
+import { isKeyFile } from './table.ts'
+import { Jwt } from './jwt.ts'
+import type { ResolvedOptions } from '../../../server/options/resolve.ts'
+import { type Logger, silent } from '../../../server/log.ts'
+import { readSecretFile, shownName, warnIfWritable } from '../../../server/access/secret-file.ts'
 import { Sessions } from './sessions.ts'
 import { Tokens } from './tokens.ts'
-import { FileWatch } from './watch.ts'
-
-export interface AuthenticationOptions {
-  readonly tokenFile: string | undefined
-  readonly jwt: JwtOptions | undefined
-  /** Time that open sockets and links outlive their expired token. */
-  readonly tokenGraceMs: number
-}
+import { FileWatch } from '../../../server/access/watch.ts'
 
 /** Authenticates requests by their bearer token. */
-export class Authentication implements Authenticator {
-  readonly #options: AuthenticationOptions
+export class Authentication implements TokenAuthenticator {
+  readonly #options: ResolvedOptions
   readonly #logger: Logger
   readonly #watch: FileWatch
   readonly #jwt: Jwt | undefined
   readonly #env: Env
   /** Sockets and links that a token has opened. */
-  readonly sessions: Sessions
+  readonly #sessions: Sessions
   /** The error of the last reload, if it failed. */
   #fileFault: string | undefined
   #tokens: Tokens | undefined
@@ -33,11 +35,12 @@ export class Authentication implements Authenticator {
   readonly #anonymousOf = new WeakMap<Principal, Principal>()
 
   /** Use {@link open}. */
-  constructor(options: AuthenticationOptions, env: Env, logger: Logger) {
+  constructor(options: ResolvedOptions, env: Env) {
+    const { logger = silent } = options
     this.#options = options
     this.#logger = logger
     this.#env = env
-    this.sessions = new Sessions(env, options.tokenGraceMs)
+    this.#sessions = new Sessions(env, options.tokenGraceMs)
     const { tokenFile, jwt } = options
     this.#jwt = jwt && new Jwt(jwt, env, logger)
     const files = [tokenFile, jwt?.jwks].filter((file) => file !== undefined && isKeyFile(file))
@@ -48,12 +51,8 @@ export class Authentication implements Authenticator {
    * Reads the files, and again whenever they change.
    * @throws SKERRY_OPTION_INVALID if one of them can't be read or is malformed
    */
-  static async open(
-    options: AuthenticationOptions,
-    env: Env,
-    logger: Logger,
-  ): Promise<Authentication> {
-    const authentication = new Authentication(options, env, logger)
+  static async open(options: ResolvedOptions, env: Env): Promise<Authentication> {
+    const authentication = new Authentication(options, env)
     await authentication.#watch.start()
     try {
       await authentication.#load()
@@ -72,8 +71,20 @@ export class Authentication implements Authenticator {
   /** Stops watching files, sessions and keys. */
   close(): void {
     this.#watch.close()
-    this.sessions.stop()
+    this.#sessions.stop()
     this.#jwt?.close()
+  }
+
+  follow({ principal, end }: Open): Session {
+    const session = this.#sessions.begin(principal, end)
+    return {
+      renew: async (token) => session.renew(await this.#successorOf(session.principal, token)),
+      close: () => session.close(),
+    }
+  }
+
+  followAnswers(answers: () => Iterable<Open>): void {
+    this.#sessions.include(answers)
   }
 
   /**
@@ -81,7 +92,7 @@ export class Authentication implements Authenticator {
    * @throws SKERRY_UNAUTHENTICATED if the token is invalid, has another holder, or has fewer rights
    * @throws SKERRY_KEYS_UNAVAILABLE if it can't be verified now
    */
-  async successorOf(principal: Principal, token: string): Promise<Principal> {
+  async #successorOf(principal: Principal, token: string): Promise<Principal> {
     const next = await this.principalOf({ headers: { authorization: `Bearer ${token}` } })
     // The socket was opened with the earlier rights.
     const hasAll = VERBS.every((verb) => {
@@ -181,7 +192,7 @@ export class Authentication implements Authenticator {
       )
     }
     // The new tokens also count if only the file of keys was unreadable.
-    this.sessions.withdraw((one) => {
+    this.#sessions.withdraw((one) => {
       const known = this.#anonymousOf.get(one) ?? one
       return !before?.has(known) || this.#tokens!.has(known)
     })

@@ -1,6 +1,6 @@
-import { skerryError } from '../../core/errors.ts'
-import { assertKey, covers, EVERYTHING, isSegment } from '../../core/path.ts'
-import { type Principal, type Verb, VERBS } from './access.ts'
+import { skerryError } from '../../../core/errors.ts'
+import { assertKey, covers, EVERYTHING, isSegment } from '../../../core/path.ts'
+import { type Principal, type Verb, VERBS } from '../../../server/access/access.ts'
 
 /** A grant of verbs on paths. */
 export interface Right {

@@ -1,0 +1,18 @@
+import type { Plugin } from '../../server/feature.ts'
+import { tokenOptions } from './server/table.ts'
+
+export type { JwtOptions } from './server/table.ts'
+
+export const tokens: Plugin = {
+  options: tokenOptions,
+  adjust: (options) => ({ ...options, authenticates: Boolean(options.tokenFile ?? options.jwt) }),
+  async authenticate(options, env) {
+    // Loaded on demand: it pulls in the schema validator and the JWT library.
+    const { Authentication } = await import('./server/authentication.ts')
+    return Authentication.open(options, env)
+  },
+}
+
+declare module '../../server/options/resolve.ts' {
+  interface OptionTable extends Readonly<typeof tokenOptions> {}
+}
