@@ -1,6 +1,6 @@
 import { messageOf, skerryError } from './errors.ts'
 import { LONG_RUN, runEnd, scanJson } from './json-scan.ts'
-import { atOnce, type Steps } from './turns.ts'
+import { atOnce, STEP_CHARACTERS, type Steps } from './turns.ts'
 
 // `JSON.parse` rounds integers beyond 2^53, and stamps are int64 nanoseconds. So JSON that carries
 // stamps is checked as a whole and then cut into the texts of its parts; data is never parsed and
@@ -288,6 +288,7 @@ export function* parsing(
   text: string,
   scalarOf: (json: string) => unknown = JSON.parse,
 ): Steps<unknown> {
+  if (text.length < STEP_CHARACTERS && scalarOf === JSON.parse) return JSON.parse(text) as unknown
   const root: unknown[] = []
   const open: Container[] = [root]
   for (let at = skipSpace(text, 0), parts = 1; at < text.length; parts++) {
@@ -314,5 +315,11 @@ export function* parsing(
 /** Sets a member as `JSON.parse` does: `__proto__` is a name like any other. */
 function setMember(object: Record<string, unknown>, name: string, value: unknown): void {
   if (name !== '__proto__') object[name] = value
-  else Object.defineProperty(object, name, { value, enumerable: true, configurable: true })
+  else
+    Object.defineProperty(object, name, {
+      value,
+      enumerable: true,
+      configurable: true,
+      writable: true,
+    })
 }

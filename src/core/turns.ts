@@ -9,6 +9,11 @@ export const STEP_CHARACTERS = 32 * 1024
 /** Synchronous work that can pause at each `yield`. Run it by {@link Turns.run} or {@link atOnce}. */
 export type Steps<T> = Generator<void, T, void>
 
+/** True for steps, as opposed to a finished result. */
+export function isSteps(value: unknown): value is Steps<unknown> {
+  return (value as Record<symbol, unknown> | undefined)?.[Symbol.toStringTag] === 'Generator'
+}
+
 /** Runs all steps without a pause. */
 export function atOnce<T>(steps: Steps<T>): T {
   for (;;) {
@@ -37,11 +42,12 @@ export class Turns {
     return this.#env.monotonicMs() - this.#sinceMs >= TURN_MS
   }
 
-  /** Visits all items, in as many turns as that takes. */
+  /** Visits all items, in as many turns as that takes. A visitor may return steps, which run before the next item. */
   async each<T>(items: Iterable<T>, visitor: (item: T) => unknown): Promise<void> {
     for (const item of items) {
-      visitor(item)
-      if (this.isOver) await this.next()
+      const result = visitor(item)
+      if (isSteps(result)) await this.run(result)
+      else if (this.isOver) await this.next()
     }
   }
 

@@ -1,4 +1,5 @@
 import { messageOf, skerryErrorFrom } from '../core/errors.ts'
+import type { Steps } from '../core/turns.ts'
 
 export interface HookFailure {
   /** Such as `write` or `onChange`. */
@@ -39,6 +40,18 @@ export class Hooks {
   async callAsync(hook: string, path: string, run: () => unknown): Promise<void> {
     try {
       await run()
+    } catch (error) {
+      throw this.#refusal(hook, path, error)
+    }
+  }
+
+  /**
+   * Runs steps that read a hook's result.
+   * @throws SKERRY_FILTER_REFUSED
+   */
+  *guard<T>(hook: string, path: string, steps: Steps<T>): Steps<T> {
+    try {
+      return yield* steps
     } catch (error) {
       throw this.#refusal(hook, path, error)
     }

@@ -44,6 +44,12 @@ export class Digest {
     this.#change(entry, -1)
   }
 
+  /** Adds all changes of another digest. */
+  absorb(other: Digest): void {
+    addSums(this.#live, other.#live)
+    if (other.#deleted) addSums((this.#deleted ??= newSums()), other.#deleted)
+  }
+
   count(level: number, index: number, scope: DigestScope = 'all'): number {
     return this.#lane(firstNode(level) + index, COUNT, scope)
   }
@@ -84,6 +90,10 @@ export class Digest {
 
 /** Each tree node has three lanes of 32 bits: two for the sum, and one for the count. */
 const [HIGH, LOW, COUNT, LANES] = [0, 1, 2, 3]
+
+function addSums(sums: Uint32Array, more: Uint32Array): void {
+  for (let at = 0; at < sums.length; at++) sums[at]! += more[at]!
+}
 
 function newSums(): Uint32Array {
   return new Uint32Array(LANES * firstNode(DIGEST_LEVELS + 1))

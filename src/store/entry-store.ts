@@ -1,6 +1,6 @@
 import { MAX_AUTHOR_LENGTH } from '../core/author.ts'
 import type { Entry } from '../core/entry.ts'
-import type { Turns } from '../core/turns.ts'
+import type { Steps, Turns } from '../core/turns.ts'
 import type { Edit, Receipts } from '../core/members/edit.ts'
 import type { CreationIndex } from './creation-index.ts'
 import type { DiskHealth } from './disk-health.ts'
@@ -37,6 +37,8 @@ export interface Write {
   /** The path, or a function that mints one from the stamp and is called again if the path is taken. */
   readonly path: string | ((stamp: bigint) => string)
   readonly decide: Decide
+  /** Does the long work of `decide` in advance, in steps. A store may skip it. */
+  readonly prepare?: ((held: Entry | undefined, path: string) => Steps<void>) | undefined
   /** Returns the JSON fields that the write changes, for a field-by-field merge. Default: the whole entry is replaced. */
   readonly edit?: ((seen: Entry) => Edit | undefined) | undefined
   /**
@@ -59,7 +61,7 @@ export interface Written {
 }
 
 /** A write that a client stamped by its own clock, maybe long ago while it was cut off. */
-export interface Delivery extends Pick<Write, 'edit'> {
+export interface Delivery extends Pick<Write, 'edit' | 'prepare'> {
   /** The principal that made the write. Default: this process. */
   readonly by?: Writer | undefined
   readonly path: string
@@ -118,6 +120,8 @@ export interface Commit {
   readonly summarized?: true
   /** Globs that were emptied before these changes; their tombstones come in later commits. */
   readonly deleted?: readonly string[]
+  /** Set if the changes are too many or too large for one turn of the event loop. Listeners should reload instead. */
+  readonly bulk?: true
   /** Set if the store lost unknown changes. Listeners must reload any cached entries. */
   readonly rewound?: true
 }

@@ -2,7 +2,7 @@ import { pack } from '../core/codec.ts'
 import type { Entry } from '../core/entry.ts'
 import type { Env } from '../core/env.ts'
 import { DEFAULT_MAX_CLOCK_DRIFT_MS, HybridClock } from '../core/hlc.ts'
-import type { Turns } from '../core/turns.ts'
+import { Turns } from '../core/turns.ts'
 import { Archive, deletionsIn } from './archive/archive.ts'
 import { NO_HISTORY } from './archive/policy.ts'
 import { DeferredVersions } from './clock/deferred.ts'
@@ -13,6 +13,7 @@ import { deliver } from './feed/delivery.ts'
 import type { Digest } from './digest.ts'
 import { Digests } from './feed/digests.ts'
 import type { Loss } from './engine.ts'
+import { merge } from './feed/merge.ts'
 import { Feed } from './feed/feed.ts'
 import { type AllowDelete, deleteGlob } from './deletes/glob-delete.ts'
 import { Group } from './commit/group.ts'
@@ -33,6 +34,10 @@ import * as port from './store.ts'
 import type { StoreEngine } from './store-engine.ts'
 import type { LocalStoreOptions } from './opener.ts'
 import type { WithheldVersions } from './withheld/withheld.ts'
+
+/** A commit beyond this many changes, or characters of replaced entries, is published as `bulk`. */
+const BULK_CHANGES = 15_000
+const BULK_CHARACTERS = 32 * 1024 * 1024
 
 /** A store on an engine that one process owns: in memory or embedded on the disk. */
 export class LocalStore implements port.Store {
@@ -102,9 +107,9 @@ export class LocalStore implements port.Store {
     this.#ranges = new RangeDeletes(env, this.#engine, this.#submit, options.deletesPerStep)
     this.pages = new Reader(this.#engine, env.hash, this.#ranges, options.cacheCharacters)
     this.creations = this.pages
-    this.#queue = new CommitQueue({
-      begin: () => this.#begin(),
-      commit: (group) => this.#commit(group),
+    this.#queue = new CommitQueue(env, {
+      begin: () => this.#begin(engine.maxLoadedCharacters),
+      commit: (group, turns) => this.#commit(group, turns),
       admit: (group) => this.disk.admit(group),
     })
     this.disk = new Disk(env, engine, this.#queue, (loss) => this.#mend(loss))
@@ -170,7 +175,11 @@ export class LocalStore implements port.Store {
     return { seq, entries }
   }
 
-  async visit(pattern: string, visitor: (entry: Entry) => void, turns?: Turns): Promise<number> {
+  async visit(
+    pattern: string,
+    visitor: (entry: Entry) => void,
+    turns = new Turns(this.#env),
+  ): Promise<number> {
     if (this.disk.reopening) await this.disk.reopening
     const seq = this.#seq
     await this.pages.visit(pattern, visitor, turns)
@@ -178,11 +187,11 @@ export class LocalStore implements port.Store {
   }
 
   write(writes: readonly port.Write[]): Promise<port.Written[]> {
-    return this.#submit((group) => writes.map((write) => group.write(write)))
+    return this.#submit((group) => group.writeAll(writes))
   }
 
   deleteAll(glob: string, allow: AllowDelete, by?: port.Writer): Promise<number> {
-    const parts = { feed: this.#feed, pages: this.pages, ranges: this.#ranges }
+    const parts = { feed: this.#feed, store: this, ranges: this.#ranges }
     return deleteGlob({ ...parts, submit: this.#submit }, glob, allow, by)
   }
 
@@ -192,14 +201,8 @@ export class LocalStore implements port.Store {
   }
 
   merge(entries: readonly Entry[], source: port.MergeSource): Promise<port.Merged> {
-    return this.#submit((group) => {
-      // Reading finds damage.
-      for (const path of source.deleted ?? []) group.held(path)
-      const expected = this.disk.damage.expecting(source)
-      const merged = group.merge(entries, expected)
-      this.#ledger.keepCheckpoints(group, source.checkpoints ?? [])
-      return merged
-    })
+    const parts = { queue: this.#queue, pages: this.pages, ledger: this.#ledger }
+    return merge(entries, source, { ...parts, damage: this.disk.damage })
   }
 
   watch(listener: (commit: port.Commit) => void): () => void {
@@ -377,8 +380,9 @@ export class LocalStore implements port.Store {
     })
   }
 
-  #begin(): Group {
+  #begin(maxLoadedCharacters: number | undefined): Group {
     const context = {
+      maxLoadedCharacters,
       epoch: this.epoch,
       clock: this.#clock,
       tallyScope: () => this.#ledger.tallyScope(this),
@@ -396,15 +400,19 @@ export class LocalStore implements port.Store {
     return new Group(context, this.#seq)
   }
 
-  async #commit(group: Group): Promise<void> {
+  async #commit(group: Group, turns: Turns): Promise<void> {
     try {
       const withheldMore = group.withheldMore
+      const steps = await turns.run(group.steps())
       const clock = pack([group.seq, this.#clock.mark])
-      const steps = group.steps().concat(this.#writeTimes.takeUnsaved())
-      steps.push({ key: layout.CLOCK_KEY, value: clock })
-      await this.#engine.write(steps, () => {
-        this.#withheld.changed(withheldMore)
-        this.#publish(group)
+      steps.push(...this.#writeTimes.takeUnsaved(), { key: layout.CLOCK_KEY, value: clock })
+      await this.#digests.follow(group, turns, (applyDigests) => {
+        const shown = (): void => {
+          this.#withheld.changed(withheldMore)
+          applyDigests()
+          this.#publish(group)
+        }
+        return this.#engine.write(steps, shown, turns)
       })
     } catch (error) {
       // A failed timestamp correction may have lowered the clock's high-water mark.
@@ -414,7 +422,6 @@ export class LocalStore implements port.Store {
   }
 
   #publish(group: Group): void {
-    this.#digests.apply(group)
     this.pages.follow(group)
     this.disk.damage.replaced(group.records.keys())
     for (const [path, { seq }] of group.collected) this.#feed.drop(path, seq)
@@ -422,7 +429,9 @@ export class LocalStore implements port.Store {
     group.finish()
     this.#deferred.follow(group)
     const { changes, deleted } = group
-    const commit = { changes, seq: this.#seq, ...(deleted.length > 0 && { deleted }) }
-    if (changes.length + deleted.length > 0) this.#feed.publish(commit)
+    if (changes.length + deleted.length === 0) return
+    const bulk = changes.length > BULK_CHANGES || group.loaded > BULK_CHARACTERS
+    const flags = { ...(deleted.length > 0 && { deleted }), ...(bulk && { bulk }) }
+    this.#feed.publish({ changes, seq: this.#seq, ...flags })
   }
 }

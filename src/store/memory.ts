@@ -1,5 +1,6 @@
 import { stampOf } from '../core/entry.ts'
 import { BTree } from '../core/tree.ts'
+import type { Turns } from '../core/turns.ts'
 import { pathHash } from './digest.ts'
 import { type EngineItem, type EngineRange, SCAN_CHUNK } from './engine.ts'
 import { type Held, visible } from './held.ts'
@@ -15,6 +16,9 @@ import {
 type Key = string | number
 type Tree<Value> = BTree<Key, Value>
 type Range = Pick<EngineRange, 'reverse'> & { readonly from: Key; readonly to: Key }
+
+/** The most operations that are applied to the trees in place, without a pause. */
+const STEPS_AT_ONCE = 2048
 
 const INDEXED: readonly Order[] = [
   { by: 'change', after: 0 },
@@ -59,21 +63,15 @@ export class MemoryEngine implements StoreEngine {
     return this.#paths.valuesArray()
   }
 
-  write(steps: readonly StoreStep[], shown?: () => void): Promise<void> {
-    for (const step of steps) {
-      if (!isHeldStep(step)) {
-        put(this.#records, step.key, step.value)
-        continue
-      }
-      const old = this.held(step.path)
-      put(this.#paths, heldKey(step.path), step.held)
-      for (const { order, tree } of this.#indexes) {
-        put(tree, old && keyOf(order, old), undefined)
-        put(tree, step.held && keyOf(order, step.held), step.held)
-      }
+  async write(steps: readonly StoreStep[], shown?: () => void, turns?: Turns): Promise<void> {
+    if (turns === undefined || steps.length <= STEPS_AT_ONCE) {
+      for (const step of steps) this.#apply(step)
+    } else {
+      const next = new MemoryEngine().#adopt(this)
+      await turns.each(steps, (step) => next.#apply(step))
+      this.#adopt(next)
     }
     shown?.()
-    return Promise.resolve()
   }
 
   close(): Promise<void> {
@@ -82,11 +80,24 @@ export class MemoryEngine implements StoreEngine {
 
   /** Another engine with the same contents, like a copied data directory. */
   copy(): MemoryEngine {
-    const copy = new MemoryEngine()
-    copy.#records = this.#records.clone()
-    copy.#paths = this.#paths.clone()
-    copy.#indexes = this.#indexes.map(({ order, tree }) => ({ order, tree: tree.clone() }))
-    return copy
+    return new MemoryEngine().#adopt(this)
+  }
+
+  #adopt(source: MemoryEngine): this {
+    this.#records = source.#records.clone()
+    this.#paths = source.#paths.clone()
+    this.#indexes = source.#indexes.map(({ order, tree }) => ({ order, tree: tree.clone() }))
+    return this
+  }
+
+  #apply(step: StoreStep): void {
+    if (!isHeldStep(step)) return put(this.#records, step.key, step.value)
+    const old = this.held(step.path)
+    put(this.#paths, heldKey(step.path), step.held)
+    for (const { order, tree } of this.#indexes) {
+      put(tree, old && keyOf(order, old), undefined)
+      put(tree, step.held && keyOf(order, step.held), step.held)
+    }
   }
 
   #treeOf(order: Order): Tree<Held> {

@@ -1,4 +1,5 @@
 import type { Hash } from '../core/entry.ts'
+import type { Turns } from '../core/turns.ts'
 import type { CreationRange } from './creation-index.ts'
 import type { DamageListener, Engine, EngineOp } from './engine.ts'
 import type { Held } from './held.ts'
@@ -39,10 +40,13 @@ export type Walk = Order & {
 
 /** The port from a store to its disk: an {@link Engine} that also keeps the record of each path, in several orders. */
 export interface StoreEngine extends Engine {
+  /** The most characters of stored entries that one atomic write may read into memory. Default: any number. */
+  readonly maxLoadedCharacters?: number
   held(path: string): Held | undefined
   /** Reads records in chunks, from a snapshot taken at the call. */
   walk(walk: Walk): AsyncIterable<readonly Held[]>
-  write(steps: readonly StoreStep[], shown?: () => void): Promise<void>
+  /** @param turns slices a long write; readers see none of it until `shown` */
+  write(steps: readonly StoreStep[], shown?: () => void, turns?: Turns): Promise<void>
 }
 
 export function isHeldStep(step: StoreStep): step is HeldStep {

@@ -5,12 +5,16 @@ import { WebSocket } from 'ws'
 import { scanningData, scanningJson } from '../../src/core/json-scan.ts'
 import { comparing, parsing, valueEnd } from '../../src/core/json.ts'
 import { atOnce, type Steps, Turns } from '../../src/core/turns.ts'
-import { machineEnv } from '../../src/server/machine/env.ts'
 import { textOf } from '../../src/server/rest/body.ts'
+import { restating } from '../../src/state/rules/exact.ts'
 import { loadValidators, Schema } from '../../src/state/rules/schema.ts'
 import { applyMergePatch, mergeData } from '../../src/state/writes/merge.ts'
 import { applyOperations } from '../../src/state/writes/operations.ts'
+import { State } from '../../src/state/state.ts'
+import { LocalStore } from '../../src/store/local.ts'
+import { MemoryEngine } from '../../src/store/memory.ts'
 import { runningNode } from '../server/running.ts'
+import { HurriedEnv } from './hurried.ts'
 import { members } from './node.ts'
 
 const WIDE = members(20_000)
@@ -40,7 +44,7 @@ test.each<[string, () => Steps<unknown>]>([
 
 test('parsing in steps builds the same value as JSON.parse', () => {
   const same = (text: string) => {
-    expect(JSON.stringify(atOnce(parsing(text)))).toBe(JSON.stringify(JSON.parse(text)))
+    expect(JSON.stringify(atOnce(parsing(text + ' '.repeat(40_000))))).toBe(JSON.stringify(JSON.parse(text)))
   }
   fc.assert(
     fc.property(fc.jsonValue(), fc.nat(2), (value, indent) => {
@@ -117,26 +121,48 @@ test('sliced writes keep their order, lose no patch, and meet their schema', asy
   expect((await state.get('box/a'))?.data).toMatchObject(patched)
 })
 
-test.each([
-  { changes: 1, plans: 2 },
-  { changes: Infinity, plans: 4 },
-])(
-  'a patch whose entry changes $changes times is planned $plans times',
-  async ({ changes, plans }) => {
-    const { state } = await runningNode()
-    await state.text.set('a', members(30_000))
-    let planned = 0
-    /** Lets another write come between each plan and its commit. */
-    class Overtaken extends Turns {
-      override async run<T>(steps: Steps<T>): Promise<T> {
-        const plan = atOnce(steps)
-        if (++planned <= changes) await state.patch('a', { other: planned })
-        return plan
-      }
+test('a patch whose entry changes after its plan is applied again, in steps', async () => {
+  const env = new HurriedEnv()
+  const store = await LocalStore.open(new MemoryEngine(), env)
+  const state = new State({ store, env })
+  await state.set('a', members(30_000))
+  /** Lets another write come between the plan and its commit. */
+  class Overtaken extends Turns {
+    override async run<T>(steps: Steps<T>): Promise<T> {
+      const plan = atOnce(steps)
+      await state.patch('a', '{"other":1}')
+      env.pauses = 0
+      return plan
     }
-    const turns = new Overtaken(machineEnv)
-    await state.text.perform({ op: 'patch', path: 'a', data: '{"own":1}' }, {}, turns)
-    expect(planned).toBe(plans)
-    expect((await state.get('a'))?.data).toMatchObject({ own: 1, other: Math.min(changes, plans) })
-  },
-)
+  }
+  await state.perform({ op: 'patch', path: 'a', data: '{"own":1}' }, {}, new Overtaken(env))
+  expect(env.pauses).toBeGreaterThan(10)
+  expect(JSON.parse((await state.get('a'))!.data!)).toMatchObject({ own: 1, other: 1 })
+})
+
+test('a filter’s result is printed in steps as JSON.stringify prints it', () => {
+  const long = `"${'x'.repeat(40_000)}"`
+  const odd = { withDate: true, withBoxedValues: true, withSparseArray: true, withMap: true }
+  fc.assert(
+    fc.property(fc.array(fc.anything({ ...odd, withNullPrototype: true })), (value) => {
+      expect(atOnce(restating(long, value))).toBe(JSON.stringify(value))
+    }),
+  )
+  const cycle: unknown[] = []
+  cycle.push(cycle)
+  expect(() => atOnce(restating(long, cycle))).toThrow(TypeError)
+})
+
+test('a filter gets long data once, and unchanged numbers keep their digits', async () => {
+  const paths: string[] = []
+  const write = (path: string, data: object) => ({ ...data, calls: paths.push(path) })
+  const { url, state } = await runningNode({ filters: { 'box/*': { write } } })
+  const body = WIDE.replace('{', '{"exact":[12345678901234567891],')
+  await fetch(`${url}/box/a`, { method: 'POST', body })
+  await fetch(`${url}/box/*`, { method: 'POST', body })
+  await fetch(`${url}/box/a`, { method: 'PATCH', body: '{"m0":1}' })
+  const [pushed, patched] = await state.text.list('box/*')
+  expect(paths).toEqual(['box/a', pushed!.path, 'box/a'])
+  expect(pushed!.data === body.replace(/\}$/, ',"calls":2}')).toBe(true)
+  expect(patched!.data === body.replace(/\}$/, ',"calls":3}')).toBe(true)
+})

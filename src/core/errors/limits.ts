@@ -4,6 +4,11 @@ export const limitErrors = {
     message: (what: string, limit: number) =>
       `the data has more than ${limit} ${what}; split it over several paths`,
   },
+  WRITE_TOO_HEAVY: {
+    status: 413,
+    message: (limit: number) =>
+      `one atomic step would replace or delete more than ${limit} characters; split it, or give the node more memory`,
+  },
   BATCH_TOO_HEAVY: {
     status: 413,
     message: (limit: number, what: string) =>

@@ -70,9 +70,9 @@ export interface Filter<T = any> {
 export type Filters = Readonly<Record<string, Filter>>
 
 /** The entry with its data as a plain value. */
-export function valueOf(entry: Entry): StateEntry {
-  const { path, created, updated, data } = entry
-  return { path, index: lastSegment(path), created, updated, data: JSON.parse(data!) as unknown }
+export function valueOf(entry: Entry, data: unknown = JSON.parse(entry.data!)): StateEntry {
+  const { path, created, updated } = entry
+  return { path, index: lastSegment(path), created, updated, data }
 }
 
 /** True if readers can't distinguish the two entries. */

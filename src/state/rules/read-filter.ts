@@ -1,5 +1,7 @@
 import type { Entry } from '../../core/entry.ts'
-import { withOriginalText } from './exact.ts'
+import { parsing } from '../../core/json.ts'
+import { atOnce, type Steps } from '../../core/turns.ts'
+import { restating } from './exact.ts'
 import type { StateEntry } from '../../core/value.ts'
 import { valueOf } from './filters.ts'
 import type { Hooks } from '../hooks.ts'
@@ -35,11 +37,19 @@ export class ReadFilter {
    * @throws SKERRY_FILTER_REFUSED
    */
   one(entry: Entry): Entry | undefined {
+    return atOnce(this.showing(entry))
+  }
+
+  /** {@link ReadFilter.one} in steps. */
+  *showing(entry: Entry): Steps<Entry | undefined> {
     const rule = this.#read.of(entry.path)
     const { read } = rule?.filter ?? {}
     if (read === undefined) return entry
-    const shown = this.#hooks.call('read', entry.path, () => read(entry.path, valueOf(entry)))
-    return shown === undefined || shown === null ? undefined : this.#shown('read', entry, shown)
+    const value = valueOf(entry, yield* parsing(entry.data!))
+    const shown = this.#hooks.call('read', entry.path, () => read(entry.path, value))
+    return shown === undefined || shown === null
+      ? undefined
+      : yield* this.#shown('read', entry, shown)
   }
 
   /**
@@ -47,52 +57,60 @@ export class ReadFilter {
    * @throws SKERRY_FILTER_REFUSED
    */
   all(entries: readonly Entry[]): Entry[] {
-    const read = entries.flatMap((entry) => this.one(entry) ?? [])
+    return atOnce(this.showingAll(entries))
+  }
+
+  /** {@link ReadFilter.all} in steps. */
+  *showingAll(entries: readonly Entry[]): Steps<Entry[]> {
+    const read: Entry[] = []
+    for (const entry of entries) {
+      const shown = yield* this.showing(entry)
+      if (shown !== undefined) read.push(shown)
+      yield
+    }
     if (!this.comparesEntries) return read
     const groups = new Map<Rule, Entry[]>()
+    const kept = new Map<string, Entry>()
     for (const entry of read) {
+      yield
       const rule = this.#readList.of(entry.path)
-      if (rule?.filter.readList === undefined) continue
+      if (rule?.filter.readList === undefined) {
+        kept.set(entry.path, entry)
+        continue
+      }
       const group = groups.get(rule)
       if (group === undefined) groups.set(rule, [entry])
       else group.push(entry)
     }
-    const kept = new Map<string, Entry>()
-    for (const [rule, group] of groups) {
-      for (const entry of this.#listed(rule, group)) kept.set(entry.path, entry)
-    }
-    return read.flatMap((entry) => {
-      const rule = this.#readList.of(entry.path)
-      return rule?.filter.readList === undefined ? entry : (kept.get(entry.path) ?? [])
-    })
+    for (const [rule, group] of groups) yield* this.#listing(rule, group, kept)
+    return read.map(({ path }) => kept.get(path)).filter((entry) => entry !== undefined)
   }
 
-  #listed({ filter }: Rule, group: readonly Entry[]): Entry[] {
+  /** Applies a `readList` filter to its entries, and adds those that it shows to `kept`. */
+  *#listing({ filter }: Rule, group: readonly Entry[], kept: Map<string, Entry>): Steps<void> {
+    const values: StateEntry[] = []
+    const byPath = new Map<string, Entry>()
+    for (const entry of group) {
+      values.push(valueOf(entry, yield* parsing(entry.data!)))
+      yield void byPath.set(entry.path, entry)
+    }
     const shown = this.#hooks.call('readList', this.#pattern, () => {
-      const listed = filter.readList!(this.#pattern, group.map(valueOf))
+      const listed = filter.readList!(this.#pattern, values)
       if (!Array.isArray(listed)) throw new TypeError('it must return a list')
       return listed as StateEntry[]
     })
-    const byPath = new Map(group.map((entry) => [entry.path, entry]))
-    return shown.flatMap((value) => {
+    for (const value of shown) {
       const entry = byPath.get(value.path)
-      return entry === undefined ? [] : this.#shown('readList', entry, value)
-    })
+      if (entry !== undefined) kept.set(entry.path, yield* this.#shown('readList', entry, value))
+      yield
+    }
   }
 
-  #shown(kind: 'read' | 'readList', entry: Entry, { data }: { readonly data: unknown }): Entry {
-    const text = this.#hooks.call(kind, entry.path, () => textOf(data))
-    const restatement = withOriginalText(entry.data!, text)
-    if (restatement === entry.data) return entry
-    const changed = { ...entry, data: restatement }
+  *#shown(hook: string, entry: Entry, { data }: { readonly data: unknown }): Steps<Entry> {
+    const text = yield* this.#hooks.guard(hook, entry.path, restating(entry.data!, data))
+    if (text === entry.data) return entry
+    const changed = { ...entry, data: text }
     stored.set(changed, storedEntry(entry))
     return changed
   }
-}
-
-/** @throws TypeError if JSON can't express the value */
-export function textOf(value: unknown): string {
-  const text = JSON.stringify(value) as string | undefined
-  if (text === undefined) throw new TypeError('what it returned is not JSON')
-  return text
 }

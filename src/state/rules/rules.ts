@@ -1,12 +1,13 @@
 import { skerryError } from '../../core/errors.ts'
-import { covers, intersect } from '../../core/path.ts'
-import type { Steps } from '../../core/turns.ts'
+import { parsing } from '../../core/json.ts'
+import { covers, intersect, isGlob } from '../../core/path.ts'
+import { atOnce, STEP_CHARACTERS, type Steps } from '../../core/turns.ts'
 import { type Change, principalName, type Writer } from '../../store/entry-store.ts'
-import { withOriginalText } from './exact.ts'
+import { restating } from './exact.ts'
 import { type Filter, type Filters, valueOf } from './filters.ts'
 import { type HookFailure, Hooks } from '../hooks.ts'
 import { assertLedHere } from './read-only.ts'
-import { ReadFilter, textOf } from './read-filter.ts'
+import { ReadFilter } from './read-filter.ts'
 import type { Limit } from '../retention/limit.ts'
 import { type Kind, type Rule, RuleMatcher, rulesOf } from './rule.ts'
 import type { RetentionRule } from '../retention/retention.ts'
@@ -37,11 +38,16 @@ const OPENING: Readonly<Record<StateVerb, readonly Kind[]>> = {
 
 const VERBS: readonly StateVerb[] = ['read', 'write', 'delete']
 
-/** The result of a schema for the data of a write, found before the commit. */
+/** The result of the `write` filter and the schema for the data of a write. */
 export interface Verdict {
-  readonly schema: Schema
   readonly data: string
-  readonly fault: string | undefined
+  readonly schema: Schema | undefined
+  /** The path that the filter got; undefined without a filter. */
+  readonly filteredAt: string | undefined
+  /** The data to store; undefined if the filter threw `error`. */
+  readonly text?: string
+  readonly error?: unknown
+  readonly fault?: string | undefined
 }
 
 export interface RulesOptions {
@@ -108,30 +114,48 @@ export class Rules {
    * Applies the `write` filter and the schema, and returns the JSON text to store.
    * @throws SKERRY_FILTER_REFUSED, SKERRY_SCHEMA_VIOLATED
    */
-  write(path: string, data: string, by: Writer | undefined, verdict?: Verdict): string {
-    const write = this.#of('write').of(path)?.filter.write
-    let text = data
-    if (write !== undefined) {
-      const after = this.#hooks.call('write', path, () => {
-        const answer = write(path, JSON.parse(data), { principal: principalName(by) })
-        if (answer instanceof Promise) return answer as unknown as string
-        return answer === undefined ? undefined : textOf(answer)
-      })
-      if (after !== undefined) text = withOriginalText(data, after)
-    }
-    const schema = this.#schemaOf(path)
-    if (schema === undefined) return text
-    const isKnown = verdict?.schema === schema && verdict.data === text
-    const fault = isKnown ? verdict.fault : schema.faultOf(text)
+  write(path: string, data: string, by: Writer | undefined, known?: Verdict): string {
+    if (this.#rules.length === 0) return data
+    const { text, error, fault } = atOnce(this.#verdict(path, data, by, known))
+    if (text === undefined) throw error
     if (fault !== undefined) throw skerryError('SCHEMA_VIOLATED', path, fault)
     return text
   }
 
-  /** Applies the schema in steps, for a later {@link Rules.write}. Undefined if a `write` filter comes first. */
-  *checking(path: string, data: string): Steps<Verdict | undefined> {
-    const schema = this.#schemaOf(path)
-    if (schema === undefined || this.#of('write').of(path)?.filter.write) return undefined
-    return { schema, data, fault: yield* schema.checking(data) }
+  /**
+   * Does the work of a later {@link Rules.write} in steps. A filter runs early only for long data with a final path;
+   * otherwise the result is undefined.
+   */
+  *judging(
+    path: string,
+    data: string,
+    by: Writer | undefined,
+    known?: Verdict,
+  ): Steps<Verdict | undefined> {
+    const isFiltered = this.#of('write').of(path)?.filter.write !== undefined
+    if (isFiltered && (data.length < STEP_CHARACTERS || isGlob(path))) return undefined
+    return yield* this.#verdict(path, data, by, known)
+  }
+
+  *#verdict(path: string, data: string, by: Writer | undefined, known?: Verdict): Steps<Verdict> {
+    const write = this.#of('write').of(path)?.filter.write
+    const [schema, filteredAt] = [this.#schemaOf(path), write && path]
+    if (known?.data === data && known.schema === schema && known.filteredAt === filteredAt) {
+      return known
+    }
+    let text = data
+    if (write !== undefined) {
+      const value = yield* parsing(data)
+      const context = { principal: principalName(by) }
+      try {
+        const answer = this.#hooks.call('write', path, () => write(path, value, context))
+        if (answer !== undefined)
+          text = yield* this.#hooks.guard('write', path, restating(data, answer))
+      } catch (error) {
+        return { data, schema, filteredAt, error }
+      }
+    }
+    return { data, schema, filteredAt, text, fault: schema && (yield* schema.checking(text)) }
   }
 
   #schemaOf(path: string): Schema | undefined {

@@ -20,16 +20,18 @@ export function ofItem(item: number, error: unknown): unknown {
   return error instanceof SkerryError ? new BatchError(item, error, error) : error
 }
 
-/** Wraps writes so that errors of `decide` carry the item's index. */
-export function itemWrites(item: number, writes: readonly Write[]): Write[] {
-  return writes.map((write) => ({
-    ...write,
-    decide: (...seen) => {
-      try {
-        return write.decide(...seen)
-      } catch (error) {
-        throw ofItem(item, error)
-      }
-    },
-  }))
+/** The decision of a delete without a condition. It never throws, so the many deletes of a glob need no wrappers. */
+export const DELETE = (): null => null
+
+/** Wraps a write so that errors of `decide` carry the item's index. */
+export function itemWrite(item: number, write: Write): Write {
+  if (write.decide === DELETE) return write
+  const decide: Write['decide'] = (...seen) => {
+    try {
+      return write.decide(...seen)
+    } catch (error) {
+      throw ofItem(item, error)
+    }
+  }
+  return { ...write, decide }
 }

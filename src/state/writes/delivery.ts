@@ -4,7 +4,7 @@ import { joinMembers } from '../../core/json.ts'
 import { STEP_CHARACTERS, type Turns } from '../../core/turns.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
 import type { Decide, Delivered, Delivery, Write } from '../../store/store.ts'
-import { BatchError, itemWrites, ofItem } from './batch.ts'
+import { BatchError, DELETE, itemWrite, ofItem } from './batch.ts'
 import {
   CLIENT_ID,
   type ClientWrite,
@@ -58,7 +58,8 @@ export async function deliver(
       isGlob(item.path) || (item.kind === 'patch' && item.data.length > STEP_CHARACTERS)
     if (goesFirst || characters + weight > MAX_BATCH_CHARACTERS) await flush()
     batch.push(item)
-    characters += weight
+    // The size of a glob's entries is unknown, so no later write joins it.
+    characters += isGlob(item.path) ? Infinity : weight
   }
   await flush()
   return results
@@ -103,11 +104,12 @@ async function deliverBatch(
   const paths = new Set<string>()
   for (const write of writes) {
     // The stored data is the base only for the first write to a path.
-    prepared.push(await prepare(planner, write, paths.has(write.path) ? undefined : turns))
+    prepared.push(await prepare(planner, write, turns, !paths.has(write.path)))
     paths.add(write.path)
   }
   const all = prepared.flatMap((each) => (each instanceof SkerryError ? [] : each.deliveries))
-  const outcomes = await store.deliver(origin, all)
+  const outcomes = await store.deliver(origin, all).catch(finalRefusal)
+  if (outcomes instanceof SkerryError) return writes.map(() => outcomes)
   let at = 0
   const results: DeliveryResult[] = []
   for (const [n, each] of prepared.entries()) {
@@ -128,33 +130,34 @@ async function deliverAtomically(
   { origin, turns, writes }: Batch,
 ): Promise<DeliveryResult> {
   const rewriting = planner.rewriting()
-  const deliveries: Delivery[][] = []
+  const deliveries: Delivery[] = []
   for (const [item, write] of writes.entries()) {
     if (turns.isOver) await turns.next()
     try {
-      const plan = await planner.planInTurns(requestOf(write), { turns, rewriting })
-      deliveries.push(itemWrites(item, plan.writes).map((planned) => deliveryOf(write, planned)))
+      const plan = await planner.planInTurns(requestOf(write), turns, rewriting)
+      await turns.each(plan.writes, (one) =>
+        deliveries.push(deliveryOf(write, itemWrite(item, one))),
+      )
     } catch (error) {
       return refusalOf(ofItem(item, error))
     }
   }
-  try {
-    return resultOf(await store.deliver(origin, deliveries.flat()), writes[0]!.path)
-  } catch (error) {
-    if (error instanceof BatchError) return error
-    throw error
-  }
+  const outcomes = await store.deliver(origin, deliveries).catch(finalRefusal)
+  return outcomes instanceof SkerryError ? outcomes : resultOf(outcomes, writes[0]!.path)
 }
 
-function deliveryOf({ stamp, place, receipts }: ClientWrite, planned: Write): Delivery {
-  return {
-    ...planned,
-    path: planned.path as string,
-    stamp,
-    place,
-    receipts,
-    lost: attempted(planned.decide),
-  }
+/** Returns an error of the store that a repeated delivery would meet again, and rethrows any other. */
+function finalRefusal(error: unknown): SkerryError {
+  const isTooHeavy = error instanceof SkerryError && error.code === 'SKERRY_WRITE_TOO_HEAVY'
+  if (isTooHeavy || error instanceof BatchError) return error
+  throw error
+}
+
+function deliveryOf(write: ClientWrite, planned: Write, decide = planned.decide): Delivery {
+  const { stamp, place, receipts } = write
+  const { by, edit, prepare } = planned
+  const lost = guarded(planned.decide, () => undefined)
+  return { path: planned.path as string, by, edit, prepare, decide, stamp, place, receipts, lost }
 }
 
 function assertClient(client: string, writes: readonly ClientWrite[]): void {
@@ -174,40 +177,32 @@ function assertClient(client: string, writes: readonly ClientWrite[]): void {
 async function prepare(
   planner: Planner,
   write: ClientWrite,
-  turns: Turns | undefined,
+  turns: Turns,
+  isBaseStored: boolean,
 ): Promise<Prepared | SkerryError> {
   let failure: SkerryError | undefined
-  const caught = (decide: Decide): Decide => {
-    return (seen) => {
-      try {
-        return decide(seen)
-      } catch (error) {
-        failure = refusalOf(error)
-        return undefined
-      }
-    }
-  }
+  const refused = (error: SkerryError) => (failure = error)
   try {
     const request = requestOf(write)
-    const { writes } = await (turns
-      ? planner.planInTurns(request, { turns })
-      : planner.plan(request))
-    const deliveries = writes.map((planned) => {
-      return { ...deliveryOf(write, planned), decide: caught(planned.decide) }
-    })
+    const plan = await (isBaseStored ? planner.planInTurns(request, turns) : planner.plan(request))
+    const deliveries: Delivery[] = []
+    await turns.each(plan.writes, (planned) =>
+      deliveries.push(deliveryOf(write, planned, guarded(planned.decide, refused))),
+    )
     return { deliveries, failure: () => failure }
   } catch (error) {
     return refusalOf(error)
   }
 }
 
-/** Computes the data of a losing write; undefined if the write would have been refused. */
-function attempted(decide: Decide): Decide {
+/** Wraps a decision so that a refusal goes to `refused` and changes nothing. */
+function guarded(decide: Decide, refused: (error: SkerryError) => void): Decide {
+  if (decide === DELETE) return decide
   return (seen) => {
     try {
       return decide(seen)
     } catch (error) {
-      refusalOf(error)
+      refused(refusalOf(error))
       return undefined
     }
   }

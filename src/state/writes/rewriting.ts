@@ -1,5 +1,4 @@
 import { skerryError } from '../../core/errors.ts'
-import type { Turns } from '../../core/turns.ts'
 
 /** The most that a batch's patches may rewrite, as a multiple of the maximum entry size. */
 const MAX_ENTRIES = 2
@@ -7,18 +6,6 @@ const MAX_ENTRIES = 2
 /** Limits of the merging patches of a batch, which the store applies in one turn: their work in members, and their number. */
 const MAX_MERGED_MEMBERS = 25_000
 const MAX_MERGES_OF_PATH = 200
-
-/** The context of a write or batch that is planned in time slices. */
-export interface Planning {
-  readonly turns: Turns
-  /** The limits of a batch. */
-  readonly rewriting?: Rewriting | undefined
-  /** The characters that the commit may patch again, after their entries have changed. Default: any number. */
-  repeatable?: number
-}
-
-/** Undoes a commit that would have to patch too much again. The caller plans anew. */
-export class StalePlan extends Error {}
 
 /**
  * Limits the data rewritten by a batch's patches. Each patch makes a full copy of its entry, which stays in memory

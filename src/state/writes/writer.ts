@@ -3,7 +3,7 @@ import { skerryError } from '../../core/errors.ts'
 import type { Turns } from '../../core/turns.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
 import type { Write, Written } from '../../store/store.ts'
-import { itemWrites, MAX_BATCH_WRITES, ofItem } from './batch.ts'
+import { itemWrite, MAX_BATCH_WRITES, ofItem } from './batch.ts'
 import {
   changesOf,
   commitAsked,
@@ -12,14 +12,7 @@ import {
   type Performed,
 } from './commitment.ts'
 import type { Rules } from '../rules/rules.ts'
-import { type Planning, StalePlan } from './rewriting.ts'
 import type { Plan, Planner, WriteRequest, WriteResult } from './writing.ts'
-
-/** The characters that one commit may patch again; beyond them the write is planned anew. */
-const MAX_REPEATED_CHARACTERS = 256 * 1024
-
-/** The most plans of one write. The commit of the last one patches any amount, so a busy entry starves no writer. */
-const MAX_PLANS = 4
 
 export interface WriterParts {
   readonly store: Pick<EntryStore, 'write'>
@@ -50,12 +43,7 @@ export class Writer {
       if (deleting !== undefined) {
         return deleting.then((deleted) => ({ result: { deleted }, commitment: undefined }))
       }
-      if (turns !== undefined) {
-        return replanned(turns, async (planning) =>
-          this.#carryOut(await planner.planInTurns(request, planning), asked),
-        )
-      }
-      const plan = planner.plan(request)
+      const plan = turns ? planner.planInTurns(request, turns) : planner.plan(request)
       return plan instanceof Promise
         ? plan.then((made) => this.#carryOut(made, asked))
         : this.#carryOut(plan, asked)
@@ -87,30 +75,16 @@ export class Writer {
   ): Promise<Performed<WriteResult[]>> {
     const asked = commitAsked(options)
     if (requests.length > MAX_BATCH_WRITES) throw skerryError('BATCH_TOO_LARGE', MAX_BATCH_WRITES)
-    return replanned(turns, (planning) => {
-      return this.#writeAll(requests, asked, {
-        ...planning,
-        rewriting: this.#parts.planner.rewriting(),
-      })
-    })
-  }
-
-  async #writeAll(
-    requests: readonly WriteRequest[],
-    asked: CommitAsked | undefined,
-    planning: Planning,
-  ): Promise<Performed<WriteResult[]>> {
     const plans: Plan[] = []
     const writes: Write[] = []
     const { planner } = this.#parts
-    const { turns } = planning
+    const rewriting = planner.rewriting()
     for (const [item, request] of requests.entries()) {
-      const plan = await planner.planInTurns(request, planning).catch((error: unknown) => {
+      const plan = await planner.planInTurns(request, turns, rewriting).catch((error: unknown) => {
         throw ofItem(item, error)
       })
-      if (turns.isOver) await turns.next()
       plans.push(plan)
-      for (const write of itemWrites(item, plan.writes)) writes.push(write)
+      await turns.each(plan.writes, (write) => writes.push(itemWrite(item, write)))
     }
     return this.#write(asked, writes, (written) => {
       let at = 0
@@ -124,29 +98,20 @@ export class Writer {
     writes: readonly Write[],
     resultOf: (written: readonly Written[]) => T,
   ): Promise<Performed<T>> {
-    const { store, rules, committer } = this.#parts
+    const { store, planner, rules, committer } = this.#parts
+    const turns = writes.length > MAX_BATCH_WRITES ? planner.turns() : undefined
     const place = asked && (await committer.reserve(asked))
     const written = await store.write(writes).catch((error: unknown) => {
       place?.release()
       throw error
     })
+    // Publishing the deletes of a glob may have used up this turn of the event loop.
+    if (turns?.isOver) await turns.next()
     const commitment = place?.wait(changesOf(written))
     const result = resultOf(written)
     for (const each of [result].flat()) if ('entry' in each) rules.afterWrite(each.entry.path)
     return { result, commitment }
   }
-}
-
-/** Plans and commits a write again while its commit finds the plan stale. */
-async function replanned<T>(turns: Turns, attempt: (planning: Planning) => Promise<T>): Promise<T> {
-  for (let plans = 1; plans < MAX_PLANS; plans++) {
-    try {
-      return await attempt({ turns, repeatable: MAX_REPEATED_CHARACTERS })
-    } catch (error) {
-      if (!(error instanceof StalePlan)) throw error
-    }
-  }
-  return attempt({ turns })
 }
 
 /**

@@ -3,15 +3,16 @@ import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { MAX_DEPTH, scanData, scanningData } from '../../core/json-scan.ts'
 import { assertWritable, isGlob, matches, MAX_PATH_LENGTH, pathFault } from '../../core/path.ts'
-import { atOnce, type Steps, Turns } from '../../core/turns.ts'
+import { atOnce, STEP_CHARACTERS, type Steps, Turns } from '../../core/turns.ts'
 import type { Edit } from '../../core/members/edit.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
 import type { Decide, Write, Writer, Written } from '../../store/store.ts'
+import { DELETE } from './batch.ts'
 import { applyMergePatch, mergeData } from './merge.ts'
 import { applyOperations } from './operations.ts'
 import type { Uniqueness } from '../indexes/uniqueness.ts'
 import type { Rules, Verdict } from '../rules/rules.ts'
-import { type Planning, Rewriting, StalePlan } from './rewriting.ts'
+import { Rewriting } from './rewriting.ts'
 import { type Condition, isUnconditional, type Versions } from './version.ts'
 import {
   amountsIn,
@@ -75,7 +76,6 @@ interface Patched {
 interface Precomputed {
   readonly patched?: Patched | undefined
   readonly verdict?: Verdict | undefined
-  readonly planning?: Planning
 }
 
 export interface PlannerOptions {
@@ -128,10 +128,10 @@ export class Planner {
     return (data?.length ?? 0) + (held?.data?.length ?? 0) + membersWeight(held)
   }
 
-  /** Weighs a write by its time: a merging patch takes far longer than its size suggests. */
+  /** Weighs a write by its cost in the commit: the replaced entry is read, and a merging patch is slow for its size. */
   workOf(request: WriteRequest): number {
-    if (request.op !== 'patch') return this.weightOf(request)
     const held = this.#heldAt(request.path)
+    if (request.op !== 'patch') return this.weightOf(request) + (held?.data?.length ?? 0)
     return this.#merges(request, held) ? mergingWeight(request.data, held) : this.weightOf(request)
   }
 
@@ -157,32 +157,65 @@ export class Planner {
     return this.#planOf(request, NOTHING_PRECOMPUTED)
   }
 
-  /** Like {@link Planner.plan}, but also applies the patch and the schema, in time slices. The commit can't pause. */
-  async planInTurns(request: WriteRequest, planning: Planning): Promise<Plan> {
-    if (request.op === 'delete') return this.#delete(request, planning.rewriting)
+  /**
+   * Like {@link Planner.plan}, but also applies the patch and the rules, in time slices. Other writes would have to
+   * wait for this work in the commit.
+   * @param batch the limits of the request's batch
+   */
+  async planInTurns(request: WriteRequest, turns: Turns, batch?: Rewriting): Promise<Plan> {
+    if (request.op === 'delete') return this.#delete(request, batch)
     this.#assertWrites(request)
-    const precomputed = await planning.turns.run(this.#precomputing(request, planning.rewriting))
-    return this.#planOf(request, { ...precomputed, planning })
+    return this.#planOf(request, await turns.run(this.#planning(request, batch)), batch)
   }
 
-  *#precomputing(request: DataRequest, rewriting: Rewriting | undefined): Steps<Precomputed> {
+  *#planning(request: DataRequest, batch: Rewriting | undefined): Steps<Precomputed> {
     const { op, path, data } = request
     yield* scanningData(data)
-    let patched: Patched | undefined
-    if (op === 'patch') {
-      const held = () => this.#heldAt(path)?.data ?? undefined
-      const base = rewriting === undefined ? held() : rewriting.baseOf(path, held)
-      if (base !== undefined) patched = yield* this.#patching(base, request)
-    }
-    const text = op === 'patch' ? patched?.text : data
-    if (text === undefined) return { patched }
-    if (op !== 'push') rewriting?.sets(path, text)
-    return { patched, verdict: yield* this.#rules.checking(path, text) }
+    const held = () => this.#heldAt(path)?.data ?? undefined
+    const base = op !== 'patch' ? undefined : batch ? batch.baseOf(path, held) : held()
+    const precomputed = yield* this.#precomputing(request, path, base)
+    const text = precomputed.verdict?.text ?? (op === 'set' ? data : precomputed.patched?.text)
+    if (op !== 'push' && text !== undefined) batch?.sets(path, text)
+    return precomputed
   }
 
-  #planOf(request: DataRequest, precomputed: Precomputed): Plan {
-    if (request.op === 'patch') return this.#patch(request, precomputed)
-    return request.op === 'set' ? this.#set(request, precomputed) : this.#push(request, precomputed)
+  /** Applies a patch to `base`, and then the rules of the path. Keeps the parts of `known` that still hold. */
+  *#precomputing(
+    request: DataRequest,
+    path: string,
+    base: string | undefined,
+    known = NOTHING_PRECOMPUTED,
+  ): Steps<Precomputed> {
+    let { patched } = known
+    if (request.op === 'patch' && patched?.base !== base) {
+      patched = base === undefined ? undefined : yield* this.#patching(base, request)
+    }
+    const text = request.op === 'patch' ? patched?.text : request.data
+    if (text === undefined) return { patched }
+    return { patched, verdict: yield* this.#rules.judging(path, text, request.by, known.verdict) }
+  }
+
+  #planOf(request: DataRequest, planned: Precomputed, batch?: Rewriting): Plan {
+    const { op, data, by } = request
+    let known = planned
+    const precomputing = (held: Entry | undefined, path: string) =>
+      this.#precomputing(request, path, held?.data ?? undefined, known)
+    // The entry may have changed since the plan, and a push gets its path only in the commit.
+    function* prepare(held: Entry | undefined, path: string): Steps<void> {
+      const characters = data.length + (held?.data?.length ?? 0)
+      if (characters >= STEP_CHARACTERS) known = yield* precomputing(held, path)
+    }
+    const { path, edit, decide } =
+      op === 'patch'
+        ? this.#patch(request, () => known, batch)
+        : op === 'set'
+          ? this.#set(request, () => known)
+          : this.#push(request, () => known)
+    const mayBeLong = op === 'patch' || data.length >= STEP_CHARACTERS
+    return {
+      writes: [{ path, decide, by, edit, prepare: mayBeLong ? prepare : undefined }],
+      result: ([written]) => ({ entry: written!.entry! }),
+    }
   }
 
   /**
@@ -196,15 +229,16 @@ export class Planner {
     return this.#store.deleteAll?.(path, (at) => this.#rules.delete(at, by), by)
   }
 
-  #set(request: WriteRequest & { op: 'set' }, { verdict }: Precomputed): Plan {
+  #set(request: WriteRequest & { op: 'set' }, known: () => Precomputed): Write {
     const { path, data, by } = request
-    return entryPlan({ path, by }, (...seen) => {
+    const decide: Decide = (...seen) => {
       this.#assertCondition(request, ...seen)
-      return this.#admitted(path, data, by, verdict)
-    })
+      return this.#admitted(path, data, by, known().verdict)
+    }
+    return { path, decide }
   }
 
-  #push({ path: glob, data, by }: WriteRequest & { op: 'push' }, { verdict }: Precomputed): Plan {
+  #push({ path: glob, data, by }: WriteRequest & { op: 'push' }, known: () => Precomputed): Write {
     const base = glob.slice(0, -1)
     if (base.length + INDEX_LENGTH > MAX_PATH_LENGTH) {
       throw skerryError('PATH_INVALID', glob, 'no index fits behind it; use a shorter glob')
@@ -213,39 +247,34 @@ export class Planner {
     let path = glob
     const mint = (stamp: bigint): string =>
       (path = base + stamp.toString(16).padStart(16, '0') + suffix)
-    return entryPlan({ path: mint, by }, () => this.#admitted(path, data, by, verdict))
+    return { path: mint, decide: () => this.#admitted(path, data, by, known().verdict) }
   }
 
-  #patch(request: WriteRequest & { op: 'patch' }, precomputed: Precomputed): Plan {
+  #patch(
+    request: WriteRequest & { op: 'patch' },
+    known: () => Precomputed,
+    batch?: Rewriting,
+  ): Write {
     const { path, data, form = 'merge' } = request
-    const { patched: early, verdict, planning } = precomputed
-    const count = planning?.rewriting?.counter(path)
+    const count = batch?.counter(path)
     const edit = (seen: Entry) =>
       this.#merges(request, seen) ? edits[form](data, seen) : undefined
     // The store may ask for the edit first, which must not throw.
     if (form === 'add') amountsIn(data)
-    return entryPlan({ path, by: request.by, edit }, (held, isDamaged) => {
+    const decide: Decide = (held, isDamaged) => {
       if (isDamaged) throw skerryError('ENTRY_DAMAGED', path)
       this.#assertCondition(request, held)
       if (held === undefined) throw skerryError('NOT_FOUND', path)
-      const isCurrent = early?.base === held.data
-      if (!isCurrent) this.#chargeRepeat(planning, held.data!.length + data.length)
-      const { text: patched, error } = isCurrent
-        ? early
-        : atOnce(this.#patching(held.data!, request))
+      const { patched: early, verdict } = known()
+      const { text: patched, error } =
+        early?.base === held.data ? early : atOnce(this.#patching(held.data!, request))
       if (patched === undefined) throw error
       const changes = edit(held)
       const members = changes === undefined ? 0 : checkEdit(held, patched, changes)
       count?.(patched.length + membersWeight(held), members)
       return this.#admitted(path, patched, request.by, verdict)
-    })
-  }
-
-  /** @throws StalePlan, unless the store has no synchronous reads: a new plan could not apply the patch either */
-  #chargeRepeat(planning: Planning | undefined, characters: number): void {
-    if (planning?.repeatable === undefined || this.#store.readNow === undefined) return
-    planning.repeatable -= characters
-    if (planning.repeatable < 0) throw new StalePlan()
+    }
+    return { path, edit, decide }
   }
 
   /** An entry with merged members goes on merging: a whole write would erase additions that are still on their way. */
@@ -281,16 +310,17 @@ export class Planner {
     const writes: Write[] = []
     // The globs of a batch share the limit, or a repeated glob would multiply the memory.
     const count = (isGlob(path) && batch) || { listedDeletes: 0 }
+    const checked: Decide = (...seen) => {
+      this.#assertCondition(request, ...seen)
+      return null
+    }
+    const decide = isUnconditional(request) ? DELETE : checked
     const add = (at: string): void => {
       if (++count.listedDeletes > MAX_LISTED_DELETES && this.#store.deleteAll !== undefined) {
         throw skerryError('DELETE_TOO_LARGE', path, MAX_LISTED_DELETES)
       }
       // Run the filter before any write: one refusal cancels the delete of the whole glob.
       this.#rules.delete(at, by)
-      const decide = (...seen: Parameters<Decide>): null => {
-        this.#assertCondition({ ...request, path: at }, ...seen)
-        return null
-      }
       writes.push({ path: at, decide, by })
     }
     const plan: Plan = {
@@ -358,13 +388,6 @@ export class Planner {
       this.#suffix = { epoch, digits: this.#env.hash(`${nodeId}\n${epoch}`).slice(0, 8) }
     }
     return this.#suffix.digits
-  }
-}
-
-function entryPlan({ path, by, edit }: Omit<Write, 'decide'>, decide: Write['decide']): Plan {
-  return {
-    writes: [{ path, decide, by, edit }],
-    result: ([written]) => ({ entry: written!.entry! }),
   }
 }
 

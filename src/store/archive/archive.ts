@@ -1,5 +1,6 @@
 import { type Entry, stampOf } from '../../core/entry.ts'
 import { literalPrefix, matches } from '../../core/path.ts'
+import type { Steps } from '../../core/turns.ts'
 import type { EngineOp } from '../engine.ts'
 import { conflictsOf } from './conflict.ts'
 import { type Held, visible } from '../held.ts'
@@ -57,10 +58,10 @@ export class Archive {
   }
 
   /** Converts the history changes of one transaction into storage operations, in order. */
-  ops(changes: readonly HistoryChange[]): EngineOp[] {
+  *ops(changes: readonly HistoryChange[]): Steps<EngineOp[]> {
     if (changes.length === 0) return []
     const step = new Step(this.#parts)
-    for (const change of changes) step.take(change)
+    for (const change of changes) yield step.take(change)
     return step.ops()
   }
 

@@ -15,6 +15,8 @@ export interface GroupContext extends WithholdingContext, Knowledge {
   readonly archive?: Archive
   /** The durable record of a path. */
   held(path: string): Held | undefined
+  /** See `StoreEngine.maxLoadedCharacters`. */
+  readonly maxLoadedCharacters?: number | undefined
   /** True if the path's record is corrupt on disk. */
   isDamaged?(path: string): boolean
   /** Deletes whose tombstones are not all written yet. */

@@ -1,4 +1,6 @@
-import { compareVersions, type Entry, stampOf } from '../../core/entry.ts'
+import { compareVersions, type Entry, sizeOf, stampOf } from '../../core/entry.ts'
+import { skerryError } from '../../core/errors.ts'
+import type { Steps } from '../../core/turns.ts'
 import { matches } from '../../core/path.ts'
 import { entryTuple, pack } from '../../core/codec.ts'
 import { joinEntries, wholeOrigin, wholeStamp } from '../../core/members/entries.ts'
@@ -59,6 +61,7 @@ export class Group extends Staging {
     let durable = this.#durable.get(path)
     if (durable === undefined && !this.#durable.has(path)) {
       durable = this.#context.held(path)
+      if (durable !== undefined) this.loaded += sizeOf(durable.entry)
       this.#durable.set(path, durable)
     }
     const range = deletedBy(durable, this.rangeDeletes)
@@ -81,14 +84,45 @@ export class Group extends Staging {
     return range
   }
 
-  /** A local write, stamped above everything that this node has seen. */
-  write(write: Write): Written {
+  /** Applies local writes in order, with a pause before each but the first. */
+  *writeAll(writes: readonly Write[]): Steps<Written[]> {
+    const written: Written[] = []
+    for (const write of writes) {
+      if (written.length > 0) yield
+      // The next sweep repeats a skipped eviction.
+      if (write.inferred && this.#isOverloaded) {
+        written.push(left(undefined))
+        continue
+      }
+      this.#assertRoom()
+      const minted = this.#mint(write)
+      const path = minted?.path ?? (write.path as string)
+      if (write.prepare) yield* write.prepare(visible(this.held(path)), path)
+      written.push(this.write(write, minted))
+    }
+    return written
+  }
+
+  /** True once the current request has read more stored data than the memory allows. */
+  get #isOverloaded(): boolean {
+    return this.loaded - this.loadedBefore > (this.#context.maxLoadedCharacters ?? Infinity)
+  }
+
+  #assertRoom(): void {
+    if (this.#isOverloaded) throw skerryError('WRITE_TOO_HEAVY', this.#context.maxLoadedCharacters!)
+  }
+
+  #mint({ path }: Write): ReturnType<typeof mint> | undefined {
+    if (typeof path === 'string') return undefined
+    return mint(path, this.#context.clock, (minted) => this.held(minted) !== undefined)
+  }
+
+  /** Applies a local write, stamped above everything that this node has seen. */
+  write(write: Write, minted = this.#mint(write)): Written {
     this.by = write.by
     if (write.inferred) return this.#deleteByRule(write)
     const { path, decide } = write
     const { clock } = this.#context
-    const isTaken = (minted: string): boolean => this.held(minted) !== undefined
-    const minted = typeof path === 'string' ? undefined : mint(path, clock, isTaken)
     const at = minted?.path ?? (path as string)
     const held = this.held(at)
     const seen = visible(held)
@@ -134,14 +168,16 @@ export class Group extends Staging {
   }
 
   /** Applies a write that a client timestamped. The write takes effect only if it is the newest version. */
-  deliver(delivery: Delivery, origin: string): Delivered['outcome'] {
+  *deliver(delivery: Delivery, origin: string): Steps<Delivered['outcome']> {
+    this.#assertRoom()
     this.by = delivery.by
     const { path, stamp } = delivery
     const hand = { stamp, origin, by: authorName(delivery.by), via: this.#context.nodeId }
     const held = this.held(path)
     const newest = held === undefined ? -1n : wholeStamp(held.entry)
     if (newest === stamp && wholeOrigin(held!.entry) === origin) return 'known'
-    // Compared by itself: the version to make would inherit a later creation, and look as new as that.
+    if (delivery.prepare) yield* delivery.prepare(visible(held), path)
+    // Compare the stamp itself: the new version would inherit a later creation time, and look as new as that.
     if (newest > stamp) return this.#recordLate(delivery, hand, held!)
     const entry = deliveredEntry(held, delivery, hand, this.#context)
     if (entry === 'overruled') return this.#recordLate(delivery, hand, held!)
@@ -165,13 +201,15 @@ export class Group extends Staging {
   }
 
   /** Merges versions from a peer. The last write wins, per path or per JSON field. */
-  merge(entries: readonly Entry[], source: MergeSource): Merged {
+  *merge(entries: Iterable<Entry>, source: MergeSource): Steps<Merged> {
     this.by = source.by
     const aside: string[] = []
     const contests: StoredConflict[] = []
     const beaten: Beaten[] = []
     let changed = 0
     for (const entry of entries) {
+      yield
+      if (source.peer === '') this.#assertRoom()
       const { path } = entry
       const held = this.held(path)
       if (this.#withhold(entry, held, source)) {
@@ -301,12 +339,11 @@ export class Group extends Staging {
   }
 
   /** The storage operations of this commit. Only the last record of each path is written. */
-  steps(): StoreStep[] {
-    const steps: StoreStep[] = [
-      ...this.metadata.values(),
-      ...withholdingOps(this.withheld, this.records, this.#context),
-      ...(this.#context.archive?.ops(this.history) ?? []),
-    ]
+  *steps(): Steps<StoreStep[]> {
+    const history = this.#context.archive ? yield* this.#context.archive.ops(this.history) : []
+    const withholding = withholdingOps(this.withheld, this.records, this.#context)
+    const steps: StoreStep[] = [...this.metadata.values(), ...withholding, ...history]
+    yield
     for (const [path, old] of this.collected) steps.push({ path, old })
     for (const [path, held] of this.records) steps.push({ path, held, old: this.replaced(path) })
     return steps

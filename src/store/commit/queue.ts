@@ -1,18 +1,20 @@
 import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../core/errors.ts'
+import type { Env } from '../../core/env.ts'
+import { type Steps, Turns } from '../../core/turns.ts'
 import type { Group } from './group.ts'
 
 /** The most requests that wait for the disk; more are refused. */
 const MAX_QUEUED = 100_000
 
-/** The most requests, and characters of paths and data, that one sync makes durable together. */
+/** The most requests that one sync makes durable together. */
 const MAX_GROUP = 1024
-const MAX_GROUP_CHARACTERS = 16 * 1024 * 1024
 
 /** Runs a request in the next group commit; see {@link CommitQueue.submit}. */
-export type Submit = <T>(run: (group: Group) => T) => Promise<T>
+export type Submit = <T>(run: (group: Group) => T | Steps<T>) => Promise<T>
 
 interface Request {
   readonly run: (group: Group) => unknown
+  readonly isDone: (() => boolean) | undefined
   readonly resolve: (result: never) => void
   readonly reject: (error: unknown) => void
   result: unknown
@@ -21,16 +23,17 @@ interface Request {
 export interface CommitTarget {
   begin(): Group
   /** Checks the request just added to the commit, and throws to reject it. */
-  admit(group: Group): void
+  readonly admit: (group: Group) => void
   /** Makes the group durable, in one atomic step, and then shows it to readers and listeners. */
-  commit(group: Group): Promise<void>
+  commit(group: Group, turns: Turns): Promise<void>
 }
 
 /**
  * Group commit: while one group is on its way to the disk, further requests gather for the next, so
- * that many writers share the cost of one sync.
+ * that many writers share the cost of one sync. A large group is decided in time slices; readers see the old state meanwhile.
  */
 export class CommitQueue {
+  readonly #env: Env
   readonly #target: CommitTarget
   #waiting: Request[] = []
   #draining: Promise<void> | undefined
@@ -38,20 +41,22 @@ export class CommitQueue {
   #refusal: SkerryError | undefined
   #closed = false
 
-  constructor(target: CommitTarget) {
+  constructor(env: Env, target: CommitTarget) {
+    this.#env = env
     this.#target = target
   }
 
   /**
    * Runs a request as part of the next group; resolves to its result once the group is durable.
+   * @param isDone while it returns false, the request runs again as the first of the next group
    * @throws SKERRY_STORE_CLOSED, SKERRY_STORE_BUSY, SKERRY_WRITE_FAILED, or what the request throws
    */
-  submit<T>(run: (group: Group) => T): Promise<T> {
+  submit<T>(run: (group: Group) => T | Steps<T>, isDone?: () => boolean): Promise<T> {
     if (this.#closed) return Promise.reject(skerryError('STORE_CLOSED'))
     if (this.#refusal !== undefined) return Promise.reject(this.#refusal)
     if (this.#waiting.length >= MAX_QUEUED) return Promise.reject(skerryError('STORE_BUSY'))
     return new Promise<T>((resolve, reject) => {
-      this.#waiting.push({ run, resolve, reject, result: undefined })
+      this.#waiting.push({ run, isDone, resolve, reject, result: undefined })
       this.#draining ??= this.#drain()
     })
   }
@@ -86,10 +91,14 @@ export class CommitQueue {
 
   async #commit(): Promise<void> {
     const group = this.#target.begin()
-    const accepted = (this.#underWay = this.#gather(group))
+    const turns = new Turns(this.#env)
+    const accepted = (this.#underWay = await turns.run(this.#gather(group)))
     try {
-      if (!group.isEmpty) await this.#target.commit(group)
-      for (const { resolve, result } of accepted) resolve(result as never)
+      if (!group.isEmpty) await this.#target.commit(group, turns)
+      for (const request of accepted) {
+        if (request.isDone?.() === false) this.#waiting.unshift(request)
+        else request.resolve(request.result as never)
+      }
     } catch (error) {
       const known = error instanceof SkerryError
       const failure = known ? error : skerryErrorFrom(error, 'WRITE_FAILED', messageOf(error))
@@ -98,23 +107,22 @@ export class CommitQueue {
   }
 
   /** Runs as many queued requests as fit into one commit, and rejects each request that throws. */
-  #gather(group: Group): Request[] {
+  *#gather(group: Group): Steps<Request[]> {
     const accepted: Request[] = []
-    let taken = 0
-    for (const request of this.#waiting) {
-      if (taken === MAX_GROUP || group.characters >= MAX_GROUP_CHARACTERS) break
-      taken++
+    const offered = this.#waiting.splice(0, MAX_GROUP)
+    for (const [at, request] of offered.entries()) {
+      if (group.isFull) {
+        this.#waiting.unshift(...offered.slice(at))
+        break
+      }
       try {
-        group.attempt(() => {
-          request.result = request.run(group)
-          this.#target.admit(group)
-        })
+        request.result = yield* group.attempt(request.run, this.#target.admit)
         accepted.push(request)
       } catch (error) {
         request.reject(error)
       }
+      yield
     }
-    this.#waiting.splice(0, taken)
     return accepted
   }
 }

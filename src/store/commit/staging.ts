@@ -1,4 +1,5 @@
 import { sizeOf } from '../../core/entry.ts'
+import { isSteps, type Steps } from '../../core/turns.ts'
 import type { HistoryChange } from '../archive/change.ts'
 import type { EngineOp } from '../engine.ts'
 import { type Held, visible } from '../held.ts'
@@ -7,6 +8,10 @@ import type { Change, Withheld, Writer } from '../store.ts'
 
 /** Size multiplier for entries merged member by member. They are slow to build, so fewer fit into one commit. */
 const MERGED_WEIGHT = 128
+
+/** A commit takes no further request once it has this many changes, or characters of paths and data. */
+const FULL_CHANGES = 5000
+const FULL_CHARACTERS = 16 * 1024 * 1024
 
 /** The uncommitted changes of a group commit. A request that throws is rolled back. */
 export class Staging {
@@ -25,6 +30,10 @@ export class Staging {
   epoch: string
   /** The size of the staged entries, or of the replaced ones where those are larger. */
   characters = 0
+  /** The size of the stored entries that were read. They stay in memory until the commit ends. */
+  loaded = 0
+  /** The value of `loaded` when the current request began. */
+  protected loadedBefore = 0
   protected readonly withheld: Withheld[] = []
   /** The principal of the current write, if known. */
   protected by: Writer | undefined
@@ -43,13 +52,26 @@ export class Staging {
     return keys + this.history.length + this.withheld.length === 0
   }
 
-  /** Runs one request, and rolls back its changes if it throws. */
-  attempt<T>(request: (group: this) => T): T {
+  get isFull(): boolean {
+    return this.changes.length >= FULL_CHANGES || this.characters >= FULL_CHARACTERS || this.isHeavy
+  }
+
+  /** True once the stored entries that were read fill the commit. */
+  get isHeavy(): boolean {
+    return this.loaded >= FULL_CHARACTERS
+  }
+
+  /** Runs one request and then `check`, and rolls back the changes if either throws. */
+  *attempt<T>(request: (group: this) => T | Steps<T>, check?: (group: this) => void): Steps<T> {
     const { seq, epoch, characters, rangeDeletes } = this
     const lengths = this.#lists.map((list) => list.length)
     this.by = undefined
+    this.loadedBefore = this.loaded
     try {
-      return request(this)
+      const started = request(this)
+      const result = isSteps(started) ? yield* started : started
+      check?.(this)
+      return result
     } catch (error) {
       const undone = this.#undoLog.slice(lengths.at(-1)).reverse()
       for (const [map, key, before] of undone) put(map, key, before)

@@ -4,21 +4,21 @@ import type { Feed } from '../feed/feed.ts'
 import type { Group } from '../commit/group.ts'
 import type { Submit } from '../commit/queue.ts'
 import { CHARACTERS_PER_STEP, type RangeDeletes } from './range-deletes.ts'
-import type { Change, Writer } from '../store.ts'
+import type { Change, EntryStore, Writer } from '../entry-store.ts'
 
 /** Checks each path before anything is deleted; an error cancels the whole delete. */
 export type AllowDelete = (path: string) => void
 
 interface GlobDeleteParts {
   readonly feed: Pick<Feed, 'watch'>
-  readonly pages: { visit(glob: string, visitor: (entry: Entry) => void): Promise<void> }
+  readonly store: Pick<EntryStore, 'visit'>
   readonly ranges: RangeDeletes
   readonly submit: Submit
 }
 
 /** Deletes all matches of a glob atomically, and counts them. More than fits into one commit becomes a range delete. */
 export async function deleteGlob(
-  { feed, pages, ranges, submit }: GlobDeleteParts,
+  { feed, store, ranges, submit }: GlobDeleteParts,
   glob: string,
   allow: AllowDelete,
   by?: Writer,
@@ -38,11 +38,11 @@ export async function deleteGlob(
     return count
   }
   const stop = feed.watch(({ changes }) => found.follow(changes))
-  const scanned = pages.visit(glob, (entry) => found.add(entry))
+  const scanned = store.visit(glob, (entry) => found.add(entry))
   const deleted = await scanned.then(() => submit(remove)).finally(stop)
   if (deleted !== undefined) return deleted
   await ranges.settled()
-  return deleteGlob({ feed, pages, ranges, submit }, glob, allow, by)
+  return deleteGlob({ feed, store, ranges, submit }, glob, allow, by)
 }
 
 /** Counts the matches of a glob, and follows writes during the count. */

@@ -17,7 +17,7 @@ export function closable(engine: StoreEngine): ClosableEngine {
     held: (path) => open().held(path),
     scan: (range) => open().scan(range),
     walk: (walk) => open().walk(walk),
-    write: (steps, shown) => engine.write(steps, shown),
+    write: (steps, shown, turns) => engine.write(steps, shown, turns),
     close: () => {
       isClosed = true
       return engine.close()

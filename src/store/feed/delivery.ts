@@ -1,5 +1,6 @@
 import { pack, readStamp, unpack } from '../../core/codec.ts'
 import type { HybridClock } from '../../core/hlc.ts'
+import type { Steps } from '../../core/turns.ts'
 import type { Engine } from '../engine.ts'
 import type { Group } from '../commit/group.ts'
 import { noteKey } from '../layout.ts'
@@ -16,12 +17,12 @@ import { includes, joined, type Span, unpackSpans } from './spans.ts'
  * Refused writes are retried under a new client id. After a lost response, the mark alone can't distinguish them from
  * applied writes.
  */
-export function deliver(
+export function* deliver(
   group: Group,
   origin: string,
   deliveries: readonly Delivery[],
   { engine, clock }: { readonly engine: Pick<Engine, 'get'>; readonly clock: HybridClock },
-): Delivered[] {
+): Steps<Delivered[]> {
   const read = (key: string) => group.metadata.get(key)?.value ?? engine.get(key)
   const noted = read(markKey(origin))
   const before = noted === undefined ? 0n : readStamp(unpack(noted), 'mark')
@@ -36,21 +37,26 @@ export function deliver(
   const horizon = clock.horizon()
   const changed = new Map<string, Span[]>()
   let mark = before
-  const delivered = deliveries.map((delivery): Delivered => {
+  let joinedPlace: Delivery['place']
+  function* apply(delivery: Delivery): Steps<Delivered> {
     const { path, place } = delivery
     const stamp = place?.span[1] ?? delivery.stamp
     const spans = place && settled.get(place.outbox)
     if (spans !== undefined && includes(spans, stamp)) return { path, outcome: 'known' }
     if (stamp > horizon) return { path, outcome: 'ahead' }
     if (stamp <= before) return { path, outcome: spans === undefined ? 'known' : 'passed' }
-    const outcome = group.deliver(delivery, origin)
+    const outcome = yield* group.deliver(delivery, origin)
     if (outcome === 'left') return { path, outcome }
     if (stamp > mark) mark = stamp
-    if (place !== undefined) {
+    // All deletes of a glob have the same place.
+    if (place !== undefined && place !== joinedPlace) {
+      joinedPlace = place
       changed.set(place.outbox, joined(changed.get(place.outbox) ?? spans ?? [], place.span))
     }
     return { path, outcome }
-  })
+  }
+  const delivered: Delivered[] = []
+  for (const delivery of deliveries) yield void delivered.push(yield* apply(delivery))
   if (mark > before) group.keep({ key: markKey(origin), value: pack(mark) })
   for (const [outbox, spans] of changed) group.keep({ key: spansKey(outbox), value: pack(spans) })
   return delivered

@@ -1,8 +1,13 @@
 import type { Hash } from '../../core/entry.ts'
 import { matches } from '../../core/path.ts'
+import { atOnce, type Steps, type Turns } from '../../core/turns.ts'
 import { Digest } from '../digest.ts'
 import type { Group } from '../commit/group.ts'
 import type { StoreEngine } from '../store-engine.ts'
+
+/** The largest commit that is hashed in one turn of the event loop, in changes and in characters. */
+const CHANGES_AT_ONCE = 4096
+const CHARACTERS_AT_ONCE = 1024 * 1024
 
 /**
  * In-memory hash trees, one per replicated key, each built by a scan on first use. Commits during the scan apply at
@@ -12,6 +17,8 @@ export class Digests {
   readonly #engine: Pick<StoreEngine, 'walk'>
   readonly #hash: Hash
   readonly #digests = new Map<string, { digest: Digest; ready: Promise<Digest> }>()
+  /** Settles when the large commit in flight has ended. */
+  #largeCommit: Promise<void> | undefined
 
   constructor(engine: Pick<StoreEngine, 'walk'>, hash: Hash) {
     this.#engine = engine
@@ -21,6 +28,9 @@ export class Digests {
   of(key: string): Promise<Digest> {
     let known = this.#digests.get(key)
     if (known === undefined) {
+      // The commit's differences were not computed for this key.
+      const retry = () => this.of(key)
+      if (this.#largeCommit) return this.#largeCommit.then(retry, retry)
       const digest = new Digest(this.#hash)
       known = { digest, ready: this.#build(key, digest) }
       this.#digests.set(key, known)
@@ -34,19 +44,29 @@ export class Digests {
     this.#digests.clear()
   }
 
-  apply(group: Group): void {
-    if (this.#digests.size === 0) return
-    for (const [path, { entry }] of group.collected) {
-      for (const [key, { digest }] of this.#digests) if (matches(key, path)) digest.remove(entry)
+  /**
+   * Runs a commit's write. A large commit is first hashed in time slices, so that the digests can change at once.
+   * @param write calls `apply` when the commit becomes visible
+   */
+  follow(group: Group, turns: Turns, write: (apply: () => void) => Promise<void>): Promise<void> {
+    if (group.changes.length > CHANGES_AT_ONCE || group.characters > CHARACTERS_AT_ONCE) {
+      const written = turns.run(this.#differences(group)).then(write)
+      return (this.#largeCommit = written.finally(() => (this.#largeCommit = undefined)))
     }
-    for (const [path, record] of group.records) {
-      const old = group.replaced(path)
-      for (const [key, { digest }] of this.#digests) {
-        if (!matches(key, path)) continue
-        if (old !== undefined) digest.remove(old.entry)
-        digest.add(record.entry)
-      }
+    return write(() => {
+      for (const [key, { digest }] of this.#digests) atOnce(hashing(group, key, () => digest))
+    })
+  }
+
+  /** Sums the commit's changes for each digest, and returns a function that adds the sums. */
+  *#differences(group: Group): Steps<() => void> {
+    const differences = new Map<Digest, Digest>()
+    for (const [key, { digest }] of this.#digests) {
+      let difference: Digest | undefined
+      yield* hashing(group, key, () => (difference ??= new Digest(this.#hash)))
+      if (difference) differences.set(digest, difference)
     }
+    return () => differences.forEach((difference, digest) => digest.absorb(difference))
   }
 
   async #build(key: string, digest: Digest): Promise<Digest> {
@@ -56,5 +76,16 @@ export class Digests {
       }
     }
     return digest
+  }
+}
+
+/** Applies a commit's changes under a key to a digest. */
+function* hashing(group: Group, key: string, digest: () => Digest): Steps<void> {
+  for (const [path, { entry }] of group.collected) if (matches(key, path)) digest().remove(entry)
+  for (const [path, { entry }] of group.records) {
+    if (!matches(key, path)) continue
+    const old = group.replaced(path)
+    if (old !== undefined) yield digest().remove(old.entry)
+    yield digest().add(entry)
   }
 }

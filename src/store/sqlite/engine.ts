@@ -1,3 +1,4 @@
+import { getHeapStatistics } from 'node:v8'
 import { sizeOf } from '../../core/entry.ts'
 import { depthOf } from '../../core/path.ts'
 import { type DamageListener, type EngineItem, type EngineRange, SCAN_CHUNK } from '../engine.ts'
@@ -18,6 +19,7 @@ const AT_PATH = `${SELECT} WHERE depth = ? AND path = ?`
 /** An engine on SQLite: adds the reads, which run on the main thread. */
 export class SqliteEngine extends RecoveringEngine implements StoreEngine {
   readonly durable = true
+  readonly maxLoadedCharacters = Math.floor(getHeapStatistics().heap_size_limit / 8)
   #onDamage: DamageListener = () => undefined
 
   watchDamage(listener: DamageListener): void {

@@ -22,6 +22,9 @@ const MESSAGE_STEPS = 128
 /** Size from which a message is encoded in a turn of the event loop of its own. */
 const MESSAGE_BYTES = 1024 * 1024
 
+/** Operations that are encoded in one turn of the event loop. */
+const TURN_STEPS = 2048
+
 /** Write-ahead log sizes at which open cursors are spilled to files, and at which writes wait for the spill. */
 const EVICTING_BYTES = 4 * LOG_BYTES
 const WAITING_BYTES = 8 * LOG_BYTES
@@ -92,11 +95,12 @@ export class Session {
       [COUNT, [this.writes]],
       ...this.#commands.sweep(this.snapshots.current),
     ]
-    for (let from = 0, to = 0; to < steps.length; from = to) {
+    for (let from = 0, to = 0, turnCost = 0; to < steps.length; from = to) {
       let bytes = 0
       const end = Math.min(from + MESSAGE_STEPS, steps.length)
       while (to < end && bytes < MESSAGE_BYTES) bytes += sizeOfStep(steps[to++]!)
-      if (bytes >= MESSAGE_BYTES) await nextTurn()
+      turnCost += bytes / MESSAGE_BYTES + (to - from) / TURN_STEPS
+      if (turnCost >= 1) turnCost = await nextTurn(0)
       commands.push(...this.#commands.of(steps.slice(from, to)))
       if (to < steps.length) this.writer.add(commands.splice(0))
     }

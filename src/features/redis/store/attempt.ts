@@ -1,13 +1,11 @@
 import type { HybridClock } from '../../../core/hlc.ts'
 import { skerryError } from '../../../core/errors.ts'
+import type { Steps } from '../../../core/turns.ts'
 import type { GroupContext } from '../../../store/commit/group-context.ts'
 import { Group } from '../../../store/commit/group.ts'
 import type { Held } from '../../../store/held.ts'
 import { type Grant, GroupClock, StampsExhausted } from './clock.ts'
 import { countChanges } from './commit.ts'
-
-/** Size limit of one commit, in characters of paths and data. */
-const MAX_GROUP_CHARACTERS = 16 * 1024 * 1024
 
 /** Limit of paths changed by one call, since they must fit into one script. */
 const MAX_CHANGES = 20_000
@@ -18,7 +16,7 @@ const MAX_ATTEMPTS = 64
 export interface Work<T> {
   /** The paths to prefetch. */
   readonly paths: readonly string[]
-  readonly run: (group: Group) => T
+  readonly run: (group: Group) => T | Steps<T>
   /** True if only the lease holder may run the operation. */
   readonly fenced?: boolean
   /** Replaces provisional sequence numbers in the result by the committed ones. */
@@ -67,7 +65,7 @@ export interface AttemptContext {
 }
 
 /** Runs as many requests as fit into a new group commit, and rejects each request that throws. */
-export function attempt(requests: readonly Request[], context: AttemptContext): Attempt {
+export function* attempt(requests: readonly Request[], context: AttemptContext): Steps<Attempt> {
   const { provisional, remains } = context
   const clock = new GroupClock(context.clock, context.grant)
   const readSet = new Map<string, Held | undefined>()
@@ -81,10 +79,10 @@ export function attempt(requests: readonly Request[], context: AttemptContext): 
   const accepted: Accepted[] = []
   const postponed: Request[] = []
   for (const request of requests) {
-    const full = group.characters >= MAX_GROUP_CHARACTERS || countChanges(group) >= MAX_CHANGES
-    const ran = full ? 'postponed' : run(request, group)
+    const ran = group.isFull ? 'postponed' : yield* run(request, group)
     if (ran === 'postponed') postponed.push(request)
     else if (ran !== undefined) accepted.push(ran)
+    yield
   }
   return { group, accepted, clock, readSet, provisional, remains, postponed }
 }
@@ -96,16 +94,14 @@ export function mayTryAgain(request: Request): boolean {
   return false
 }
 
-function run(request: Request, group: Group): Accepted | 'postponed' | undefined {
+function* run(request: Request, group: Group): Steps<Accepted | 'postponed' | undefined> {
   const from = group.changes.length
   const before = countChanges(group)
   try {
-    const result = group.attempt((each) => {
-      const made = request.work.run(each)
-      if (countChanges(each) - before > MAX_CHANGES) {
+    const result = yield* group.attempt(request.work.run, () => {
+      if (countChanges(group) - before > MAX_CHANGES) {
         throw skerryError('WRITE_FAILED', `one call may change ${MAX_CHANGES} paths; split it`)
       }
-      return made
     })
     return { request, result, from, to: group.changes.length }
   } catch (error) {

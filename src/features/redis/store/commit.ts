@@ -1,10 +1,12 @@
 import type { Group } from '../../../store/commit/group.ts'
+import type { EngineOp } from '../../../store/engine.ts'
 import type { Held } from '../../../store/held.ts'
 import { isHeldStep } from '../../../store/store-engine.ts'
 import { indexOps } from './indexes.ts'
 import { deferredKey, escapePath, heldKey, packHeld, unescapePath } from '../../../store/layout.ts'
 import { seqAndPath } from './layout.ts'
 import { type Hash, stampOf } from '../../../core/entry.ts'
+import type { Steps } from '../../../core/turns.ts'
 import { type Point, stampDigits } from './head.ts'
 import { parseHeld } from './keyspace.ts'
 
@@ -38,7 +40,7 @@ export function countChanges(group: Group): number {
   return group.records.size + group.collected.size
 }
 
-export function commitArguments(commit: Commit): Argument[] {
+export function* commitArguments(commit: Commit): Steps<Argument[]> {
   const { group, provisional, first } = commit
   const readSet: Argument[] = []
   const deferredChecks: Argument[] = []
@@ -49,11 +51,12 @@ export function commitArguments(commit: Commit): Argument[] {
       deferredChecks.push(deferredKey(stampOf(held.entry), path), name)
   }
   const records: Argument[] = []
-  const ops = bookkeeping(commit)
+  const ops = yield* bookkeeping(commit)
   for (const [path, held] of group.records) {
     const place = held.seq > provisional ? `+${held.seq - provisional}` : `${held.seq}`
     records.push(escapePath(path), place, packHeld(held) as Buffer)
     if (group.replaced(path) === undefined) ops.push(heldKey(path), '+', '')
+    yield
   }
   for (const [path] of group.collected) {
     records.push(escapePath(path), '-', '')
@@ -73,10 +76,14 @@ export function commitArguments(commit: Commit): Argument[] {
   ]
 }
 
-function bookkeeping({ group, provisional, hash }: Commit): Argument[] {
+function* bookkeeping({ group, provisional, hash }: Commit): Steps<Argument[]> {
   const ops: Argument[] = []
-  const steps = group.steps().flatMap((step) => (isHeldStep(step) ? indexOps(step, hash) : step))
+  const steps: EngineOp[] = []
+  for (const step of yield* group.steps()) {
+    yield void steps.push(...(isHeldStep(step) ? indexOps(step, hash) : [step]))
+  }
   for (const { key, value } of steps) {
+    yield
     const bytes = Buffer.from(value ?? [])
     const tombstone = key.startsWith('t') ? seqAndPath(key) : undefined
     // A new tombstone's key contains its sequence number, which only the script knows.

@@ -1,6 +1,8 @@
 import { sizeOf } from '../../../core/entry.ts'
 import type { HybridClock } from '../../../core/hlc.ts'
 import { messageOf, type SkerryError, skerryError, skerryErrorFrom } from '../../../core/errors.ts'
+import type { Env } from '../../../core/env.ts'
+import { Turns } from '../../../core/turns.ts'
 import { ClockCache } from '../../../store/reads/cache.ts'
 import type { GroupContext } from '../../../store/commit/group-context.ts'
 import type { Group } from '../../../store/commit/group.ts'
@@ -36,6 +38,7 @@ const CACHE_CHARACTERS = 8 * 1024 * 1024
 const RECORD_OVERHEAD = 200
 
 export interface CommitHost {
+  readonly env: Env
   readonly server: string
   readonly clock: HybridClock
   readonly health: RedisHealth
@@ -150,14 +153,15 @@ export class Committer {
     let grant: Grant | undefined
     let rest = requests
     while (rest.length > 0) {
-      const tried = this.#attempt(rest, grant)
+      const turns = new Turns(this.#host.env)
+      const tried = await this.#attempt(rest, grant, turns)
       grant = undefined
       const { group, accepted, clock } = tried
       if (accepted.length === 0) return
       // Fenced work goes to Redis even without changes, to verify the lease and the GC revision.
       const fenced = accepted.some(({ request }) => request.work.fenced === true)
       if (group.isEmpty && !fenced) return accepted.forEach(settle)
-      const outcome = await this.#send(tried)
+      const outcome = await this.#send(tried, turns)
       if (outcome === undefined) return
       rest = accepted.map(({ request }) => request)
       if (outcome.kind === 'done') {
@@ -176,8 +180,8 @@ export class Committer {
     }
   }
 
-  #attempt(requests: readonly Request[], grant: Grant | undefined): Attempt {
-    const tried = attempt(requests, {
+  async #attempt(requests: readonly Request[], grant: Grant | undefined, turns: Turns) {
+    const steps = attempt(requests, {
       clock: this.#host.clock,
       grant,
       context: this.#host.context(),
@@ -185,16 +189,17 @@ export class Committer {
       remains: this.#host.remains(),
       known: (path) => this.#cache.get(path),
     })
+    const tried = await turns.run(steps)
     this.#waiting.unshift(...tried.postponed)
     return tried
   }
 
   /** Sends a commit. On failure, rejects its requests and returns undefined. */
-  async #send({ group, accepted, clock, readSet, provisional, remains }: Attempt) {
+  async #send({ group, accepted, clock, readSet, provisional, remains }: Attempt, turns: Turns) {
     const sent = (this.#sent = { commit: ++this.#commits })
     const { server } = this.#host
     const works = accepted.map(({ request }) => request.work)
-    const given = commitArguments({
+    const encoding = commitArguments({
       hash: this.#host.context().hash,
       group,
       readSet,
@@ -210,6 +215,7 @@ export class Committer {
       commit: sent.commit,
       message: packSteps(group, provisional),
     })
+    const given = await turns.run(encoding)
     try {
       return readOutcome(await this.#keyspace.binaryScript('skerryCommit', given))
     } catch (error) {

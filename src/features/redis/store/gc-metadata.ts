@@ -1,4 +1,5 @@
 import { skerryError } from '../../../core/errors.ts'
+import { atOnce } from '../../../core/turns.ts'
 import type { Group } from '../../../store/commit/group.ts'
 import { Horizons, unpackHorizon } from '../../../store/tombstones/horizons.ts'
 import { nameInKey, prefixRange } from '../../../store/layout.ts'
@@ -73,7 +74,7 @@ export class GcMetadata {
 
   /** Updates the cache after this server's own commit, which was based on revision `version`. */
   apply(group: Group, version: number): void {
-    const ops = group.steps().flatMap((step) => {
+    const ops = atOnce(group.steps()).flatMap((step) => {
       return !isHeldStep(step) && /^[wz]/.test(step.key) ? step : []
     })
     // A reload in between already includes these changes.

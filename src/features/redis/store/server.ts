@@ -158,6 +158,7 @@ export class NodeServer {
 
   #commitHost(): ConstructorParameters<typeof Committer>[1] {
     return {
+      env: this.#env,
       server: this.id,
       clock: this.clock,
       health: this.health,

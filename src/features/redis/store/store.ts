@@ -133,7 +133,7 @@ export class RedisStore implements port.Store {
   write(writes: readonly port.Write[]): Promise<port.Written[]> {
     return this.#server.committer.submit({
       paths: writes.flatMap(({ path }) => (typeof path === 'string' ? [path] : [])),
-      run: (group) => writes.map((write) => group.write(write)),
+      run: (group) => group.writeAll(writes),
       renumbered: (written, renumber) =>
         written.map((each) => ({ ...each, seq: renumber(each.seq) })),
     })
@@ -151,13 +151,14 @@ export class RedisStore implements port.Store {
   }
 
   merge(entries: readonly Entry[], source: port.MergeSource): Promise<port.Merged> {
-    return this.#server.committer.submit({
+    const { committer, ledger } = this.#server
+    return committer.submit({
       paths: entries.map(({ path }) => path),
       // An import comes from no peer, so it needs no lease.
       fenced: source.peer !== '',
-      run: (group) => {
-        const merged = group.merge(entries, source)
-        this.#server.ledger.keepCheckpoints(group, source.checkpoints ?? [])
+      *run(group) {
+        const merged = yield* group.merge(entries, source)
+        ledger.keepCheckpoints(group, source.checkpoints ?? [])
         return merged
       },
       renumbered: (merged, renumber) => ({

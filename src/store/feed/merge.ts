@@ -1,0 +1,44 @@
+import type { Entry } from '../../core/entry.ts'
+import type { Steps } from '../../core/turns.ts'
+import type { Group } from '../commit/group.ts'
+import type { CommitQueue } from '../commit/queue.ts'
+import type { Damage } from '../disk/damage.ts'
+import type { PeerLedger } from '../epochs/peer-ledger.ts'
+import type { Reader } from '../reads/reader.ts'
+import type { Merged, MergeSource } from '../replication.ts'
+
+interface MergeParts {
+  readonly queue: CommitQueue
+  readonly damage: Damage
+  readonly pages: Pick<Reader, 'get'>
+  readonly ledger: PeerLedger
+}
+
+/**
+ * Merges versions. A few tombstones of a peer may replace more data than fits into memory, and they can't be refused.
+ * They then take several commits in a row, and the last one has the checkpoints. An import is never split.
+ */
+export async function merge(
+  entries: readonly Entry[],
+  source: MergeSource,
+  { queue, damage, pages, ledger }: MergeParts,
+): Promise<Merged> {
+  const parts: Merged[] = []
+  let taken = 0
+  function* fitting(group: Group): Iterable<Entry> {
+    while (taken < entries.length && !(group.isHeavy && source.peer !== '')) yield entries[taken++]!
+  }
+  function* run(group: Group): Steps<void> {
+    // Reading finds damage.
+    if (parts.length === 0) for (const path of source.deleted ?? []) yield void pages.get(path)
+    parts.push(yield* group.merge(fitting(group), damage.expecting(source)))
+    if (taken === entries.length) ledger.keepCheckpoints(group, source.checkpoints ?? [])
+  }
+  await queue.submit(run, () => taken === entries.length)
+  return parts.reduce((all, part) => ({
+    changed: all.changed + part.changed,
+    aside: all.aside.concat(part.aside),
+    contests: all.contests.concat(part.contests),
+    beaten: all.beaten.concat(part.beaten),
+  }))
+}

@@ -1,0 +1,94 @@
+import { expect, onTestFinished, test } from 'vitest'
+import { tombstone } from '../../src/core/entry.ts'
+import { State } from '../../src/state/state.ts'
+import { Digest } from '../../src/store/digest.ts'
+import { LocalStore } from '../../src/store/local.ts'
+import { MemoryEngine } from '../../src/store/memory.ts'
+import { openEngine } from '../../src/store/sqlite.ts'
+import type { Commit, Write } from '../../src/store/store.ts'
+import { directory } from '../server/directory.ts'
+import { HurriedEnv } from './hurried.ts'
+
+const ENGINES = {
+  memory: () => Promise.resolve(new MemoryEngine()),
+  disk: async () => openEngine(await directory()),
+}
+
+const pathsOf = (count: number) => Array.from({ length: count }, (_, at) => `box/${at}`)
+const writesOf = (paths: readonly string[], data: string | null): Write[] =>
+  paths.map((path) => ({ path, decide: () => data }))
+
+test.each(Object.entries(ENGINES))('in %s, a sliced commit is all or none', async (_, open) => {
+  const env = new HurriedEnv()
+  const store = await LocalStore.open(await open(), env)
+  onTestFinished(() => store.close())
+  const paths = pathsOf(5000)
+  await store.write(writesOf(paths, '1'))
+  const digest = await store.digest('box/*')
+  const commits: Commit[] = []
+  store.watch((commit) => commits.push(commit))
+  const shown = () => [store.readNow(paths[0]!)?.data, store.readNow(paths.at(-1)!)?.data]
+  const seen = new Set<string>()
+  const late: Promise<Digest>[] = []
+  env.meanwhile = () => {
+    seen.add([...shown(), digest.count(0, 0, 'live'), commits.length].join())
+    // Each key is first asked for in another phase of the commit.
+    if (env.pauses % 3000 === 0) late.push(store.digest(['*/*', '**', 'box/**'][late.length % 3]!))
+  }
+  const refused: Write = { path: 'last', decide: () => expect.fail('refused') }
+  await expect(store.write([...writesOf(paths, null), refused])).rejects.toThrow('refused')
+  expect([...seen]).toEqual(['1,1,5000,0'])
+  env.pauses = 3001 - 2 * paths.length - 6000
+  await Promise.all([store.write(writesOf(paths, null)), store.write(writesOf(['box/0'], '2'))])
+  expect([...seen].sort()).toEqual([',,0,1', '1,1,5000,0'])
+  expect(commits.map(({ changes }) => changes.length)).toEqual([5000, 1])
+  const scanned = new Digest(env.hash)
+  for (const path of paths) scanned.add((await store.newest(path))!)
+  expect(late.length).toBeGreaterThan(2)
+  for (const each of [digest, ...(await Promise.all(late))])
+    expect(each.root()).toBe(scanned.root())
+})
+
+/** A store with five entries of 6 MB, of which one request may read three. */
+async function heavyStore() {
+  const env = new HurriedEnv()
+  const engine = Object.assign(new MemoryEngine(), { maxLoadedCharacters: 15_000_000 })
+  const store = await LocalStore.open(engine, env)
+  const paths = pathsOf(5)
+  await store.write(writesOf(paths, `"${'x'.repeat(6_000_000)}"`))
+  const tombstones = paths.map((path) => tombstone(path, store.time() + 1000n, 'peer'))
+  return { store, state: new State({ store, env }), paths, tombstones }
+}
+
+test('an atomic step that replaces more than fits into memory is refused whole', async () => {
+  const { store, state, paths, tombstones } = await heavyStore()
+  const refusal = { code: 'SKERRY_WRITE_TOO_HEAVY' }
+  await expect(state.batch([{ op: 'delete', path: 'box/*' }])).rejects.toMatchObject(refusal)
+  await expect(store.merge(tombstones, { peer: '' })).rejects.toMatchObject(refusal)
+  const offline = (path: string, at: number) =>
+    ({ kind: 'delete', path, data: '', stamp: store.time() + BigInt(100 + at) }) as const
+  const delivered = await state.deliver('a'.repeat(32), ['box/*', 'other/*'].map(offline))
+  expect(delivered).toMatchObject([refusal, 'written'])
+  expect(await state.keys()).toEqual(paths)
+  expect(await state.deliver('b'.repeat(32), paths.map(offline))).toEqual(
+    paths.map(() => 'written'),
+  )
+})
+
+test('heavy deletes of a peer take several commits, and the last one has the checkpoint', async () => {
+  const { store, state, tombstones } = await heavyStore()
+  const commits: unknown[] = []
+  store.watch(({ changes }) => commits.push([changes.length, store.checkpoint('peer', '**')?.seq]))
+  const position = { epoch: 'e', run: 'r', seq: 4 }
+  const checkpoints = [{ peer: 'peer', key: '**', position, ownEpoch: store.epoch }]
+  const [{ changed }] = await Promise.all([
+    store.merge(tombstones.slice(1), { peer: 'peer', checkpoints }),
+    store.merge([], { peer: 'peer' }),
+  ])
+  expect(changed).toBe(4)
+  expect(commits).toEqual([
+    [3, undefined],
+    [1, 4],
+  ])
+  expect(await state.keys()).toEqual(['box/0'])
+})
