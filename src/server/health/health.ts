@@ -68,12 +68,9 @@ export function storeStatus(
 ) {
   const { trouble, damage } = disk ?? {}
   const parts: PartDamage[] = [...(damage === undefined ? [] : [['', damage] as const]), ...besides]
-  const named = parts.flatMap(([part, each]) =>
-    each.list(MAX_DAMAGED).map((key) => (part === '' ? key : `${part}: ${key}`)),
-  )
-  const lost = parts.flatMap(([part, each]) =>
-    each.lost === undefined ? [] : [part === '' ? each.lost : `${part}: ${each.lost}`],
-  )
+  const inPart = (part: string, text: string) => (part === '' ? text : `${part}: ${text}`)
+  const named = parts.flatMap(([part, of]) => of.list(MAX_DAMAGED).map((key) => inPart(part, key)))
+  const lost = parts.flatMap(([part, of]) => (of.lost === undefined ? [] : inPart(part, of.lost)))
   return {
     ...{ epoch, run, seq, durable, disk: trouble?.kind ?? ('ok' as const) },
     damagedCount: parts.reduce((sum, [, { count }]) => sum + count, 0),

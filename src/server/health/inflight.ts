@@ -1,19 +1,15 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
 import type { Env } from '../../core/env.ts'
 
-/** Called for each finished response, with the time since the request's headers. */
-export type Answered = (
-  request: IncomingMessage,
-  response: ServerResponse,
-  elapsedMs: number,
-) => void
+/** Called for each finished response, with the time since the request's headers arrived. */
+type Answered = (request: IncomingMessage, response: ServerResponse, elapsedMs: number) => void
 
 /** Tracks unanswered requests, so that a stop can wait for them. */
 export class InFlight {
   readonly #env: Env
   readonly #answered: Answered
   readonly #open = new Map<ServerResponse, IncomingMessage>()
-  #waiting: (() => void)[] = []
+  readonly #waiting: (() => void)[] = []
 
   constructor(env: Env, answered: Answered) {
     this.#env = env
@@ -23,7 +19,16 @@ export class InFlight {
   /** Wraps a handler to track each request until its response is finished or aborted. */
   following(handle: RequestListener): RequestListener {
     return (request, response) => {
-      this.#follow(request, response)
+      const startMs = this.#env.monotonicMs()
+      this.#open.set(response, request)
+      // `close` fires once, for both finished and aborted responses.
+      response.on('close', () => {
+        if (response.writableFinished) {
+          this.#answered(request, response, this.#env.monotonicMs() - startMs)
+        }
+        this.#open.delete(response)
+        if (this.#open.size === 0) for (const resolve of this.#waiting.splice(0)) resolve()
+      })
       handle(request, response)
     }
   }
@@ -37,18 +42,5 @@ export class InFlight {
   settled(): Promise<void> {
     if (this.#open.size === 0) return Promise.resolve()
     return new Promise((resolve) => this.#waiting.push(resolve))
-  }
-
-  #follow(request: IncomingMessage, response: ServerResponse): void {
-    const startMs = this.#env.monotonicMs()
-    this.#open.set(response, request)
-    // `close` fires once, for both finished and aborted responses.
-    response.on('close', () => {
-      if (response.writableFinished) {
-        this.#answered(request, response, this.#env.monotonicMs() - startMs)
-      }
-      this.#open.delete(response)
-      if (this.#open.size === 0) for (const resolve of this.#waiting.splice(0)) resolve()
-    })
   }
 }

@@ -1,4 +1,5 @@
-import type { CancelTimer, Env } from '../../core/env.ts'
+import type { Env } from '../../core/env.ts'
+import { PeriodicTask } from '../../core/periodic-task.ts'
 
 /** The interval for measuring replication lag in the background. */
 export const LAG_INTERVAL_MS = 2000
@@ -21,17 +22,18 @@ export interface LagSource {
 export class LagWatch {
   readonly #env: Env
   readonly #source: LagSource
-  #cancel: CancelTimer = () => undefined
+  readonly #task: PeriodicTask
   #isFailing = false
   #stopped = false
 
   constructor(env: Env, source: LagSource) {
     this.#env = env
     this.#source = source
+    this.#task = new PeriodicTask(env, LAG_INTERVAL_MS, () => this.#measure())
   }
 
   start(): void {
-    void this.#measure().then(() => this.#schedule())
+    void this.#task.wake()
   }
 
   /** Resolves once the figures are up to date, or after {@link MAX_WAIT_MS}. */
@@ -48,12 +50,7 @@ export class LagWatch {
 
   stop(): void {
     this.#stopped = true
-    this.#cancel()
-  }
-
-  #schedule(): void {
-    if (this.#stopped) return
-    this.#cancel = this.#env.setTimer(LAG_INTERVAL_MS, () => this.start())
+    void this.#task.stop()
   }
 
   async #measure(): Promise<void> {

@@ -1,7 +1,7 @@
 import { statfs } from 'node:fs/promises'
-import type { CancelTimer, Env } from '../../core/env.ts'
-import { NS_PER_MS } from '../../core/env.ts'
+import { type Env, NS_PER_MS } from '../../core/env.ts'
 import type { DiskReport } from '../../core/fleet/report.ts'
+import { PeriodicTask } from '../../core/periodic-task.ts'
 import type { Space } from '../../store/disk-health.ts'
 import type { Store } from '../../store/store.ts'
 
@@ -9,25 +9,30 @@ const POLL_INTERVAL_MS = 30_000
 
 /** Tracks how full the data disk is, and since when it refuses writes. */
 export class DiskSpace {
-  readonly #env: Env
   readonly #store: Store
   readonly #dir: string | undefined
+  readonly #polling: PeriodicTask
   #refusingSinceMs: number | undefined
   #onDisk: Space | undefined
-  #cancel: CancelTimer = () => undefined
-  #stopped = false
 
   /**
    * @param dir the data directory; undefined in memory and on Redis
    * @param changed called once writes are refused, and once they are taken again
    */
   constructor(env: Env, store: Store, dir: string | undefined, changed: () => void) {
-    this.#env = env
     this.#store = store
     this.#dir = dir
-    this.#note()
+    this.#polling = new PeriodicTask(env, POLL_INTERVAL_MS, async () => {
+      // If the system can't report it, the space stays unknown.
+      this.#onDisk = await spaceOf(dir!).catch(() => undefined)
+    })
+    const noteTrouble = (): void => {
+      const nowMs = Number(env.now() / NS_PER_MS)
+      this.#refusingSinceMs = store.disk?.trouble && (this.#refusingSinceMs ?? nowMs)
+    }
+    noteTrouble()
     store.disk?.watch(() => {
-      this.#note()
+      noteTrouble()
       changed()
     })
   }
@@ -50,23 +55,12 @@ export class DiskSpace {
     }
   }
 
-  /** Measures now, and then periodically. */
   async start(): Promise<void> {
-    if (this.#dir === undefined) return
-    // If the system can't report it, the space stays unknown.
-    this.#onDisk = await spaceOf(this.#dir).catch(() => undefined)
-    if (!this.#stopped) this.#cancel = this.#env.setTimer(POLL_INTERVAL_MS, () => void this.start())
+    if (this.#dir !== undefined) await this.#polling.wake()
   }
 
   stop(): void {
-    this.#stopped = true
-    this.#cancel()
-  }
-
-  #note(): void {
-    const { trouble } = this.#store.disk ?? {}
-    const nowMs = Number(this.#env.now() / NS_PER_MS)
-    this.#refusingSinceMs = trouble === undefined ? undefined : (this.#refusingSinceMs ?? nowMs)
+    void this.#polling.stop()
   }
 }
 
