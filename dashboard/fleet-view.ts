@@ -1,7 +1,7 @@
 import { createContext } from 'preact'
 import { useContext } from 'preact/hooks'
 import type { FleetNode, Survey } from '../src/features/status/survey.ts'
-import { clockWords } from '../src/core/fleet/words.ts'
+import { clockWords } from '../src/features/status/verdict.ts'
 import { hashOf, type Place } from './place.ts'
 import type { Status } from './status.ts'
 import { dayAndTime } from './time.ts'

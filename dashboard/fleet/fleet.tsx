@@ -1,6 +1,7 @@
 import { useMemo, useRef, useState } from 'preact/hooks'
 import type { JournalPage } from '../../src/features/dashboard/journal.ts'
-import type { Item, Verdict } from '../../src/features/status/verdict.ts'
+import type { Item } from '../../src/features/status/item.ts'
+import type { Verdict } from '../../src/features/status/verdict.ts'
 import { logLinesOf } from '../past/log-lines.ts'
 import { useJournal } from '../past/journal.ts'
 import { Log } from '../past/log.tsx'

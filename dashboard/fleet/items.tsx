@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks'
-import type { Item, Urgency } from '../../src/features/status/verdict.ts'
+import type { Item, Urgency } from '../../src/features/status/item.ts'
 import { counted } from '../../src/core/fleet/words.ts'
 import { Failure } from '../parts.tsx'
 import { type RequestError, requestErrorOf, type Session } from '../session.ts'

@@ -1,6 +1,6 @@
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
 import type { FleetNode, Survey } from '../../src/features/status/survey.ts'
-import type { Item } from '../../src/features/status/verdict.ts'
+import type { Item } from '../../src/features/status/item.ts'
 import { isFlat, type Spot, spotsOf } from './layout.ts'
 import { Icon, MARK_WORDS, markClass, markOf } from './marks.tsx'
 import { type Shape, shapeOf } from './shape.ts'

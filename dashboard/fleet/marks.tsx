@@ -1,4 +1,5 @@
-import { type Group, groupOf, type Item } from '../../src/features/status/verdict.ts'
+import type { Item } from '../../src/features/status/item.ts'
+import { type Group, groupOf } from '../../src/features/status/verdict.ts'
 import type { FleetNode } from '../../src/features/status/survey.ts'
 
 /** The state that a node's icon shows by its shape. The colour shows the urgency. */

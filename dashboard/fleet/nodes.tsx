@@ -1,11 +1,11 @@
 import { useRef, useState } from 'preact/hooks'
 import type { FleetNode } from '../../src/features/status/survey.ts'
+import type { Item } from '../../src/features/status/item.ts'
 import {
   CLOCK_OFF_MS,
   type Group,
   groupOf,
   groupsOf,
-  type Item,
   NEARLY_FULL,
   type Verdict,
 } from '../../src/features/status/verdict.ts'

@@ -1,15 +1,16 @@
 import { expect, test } from 'vitest'
 import type { NodeReport, PeerReport } from '../../src/core/fleet/report.ts'
 import { type FleetStatus, surveyOf } from '../../src/features/status/survey.ts'
+import { ITEM_KINDS } from '../../src/features/status/item.ts'
+import { FLAPPING_LOSSES, SLOW_MS } from '../../src/features/status/troubles.ts'
 import {
+  clockWords,
   AWAY_MS,
   CLOCK_OFF_MS,
-  ITEM_KINDS,
   LONG_AWAY_MS,
   verdictOf,
 } from '../../src/features/status/verdict.ts'
-import { FLAPPING_LOSSES, SLOW_MS } from '../../src/features/status/troubles.ts'
-import { clockWords, listed, spanOf } from '../../src/core/fleet/words.ts'
+import { listed, spanOf } from '../../src/core/fleet/words.ts'
 
 const NOW = 1_767_225_600_000
 const MINUTE = 60_000

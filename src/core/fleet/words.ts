@@ -21,16 +21,6 @@ export function spanOf(ms: number, parts = 2): string {
   return found.slice(0, parts).join(' ') || '0 s'
 }
 
-/** Formats a clock offset: `on time`, `1 h ahead`, `12 s behind`; `not known`. */
-export function clockWords(offsetMs: number | undefined): string {
-  if (offsetMs === undefined) return 'not known'
-  if (Math.abs(offsetMs) < 1000) return 'on time'
-  const offMs = Math.abs(offsetMs)
-  // Round to 5 s, so that 59 min 58 s shows as 1 h.
-  const rounded = offMs < 60_000 ? offMs : Math.round(offMs / 5000) * 5000
-  return `${spanOf(rounded, 1)} ${offsetMs > 0 ? 'ahead' : 'behind'}`
-}
-
 /** `1204` → `1,204`. */
 export function countOf(count: number): string {
   return String(count).replace(/\B(?=(\d{3})+$)/g, ',')

@@ -1,5 +1,6 @@
 import { LOSS_WINDOW_MS } from '../../core/fleet/report.ts'
 import { intersect } from '../../core/path.ts'
+import type { Item } from './item.ts'
 import type { FleetStatus } from './survey.ts'
 import { counted, countOf, listed, spanOf } from '../../core/fleet/words.ts'
 
@@ -19,12 +20,19 @@ const LOW_BYTES = 1e9
 const AUTH_FAILURE = /server response: 40[13]|SKERRY_NODE_ID_FOREIGN|the peer is not trusted/
 
 /** Finds storage, link and index problems of the queried node. Other nodes' reports lack these details. */
-export function troublesOf(status: FleetStatus) {
+export function troublesOf(status: FleetStatus): Item[] {
   return [
     ...[unready, lostWrites, lowSpace, unreadFiles].flatMap((find) => find(status) ?? []),
     ...status.sync.peers.flatMap((peer) => poorLink(peer) ?? []),
     ...missingRights(status),
     ...indexTroubles(status),
+    ...cloneItems(status),
+    ...refusedWriteItems(status),
+    ...deferredItems(status),
+    ...unsharedItems(status),
+    ...withheldItems(status),
+    ...relocationItems(status),
+    ...backlogItems(status),
   ]
 }
 
@@ -127,4 +135,157 @@ function indexTroubles({ indexes = [] }: FleetStatus) {
           : 'Index fewer members, or raise --max-old-space-size of Node, and restart.',
     }
   })
+}
+
+/** Reports versions that no peer takes, and events with too few replicas. */
+function backlogItems(status: FleetStatus): Item[] {
+  const underReplicated = status.events?.underReplicated ?? 0
+  const undeliverable = undeliverableOf(status)
+  const items: (Item | false)[] = [
+    undeliverable > 0 && {
+      ...{ kind: 'undeliverable', urgency: 'later', node: undefined, action: 'See which' },
+      says: `${counted(undeliverable, 'version')} can’t be delivered.`,
+      advice: 'The status names them, with the reason.',
+      command: 'skerry status --json',
+    },
+    underReplicated > 0 && {
+      ...{ kind: 'events', urgency: 'later', node: undefined, action: 'Copy them now' },
+      says: `${counted(underReplicated, 'event')} ${underReplicated === 1 ? 'has' : 'have'} fewer copies than ${underReplicated === 1 ? 'it' : 'they'} should.`,
+      advice: 'Copies are made by themselves once enough nodes are there. A sweep does it now.',
+      command: 'skerry events repair',
+    },
+  ]
+  return items.filter((item) => item !== false)
+}
+
+const CLONE_ADVICE =
+  'A data directory was copied. Start each but one with an id of its own, and keep its data: what was written there arrives then.'
+
+/** Reports node ids used by several processes, including this node's own id. */
+function cloneItems({ id, sync: { clones = [], waiting } }: FleetStatus): Item[] {
+  const item = { kind: 'cloned' as const, urgency: 'now' as const, action: 'What to do' }
+  const items: Item[] = clones.map(({ peer, holders }) => {
+    const places = holders.flatMap(({ address }) => address ?? [])
+    return {
+      ...{ ...item, node: peer },
+      says: `runs ${countOf(holders.length)} times${places.length > 0 ? `, at ${listed(places)}` : ''}: only one of them is linked.`,
+      advice: CLONE_ADVICE,
+    }
+  })
+  const refusing = waiting.filter(({ lastError }) => lastError?.includes('SKERRY_NODE_CLONED'))
+  if (refusing.length === 0) return items
+  const by = listed(refusing.map(({ peer, url }) => peer ?? url))
+  const says = `is not let in by ${by}, as another process with this id is linked there.`
+  return [...items, { ...item, node: id, says, advice: CLONE_ADVICE }]
+}
+
+/** Reports writes that are stuck on clients because this node refuses them. */
+function refusedWriteItems({ refusedWrites }: FleetStatus): Item[] {
+  const { count = 0, named = [] } = refusedWrites ?? {}
+  const [first] = named
+  if (first === undefined) return []
+  const names = [...new Set(named.map(({ client }) => client || 'a client without a name'))]
+  return [
+    {
+      ...{ kind: 'refused-writes', urgency: 'now', node: undefined, action: 'See which' },
+      says: `${counted(count, 'write')} of ${listed(names)} ${count === 1 ? 'is' : 'are'} refused by this node: ${first.code} at ${first.path}.`,
+      advice:
+        'They are on these clients only. Mend the right, filter or schema that refuses them, and they arrive by themselves.',
+      command: 'skerry status --json',
+    },
+  ]
+}
+
+/** Reports versions deferred because their stamps lie in the future. */
+function deferredItems({ id, deferred = 0 }: FleetStatus): Item[] {
+  if (deferred === 0) return []
+  const hides = `hides ${counted(deferred, 'version')} until ${deferred === 1 ? 'its' : 'their'} time has come`
+  return [
+    {
+      ...{ kind: 'clock', urgency: 'now', node: id, action: 'What to do' },
+      says: `${hides}: the clock of a node that wrote was ahead.`,
+      advice:
+        'Set the clock of that node right. To have the data at once, write it again on a node whose clock is right.',
+    },
+  ]
+}
+
+/** Reports unshared entries whose path looks like a typo of a shared key. */
+function unsharedItems({ unshared = [] }: FleetStatus): Item[] {
+  return unshared
+    .filter(({ nearest }) => nearest !== undefined)
+    .map(({ below, count, path, nearest }) => ({
+      ...{ kind: 'unshared', urgency: 'now', node: undefined, action: 'See which' },
+      says: `${counted(count, 'entry', 'entries')} below ${below} ${count === 1 ? 'stays' : 'stay'} on this node: no shared key covers ${path}.`,
+      advice: `Was ${nearest} meant? Write them there, and correct what wrote them.`,
+      command: `skerry list '${below}/*'`,
+    }))
+}
+
+/** Reports followers that don't know this node's new address yet. */
+function relocationItems({ sync: { relocation } }: FleetStatus): Item[] {
+  const { url, nodes = [] } = relocation ?? {}
+  const named = (...states: readonly string[]): string[] =>
+    nodes.filter(({ state }) => states.includes(state)).map(({ node }) => node)
+  const [unaware, stuck] = [named('unaware'), named('refuses', 'outdated')]
+  const item = {
+    ...{ kind: 'relocation' as const, urgency: 'later' as const, node: undefined },
+    ...{ action: 'See which', command: 'skerry leader' },
+  }
+  const items: Item[] = []
+  if (unaware.length > 0) {
+    items.push({
+      ...{ ...item, says: `${listed(unaware)} can’t know yet that this node moves to ${url}.` },
+      advice: 'They learn it at their next link. Keep the old address in use until then.',
+    })
+  }
+  if (stuck.length > 0) {
+    items.push({
+      ...{ ...item, says: `${listed(stuck)} won’t follow this node to ${url}.` },
+      advice: 'The list has the reason. Name the new address at these nodes, before the move.',
+    })
+  }
+  return items
+}
+
+/** Reports withheld versions, by the peer that sent them. */
+function withheldItems({ sync }: FleetStatus): Item[] {
+  const byPeer = sync.peers.filter(({ withheld = 0 }) => withheld > 0)
+  const rest = byPeer.reduce((sum, { withheld }) => sum - withheld!, sync.withheld)
+  const decided = {
+    ...{ kind: 'withheld' as const, urgency: 'later' as const, action: 'Decide…' },
+    advice:
+      'A node was away for longer than deletes are kept, and still has what others deleted. Decide what stays.',
+    command: 'skerry withheld',
+  }
+  const withheldOf = (count: number): string =>
+    `${counted(count, 'version')} that may undo deletes: ${count === 1 ? 'it is' : 'they are'} withheld.`
+  const items: Item[] = byPeer.map(({ peer, withheld }) => {
+    return { ...decided, node: peer, says: `brought ${withheldOf(withheld!)}` }
+  })
+  if (rest > 0) items.push({ ...decided, node: undefined, says: `There are ${withheldOf(rest)}` })
+  for (const { peer, unaccepted } of sync.links) {
+    if (peer === undefined || !unaccepted?.count) continue
+    const they = unaccepted.count === 1 ? 'it' : 'they'
+    const says = `withholds ${counted(unaccepted.count, 'version')} of this node, as ${they} may undo deletes.`
+    const advice = `Decide what stays on the page of ${peer}, or with skerry withheld there.`
+    items.push({
+      kind: 'withheld',
+      urgency: 'later',
+      node: peer,
+      says,
+      advice,
+      action: 'What to do',
+    })
+  }
+  return items
+}
+
+function undeliverableOf({ sync, pivot }: FleetStatus): number {
+  const waiting = sync.links.map(
+    ({ oversized, unsupportedPaths }) => (oversized?.count ?? 0) + (unsupportedPaths?.count ?? 0),
+  )
+  const keys = pivot?.leaders.flatMap((leader) => leader.keys) ?? []
+  const refused = keys.map((key) => key.undeliverable.count)
+  return [...waiting, ...refused].reduce((sum, count) => sum + count, 0)
 }

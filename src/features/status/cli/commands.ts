@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
-import { type Item, type Verdict, verdictOf } from '../verdict.ts'
+import type { Item } from '../item.ts'
+import { type Verdict, verdictOf } from '../verdict.ts'
 import type { NodeStatus } from '../../../index.ts'
 import { count } from '../../../cli/output.ts'
 import { relocationRows } from '../../../cli/relocation.ts'

@@ -1,0 +1,43 @@
+/** `now`: the problem grows, or writes are refused; `later`: it can wait. */
+export type Urgency = 'now' | 'later'
+
+/** The kinds of problems, most urgent first. */
+export const ITEM_KINDS = [
+  'disk-full',
+  'disk-failed',
+  'not-ready',
+  'lost-writes',
+  'no-rights',
+  'cloned',
+  'away',
+  'cut-off',
+  'refused-writes',
+  'space-low',
+  'flapping',
+  'slow',
+  'access-files',
+  'clock',
+  'unshared',
+  'damaged',
+  'withheld',
+  'index',
+  'relocation',
+  'undeliverable',
+  'replaced',
+  'events',
+] as const
+export type ItemKind = (typeof ITEM_KINDS)[number]
+
+/** A problem and its remedy. */
+export interface Item {
+  readonly kind: ItemKind
+  readonly urgency: Urgency
+  /** The affected node; undefined for the whole fleet. */
+  readonly node: string | undefined
+  /** The problem as a sentence. It follows the name of the node, if there is one. */
+  readonly says: string
+  /** The remedy as a button label; ends in `…` if it asks for confirmation. */
+  readonly action: string
+  readonly advice: string
+  readonly command?: string
+}
