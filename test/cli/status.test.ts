@@ -1,6 +1,6 @@
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { pack } from '../../src/core/codec.ts'
-import type { Server } from '../../src/index.ts'
+import { createServer, type Server } from '../../src/index.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 import type { StoreOpener } from '../../src/store/opener.ts'
@@ -77,4 +77,17 @@ test('status of a node that is not there: exit 1', async () => {
 
 test('status of an address that is none: exit 2', async () => {
   expect(await run(['status', '--url=reef'])).toMatchObject({ code: 2, stdout: '' })
+})
+
+test('status describes a node that was built without the pivot protocol', async () => {
+  const node = await createServer({ memory: true, port: 0, id: 'reef' })
+  onTestFinished(() => node.close())
+  node.app.addHook('preSerialization', async (_request, _reply, status: object) => {
+    return { ...status, pivot: undefined }
+  })
+  await node.listen()
+  expect((await run(['status', '--json', '--url', node.url])).stdout).not.toContain('"pivot"')
+  const { code, stdout } = await run(['status', '--url', node.url])
+  expect(code).toBe(0)
+  expect(stdout).toMatch(/^node +reef at /m)
 })

@@ -14,8 +14,11 @@ interface StatusFlags extends RemoteFlags {
 
 type SyncStatus = NodeStatus['sync']
 
-/** Limit on the overruled versions printed; `--json` has more. */
+/** Limit on the lost conflicts printed; `--json` has more. */
 const MAX_OVERRULED = 5
+
+/** The pivot status of a node that was built without that feature. */
+const NO_PIVOT: PivotStatus = { nodes: [], leaders: [] }
 
 export function addStatus(program: Command): void {
   addRemoteFlags(program.command('status'))
@@ -47,7 +50,7 @@ function appRows({ app, fleet = [] }: NodeStatus): string[][] {
 }
 
 function statusLines(status: NodeStatus): string[] {
-  const { id, version, url, ready, durable, seq, uptimeMs, sync, pivot } = status
+  const { id, version, url, ready, durable, seq, uptimeMs, sync, pivot = NO_PIVOT } = status
   // Older nodes lack these fields.
   const { accessErrors = [], damagedCount = 0, deferred = 0, diskError, lostWrites } = status
   const state = ready ? 'ready' : 'not ready'
@@ -80,7 +83,7 @@ function statusLines(status: NodeStatus): string[] {
       ...pivotRows(pivot),
     ]),
     ...table(sync.peers.filter(({ linked }) => !linked).map(knownRow)),
-    ...lagLines(status),
+    ...lagLines(sync, pivot),
     ...table(trafficRows(sync)),
   ]
 }
@@ -153,7 +156,7 @@ function waitingRow({ url, leads, failures, lastError }: SyncStatus['waiting'][n
   return [leads ? 'leader' : 'peer', url, `no link, ${count(failures, 'attempt')} failed${why}`]
 }
 
-/** `93784000` → `1 d 2 h`: the two largest units. */
+/** Formats a duration in its two largest units: `93784000` → `1 d 2 h`. */
 function uptime(ms: number): string {
   const seconds = Math.floor(ms / 1000)
   const units: [number, string][] = [
@@ -186,7 +189,7 @@ function lagFigures({ entries, seconds, more }: Omit<Lag, 'key'>): string {
 }
 
 /** Formats the lag by key, for peers that share more than one key. */
-function lagLines({ sync, pivot }: NodeStatus): string[] {
+function lagLines(sync: SyncStatus, pivot: PivotStatus): string[] {
   const peers = sync.peers.map(({ peer, lag }) => ({ peer, lag }))
   const nodes = pivot.nodes.map(({ address, lag }) => ({ peer: address, lag }))
   const rows = [...peers, ...nodes]
@@ -200,7 +203,7 @@ function lagLines({ sync, pivot }: NodeStatus): string[] {
   return lines
 }
 
-/** Formats the cost of each metered link, with its three costliest keys; `--json` has all links, keys and days. */
+/** Formats the traffic of each metered link, with its three largest keys; `--json` has all links, keys and days. */
 function trafficRows({ links, traffic }: SyncStatus): string[][] {
   const sum = (days: readonly number[]) => days.reduce((total, bytes) => total + bytes, 0)
   const kB = (bytes = 0) => `${Math.ceil(bytes / 1000).toLocaleString('en-GB')} kB`
@@ -215,7 +218,7 @@ function trafficRows({ links, traffic }: SyncStatus): string[][] {
     })
 }
 
-type PivotStatus = NodeStatus['pivot']
+type PivotStatus = Pick<NodeStatus['pivot'], 'nodes' | 'leaders'>
 
 function pivotRows({ nodes, leaders }: PivotStatus): string[][] {
   return [
