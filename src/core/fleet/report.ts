@@ -1,6 +1,6 @@
 import { NODE_ID } from '../entry.ts'
 
-/** Limit on the characters of a peer's report; the report of a leader with 1,000 nodes fits. */
+/** Limit on the JSON text of a node's report on itself and its peers. A leader with 1,000 peers fits. */
 const MAX_REPORT_CHARACTERS = 256 * 1024
 
 /** The period for which a node counts the losses of each link. */
@@ -13,7 +13,7 @@ export interface DiskReport {
   readonly refusingSinceMs?: number | undefined
   /** Used share of the file system, from 0 to 1; omitted if unknown. */
   readonly used?: number | undefined
-  /** Damaged records still to be replaced; omitted if there are none. */
+  /** The number of damaged records that await repair; omitted if 0. */
   readonly damaged?: number | undefined
   /** Set if the data is on Redis instead of a disk. */
   readonly medium?: 'redis'
@@ -28,7 +28,7 @@ export interface PeerReport {
    * unknown.
    */
   readonly sinceMs?: number | undefined
-  /** The end of the previous link. */
+  /** The end of the previous link with the peer, in milliseconds since the epoch. */
   readonly endedMs?: number | undefined
   /** True if the peer is the leader of the reporting node. */
   readonly leads?: boolean | undefined
@@ -38,9 +38,9 @@ export interface PeerReport {
   readonly clockOffsetMs?: number | undefined
   /** The peer's lag in changes; omitted if 0. */
   readonly missing?: number | undefined
-  /** The time of the oldest missing change, in milliseconds since the epoch. */
+  /** The time of the oldest change that the peer lacks, in milliseconds since the epoch. */
   readonly behindSinceMs?: number | undefined
-  /** True if the lag is only a lower bound. */
+  /** True if `missing` is only a lower bound. */
   readonly more?: boolean | undefined
   /** The id of another node that now answers at the peer's address. */
   readonly replacedBy?: string | undefined
@@ -52,16 +52,16 @@ export interface NodeReport {
   /** The time of the report by its node's clock, in milliseconds since the epoch. A later report replaces it. */
   readonly madeMs: number
   readonly version: string
-  /** The version of the served app. */
+  /** The version of the web app that the node serves; see the option `app`. */
   readonly app?: string | undefined
   readonly startedMs?: number | undefined
-  /** The scheme, host and port of its dashboard. */
+  /** The scheme, host and port of the node's dashboard. */
   readonly url?: string | undefined
   readonly disk?: DiskReport | undefined
   readonly peers: readonly PeerReport[]
 }
 
-/** Parses and checks a report; undefined if it is invalid. Unknown members are left out. */
+/** Parses and checks a node's report; undefined if it is invalid. Unknown fields are dropped. */
 export function readReport(text: string): NodeReport | undefined {
   if (text.length > MAX_REPORT_CHARACTERS) return undefined
   let value: unknown
@@ -86,7 +86,7 @@ export function readReport(text: string): NodeReport | undefined {
 
 const MAX_VERSION_CHARACTERS = 64
 
-/** Only a plain origin is accepted, since the dashboard links to it. */
+/** Matches scheme, host and port only. The dashboard links to a reported URL, so nothing else is safe. */
 const ORIGIN = /^https?:\/\/([\w.-]{1,253}|\[[\da-f:.]{2,45}\])(:\d{1,5})?$/i
 
 type Members = Readonly<Record<string, unknown>>

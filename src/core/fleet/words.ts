@@ -7,7 +7,7 @@ const UNITS: readonly (readonly [unit: string, seconds: number])[] = [
   ['s', 1],
 ]
 
-/** `93784000` → `1 d 2 h`: the largest units, at most `parts` of them. */
+/** Formats a duration in its largest units, at most `parts` of them: `93784000` → `1 d 2 h`. */
 export function spanOf(ms: number, parts = 2): string {
   let rest = Math.max(0, Math.floor(ms / 1000))
   const found: string[] = []
@@ -21,17 +21,17 @@ export function spanOf(ms: number, parts = 2): string {
   return found.slice(0, parts).join(' ') || '0 s'
 }
 
-/** `1204` → `1,204`. */
+/** Groups the digits of a number: `1204` → `1,204`. */
 export function countOf(count: number): string {
   return String(count).replace(/\B(?=(\d{3})+$)/g, ',')
 }
 
-/** `1 thing`, `1,204 things`. */
+/** Formats a count with its noun: `1 thing`, `1,204 things`. */
 export function counted(count: number, one: string, many = `${one}s`): string {
   return `${countOf(count)} ${count === 1 ? one : many}`
 }
 
-/** `a`, `a and b`, `a, b and 3 more`. */
+/** Joins names for a sentence: `a`, `a and b`, `a, b, c and 3 more`. */
 export function listed(names: readonly string[], most = 3): string {
   if (names.length <= 1) return names.join()
   const shown = names.length > most + 1 ? names.slice(0, most) : names.slice(0, -1)

@@ -5,7 +5,7 @@ export const SAMPLE_MS = 600_000
 /** Samples are kept for three days, so that Monday morning shows the whole weekend. */
 export const SAMPLES_KEPT_MS = 3 * 86_400_000
 
-/** A period in which a node did not work as it should. */
+/** An outage, restart or disk problem of a node. */
 export interface Incident {
   /**
    * `stopped` and `crashed` are downtime of the journal's own node, with or without an orderly
@@ -20,8 +20,8 @@ export interface Incident {
 }
 
 /**
- * The figures of a node in one sample: its writes, and the worst value of each other figure. Null
- * means unknown.
+ * The metrics of a node over ten minutes: the number of its writes, and the worst value of each other
+ * metric. Null means unknown.
  */
 export type Figures = readonly [
   node: string,
@@ -35,7 +35,7 @@ export interface Sample {
   /** A multiple of {@link SAMPLE_MS}. */
   readonly fromMs: number
   readonly nodes: readonly Figures[]
-  /** Events that this node has acknowledged. */
+  /** The number of events that this node acknowledged during the sample. */
   readonly events: number
 }
 
@@ -43,10 +43,10 @@ export interface Sample {
 export interface JournalPage {
   readonly fromMs: number
   readonly toMs: number
-  /** Each node, with the time from which its incidents are complete. */
+  /** Each node, with the time since which the journal has all its incidents. */
   readonly nodes: readonly (readonly [node: string, sinceMs: number])[]
   readonly incidents: readonly Incident[]
   readonly samples: readonly Sample[]
-  /** The path is left out where the caller may not read it. */
+  /** The conflicts of the period. A path is left out if the caller may not read it. */
   readonly conflicts: readonly { readonly atMs: number; readonly path?: string }[]
 }

@@ -1,4 +1,4 @@
-/** `now`: the problem grows, or writes are refused; `later`: it can wait. */
+/** The urgency of a problem: `now` if it grows or blocks writes, `later` if it can wait. */
 export type Urgency = 'now' | 'later'
 
 /** The kinds of problems, most urgent first. */
@@ -34,9 +34,9 @@ export interface Item {
   readonly urgency: Urgency
   /** The affected node; undefined for the whole fleet. */
   readonly node: string | undefined
-  /** The problem as a sentence. It follows the name of the node, if there is one. */
+  /** The problem as a sentence. With `node`, that name is the subject and is left out: `has a disk that fails`. */
   readonly says: string
-  /** The remedy as a button label; ends in `…` if it asks for confirmation. */
+  /** The label of the remedy's button; it ends in `…` if a confirmation follows. */
   readonly action: string
   readonly advice: string
   readonly command?: string

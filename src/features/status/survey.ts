@@ -1,9 +1,9 @@
 import type { DiskReport, NodeReport, PeerReport } from '../../core/fleet/report.ts'
 
-/** A node without a disk is dropped from the survey after this absence, since its data is gone. */
+/** An in-memory node is no longer listed after this absence, since its data is presumed lost. */
 const GONE_MS = 3_600_000
 
-/** Lag below this age is normal after any write. */
+/** Replication lag below this age is normal, so the node does not count as behind. */
 const CATCHING_UP_MS = 2000
 
 interface Lag {
@@ -12,7 +12,7 @@ interface Lag {
   readonly more?: boolean
 }
 
-/** The members of a status that a survey reads. Members added in later versions are optional. */
+/** The fields of a node's status from which the fleet is judged. Fields that older nodes lack are optional. */
 export interface FleetStatus {
   readonly id: string
   readonly version: string
@@ -103,10 +103,10 @@ export interface FleetStatus {
   }
 }
 
-/** `far`: reachable only through a node that is away, so its state is unknown. */
+/** The reachability of a node. `far` means unknown: the only route to it leads through a node that is away. */
 export type NodeState = 'linked' | 'away' | 'far'
 
-/** A node as the fleet sees it. Unknown values are undefined. */
+/** A node's state, combined from the reports of all nodes. Unknown values are undefined. */
 export interface FleetNode {
   readonly id: string
   readonly state: NodeState
@@ -137,7 +137,7 @@ export interface FleetNode {
   readonly isStranger: boolean
 }
 
-/** The fleet as one node sees it: that node first, then the others by name. */
+/** All nodes and links that the queried node knows of. That node comes first, then the others by name. */
 export interface Survey {
   readonly nodes: readonly FleetNode[]
   /** The pairs of nodes that are or were linked. */
@@ -188,7 +188,7 @@ export function surveyOf(status: FleetStatus, nowMs: number): Survey {
   return { nodes: shown, links: linksOf(shown, reports, routes), nowMs: self.madeMs }
 }
 
-/** Returns the reports in a status. For an older node, builds one from its list of peers. */
+/** Returns the node reports in a status. An earlier release has none, so one is built from its list of peers. */
 function reportsOf(
   { id, version, fleet, sync }: FleetStatus,
   nowMs: number,
@@ -214,7 +214,7 @@ function lagOf(lag: readonly Lag[], nowMs: number): Partial<PeerReport> {
 interface Route {
   readonly id: string
   readonly state: NodeState
-  /** The node that reports this one; undefined for the queried node. */
+  /** The neighbour whose report names this node; undefined for the queried node. */
   readonly by: string | undefined
   readonly peer: PeerReport | undefined
   /** The node's clock minus that of the queried node. */
@@ -222,8 +222,8 @@ interface Route {
 }
 
 /**
- * Finds routes: first to reachable nodes, then to nodes that are away, then to nodes linked only
- * with those.
+ * Finds a route from the queried node to each other node. Routes over working links are preferred
+ * to routes over lost ones.
  */
 class Routes {
   /** Leaders of reachable nodes. */
@@ -307,8 +307,8 @@ class Routes {
 }
 
 /**
- * The offset of the reference clock from this node's: the median of all clocks.
- * With two nodes it is the leader's clock, or else this node's.
+ * Computes the offset of the fleet's reference clock from this node's clock. The reference is the median
+ * of all clocks. With two nodes it is the leader's clock, or else this node's.
  */
 function referenceOffset(self: NodeReport, routes: Routes): number {
   const offsets = routes.all.flatMap(({ state, offsetMs }) => {
@@ -333,7 +333,7 @@ function isGone({ id, state, sinceMs = 0 }: FleetNode, routes: Routes, nowMs: nu
   return state !== 'linked' && routes.inMemory.has(id) && nowMs - sinceMs > GONE_MS
 }
 
-/** Clears the figures of a `far` node, since its last report is outdated. */
+/** Blank figures for a node behind an unreachable one, since its last report is outdated. */
 const OUT_OF_SIGHT = { missing: undefined, more: false, behindMs: 0, clockOffsetMs: undefined }
 
 const UNKNOWN = {

@@ -19,7 +19,7 @@ const LOW_BYTES = 1e9
 /** Matches link errors that a retry can't fix. */
 const AUTH_FAILURE = /server response: 40[13]|SKERRY_NODE_ID_FOREIGN|the peer is not trusted/
 
-/** Finds storage, link and index problems of the queried node. Other nodes' reports lack these details. */
+/** Finds the problems of the queried node's storage, links and data. Other nodes' reports lack these details. */
 export function troublesOf(status: FleetStatus): Item[] {
   return [
     ...[unready, lostWrites, lowSpace, unreadFiles].flatMap((find) => find(status) ?? []),
@@ -137,7 +137,7 @@ function indexTroubles({ indexes = [] }: FleetStatus) {
   })
 }
 
-/** Reports versions that no peer takes, and events with too few replicas. */
+/** Reports versions that can't be delivered to a peer, and events with too few replicas. */
 function backlogItems(status: FleetStatus): Item[] {
   const underReplicated = status.events?.underReplicated ?? 0
   const undeliverable = undeliverableOf(status)
@@ -210,7 +210,7 @@ function deferredItems({ id, deferred = 0 }: FleetStatus): Item[] {
   ]
 }
 
-/** Reports unshared entries whose path looks like a typo of a shared key. */
+/** Reports entries that are not replicated although their path resembles a shared key: probably a typo. */
 function unsharedItems({ unshared = [] }: FleetStatus): Item[] {
   return unshared
     .filter(({ nearest }) => nearest !== undefined)
@@ -248,7 +248,7 @@ function relocationItems({ sync: { relocation } }: FleetStatus): Item[] {
   return items
 }
 
-/** Reports withheld versions, by the peer that sent them. */
+/** Reports versions that await an operator's decision because they may undo deletes, for each peer. */
 function withheldItems({ sync }: FleetStatus): Item[] {
   const byPeer = sync.peers.filter(({ withheld = 0 }) => withheld > 0)
   const rest = byPeer.reduce((sum, { withheld }) => sum - withheld!, sync.withheld)

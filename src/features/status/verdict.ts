@@ -3,13 +3,13 @@ import { type FleetNode, type FleetStatus, isBehind, type Survey, surveyOf } fro
 import { troublesOf } from './troubles.ts'
 import { counted, countOf, listed, spanOf } from '../../core/fleet/words.ts'
 
-/** The absence from which a node is reported; most nodes return earlier. */
+/** A node that has been away for this long is reported as a problem; most nodes return earlier. */
 export const AWAY_MS = 300_000
 
 /** A node that has been away for longer than this is reported as urgent. */
 export const LONG_AWAY_MS = 3_600_000
 
-/** The clock offset from which a node is reported. */
+/** A clock that is off by this much is reported as a problem. */
 export const CLOCK_OFF_MS = 60_000
 
 /** The used share from which a disk counts as nearly full. */
@@ -19,7 +19,7 @@ export interface Verdict {
   readonly survey: Survey
   readonly items: readonly Item[]
   readonly headline: string
-  /** The number of nodes in each state. */
+  /** A sentence with the number of nodes in each state. */
   readonly tally: string
   /** True if there is no problem and no node is away. */
   readonly isWell: boolean

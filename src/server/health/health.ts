@@ -23,9 +23,9 @@ export interface NodeStatus {
   /** The newest durable sequence number. */
   readonly seq: number
   readonly durable: boolean
-  /** Whether the disk takes writes: `full`, deletes only; `failed`, none. */
+  /** The state of the disk. A `full` disk accepts only deletes, and a `failed` one no writes. */
   readonly disk: 'ok' | Trouble['kind']
-  /** Room on that disk, or in the memory of Redis; undefined without a known limit. */
+  /** Used and free bytes of the data's disk, or of the memory of Redis; undefined without a known limit. */
   readonly space?: Space | undefined
   /** The number of damaged records not yet repaired. `damaged` lists the first ones, by path or record key. */
   readonly damagedCount: number
@@ -34,16 +34,16 @@ export interface NodeStatus {
   readonly lostWrites?: string
   /** The number of versions hidden because a wrong clock stamped them in the future. Capped at 1,000. */
   readonly deferred: number
-  /** Error of the disk, if it takes no writes. */
+  /** The disk's error message, while writes are refused. */
   readonly diskError?: string
   /** Errors from reloading tokens, keys, secrets or certificates. The previous contents stay in force. */
   readonly accessErrors: readonly string[]
-  /** True if this server runs the links; false while another one that shares its store does. */
+  /** True if this server runs the links. Of several servers that share a Redis store, only one does. */
   readonly leads: boolean
   readonly uptimeMs: number
   /** Open WebSockets, links included. */
   readonly sockets: number
-  /** Paths and globs that somebody watches. */
+  /** The number of paths and globs with subscribers. */
   readonly watched: number
   /** The indexes, how far each is built, and values of unique members that several entries have. */
   readonly indexes: readonly IndexStatus[]
@@ -55,11 +55,11 @@ export interface NodeStatus {
   readonly fleet: readonly NodeReport[]
 }
 
-/** The most damaged records that are named. */
+/** Limit on the damaged records that the status lists. */
 const MAX_DAMAGED = 20
 
 /**
- * The status of a store.
+ * Returns the store's fields of the node status.
  * @param besides damage in the other parts of the data directory
  */
 export function storeStatus(
@@ -84,7 +84,7 @@ interface HealthSource {
   readonly status: (caller?: Principal) => NodeStatus
   /** Waits briefly for up-to-date figures of replication lag. */
   readonly fresh: () => Promise<void>
-  /** False while load balancers should wait for the first sync. */
+  /** False while a node with `waitForSync` has not finished its first sync. */
   readonly isFilled: () => Promise<boolean>
 }
 

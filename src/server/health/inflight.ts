@@ -33,7 +33,7 @@ export class InFlight {
     }
   }
 
-  /** Responses that are being sent. */
+  /** Lists the unfinished responses whose headers are already sent. */
   *answers(): Iterable<[ServerResponse, IncomingMessage]> {
     for (const answer of this.#open) if (answer[0].headersSent) yield answer
   }

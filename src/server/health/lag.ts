@@ -8,9 +8,9 @@ export const LAG_INTERVAL_MS = 2000
 const MAX_WAIT_MS = 250
 
 export interface LagSource {
-  /** Called when fresh figures are requested. */
+  /** Called when a reader of the status or the metrics asks for current figures. */
   asked(): void
-  /** Measures the lag, unless that was just done. */
+  /** Measures the replication lag, or reuses a very recent measurement. */
   measure(): Promise<unknown>
   /** Called after each measurement. */
   measured(): void

@@ -17,7 +17,7 @@ export class DiskSpace {
 
   /**
    * @param dir the data directory; undefined in memory and on Redis
-   * @param changed called once writes are refused, and once they are taken again
+   * @param changed called when the disk begins or ceases to refuse writes
    */
   constructor(env: Env, store: Store, dir: string | undefined, changed: () => void) {
     this.#store = store
@@ -42,7 +42,7 @@ export class DiskSpace {
     return this.#store.disk?.space ?? this.#onDisk
   }
 
-  /** The disk's part of the fleet report; undefined for a store in memory. */
+  /** The state of the disk, as reported to other nodes; undefined without a data directory, unless writes are refused. */
   get report(): DiskReport | undefined {
     const { trouble, damage, medium } = this.#store.disk ?? {}
     if (this.#dir === undefined && trouble === undefined) return undefined
@@ -64,14 +64,14 @@ export class DiskSpace {
   }
 }
 
-/** As in `df`, the reserve of root counts neither as used nor as free. */
+/** Measures a file system as `df` does: the blocks reserved for root count neither as used nor as free. */
 async function spaceOf(dir: string): Promise<Space | undefined> {
   const { blocks, bfree, bavail, bsize } = await statfs(dir)
   const used = blocks - bfree
   return used + bavail === 0 ? undefined : { usedBytes: used * bsize, freeBytes: bavail * bsize }
 }
 
-/** Rounds to the percent, so that a report changes rarely. */
+/** Computes the used share in whole percent, so that the node rarely has to send a new report to its peers. */
 function usedShare({ usedBytes, freeBytes }: Space): number {
   return Math.round((100 * usedBytes) / (usedBytes + freeBytes)) / 100
 }

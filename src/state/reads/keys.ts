@@ -4,7 +4,7 @@ import type { KeyRange } from './range.ts'
 export class FirstKeys {
   readonly #range: KeyRange
   #paths: string[] = []
-  /** The cutoff: greater paths can't be in the result. */
+  /** The greatest path of a full selection; greater paths are skipped. */
   #last: string | undefined
 
   constructor(range: KeyRange) {
@@ -19,7 +19,7 @@ export class FirstKeys {
     if (this.#paths.length >= 2 * limit) this.take()
   }
 
-  /** The selection so far, sorted. */
+  /** Sorts the collected paths, cuts them to the limit, and returns them. */
   take(): string[] {
     const { limit = Infinity } = this.#range
     this.#paths.sort()

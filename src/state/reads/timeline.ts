@@ -8,10 +8,10 @@ export function newestFirst(a: Place, b: Place): number {
   return a.path < b.path ? -1 : a.path > b.path ? 1 : 0
 }
 
-/** The most entries moved one by one; more are handled in one pass over the list. */
+/** Up to this many entries are inserted or removed one by one; more are handled in one pass over the list. */
 const FEW = 8
 
-/** The entries sorted or merged between two checks of the time slice. */
+/** The number of entries sorted or merged before the sort may yield to the event loop. */
 const RUN = 1024
 
 /** An entry and its place in the list, 0 for the newest. */
@@ -20,7 +20,7 @@ export interface Positioned {
   readonly position: number
 }
 
-/** A sorted list that knows each entry's position. */
+/** A sorted list of entries, with lookup by path. Live views use its positions for their JSON patches. */
 export class Timeline {
   /** The entries in reverse order, so that inserting the newest entry is an append. */
   #entries: Entry[]
@@ -33,7 +33,7 @@ export class Timeline {
     this.#byPath = new Map(entries.map((entry) => [entry.path, entry]))
   }
 
-  /** Builds a timeline of any length, yielding to the event loop. */
+  /** Builds a timeline by a merge sort that yields to the event loop, for long lists. */
   static async inTurns(
     entries: readonly Entry[],
     turns: Turns,
@@ -118,7 +118,7 @@ export class Timeline {
     this.#byPath.set(entry.path, entry)
   }
 
-  /** Removes entries. Returns their positions highest first, so each is valid when they are applied in order. */
+  /** Removes entries. Returns their positions highest first, so that a patch can remove them one after another. */
   remove(entries: readonly Entry[]): number[] {
     const positions = entries.map((entry) => this.position(entry)).sort((a, b) => b - a)
     for (const { path } of entries) this.#byPath.delete(path)
@@ -130,7 +130,7 @@ export class Timeline {
     return positions
   }
 
-  /** Adds entries. Returns their positions lowest first, so each is valid when they are applied in order. */
+  /** Adds entries. Returns their positions lowest first, so that a patch can insert them one after another. */
   add(entries: readonly Entry[]): Positioned[] {
     for (const entry of entries) this.#byPath.set(entry.path, entry)
     if (entries.length <= FEW) {

@@ -52,7 +52,7 @@ export class Dashboard {
     this.#parts = parts
   }
 
-  /** Reads the bundle; undefined if there is none, as when the sources run. */
+  /** Reads the built files; undefined if they are missing, as when the node runs from its TypeScript sources. */
   static built(bundle: URL): Dashboard | undefined {
     const text = (file: string): string => readFileSync(new URL(file, bundle), 'utf8')
     try {
@@ -65,7 +65,7 @@ export class Dashboard {
   }
 
   /**
-   * Answers with the page. Its links are relative, so that it works below the path of a proxy.
+   * Answers with the page. Its links are relative, so that it works behind a proxy with a path prefix.
    * @param root the relative URL from the page to the node's root
    */
   sendPage(reply: FastifyReply, root = ''): FastifyReply {
@@ -81,7 +81,7 @@ export class Dashboard {
   }
 }
 
-/** `GET /_skerry/dashboard/{file}`: the parts of the page, and without a file the page itself; for anybody. */
+/** Serves the page's assets at `/_skerry/dashboard/{file}`, and the page itself without a file. No token is needed. */
 export function dashboardRoutes(dashboard: Dashboard | undefined) {
   return async function parts(app: FastifyInstance): Promise<void> {
     app.get<{ Params: { file: string } }>(

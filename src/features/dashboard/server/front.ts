@@ -11,14 +11,14 @@ import { PAGE } from './plain-page.ts'
 export interface Front {
   readonly source: PagesSource
   readonly authenticator: Authenticator
-  /** Undefined: a plain page is served instead. */
+  /** The built web page; without it, a plain page is served. */
   readonly dashboard: Dashboard | undefined
 }
 
 /**
- * `GET /` serves the dashboard, or with the parameter `api` a page of {@link apiPage}. The dashboard needs no token,
- * since Go nodes use it as a health check. A client that accepts JSON but not HTML, like ooo-client, gets all paths
- * instead; that needs the right to read everything.
+ * Adds `GET /`, which serves the dashboard, or JSON if the parameter `api` is given. The dashboard needs no token,
+ * since Go peers use it as a health check. A client that accepts only JSON gets all paths instead, and needs the
+ * right to read everything.
  */
 export function frontRoute(
   app: FastifyInstance,

@@ -10,7 +10,7 @@ import type { StateParts } from '../../../state/state.ts'
 import { PathIndex } from './path-index.ts'
 import type { SortedPaths } from './sorted-paths.ts'
 
-/** The most deletions that are listed, the newest ones. */
+/** Limit on the deletions listed; the newest are kept. */
 const MAX_DELETIONS = 100_000
 
 /** For a store that can't list its deletions: the number of recent changes searched, and the batch size. */
@@ -25,7 +25,7 @@ export interface DeletedPath {
   readonly path: string
   /** The time, in nanoseconds since the epoch. */
   readonly deleted: bigint
-  /** The principal that deleted the path; without a token, `writer` as in {@link PathVersion}. */
+  /** The principal that deleted the path. Without authentication, the node or offline client that did. */
   readonly writer: string
   /** The path's last version with data; undefined if none is kept. */
   readonly version: string | undefined
@@ -76,12 +76,12 @@ export class Inspector {
     return isTombstone(entry) ? undefined : reader.all([entry])[0]
   }
 
-  /** The origin of a version, in the form that readers may see. */
+  /** Names the node or offline client that wrote a version, without revealing a client's id. */
   originOf(entry: Entry): string {
     return this.#parts.versions.writerOf(entry)
   }
 
-  /** True if a time to live or a limit applies to the path. */
+  /** True if a time to live or a limit on the number of entries may evict the path. */
   expires(path: string): boolean {
     return this.#parts.rules.terms().some(({ pattern }) => matches(pattern, path))
   }

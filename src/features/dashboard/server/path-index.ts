@@ -7,7 +7,7 @@ import { SortedPaths } from './sorted-paths.ts'
 /** The time for which the paths stay cached after their last use. */
 const LINGER_MS = 60_000
 
-/** The most characters of paths that are kept. */
+/** Limit on the total length of the cached paths. */
 const MAX_CHARACTERS = 64 * 1024 * 1024
 
 /** Caches all paths of a store while a client pages through them, so that only the first page needs a scan. */

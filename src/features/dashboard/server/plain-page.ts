@@ -1,4 +1,4 @@
-/** The fallback for `GET /` without a dashboard. Go nodes take any 200 as healthy. */
+/** The fallback for `GET /` without a dashboard. Go peers check a node's health there, and accept any 200. */
 export const PAGE = `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">

@@ -18,7 +18,7 @@ export class SortedPaths {
   readonly #groups = new Map<string, number>()
   #size = 0
   #characters = 0
-  /** The chunk of the last addition. Paths come from a store nearly in order. */
+  /** The chunk of the last insertion. It is tried first, since a scan delivers paths nearly in order. */
   #latest = 0
 
   get size(): number {

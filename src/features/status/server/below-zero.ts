@@ -7,14 +7,14 @@ import type { Logger } from '../../../server/log.ts'
 /** The most paths listed; the newest are kept. */
 const MAX_NAMED = 20
 
-/** A number that additions have taken below 0. */
+/** A counter in an entry whose increments and decrements sum to less than 0. */
 export interface NegativeCount {
   readonly path: string
   readonly member: string
   readonly value: number
 }
 
-/** Reports counts below 0. Nodes that are cut off can't prevent them: each may sell the last piece. */
+/** Reports counters below 0. Disconnected nodes can't prevent them: two shops may each sell the last item. */
 export class BelowZero {
   readonly #logger: Logger
   readonly #named = new Map<string, readonly NegativeCount[]>()

@@ -13,14 +13,14 @@ export interface OverruledVersion {
   /** The times of the losing and the winning write, in milliseconds since the epoch. */
   readonly writtenMs: number
   readonly overruledByMs: number
-  /** The holders of the tokens that wrote the two versions, if known. */
+  /** The principals that made the losing and the winning write, if known. */
   readonly by?: string | undefined
   readonly overruledBy?: string | undefined
   /** The JSON members whose values lost; absent if the whole version lost. */
   readonly members?: readonly string[] | undefined
 }
 
-/** The most recent conflicts found by links. */
+/** Keeps the latest conflicts between concurrent writes, for the status. */
 export class Overruled {
   #named: readonly OverruledVersion[] = []
 
@@ -43,7 +43,7 @@ export class Overruled {
   }
 }
 
-/** The write that gave a member its value; without a member, the newest one of the entry. */
+/** Returns the stamp and author of the write that set a JSON member, or else of the entry's last write. */
 export function writeOf(entry: Entry, member: string | undefined): Stamped {
   const version = versionIn(entry)
   if (member === undefined) return lastWrite(version)

@@ -1,18 +1,18 @@
 import { EVERYTHING, literalPrefix, matches } from '../../../core/path.ts'
 import type { Commit, EntryStore } from '../../../store/entry-store.ts'
 
-/** The most groups reported; further entries are counted under an empty name. */
+/** Limit on the first path segments reported; entries under further ones are counted under an empty name. */
 const MAX_GROUPS = 100
 
 /** The largest edit distance that counts as a typo. */
 const MAX_TYPOS = 2
 
-/** Entries that no other node gets, as no shared key covers them. */
+/** A group of entries that are not replicated, because no shared key covers their paths. */
 export interface UnsharedEntries {
   /** The first segment of their paths. */
   readonly below: string
   readonly count: number
-  /** A path among them. */
+  /** One of their paths, as an example. */
   readonly path: string
   /** A shared key with a similar name, if any: the path may have a typo. */
   readonly nearest?: string

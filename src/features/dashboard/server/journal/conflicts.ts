@@ -8,16 +8,16 @@ import { NoteLog, type NoteStore } from './note-log.ts'
 
 export const MAX_CONFLICTS = 500
 
-/** Longer values are not logged; the path's history may have them. */
+/** Limit on the length of a value in the conflict log. The path's history may have longer ones. */
 export const MAX_VALUE_CHARACTERS = 8192
 
 const KEPT_MS = 30 * 86_400_000
 
-/** A version as JSON. `data` is absent for values that are too long or expire. */
+/** One side of a logged conflict. `data` is absent if the value is too long, or subject to eviction. */
 export interface LoggedVersion extends Author {
   readonly created: string
   readonly updated: string
-  /** The origin as shown to readers; see `Inspector.originOf`. */
+  /** The node or offline client that wrote the version. */
   readonly origin: string
   readonly data?: string | null
 }

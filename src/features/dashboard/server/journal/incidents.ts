@@ -8,14 +8,14 @@ export const MAX_INCIDENTS = 5000
 export const RELINK_MS = 60_000
 
 /**
- * The longest delay in noticing a lost link. An outage that seems older comes from a wrong clock.
+ * The longest delay in noticing a lost link. An earlier reported start of an outage is due to a wrong clock.
  */
 const NOTICE_MS = 60_000
 
 /** A link that reconnects within this time counts as no outage. */
 const MIN_OUTAGE_MS = 1000
 
-/** The record that one run of the node leaves for the next. */
+/** The state saved for the next start of the node, which uses it to date a stop or crash. */
 interface Run {
   readonly aliveMs: number
   readonly stopped: boolean
@@ -23,7 +23,7 @@ interface Run {
 }
 
 interface Tracked {
-  /** The log has all incidents of the node since this time. */
+  /** The time since which the log has all incidents of the node. */
   sinceMs: number
   /** The last start, by the node's own clock. */
   startedMs?: number | undefined
@@ -31,7 +31,7 @@ interface Tracked {
 
 const LAST_RUN = 'last'
 
-/** Detects outages, restarts and full disks by comparing successive surveys of the fleet. */
+/** Detects outages, restarts and full disks by comparing successive snapshots of the fleet's state. */
 export class Incidents {
   readonly #log: NoteLog<Incident>
   readonly #runs: NoteLog<Run>

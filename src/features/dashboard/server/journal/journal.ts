@@ -11,7 +11,7 @@ import { Samples } from './samples.ts'
 
 export const SURVEY_INTERVAL_MS = 5000
 
-/** Save interval of a quiet node, to spare its disk. A crash is dated to within this interval. */
+/** Interval between saves without new incidents or conflicts. It spares the disk, but dates a crash only this exactly. */
 export const SAVE_INTERVAL_MS = 300_000
 
 export interface JournalOptions {
@@ -40,7 +40,7 @@ export class Journal {
   #loading: Promise<unknown> | undefined
   #isRecording = false
   #isFailing = false
-  /** The next save, by the monotonic clock; undefined before the first survey. */
+  /** The time of the next save, by the monotonic clock; undefined before the first poll of the fleet. */
   #saveDueMs: number | undefined
 
   constructor(options: JournalOptions) {

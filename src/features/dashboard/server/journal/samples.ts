@@ -10,7 +10,7 @@ const MAX_SAMPLED_NODES = 250
  * Aggregates writes, lag, disk use and clock offset of each node into one record per ten minutes.
  */
 export class Samples extends NoteLog<Sample> {
-  /** Writes since the last survey, counted by the node that accepted them. */
+  /** The number of writes since the last poll of the fleet, keyed by the node that accepted them. */
   #writes = new Map<string, number>()
   #events = 0
   readonly #nodeId: string
@@ -68,7 +68,7 @@ function merged(node: FleetNode, newWrites: number, before: Figures | undefined)
   ]
 }
 
-/** The value further from zero. NaN means unknown. */
+/** Returns the value that is further from zero. Null and NaN mean unknown. */
 function worst(before: number | null, now = NaN): number | null {
   if (Number.isNaN(now)) return before
   return before === null || Math.abs(now) > Math.abs(before) ? now : before

@@ -13,10 +13,10 @@ import { Ranking } from './ranking.ts'
 import { searchPaths } from './search.ts'
 import type { PagesSource } from './source.ts'
 
-/** The most groups that are listed; a node with flat paths has as many as entries. */
+/** Limit on the first path segments listed. With paths of one segment, each entry would have its own. */
 const MAX_GROUPS = 200
 
-/** The total size of values after which a page reads no more. */
+/** Limit on the total size of the values read for one page; later rows show only their path. */
 const MAX_READ_CHARACTERS = 16 * 1024 * 1024
 
 /** Counts entries by the first segment of their paths, and lists a page of those that a search finds. */
@@ -41,7 +41,7 @@ export async function browsePage(
   return { groups, groupCount: all.groups.size, held: all.size, entries, ...counts, page, limit }
 }
 
-/** Reads every entry that the principal may read. `partlySearched` counts the values that were too long. */
+/** Searches all entries that the principal may read. `partlySearched` counts values too long to search whole. */
 async function scan(
   inspector: Inspector,
   principal: Principal,

@@ -5,13 +5,13 @@ import { Matcher } from './matcher.ts'
 import { isOnPage, searchIn, timeIn } from './query.ts'
 import type { PagesSource } from './source.ts'
 
-/** The longest gap between two deletes of one burst. */
+/** Deletes that are at most this far apart count as one burst, and can be restored together. */
 const BURST_GAP_MS = 2000
 
 /** The most deletes in the short list of `api=deletes`. */
 const MAX_DELETES = 100
 
-/** Deletes within one group that follow each other closely. */
+/** Deletes in quick succession whose paths share the first segment (`group`). */
 interface Burst {
   readonly group: string
   fromMs: number
@@ -19,7 +19,7 @@ interface Burst {
   count: number
 }
 
-/** Lists a page of the deleted entries that a search finds, newest first, with the bursts that they belong to. */
+/** Searches the deleted entries, newest first. Also reports bursts of deletes, which can be restored together. */
 export async function deletedPage(
   { inspector }: PagesSource,
   query: URLSearchParams,

@@ -15,7 +15,7 @@ import type { PagesSource } from './source.ts'
 // Nodes differ mostly while they can't reach each other. So these pages ask no peer: they compare this node's feed
 // with the place that the peer has acknowledged.
 
-/** The most changes that one answer looks at, and how many are read at once. */
+/** Limit on the changes scanned for one answer, and the batch size of the scan. */
 const MAX_CHANGES = 100_000
 const CHANGES_AT_ONCE = 256
 

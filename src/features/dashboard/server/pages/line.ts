@@ -11,7 +11,7 @@ export function msOf(stamp: bigint): number {
   return Number(stamp / NS_PER_MS)
 }
 
-/** Truncates a value for a list, and then adds an excerpt around the search hit. */
+/** Truncates a value for a list. A truncated value also gets an excerpt around the search match. */
 export function previewOf({ path, data }: Entry, matcher: Matcher) {
   const characters = data!.length
   const excerpt = characters > MAX_TEXT_CHARACTERS ? matcher.excerpt(path, data!) : undefined

@@ -7,7 +7,7 @@ import { type SearchTerms, termsOf } from '../../search-terms.ts'
 import { groupOf } from '../sorted-paths.ts'
 import type { Search } from './search.ts'
 
-/** The searched prefix of a value, so that a large one does not block the event loop. */
+/** Only this many leading characters of a value are searched, so that a large one does not block the event loop. */
 export const MAX_SEARCHED_CHARACTERS = 256 * 1024
 
 const MAX_FILTER_CHARACTERS = 1100
@@ -63,7 +63,7 @@ export class Matcher {
     return this.#clauses.every(({ member, holds }) => holds(fields(member)))
   }
 
-  /** The surroundings of the first word that is in the value and not in the path. */
+  /** Returns the value's text around the first search word that the path lacks. */
   excerpt(path: string, data: string): string | undefined {
     const word = this.#terms.words.find((one) => !path.toLowerCase().includes(one))
     if (word === undefined) return undefined

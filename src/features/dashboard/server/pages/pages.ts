@@ -20,7 +20,7 @@ const MAX_PATTERNS = 1000
 
 type Page = (source: PagesSource, query: URLSearchParams, principal: Principal) => unknown
 
-/** The JSON pages by the parameter `api`, compatible with ooo. */
+/** The handlers of `GET /?api=NAME`, by name. Names that the Go server ooo has too are compatible with it. */
 const pages: Readonly<Record<string, Page>> = {
   keys: keysPage,
   browse: browsePage,
@@ -52,7 +52,7 @@ const pages: Readonly<Record<string, Page>> = {
 }
 
 /**
- * The page that `api` names; none of a static node, unless a filter opens `**` to reading.
+ * Answers `GET /?api=NAME`. A node with the option `static` refuses, unless a filter opens all paths to reading.
  * @throws SKERRY_REQUEST_INVALID if there is no such page, SKERRY_FORBIDDEN, SKERRY_RANGE_INVALID,
  * SKERRY_ROUTE_CLOSED
  */
@@ -67,13 +67,13 @@ export function apiPage(
   throw skerryError('REQUEST_INVALID', `'api' is one of ${Object.keys(pages).join(', ')}`)
 }
 
-/** The rights of the principal, so that a page offers nothing that would be refused. */
+/** Lists the caller's rights, so that the dashboard can hide actions that would be refused. */
 function rightsPage(_source: PagesSource, _query: URLSearchParams, principal: Principal) {
   const { name, expiresMs } = principal
   return { name, rights: grantedTo(principal), ...(expiresMs !== undefined && { expiresMs }) }
 }
 
-/** The paths that the principal may read, in order, a page of them. */
+/** Lists a page of the paths that the caller may read, in order. */
 async function keysPage(
   { state, inspector }: PagesSource,
   query: URLSearchParams,

@@ -73,7 +73,7 @@ export async function conflictsPage(
   return { conflicts, total }
 }
 
-/** A conflict as readers see it; undefined if a filter hides one of its versions, or the present one. */
+/** Applies the read filters to a conflict; undefined if they hide its winner, its loser or the current version. */
 async function shownConflict({ state, inspector }: PagesSource, logged: LoggedConflict) {
   const { atMs, path, members } = logged
   const winner = inspector.shown(entryOf(path, logged.winner))

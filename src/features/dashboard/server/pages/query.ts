@@ -3,7 +3,7 @@ import type { Search } from './search.ts'
 
 const DEFAULT_PAGE_ROWS = 50
 
-/** The most rows of a page with values: each has to be read. */
+/** Limit on the rows of a page that shows values, since each row costs a read. */
 const MAX_PAGE_ROWS = 100
 
 /** Reads `filter`, `group`, `page` and `limit`. @throws SKERRY_RANGE_INVALID */

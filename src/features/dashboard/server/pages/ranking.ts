@@ -8,7 +8,7 @@ import type { Search } from './search.ts'
 /** The deepest row that paging can reach: all earlier rows are held in memory while a page is built. */
 const MAX_ROWS = 200_000
 
-/** The prefix length by which strings are sorted. */
+/** Strings are sorted by only this many leading characters, to bound memory. */
 const SORTED_CHARACTERS = 48
 
 const SORT = /^(-?)(?:(path|changed)|data\.(.+))$/s

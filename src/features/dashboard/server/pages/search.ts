@@ -2,7 +2,7 @@ import { isGlob, literalPrefix, matches } from '../../../../core/path.ts'
 import { groupOf, type SortedPaths } from '../sorted-paths.ts'
 import { turnEnd } from '../../../../server/http/turn.ts'
 
-/** The chunks searched before yielding to the event loop. */
+/** The number of chunks of paths searched before yielding to the event loop. */
 const CHUNKS_PER_TURN = 32
 
 /** A search for paths, and the page of its result. */
@@ -11,7 +11,7 @@ export interface Search {
   readonly filter: string
   /** The first segment of the paths; empty for all. */
   readonly group: string
-  /** From 1. */
+  /** The page number, counted from 1. */
   readonly page: number
   readonly limit: number
 }
@@ -24,7 +24,7 @@ export function finds({ filter, group }: Search, path: string): boolean {
 
 /**
  * A page of the paths that the search finds, and how many there are in all.
- * @param mayRead tells which paths the caller may read; undefined for all
+ * @param mayRead selects the paths that the caller may read; undefined selects all
  */
 export async function searchPaths(
   paths: SortedPaths,
