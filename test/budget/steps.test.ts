@@ -44,7 +44,9 @@ test.each<[string, () => Steps<unknown>]>([
 
 test('parsing in steps builds the same value as JSON.parse', () => {
   const same = (text: string) => {
-    expect(JSON.stringify(atOnce(parsing(text + ' '.repeat(40_000))))).toBe(JSON.stringify(JSON.parse(text)))
+    expect(JSON.stringify(atOnce(parsing(text + ' '.repeat(40_000))))).toBe(
+      JSON.stringify(JSON.parse(text)),
+    )
   }
   fc.assert(
     fc.property(fc.jsonValue(), fc.nat(2), (value, indent) => {

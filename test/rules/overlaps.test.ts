@@ -26,7 +26,11 @@ test('a periodic task that is woken early keeps one timer', async () => {
 
 test('a failed store rejects the queued writes too, without running them', async () => {
   const begin = () => expect.fail('a group was begun')
-  const queue = new CommitQueue(new VirtualEnv(), { begin, admit: () => undefined, commit: () => Promise.resolve() })
+  const queue = new CommitQueue(new VirtualEnv(), {
+    begin,
+    admit: () => undefined,
+    commit: () => Promise.resolve(),
+  })
   const queued = queue.submit(() => 'written')
   const failure = skerryError('STORE_FAILED', 'the disk is gone')
   queue.refuse(failure)

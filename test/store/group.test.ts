@@ -55,10 +55,12 @@ test('a request that throws leaves what is collected as it was', () => {
   const group = collecting()
   const { path } = tombstone
   const failing = (request: (group: Group) => unknown) => () =>
-    atOnce(group.attempt((tried) => {
-      request(tried)
-      throw new Error('refused')
-    }))
+    atOnce(
+      group.attempt((tried) => {
+        request(tried)
+        throw new Error('refused')
+      }),
+    )
   expect(failing((tried) => tried.write({ path, decide: () => '1' }))).toThrow('refused')
   expect([...group.collected.keys()]).toEqual([path])
   expect(group.records.size + group.changes.length + group.characters).toBe(0)
