@@ -74,7 +74,7 @@ async function expectEachKeyOnce(cluster: Cluster, keys: readonly string[]): Pro
   const found: string[] = []
   for (const { id } of cluster.members()) {
     const mine = await cluster.getNodeKeys(id)
-    for (const key of mine) expect(cluster.getKeyNode(key)).toBe(id)
+    expect(mine.filter((key) => cluster.getKeyNode(key) !== id)).toEqual([])
     found.push(...mine)
   }
   expect(found.sort()).toEqual([...keys].sort())
