@@ -1,10 +1,12 @@
 import { availableParallelism } from 'node:os'
 import { env } from 'node:process'
 import { defineConfig } from 'vitest/config'
+import { builtSources } from './test/built.ts'
 import everyChange, { CHAOS, COSTLY } from './vitest.config.ts'
 
 /** The files of seeds with long shares, chaos, and costly tests: what `npm run test:long` runs. */
 export default defineConfig({
+  plugins: [builtSources],
   test: {
     ...everyChange.test,
     include: [

@@ -1,5 +1,9 @@
 import { defineConfig } from 'vitest/config'
+import { builtSources } from './test/built.ts'
 import everyChange, { CHAOS, COSTLY } from './vitest.config.ts'
 
 /** The files that `npm test` runs. */
-export default defineConfig({ test: { ...everyChange.test, exclude: [...CHAOS, ...COSTLY] } })
+export default defineConfig({
+  plugins: [builtSources],
+  test: { ...everyChange.test, exclude: [...CHAOS, ...COSTLY] },
+})

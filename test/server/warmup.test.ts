@@ -1,9 +1,11 @@
 import { expect, test, vi } from 'vitest'
+import type * as warmup from '../../src/server/machine/warmup.ts'
+
+/** The query loads a copy of the module, since another test file may have used up the shared warm-up. */
+const OWN_COPY = '../../src/server/machine/warmup.ts?own'
 
 test('the warm-up makes thousands of ticks, one at a time, and once a process', async () => {
-  // Another file that started a server has warmed up this process.
-  vi.resetModules()
-  const { warmUp } = await import('../../src/server/machine/warmup.ts')
+  const { warmUp } = (await import(OWN_COPY)) as typeof warmup
   let pending = 0
   let most = 0
   const nextTick = vi.spyOn(process, 'nextTick').mockImplementation((callback) => {

@@ -1,0 +1,16 @@
+import { fileURLToPath } from 'node:url'
+import { expect, test } from 'vitest'
+import { builtSources } from './built.ts'
+
+const pathOf = (path: string) => fileURLToPath(new URL(path, import.meta.url))
+const resolved = (source: string) => builtSources.resolveId(source, pathOf('core/any.test.ts'))
+
+test('sources of the package and of the simulator resolve to their compiled files', () => {
+  expect(resolved('../../src/index.ts')).toBe(pathOf('../dist/src/index.js'))
+  expect(resolved('../../sim/scenario.ts')).toBe(pathOf('../dist/sim/scenario.js'))
+})
+
+test.each(['../../src/cli/main.ts', '../free-port.ts', 'vitest'])(
+  '%s is left to vitest',
+  (source) => expect(resolved(source)).toBeUndefined(),
+)
