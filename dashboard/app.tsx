@@ -14,7 +14,6 @@ import { Rights, RightsContext, rightsOf } from './rights.ts'
 import { Rules } from './rules.tsx'
 import { keptToken, NODE_URL, Session } from './session.ts'
 import type { Status } from './status.ts'
-import { Rollouts } from './rollouts.tsx'
 import { Sync } from './sync.tsx'
 import { ThisNode } from './node.tsx'
 import { clockTime, shortMoment } from './time.ts'
@@ -228,7 +227,6 @@ function Tab({ tab, session, place, look, verdict }: TabProps) {
       {tab === 'sync' && (
         <>
           <ThisNode status={status} />
-          <Rollouts session={session} tick={turn} />
           <Sync status={status} />
         </>
       )}

@@ -11,7 +11,6 @@ import { type SkerryError, messageOf } from '../src/core/errors.ts'
 import { changesOf } from '../src/state/writes/commitment.ts'
 import type { StateOptions } from '../src/state/options.ts'
 import { State } from '../src/state/state.ts'
-import type { Rollouts } from '../src/sync/rollout/rollouts.ts'
 import type { SyncStatus } from '../src/sync/status.ts'
 import type { Channel, Transport } from '../src/sync/protocol/transport.ts'
 import { LONGEST_SILENCE_MS } from '../src/sync/link/wire.ts'
@@ -30,7 +29,6 @@ import type { World } from './world.ts'
 
 /** The part of `Sync` that a simulated node uses. */
 export interface Links {
-  readonly rollouts?: Rollouts
   readonly fleet?: { readonly reports: readonly NodeReport[] }
   start(): void
   accept(channel: Channel): void
@@ -121,8 +119,9 @@ export class Node {
     return this.#links?.status()
   }
 
-  get rollouts(): Rollouts | undefined {
-    return this.#links?.rollouts
+  /** The links of the current run, while the node serves. */
+  get links(): Links | undefined {
+    return this.#links
   }
 
   /** The fleet's reports that the node has, its own first. */

@@ -1,9 +1,12 @@
 import { stampOf } from '../src/core/entry.ts'
-import { hasApplied, type Rollout, type RolloutNode, trialPath } from '../src/core/rollout.ts'
+import { trialPath } from '../src/core/rollout.ts'
+import { hasApplied, type Rollout, type RolloutNode } from '../src/features/rollouts/rollout.ts'
+import { Rollouts } from '../src/features/rollouts/rollouts.ts'
 import type { Write } from '../src/store/store.ts'
 import { nodeZlib } from '../src/sync/link/zlib.ts'
+import { Sync } from '../src/sync/sync.ts'
 import { Cluster } from './cluster.ts'
-import type { Node } from './node.ts'
+import type { Links, Node } from './node.ts'
 import { override } from './override.ts'
 import type { Scenario } from './scenario.ts'
 import type { World } from './world.ts'
@@ -55,6 +58,7 @@ class RolloutRun {
   readonly #isCareless: boolean
   readonly #cluster: Cluster
   readonly #office: Node
+  readonly #rollouts = new WeakMap<Links, Rollouts>()
   /** Each `shop version` that a program has truly applied. */
   readonly #applied = new Set<string>()
   readonly #outcomes = new Map<string, Outcome>()
@@ -73,6 +77,13 @@ class RolloutRun {
     this.#isCareless = isCareless
     this.#cluster = new Cluster(world, {
       ...{ topology: 'star', size: SHOPS + 1 },
+      build: () => ({
+        links: (options) => {
+          const sync = new Sync(options)
+          this.#rollouts.set(sync, sync.use(new Rollouts(sync)))
+          return sync
+        },
+      }),
       sync: (options) => ({
         ...options,
         zlib: nodeZlib,
@@ -95,7 +106,9 @@ class RolloutRun {
     this.#cluster.start()
     while (world.nowMs < STORM_MS + CALM_MS) {
       await world.run(STEP_MS)
-      void this.#office.rollouts?.of(PATH).then((rollout) => this.#check(rollout))
+      void this.#rolloutsOf(this.#office)
+        ?.of(PATH)
+        .then((rollout) => this.#check(rollout))
       if (world.nowMs < STORM_MS) {
         this.#change()
         this.#disturb()
@@ -121,7 +134,7 @@ class RolloutRun {
       return this.#office.write([{ path: PATH, decide: () => data }])
     const shops = [0, 1].map(() => random.pick(this.#lastAnswer!.nodes).node)
     this.#trials.set(version, shops)
-    void this.#office.rollouts!.beginTrial(PATH, data, shops)
+    void this.#rolloutsOf(this.#office)!.beginTrial(PATH, data, shops)
   }
 
   #disturb(): void {
@@ -143,6 +156,10 @@ class RolloutRun {
     this.#world.at(lastsMs, '', () => node.start())
   }
 
+  #rolloutsOf({ links }: Node): Rollouts | undefined {
+    return links && this.#rollouts.get(links)
+  }
+
   #absenceOf(name: string): Absence {
     return this.#absences.get(name) ?? NEVER_ABSENT
   }
@@ -150,7 +167,8 @@ class RolloutRun {
   /** Applies a new version, which takes so long that the next one may arrive meanwhile. */
   #runProgram(shop: Node, path: string): void {
     const world = this.#world
-    const { name, rollouts } = shop
+    const { name } = shop
+    const rollouts = this.#rolloutsOf(shop)
     const entry = shop.disk.shown(path)
     if (rollouts === undefined || entry === undefined) return
     const version = String(versionAt(shop, path))
@@ -159,7 +177,7 @@ class RolloutRun {
     this.#begun.set(shop, begun.set(path, version))
     world.at(1.5 * STEP_MS, `${name} decides on version ${version} of ${path}`, () => {
       // The trial may have ended meanwhile.
-      if (shop.rollouts !== rollouts || shop.disk.shown(path) === undefined) return
+      if (this.#rolloutsOf(shop) !== rollouts || shop.disk.shown(path) === undefined) return
       const state = world.random.chance(0.1) ? 'refused' : 'applied'
       if (state === 'applied') this.#applied.add(`${name} ${version}`)
       if (path === PATH) this.#outcomes.delete(name)

@@ -65,15 +65,6 @@ export class ThinLine {
     return line
   }
 
-  /** Starts an office, and a metered shop that has applied the entry `setting`. */
-  static async withSetting(): Promise<ThinLine> {
-    const line = await ThinLine.linked({ metered: true, keys: ['setting'] })
-    await line.store('office').write([{ path: 'setting', decide: () => '1' }])
-    await line.arrival('shop', 'setting', 1)
-    await line.sync('shop').rollouts.report('setting', {})
-    return line
-  }
-
   /** Writes new entries with random figures. */
   async write(side: Side, kind: 'prices' | 'sales', count: number): Promise<void> {
     const { random } = this.world

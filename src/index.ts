@@ -69,4 +69,10 @@ export {
 export { checkData, type PartFaults } from './server/data/check.ts'
 export { MAX_IMPORT_LINES } from './server/data/transfer.ts'
 export type { ClosePhase } from './server/close-hooks.ts'
-export type { Applied, Rollout, RolloutNode, RolloutState, Trial } from './core/rollout.ts'
+export type {
+  Applied,
+  Rollout,
+  RolloutNode,
+  RolloutState,
+  Trial,
+} from './features/rollouts/plugin.ts'

@@ -1,5 +1,6 @@
 import { ThinLine } from '../../sim/thin-line.ts'
 import type { CompressMode } from '../../src/sync/protocol/terms.ts'
+import { lineWithSetting } from '../../test/rollouts/metered-line.ts'
 import type { Row } from './row.ts'
 
 const PRICES = 20_000
@@ -59,8 +60,8 @@ async function singleSale(compress: CompressMode): Promise<number> {
 
 /** The first hours use up the budget of probes, which costs 0.1 MB once. */
 async function watchedMonth(): Promise<number> {
-  const line = await ThinLine.withSetting()
-  const ask = () => void line.sync('office').rollouts.all()
+  const { line, office } = await lineWithSetting()
+  const ask = () => void office.all()
   await line.monthAtRest(3, ask)
   return line.monthAtRest(24, ask)
 }

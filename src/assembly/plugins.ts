@@ -7,6 +7,7 @@ import { openapi } from '../features/openapi/plugin.ts'
 import { pivot } from '../features/pivot/plugin.ts'
 import { status } from '../features/status/plugin.ts'
 import { tokens } from '../features/tokens/plugin.ts'
+import { rollouts } from '../features/rollouts/plugin.ts'
 import type { Plugin } from '../server/feature.ts'
 
 /** The built-in features, in the order of their start. Events need the cluster. */
@@ -20,4 +21,5 @@ export const plugins: readonly Plugin[] = [
   pivot,
   cluster,
   events,
+  rollouts,
 ]

@@ -34,7 +34,10 @@ export const commandFiles: readonly CommandFile[] = [
     load: async () => (await import('./withheld.ts')).addWithheld,
   },
   { names: ['leader'], load: async () => (await import('./leader.ts')).addLeader },
-  { names: ['applied', 'rollout'], load: async () => (await import('./rollout.ts')).addRollout },
+  {
+    names: ['applied', 'rollout'],
+    load: async () => (await import('../features/rollouts/cli/commands.ts')).addRollout,
+  },
   { names: ['export'], load: async () => (await import('./export.ts')).addExport },
   { names: ['import'], load: async () => (await import('./import.ts')).addImport },
   { names: ['backup', 'restore'], load: async () => (await import('./backup.ts')).addBackup },

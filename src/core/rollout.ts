@@ -15,53 +15,7 @@ export interface Applied {
   readonly inUse?: boolean | undefined
 }
 
-/**
- * The states of a version at a node. The link reports `received`; the node's program reports the
- * later ones.
- */
-export const ROLLOUT_STATES = ['waiting', 'received', 'refused', 'applied', 'in use'] as const
-export type RolloutState = (typeof ROLLOUT_STATES)[number]
-
-/** One node in a rollout. Times are milliseconds since the epoch. */
-export interface RolloutNode {
-  readonly node: string
-  /** The progress of the present version at this node. */
-  readonly state: RolloutState
-  /** The version that the node applied last, and the time of that by its own clock. */
-  readonly version?: string | undefined
-  readonly sinceMs?: number | undefined
-  /** The node's reason for refusing the current version. */
-  readonly error?: string | undefined
-  readonly linked: boolean
-  readonly awaySinceMs?: number | undefined
-}
-
-/** A canary release: a change that goes to some nodes first. */
-export interface Trial {
-  readonly nodes: readonly string[]
-  readonly state: 'running' | 'passed' | 'taken back'
-  /** The reason for the rollback. */
-  readonly reason?: string
-}
-
-/** The progress of a setting's present version among the peers of a node. */
-export interface Rollout {
-  readonly path: string
-  /**
-   * The member `version` of the setting, or else its stamp in nanoseconds; undefined if nothing is
-   * stored.
-   */
-  readonly version: string | undefined
-  readonly nodes: readonly RolloutNode[]
-  /** The latest trial started by this node. */
-  readonly trial?: Trial | undefined
-}
-
 /** Returns the path that overrides a setting at one node during a trial. */
 export function trialPath(path: string, node: string): string {
   return `${path}@${node}`
-}
-
-export function hasApplied({ state }: Pick<RolloutNode, 'state'>): boolean {
-  return state === 'applied' || state === 'in use'
 }

@@ -15,6 +15,7 @@ import type { AccessControl } from './access-control.ts'
 import type { BackupPart, Restored } from './data/backup.ts'
 import type { NodeStatus } from './health/health.ts'
 import type { Links } from './links/links.ts'
+import type { SocketOperation } from './sockets/live.ts'
 import type { Streams } from './streams.ts'
 import type { Operation } from './operation.ts'
 import type { Table } from './options/option.ts'
@@ -72,6 +73,8 @@ export interface BuiltInFeature extends Feature {
   conflict?(conflict: Conflict): void
   /** Returns fields for the top level of the status; `caller` is missing inside the process. */
   statusFields?(caller?: Principal): Partial<NodeStatus>
+  /** Handles operations of the live socket that the core leaves to features. */
+  readonly socketOperations?: Readonly<Record<string, SocketOperation>>
   backup?(): BackupPart[]
   damage?(): readonly PartDamage[]
   readonly protocol?: PeerProtocol

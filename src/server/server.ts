@@ -39,7 +39,6 @@ import { httpTimeouts } from './http/timeouts.ts'
 import type { AccessControl } from './access-control.ts'
 import { pulledKeys } from './options/keys.ts'
 import { METHODS, restRoutes } from './rest/rest.ts'
-import { rolloutFeature } from './rollout/feature.ts'
 import { stateOn } from './state.ts'
 import { syncOptions } from './sync-options.ts'
 import { leaderRoute } from './data/leader.ts'
@@ -158,7 +157,7 @@ export class Server {
     this.app.server.on('upgrade', (request, stream, head) =>
       this.#upgrades.handle(request, stream, head),
     )
-    for (const feature of [...features, rolloutFeature(context, this.#links, this.#site)]) {
+    for (const feature of features) {
       Object.defineProperties(this, hiddenProperties(feature.members ?? {}))
       this.use(feature)
     }
@@ -338,7 +337,8 @@ export class Server {
       options: this.#options,
       refused: this.#refusedWrites,
       countRefusal: (code) => this.#refused(code),
-      applied: (path, report) => this.applied(path, report),
+      operation: (op) =>
+        this.#features.find((one) => one.socketOperations?.[op])?.socketOperations?.[op],
       leader: () => standingOf(this.#links.status()),
       counted: (remote) => this.#accessControl.limits.count(remote),
       capacity: this.#accessControl.capacity,

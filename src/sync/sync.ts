@@ -17,9 +17,10 @@ import { Fleet } from './fleet/fleet.ts'
 import { Forgetting } from './fleet/forgetting.ts'
 import { type KnownPeer, KnownPeers } from './peers/known.ts'
 import { Leadership } from './leader/leadership.ts'
+import type { SyncContext } from './link/context.ts'
 import { Link, type LinkHost, type TokenHolder } from './link/link.ts'
 import { type KeyLag, LagSurvey } from './peers/lag.ts'
-import type { Hello } from './protocol/messages.ts'
+import type { Hello, ReceiptList } from './protocol/messages.ts'
 import {
   DEFAULT_COLLECT_INTERVAL_MS,
   DEFAULT_REPAIR_INTERVAL_MS,
@@ -30,7 +31,6 @@ import { Partials } from './parts/partials.ts'
 import { DEFAULT_PARTS_FROM } from './parts/text.ts'
 import { NO_UNLINKED_PEERS, type UnlinkedPeers } from './peers/unlinked.ts'
 import { Precedence } from './tombstones/precedence.ts'
-import { Rollouts } from './rollout/rollouts.ts'
 import { Reporter } from './link/reporter.ts'
 import { ReplicationPositions } from './fleet/positions.ts'
 import { offerToOthers } from './protocol/sharing.ts'
@@ -48,6 +48,14 @@ import { SealedChannel } from './trust/channel.ts'
 import { asSkerryError, LONGEST_METERED_SILENCE_MS } from './link/wire.ts'
 import { WithheldCounts } from './tombstones/withheld-counts.ts'
 
+/** A feature that exchanges its own messages over the links. A rejection of either method closes the link. */
+export interface SyncExtension {
+  /** Called when the handshake of a link is complete. */
+  opened(link: Link): Promise<void>
+  /** Handles a message that is not part of replication. The peer's later messages wait for the result. */
+  receive(link: Link, message: ReceiptList): Promise<void>
+}
+
 /**
  * Replicates a store with its leader and peers. It dials the configured nodes and accepts links from others, keeping
  * one link for each peer. Local reads and writes never wait for it.
@@ -58,7 +66,8 @@ export class Sync {
   readonly positions: ReplicationPositions
   readonly firstSync: FirstSync
   readonly leadership: Leadership
-  readonly rollouts: Rollouts
+  readonly context: SyncContext
+  readonly #extensions: SyncExtension[] = []
   readonly #options: SyncOptions
   readonly #keys: readonly string[]
   readonly #tombstoneTtlMs: number
@@ -94,13 +103,13 @@ export class Sync {
     this.#known = new KnownPeers(store, this.#keys)
     const emit = (event: SyncEvent) => this.#reporter.emit(event)
     const context = { store, env, known: this.#known, admitted: this.#admitted, emit }
+    this.context = context
     this.positions = new ReplicationPositions(context)
     this.#lag = new LagSurvey(env, () => this.positions.all)
     this.#unlinkedPeers = options.unlinkedPeers ?? NO_UNLINKED_PEERS
     this.#addresses = new Addresses(store, env, this.#unlinkedPeers)
     this.firstSync = new FirstSync(store, this.#addresses, this.#admitted)
     this.fleet = new Fleet(context, options.about, (peer) => this.#lagOf(peer))
-    this.rollouts = new Rollouts(context, this.fleet, this.positions)
     this.#forgetting = new Forgetting(context, this.fleet.gossip, this.#unlinkedPeers)
     const { secrets, tokenHosts, collectIntervalMs = DEFAULT_COLLECT_INTERVAL_MS } = options
     this.leadership = new Leadership(context, { sealed: secrets !== undefined, tokenHosts })
@@ -135,7 +144,9 @@ export class Sync {
       forget: (link, nodes) => this.#forgetting.receive(link, nodes),
       reports: options.about !== undefined,
       reported: (link, reports) => this.fleet.gossip.receive(link, reports),
-      applied: (link, receipts) => this.rollouts.receive(link, receipts),
+      extended: async (link, message) => {
+        for (const extension of this.#extensions) await extension.receive(link, message)
+      },
       relocated: (link, message) => this.leadership.receive(link, message),
       precedence: new Precedence(
         options.leaderWins ?? [],
@@ -149,6 +160,12 @@ export class Sync {
       renewed: () => this.#renewed(),
       ended: (link, error) => this.#ended(link, error),
     }
+  }
+
+  /** Adds an extension, and returns it. Call this before {@link start}. */
+  use<T extends SyncExtension>(extension: T): T {
+    this.#extensions.push(extension)
+    return extension
   }
 
   /** Starts dialing, tombstone collection and gossip. */
@@ -376,7 +393,9 @@ export class Sync {
     this.fleet.gossip.changed()
     link.session!.forget(this.#known.forgotten)
     this.leadership.opened(link)
-    this.rollouts.opened(link).catch((error: unknown) => link.close(asSkerryError(error)))
+    for (const extension of this.#extensions) {
+      extension.opened(link).catch((error: unknown) => link.close(asSkerryError(error)))
+    }
     const { keys } = link.session!
     const clockOffsetMs = offsetMs(link.clockOffsetNs ?? 0n)
     this.#reporter.emit({ type: 'linked', peer, url: dialer?.url, keys, clockOffsetMs })

@@ -7,7 +7,7 @@ import { operations as dashboard } from '../../src/features/dashboard/server/ope
 import { openapiPath } from '../../src/features/openapi/server/document.ts'
 import { operations } from '../../src/features/openapi/server/operations.ts'
 import { defaultText, type Option } from '../../src/server/options/option.ts'
-import { operations as rollouts } from '../../src/server/rollout/feature.ts'
+import { operations as rollouts } from '../../src/features/rollouts/server/feature.ts'
 import { read, root } from './sources.ts'
 
 const MARK = '<!-- The rest of this page is written by `npm run docs`. -->'

@@ -49,35 +49,6 @@ test('a metered link costs less than 10 MB a month at rest, and carries changes 
   expect((await line.arrival('shop', 'prices', 1)).seconds).toBeLessThan(1)
 })
 
-/** Cuts the line without a sign, and returns the answer that the office has 30 s later. */
-async function askAfterCut(line: ThinLine) {
-  line.network.block('shop', 'office')
-  await line.world.run(25_000)
-  const answer = line.sync('office').rollouts.of('setting')
-  await line.world.run(5000)
-  return (await answer).nodes
-}
-
-test.each([0, 60_000, 120_000, 180_000])(
-  'one question shows a metered shop as away within 30 s, after hours at rest and %i ms',
-  async (ms) => {
-    const line = await ThinLine.withSetting()
-    await line.world.run(2 * 3_600_000 + ms)
-    const away = { state: 'applied', linked: false, awaySinceMs: expect.any(Number) as number }
-    expect(await askAfterCut(line)).toMatchObject([away])
-  },
-)
-
-test('questions without end keep a metered link below 10 MB a month, and a new version is still watched', async () => {
-  const line = await ThinLine.withSetting()
-  const ask = () => void line.sync('office').rollouts.all()
-  await line.monthAtRest(3, ask)
-  expect(await line.monthAtRest(4, ask)).toBeLessThan(10e6)
-  await line.store('office').write([{ path: 'setting', decide: () => '2' }])
-  await line.monthAtRest(0.5, ask)
-  expect(await askAfterCut(line)).toMatchObject([{ state: 'received', linked: false }])
-})
-
 test.each([
   ['at rest', {}, 0, LONGEST_METERED_SILENCE_MS],
   ['after a write', {}, 1, LONGEST_SILENCE_MS + 1000],

@@ -5,8 +5,7 @@ import type { Store } from '../../store/store.ts'
 import type { Leadership } from '../../sync/leader/leadership.ts'
 import type { ReplicationPosition } from '../../sync/peers/lag.ts'
 import type { PeerStatus, RepairStatus, SyncStatus } from '../../sync/status.ts'
-import type { Rollouts } from '../../sync/rollout/rollouts.ts'
-import type { Sync } from '../../sync/sync.ts'
+import type { Sync, SyncExtension } from '../../sync/sync.ts'
 
 /** Limit on the deferred versions counted. */
 const MAX_DEFERRED = 1000
@@ -19,6 +18,7 @@ export class Links {
   readonly #store: Store
   readonly #createSync: () => Sync
   readonly #failed: (error: unknown) => void
+  readonly #extenders: ((sync: Sync) => void)[] = []
   #sync: Sync
   #running = false
   #stopped = false
@@ -121,10 +121,23 @@ export class Links {
     return this.#sync.leadership
   }
 
-  /** @throws SKERRY_LEASE_LOST if another server runs the links */
-  get rollouts(): Rollouts {
+  /**
+   * Adds an extension to the links, and a new one whenever they restart with the lease.
+   * @returns a getter of the current extension, which throws SKERRY_LEASE_LOST if another server runs the links
+   */
+  extend<T extends SyncExtension>(make: (sync: Sync) => T): () => T {
+    let extension: T
+    const add = (sync: Sync) => void (extension = sync.use(make(sync)))
+    this.#extenders.push(add)
+    add(this.#sync)
+    return () => {
+      this.#assertNoOtherServer()
+      return extension
+    }
+  }
+
+  #assertNoOtherServer(): void {
     if (!this.#running && this.#store.lead !== undefined) throw skerryError('LEASE_LOST')
-    return this.#sync.rollouts
   }
 
   /**
@@ -132,7 +145,7 @@ export class Links {
    * @throws SKERRY_LEASE_LOST if another server runs the links, and so gets the acknowledgements
    */
   async reserve(asked: CommitAsked): Promise<CommitPlace> {
-    if (!this.#running && this.#store.lead !== undefined) throw skerryError('LEASE_LOST')
+    this.#assertNoOtherServer()
     return this.#sync.reserve(asked)
   }
 
@@ -161,6 +174,7 @@ export class Links {
     if (this.#store.relay) this.#store.relay.handler = undefined
     const sync = this.#sync
     this.#sync = this.#createSync()
+    for (const add of this.#extenders) add(this.#sync)
     this.#ending = Promise.all([this.#ending, sync.stop()]).then(
       () => undefined,
       (error: unknown) => this.#failed(error),

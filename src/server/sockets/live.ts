@@ -24,9 +24,6 @@ import { failureOf, logFailure } from '../http/failure.ts'
 import { Heartbeat } from './heartbeat.ts'
 import type { Logger } from '../log.ts'
 import { parseRequest, parsingRequest, perform, type LiveRequest } from './operations.ts'
-import type { Applied } from '../../core/rollout.ts'
-import { readApplied } from '../../sync/rollout/receipt.ts'
-import { assertMayReport } from '../access/reporting.ts'
 import { Line } from './line.ts'
 import { WriteOrder } from '../http/order.ts'
 import { textOf } from '../rest/body.ts'
@@ -57,6 +54,9 @@ const WRITES: ReadonlySet<LiveRequest['op']> = new Set([
 const CLOSED_FOR_NONSENSE = 1008
 const CLOSED_FOR_SLOWNESS = 1013
 
+/** Answers a request on the live socket with JSON text. */
+export type SocketOperation = (request: LiveRequest, principal: Principal) => Promise<string>
+
 export interface LiveContext {
   readonly state: State
   readonly store: Store
@@ -65,7 +65,8 @@ export interface LiveContext {
   readonly countRefusal: (code: string) => void
   readonly options: { readonly maxClockDriftMs: number; readonly bodyLimitBytes: number }
   readonly refused: RefusedWrites
-  readonly applied: (path: string, report: Applied) => Promise<void>
+  /** Finds the handler of an operation that a feature serves. */
+  readonly operation: (op: string) => SocketOperation | undefined
   readonly leader: () => LeaderStanding | undefined
   /** Counts a request against the rate limit, and rejects above it. Returns undefined without a limit. */
   readonly counted: (remote: string | undefined) => Promise<void> | undefined
@@ -289,16 +290,11 @@ class LiveSocket {
     const { state, counted, capacity } = this.#context
     const counting = WRITES.has(op) ? counted(this.#remote) : undefined
     if (counting !== undefined) await counting
-    if (op === 'applied') return this.#applied(request)
     const { principal } = this.#peer
+    const ofFeature = this.#context.operation(op)
+    if (ofFeature !== undefined) return ofFeature(request, principal)
     const given = { state, principal, order: this.#order, capacity, room }
     return perform(request, { ...given, connection: this.#connection })
-  }
-
-  async #applied({ path, data }: LiveRequest): Promise<string> {
-    assertMayReport(this.#peer.principal, path)
-    await this.#context.applied(path, readApplied(data || '{}'))
-    return 'null'
   }
 
   /** Records the client's report of refused writes, and returns the time if asked. */

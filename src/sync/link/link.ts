@@ -74,8 +74,8 @@ export interface LinkHost extends WireHost {
   readonly reports: boolean
   /** Called with node reports from an admitted peer. */
   reported(link: Link, reports: readonly string[]): void
-  /** Called with a peer's rollout receipts. Its later messages wait until the receipts are durable. */
-  applied(link: Link, receipts: ReceiptList['receipts']): Promise<void>
+  /** Called with a message for the extensions. The peer's later messages wait for the result. */
+  extended(link: Link, message: ReceiptList): Promise<void>
   /** Called with a leader's announced move, or a follower's answer. */
   relocated(link: Link, message: Relocation | RelocationAnswer): void
   /** Called when the store begins a new epoch; links of the old one must end. */
@@ -217,7 +217,7 @@ export class Link {
     if (this.#rights !== undefined && FRAME_RIGHTS[message.kind] === 'all') return
     if (this.#session !== undefined) {
       if (message.kind === 'reports') return this.#host.reported(this, message.reports)
-      if (message.kind === 'receipts') return this.#host.applied(this, message.receipts)
+      if (message.kind === 'receipts') return this.#host.extended(this, message)
       if (message.kind === 'relocation' || message.kind === 'relocation-answer') {
         return this.#host.relocated(this, message)
       }

@@ -1,5 +1,6 @@
 import {
   pack,
+  type Packable,
   readBytes,
   readCount,
   readStamp,
@@ -20,7 +21,6 @@ import {
 } from './codec.ts'
 import { hello, resume, stream } from './greeting-codecs.ts'
 import type { Message } from './messages.ts'
-import { readReceipts, receiptTuples } from './receipt-codec.ts'
 import { compare, compared, items, copy, entries, push, pushed, repaired } from './repair-codecs.ts'
 
 const changes: Codec<'changes'> = {
@@ -150,8 +150,8 @@ const deflated: Codec<'deflated'> = {
 }
 
 const receipts: Codec<'receipts'> = {
-  fields: (m) => [receiptTuples(m.receipts)],
-  read: ([list]) => ({ receipts: readReceipts(list) }),
+  fields: (m) => [m.receipts],
+  read: ([list]) => ({ receipts: readTuple(list, 'receipts') as Packable }),
 }
 
 const bye: Codec<'bye'> = {

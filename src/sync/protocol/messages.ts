@@ -1,6 +1,6 @@
+import type { Packable } from '../../core/codec.ts'
 import type { Entry } from '../../core/entry.ts'
 import type { Position } from '../../store/store.ts'
-import type { Receipt } from './receipt-codec.ts'
 import type { Offer } from './sharing.ts'
 
 /** The newest version of the link protocol that this release supports. Peers use the highest version in common. */
@@ -283,7 +283,8 @@ export interface RelocationAnswer {
 /** All of the sender's own receipts for shared settings. Sent only to peers with the feature `receipts`. */
 export interface ReceiptList {
   readonly kind: 'receipts'
-  readonly receipts: readonly Receipt[]
+  /** Encoded and validated by the extension that handles them. */
+  readonly receipts: Packable
 }
 
 /** A compressed frame. */

@@ -1,8 +1,9 @@
 import type { Command } from 'commander'
-import { skerryError } from '../core/errors.ts'
-import { rolloutWords, stateWords, trialWords } from '../core/fleet/rollout-words.ts'
-import { APP_PATH, hasApplied, type Rollout } from '../core/rollout.ts'
-import { print } from './output.ts'
+import { skerryError } from '../../../core/errors.ts'
+import { rolloutWords, stateWords, trialWords } from '../words.ts'
+import { APP_PATH } from '../../../core/rollout.ts'
+import { hasApplied, type Rollout } from '../rollout.ts'
+import { print } from '../../../cli/output.ts'
 import {
   addRemoteFlags,
   plainPath,
@@ -10,8 +11,8 @@ import {
   type RemoteFlags,
   targetOf,
   withQuery,
-} from './remote.ts'
-import { table } from './table.ts'
+} from '../../../cli/remote.ts'
+import { table } from '../../../cli/table.ts'
 
 interface AppliedFlags extends RemoteFlags {
   readonly version?: string

@@ -8,8 +8,9 @@ import {
   oneLine,
   type Receipt,
   type SettingVersion,
-} from '../protocol/receipt-codec.ts'
-import type { Applied, RolloutState } from '../../core/rollout.ts'
+} from './receipt-codec.ts'
+import type { Applied } from '../../core/rollout.ts'
+import type { RolloutState } from './rollout.ts'
 
 export function versionOf(entry: Entry, hash: Hash): SettingVersion {
   const stamp = String(stampOf(entry))

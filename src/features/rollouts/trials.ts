@@ -1,9 +1,10 @@
 import { pack, readText, unpack } from '../../core/codec.ts'
 import type { Entry, Hash } from '../../core/entry.ts'
-import { type Trial, trialPath } from '../../core/rollout.ts'
+import { trialPath } from '../../core/rollout.ts'
 import type { Store } from '../../store/store.ts'
 import { stateOf, versionOf } from './receipt.ts'
 import type { Receipts } from './receipts.ts'
+import type { Trial } from './rollout.ts'
 
 const NOTES = 'trial/'
 

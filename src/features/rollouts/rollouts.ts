@@ -3,23 +3,26 @@ import { NS_PER_MS } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { untilDone } from '../../core/once.ts'
 import { matches, pathFault } from '../../core/path.ts'
-import {
-  APP_PATH,
-  type Applied,
-  type Rollout,
-  type RolloutNode,
-  trialPath,
-} from '../../core/rollout.ts'
+import { APP_PATH, type Applied, trialPath } from '../../core/rollout.ts'
+import { serial } from '../../core/serial.ts'
 import type { SequencedEntry } from '../../store/store.ts'
-import type { Fleet } from '../fleet/fleet.ts'
-import type { ReplicationPositions } from '../fleet/positions.ts'
-import type { SyncContext } from '../link/context.ts'
-import type { Link } from '../link/link.ts'
-import { FOLLOWS } from '../protocol/messages.ts'
-import { MAX_RECEIPTS, type Receipt, type SettingVersion } from '../protocol/receipt-codec.ts'
+import type { Fleet } from '../../sync/fleet/fleet.ts'
+import type { ReplicationPositions } from '../../sync/fleet/positions.ts'
+import type { SyncContext } from '../../sync/link/context.ts'
+import type { Link } from '../../sync/link/link.ts'
+import { FOLLOWS, type ReceiptList } from '../../sync/protocol/messages.ts'
+import type { Sync, SyncExtension } from '../../sync/sync.ts'
+import {
+  MAX_RECEIPTS,
+  readReceipts,
+  type Receipt,
+  receiptTuples,
+  type SettingVersion,
+} from './receipt-codec.ts'
 import { Probes } from './probes.ts'
 import { amended, assertApplied, namedVersion, stateOf, versionOf } from './receipt.ts'
 import { Receipts } from './receipts.ts'
+import type { Rollout, RolloutNode } from './rollout.ts'
 import { Trials } from './trials.ts'
 
 /** Age up to which a version counts as being rolled out. Probes for such a version ignore the budget. */
@@ -29,16 +32,16 @@ const FRESH_VERSION_NS = 3_600_000n * NS_PER_MS
  * Tracks which node has applied which version of a setting. A node sends only its own receipts, and none to its
  * followers.
  */
-export class Rollouts {
+export class Rollouts implements SyncExtension {
   readonly #context: SyncContext
   readonly #fleet: Fleet
   readonly #positions: ReplicationPositions
   readonly #receipts: Receipts
   readonly #trials: Trials
   readonly #probes: Probes
-  #queue: Promise<unknown> = Promise.resolve()
+  readonly #inTurn = serial()
 
-  constructor(context: SyncContext, fleet: Fleet, positions: ReplicationPositions) {
+  constructor({ context, fleet, positions }: Sync) {
     this.#context = context
     this.#fleet = fleet
     this.#positions = positions
@@ -87,7 +90,8 @@ export class Rollouts {
     this.#sendReceipts(link)
   }
 
-  receive(link: Link, receipts: readonly Receipt[]): Promise<void> {
+  receive(link: Link, message: ReceiptList): Promise<void> {
+    const receipts = readReceipts(message.receipts)
     return this.#enqueue(() => this.#receipts.replace(link.peer!.nodeId, sharedBy(link, receipts)))
   }
 
@@ -256,18 +260,16 @@ export class Rollouts {
     const features = link.peer?.features ?? []
     if (!link.session?.open || !features.includes('receipts') || features.includes(FOLLOWS)) return
     const receipts = sharedBy(link, this.#receipts.of(this.#context.store.nodeId))
-    link.wire.send({ kind: 'receipts', receipts })
+    link.wire.send({ kind: 'receipts', receipts: receiptTuples(receipts) })
   }
 
   /** Runs changes one at a time. After each, checks whether a trial has passed or failed. */
   #enqueue(change: () => Promise<unknown>): Promise<void> {
-    const done = this.#queue
-      .then(this.#load)
-      .then(change)
-      .then(() => this.#trials.judge())
-    // The caller gets the error.
-    this.#queue = done.catch(() => undefined)
-    return done
+    return this.#inTurn(async () => {
+      await this.#load()
+      await change()
+      await this.#trials.judge()
+    })
   }
 }
 

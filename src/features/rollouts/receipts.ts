@@ -1,6 +1,6 @@
 import { pack, unpack } from '../../core/codec.ts'
 import type { Store } from '../../store/store.ts'
-import { readReceipts, type Receipt, receiptTuples } from '../protocol/receipt-codec.ts'
+import { readReceipts, type Receipt, receiptTuples } from './receipt-codec.ts'
 
 const NOTES = 'applied/'
 

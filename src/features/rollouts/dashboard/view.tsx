@@ -1,15 +1,17 @@
-import { rolloutWords, stateWords, trialWords } from '../src/core/fleet/rollout-words.ts'
-import { hasApplied, type Rollout, type RolloutNode } from '../src/core/rollout.ts'
-import { visible } from './json.ts'
-import { Failure, Panel, Pill, Table } from './parts.tsx'
-import { useLoaded } from './poll.ts'
-import type { Session } from './session.ts'
-import { shortMoment } from './time.ts'
+import { rolloutWords, stateWords, trialWords } from '../words.ts'
+import { hasApplied, type Rollout, type RolloutNode } from '../rollout.ts'
+import { visible } from '../../../../dashboard/json.ts'
+import { Failure, Panel, Pill, Table } from '../../../../dashboard/parts.tsx'
+import { useLoaded } from '../../../../dashboard/poll.ts'
+import type { FeatureView, ViewProps } from '../../../../dashboard/status.ts'
+import { shortMoment } from '../../../../dashboard/time.ts'
 
 const HEADS = ['Node', 'Has applied', 'Since', 'Present version']
 
+export const rollouts: FeatureView = { tab: 'sync', isShown: () => true, Content: Rollouts }
+
 /** Shows the rollouts of settings, each with the nodes that have or have not applied it. */
-export function Rollouts({ session, tick }: { session: Session; tick: number }) {
+function Rollouts({ session, tick }: ViewProps) {
   const { value = [], error } = useLoaded(() => session.json<Rollout[]>('_skerry/rollout'), [tick])
   if (value.length === 0) return null
   return (

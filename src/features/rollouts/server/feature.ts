@@ -1,35 +1,20 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { Gauge, type Registry } from 'prom-client'
-import { skerryError } from '../../core/errors.ts'
-import { scanData } from '../../core/json-scan.ts'
-import { pathFault } from '../../core/path.ts'
-import { PeriodicTask } from '../../core/periodic-task.ts'
-import { APP_PATH, type Applied, type Rollout, ROLLOUT_STATES } from '../../core/rollout.ts'
-import { type Demand, MONITORS, OPERATORS, writerIn } from '../access/policy.ts'
-import type { BuiltInFeature, FeatureNode, NodeContext } from '../feature.ts'
-import { targetPath, targetQuery } from '../http/address.ts'
-import type { Links } from '../links/links.ts'
-import { JSON_BODY, ref } from '../operation.ts'
-import { bodyText } from '../rest/body.ts'
-import { assertMayReport } from '../access/reporting.ts'
-import { readApplied } from '../../sync/rollout/receipt.ts'
-
-declare module '../feature.ts' {
-  interface FeatureNode {
-    /**
-     * Reports that this node has applied the entry at a path, or refuses it.
-     * @throws SKERRY_NOT_FOUND, SKERRY_PATH_INVALID, SKERRY_REQUEST_INVALID
-     * @example
-     * await node.applied('settings/till', { version: 12, error: 'no such printer' })
-     */
-    applied(path: string, report?: Applied): Promise<void>
-    /**
-     * Shows which peers have applied the entry at a path. Waits up to 4 s for quiet peers to answer a ping.
-     * @throws SKERRY_NOT_FOUND, SKERRY_PATH_INVALID
-     */
-    rollout(path: string): Promise<Rollout>
-  }
-}
+import { skerryError } from '../../../core/errors.ts'
+import { scanData } from '../../../core/json-scan.ts'
+import { pathFault } from '../../../core/path.ts'
+import { PeriodicTask } from '../../../core/periodic-task.ts'
+import { APP_PATH } from '../../../core/rollout.ts'
+import { assertMay, EVERYONE, type Principal } from '../../../server/access/access.ts'
+import { type Demand, MONITORS, OPERATORS, writerIn } from '../../../server/access/policy.ts'
+import type { BuiltInFeature, FeatureNode, NodeContext } from '../../../server/feature.ts'
+import { targetPath, targetQuery } from '../../../server/http/address.ts'
+import type { Links } from '../../../server/links/links.ts'
+import { JSON_BODY, ref } from '../../../server/operation.ts'
+import { bodyText } from '../../../server/rest/body.ts'
+import { readApplied } from '../receipt.ts'
+import { type Rollout, ROLLOUT_STATES } from '../rollout.ts'
+import { Rollouts } from '../rollouts.ts'
 
 /** Interval of polling the app's version. */
 const APP_INTERVAL_MS = 5000
@@ -58,35 +43,49 @@ export const operations: NonNullable<BuiltInFeature['operations']> = {
 }
 
 /** Adds the routes, methods and metric of rollouts to a node. */
-export function rolloutFeature(
-  { env, options }: NodeContext,
-  links: Links,
-  site: BuiltInFeature['site'],
-): BuiltInFeature {
+export function rolloutFeature({ env, options }: NodeContext): BuiltInFeature {
+  // These exist only once the node attaches the feature.
+  let links: Links
+  let features: readonly BuiltInFeature[]
+  let rollouts: () => Rollouts
+  const site = () => features.find((feature) => feature.site)?.site
   const failed = (error: unknown) =>
     options.logger?.warn({ err: error }, 'rollouts are not up to date')
   const reportApp = async (): Promise<void> => {
-    if (links.running) await links.rollouts.reportApp(site?.version()).catch(failed)
+    if (links.running) await rollouts().reportApp(site()?.version()).catch(failed)
   }
   const appPolling = new PeriodicTask(env, APP_INTERVAL_MS, reportApp)
   return {
     name: 'rollouts',
     operations,
+    attach(parts) {
+      links = parts.links
+      features = parts.features
+      rollouts = links.extend((sync) => new Rollouts(sync))
+    },
+    socketOperations: {
+      async applied({ path, data }, principal) {
+        assertMayReport(principal, path)
+        const report = readApplied(data || '{}')
+        await rollouts().report(onePath(path), report)
+        return 'null'
+      },
+    },
     members: {
-      applied: async (path, report = {}) => links.rollouts.report(onePath(path), report),
+      applied: async (path, report = {}) => rollouts().report(onePath(path), report),
       async rollout(path) {
-        const rollout = await links.rollouts.of(onePath(path))
+        const rollout = await rollouts().of(onePath(path))
         if (rollout.version === undefined && path !== APP_PATH) throw skerryError('NOT_FOUND', path)
         return rollout
       },
     },
     setup({ metrics }) {
       addGauge(metrics, async () =>
-        links.running ? links.rollouts.lastKnown().catch(failed) : undefined,
+        links.running ? rollouts().lastKnown().catch(failed) : undefined,
       )
     },
-    routes: (app, node) => rolloutRoutes(app, node, links),
-    start: () => void (site === undefined ? reportApp() : appPolling.wake()),
+    routes: (app, node) => rolloutRoutes(app, node, links, rollouts),
+    start: () => void (site() === undefined ? reportApp() : appPolling.wake()),
     stop: () => appPolling.stop(),
   }
 }
@@ -108,7 +107,12 @@ function addGauge(metrics: Registry, read: () => Promise<Rollout[] | void>): voi
   })
 }
 
-function rolloutRoutes(app: FastifyInstance, node: FeatureNode, links: Links): void {
+function rolloutRoutes(
+  app: FastifyInstance,
+  node: FeatureNode,
+  links: Links,
+  rollouts: () => Rollouts,
+): void {
   app.removeAllContentTypeParsers()
   app.addContentTypeParser('*', { parseAs: 'buffer' }, (_request, body, done) => done(null, body))
   const reading = (request: FastifyRequest): Demand[] => [['read', pathOf(request)]]
@@ -125,7 +129,7 @@ function rolloutRoutes(app: FastifyInstance, node: FeatureNode, links: Links): v
     return reply.code(204).send()
   })
   app.get('/_skerry/rollout', monitors, async ({ principal }) => {
-    const all = links.running ? await links.rollouts.all() : []
+    const all = links.running ? await rollouts().all() : []
     return all.filter(({ path }) => path === APP_PATH || principal.may('read', path))
   })
   app.get('/_skerry/rollout/*', { config: { access: watching } }, (request) =>
@@ -137,13 +141,21 @@ function rolloutRoutes(app: FastifyInstance, node: FeatureNode, links: Links): v
     const nodes = targetQuery(request.raw.url!)
       .getAll('on')
       .flatMap((on) => on.split(','))
-    await links.rollouts.beginTrial(path, data, nodes)
+    await rollouts().beginTrial(path, data, nodes)
     return node.rollout(path)
   })
   app.delete('/_skerry/rollout/*', { config: { access: changing } }, async (request) => {
-    await links.rollouts.cancelTrial(pathOf(request))
+    await rollouts().cancelTrial(pathOf(request))
     return node.rollout(pathOf(request))
   })
+}
+
+/** Checks the right to report on a setting: `read` on its path, and a token if the node has any. */
+function assertMayReport(principal: Principal, path: string): void {
+  assertMay(principal, 'read', path)
+  if (!principal.authenticated && principal !== EVERYONE) {
+    throw skerryError('UNAUTHENTICATED', 'a report on a setting needs a token')
+  }
 }
 
 /** `/_skerry/rollout/settings/till` → `settings/till` */

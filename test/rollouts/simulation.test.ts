@@ -1,8 +1,8 @@
 import { afterEach, expect, test, vi } from 'vitest'
 import { rolloutScenario } from '../../sim/rollout.ts'
-import { Probes } from '../../src/sync/rollout/probes.ts'
-import { Trials } from '../../src/sync/rollout/trials.ts'
-import { expectFoundOut, failures, RUNS } from './seeds.ts'
+import { Probes } from '../../src/features/rollouts/probes.ts'
+import { Trials } from '../../src/features/rollouts/trials.ts'
+import { expectFoundOut, failures, RUNS } from '../sim/seeds.ts'
 
 const LONG = { timeout: 900_000 }
 

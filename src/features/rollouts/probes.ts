@@ -1,6 +1,6 @@
 import type { Env } from '../../core/env.ts'
-import { UNANSWERED_MS } from '../fleet/fleet.ts'
-import type { Link } from '../link/link.ts'
+import { UNANSWERED_MS } from '../../sync/fleet/fleet.ts'
+import type { Link } from '../../sync/link/link.ts'
 
 /** A link is probed after this silence. Only a metered link stays silent for so long while it works. */
 const QUIET_MS = 20_000

@@ -1,0 +1,27 @@
+import type { Applied } from '../../core/rollout.ts'
+import type { Plugin } from '../../server/feature.ts'
+import type { Rollout } from './rollout.ts'
+
+export type { Applied }
+export type { Rollout, RolloutNode, RolloutState, Trial } from './rollout.ts'
+
+export const rollouts: Plugin = {
+  open: async (context) => (await import('./server/feature.ts')).rolloutFeature(context),
+}
+
+declare module '../../server/feature.ts' {
+  interface FeatureNode {
+    /**
+     * Reports that this node has applied the entry at a path, or refuses it.
+     * @throws SKERRY_NOT_FOUND, SKERRY_PATH_INVALID, SKERRY_REQUEST_INVALID
+     * @example
+     * await node.applied('settings/till', { version: 12, error: 'no such printer' })
+     */
+    applied(path: string, report?: Applied): Promise<void>
+    /**
+     * Shows which peers have applied the entry at a path. Waits up to 4 s for quiet peers to answer a ping.
+     * @throws SKERRY_NOT_FOUND, SKERRY_PATH_INVALID
+     */
+    rollout(path: string): Promise<Rollout>
+  }
+}
