@@ -28,12 +28,8 @@ import { ClusterSecrets } from './trust/secrets.ts'
 import { SignatureCheck } from './trust/signature.ts'
 import { checkSignedBodies } from './trust/signed.ts'
 
-/** The components that watch files and must be closed. */
-interface AccessControlParts {
-  authentication?: TokenAuthenticator | undefined
-  certificates?: Certificates | undefined
-  secrets?: ClusterSecrets | undefined
-}
+/** The parts that watch files, and must be closed. */
+type Watched = [TokenAuthenticator?, Certificates?, ClusterSecrets?]
 
 /** Guards a node's requests: TLS, host names, origins, tokens and limits. */
 export class AccessControl {
@@ -52,8 +48,11 @@ export class AccessControl {
   readonly #unsignedAddresses: AddressList
 
   /** Use {@link open}. */
-  constructor(options: ResolvedOptions, env: Env, parts: AccessControlParts) {
-    const { authentication, certificates, secrets } = parts
+  constructor(
+    options: ResolvedOptions,
+    env: Env,
+    [authentication, certificates, secrets]: Watched,
+  ) {
     this.certificates = certificates
     this.secrets = secrets
     this.#authentication = authentication
@@ -73,7 +72,14 @@ export class AccessControl {
     this.authenticator =
       secrets === undefined
         ? others
-        : new SignedAuthenticator(signatureCheck(secrets, env), others, { names, allowUnbound })
+        : new SignedAuthenticator(
+            new SignatureCheck(
+              () => secrets.current(),
+              () => Number(env.now() / NS_PER_MS),
+            ),
+            others,
+            { names, allowUnbound },
+          )
   }
 
   /**
@@ -86,15 +92,14 @@ export class AccessControl {
     authentication?: TokenAuthenticator,
   ): Promise<AccessControl> {
     const { tls, secretFile, logger = silent } = options
-    const parts: AccessControlParts = { authentication }
+    let certificates: Certificates | undefined
+    let secrets: ClusterSecrets | undefined
     try {
-      if (tls !== undefined) parts.certificates = await Certificates.open(tls, env, logger)
-      if (secretFile !== undefined) {
-        parts.secrets = await ClusterSecrets.open(secretFile, env, logger)
-      }
-      return new AccessControl(options, env, parts)
+      if (tls !== undefined) certificates = await Certificates.open(tls, env, logger)
+      if (secretFile !== undefined) secrets = await ClusterSecrets.open(secretFile, env, logger)
+      return new AccessControl(options, env, [authentication, certificates, secrets])
     } catch (error) {
-      closeAll(parts)
+      for (const part of [authentication, certificates, secrets]) part?.close()
       throw error
     }
   }
@@ -171,23 +176,6 @@ export class AccessControl {
 
   /** Stops watching the files. */
   close(): void {
-    closeAll({
-      authentication: this.#authentication,
-      certificates: this.certificates,
-      secrets: this.secrets,
-    })
+    for (const part of [this.#authentication, this.certificates, this.secrets]) part?.close()
   }
-}
-
-function closeAll({ authentication, certificates, secrets }: AccessControlParts): void {
-  authentication?.close()
-  certificates?.close()
-  secrets?.close()
-}
-
-function signatureCheck(secrets: ClusterSecrets, env: Env): SignatureCheck {
-  return new SignatureCheck(
-    () => secrets.current(),
-    () => Number(env.now() / NS_PER_MS),
-  )
 }

@@ -9,7 +9,7 @@ export const tokens: Plugin = {
   async authenticate(options, env) {
     // Loaded on demand: it pulls in the schema validator and the JWT library.
     const { Authentication } = await import('./server/authentication.ts')
-    return Authentication.open(options, env)
+    return new Authentication(options, env).start()
   },
 }
 

@@ -6,7 +6,7 @@ import type { Env } from '../../core/env.ts'
 import { messageOf, skerryErrorFrom } from '../../core/errors.ts'
 import { encodingOf } from '../../core/text.ts'
 import type { Logger } from '../log.ts'
-import { FileWatch } from './watch.ts'
+import { WatchedFiles } from './watch.ts'
 
 /** The certificate and trusted CAs for calls to other nodes; read anew for each connection. */
 export type PeerTls = () => SecureContextOptions
@@ -26,38 +26,23 @@ export interface TlsOptions {
 const MIN_VERSION = 'TLSv1.2'
 
 /** Loads the server's certificate, and reloads it when its files change. */
-export class Certificates {
+export class Certificates extends WatchedFiles {
   readonly #options: TlsOptions
-  readonly #logger: Logger
-  readonly #watch: FileWatch
-  /** The error of the last reload, if it failed. */
-  fault: string | undefined
   #context: SecureContextOptions = {}
   #server: Server | undefined
 
-  /** Use {@link open}. */
   constructor(options: TlsOptions, env: Env, logger: Logger) {
+    const files = [options.cert, options.key, options.ca].filter((file) => file !== undefined)
+    const read = 'the certificate was read again'
+    super(files, env, logger, { read, unread: 'the certificate', label: 'certificate: ' })
     this.#options = options
-    this.#logger = logger
-    const { cert, key, ca } = options
-    const files = ca === undefined ? [cert, key] : [cert, key, ca]
-    this.#watch = new FileWatch(files, env, () => this.#reload())
   }
 
-  /**
-   * Reads the files, and again whenever they change.
-   * @throws SKERRY_OPTION_INVALID if they can't be read, or don't belong together
-   */
-  static async open(options: TlsOptions, env: Env, logger: Logger): Promise<Certificates> {
-    const certificates = new Certificates(options, env, logger)
-    await certificates.#watch.start()
-    try {
-      certificates.#context = await certificates.#read()
-    } catch (error) {
-      certificates.close()
-      throw skerryErrorFrom(error, 'OPTION_INVALID', 'tls', options.cert, messageOf(error))
-    }
-    return certificates
+  /** @throws SKERRY_OPTION_INVALID if the files can't be read, or don't belong together */
+  static open(options: TlsOptions, env: Env, logger: Logger): Promise<Certificates> {
+    return new Certificates(options, env, logger).start((error) =>
+      skerryErrorFrom(error, 'OPTION_INVALID', 'tls', options.cert, messageOf(error)),
+    )
   }
 
   get serverOptions() {
@@ -80,12 +65,7 @@ export class Certificates {
     this.#server = server
   }
 
-  /** Stops watching the files. */
-  close(): void {
-    this.#watch.close()
-  }
-
-  async #read(): Promise<SecureContextOptions> {
+  protected async load(): Promise<void> {
     const { cert, key, ca } = this.#options
     const [certPem, keyPem, caPem] = await Promise.all([
       pemOf(cert),
@@ -100,23 +80,8 @@ export class Certificates {
     }
     // Throws if certificate and key don't match.
     createSecureContext(context)
-    return context
-  }
-
-  /** Keeps the old certificate on failure: certificate and key are seldom replaced atomically. */
-  async #reload(): Promise<void> {
-    try {
-      this.#context = await this.#read()
-      this.#server?.setSecureContext(this.#context)
-      this.fault = undefined
-      this.#logger.info({}, 'the certificate was read again')
-    } catch (error) {
-      this.fault = `certificate: ${messageOf(error)}`
-      this.#logger.error(
-        { err: error },
-        'the certificate changed and can not be read: kept as before',
-      )
-    }
+    this.#context = context
+    this.#server?.setSecureContext(context)
   }
 }
 

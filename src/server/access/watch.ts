@@ -1,31 +1,59 @@
 import { stat } from 'node:fs/promises'
 import type { CancelTimer, Env } from '../../core/env.ts'
+import { messageOf } from '../../core/errors.ts'
+import type { Logger } from '../log.ts'
 
 const POLL_INTERVAL_MS = 1000
 
+/** The log lines of a reload that succeeds and one that fails, and the prefix of its error in the status. */
+interface ReloadWords {
+  readonly read: string
+  readonly unread: string
+  readonly label: string
+}
+
 /**
- * Watches files by polling their names. Polling also detects files that are replaced, renamed into place, or reached
- * through changing symlinks, like secrets in Kubernetes.
+ * Settings that are read from files, and again whenever the files change. A failed reload keeps the old settings: a
+ * half-written file must not lock everybody out. Polling by name also detects files that are renamed into place or
+ * reached through changing symlinks, like secrets in Kubernetes.
  */
-export class FileWatch {
+export abstract class WatchedFiles {
+  protected readonly env: Env
+  protected readonly logger: Logger
   readonly #paths: readonly string[]
-  readonly #env: Env
-  readonly #changed: () => Promise<void>
+  readonly #words: ReloadWords
+  #fault: string | undefined
   #seen = ''
   #cancel: CancelTimer | undefined
   #closed = false
 
-  /** @param changed called when a file changed, and not again before it is done; must not reject */
-  constructor(paths: readonly string[], env: Env, changed: () => Promise<void>) {
+  constructor(paths: readonly string[], env: Env, logger: Logger, words: ReloadWords) {
     this.#paths = paths
-    this.#env = env
-    this.#changed = changed
+    this.env = env
+    this.logger = logger
+    this.#words = words
   }
 
-  /** Begins; to be awaited before the files are first read, so that no change in between is missed. */
-  async start(): Promise<void> {
+  /** The error of the last reload, if it failed. */
+  get fault(): string | undefined {
+    return this.#fault
+  }
+
+  /**
+   * Reads the files for the first time.
+   * @param refusal turns a failure into the error to throw
+   */
+  async start(refusal = (error: unknown) => error): Promise<this> {
+    // Look before reading, so that no change in between is missed.
     this.#seen = await this.#signature()
+    try {
+      await this.load()
+    } catch (error) {
+      this.close()
+      throw refusal(error)
+    }
     this.#schedule()
+    return this
   }
 
   close(): void {
@@ -33,23 +61,36 @@ export class FileWatch {
     this.#cancel?.()
   }
 
+  protected abstract load(): Promise<void>
+
+  protected async reload(): Promise<void> {
+    const { read, unread, label } = this.#words
+    try {
+      await this.load()
+      this.#fault = undefined
+      this.logger.info({}, read)
+    } catch (error) {
+      this.#fault = label + messageOf(error)
+      this.logger.error({ err: error }, `${unread} changed and can not be read: kept as before`)
+    }
+  }
+
   #schedule(): void {
-    if (this.#closed) return
-    this.#cancel = this.#env.setTimer(POLL_INTERVAL_MS, () => void this.#check())
+    if (!this.#closed) this.#cancel = this.env.setTimer(POLL_INTERVAL_MS, () => void this.#check())
   }
 
   async #check(): Promise<void> {
     const seen = await this.#signature()
     if (seen !== this.#seen && !this.#closed) {
       this.#seen = seen
-      await this.#changed()
+      await this.reload()
     }
     this.#schedule()
   }
 
   async #signature(): Promise<string> {
     const states = this.#paths.map(async (path) => {
-      // A file that is gone for a moment is being replaced.
+      // Ignore a missing file: it is being replaced.
       const found = await stat(path, { bigint: true }).catch(() => undefined)
       return found && [found.ino, found.size, found.mtimeNs, found.ctimeNs].join()
     })

@@ -13,64 +13,38 @@ import {
 import { isKeyFile } from './table.ts'
 import { Jwt } from './jwt.ts'
 import type { ResolvedOptions } from '../../../server/options/resolve.ts'
-import { type Logger, silent } from '../../../server/log.ts'
+import { silent } from '../../../server/log.ts'
 import { readSecretFile, shownName, warnIfWritable } from '../../../server/access/secret-file.ts'
 import { Sessions } from './sessions.ts'
 import { Tokens } from './tokens.ts'
-import { FileWatch } from '../../../server/access/watch.ts'
+import { WatchedFiles } from '../../../server/access/watch.ts'
 
 /** Authenticates requests by their bearer token. */
-export class Authentication implements TokenAuthenticator {
+export class Authentication extends WatchedFiles implements TokenAuthenticator {
   readonly #options: ResolvedOptions
-  readonly #logger: Logger
-  readonly #watch: FileWatch
   readonly #jwt: Jwt | undefined
-  readonly #env: Env
   /** Sockets and links that a token has opened. */
   readonly #sessions: Sessions
-  /** The error of the last reload, if it failed. */
-  #fileFault: string | undefined
   #tokens: Tokens | undefined
   /** Maps principals that use the anonymous rights to the anonymous principal of that time, to detect revocation. */
   readonly #anonymousOf = new WeakMap<Principal, Principal>()
 
-  /** Use {@link open}. */
   constructor(options: ResolvedOptions, env: Env) {
-    const { logger = silent } = options
+    const { tokenFile, jwt, logger = silent } = options
+    const files = [tokenFile, jwt?.jwks].filter((file) => file !== undefined).filter(isKeyFile)
+    const read = 'tokens and keys were read again'
+    super(files, env, logger, { read, unread: 'tokens or keys', label: '' })
     this.#options = options
-    this.#logger = logger
-    this.#env = env
     this.#sessions = new Sessions(env, options.tokenGraceMs)
-    const { tokenFile, jwt } = options
     this.#jwt = jwt && new Jwt(jwt, env, logger)
-    const files = [tokenFile, jwt?.jwks].filter((file) => file !== undefined && isKeyFile(file))
-    this.#watch = new FileWatch(files as string[], env, () => this.#reload())
   }
 
-  /**
-   * Reads the files, and again whenever they change.
-   * @throws SKERRY_OPTION_INVALID if one of them can't be read or is malformed
-   */
-  static async open(options: ResolvedOptions, env: Env): Promise<Authentication> {
-    const authentication = new Authentication(options, env)
-    await authentication.#watch.start()
-    try {
-      await authentication.#load()
-    } catch (error) {
-      authentication.close()
-      throw error
-    }
-    return authentication
+  override get fault(): string | undefined {
+    return super.fault ?? this.#jwt?.fault
   }
 
-  /** The reason why tokens or keys are out of date, if they are. */
-  get fault(): string | undefined {
-    return this.#fileFault ?? this.#jwt?.fault
-  }
-
-  /** Stops watching files, sessions and keys. */
-  close(): void {
-    this.#watch.close()
+  override close(): void {
+    super.close()
     this.#sessions.stop()
     this.#jwt?.close()
   }
@@ -115,7 +89,7 @@ export class Authentication implements TokenAuthenticator {
     }
     const principal = this.#tokens?.principalOf(token)
     const { expiresMs = Infinity } = principal ?? {}
-    if (principal !== undefined && expiresMs > Number(this.#env.now() / NS_PER_MS)) return principal
+    if (principal !== undefined && expiresMs > Number(this.env.now() / NS_PER_MS)) return principal
     if (this.#jwt !== undefined && isJwt(token)) {
       const found = this.#jwt.principalOf(token)
       return found instanceof Promise
@@ -156,18 +130,18 @@ export class Authentication implements TokenAuthenticator {
     return visitor
   }
 
-  async #load(): Promise<void> {
+  protected async load(): Promise<void> {
     const { tokenFile, jwt } = this.#options
     if (tokenFile !== undefined) {
       try {
-        this.#tokens = new Tokens(readSecretFile(tokenFile, this.#logger), this.#tokens)
+        this.#tokens = new Tokens(readSecretFile(tokenFile, this.logger), this.#tokens)
       } catch (error) {
         const shown = shownName(tokenFile, error)
         throw skerryErrorFrom(error, 'OPTION_INVALID', 'tokenFile', shown, messageOf(error))
       }
-      warnIfWritable(tokenFile, this.#logger)
+      warnIfWritable(tokenFile, this.logger)
       for (const name of this.#tokens.adminsWithoutData) {
-        this.#logger.warn(
+        this.logger.warn(
           { token: name },
           `the token of '${name}' has the right 'admin' on everything, and carries only data that it also has ` +
             "the rights 'read' and 'write' on: by export, backup and import; for metrics 'monitor' is enough",
@@ -177,20 +151,9 @@ export class Authentication implements TokenAuthenticator {
     if (jwt !== undefined) await this.#jwt!.load().catch(invalid('jwt.jwks', jwt.jwks))
   }
 
-  /** Keeps the old tokens on failure: a half-written file must not lock everybody out. */
-  async #reload(): Promise<void> {
+  protected override async reload(): Promise<void> {
     const before = this.#tokens
-    try {
-      await this.#load()
-      this.#fileFault = undefined
-      this.#logger.info({}, 'tokens and keys were read again')
-    } catch (error) {
-      this.#fileFault = messageOf(error)
-      this.#logger.error(
-        { err: error },
-        'tokens or keys changed and can not be read: kept as before',
-      )
-    }
+    await super.reload()
     // The new tokens also count if only the file of keys was unreadable.
     this.#sessions.withdraw((one) => {
       const known = this.#anonymousOf.get(one) ?? one
