@@ -1,6 +1,6 @@
 import type { Entry } from '../src/core/entry.ts'
 import { LocalStore } from '../src/store/local.ts'
-import type { CollectionRule } from '../src/store/collection-rule.ts'
+import type { CollectionRule } from '../src/store/replication.ts'
 import type { Merged, MergeSource, Store } from '../src/store/store.ts'
 import { isHeldStep } from '../src/store/store-engine.ts'
 import type { NodePlan } from './node.ts'

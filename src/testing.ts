@@ -10,7 +10,7 @@ export type { EnginePlace, EngineSuiteOptions } from '../tools/testing/engine.ts
 export { storeSuite } from '../tools/testing/store.ts'
 export type { OpenOptions, StorePlace, StoreSuiteOptions } from '../tools/testing/store/scene.ts'
 export type { Engine, EngineItem, EngineOp, EngineRange } from './store/engine.ts'
-export type { CollectionRule } from './store/collection-rule.ts'
+export type { CollectionRule } from './store/replication.ts'
 export type {
   Acknowledgement,
   Change,

@@ -22,11 +22,10 @@ import { OriginPolicy } from './access/origin.ts'
 import { addressList, type AddressList } from './access/addresses.ts'
 import { enforceAccess } from './access/policy.ts'
 import { Certificates, type PeerTls } from './access/tls.ts'
-import { SignedAuthenticator } from './trust/authenticator.ts'
+import { checkSignedBodies, SignedAuthenticator } from './trust/signed.ts'
 import { namesIn, OwnNames } from './trust/names.ts'
 import { ClusterSecrets } from './trust/secrets.ts'
 import { SignatureCheck } from './trust/signature.ts'
-import { checkSignedBodies } from './trust/signed.ts'
 
 /** The parts that watch files, and must be closed. */
 type Watched = [TokenAuthenticator?, Certificates?, ClusterSecrets?]

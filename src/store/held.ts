@@ -1,13 +1,13 @@
 import type { Entry } from '../core/entry.ts'
 
 /**
- * Timestamps of overwritten versions, which a clock correction must stay above. On a peer's version: the timestamp of
- * a newer, garbage-collected tombstone, which the next write must exceed.
+ * Lower bounds for a path's next timestamp, from the versions that its record has overwritten or from a
+ * garbage-collected tombstone. A clock correction must not lower a timestamp below them.
  */
 export interface Replaced {
   /** The highest timestamp of an overwritten version that peers are known to have; 0 if none. */
   readonly known: bigint
-  /** The lowest sequence number and highest stamp of replaced local versions that no peer had acknowledged. */
+  /** Summarises the overwritten local versions that no peer had acknowledged: lowest sequence number, highest timestamp. */
   readonly own?: { readonly seq: number; readonly stamp: bigint }
 }
 

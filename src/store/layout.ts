@@ -14,20 +14,34 @@ import type { CreationRange } from './creation-index.ts'
 import { allOf, type Engine, type EngineItem, type EngineRange } from './engine.ts'
 import type { Held, Replaced } from './held.ts'
 
-// The keys of a store's records. The first letter tells the kind:
-//
-//   o <stamp> <path>          deferred versions that a later write overruled
-//   c <peer> <key>            checkpoints: how far a peer's feed is merged here
-//   k <peer> <key>            acknowledgements: how far a peer merged this feed
-//   n<name>                   notes: small records of other protocols
-//   z <key>                   horizons: what is left of collected tombstones
-//   w <path>                  versions withheld until an operator decides
-//   r <stamp>                 range deletes whose tombstones are not all written yet
-//   p <seq>                   when versions from that number on were written here; see `clock/write-times.ts`
-//   u, v, y                   history, which `archive/record.ts` lays out
-//   m…                        format, identity and clock
-//
-// Keys are ASCII; `escapePath` encodes other characters. Backups keep entries at `e <depth> <path>`.
+/**
+ * The first letter of a record's key, by its kind. Keys are ASCII; `escapePath` encodes other characters. Format,
+ * identity and clock begin with `m`; backups keep entries at `e<depth><path>`.
+ */
+export const KIND = {
+  /** `<stamp><path>`: a future-dated version that was overwritten before it became visible. */
+  overruled: 'o',
+  /** `<peer> <key>`: how far the peer's change feed is merged here. */
+  checkpoint: 'c',
+  /** `<peer> <key>`: how far the peer has merged this node's change feed. */
+  acknowledgement: 'k',
+  /** `<name>`: a small metadata record of another component. */
+  note: 'n',
+  /** `<key>`: how far tombstones have been garbage-collected. */
+  horizon: 'z',
+  /** `<path>`: a version that waits for an operator's decision. */
+  withheld: 'w',
+  /** `<stamp>`: a range delete whose tombstones are not all written yet. */
+  rangeDelete: 'r',
+  /** `<seq>`: a clock sample, taken when that sequence number was written. */
+  clockSample: 'p',
+  /** `<path>`: the summary of a path's history. */
+  history: 'u',
+  /** `<path> <position>`: one version in a path's history. */
+  earlierVersion: 'v',
+  /** `<stamp><path>`: a deleted path of which only the history is left, by the time of its delete. */
+  gonePath: 'y',
+} as const
 
 /** The version of the storage format. Stores with a higher version are refused. Versions 1 to 3 used LevelDB. */
 export const FORMAT = 4
@@ -88,14 +102,16 @@ function creationPrefix(path: string, segment: number): string {
 
 export const deferredKey = (stamp: bigint, path: string) => `a${stampKey(stamp)}${escapePath(path)}`
 export const overruledKey = (stamp: bigint, path: string) =>
-  `o${stampKey(stamp)}${escapePath(path)}`
-export const checkpointKey = (peer: string, key: string) => `c${peer} ${escapePath(key)}`
-export const acknowledgementKey = (peer: string, key: string) => `k${peer} ${escapePath(key)}`
-export const noteKey = (name: string) => `n${escapePath(name)}`
-export const horizonKey = (key: string) => `z${escapePath(key)}`
-export const withheldKey = (path: string) => `w${escapePath(path)}`
-export const rangeDeleteKey = (stamp: bigint) => `r${stampKey(stamp)}`
-export const momentKey = (seq: number) => `p${seq.toString(16).padStart(14, '0')}`
+  KIND.overruled + stampKey(stamp) + escapePath(path)
+export const checkpointKey = (peer: string, key: string) =>
+  `${KIND.checkpoint}${peer} ${escapePath(key)}`
+export const acknowledgementKey = (peer: string, key: string) =>
+  `${KIND.acknowledgement}${peer} ${escapePath(key)}`
+export const noteKey = (name: string) => KIND.note + escapePath(name)
+export const horizonKey = (key: string) => KIND.horizon + escapePath(key)
+export const withheldKey = (path: string) => KIND.withheld + escapePath(path)
+export const rangeDeleteKey = (stamp: bigint) => KIND.rangeDelete + stampKey(stamp)
+export const momentKey = (seq: number) => KIND.clockSample + seq.toString(16).padStart(14, '0')
 
 export const RANGE_DELETE_KEY = /^r[0-9a-f]{16}$/
 

@@ -1,5 +1,4 @@
 import type { Entry } from '../core/entry.ts'
-import type { CollectionRule } from './collection-rule.ts'
 import type { Digest } from './digest.ts'
 import type { Change, Writer } from './entry-store.ts'
 
@@ -168,7 +167,7 @@ export interface ReplicationStore {
   acknowledged(peer: string, key: string): Acknowledgement | undefined
   /** True if any peer, in any epoch, has acknowledged the path's change with sequence number `seq`. */
   wasAcknowledged(path: string, seq: number): boolean
-  /** Counts an acknowledgement for {@link ReplicationStore.wasAcknowledged} before it is saved. */
+  /** Records a peer's acknowledgement in memory only, so that `wasAcknowledged` knows it before it is saved. */
   hear(heard: AckRange): void
   /** Saves peers' acknowledgements. The saved positions may lag behind the true positions, but never exceed them. */
   saveAcknowledgements(acknowledgements: readonly Acknowledgement[]): Promise<void>
@@ -177,8 +176,8 @@ export interface ReplicationStore {
   /** True if the position is from a store start that is still on record. Replication resumes only from such positions. */
   remembers(position: Position): boolean
   /**
-   * Begins a new epoch after a rewind, and drops all checkpoints but {@link HIGH_WATERMARK}. Changes from before this run
-   * count as acknowledged.
+   * Begins a new epoch after the store has lost data, so that peers compare all entries again. Drops all checkpoints
+   * but {@link HIGH_WATERMARK}. Changes from before this start count as acknowledged.
    */
   renewEpoch(): Promise<void>
   /** Removes a batch of the tombstones that the rule allows, and atomically raises the garbage-collection horizons. */
@@ -207,4 +206,29 @@ export interface ReplicationStore {
   aside(limit: number): Promise<Entry[]>
   /** The last {@link MAX_OVERRULED} future-dated versions that were overwritten while hidden, oldest first. */
   overruled(limit: number): Promise<Entry[]>
+}
+
+/** The conditions under which tombstones are collected. */
+export interface CollectionRule {
+  /** The peers that must acknowledge a tombstone before it is collected, if they replicate its path. */
+  readonly waitFor: readonly {
+    readonly peer: string
+    readonly epoch: string
+    /** The paths and globs replicated with the peer. */
+    readonly keys: readonly string[]
+    /** False for paths that the peer can't store, and so never acknowledged. Default: all paths are accepted. */
+    readonly takes?: ((path: string) => boolean) | undefined
+  }[]
+  /** Tombstones with a timestamp up to this value are collected even if unacknowledged. */
+  readonly expired: bigint
+  /** True if a linked peer still waits for the change. Its tombstone stays, even if expired. */
+  readonly isOwed?: (path: string, seq: number) => boolean
+  /** True if deletes at the path must reach another node. A local tombstone is kept until a peer acknowledges it. */
+  readonly isAwaited?: (path: string) => boolean
+  /** True if a peer never gets the delete but keeps sending the entry. Its tombstone stays, even if expired. */
+  readonly stays?: (path: string) => Promise<boolean>
+  /** Replicated paths and globs to start tracking a garbage-collection horizon for. */
+  readonly keys: readonly string[]
+  /** False if no other node can have the deleted entries, so collected timestamps need not be remembered. */
+  readonly linked: boolean
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { sleepMeter } from '../../src/server/machine/sleep.ts'
+import { sleepMeter } from '../../src/server/machine/env.ts'
 
 test('a sleep of the machine is measured, and a clock that somebody sets is none', () => {
   const [clock, asked] = [{ monotonic: 1000, wall: 5_000_000, uptime: 70_000 }, { times: 0 }]

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { expect, test } from 'vitest'
-import { httpTimeouts } from '../../src/server/http/timeouts.ts'
+import { httpTimeouts } from '../../src/server/http/listener.ts'
 import { runningNode } from './running.ts'
 
 /** Sends bytes over a socket that then says nothing more; resolves to all that came until it was closed. */

@@ -3,7 +3,7 @@ import { replaced } from '../../sim/canary.ts'
 import type { ClusterPlan } from '../../sim/cluster.ts'
 import { oneWayScenario } from '../../sim/one-way.ts'
 import { override } from '../../sim/override.ts'
-import type { CollectionRule } from '../../src/store/collection-rule.ts'
+import type { CollectionRule } from '../../src/store/replication.ts'
 import { expectFoundOut, failures, RUNS } from './seeds.ts'
 
 test(

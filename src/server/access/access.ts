@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http'
 import type { FastifyContextConfig, FastifyInstance, FastifyRequest } from 'fastify'
 import { skerryError } from '../../core/errors.ts'
+import { EVERYTHING } from '../../core/path.ts'
 
 /**
  * A right. `read`, `write` and `delete` go with a path or glob. `monitor` shows the state of the node: its
@@ -180,6 +181,16 @@ const ANYBODY: Principal = Object.freeze({
   anonymous: true,
   may: () => false,
 })
+
+/** The paths and globs granted to a principal, by verb. */
+export function grantedTo(principal: Principal): Readonly<Record<Verb, readonly string[]>> {
+  const pathsFor = (verb: Verb): readonly string[] =>
+    principal.paths?.(verb) ?? (principal.may(verb, EVERYTHING) ? [EVERYTHING] : [])
+  return Object.fromEntries(VERBS.map((verb) => [verb, pathsFor(verb)])) as Record<
+    Verb,
+    readonly string[]
+  >
+}
 
 declare module 'fastify' {
   interface FastifyRequest {

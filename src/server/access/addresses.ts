@@ -1,4 +1,5 @@
-import { BlockList, isIP } from 'node:net'
+import { BlockList, isIP, type LookupFunction } from 'node:net'
+import { lookup as resolve } from 'node:dns'
 
 /** A set of IP addresses, given as CIDR blocks. */
 export interface AddressList {
@@ -23,5 +24,40 @@ export function addressList(networks: readonly string[]): AddressList {
   return {
     has: (address) =>
       address !== undefined && list.check(address, isIP(address) === 6 ? 'ipv6' : 'ipv4'),
+  }
+}
+
+const REFUSED = "the address is outside 'allowedPeerNetworks'"
+
+/** Decides which addresses may be called. */
+export type Reach = NonNullable<ReturnType<typeof reachOf>>
+
+/** Restricts outgoing calls to CIDR blocks; an empty list allows all. */
+export function reachOf(networks: readonly string[]) {
+  if (networks.length === 0) return undefined
+  const allowed = addressList(networks)
+  return {
+    assertAllowed: (hostname: string) => assertAllowed(allowed, hostname),
+    lookup: confinedLookup(allowed),
+  }
+}
+
+function assertAllowed(allowed: AddressList, hostname: string): void {
+  const host = hostname.replace(/^\[(.*)\]$/, '$1')
+  // Host names are checked later, by their resolved address.
+  if (isIP(host) !== 0 && !allowed.has(host)) throw new Error(REFUSED)
+}
+
+/** Makes a DNS lookup that returns only allowed addresses, so that a changed record can't bypass the check. */
+function confinedLookup(allowed: AddressList): LookupFunction {
+  return (hostname, options, callback) => {
+    resolve(hostname, { ...options, all: true }, (error, addresses) => {
+      if (error !== null) return callback(error, '')
+      const permitted = addresses.filter(({ address }) => allowed.has(address))
+      const [first] = permitted
+      if (first === undefined) callback(new Error(REFUSED), '')
+      else if (options.all === true) callback(null, permitted)
+      else callback(null, first.address, first.family)
+    })
   }
 }

@@ -15,10 +15,10 @@ export const SMALL_BYTES = 64 * 1024
 /** Writes of this size or more run one at a time, so a small write waits for at most one of them. */
 const LARGE_BYTES = 1024 * 1024
 
-/** Writes below this size are not counted: a socket has too few of them in flight to fill a turn. */
+/** Writes below this size skip all accounting: even a socket's maximum of them can't block the event loop. */
 const TINY_BYTES = 1024
 
-/** The total size of the small writes that may be in flight without time slices. A patch counts several times. */
+/** Limit on the total size of small writes that run without yielding to the event loop. Patches count fourfold. */
 const MAX_UNSLICED_BYTES = 1024 * 1024
 const PATCH_COST = 4
 
@@ -29,7 +29,7 @@ export interface Load {
   readonly patched?: string | undefined
 }
 
-/** Performs a write; in time slices if it gets a slicer. */
+/** Performs a write. Given `turns`, it yields to the event loop between its steps. */
 type Perform<T> = (turns?: Turns) => Promise<T>
 
 /** Fractions of the heap for large requests, in total and per caller. Large responses get as much again. */
@@ -53,7 +53,7 @@ type Found = Entry | undefined | Promise<Entry | undefined>
 /** Reserves memory for a response of this size. */
 type Room = (characters: number) => Promise<void>
 
-/** Shares memory and turns of the event loop among the callers of a node. */
+/** Divides memory and event-loop time fairly among the callers of a node. */
 export class Capacity {
   /** Bytes of requests while they are received and performed. */
   readonly requests: Shares
@@ -64,9 +64,9 @@ export class Capacity {
   /** The most characters of a list that is sent in one message. */
   readonly maxMessageCharacters: number
   readonly #holding = new WeakSet<ServerResponse>()
-  /** Callers that have just read a large entry, with the turn of their next read. */
+  /** Callers that have just read a large entry, with the pause before their next read. */
   readonly #pauses = new Map<string, Promise<unknown>>()
-  /** Sliced patches of one path run in order: each is computed from the result of the last. */
+  /** Runs large patches of one path in order, since each is computed from the result of the last. */
   readonly #patches = new WriteOrder()
   #unslicedBytes = 0
   #lastTurn: Promise<unknown> = Promise.resolve()
@@ -126,7 +126,7 @@ export class Capacity {
     return found instanceof Promise ? found.then(admit) : admit(found)
   }
 
-  /** Builds a response of unknown size in one of the caller's list slots, and keeps the slot until memory is reserved. */
+  /** Builds a response of unknown size. Each caller may build only a few at once, which bounds the memory used. */
   async text(reply: FastifyReply, make: () => Promise<string>): Promise<string> {
     const { principal, ip } = reply.request
     const release = await this.lists.take(clientOf(principal, ip), 1)
@@ -140,13 +140,13 @@ export class Capacity {
     }
   }
 
-  /** True if {@link write} would hand the write to the store at the end of this turn. */
+  /** True if the write is small enough to run at once, without reserving memory or yielding. */
   isLight(load: Load): boolean {
     if (load.weight < TINY_BYTES) return true
     return load.weight < SMALL_BYTES && this.#unslicedBytes + costOf(load) <= MAX_UNSLICED_BYTES
   }
 
-  /** Runs a light write at the end of this turn, and any other in time slices, after reserving memory for it. */
+  /** Runs a small write at the end of this event-loop turn. A large one reserves memory and runs in time slices. */
   write<T>(client: () => string, load: Load, perform: Perform<T>): Promise<T> {
     if (!this.isLight(load)) return this.#writeInTurns(client(), load, perform)
     const done = turnEnd().then(perform as () => Promise<T>)
@@ -186,12 +186,12 @@ export class Capacity {
     }
   }
 
-  /** Runs the steps of work on so many bytes: at once if they are few, otherwise in time slices. */
+  /** Runs stepwise work on an input of `bytes`: at once if that is small, otherwise in time slices. */
   async run<T>(bytes: number, steps: Steps<T>): Promise<T> {
     return bytes < SMALL_BYTES ? atOnce(steps) : (await this.#ownTurns()).run(steps)
   }
 
-  /** Makes a slicer and waits for its first slice. All slicers share one queue, so a turn has one slice at most. */
+  /** Starts time-sliced work. All such work shares one queue, so each event-loop turn runs at most one slice. */
   async #ownTurns(): Promise<Turns> {
     const turns = new Turns({
       monotonicMs: () => performance.now(),
@@ -204,7 +204,7 @@ export class Capacity {
     return turns
   }
 
-  /** Resolves after the next poll for requests. One immediate may still run before that poll, so it takes two. */
+  /** Waits until the event loop has polled for I/O again. That takes two `setImmediate`: one may run before the poll. */
   #ownTurn(): Promise<unknown> {
     this.#lastTurn = this.#lastTurn.then(() => nextTurn()).then(() => nextTurn())
     return this.#lastTurn

@@ -1,7 +1,9 @@
-import { isIPv6 } from 'node:net'
+import { isIPv6, type Socket } from 'node:net'
 import type { Principal } from './access.ts'
+import type { FastifyRequest } from 'fastify'
+import type { Connection } from '../../core/commitment.ts'
 
-/** The groups of an IPv6 address that make a /64. */
+/** The number of 16-bit groups in the /64 prefix of an IPv6 address. */
 const IPV6_GROUPS = 4
 
 /** Identifies an unauthenticated client: by its IPv4 address, or by its IPv6 /64, since a subscriber owns all of it. */
@@ -45,4 +47,23 @@ export class ClientCounts {
     if (count === 0) this.#counts.delete(client)
     else this.#counts.set(client, count)
   }
+}
+
+/** The close callbacks of each connection. */
+const endings = new WeakMap<Socket, Connection['ended']>()
+
+/** The connection of a request. Behind a proxy, several callers may share its socket. */
+export function connectionOf({ principal, ip, raw }: FastifyRequest): Connection {
+  let ended = endings.get(raw.socket)
+  if (ended === undefined) {
+    const made = (ended = new Set())
+    endings.set(raw.socket, made)
+    raw.socket.once('close', () => endConnection(made))
+  }
+  return { caller: clientOf(principal, ip), ended }
+}
+
+/** Runs the close callbacks of a connection. */
+export function endConnection(ended: Connection['ended']): void {
+  for (const end of [...ended]) end()
 }

@@ -24,10 +24,10 @@ export const OPERATORS: readonly Demand[] = [['admin', EVERYTHING]]
 /** The right to see status and metrics. */
 export const MONITORS: readonly Demand[] = [['monitor', EVERYTHING]]
 
-/** Path that the right `admin` must cover to open a link; which keys are shared over it is another matter. */
+/** A pseudo-path: a token with the right `admin` on it may open a replication link. */
 export const LINK_RIGHT = 'link'
 
-/** The rights on the path or glob that the target of a request names. */
+/** Requires these verbs on the path or glob in the request's URL. */
 export function onTarget(...verbs: readonly Verb[]): Access {
   return ({ raw }) => verbs.map((verb) => [verb, targetPath(raw.url!)])
 }

@@ -1,6 +1,8 @@
 import { EVERYTHING } from '../../core/path.ts'
-import { APP_PATH } from '../../core/rollout.ts'
 import type { Principal } from './access.ts'
+import { type ErrorCode, SkerryError, skerryError } from '../../core/errors.ts'
+import { BatchError, ofItem } from '../../state/writes/batch.ts'
+import type { WriteRequest } from '../../state/writes/writing.ts'
 
 /** Replaces a path that the caller may not read. */
 const HIDDEN = '(hidden)'
@@ -8,7 +10,7 @@ const HIDDEN = '(hidden)'
 /** Members of the status that list paths. */
 const PATH_LISTS: ReadonlySet<string> = new Set(['damaged', 'named', 'paths'])
 
-/** Members beside `path` that repeat a part of it, or describe its data. */
+/** Status fields that are redacted together with the `path` of their object, since they reveal it or its data. */
 const DETAILS: ReadonlySet<string> = new Set(['path', 'below', 'members', 'reason', 'why'])
 
 /**
@@ -28,17 +30,35 @@ export function redactedStatus<T>(status: T, principal: Principal): T {
   return JSON.parse(text) as T
 }
 
-/** The label `path` of a built-in metric, in the text format of Prometheus. */
-const PATH_LABEL = /(?<=^skerry_\w+\{path=)"(?:[^"\\]|\\.)*"/gm
+/** Errors of a patch that reveal something about the stored value. */
+const REVEALING: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+  ...(['SKERRY_PATCH_INVALID', 'SKERRY_PATCH_TEST_FAILED', 'SKERRY_NOT_FOUND'] as const),
+  ...(['SKERRY_DATA_TOO_LARGE', 'SKERRY_DATA_TOO_COMPLEX'] as const),
+  ...(['SKERRY_SCHEMA_VIOLATED', 'SKERRY_FILTER_REFUSED'] as const),
+])
 
-/** Numbers the paths in metrics that the principal may not read, so that their series stay distinct. */
-export function redactedMetrics(metrics: string, principal: Principal): string {
-  if (principal.may('read', EVERYTHING)) return metrics
-  const numbers = new Map<string, number>()
-  return metrics.replace(PATH_LABEL, (label) => {
-    const path = JSON.parse(label) as string
-    if (path === APP_PATH || principal.may('read', path)) return label
-    if (!numbers.has(path)) numbers.set(path, numbers.size + 1)
-    return `"(hidden ${numbers.get(path)})"`
-  })
+/** Redacts a write's error if the principal may not read the path, so that it reveals neither value nor existence. */
+export function redactedError(
+  principal: Principal,
+  { op, path }: Pick<WriteRequest, 'op' | 'path'>,
+  thrown: unknown,
+): unknown {
+  if (!(thrown instanceof SkerryError) || principal.may('read', path)) return thrown
+  if (thrown.code === 'SKERRY_PRECONDITION_FAILED') {
+    return skerryError('PRECONDITION_FAILED', path, '…')
+  }
+  if (op !== 'patch' || !REVEALING.has(thrown.code)) return thrown
+  return skerryError('PATCH_INVALID', 'it does not fit what is there, which you may not read')
+}
+
+/** Like {@link redactedError}, for the failed write of a batch. */
+export function redactedBatchError(
+  principal: Principal,
+  writes: readonly WriteRequest[],
+  thrown: unknown,
+): unknown {
+  if (!(thrown instanceof BatchError)) return thrown
+  const { item, cause } = thrown
+  const shown = redactedError(principal, writes[item]!, cause)
+  return shown === cause ? thrown : ofItem(item, shown)
 }

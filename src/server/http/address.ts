@@ -1,6 +1,7 @@
 import { isIPv6 } from 'node:net'
 import { hostname } from 'node:os'
 import { messageOf, skerryError } from '../../core/errors.ts'
+import type { IncomingMessage } from 'node:http'
 
 /** The WebSocket path for links between nodes. */
 export const LINK_PATH = '_skerry/link'
@@ -77,4 +78,22 @@ export function isWildcard(host: string): boolean {
 /** Formats `host:port`, the form in which nodes name each other. */
 export function hostAndPort(host: string, port: number): string {
   return isIPv6(host) ? `[${host}]:${port}` : `${host}:${port}`
+}
+
+/** A request target in absolute form, as sent to proxies. */
+const ABSOLUTE = /^https?:\/\/([^/?#@]+)(\/?.*)$/i
+
+/** Converts a request target to origin form. The host of an absolute target replaces `Host` (RFC 9112, 3.2.2). */
+export function originForm(request: IncomingMessage): string {
+  const target = request.url!
+  if (target.startsWith('/')) return target
+  const [, host, path = ''] = ABSOLUTE.exec(target) ?? []
+  if (host === undefined) return target
+  request.headers.host = host
+  return path.startsWith('/') ? path : `/${path}`
+}
+
+/** True if an `Accept` header names JSON and not HTML, as that of ooo-client does. */
+export function asksForJson(accept = ''): boolean {
+  return accept.includes('application/json') && !accept.includes('text/html')
 }

@@ -6,7 +6,7 @@ import { END_HEADER, NODE_HEADER } from '../../core/transfer.ts'
 const WORD = /^[\w-]{1,64}$/
 
 /**
- * Streams a response, ending with the client's end marker if it sent one.
+ * Streams a response. If the client named an end marker, it is appended, so that a truncated response is noticed.
  * @throws SKERRY_REQUEST_INVALID if the marker is malformed
  */
 export function sendAll(

@@ -4,7 +4,7 @@
  */
 export class WriteOrder {
   readonly #storeKeepsOrder: boolean
-  /** The number of running writes that only a barrier has to wait for. */
+  /** The number of running writes that the store already has in order; only a multi-path write waits for them. */
   #open = 0
   #noneOpen: () => void = () => undefined
   /** The last pending write to each path. */
@@ -54,7 +54,7 @@ export class WriteOrder {
     if (--this.#open === 0) this.#noneOpen()
   }
 
-  /** Resolves once the open writes have finished. No new ones open until the barrier is done. */
+  /** Resolves once the writes counted in `#open` have finished. */
   #allFinished(): Promise<void> {
     if (this.#open === 0) return Promise.resolve()
     return new Promise((resolve) => (this.#noneOpen = resolve))

@@ -1,8 +1,7 @@
 import { elapsedMs, type Env, NS_PER_MS } from '../../core/env.ts'
 
 /**
- * Links measure clock offsets every 10 s. After this long without a measurement, jumps take effect
- * at once.
+ * Jumps of the wall clock are held back for at most this long. Links measure clock offsets every 10 s.
  */
 const MEASURED_MS = 30_000
 

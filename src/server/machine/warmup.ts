@@ -1,4 +1,4 @@
-/** The ticks needed to trigger compilation; they take a few milliseconds. */
+/** The calls of `process.nextTick` after which V8 optimises it; they take a few milliseconds. */
 const TICKS = 20_000
 
 let warmed: Promise<void> | undefined

@@ -17,7 +17,7 @@ export interface Option {
    * False for no flag.
    */
   readonly flag?: string | false
-  /** The member of another option that this one sets, such as `tls.cert`. */
+  /** The field of an object-valued option that this option sets, such as `tls.cert`. */
   readonly into?: string
   /** Options that must be given with this one. */
   readonly needs?: readonly string[]

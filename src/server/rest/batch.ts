@@ -11,7 +11,7 @@ import { assertMay, type Principal } from '../access/access.ts'
 import type { Load } from '../access/capacity.ts'
 import { clientOf } from '../access/client.ts'
 import { writerIn } from '../access/policy.ts'
-import { redactedBatchError } from '../access/refusal.ts'
+import { redactedBatchError } from '../access/redaction.ts'
 import { bodyText, JSON_TYPE } from './body.ts'
 import { commitAskedBy, commitShortfall } from './commit.ts'
 

@@ -2,7 +2,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify'
 import type { Commitment } from '../../core/commitment.ts'
 import { skerryError } from '../../core/errors.ts'
 import type { CommitOptions, Performed } from '../../state/writes/commitment.ts'
-import { connectionOf } from '../access/connection.ts'
+import { connectionOf } from '../access/client.ts'
 import { redactedCommitment } from '../access/policy.ts'
 import { targetQuery } from '../http/address.ts'
 

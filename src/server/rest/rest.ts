@@ -10,7 +10,7 @@ import type { PatchForm, WriteRequest, WriteResult } from '../../state/writes/wr
 import { assertMay, EVERYONE } from '../access/access.ts'
 import { clientOf } from '../access/client.ts'
 import { onTarget, writerIn } from '../access/policy.ts'
-import { redactedError } from '../access/refusal.ts'
+import { redactedError } from '../access/redaction.ts'
 import { targetPath, targetQuery } from '../http/address.ts'
 import { turnEnd } from '../http/turn.ts'
 import { Answers } from './answers.ts'

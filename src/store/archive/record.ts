@@ -8,15 +8,9 @@ import {
   readTuple,
   unpack,
 } from '../../core/codec.ts'
-import { escapePath, stampKey, unescapePath } from '../layout.ts'
+import { escapePath, KIND, stampKey, unescapePath } from '../layout.ts'
 import type { KeptVersion } from '../store.ts'
 import type { Seen } from './seen-writes.ts'
-
-// The history of a path lies under three kinds of key:
-//
-//   u<path>                  which places are taken, and what else must be known to decide
-//   v<path> <place>          one kept version
-//   y<stamp><path>           paths of which nothing but history is left, by the stamp of their delete
 
 /** The summary of a path's history. */
 export interface HistoryIndex {
@@ -34,15 +28,15 @@ export interface HistoryIndex {
 export const EMPTY_INDEX: HistoryIndex = { first: 0, next: 0, bytes: 0, gone: 0n, seen: [] }
 
 export function indexKey(path: string): string {
-  return `u${escapePath(path)}`
+  return `${KIND.history}${escapePath(path)}`
 }
 
 export function keptKey(path: string, place: number): string {
-  return `v${escapePath(path)} ${place.toString(16).padStart(14, '0')}`
+  return `${KIND.earlierVersion}${escapePath(path)} ${place.toString(16).padStart(14, '0')}`
 }
 
 export function goneKey(stamp: bigint, path: string): string {
-  return `y${stampKey(stamp)}${escapePath(path)}`
+  return `${KIND.gonePath}${stampKey(stamp)}${escapePath(path)}`
 }
 
 export function pathOfGone(key: string): string {

@@ -4,7 +4,7 @@ import { type CancelTimer, type Env, NS_PER_MS } from '../../core/env.ts'
 import type { HybridClock } from '../../core/hlc.ts'
 import type { Group } from '../commit/group.ts'
 import { allOf } from '../engine.ts'
-import { recordsAt } from '../layout.ts'
+import { KIND, recordsAt } from '../layout.ts'
 import type { StoreEngine } from '../store-engine.ts'
 import { MAX_OVERRULED } from '../store.ts'
 
@@ -43,7 +43,7 @@ export class DeferredVersions {
 
   /** Sets the timer for the future-dated versions in a finished commit. */
   follow(group: Group): void {
-    this.#listed += group.kept('o').length
+    this.#listed += group.kept(KIND.overruled).length
     // A list that could not be cut now is cut when it has grown again, or at the next start.
     if (this.#listed >= TRIM_AFTER) this.trim().catch(() => undefined)
     for (const { entry, visibleEntry } of group.records.values()) {
@@ -83,13 +83,13 @@ export class DeferredVersions {
 
   /** Future-dated versions that were overwritten before becoming visible, oldest first. */
   async overruled(limit: number): Promise<Entry[]> {
-    const items = await recordsAt(this.#engine, 'o', limit)
+    const items = await recordsAt(this.#engine, KIND.overruled, limit)
     return items.map(([, value]) => readEntry(unpack(value)))
   }
 
   async trim(): Promise<void> {
     this.#listed = 0
-    const old = (await recordsAt(this.#engine, 'o')).slice(0, -MAX_OVERRULED)
+    const old = (await recordsAt(this.#engine, KIND.overruled)).slice(0, -MAX_OVERRULED)
     if (old.length === 0 || this.#closed) return
     await this.#submit((group) => old.forEach(([key]) => group.keep({ key })), [])
   }

@@ -4,7 +4,7 @@ import type { HybridClock } from '../../core/hlc.ts'
 import type { EngineItem, EngineOp } from '../engine.ts'
 import { momentKey } from '../layout.ts'
 
-/** Initial uncertainty of the time of a write. */
+/** The initial interval between clock samples, and so the precision of corrected timestamps. */
 const STEP_MS = 1000
 
 /** Maximum number of clock samples. Above the limit, every second sample is dropped and the sampling rate halves. */

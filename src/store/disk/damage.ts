@@ -99,7 +99,7 @@ export class Damage implements DamageHealth {
     return this.#keys.size > 0 && this.#keys.has(heldKey(path))
   }
 
-  /** Exempts damaged paths from the check for resurrected deletes, so that a peer's copy can restore them. */
+  /** Lets a peer's copy restore a damaged entry, which would otherwise look like the return of a deleted one. */
   expecting(source: MergeSource): MergeSource {
     const { doubted, deleted } = source
     if (this.#keys.size === 0 || (doubted ?? deleted) === undefined) return source

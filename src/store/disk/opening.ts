@@ -9,7 +9,7 @@ import { Horizons } from '../tombstones/horizons.ts'
 import { PeerLedger } from '../epochs/peer-ledger.ts'
 import { WithheldVersions } from '../withheld/withheld.ts'
 import type { StoreEngine } from '../store-engine.ts'
-import { CLOCK_KEY, FORMAT, FORMAT_KEY, IDENTITY_KEY, recordsAt } from '../layout.ts'
+import { CLOCK_KEY, FORMAT, FORMAT_KEY, IDENTITY_KEY, KIND, recordsAt } from '../layout.ts'
 
 export type Opened = Awaited<ReturnType<typeof openStore>>
 
@@ -48,8 +48,8 @@ export async function openStore(
   const ledger = await PeerLedger.load(engine, identity.acknowledgedTo)
   const horizons = await Horizons.load(engine)
   const withheld = await WithheldVersions.load(engine)
-  const archived = (await recordsAt(engine, 'u', 1)).length > 0
-  const moments = await recordsAt(engine, 'p')
+  const archived = (await recordsAt(engine, KIND.history, 1)).length > 0
+  const moments = await recordsAt(engine, KIND.clockSample)
   return { identity, seq, mark, ledger, horizons, withheld, archived, moments, isForgetful }
 }
 

@@ -1,7 +1,7 @@
 import { pack, readCount, readText, readTuple, unpack } from '../../core/codec.ts'
 import { matches } from '../../core/path.ts'
 import type { Engine, EngineOp } from '../engine.ts'
-import { acknowledgementKey, checkpointKey, peerAndKey, recordsAt } from '../layout.ts'
+import { acknowledgementKey, checkpointKey, KIND, peerAndKey, recordsAt } from '../layout.ts'
 import { HIGH_WATERMARK } from '../replication.ts'
 import type { Acknowledgement, AckRange, Checkpoint, Position } from '../replication.ts'
 
@@ -27,10 +27,10 @@ export class PeerLedger {
 
   static async load(engine: Pick<Engine, 'scan'>, floor: number): Promise<PeerLedger> {
     const ledger = new PeerLedger(floor)
-    for (const [key, value] of await recordsAt(engine, 'c')) {
+    for (const [key, value] of await recordsAt(engine, KIND.checkpoint)) {
       ledger.#checkpoints.set(key, unpackPosition(value))
     }
-    for (const [key, value] of await recordsAt(engine, 'k')) {
+    for (const [key, value] of await recordsAt(engine, KIND.acknowledgement)) {
       ledger.#acknowledged.set(key, unpackAcknowledgement(key, value))
     }
     return ledger
@@ -68,10 +68,9 @@ export class PeerLedger {
   }
 
   /**
-   * Identifies this node's share (tally) of each distributed counter. The disk may have been rolled back unnoticed,
-   * and adding to a stale share would undo increments that peers have. So each start uses a fresh share until the
-   * node has synchronised with all known peers. The id includes their runs, since a restarted peer may have been
-   * rolled back too.
+   * Returns the id under which this node adds to distributed counters. After a start it is a new id, until the node
+   * has synchronised with all known peers: the disk may have been rolled back unnoticed, and adding under the old id
+   * would undo increments that peers have. It includes the peers' run ids, since they may have been rolled back too.
    */
   tallyScope({ epoch, run }: Omit<Position, 'seq'>): string {
     if (this.#checkedScope?.startsWith(epoch)) return this.#checkedScope
@@ -122,7 +121,7 @@ export class PeerLedger {
   }
 }
 
-/** True for the key of any checkpoint but a high watermark. */
+/** True if a new store epoch invalidates the checkpoint with this key. Only high watermarks survive. */
 export function endsWithEpoch(key: string): boolean {
   return peerAndKey(key)[1] !== HIGH_WATERMARK
 }

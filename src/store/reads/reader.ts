@@ -62,7 +62,7 @@ export class Reader implements OrderedReads, CreationIndex {
     return pending.length > 0 && deletedBy(this.get(path), pending) !== undefined
   }
 
-  /** The record after a pending range delete has written its tombstone. */
+  /** Reads a record. If a pending range delete covers it, its tombstone is written first. */
   async settled(path: string): Promise<Held | undefined> {
     if (this.isDeleted(path)) await this.#ranges.settle(path)
     return this.get(path)
@@ -141,7 +141,7 @@ export class Reader implements OrderedReads, CreationIndex {
     return { placed, mark: '' }
   }
 
-  /** The changes after `seq` up to the newest. */
+  /** Reads a page of the change feed after the sequence number `seq`. */
   async changes(seq: number, newest: number, limit: number): Promise<FeedPage> {
     const changes: Held[] = []
     let characters = 0

@@ -10,7 +10,7 @@ import type { Command } from './writer.ts'
 /** Rows per SQL statement. Batching pays because a driver call costs as much as writing a row. */
 const STATEMENT_ROWS = 32
 
-/** Number of outdated feed rows that triggers a cleanup. The cleanup scans twice as many, to outpace new rows. */
+/** The number of superseded rows in the change feed that triggers their cleanup. */
 const SWEEP_ROWS = 256
 
 // SQLite rewrites the index of each column that an update sets, so most overwrites leave out `created`.
@@ -24,7 +24,7 @@ const AT_PATH = 'FROM versions WHERE depth = ? AND path = ?'
 
 /** Translates storage operations into SQL statements. */
 export class Commands {
-  /** Ids only rise while a database is open; the index by hash relies on that. */
+  /** The last row id given out. Ids are not reused while the database is open, which `HashIndex` relies on. */
   #lastId: number
   #outdated = 0
   removed = 0

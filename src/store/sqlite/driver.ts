@@ -31,7 +31,7 @@ interface Driver {
   readonly StatementSync: { readonly prototype: object }
 }
 
-/** The place from which packages are resolved, also by the writer's thread. */
+/** The base URL for resolving the SQLite package, in the main and the writer thread. */
 export const DRIVER_URL = import.meta.url
 
 /**

@@ -48,7 +48,7 @@ export class Pages {
     if (this.#log !== undefined) closeSync(this.#log)
   }
 
-  /** The readable rows of a page. Rows of tables without a column `id` come empty. */
+  /** Parses the readable rows of a page. A row is returned empty if its table has no `id` column. */
   *rows(number: number): Generator<Row, void> {
     const page = this.#page(number)
     const head = number === 1 ? 100 : 0

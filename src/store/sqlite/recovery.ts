@@ -164,8 +164,8 @@ export class RecoveringEngine {
   }
 
   /**
-   * Ends a recovery, and grows the reserved space with the write-ahead log, to detect a full disk before a write
-   * fails.
+   * Grows the reserved disk space along with the write-ahead log, to detect a full disk before a write fails. After a
+   * failure, it also decides whether writes are accepted again.
    */
   async #keepRoom(): Promise<void> {
     if (this.#closed !== undefined) return

@@ -38,7 +38,7 @@ export function valueOf([key, value, sum]: Row): Uint8Array | undefined {
   return isWhole ? value : undefined
 }
 
-/** The value of the column `created`, inverted to a negative number if the path has no visible entry. */
+/** Computes the column `created`. It is negative for a path without a visible entry, so that range scans skip the row. */
 export function createdOf({ entry, visibleEntry }: Held): bigint {
   const shown = visibleEntry === undefined ? entry : visibleEntry
   return shown === null || shown.data === null ? ~(shown?.created ?? 0n) : shown.created

@@ -11,7 +11,7 @@ export const LOG_BYTES = 16 * 1024 * 1024
 /** SQLite's `application_id` for Skerry databases: `Skry` in ASCII. */
 export const APPLICATION = 0x536b7279
 
-/** The settings that a new database keeps. */
+/** The pragmas that are stored in the file, and so are set only when it is created. */
 export const FOUNDATION = `
 PRAGMA page_size = ${PAGE_BYTES};
 PRAGMA auto_vacuum = INCREMENTAL;
@@ -97,7 +97,7 @@ CREATE VIEW entries AS
   );
 `
 
-/** Adds the rows above an id to the feed. A trigger for new rows would slow down imports. */
+/** Appends the rows above a given id to the change feed. A trigger for new rows would slow down imports. */
 export const LIST_NEW = 'INSERT OR IGNORE INTO changes SELECT seq, id FROM versions WHERE id > ?'
 
 /** Records a loss of acknowledged writes, until peers have been asked for them. */

@@ -13,7 +13,7 @@ const TURN_MS = 8
 /** Yields chunks, and returns the last chunk. An empty chunk only yields to the event loop. */
 export type Chunks<Item> = Generator<readonly Item[], readonly Item[]>
 
-/** The connections that read. A connection stays in its snapshot while it is pinned, by a cursor or by a write under way. */
+/** A pool of read connections. One keeps its snapshot while a cursor or a running write has pinned it. */
 export class Snapshots {
   readonly file: string
   readonly cursors = new Set<Cursor<unknown>>()
@@ -22,7 +22,7 @@ export class Snapshots {
   readonly #pins = new Map<Connection, number>()
   readonly #idle: Connection[] = []
   #tickReads = 0
-  /** The time that cursors have read in this turn; undefined before the first chunk. */
+  /** The time that cursors have spent reading in this event-loop turn; undefined before the first chunk. */
   #turnReadMs: number | undefined
 
   constructor(file: string) {
@@ -56,12 +56,12 @@ export class Snapshots {
     return this.current
   }
 
-  /** True if cursors must wait for the next turn, or several of them could each decode a large row in this one. */
+  /** True if cursors have used up their time in this event-loop turn, and must yield. */
   get isTurnSpent(): boolean {
     return (this.#turnReadMs ?? 0) >= TURN_MS
   }
 
-  /** Reads a chunk, and counts its time for this turn. */
+  /** Reads a chunk, and charges its time to this event-loop turn. */
   nextOf<Item>(chunks: Chunks<Item>): IteratorResult<readonly Item[], readonly Item[]> {
     if (this.#turnReadMs === undefined) setImmediate(() => (this.#turnReadMs = undefined))
     const fromMs = performance.now() - (this.#turnReadMs ??= 0)

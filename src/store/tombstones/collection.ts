@@ -4,7 +4,7 @@ import type { Group } from '../commit/group.ts'
 import { type Horizons, horizonOp } from './horizons.ts'
 import type { Held } from '../held.ts'
 import type { PeerLedger } from '../epochs/peer-ledger.ts'
-import type { CollectionRule } from '../collection-rule.ts'
+import type { CollectionRule } from '../replication.ts'
 import type { Horizon } from '../store.ts'
 import type { StoreEngine } from '../store-engine.ts'
 

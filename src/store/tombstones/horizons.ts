@@ -1,7 +1,7 @@
 import { pack, readCount, readStamp, readTuple, unpack } from '../../core/codec.ts'
 import { matches } from '../../core/path.ts'
 import type { Engine, EngineOp } from '../engine.ts'
-import { horizonKey, nameInKey, recordsAt } from '../layout.ts'
+import { horizonKey, KIND, nameInKey, recordsAt } from '../layout.ts'
 import type { Horizon } from '../store.ts'
 
 /** Tracks how far tombstones have been garbage-collected (the horizon) for each replicated key. */
@@ -11,7 +11,7 @@ export class Horizons {
 
   static async load(engine: Pick<Engine, 'scan'>): Promise<Horizons> {
     const horizons = new Horizons()
-    const records = await recordsAt(engine, 'z')
+    const records = await recordsAt(engine, KIND.horizon)
     horizons.set(records.map(([key, value]) => unpackHorizon(nameInKey(key), value)))
     return horizons
   }

@@ -1,6 +1,6 @@
 import { entryTuple, pack, readEntry, readText, readTuple, unpack } from '../../core/codec.ts'
 import { allOf, type Engine, type EngineOp, type EngineRange } from '../engine.ts'
-import { prefixRange, withheldKey } from '../layout.ts'
+import { KIND, prefixRange, withheldKey } from '../layout.ts'
 import type { Withheld } from '../store.ts'
 
 /** Versions that may undo a collected delete, one for each path, until an operator decides. */
@@ -10,7 +10,7 @@ export class WithheldVersions {
 
   static async load(engine: Engine): Promise<WithheldVersions> {
     let count = 0
-    for await (const chunk of engine.scan(prefixRange('w'))) count += chunk.length
+    for await (const chunk of engine.scan(prefixRange(KIND.withheld))) count += chunk.length
     return new WithheldVersions(engine, count)
   }
 
@@ -40,7 +40,7 @@ export class WithheldVersions {
 }
 
 export function withheldAfter(path: string | undefined): EngineRange {
-  const all = prefixRange('w')
+  const all = prefixRange(KIND.withheld)
   return path === undefined ? all : { ...all, from: `${withheldKey(path)}\0` }
 }
 

@@ -1,4 +1,4 @@
-import type { CollectionRule } from '../../store/collection-rule.ts'
+import type { CollectionRule } from '../../store/replication.ts'
 
 /** Peers that share keys of the store by another protocol, such as pivot's. They send no acknowledgements. */
 export interface UnlinkedPeers {

@@ -1,6 +1,6 @@
 import type { CancelTimer, Env } from '../../core/env.ts'
 import { messageOf } from '../../core/errors.ts'
-import type { CollectionRule } from '../../store/collection-rule.ts'
+import type { CollectionRule } from '../../store/replication.ts'
 import type { Store } from '../../store/store.ts'
 
 /** Limit on the batches of one round; the rest waits for the next. */

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import type { CollectionRule } from '../../../src/store/collection-rule.ts'
+import type { CollectionRule } from '../../../src/store/replication.ts'
 import type { Store } from '../../../src/store/store.ts'
 import {
   dataAt,

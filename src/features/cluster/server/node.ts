@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { reachOf } from '../../../server/access/networks.ts'
+import { reachOf } from '../../../server/access/addresses.ts'
 import type { BuiltInFeature, NodeContext } from '../../../server/feature.ts'
 import { TimeBudget } from '../../../server/http/budget.ts'
 import { silent } from '../../../server/log.ts'

@@ -5,7 +5,9 @@ import { Counter, Gauge, type Registry } from 'prom-client'
 import { MAX_NAMED_PEERS, type NodeParts } from '../../../server/feature.ts'
 import type { KeyLag } from '../../../sync/peers/lag.ts'
 import { MONITORS } from '../../../server/access/policy.ts'
-import { redactedMetrics } from '../../../server/access/redaction.ts'
+import { EVERYTHING } from '../../../core/path.ts'
+import { APP_PATH } from '../../../core/rollout.ts'
+import type { Principal } from '../../../server/access/access.ts'
 import { VERSION } from '../../../server/version.ts'
 import { addFleetMetrics, type Series, worstOf } from './fleet.ts'
 import type { NodeStatus } from '../../../server/health/health.ts'
@@ -277,4 +279,19 @@ export class Metrics {
 function unreachedIn({ leads, sync }: NodeStatus): number {
   const linked = new Set(sync.links.filter(({ open }) => open).map(({ peer }) => peer))
   return leads ? sync.waiting.filter(({ peer }) => !linked.has(peer)).length : 0
+}
+
+/** The label `path` of a built-in metric, in the text format of Prometheus. */
+const PATH_LABEL = /(?<=^skerry_\w+\{path=)"(?:[^"\\]|\\.)*"/gm
+
+/** Numbers the paths in metrics that the principal may not read, so that their series stay distinct. */
+function redactedMetrics(metrics: string, principal: Principal): string {
+  if (principal.may('read', EVERYTHING)) return metrics
+  const numbers = new Map<string, number>()
+  return metrics.replace(PATH_LABEL, (label) => {
+    const path = JSON.parse(label) as string
+    if (path === APP_PATH || principal.may('read', path)) return label
+    if (!numbers.has(path)) numbers.set(path, numbers.size + 1)
+    return `"(hidden ${numbers.get(path)})"`
+  })
 }

@@ -1,7 +1,7 @@
 import { untilDone } from '../../../core/once.ts'
 import { pack, readStamp, readText, readTuple, unpack } from '../../../core/codec.ts'
 import { NS_PER_MS } from '../../../core/env.ts'
-import type { CollectionRule } from '../../../store/collection-rule.ts'
+import type { CollectionRule } from '../../../store/replication.ts'
 import type { Store } from '../../../store/store.ts'
 import type { UnlinkedPeers } from '../../../sync/peers/unlinked.ts'
 import { httpUrl } from '../../../core/address.ts'

@@ -1,7 +1,7 @@
 import { createGunzip } from 'node:zlib'
 import type { Agent } from 'undici'
 import type { HttpAnswer, HttpClient, HttpRequest } from '../protocol/http.ts'
-import { type Reach, reachOf } from '../../../server/access/networks.ts'
+import { type Reach, reachOf } from '../../../server/access/addresses.ts'
 import type { PeerHeaders } from '../../../server/trust/credentials.ts'
 import type { PeerTls } from '../../../server/access/tls.ts'
 import { ProcessNames } from './processes.ts'

@@ -18,7 +18,7 @@ import { hashedPage, listing } from './listing.ts'
 import type { ResolvedRedisOptions } from './options.ts'
 import { restamp } from './restamp.ts'
 import { NodeServer } from './server.ts'
-import type { CollectionRule } from '../../../store/collection-rule.ts'
+import type { CollectionRule } from '../../../store/replication.ts'
 import type * as port from '../../../store/store.ts'
 import { unpackWithheld, withheldAfter } from '../../../store/withheld/withheld.ts'
 

@@ -1,7 +1,6 @@
 import { assertPattern, EVERYTHING, isGlob } from '../../../../core/path.ts'
 import { skerryError } from '../../../../core/errors.ts'
-import { grantedTo } from '../../../../server/access/granted.ts'
-import { assertMay, type Principal } from '../../../../server/access/access.ts'
+import { assertMay, grantedTo, type Principal } from '../../../../server/access/access.ts'
 import { redactedStatus } from '../../../../server/access/redaction.ts'
 import { browsePage } from './browse.ts'
 import { deletedPage, deletesPage } from './deleted.ts'

@@ -1,6 +1,6 @@
-import type { PeerHeaders } from '../trust/credentials.ts'
-import { isLoopback } from '../access/host.ts'
-import type { Logger } from '../log.ts'
+import type { PeerHeaders } from '../../../server/trust/credentials.ts'
+import { isLoopback } from '../../../server/access/host.ts'
+import type { Logger } from '../../../server/log.ts'
 
 /** Limit on the origins remembered as warned about; beyond it, warnings repeat. */
 const MAX_WARNED = 1_024
