@@ -4,7 +4,6 @@ export type { Commitment, CommitLevel } from './core/commitment.ts'
 export type { Entry } from './core/entry.ts'
 export { jsonElements, jsonMembers } from './core/json.ts'
 export type { Env } from './core/env.ts'
-export { TOTAL_HEADER } from './core/transfer.ts'
 export type { StateEntry } from './core/value.ts'
 export type { Watch } from './core/watch.ts'
 export {
@@ -38,7 +37,6 @@ export type {
 } from './state/values.ts'
 export type { Condition } from './state/writes/version.ts'
 export type { PatchForm, WriteRequest, WriteResult } from './state/writes/writing.ts'
-export { readSql } from './store/sqlite/report.ts'
 export type { StoreNode, StoreOpener } from './store/opener.ts'
 export type { Store } from './store/store.ts'
 export type { NodeStatus } from './server/health/health.ts'
@@ -57,17 +55,15 @@ export type { HttpAnswer, HttpClient, HttpRequest } from './features/pivot/plugi
 export type { Conflict } from './sync/options.ts'
 export type { AttachOptions, Pivot, PivotStatus } from './features/pivot/plugin.ts'
 export type { Feature, FeatureNode } from './server/feature.ts'
-export { restoreBackup } from './assembly/restore.ts'
 export { createServer } from './assembly/create.ts'
 export type { Server } from './server/server.ts'
-export {
-  type BackupManifest,
-  type BackupProgress,
-  restingBackup,
-  writeBackup,
-} from './server/data/backup.ts'
-export { checkData, type PartFaults } from './server/data/check.ts'
-export { MAX_IMPORT_LINES } from './server/data/transfer.ts'
+export type { BackupManifest, BackupProgress } from './features/backup/server/backup.ts'
+export { restingBackup, writeBackup } from './features/backup/server/backup.ts'
+export { restoreBackup } from './features/backup/server/restore.ts'
+export { checkData, type PartFaults } from './features/backup/server/check.ts'
+export { TOTAL_HEADER } from './features/transfer/headers.ts'
+export { MAX_IMPORT_LINES } from './features/transfer/server/routes.ts'
+export { readSql } from './features/transfer/server/sql.ts'
 export type { ClosePhase } from './server/close-hooks.ts'
 export type {
   Applied,

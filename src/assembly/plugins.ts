@@ -1,4 +1,5 @@
 import { app } from '../features/app/plugin.ts'
+import { backup } from '../features/backup/plugin.ts'
 import { cluster } from '../features/cluster/plugin.ts'
 import { dashboard } from '../features/dashboard/plugin.ts'
 import { events } from '../features/events/plugin.ts'
@@ -8,6 +9,7 @@ import { pivot } from '../features/pivot/plugin.ts'
 import { status } from '../features/status/plugin.ts'
 import { tokens } from '../features/tokens/plugin.ts'
 import { rollouts } from '../features/rollouts/plugin.ts'
+import { transfer } from '../features/transfer/plugin.ts'
 import type { Plugin } from '../server/feature.ts'
 
 /** The built-in features, in the order of their start. Events need the cluster. */
@@ -18,6 +20,8 @@ export const plugins: readonly Plugin[] = [
   status,
   dashboard,
   app,
+  transfer,
+  backup,
   pivot,
   cluster,
   events,

@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 import { SkerryError, skerryError } from '../core/errors.ts'
-import { END_HEADER } from '../core/transfer.ts'
+import { END_HEADER } from '../core/headers.ts'
 import { bodyOf } from './request.ts'
 
 /** Interval of TCP keep-alive probes: a node that loses power closes no connection. */

@@ -27,7 +27,7 @@ export const commandFiles: readonly CommandFile[] = [
     load: async () => (await import('./data.ts')).addData,
   },
   { names: ['count'], load: async () => (await import('./count.ts')).addCount },
-  { names: ['sql'], load: async () => (await import('./sql.ts')).addSql },
+  { names: ['sql'], load: async () => (await import('../features/transfer/cli/sql.ts')).addSql },
   { names: ['history'], load: async () => (await import('./history.ts')).addHistory },
   {
     names: ['forget', 'withheld'],
@@ -38,10 +38,10 @@ export const commandFiles: readonly CommandFile[] = [
     names: ['applied', 'rollout'],
     load: async () => (await import('../features/rollouts/cli/commands.ts')).addRollout,
   },
-  { names: ['export'], load: async () => (await import('./export.ts')).addExport },
-  { names: ['import'], load: async () => (await import('./import.ts')).addImport },
-  { names: ['backup', 'restore'], load: async () => (await import('./backup.ts')).addBackup },
-  { names: ['check'], load: async () => (await import('./check.ts')).addCheck },
+  { names: ['export'], load: async () => (await import('../features/transfer/cli/export.ts')).addExport },
+  { names: ['import'], load: async () => (await import('../features/transfer/cli/import.ts')).addImport },
+  { names: ['backup', 'restore'], load: async () => (await import('../features/backup/cli/backup.ts')).addBackup },
+  { names: ['check'], load: async () => (await import('../features/backup/cli/check.ts')).addCheck },
   { names: ['watch'], load: async () => (await import('./watch.ts')).addWatch },
   {
     names: ['cluster'],

@@ -5,6 +5,7 @@ import type { Env } from '../core/env.ts'
 import type { State } from '../state/state.ts'
 import type { ValueState } from '../state/values.ts'
 import type { PartDamage } from '../store/disk-health.ts'
+import type { StoreEngine } from '../store/store-engine.ts'
 import type { Store } from '../store/store.ts'
 import type { Conflict, SyncOptions } from '../sync/options.ts'
 import type { KeyLag } from '../sync/peers/lag.ts'
@@ -12,7 +13,6 @@ import type { PeerStatus } from '../sync/status.ts'
 import type { Principal } from './access/access.ts'
 import type { TokenAuthenticator } from './access/access.ts'
 import type { AccessControl } from './access-control.ts'
-import type { BackupPart, Restored } from './data/backup.ts'
 import type { NodeStatus } from './health/health.ts'
 import type { Links } from './links/links.ts'
 import type { SocketOperation } from './sockets/live.ts'
@@ -99,6 +99,9 @@ export interface NodeParts {
   fresh(): Promise<void>
 }
 
+/** One database in a backup: its name and its bytes. */
+export type BackupPart = [name: string, bytes: AsyncIterable<Uint8Array>]
+
 /** A second protocol that keeps the store in step, for peers without native links. */
 export interface PeerProtocol {
   /** Serves the status of the peers at `STATUS_PATH`. */
@@ -136,5 +139,6 @@ export interface Plugin {
   /** Opens the check of tokens, before the store; called if `adjust` has set `authenticates`. */
   authenticate?(options: ResolvedOptions, env: Env): Promise<TokenAuthenticator>
   open?(context: NodeContext): BuiltInFeature | Promise<BuiltInFeature>
-  readonly restored?: Restored
+  /** Prepares the feature's parts of a restored backup for their first start. */
+  restored?(engines: ReadonlyMap<string, StoreEngine>): Promise<void>
 }

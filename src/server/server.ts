@@ -36,14 +36,12 @@ import { standingOf } from './links/standing.ts'
 import { type Logger, silent } from './log.ts'
 import type { ResolvedOptions } from './options/resolve.ts'
 import type { AccessControl } from './access-control.ts'
-import { pulledKeys } from './options/keys.ts'
 import { METHODS, restRoutes } from './rest/rest.ts'
 import { stateOn } from './state.ts'
 import { syncOptions } from './sync-options.ts'
 import { leaderRoute } from './data/leader.ts'
 import { changesRoutes } from './data/changes.ts'
 import { tombstoneRoutes } from './data/tombstones.ts'
-import { transferRoutes } from './data/transfer.ts'
 import { RefusedWrites } from './sockets/refused.ts'
 import { SocketTargets } from './sockets/targets.ts'
 import { Upgrades } from './sockets/upgrade.ts'
@@ -397,10 +395,6 @@ export class Server {
       fresh: () => this.#lag.fresh(),
       isFilled: async () => !this.#options.waitForSync || this.#links.hasSynced(),
     })
-    const besides = () => this.#features.toReversed().flatMap((feature) => feature.backup?.() ?? [])
-    const { data, allKeys } = this.#options
-    const readOnly = pulledKeys(allKeys)
-    void app.register(transferRoutes({ store: this.store, data, besides, readOnly }))
     void app.register(tombstoneRoutes(this.store, this.#links))
     void app.register(leaderRoute(this.#links))
     void app.register(changesRoutes(this.store, this.#text))

@@ -5,7 +5,7 @@ import { gzipSync } from 'node:zlib'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { Remote } from '../../src/cli/remote.ts'
-import { NODE_HEADER } from '../../src/core/transfer.ts'
+import { NODE_HEADER } from '../../src/core/headers.ts'
 import { runningNode } from '../server/running.ts'
 import { run, scratchDir } from './command.ts'
 

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import type { Entry } from '../../src/core/entry.ts'
 import { machineEnv } from '../../src/server/machine/env.ts'
-import { backupPieces } from '../../src/store/disk/backup.ts'
+import { backupPieces } from '../../src/features/backup/reader.ts'
 import { stepsOf } from '../../src/store/items.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { openEngine } from '../../src/store/sqlite.ts'

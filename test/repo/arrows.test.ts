@@ -44,8 +44,8 @@ const exceptions: Record<string, readonly string[]> = {
   'src/assembly/plugins.ts': FEATURES,
   'src/cli/commands.ts': FEATURES,
   'dashboard/views.ts': FEATURES,
-  // Backups for earlier releases have the index records that Redis still keeps.
-  'src/server/data/format-2.ts': ['redis'],
+  // A restore lets each feature prepare its part.
+  'src/features/backup/server/restore.ts': ['assembly'],
   // The commands that run them.
   'src/cli/demo.ts': ['tools'],
   'src/cli/bench.ts': ['tools'],

@@ -5,6 +5,8 @@ import { addCommands } from '../../src/cli/commands.ts'
 import { commandOptions, flagOf, flags, serveOptions, variableOf } from '../../src/cli/options.ts'
 import { operations as dashboard } from '../../src/features/dashboard/server/operations.ts'
 import { openapiPath } from '../../src/features/openapi/server/document.ts'
+import { operations as backup } from '../../src/features/backup/plugin.ts'
+import { operations as transfer } from '../../src/features/transfer/plugin.ts'
 import { operations } from '../../src/features/openapi/server/operations.ts'
 import { defaultText, type Option } from '../../src/server/options/option.ts'
 import { operations as rollouts } from '../../src/features/rollouts/server/feature.ts'
@@ -75,7 +77,7 @@ const code = (text: string) => `\`${text}\``
 const escaped = (text: string) => text.replaceAll(/[*<]/g, '\\$&')
 
 export function routesPage(): string {
-  const routes = Object.entries({ ...operations, ...dashboard, ...rollouts })
+  const routes = Object.entries({ ...operations, ...transfer, ...backup, ...dashboard, ...rollouts })
   const rows = routes.map(([route, { summary, query, answers, errors }]) => [
     code(openapiPath(route)),
     summary,

@@ -14,7 +14,7 @@ const LIGHT = ['commander']
 const ON_DEMAND = ['undici', 'cli-progress']
 
 /** Commands that ask a node and print what it says. */
-const ASKING = ['data', 'history', 'withheld', 'export', 'import']
+const ASKING = ['data', 'history', 'withheld']
 
 /** Packages and folders that are loaded with a file, by the file that names them. */
 function reached(start: string, importsOf: (path: string) => ReturnType<typeof loadedWith>) {
@@ -47,6 +47,8 @@ test('a command that asks a node never loads one', () => {
   for (const path of [
     ...ASKING.map((name) => `src/cli/${name}.ts`),
     'src/features/events/cli/commands.ts',
+    'src/features/transfer/cli/export.ts',
+    'src/features/transfer/cli/import.ts',
     'src/features/status/cli/commands.ts',
   ]) {
     const { files } = reached(path, loadedWith)
@@ -54,7 +56,7 @@ test('a command that asks a node never loads one', () => {
     const packages = all.filter((one) => !/^node:/.test(one))
     expect([...LIGHT, ...ON_DEMAND], path).toEqual(expect.arrayContaining(packages))
     const folders = files.filter(
-      (file) => !/^src\/(cli|core|features\/(events|status))\//.test(file),
+      (file) => !/^src\/(cli|core|features\/(transfer|events|status))\//.test(file),
     )
     expect({ path, folders }).toEqual({ path, folders: [] })
   }

@@ -1,7 +1,8 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { SkerryError } from '../../src/core/errors.ts'
-import { backupBytes, backupPieces, joinedBackup } from '../../src/store/disk/backup.ts'
+import { backupPieces } from '../../src/features/backup/reader.ts'
+import { backupBytes, joinedBackup } from '../../src/store/disk/backup.ts'
 import type { EngineItem } from '../../src/store/engine.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
 

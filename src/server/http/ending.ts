@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { skerryError } from '../../core/errors.ts'
-import { END_HEADER, NODE_HEADER } from '../../core/transfer.ts'
+import { END_HEADER, NODE_HEADER } from '../../core/headers.ts'
 
 const WORD = /^[\w-]{1,64}$/
 

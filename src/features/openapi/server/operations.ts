@@ -1,4 +1,4 @@
-import { JSON_BODY, listOf, NDJSON, type Operation, ref } from '../../../server/operation.ts'
+import { JSON_BODY, listOf, type Operation, ref } from '../../../server/operation.ts'
 
 const COMMIT = ['commit', 'timeoutMs']
 const CONDITIONS = ['If-Match', 'If-None-Match']
@@ -122,30 +122,8 @@ const tombstones: Record<string, Operation> = {
   },
 }
 
-const transfer: Record<string, Operation> = {
-  'GET /_skerry/export': {
-    summary: 'Streams the entries that readers see, one a line.',
-    answers: { 200: NDJSON },
-    query: ['key'],
-  },
-  'GET /_skerry/backup': {
-    summary: 'Streams a backup.',
-    answers: { 200: 'application/octet-stream' },
-    errors: [409, 501],
-    query: ['data'],
-  },
-  'POST /_skerry/import': {
-    summary: 'Merges exported lines, all or none.',
-    answers: { 200: ref('Any') },
-    errors: [408, 409, 413, 415],
-    query: ['key'],
-    body: [NDJSON],
-  },
-}
-
 export const operations: Readonly<Record<string, Operation>> = {
   ...state,
   ...node,
   ...tombstones,
-  ...transfer,
 }

@@ -1,0 +1,199 @@
+import { createHash } from 'node:crypto'
+import { createWriteStream } from 'node:fs'
+import { rm, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { pipeline } from 'node:stream/promises'
+import { crc32, createGzip } from 'node:zlib'
+import { messageOf, skerryError, SkerryError, skerryErrorFrom } from '../../../core/errors.ts'
+import { PRIVATE_FILE } from '../../../core/mode.ts'
+import type { BackupPart } from '../../../server/feature.ts'
+import { machineEnv } from '../../../server/machine/env.ts'
+import { backupBytes, joinedBackup } from '../../../store/disk/backup.ts'
+import type { Engine } from '../../../store/engine.ts'
+import { unpackIdentity } from '../../../store/epochs/identity.ts'
+import { IDENTITY_KEY, pathOfHeldKey } from '../../../store/layout.ts'
+import { openEngine } from '../../../store/sqlite.ts'
+import { makePrivateDirectory } from '../../../store/sqlite/files.ts'
+import type { StoreEngine } from '../../../store/store-engine.ts'
+import { backupPieces } from '../reader.ts'
+import { assertVacant, directoryOf, partsOf, STORE, STORES } from './directory.ts'
+
+/** The contents of `backup.json`. */
+export interface BackupManifest {
+  /** The layout of the backup. Format 1 contains only the store. */
+  readonly format: 1 | 2
+  /** The node that it was taken from, and the epoch of its store. */
+  readonly node: string
+  readonly epoch: string
+  /** The number of records in all parts. */
+  readonly records: number
+  /** The number of records by part: `hints`, `events`, `cluster`, `store`. */
+  readonly parts?: Readonly<Record<string, number>>
+  /** The paths or keys of damaged records that the backup lacks; absent if there are none. */
+  readonly damaged?: readonly string[]
+  /** SHA-256 of the file with the records, in hex. */
+  readonly sha256: string
+  /** The time of completion, in RFC 3339. */
+  readonly taken: string
+}
+
+export const MANIFEST_FILE = 'backup.json'
+export const RECORDS_FILE = 'records.msgpack.gz'
+
+/** Level 3 takes less than half the time of gzip's default, for a tenth more bytes. */
+const COMPRESSION = { level: 3, chunkSize: 256 * 1024 }
+
+/** The chunk size for compression. Each chunk wakes a worker thread, which costs as much as compressing a small one. */
+const WRITTEN_BYTES = 512 * 1024
+
+/** Reports the number of records done so far. */
+export type BackupProgress = (records: number) => void
+
+/**
+ * Writes a backup into `dir`, which must be empty or not there. Its manifest comes last: a directory
+ * without one holds no backup.
+ * @param bytes the stream of a running node, or of {@link restingBackup}
+ * @throws SKERRY_BACKUP_INVALID if the bytes are cut short, SKERRY_BACKUP_FAILED if the disk fails
+ * @example
+ * await writeBackup('./monday', restingBackup('./skerry-data'))
+ */
+export async function writeBackup(
+  dir: string,
+  bytes: AsyncIterable<Uint8Array>,
+  progress: BackupProgress = () => undefined,
+): Promise<BackupManifest> {
+  await assertVacant(dir)
+  try {
+    makePrivateDirectory(dir)
+    const found = await writeRecords(join(dir, RECORDS_FILE), bytes, progress)
+    const manifest: BackupManifest = { format: 2, ...found, taken: new Date().toISOString() }
+    await writeFile(join(dir, MANIFEST_FILE), `${JSON.stringify(manifest, null, 2)}\n`, {
+      flush: true,
+      mode: PRIVATE_FILE,
+    })
+    return manifest
+  } catch (error) {
+    await rm(join(dir, RECORDS_FILE), { force: true })
+    if (error instanceof SkerryError) throw error
+    throw skerryErrorFrom(error, 'BACKUP_FAILED', dir, messageOf(error))
+  }
+}
+
+/**
+ * Streams a backup from the data directory of a stopped node.
+ * @param lost called if the disk has lost records and no peer has restored them
+ * @param release `0.1.0` writes a format that this release can restore too
+ * @throws SKERRY_DATA_DIR_IN_USE if the node is running: take the backup through the node then
+ */
+export async function* restingBackup(
+  data: string,
+  lost: (why: string) => void = () => undefined,
+  release?: '0.1.0',
+): AsyncGenerator<Uint8Array> {
+  const engines: Engine[] = []
+  const open = async (dir: string): Promise<StoreEngine> => {
+    const engine = await openEngine(dir)
+    engines.push(engine)
+    engine.watchLoss?.(({ why }) => lost(why))
+    return engine
+  }
+  try {
+    const parts: BackupPart[] = []
+    for (const [name, dir] of await partsOf(data)) {
+      const engine = await open(dir)
+      const isOlder = release !== undefined && STORES.includes(name)
+      if (!isOlder) parts.push([name, backupBytes(engine)])
+      else {
+        const { inFormat2 } = await import('./format-2.ts')
+        parts.push([name, backupBytes(inFormat2(engine, machineEnv.hash))])
+      }
+    }
+    yield* joinedBackup(parts)
+  } finally {
+    for (const engine of engines) await engine.close()
+  }
+}
+
+type Found = Pick<BackupManifest, 'node' | 'epoch' | 'records' | 'parts' | 'damaged' | 'sha256'>
+
+async function writeRecords(
+  file: string,
+  bytes: AsyncIterable<Uint8Array>,
+  progress: BackupProgress,
+): Promise<Found> {
+  const gzip = createGzip(COMPRESSION)
+  const sum = createHash('sha256')
+  gzip.on('data', (piece: Uint8Array) => sum.update(piece))
+  const written = pipeline(gzip, createWriteStream(file, { flush: true, mode: PRIVATE_FILE }))
+  // A failure surfaces where `written` is awaited below.
+  written.catch(() => undefined)
+  const records = readRecords(through(bytes, gzip), progress)
+  const read = await records.catch((error: unknown) => {
+    gzip.destroy()
+    throw error
+  })
+  gzip.end()
+  await written
+  return { ...read, sha256: sum.digest('hex') }
+}
+
+/** Yields the bytes and copies them to `sink`, with backpressure from both. */
+async function* through(
+  bytes: AsyncIterable<Uint8Array>,
+  sink: NodeJS.WritableStream & { readonly destroyed: boolean },
+): AsyncGenerator<Uint8Array> {
+  for await (const piece of inPiecesOf(WRITTEN_BYTES, bytes)) {
+    if (!sink.write(piece)) await drained(sink)
+    yield piece
+  }
+}
+
+/** Joins chunks until they have at least `least` bytes. */
+async function* inPiecesOf(
+  least: number,
+  bytes: AsyncIterable<Uint8Array>,
+): AsyncGenerator<Uint8Array> {
+  let pieces: Uint8Array[] = []
+  let length = 0
+  for await (const piece of bytes) {
+    pieces.push(piece)
+    length += piece.length
+    if (length < least) continue
+    yield Buffer.concat(pieces, length)
+    pieces = []
+    length = 0
+  }
+  if (length > 0) yield Buffer.concat(pieces, length)
+}
+
+/** Waits until the sink drains or closes, and rejects on its error. Removes its listeners afterwards. */
+function drained(sink: NodeJS.WritableStream): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const end = (error?: Error): void => {
+      for (const event of ['drain', 'close', 'error']) sink.off(event, end)
+      if (error === undefined) resolve()
+      else reject(error)
+    }
+    for (const event of ['drain', 'close', 'error']) sink.on(event, end)
+  })
+}
+
+async function readRecords(bytes: AsyncIterable<Uint8Array>, progress: BackupProgress) {
+  let records = 0
+  const parts: Record<string, number> = {}
+  let identity: ReturnType<typeof unpackIdentity> | undefined
+  const damaged: string[] = []
+  for await (const [part, items, missing] of backupPieces(bytes, crc32)) {
+    directoryOf('', part)
+    damaged.push(...missing.map((key) => (part === STORE && pathOfHeldKey(key)) || key))
+    for (const [key, value] of items) {
+      if (part === STORE && key === IDENTITY_KEY) identity = unpackIdentity(value)
+    }
+    records += items.length
+    parts[part] = (parts[part] ?? 0) + items.length
+    progress(records)
+  }
+  if (identity === undefined) throw skerryError('BACKUP_INVALID', 'it names no node')
+  const { nodeId: node, epoch } = identity
+  return { node, epoch, records, parts, ...(damaged.length > 0 && { damaged }) }
+}

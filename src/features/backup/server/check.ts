@@ -1,0 +1,37 @@
+import { pathOfHeldKey } from '../../../store/layout.ts'
+import { checkSqlite } from '../../../store/sqlite/check.ts'
+import { assertConverted } from '../../../store/conversion/building.ts'
+import { partsOf } from './directory.ts'
+
+/** Damage in a part of a data directory. */
+export interface PartFaults {
+  /** `store` for the entries, `events`, `hints`, or `cluster` for the registry. */
+  readonly part: string
+  /** Descriptions of the damaged files. */
+  readonly files: readonly string[]
+  /** Paths of damaged entries, where still readable. */
+  readonly paths: readonly string[]
+  /** Number of other damaged records. */
+  readonly others: number
+}
+
+/**
+ * Checks the data directory of a stopped node for damage, without changing it.
+ * @returns the parts with damage; none if all is whole
+ * @throws SKERRY_DATA_DIR_IN_USE if the node is running
+ * @throws SKERRY_DATA_DIR_DAMAGED if so much is missing that no node can start there
+ * @throws SKERRY_DATA_DIR_UNREADABLE if it holds no data of a node, or that of an earlier release
+ * @example
+ * const isWhole = (await checkData('./skerry-data')).length === 0
+ */
+export async function checkData(data: string): Promise<PartFaults[]> {
+  const found: PartFaults[] = []
+  for (const [part, dir] of await partsOf(data)) {
+    await assertConverted(dir)
+    const { files, keys } = await checkSqlite(dir)
+    if (files.length + keys.length === 0) continue
+    const paths = keys.flatMap((key) => (part === 'store' ? (pathOfHeldKey(key) ?? []) : []))
+    found.push({ part, files, paths, others: keys.length - paths.length })
+  }
+  return found.reverse()
+}

@@ -1,0 +1,55 @@
+import { readdir } from 'node:fs/promises'
+import { join } from 'node:path'
+import { messageOf, skerryError, skerryErrorFrom } from '../../../core/errors.ts'
+import { BUILDING, holdsData } from '../../../store/conversion/building.ts'
+import { LOCK } from '../../../store/sqlite/files.ts'
+
+/** Parts that lie in a directory of their own, in the order in which they are read. */
+const OTHER_PARTS = ['hints', 'events', 'cluster']
+export const STORE = 'store'
+
+/** Parts that hold entries at paths. */
+export const STORES = ['cluster', STORE]
+
+/** Names that a directory may have and still count as empty. Some file systems create the last one. */
+const IGNORED_NAMES = new Set([BUILDING, LOCK, 'lost+found'])
+
+/**
+ * Lists the parts of a data directory in backup order, with the store last.
+ * @throws SKERRY_DATA_DIR_UNREADABLE if there are none
+ */
+export async function partsOf(data: string): Promise<[name: string, dir: string][]> {
+  // Opening any other directory would create an empty database, which would then pass for valid data.
+  if ((await isVacant(data)) || !(await holdsData(data))) {
+    throw skerryError('DATA_DIR_UNREADABLE', data, 'it holds no data of a node')
+  }
+  const parts: [string, string][] = []
+  for (const name of OTHER_PARTS) {
+    const dir = join(data, name)
+    if (!(await isVacant(dir))) parts.push([name, dir])
+  }
+  return [...parts, [STORE, data]]
+}
+
+/**
+ * Returns the subdirectory of `data` that holds a part of a backup.
+ * @throws SKERRY_BACKUP_INVALID if there is no such part
+ */
+export function directoryOf(data: string, part: string): string {
+  if (part === STORE) return data
+  if (OTHER_PARTS.includes(part)) return join(data, part)
+  throw skerryError('BACKUP_INVALID', `it has a part '${part}', which this version does not know`)
+}
+
+export async function assertVacant(dir: string): Promise<void> {
+  if (!(await isVacant(dir))) throw skerryError('DIR_NOT_EMPTY', dir)
+}
+
+async function isVacant(dir: string): Promise<boolean> {
+  try {
+    return (await readdir(dir)).every((name) => IGNORED_NAMES.has(name))
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return true
+    throw skerryErrorFrom(error, 'FILE_FAILED', dir, messageOf(error))
+  }
+}

@@ -1,0 +1,105 @@
+import type { Command } from 'commander'
+import { randomUUID } from 'node:crypto'
+import { createWriteStream } from 'node:fs'
+import { rename, rm, stat } from 'node:fs/promises'
+import type { Writable } from 'node:stream'
+import { pipeline } from 'node:stream/promises'
+import { createGzip } from 'node:zlib'
+import { PRIVATE_FILE } from '../../../core/mode.ts'
+import { END_HEADER } from '../../../core/headers.ts'
+import { cutOff } from '../../../cli/answer.ts'
+import { fileFailure } from '../../../cli/file.ts'
+import { count } from '../../../cli/output.ts'
+import { Progress } from '../../../cli/progress.ts'
+import { addRemoteFlags, Remote, type RemoteFlags, withQuery } from '../../../cli/remote.ts'
+import { DAMAGED_HEADER, TOTAL_HEADER } from '../headers.ts'
+
+interface ExportFlags extends RemoteFlags {
+  readonly key?: readonly string[]
+}
+
+const NEWLINE = 10
+
+export function addExport(program: Command): void {
+  addRemoteFlags(program.command('export'))
+    .description('write entries to a file, one a line, with their exact times')
+    .argument('<file>', 'NDJSON, compressed if it ends in .gz; - for stdout')
+    .option('--key <path...>', 'only what these paths or globs cover')
+    .action(exportTo)
+}
+
+async function exportTo(file: string, flags: ExportFlags): Promise<void> {
+  const source = new Export(new Remote(flags), flags.key ?? [undefined])
+  if (file === '-') await pipeline(source.pieces(), process.stdout, { end: false })
+  else await writeWhole(file, source)
+  process.stderr.write(`${count(source.entries, 'entry', 'entries')} exported\n`)
+  if (source.damaged > 0) {
+    const missing = count(source.damaged, 'entry is', 'entries are')
+    process.stderr.write(`${missing} damaged on the node's disk and missing\n`)
+  }
+}
+
+/** Writes to a temporary name and renames it, so that the file is never a partial export. */
+async function writeWhole(file: string, source: Export): Promise<void> {
+  const write = (target: Writable): Promise<void> =>
+    file.endsWith('.gz')
+      ? pipeline(source.pieces(), createGzip(), target)
+      : pipeline(source.pieces(), target)
+  const part = `${file}.part`
+  try {
+    if (await isStream(file)) return await write(createWriteStream(file))
+    // A leftover file would keep its old permissions.
+    await rm(part, { force: true })
+    await write(createWriteStream(part, { flush: true, mode: PRIVATE_FILE }))
+    await rename(part, file)
+  } catch (error) {
+    await rm(part, { force: true })
+    throw fileFailure(file, error)
+  }
+}
+
+/** True for a pipe or device, which a file must not replace. */
+async function isStream(file: string): Promise<boolean> {
+  const found = await stat(file).catch(() => undefined)
+  return found !== undefined && !found.isFile() && !found.isDirectory()
+}
+
+class Export {
+  entries = 0
+  damaged = 0
+  readonly #remote: Remote
+  readonly #keys: readonly (string | undefined)[]
+
+  constructor(remote: Remote, keys: readonly (string | undefined)[]) {
+    this.#remote = remote
+    this.#keys = keys
+  }
+
+  async *pieces(): AsyncGenerator<Uint8Array> {
+    for (const key of this.#keys) {
+      const target = withQuery('/_skerry/export', { key })
+      const headers = { [END_HEADER]: randomUUID() }
+      const answer = await this.#remote.ask('GET', target, { unhurried: true, headers })
+      const total = Number(answer.headers[TOTAL_HEADER])
+      // Older nodes don't send this header.
+      this.damaged += Number(answer.headers[DAMAGED_HEADER] ?? 0)
+      const before = this.entries
+      const progress = new Progress('entries', before + total)
+      try {
+        for await (const piece of answer.pieces()) {
+          for (const byte of piece) if (byte === NEWLINE) this.entries++
+          progress.reach(this.entries)
+          yield piece
+        }
+      } finally {
+        progress.end()
+      }
+      // Concurrent deletes also lower the count, but then a retry succeeds.
+      const isLess = this.entries - before < total
+      if (!answer.hasEndMarker && isLess) {
+        const why = `${this.entries - before} of ${total} entries came`
+        throw cutOff(this.#remote.url, why)
+      }
+    }
+  }
+}

@@ -1,0 +1,20 @@
+import { skerryError } from '../../../../core/errors.ts'
+
+export interface Row {
+  /** The record's first line, counted from 1. */
+  readonly line: number
+  /** The record as JSON, with its numbers exactly as written. */
+  readonly data: string
+  /** The record's key in the file: a member name, or the index of an exported entry. */
+  readonly key?: string
+}
+
+export interface TableLine {
+  readonly line: number
+  readonly cells: readonly string[]
+}
+
+/** Makes the error for an invalid line. */
+export function lineFault(file: string, line: number, why: string): Error {
+  return skerryError('FILE_INVALID', file, line, why)
+}

@@ -1,0 +1,94 @@
+import type { ServerResponse } from 'node:http'
+import { skerryError } from '../../../core/errors.ts'
+
+/** The limits on tracked imports, and on waiting requests per import. */
+const MAX_IMPORTS = 100
+const MAX_WAITING = 8
+
+const PLACE = /^(\S{1,64}) (\d{1,12})$/
+
+/** The outcome of a request: true if its entries were merged. */
+interface Outcome {
+  readonly isMerged: Promise<boolean>
+  readonly settle: (isMerged: boolean) => void
+}
+
+interface Import {
+  /** The outcomes of recent requests, by request number. */
+  readonly outcomes: Map<number, Outcome>
+  /** The number of the last request allowed to merge. */
+  reached: number
+}
+
+/**
+ * Merges the concurrent requests of an import in order, so the node can parse one while it commits the previous one.
+ * After a refused request, no later one is merged.
+ */
+export class ImportOrder {
+  /** By name, least recently used first. */
+  readonly #imports = new Map<string, Import>()
+
+  /**
+   * Runs the work of a request, which awaits `turn` before it merges.
+   * @param place name of the import and number of the request, which counts from 0
+   * @param response closed if the client goes away
+   * @throws SKERRY_IMPORT_UNORDERED if the request before was not merged here
+   */
+  async run<T>(
+    place: string,
+    response: ServerResponse,
+    work: (turn: () => Promise<void>) => Promise<T>,
+  ): Promise<T> {
+    const [, name, digits] = PLACE.exec(place) ?? []
+    if (name === undefined) throw skerryError('REQUEST_INVALID', 'an import has a name and number')
+    const number = Number(digits)
+    const known = this.#importOf(name, number)
+    const before = outcomeOf(known, number - 1)
+    const own = outcomeOf(known, number)
+    // If the previous request never arrives, this one must not wait for ever.
+    response.once('close', () => before.settle(false))
+    const turn = async (): Promise<void> => {
+      const isNext = (await before.isMerged) && number > known.reached
+      if (!isNext) throw skerryError('IMPORT_UNORDERED')
+      known.reached = number
+      known.outcomes.delete(number - 1)
+    }
+    try {
+      const result = await work(turn)
+      own.settle(true)
+      return result
+    } catch (error) {
+      own.settle(false)
+      throw error
+    }
+  }
+
+  #importOf(name: string, number: number): Import {
+    const known = this.#imports.get(name) ?? newImport(number)
+    if (number <= known.reached || known.outcomes.size > MAX_WAITING) {
+      throw skerryError('IMPORT_UNORDERED')
+    }
+    this.#imports.delete(name)
+    this.#imports.set(name, known)
+    if (this.#imports.size > MAX_IMPORTS) this.#imports.delete(this.#imports.keys().next().value!)
+    return known
+  }
+}
+
+/** An unknown import must begin at 0; otherwise its earlier requests went to another node or preceded a restart. */
+function newImport(number: number): Import {
+  if (number > 0) throw skerryError('IMPORT_UNORDERED')
+  const known = { outcomes: new Map<number, Outcome>(), reached: -1 }
+  outcomeOf(known, -1).settle(true)
+  return known
+}
+
+function outcomeOf({ outcomes }: Import, number: number): Outcome {
+  const known = outcomes.get(number)
+  if (known !== undefined) return known
+  let settle: Outcome['settle'] = () => undefined
+  const isMerged = new Promise<boolean>((resolve) => (settle = resolve))
+  const outcome = { isMerged, settle }
+  outcomes.set(number, outcome)
+  return outcome
+}

@@ -1,0 +1,195 @@
+import type { FastifyInstance, FastifyRequest } from 'fastify'
+import { authorMembers, withAuthor } from '../../../core/author.ts'
+import { headFault } from '../../../core/codec.ts'
+import { type Entry, entryOf } from '../../../core/entry.ts'
+import { messageOf, skerryError } from '../../../core/errors.ts'
+import { assertJson, jsonMembers, parseInt64 } from '../../../core/json.ts'
+import { assertKey, EVERYTHING, matches, pathJson } from '../../../core/path.ts'
+import { DAMAGED_HEADER, PLACE_HEADER, TOTAL_HEADER } from '../headers.ts'
+import { assertLedHere } from '../../../state/rules/read-only.ts'
+import type { Store } from '../../../store/store.ts'
+import { assertMay, type Verb } from '../../../server/access/access.ts'
+import { type Access, type Demand, writerIn } from '../../../server/access/policy.ts'
+import { ImportOrder } from './import-order.ts'
+import { sendAll } from '../../../server/http/ending.ts'
+import { bodyText } from '../../../server/rest/body.ts'
+
+/** Entries that the export reads at once. */
+const EXPORT_PAGE = 1000
+
+/** The most entries in one request to import. */
+export const MAX_IMPORT_LINES = 10_000
+
+/** Below and above every hash of a path. */
+const FIRST_HASH = '0'
+const AFTER_LAST_HASH = 'g'
+
+interface ExportRoute {
+  Querystring: { key?: string }
+}
+
+interface ImportRoute {
+  Querystring: { key?: string | string[] }
+  Body: Buffer | undefined
+}
+
+/**
+ * Routes for bulk transfer. Entries travel as NDJSON, with their times and origins:
+ *
+ * - `GET /_skerry/export?key=users/*` streams the visible entries; without a key, all of them
+ * - `POST /_skerry/import?key=users/*` merges the body atomically; the last write wins
+ *
+ * An entry that exists throughout an export is sent once, in one of its versions of that time.
+ * @param readOnly keys that this node only pulls from its leader
+ */
+export function transferRoutes(
+  app: FastifyInstance,
+  store: Store,
+  readOnly: readonly string[],
+): void {
+  app.removeAllContentTypeParsers()
+  app.addContentTypeParser('*', { parseAs: 'buffer' }, (_request, body, done) => done(null, body))
+  const exporting = { config: { access: onKeys('admin', 'read') } }
+  app.get<ExportRoute>('/_skerry/export', exporting, async (request, reply) => {
+    const { key = EVERYTHING } = request.query
+    assertKey(key)
+    void reply.header(TOTAL_HEADER, await countOf(store, key))
+    void reply.header(DAMAGED_HEADER, damagedCount(store, key))
+    return sendAll(request, reply.type('application/x-ndjson'), exportLines(store, key))
+  })
+  const importing = { config: { access: onKeys('admin') } }
+  const order = new ImportOrder()
+  app.post<ImportRoute>('/_skerry/import', importing, async (request, reply) => {
+    const merge = async (turn?: () => Promise<void>) => {
+      const entries = importedBy(request, readOnly)
+      await turn?.()
+      const { changed } = await store.merge(entries, { peer: '', by: writerIn(request) })
+      return { entries: entries.length, changed }
+    }
+    const place = request.headers[PLACE_HEADER]
+    if (typeof place !== 'string') return merge()
+    void reply.header(PLACE_HEADER, place)
+    return order.run(place, reply.raw, merge)
+  })
+}
+
+/** The entries that a request imports, if the caller may write all of them. */
+function importedBy(
+  { query, body, principal }: FastifyRequest<ImportRoute>,
+  readOnly: readonly string[],
+): Entry[] {
+  const keys = [query.key ?? EVERYTHING].flat()
+  keys.forEach(assertKey)
+  const posted = importedEntries(bodyText(body))
+  const entries = posted.filter(({ path }) => keys.some((key) => matches(key, path)))
+  for (const { path } of entries) {
+    assertMay(principal, 'write', path)
+    assertLedHere(readOnly, path)
+  }
+  return entries
+}
+
+/** Requires the verbs on each requested key. Transfers bypass the filters, so `read` alone is not enough. */
+function onKeys(...verbs: readonly Verb[]): Access {
+  return ({ query }: FastifyRequest) => {
+    const { key = EVERYTHING } = query as ImportRoute['Querystring']
+    return [key].flat().flatMap((each) => verbs.map((verb): Demand => [verb, each]))
+  }
+}
+
+async function countOf(store: Store, key: string): Promise<number> {
+  if (store.pages === undefined) return (await store.digest(key)).count(0, 0)
+  let count = 0
+  await store.visit(key, () => count++)
+  return count
+}
+
+/** Call it after {@link countOf}, whose scan discovers the damage. */
+function damagedCount({ disk }: Store, key: string): number {
+  return disk?.damage.paths().filter((path) => matches(key, path)).length ?? 0
+}
+
+async function* exportLines(store: Store, key: string): AsyncGenerator<string> {
+  for await (const entries of store.pages?.stream(key) ?? entriesByHash(store, key)) {
+    if (entries.length > 0) yield entries.map(exportLine).join('')
+  }
+}
+
+/** Pages by path hash through a store that can't stream, so that each entry comes once. */
+async function* entriesByHash(store: Store, key: string): AsyncGenerator<readonly Entry[]> {
+  for (let from = FIRST_HASH; from !== AFTER_LAST_HASH;) {
+    const page = await store.hashed(key, from, AFTER_LAST_HASH, EXPORT_PAGE)
+    // The newest version may be a tombstone, or deferred for its stamp.
+    const seen = await Promise.all(page.entries.map(({ entry }) => store.read(entry.path)))
+    yield seen.filter((entry) => entry !== undefined)
+    from = page.upTo
+  }
+}
+
+function exportLine(entry: Entry): string {
+  const { path, created, updated, origin, data } = entry
+  return `{"path":${pathJson(path)},"created":${created},"updated":${updated},"origin":"${origin}"${authorMembers(entry)},"data":${oneLine(data!)}}\n`
+}
+
+/** Line breaks in JSON occur only between tokens, so spaces can replace them. */
+function oneLine(data: string): string {
+  return /[\r\n]/.test(data) ? data.replace(/[\r\n]/g, ' ') : data
+}
+
+/** @throws SKERRY_IMPORT_INVALID naming the line */
+function importedEntries(text: string): Entry[] {
+  const lines = text.split('\n')
+  if (lines.at(-1) === '') lines.pop()
+  if (lines.length > MAX_IMPORT_LINES) {
+    throw skerryError('IMPORT_INVALID', lines.length, `a request has at most ${MAX_IMPORT_LINES}`)
+  }
+  return lines.map((line, at) => {
+    try {
+      return importedEntry(line)
+    } catch (error) {
+      throw skerryError('IMPORT_INVALID', at + 1, messageOf(error))
+    }
+  })
+}
+
+/** A line as `export` writes it. */
+const EXPORTED =
+  /^\{"path":"([^"\\]*)","created":(\d+),"updated":(\d+),"origin":"([^"\\]*)","data":(?!\s)(.*\S)\}$/
+
+function importedEntry(line: string): Entry {
+  const entry = exportedEntry(line) ?? entryIn(line)
+  if (entry.created === 0n) {
+    throw new TypeError("'created' is missing, a time in nanoseconds; import --into does without")
+  }
+  const fault = headFault(entry)
+  if (fault !== undefined) throw skerryError('PATH_INVALID', entry.path, fault)
+  return entry
+}
+
+/** A fast path for lines in the export's form; it halves the time. Undefined for others, such as with more members. */
+function exportedEntry(line: string): Entry | undefined {
+  const [, path, created, updated, origin, data] = EXPORTED.exec(line) ?? []
+  if (data === undefined) return undefined
+  try {
+    assertJson(data)
+  } catch {
+    return undefined
+  }
+  return {
+    path: path!,
+    created: parseInt64(created!),
+    updated: parseInt64(updated!),
+    origin: origin!,
+    data,
+  }
+}
+
+function entryIn(line: string): Entry {
+  const members = jsonMembers(line)
+  const [origin = '', by, via] = ['origin', 'by', 'via'].map((name) => {
+    const value: unknown = members.has(name) ? JSON.parse(members.get(name)!) : undefined
+    if (value === undefined || typeof value === 'string') return value
+    throw skerryError('JSON_INVALID', `'${name}' should be text`)
+  })
+  return withAuthor(entryOf(members, undefined, origin), { by, via })
+}
