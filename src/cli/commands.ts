@@ -1,5 +1,4 @@
 import type { Command } from 'commander'
-import { BARE_COMMAND } from './bench-flags.ts'
 
 /** Adds the commands of one file. `main` is the entry file of the CLI. */
 type Adder = (program: Command, main: string) => void
@@ -12,7 +11,7 @@ interface CommandFile {
 /** In the order of the help. */
 export const commandFiles: readonly CommandFile[] = [
   { names: ['serve'], load: async () => (await import('./serve.ts')).addServe },
-  { names: ['demo'], load: async () => (await import('./demo.ts')).addDemo },
+  { names: ['demo'], load: async () => (await import('../../tools/demo/command.ts')).addDemo },
   { names: ['new'], load: async () => (await import('./new.ts')).addNew },
   {
     names: ['token'],
@@ -38,10 +37,22 @@ export const commandFiles: readonly CommandFile[] = [
     names: ['applied', 'rollout'],
     load: async () => (await import('../features/rollouts/cli/commands.ts')).addRollout,
   },
-  { names: ['export'], load: async () => (await import('../features/transfer/cli/export.ts')).addExport },
-  { names: ['import'], load: async () => (await import('../features/transfer/cli/import.ts')).addImport },
-  { names: ['backup', 'restore'], load: async () => (await import('../features/backup/cli/backup.ts')).addBackup },
-  { names: ['check'], load: async () => (await import('../features/backup/cli/check.ts')).addCheck },
+  {
+    names: ['export'],
+    load: async () => (await import('../features/transfer/cli/export.ts')).addExport,
+  },
+  {
+    names: ['import'],
+    load: async () => (await import('../features/transfer/cli/import.ts')).addImport,
+  },
+  {
+    names: ['backup', 'restore'],
+    load: async () => (await import('../features/backup/cli/backup.ts')).addBackup,
+  },
+  {
+    names: ['check'],
+    load: async () => (await import('../features/backup/cli/check.ts')).addCheck,
+  },
   { names: ['watch'], load: async () => (await import('./watch.ts')).addWatch },
   {
     names: ['cluster'],
@@ -51,7 +62,10 @@ export const commandFiles: readonly CommandFile[] = [
     names: ['events'],
     load: async () => (await import('../features/events/cli/commands.ts')).addEvents,
   },
-  { names: ['bench', BARE_COMMAND], load: async () => (await import('./bench.ts')).addBench },
+  {
+    names: ['bench', 'bench-bare'],
+    load: async () => (await import('../../tools/bench/command.ts')).addBench,
+  },
   { names: ['sim'], load: async () => (await import('./sim.ts')).addSim },
 ]
 

@@ -42,13 +42,11 @@ const exceptions: Record<string, readonly string[]> = {
   'src/features/tokens/cli/commands.ts': ['server'],
   // The only files that name the features.
   'src/assembly/plugins.ts': FEATURES,
-  'src/cli/commands.ts': FEATURES,
+  'src/cli/commands.ts': [...FEATURES, 'tools'],
   'dashboard/views.ts': FEATURES,
   // A restore lets each feature prepare its part.
   'src/features/backup/server/restore.ts': ['assembly'],
-  // The commands that run them.
-  'src/cli/demo.ts': ['tools'],
-  'src/cli/bench.ts': ['tools'],
+  // The command that runs it.
   'src/cli/sim.ts': ['sim'],
 }
 

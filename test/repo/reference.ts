@@ -77,7 +77,13 @@ const code = (text: string) => `\`${text}\``
 const escaped = (text: string) => text.replaceAll(/[*<]/g, '\\$&')
 
 export function routesPage(): string {
-  const routes = Object.entries({ ...operations, ...transfer, ...backup, ...dashboard, ...rollouts })
+  const routes = Object.entries({
+    ...operations,
+    ...transfer,
+    ...backup,
+    ...dashboard,
+    ...rollouts,
+  })
   const rows = routes.map(([route, { summary, query, answers, errors }]) => [
     code(openapiPath(route)),
     summary,

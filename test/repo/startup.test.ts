@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { BARE_COMMAND } from '../../src/cli/bench-flags.ts'
+import { BARE_COMMAND } from '../../tools/bench/flags.ts'
 import { commandFiles } from '../../src/cli/commands.ts'
 import { Command } from 'commander'
 import { importGraph, loadedWith } from './sources.ts'

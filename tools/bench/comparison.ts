@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { Remote } from '../../src/cli/remote.ts'
 import { stopRequest } from '../../src/cli/stop.ts'
 import { table } from '../../src/cli/table.ts'
-import type { BenchFlags } from '../../src/cli/bench-flags.ts'
+import type { BenchFlags } from './flags.ts'
 import { CONNECTIONS, type Figures, Load, SUBSCRIBERS, WRITERS } from './load.ts'
 import { type Side, startBare, startNode } from './side.ts'
 

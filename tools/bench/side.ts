@@ -4,7 +4,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { skerryError } from '../../src/core/errors.ts'
-import { BARE_COMMAND } from '../../src/cli/bench-flags.ts'
+import { BARE_COMMAND } from './flags.ts'
 import { NodeProcess } from '../demo/node.ts'
 
 export interface Side {

@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import type { DemoFlags } from '../../tools/demo/stage.ts'
+import type { DemoFlags } from './stage.ts'
 
 export function addDemo(program: Command, main: string): void {
   const port = new Option('--port <number>', "the leader's port; the nodes take the next two")
@@ -9,7 +9,7 @@ export function addDemo(program: Command, main: string): void {
     .option('--once', 'end when it is shown: exit 0 if they agree and nothing is lost, else 1')
     .addOption(port.env('SKERRY_PORT').default(8800).argParser(portNumber))
     .action(async (flags: DemoFlags) => {
-      const { Demo } = await import('../../tools/demo/stage.ts')
+      const { Demo } = await import('./stage.ts')
       await new Demo(main, flags).run()
     })
 }

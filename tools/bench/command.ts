@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import { timeoutFlag } from './remote.ts'
-import { BARE_COMMAND, type BenchFlags } from './bench-flags.ts'
+import { timeoutFlag } from '../../src/cli/remote.ts'
+import { BARE_COMMAND, type BenchFlags } from './flags.ts'
 
 const DEFAULT_SECONDS = 2
 const MAX_SECONDS = 3600
@@ -22,14 +22,14 @@ export function addBench(program: Command, main: string): void {
     )
     .option('--json', 'print one JSON object')
     .action(async (flags: BenchFlags) => {
-      const { bench } = await import('../../tools/bench/comparison.ts')
+      const { bench } = await import('./comparison.ts')
       await bench(main, flags)
     })
   program
     .command(BARE_COMMAND, { hidden: true })
     .description('serve the bare loop, for bench')
     .action(async () => {
-      const { serveBare } = await import('../../tools/bench/bare.ts')
+      const { serveBare } = await import('./bare.ts')
       const port = await serveBare()
       process.send?.(port)
       process.once('disconnect', () => process.exit())
