@@ -26,11 +26,11 @@ import { SCRIPT_KEYS, scripts } from './scripts.ts'
 import type { ScriptName } from './scripts.ts'
 
 const PIPELINE = 1_000
-/** Set members per command, so that no command blocks Redis for long. */
+/** Maximum number of set members per Redis command, so that no command blocks Redis for long. */
 const SET_BATCH = 1_000
 const SCAN_BATCH = 1_000
 
-/** A registry on Redis or Valkey; `docs/internals/redis.md` describes its keys. */
+/** A cluster registry stored in Redis or Valkey. `docs/internals/redis.md` describes its keys. */
 export class RedisRegistry implements Registry {
   readonly #options: RedisOptions
   readonly #base: string
@@ -39,7 +39,10 @@ export class RedisRegistry implements Registry {
   readonly #listeners = new NoticeListeners()
   readonly #closing = new AbortController()
   #slots = 0
-  /** True after a failed change of keys: it may have taken effect, so its retry finds nothing new. */
+  /**
+   * True if adding or removing work keys failed, but may have taken effect. The retry must then
+   * signal a change even if it finds none.
+   */
   #hasUncountedChange = false
   #settingFaults: readonly Error[] = []
 
@@ -74,8 +77,8 @@ export class RedisRegistry implements Registry {
       throw skerryError('CLUSTER_MISMATCH', 'the number of slots', agreed, slots)
     }
     this.#slots = slots
-    this.#settingFaults = await this.#try(() => evictionFaults(this.#client))
-    await this.#try(() => subscribe(this.#subscriber, this.#key('notices')))
+    this.#settingFaults = await this.#orUnavailable(() => evictionFaults(this.#client))
+    await this.#orUnavailable(() => subscribe(this.#subscriber, this.#key('notices')))
   }
 
   async close(): Promise<void> {
@@ -142,19 +145,19 @@ export class RedisRegistry implements Registry {
 
   async addKeys(keys: ReadonlyMap<number, readonly string[]>): Promise<number> {
     return this.#changeKeys(() =>
-      this.#overSets(keys, (pipeline, key, batch) => pipeline.sadd(key, ...batch)),
+      this.#updateSets(keys, (pipeline, key, batch) => pipeline.sadd(key, ...batch)),
     )
   }
 
   async removeKeys(keys: ReadonlyMap<number, readonly string[]>): Promise<number> {
     return this.#changeKeys(async () => {
-      const removed = await this.#overSets(keys, (pipeline, key, batch) =>
+      const removed = await this.#updateSets(keys, (pipeline, key, batch) =>
         pipeline.srem(key, ...batch),
       )
       for (const names of keys.values()) {
         for (let at = 0; at < names.length; at += SET_BATCH) {
           const batch = names.slice(at, at + SET_BATCH)
-          await this.#try(() => this.#client.hdel(this.#key('checkpoints'), ...batch))
+          await this.#orUnavailable(() => this.#client.hdel(this.#key('checkpoints'), ...batch))
         }
       }
       return removed
@@ -200,7 +203,7 @@ export class RedisRegistry implements Registry {
   }
 
   async sessions(): Promise<Session[]> {
-    const held = await this.#try(() => this.#client.hgetall(this.#key('sessions')))
+    const held = await this.#orUnavailable(() => this.#client.hgetall(this.#key('sessions')))
     return Object.entries(held).map(([session, text]) => {
       const space = text.indexOf(' ')
       return { session, beat: Number(text.slice(0, space)), worker: text.slice(space + 1) }
@@ -212,7 +215,7 @@ export class RedisRegistry implements Registry {
   }
 
   async closeSession(session: string): Promise<void> {
-    await this.#try(() => this.#client.hdel(this.#key('sessions'), session))
+    await this.#orUnavailable(() => this.#client.hdel(this.#key('sessions'), session))
   }
 
   async claim(session: string, version: number, slots: readonly number[]): Promise<ClaimAnswer> {
@@ -243,7 +246,7 @@ export class RedisRegistry implements Registry {
     const found = new Map<number, string>()
     let cursor = '0'
     do {
-      const [next, flat] = await this.#try(() =>
+      const [next, flat] = await this.#orUnavailable(() =>
         this.#client.hscan(this.#key('rights'), cursor, 'COUNT', SCAN_BATCH),
       )
       for (let at = 0; at < flat.length; at += 2) {
@@ -255,7 +258,7 @@ export class RedisRegistry implements Registry {
   }
 
   async checkpoint(key: string): Promise<string | undefined> {
-    const text = await this.#try(() => this.#client.hget(this.#key('checkpoints'), key))
+    const text = await this.#orUnavailable(() => this.#client.hget(this.#key('checkpoints'), key))
     return text ?? undefined
   }
 
@@ -269,14 +272,16 @@ export class RedisRegistry implements Registry {
   }
 
   async publish(notice: Notice): Promise<void> {
-    await this.#try(() => this.#client.publish(this.#key('notices'), JSON.stringify(notice)))
+    await this.#orUnavailable(() =>
+      this.#client.publish(this.#key('notices'), JSON.stringify(notice)),
+    )
   }
 
   subscribe(listener: (notice: Notice) => void): () => void {
     return this.#listeners.subscribe(listener)
   }
 
-  async #overSets(
+  async #updateSets(
     keys: ReadonlyMap<number, readonly string[]>,
     append: (pipeline: ChainableCommander, key: string, batch: string[]) => unknown,
   ): Promise<number> {
@@ -297,13 +302,13 @@ export class RedisRegistry implements Registry {
     return sum
   }
 
-  /** Adds or removes keys, then increments the counter by which workers detect the change. */
+  /** Adds or removes work keys, then increments a counter so that workers notice the change. */
   async #changeKeys(change: () => Promise<number>): Promise<number> {
     try {
       const changed = await change()
       if (changed > 0 || this.#hasUncountedChange) {
         this.#hasUncountedChange = false
-        await this.#try(() => this.#client.hincrby(this.#key('head'), 'keyChanges', 1))
+        await this.#orUnavailable(() => this.#client.hincrby(this.#key('head'), 'keyChanges', 1))
       }
       return changed
     } catch (error) {
@@ -316,7 +321,7 @@ export class RedisRegistry implements Registry {
     const keys = SCRIPT_KEYS.map((key) => this.#key(key))
     // `defineCommand` adds the scripts as methods that the types don't know.
     const run = (this.#client as unknown as Record<ScriptName, Script>)[name]
-    return this.#try(() => run.call(this.#client, ...keys, ...given))
+    return this.#orUnavailable(() => run.call(this.#client, ...keys, ...given))
   }
 
   async #atomically(build: (multi: ChainableCommander) => ChainableCommander): Promise<unknown[]> {
@@ -324,14 +329,14 @@ export class RedisRegistry implements Registry {
   }
 
   async #send(pipeline: ChainableCommander): Promise<unknown[]> {
-    const answers = await this.#try(() => pipeline.exec())
+    const answers = await this.#orUnavailable(() => pipeline.exec())
     return (answers ?? []).map(([error, value]) => {
       if (error) throw skerryErrorFrom(error, 'REGISTRY_UNAVAILABLE', error.message)
       return value
     })
   }
 
-  async #try<T>(step: () => Promise<T>): Promise<T> {
+  async #orUnavailable<T>(step: () => Promise<T>): Promise<T> {
     try {
       return await step()
     } catch (error) {
@@ -359,7 +364,7 @@ function changesIn(records: readonly string[]): Change[] | undefined {
   }
 }
 
-/** Reports a Redis that evicts keys without an expiry when its memory is full. */
+/** Returns an error if Redis is configured to evict any key when its memory is full. */
 async function evictionFaults(client: Client): Promise<Error[]> {
   for (const node of mastersOf(client)) {
     try {

@@ -3,7 +3,7 @@
  * iterates over all members or keys.
  */
 
-/** The keys that every script receives, in this order. */
+/** The Redis keys that every script receives, in this order. */
 export const SCRIPT_KEYS = [
   'head',
   'members',
@@ -15,8 +15,8 @@ export const SCRIPT_KEYS = [
 ] as const
 
 /**
- * Lua that precedes every script. If Redis has restarted, failed over, been emptied or evicted a key, it starts a
- * recovery, dropping worker sessions and slot leases. The id `life` changes whenever data was lost.
+ * Lua that precedes every script. It detects that Redis has restarted, failed over or lost keys. It
+ * then drops all sessions and leases, and marks the registry as recovering.
  */
 const PRELUDE = `
 local head, members, table_, log, sessions, rights, checkpoints = unpack(KEYS)
@@ -61,8 +61,8 @@ end
 
 const verbs = {
   /**
-   * Reads the registry's metadata. Argument: the slot count, which is stored again if Redis was emptied.
-   * Returns run, version, recovering, monitor, term, beat, life, keyChanges.
+   * Returns the summary of the registry that processes poll for changes. Argument: the number of
+   * slots, which is stored again if Redis was emptied.
    */
   skerryHead: `
 redis.call('HSETNX', head, 'slots', ARGV[1])
@@ -100,7 +100,7 @@ return 'done'
 `,
 
   /**
-   * Restores members and slot owners from a newer snapshot during a recovery.
+   * Writes members and slot owners back after Redis lost them, if the given copy is newer.
    * Arguments: run id, version, slot count, slot table, then pairs of member id and row.
    */
   skerryRestore: `
@@ -161,7 +161,10 @@ redis.call('HSET', sessions, ARGV[1], whole(tonumber(beat) + 1) .. ' ' .. worker
 return 'held'
 `,
 
-  /** Ends a session if its heartbeat count is unchanged, and returns 1 if so. Arguments: term, session id, count. */
+  /**
+   * Ends a worker's session unless it has sent another heartbeat; returns 1 if it was ended.
+   * Arguments: the leader's term, session id, heartbeat count last seen.
+   */
   skerryFence: `
 if number('term') ~= tonumber(ARGV[1]) then return 0 end
 local held = redis.call('HGET', sessions, ARGV[2])
@@ -214,8 +217,9 @@ return 1
 `,
 
   /**
-   * Re-registers a worker's slots during a recovery. Returns the slots still held, or 'closed'.
-   * Arguments: session id, worker id, then pairs of slot and fencing epoch.
+   * Re-registers a worker's slot leases after a restart of Redis. Returns the slots still held, or
+   * 'closed' if it is too late. Arguments: session id, worker id, then pairs of slot and fencing
+   * token.
    */
   skerryReassert: `
 if not recovering then return 'closed' end

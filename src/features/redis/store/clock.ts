@@ -5,7 +5,10 @@ export interface Grant {
   readonly count: number
 }
 
-/** Thrown when a request runs out of reserved timestamps. The request is retried in the next commit. */
+/**
+ * Thrown when a commit has used up the timestamps that it reserved in Redis. The request is retried
+ * in the next commit.
+ */
 export class StampsExhausted extends Error {}
 
 /**
@@ -25,7 +28,10 @@ export class GroupClock extends HybridClock {
     this.#grant = grant
   }
 
-  /** The lowest timestamp issued, to check against the high-water mark in Redis; undefined for reserved timestamps. */
+  /**
+   * The first timestamp taken from the local clock, which Redis must check against other servers'
+   * timestamps. Undefined if they were reserved in Redis.
+   */
   get first(): bigint | undefined {
     return this.#grant === undefined ? this.#first : undefined
   }
@@ -42,7 +48,10 @@ export class GroupClock extends HybridClock {
     return this.#clock.time()
   }
 
-  /** @throws StampsExhausted */
+  /**
+   * Issues the next timestamp.
+   * @throws StampsExhausted if the reserved ones are used up
+   */
   override next(): bigint {
     const grant = this.#grant
     if (grant !== undefined && this.#issued >= grant.count) throw new StampsExhausted()

@@ -7,11 +7,14 @@ import { afterKey, type Keyspace, parseHeld } from './keyspace.ts'
 
 const PAGE_ITEMS = 1000
 
-/** Limits of one script call, and so of one consistent page of entries. */
+/** Limit of entries read by one Lua script call, and so of one consistent page. */
 const MAX_ITEMS = 16_384
 const PAGE_BYTES = 16 * 1024 * 1024
 
-/** Reads globs like `a/*` from an index by creation time, so that a page needs no full scan. */
+/**
+ * Lists the entries below a path in order of creation, using an index, so that paging needs no full
+ * scan.
+ */
 export class RedisCreations implements CreationIndex {
   readonly #keyspace: Keyspace
   readonly #isWritable: () => boolean
@@ -46,7 +49,10 @@ export class RedisCreations implements CreationIndex {
     }
   }
 
-  /** Backfills the index with changes written by servers of older releases. */
+  /**
+   * Brings the creation-time index up to date, since servers of older releases write without
+   * updating it.
+   */
   async #complete(): Promise<void> {
     for (let goal = Infinity; ;) {
       const { indexedTo = 0, seq = 0 } = (await this.#keyspace.head()) ?? {}

@@ -6,10 +6,13 @@ import type { Point } from './head.ts'
 import { afterKey, type Keyspace, parseHeld } from './keyspace.ts'
 import type { Step } from './steps.ts'
 
-/** Limit of rebuilds of a digest after gaps in the feed. */
+/** Limit of attempts to build a hash tree. A build starts over if changes were missed meanwhile. */
 const MAX_BUILDS = 10
 
-/** A scanned key range that ends at `to`, with the feed position at the time of the scan. */
+/**
+ * A key range that was read to build a hash tree: its end, and the change feed's position at the
+ * time.
+ */
 interface ScannedRange {
   readonly to: string
   readonly seq: number
@@ -19,7 +22,7 @@ interface ScannedRange {
 class CachedDigest {
   readonly digest: Digest
   readonly ready: Promise<Digest>
-  /** Key ranges read so far; dropped once the feed has passed them. */
+  /** The key ranges read so far, kept to avoid counting a concurrent change twice. */
   scanned: ScannedRange[] = []
   waiting: Step[] = []
   building = true
@@ -31,8 +34,8 @@ class CachedDigest {
 }
 
 /**
- * In-memory hash trees, one per replicated key. Each is built page by page on first use, then updated from the change
- * feed. A page's sequence number shows which concurrent changes it already includes.
+ * In-memory hash trees for anti-entropy, one per replicated path pattern. Each is built page by
+ * page on first use, then updated from the change feed.
  */
 export class RedisDigests {
   readonly #keyspace: Keyspace
@@ -57,7 +60,7 @@ export class RedisDigests {
     }
   }
 
-  /** Applies a change to the digests. Call in feed order. */
+  /** Applies a change to the hash trees. Call it in feed order. */
   apply(step: Step): void {
     if (step.release) return
     for (const [key, cached] of this.#digests) {
@@ -69,7 +72,10 @@ export class RedisDigests {
     }
   }
 
-  /** Drops the records of scanned ranges, once the change feed has caught up with them. */
+  /**
+   * Discards the hash trees' bookkeeping of their initial scan, once the change feed has caught up
+   * with it.
+   */
   reached(point: Point): void {
     for (const cached of this.#digests.values()) {
       const passed = ({ seq, released }: ScannedRange) =>
@@ -112,7 +118,7 @@ function follow(cached: CachedDigest, step: Step): void {
   else cached.waiting.push(step)
 }
 
-/** Applies a change to the digest, unless the scan already included the change. */
+/** Applies a change to a hash tree, unless the tree's initial scan already saw it. */
 function apply({ digest, scanned }: CachedDigest, { change, old }: Step): void {
   const key = heldKey(change.entry.path)
   const range = scanned.find(({ to }) => key < to)

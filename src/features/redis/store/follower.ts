@@ -12,7 +12,10 @@ import { type Step, unpackSteps } from './steps.ts'
 /** Time that an out-of-order commit notification waits for its predecessor. */
 const GAP_MS = 50
 
-/** Limit of buffered out-of-order commits. Beyond it, changes are read from the feed. */
+/**
+ * Limit of commit notifications buffered while an earlier one is missing. Beyond it, the changes
+ * are read from Redis.
+ */
 const MAX_WAITING = 1000
 
 export interface CommitNotice {
@@ -20,7 +23,7 @@ export interface CommitNotice {
   readonly to: Point
   /** The commit's changes; undefined if the notification did not include them. */
   readonly steps: readonly Step[] | undefined
-  /** Runs just before listeners get the commit. */
+  /** Called just before the commit is delivered to local listeners. */
   readonly afterwards?: () => void
 }
 
@@ -34,13 +37,18 @@ export interface FollowerHost {
   seen(step: Step): void
   /** Called once all changes up to this feed position have been delivered. */
   reached(point: Point): void
-  /** Called when the follower has skipped ahead without delivering each change. */
+  /** Called after catching up in bulk, when single changes were skipped. */
   missed(): void
-  /** Called with the notification of this server's own commit. The script's reply may arrive later, or never. */
+  /**
+   * Called when pub/sub announces this server's own commit. That may come before the commit's
+   * reply, or in place of it.
+   */
   ownCommitNotice(commit: number, reached: Omit<CommitNotice, 'steps'>): void
-  /** Called when the store's epoch or the lease has changed. */
+  /** Called when Redis signals a new lease holder, or a new epoch of the change feed. */
   headChanged(what: 'epoch' | 'lease'): void
-  /** Called with a request to the leading server, or with the reply to such a request. */
+  /**
+   * Called with a message forwarded between servers: a request to the lease holder, or its reply.
+   */
   relayed(text: string): Promise<void>
   /** Called when a background read fails. The next heartbeat retries the read. */
   failed(error: unknown): void
@@ -55,12 +63,12 @@ export class Follower {
   readonly #host: FollowerHost
   readonly #subscriber: Client
   readonly #timeoutMs: number
-  readonly #waiting = new Map<string, CommitNotice>()
+  readonly #buffered = new Map<string, CommitNotice>()
   readonly #feed: Feed
-  #at: Point = { seq: 0, released: 0 }
+  #position: Point = { seq: 0, released: 0 }
   #reading: Promise<void> | undefined
   #readAgain = false
-  #gap: NodeJS.Timeout | undefined
+  #gapTimer: NodeJS.Timeout | undefined
   #closed = false
 
   constructor(keyspace: Keyspace, options: ResolvedRedisOptions, host: FollowerHost) {
@@ -82,7 +90,7 @@ export class Follower {
   }
 
   get seq(): number {
-    return this.#at.seq
+    return this.#position.seq
   }
 
   /** The sequence number of the oldest change in memory. */
@@ -91,7 +99,7 @@ export class Follower {
   }
 
   get at(): Point {
-    return this.#at
+    return this.#position
   }
 
   watch(listener: (commit: Commit) => void): () => void {
@@ -103,25 +111,27 @@ export class Follower {
     return this.#feed.after(seq, limit)
   }
 
-  /** Publishes a commit once all earlier ones are published. */
+  /**
+   * Delivers a commit to local listeners, or buffers it until all earlier commits are delivered.
+   */
   take(reached: CommitNotice): void {
     const { from, to } = reached
     // A commit with only metadata does not advance the feed, and needs no ordering.
-    if (isSame(from, to) || isWithin(to, this.#at)) return reached.afterwards?.()
-    if (!isSame(from, this.#at) || this.#reading !== undefined) {
+    if (isSame(from, to) || isWithin(to, this.#position)) return reached.afterwards?.()
+    if (!isSame(from, this.#position) || this.#reading !== undefined) {
       this.#buffer(reached)
-      this.#gap ??= setTimeout(() => this.#checkGap(), GAP_MS).unref()
+      this.#gapTimer ??= setTimeout(() => this.#checkGap(), GAP_MS).unref()
       return
     }
     this.#publish(reached)
-    this.#takeWaiting()
+    this.#publishBuffered()
   }
 
   catchUp(): Promise<void> {
     this.#readAgain = true
     this.#reading ??= this.#readFeed().finally(() => {
       this.#reading = undefined
-      this.#takeWaiting()
+      this.#publishBuffered()
     })
     return this.#reading
   }
@@ -130,9 +140,9 @@ export class Follower {
     if (!this.#closed) this.catchUp().catch((error: unknown) => this.#host.failed(error))
   }
 
-  /** Continues from another feed position after a change of epoch. */
+  /** Continues from another position in the change feed, after the feed was reset. */
   restartAt(at: Point): void {
-    this.#waiting.clear()
+    this.#buffered.clear()
     this.#restart(at)
     this.#host.missed()
   }
@@ -144,12 +154,12 @@ export class Follower {
 
   close(): void {
     this.#closed = true
-    clearTimeout(this.#gap)
+    clearTimeout(this.#gapTimer)
     this.#subscriber.disconnect()
   }
 
   #restart(at: Point): void {
-    this.#at = at
+    this.#position = at
     this.#feed.restart(at.seq)
   }
 
@@ -185,40 +195,41 @@ export class Follower {
 
   #buffer(reached: CommitNotice): void {
     const key = keyOf(reached.from)
-    if (!this.#waiting.has(key)) this.#waiting.set(key, reached)
-    if (this.#waiting.size <= MAX_WAITING) return
-    for (const { afterwards } of this.#waiting.values()) afterwards?.()
-    this.#waiting.clear()
+    if (!this.#buffered.has(key)) this.#buffered.set(key, reached)
+    if (this.#buffered.size <= MAX_WAITING) return
+    for (const { afterwards } of this.#buffered.values()) afterwards?.()
+    this.#buffered.clear()
   }
 
-  #takeWaiting(): void {
+  #publishBuffered(): void {
     for (;;) {
-      const next = this.#waiting.get(keyOf(this.#at))
+      const next = this.#buffered.get(keyOf(this.#position))
       if (next === undefined || this.#reading !== undefined) break
-      this.#waiting.delete(keyOf(this.#at))
+      this.#buffered.delete(keyOf(this.#position))
       this.#publish(next)
     }
-    for (const [key, { to, afterwards }] of this.#waiting) {
-      if (!isWithin(to, this.#at)) continue
-      this.#waiting.delete(key)
+    for (const [key, { to, afterwards }] of this.#buffered) {
+      if (!isWithin(to, this.#position)) continue
+      this.#buffered.delete(key)
       afterwards?.()
     }
-    if (this.#waiting.size > 0) this.#gap ??= setTimeout(() => this.#checkGap(), GAP_MS).unref()
+    if (this.#buffered.size > 0)
+      this.#gapTimer ??= setTimeout(() => this.#checkGap(), GAP_MS).unref()
   }
 
   #checkGap(): void {
-    this.#gap = undefined
-    const at = this.#at
+    this.#gapTimer = undefined
+    const at = this.#position
     // Reads the socket first: after a stall of this process, the missing message may wait there.
     setImmediate(() => {
-      if (this.#waiting.size > 0 && this.#at === at) this.catchUpSoon()
-      else this.#takeWaiting()
+      if (this.#buffered.size > 0 && this.#position === at) this.catchUpSoon()
+      else this.#publishBuffered()
     })
   }
 
   #publish({ to, steps, afterwards }: CommitNotice): void {
     if (steps === undefined) return this.catchUpSoon()
-    this.#at = to
+    this.#position = to
     for (const step of steps) this.#host.seen(step)
     this.#host.reached(to)
     for (const { change, collected } of steps) {
@@ -232,7 +243,7 @@ export class Follower {
   async #readFeed(): Promise<void> {
     while (this.#readAgain) {
       this.#readAgain = false
-      const from = this.#at
+      const from = this.#position
       // Publishes all pages as one commit, since only the last one completes a consistent state.
       const records = new Map<string, Held>()
       for (let seq = from.seq; ;) {
@@ -241,7 +252,7 @@ export class Follower {
         // Redis may have lost data. Keeps the changes in memory until the new epoch is known: they
         // may be the only copy.
         if (page.seq < from.seq || page.epoch !== this.#host.epoch()) {
-          if (this.#at === from) this.#host.headChanged('epoch')
+          if (this.#position === from) this.#host.headChanged('epoch')
           break
         }
         seq = page.changes.at(-1)?.seq ?? page.seq
@@ -250,7 +261,7 @@ export class Follower {
         if (to.released > from.released) {
           for (const held of await this.#released(from)) records.set(held.entry.path, held)
         }
-        if (!this.#closed && this.#at === from && !isSame(from, to)) {
+        if (!this.#closed && this.#position === from && !isSame(from, to)) {
           this.#publishRead([...records.values()], to)
         }
         break
@@ -259,8 +270,8 @@ export class Follower {
   }
 
   /**
-   * Reads the deferred versions that became visible since the feed position. Duplicates are
-   * harmless.
+   * Reads the future-dated versions that have become visible since this feed position. Duplicates
+   * are harmless.
    */
   async #released({ released }: Point): Promise<Held[]> {
     const paths = await this.#keyspace.releasedAfter(released)

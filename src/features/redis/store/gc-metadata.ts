@@ -8,12 +8,13 @@ import { isHeldStep } from '../../../store/store-engine.ts'
 import { unpackWithheld } from '../../../store/withheld/withheld.ts'
 import type { Keyspace } from './keyspace.ts'
 
-/** Limit of attempts to load a consistent revision. */
+/** Limit of attempts to read the tombstone metadata while other servers change it. */
 const MAX_READS = 64
 
 /**
- * Caches the GC metadata: GC horizons and withheld versions. Redis keeps a revision number for this
- * data, and refuses a commit based on a stale revision.
+ * Caches what prevents deleted data from returning: the timestamps up to which tombstones were
+ * purged, and older versions held for an operator's decision. Redis refuses a commit based on a
+ * stale copy.
  */
 export class GcMetadata {
   readonly #keyspace: Keyspace
@@ -25,7 +26,7 @@ export class GcMetadata {
     this.#keyspace = keyspace
   }
 
-  /** The cached revision; -1 if there is none. */
+  /** The revision number of the cached metadata; -1 if nothing is cached. */
   get version(): number {
     return this.#version
   }
@@ -47,7 +48,7 @@ export class GcMetadata {
   }
 
   /**
-   * Loads a consistent revision from Redis.
+   * Loads a consistent copy of the tombstone metadata from Redis.
    * @throws SKERRY_STORE_BUSY if the data changes during every attempt
    */
   async load(): Promise<void> {

@@ -13,13 +13,16 @@ export interface Lease {
 export interface Point {
   readonly seq: number
   /**
-   * Counts updates without a new sequence number: deferred versions that became visible, and
-   * removed tombstones.
+   * A counter of the updates that get no sequence number: future-dated versions becoming visible,
+   * and purged tombstones.
    */
   readonly released: number
 }
 
-/** An epoch, with the last surviving sequence number of the previous one. */
+/**
+ * The start of a new epoch of the change feed, with the last sequence number that survived from the
+ * previous one.
+ */
 export interface Rewind {
   readonly epoch: string
   readonly to: number
@@ -36,12 +39,14 @@ export interface Head extends Point {
   readonly identity: Identity
   /** The highest timestamp issued by any server. */
   readonly mark: bigint
-  /** The latest epochs, the newest last. */
+  /** The recent resets of the change feed, oldest first. */
   readonly rewinds: readonly Rewind[]
   readonly lease: Lease
-  /** The revision of the GC metadata: GC horizons and withheld versions. */
+  /** A revision number that grows whenever the metadata about purged tombstones changes. */
   readonly remains: number
-  /** False if Redis has restarted or failed over since the epoch began. */
+  /**
+   * False if Redis has restarted or failed over since the last check, and so may have lost writes.
+   */
   readonly sameRedis: boolean
   /** The creation-time index includes all changes up to this sequence number. */
   readonly indexedTo: number
@@ -92,7 +97,7 @@ function parseRuns(text: string): Identity['runs'] {
     })
 }
 
-/** Serialises earlier epochs for Redis, each as `epoch=seq=run:first,run:first` or the epoch id alone. */
+/** Serialises the change feed's earlier epochs as text, to be stored in Redis. */
 export function formerText(formerly: Identity['formerly']): string {
   return formerly
     .map(({ epoch, ending }) => {

@@ -5,7 +5,10 @@ import type { Memory } from './head.ts'
 
 const FULL: Trouble = { kind: 'full', why: 'Redis has reached its maxmemory' }
 
-/** Reports a full, unsafe or emptied Redis through the store's interface for disk health. */
+/**
+ * Reports the health of Redis as a local store reports that of its disk: full, not durable, or
+ * having lost data.
+ */
 export class RedisHealth implements DiskHealth {
   readonly medium = 'redis'
   readonly reopening = undefined
@@ -54,7 +57,10 @@ export class RedisHealth implements DiskHealth {
   }
 }
 
-/** Reports lost writes as damage. Redis damages no single records, so the lists are empty. */
+/**
+ * Reports writes that Redis has lost, through the interface for disk damage. Its lists of corrupt
+ * records are always empty.
+ */
 class Loss implements DamageHealth {
   readonly count = 0
   lost: string | undefined

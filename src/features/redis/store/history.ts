@@ -18,11 +18,14 @@ const LOST_PAGE = 1000
 
 interface Renewal {
   readonly before: string
-  /** The lease term if the operation requires the lease, else empty. */
+  /** The lease term to check as a fencing token; empty if the operation needs no lease. */
   readonly term: string
   readonly mark?: bigint | undefined
   readonly next: Identity
-  /** True if all changes in Redis count as acknowledged. */
+  /**
+   * True to treat all stored changes as acknowledged by peers, because the real acknowledgements
+   * may be lost.
+   */
   readonly all?: boolean
 }
 
@@ -30,11 +33,11 @@ export interface HistoryHost {
   readonly server: string
   readonly follower: Follower
   checkDurability(): Promise<void>
-  /** Called when Redis has lost the changes after sequence number `to`, before the new epoch is announced. */
+  /** Called when Redis is found to have lost the changes after sequence number `to`. */
   rewound(to: number): void
   /**
-   * Called at a new epoch with the entries that Redis has lost. `own` is true if this server began
-   * the epoch.
+   * Called when the change feed starts a new epoch, with the entries that Redis has lost. `own` is
+   * true if this server started it.
    */
   renewed(head: Head, lost: readonly Entry[], own: boolean): void
 }
@@ -61,9 +64,8 @@ export async function findOrCreate(
 }
 
 /**
- * Tracks the store's identity and epoch. A lower sequence number, a restart or a failover may mean
- * lost writes. A new epoch then begins by compare-and-set, and this server writes its recent
- * changes again.
+ * Tracks the store's node id and the epoch of its change feed. If Redis may have lost writes, as
+ * after a restart or failover, it starts a new epoch so that peers resynchronise.
  */
 export class History {
   readonly #keyspace: Keyspace
@@ -89,7 +91,7 @@ export class History {
     return this.#identity.acknowledgedTo
   }
 
-  /** Earlier epochs that ended without data loss, newest first. */
+  /** The earlier epochs of the change feed that ended without data loss, newest first. */
   get formerly(): readonly string[] {
     return this.#identity.formerly.map(({ epoch }) => epoch)
   }
@@ -98,7 +100,10 @@ export class History {
     return this.#identity.epoch
   }
 
-  /** The id of this server's run. The store records it once this server wins the lease. */
+  /**
+   * A random id of this server's current turn as lease holder. It is part of the feed positions
+   * given to peers.
+   */
   get run(): string {
     return this.#run
   }
@@ -116,22 +121,29 @@ export class History {
     return remembersRun(this.#identity, position)
   }
 
-  /** True if the metadata in Redis shows no restart, lost writes or new epoch. */
+  /**
+   * True if the metadata read from Redis is consistent with this server's state: no restart, lost
+   * writes or new epoch.
+   */
   fits(head: Head | undefined): boolean {
     if (head === undefined || !head.sameRedis || head.seq < this.#host.follower.seq) return false
     return head.identity.epoch === this.epoch
   }
 
-  /** Adopts the epoch stored in Redis. Begins a new one first if writes may be lost. */
+  /**
+   * Adopts the change feed's epoch from Redis. Starts a new epoch first if Redis may have lost
+   * writes.
+   */
   syncEpoch(): Promise<void> {
     this.#syncing ??= this.#syncEpoch().finally(() => (this.#syncing = undefined))
     return this.#syncing
   }
 
   /**
-   * Starts a new epoch.
+   * Starts a new epoch of the change feed, which makes peers resynchronise.
    *
-   * @param mark a lower high-water mark for the clock, if it must change
+   * @param mark the value to which the store's highest timestamp is lowered, after a clock ran
+   * ahead
    * @throws SKERRY_LEASE_LOST
    */
   async renew(term: string, mark?: bigint): Promise<void> {

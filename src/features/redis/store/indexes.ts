@@ -24,15 +24,17 @@ export function indexOps({ path, held, old }: HeldStep, hash: Hash): EngineOp[] 
 }
 
 /**
- * A record's keys in the creation-time index. A deferred version is indexed too, because older
- * releases make it visible without indexing it.
+ * Returns a record's keys in the creation-time index: one for the visible version, and one for a
+ * future-dated version.
  */
 export function creationKeys({ entry, visibleEntry }: Held): string[] {
   const listed = [...(entry.data === null ? [] : [entry]), ...(visibleEntry ? [visibleEntry] : [])]
   return listed.map(({ created }) => creationKey(entry.path, created))
 }
 
-/** A record's keys in the indexes of creation times, tombstones and deferred versions. */
+/**
+ * Returns a record's keys in the indexes of creation times, tombstones and future-dated versions.
+ */
 function keysOf(held: Held): Required<EngineOp>[] {
   const { entry, seq, visibleEntry } = held
   const { path, data } = entry

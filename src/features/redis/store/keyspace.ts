@@ -21,7 +21,7 @@ const LOAD_BATCH = 1000
 const PAGE_ITEMS = 1000
 const PAGE_BYTES = 1024 * 1024
 
-/** Offsets of the path in the keys of records and hashes, counted from 1 as in Lua. */
+/** The position at which the path begins within an entry's key, counted from 1 as in Lua. */
 const PATH_AT = heldKey('a').length
 const HASHED_AT = hashKey('0'.repeat(16), 'a').length
 
@@ -36,11 +36,13 @@ export interface KeyPage extends Point {
 export interface ChangePage extends Point {
   readonly changes: readonly Held[]
   readonly last: boolean
-  /** The store epoch that the page's sequence numbers belong to. */
+  /** The epoch of the change feed. Sequence numbers are comparable only within one epoch. */
   readonly epoch: string
 }
 
-/** The store's commands to Redis. Every failure becomes a Skerry error. */
+/**
+ * Runs the store's Redis commands and Lua scripts, and converts every failure to a Skerry error.
+ */
 export class Keyspace {
   readonly base: string
   readonly #client: Client
@@ -137,8 +139,8 @@ export class Keyspace {
   }
 
   /**
-   * Lists the paths updated without a new sequence number since the counter value `released`. Redis
-   * keeps only the latest 10,000.
+   * Lists the paths whose future-dated version became visible or whose tombstone was purged, since
+   * the counter value `released`. Redis keeps the latest 10,000.
    */
   async releasedAfter(released: number): Promise<string[]> {
     const range = [`(${released}`, '+inf'] as const
@@ -160,7 +162,7 @@ export class Keyspace {
   }
 
   /**
-   * Scans deferred versions by due time, or tombstones in feed order. Pages do not share a
+   * Scans future-dated versions by due time, or tombstones in feed order. Pages do not share a
    * snapshot.
    */
   async *walk(walk: Walk): AsyncGenerator<readonly Held[]> {
@@ -218,7 +220,7 @@ export function afterKey(key: string): string {
   return `${key}\0`
 }
 
-/** Decodes a stored record: a decimal sequence number, a space, and the output of `packHeld`. */
+/** Decodes a stored record: its decimal sequence number, a space, and the packed entry. */
 export function parseHeld(value: Buffer): Held {
   const space = value.indexOf(' ')
   const seq = Number(value.toString('latin1', 0, space))

@@ -30,7 +30,7 @@ export function afterHash(hash: string): string {
 
 const HASH_KEY_PATH = 17
 
-/** Extracts timestamp and path from the index key of a deferred version. */
+/** Extracts the timestamp and path from the index key of a future-dated version. */
 export function stampAndPath(key: string): { stamp: bigint; path: string } {
   return {
     stamp: BigInt(`0x${key.slice(1, DEFERRED_KEY_PATH)}`),

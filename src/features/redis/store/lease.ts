@@ -8,9 +8,9 @@ export interface LeaseHost {
   newRun(): string
   /** Called with the store's metadata after each heartbeat. */
   beaten(head: Head | undefined): Promise<void>
-  /** Called after winning the lease, to load the state that the holder needs. */
+  /** Called after this server has won the lease, to load the state that a lease holder needs. */
   won(run: string): Promise<void>
-  /** Called once `won` has finished and the lease may be used. */
+  /** Called once this server has won the lease and loaded its state. */
   ready(): void
   lost(): void
   failed(error: unknown): void
@@ -27,7 +27,7 @@ export class Lease {
   readonly #leaseMs: number
   #term: string | undefined
   #holds = false
-  #seen: { readonly lease: LeaseRecord; readonly sinceMs: number } | undefined
+  #lastSeen: { readonly lease: LeaseRecord; readonly sinceMs: number } | undefined
   #beatTimer: NodeJS.Timeout | undefined
   #expiry: NodeJS.Timeout | undefined
   #beating: Promise<void> | undefined
@@ -94,16 +94,16 @@ export class Lease {
     if (this.#term !== undefined) {
       if (lease.holder === server && lease.term === this.#term) this.#extend(sentMs)
       else this.#lose()
-    } else if (lease.holder === '' || this.#isSilent(lease)) await this.#campaign(lease)
+    } else if (lease.holder === '' || this.#hasExpired(lease)) await this.#campaign(lease)
   }
 
   /** True if the holder's heartbeat counter has not changed for a whole lease period. */
-  #isSilent(lease: LeaseRecord): boolean {
-    const known = this.#seen?.lease
+  #hasExpired(lease: LeaseRecord): boolean {
+    const known = this.#lastSeen?.lease
     const same =
       known?.holder === lease.holder && known.term === lease.term && known.beat === lease.beat
-    if (!same) this.#seen = { lease, sinceMs: performance.now() }
-    return performance.now() - this.#seen!.sinceMs >= this.#leaseMs
+    if (!same) this.#lastSeen = { lease, sinceMs: performance.now() }
+    return performance.now() - this.#lastSeen!.sinceMs >= this.#leaseMs
   }
 
   async #campaign({ holder, term, beat }: LeaseRecord): Promise<void> {
@@ -136,7 +136,7 @@ export class Lease {
     if (this.#term === undefined) return
     this.#term = undefined
     this.#holds = false
-    this.#seen = undefined
+    this.#lastSeen = undefined
     this.#host.lost()
   }
 }

@@ -2,7 +2,10 @@ import { skerryError } from '../../../core/errors.ts'
 import type { RedisOptions } from '../connection.ts'
 
 export interface RedisStoreOptions extends Omit<RedisOptions, 'url'> {
-  /** The store's name; servers with the same name are one node. Default `default`. */
+  /**
+   * The store's name. All servers that use the same name share their data, and act as one node.
+   * Default `default`.
+   */
   readonly name?: string
   /** Prefix of the store's Redis keys. Default `skerry`. */
   readonly prefix?: string

@@ -3,7 +3,10 @@ import { SkerryError, skerryError } from '../../../core/errors.ts'
 import type { LeaderRelay, LeaderRequest } from '../../../store/store.ts'
 import type { Keyspace } from './keyspace.ts'
 
-/** Header line of a relayed message. Older releases read only the first word, and harmlessly recheck the lease. */
+/**
+ * The header line of a message forwarded between servers. It starts with `lease`, so that older
+ * releases take it for a harmless lease notice.
+ */
 export const RELAYED = 'lease relayed'
 
 /** A request, or the reply to the request with the same id. */
@@ -13,7 +16,7 @@ interface Relayed {
   readonly failure?: Pick<SkerryError, 'code' | 'status' | 'message'>
 }
 
-/** Forwards requests to the leading server over the store's pub/sub channel. */
+/** Forwards requests to the server that holds the lease, over Redis pub/sub. */
 export class RedisRelay implements LeaderRelay {
   handler: LeaderRelay['handler']
   readonly #keyspace: Keyspace

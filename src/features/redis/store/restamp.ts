@@ -6,7 +6,8 @@ import { parseHeld } from './keyspace.ts'
 import type { NodeServer } from './server.ts'
 
 /**
- * Gives new timestamps, in order, to this node's unacknowledged versions that are dated too far in the future.
+ * Corrects the timestamps of local writes made while the clock ran ahead, keeping their order.
+ * Writes that a peer has acknowledged stay as they are.
  * @returns the number of corrected versions
  */
 export async function restamp(server: NodeServer): Promise<number> {

@@ -3,10 +3,13 @@
  * one page, or the checkpoints.
  */
 
-/** The keys that every script receives, in this order. */
+/** The Redis keys that every script receives, in this order. */
 export const SCRIPT_KEYS = ['head', 'entries', 'index', 'data', 'feed', 'released'] as const
 
-/** Length of the log of updates that bypass the change feed, kept for servers that missed a notification. */
+/**
+ * Number of updates without a sequence number, such as tombstone purges, that Redis remembers for
+ * servers that missed their notification.
+ */
 const RELEASED_KEPT = 10_000
 
 /**
@@ -32,15 +35,14 @@ end
 `
 
 /**
- * The longest gap between heartbeats, in seconds, for trusting `master_replid2`. By default Redis keeps that id for
- * an hour.
+ * After this many seconds without a heartbeat, a changed replication id of Redis always counts as a
+ * failover. Redis remembers the previous id only for a limited time.
  */
 const MAX_ABSENCE_S = 60
 
 /**
- * Lua that detects a restart or failover, and so possible data loss, by a changed `master_replid`. Attaching the
- * first replica or running `redis-cli --rdb` also changes the id, harmlessly: the process is the same, and
- * `master_replid2` is unset.
+ * Lua that detects a restart or failover of Redis, and so possible data loss, by a changed
+ * replication id. It ignores the harmless change caused by attaching a first replica.
  */
 const SAME_REDIS = `
 local function sameRedis()
@@ -82,7 +84,9 @@ local function tellHead()
 end
 `
 
-/** Appends `id:firstSeq` to a list of runs or epochs, and keeps the last 50. */
+/**
+ * Lua function that appends `id:firstSeq` to a space-separated list, and keeps the last 50 items.
+ */
 const RUNS = `
 local function addRun(runs, id, firstSeq)
   local all = {}
@@ -213,10 +217,12 @@ return tellHead()
   skerryCommit: COMMIT,
 
   /**
-   * Starts a new epoch by compare-and-set, and returns 1 on success. Drops peers' checkpoints except their high
-   * watermarks. Sequence numbers continue above the highest known.
-   * Arguments: old epoch, new epoch, run id, highest known sequence number, term or '', server id, channel, clock
-   * high-water mark or '', earlier lossless epochs, last sequence number counted as acknowledged ('' for all).
+   * Starts a new epoch of the change feed by compare-and-set, and drops the peers' replication
+   * checkpoints. Returns 1 on success.
+   *
+   * Arguments: old epoch, new epoch, run id, highest known sequence number, lease term or '',
+   * server id, channel, lowered clock value or '', earlier epochs, last acknowledged sequence
+   * number ('' for all).
    */
   skerryRenew: `
 local known, epoch, run, seen, term, me, channel, mark, formerly, acknowledged = unpack(ARGV)
@@ -281,10 +287,11 @@ return 1
 `,
 
   /**
-   * Reads a page of a key range.
-   * Arguments: from, to (exclusive), key limit, byte limit, offsets of the path in entry keys and in hash keys.
-   * Returns `seq`, `released`, 1 for the last page, the epoch, then key-value pairs. For entry keys and hash keys,
-   * the value is the path's record.
+   * Reads a page of a key range. Returns the feed position, 1 if it is the last page, the epoch,
+   * then pairs of key and value.
+   *
+   * Arguments: from, to (exclusive), key limit, byte limit, offsets of the path in entry keys and
+   * in hash keys.
    */
   skerryPage: `
 local most, bytes = tonumber(ARGV[3]), tonumber(ARGV[4])
@@ -335,8 +342,9 @@ return page
 `,
 
   /**
-   * Backfills the creation-time index, skipping records that changed meanwhile.
-   * Arguments: epoch, old and new `indexedTo`, then triples of path, sequence number and index key.
+   * Adds missing keys to the creation-time index, skipping records that changed meanwhile.
+   * Arguments: epoch, the sequence numbers indexed before and after, then triples of path, sequence
+   * number and index key.
    */
   skerryIndex: `
 if field('epoch') ~= ARGV[1] or ARGV[1] == '' or number('indexedTo') ~= tonumber(ARGV[2]) then return 0 end

@@ -29,7 +29,8 @@ export interface Opened {
 }
 
 /**
- * Wires committer, follower, epochs and lease of one server. All servers of a store are one node.
+ * One of the servers that share a store on Redis. Connects the parts that commit writes, follow the
+ * other servers' changes and hold the lease.
  */
 export class NodeServer {
   readonly id: string
@@ -53,10 +54,10 @@ export class NodeServer {
   /** Redis's sequence number at the last heartbeat. If this server is still behind it, a notification was missed. */
   #seqAtLastBeat = 0
   #lost: readonly Entry[] = []
-  /** True while listeners may hold entries that Redis has lost. */
+  /** True if Redis has lost writes, and listeners have not yet been told to reload. */
   #isRewound = false
   /**
-   * True if another server may have written deferred versions, which need a timer to become
+   * True if another server may have written future-dated versions, which need a timer to become
    * visible.
    */
   #mayHaveDeferred = false
@@ -94,7 +95,10 @@ export class NodeServer {
     return this.#closing !== undefined
   }
 
-  /** Checkpoints and acknowledgements of peers. Only the lease holder's copy is current. */
+  /**
+   * The replication progress of each peer. It is up to date only on the server that holds the
+   * lease.
+   */
   get ledger(): PeerLedger {
     return this.#ledger
   }
@@ -138,7 +142,11 @@ export class NodeServer {
     return this.committer.submit({ paths, fenced: true, run })
   }
 
-  /** @param mark a lower high-water mark for the clock, if it must change */
+  /**
+   * Starts a new epoch of the change feed, which makes peers resynchronise. Needs the lease.
+   * @param mark the value to which the store's highest timestamp is lowered, after a clock ran
+   * ahead
+   */
   async renewEpoch(mark?: bigint): Promise<void> {
     const { term } = this.lease
     if (term === undefined) throw skerryError('LEASE_LOST')
@@ -276,7 +284,10 @@ export class NodeServer {
     this.#announceLead(true)
   }
 
-  /** Merges the lost entries back; newer versions in Redis win. */
+  /**
+   * Writes back the entries that Redis has lost, from this server's memory. Newer versions in Redis
+   * win.
+   */
   async #restore(): Promise<void> {
     const lost = this.#lost
     if (lost.length === 0) return

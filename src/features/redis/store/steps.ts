@@ -14,18 +14,26 @@ import type { Held, Replaced } from '../../../store/held.ts'
 import { readReplaced, replacedTuple } from '../../../store/layout.ts'
 import type { Change } from '../../../store/store.ts'
 
-/** The largest message with changes, in characters. Servers read larger commits from the feed. */
+/**
+ * Size limit of the changes in a pub/sub message, in characters. Servers read larger commits from
+ * Redis instead.
+ */
 const MAX_MESSAGE_CHARACTERS = 256 * 1024
 
-/** A change with the previous version of its path, which digests subtract. */
+/**
+ * One change of a commit, with the previous version of its path, which is needed to update the hash
+ * trees.
+ */
 export interface Step {
   readonly change: Change
   readonly old: Entry | undefined
-  /** True if the new version is deferred: hidden, because its timestamp is in the future. */
+  /** True if the new version is hidden from readers, because its timestamp is in the future. */
   readonly isDeferred: boolean
   /** For a local write: the timestamps of the overwritten versions. */
   readonly replaced: Replaced | undefined
-  /** True if a deferred version became visible. Its sequence number is unchanged. */
+  /**
+   * True if this step only makes a future-dated version visible. Its sequence number is unchanged.
+   */
   readonly release: boolean
   readonly collected: boolean
 }
