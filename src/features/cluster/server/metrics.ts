@@ -50,7 +50,7 @@ function memberGauge(registers: Registry[], members: () => readonly Member[]): v
 function eventCounter(registers: Registry[], membership: Membership): void {
   const counter: Counter<'type'> = new Counter({
     name: 'skerry_cluster_events_total',
-    help: 'What this node eventCounts of its cluster since it joined.',
+    help: 'Events of the cluster since this node joined.',
     labelNames: ['type'] as const,
     registers,
     collect: () => {
