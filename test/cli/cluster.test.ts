@@ -59,6 +59,24 @@ test('members, owner, keys, drain, leave and join, by a node', MINUTES, async ()
   expect(await ids(a.url)).toEqual(['a', 'b', 'c'])
 })
 
+test('join with an id alone rejoins that member, not the node asked', async () => {
+  const node = await runningNode({ id: 'a', cluster: { name: 'blue', slots: 64 } })
+  const joined = await node.joined()
+  const at = `--url=${node.url}`
+  const far = { id: 'far', address: '127.0.0.1', port: await freePort(), zone: 'z2', meta: [1] }
+  await joined.join(far)
+  await joined.drain('far')
+
+  expect(await cluster('join', 'far', '--weight=2', at)).toBe('far joined\n')
+  expect(joined.members()[1]).toMatchObject({ ...far, weight: 2, draining: false })
+  const unknown = await run(['cluster', 'join', 'nobody', at])
+  expect(unknown).toMatchObject({ code: 2, stdout: '' })
+  expect(unknown.stderr).toMatch(/^SKERRY_OPTION_INVALID: .*'nobody' is no member/)
+  await joined.leave('a')
+  expect(await cluster('join', 'a', at)).toBe('a joined\n')
+  expect(await ids(node.url)).toEqual(['a', 'far'])
+})
+
 test(
   'the same by the registry that a node keeps, and what happens told live',
   MINUTES,

@@ -1,5 +1,6 @@
 import { type Command, InvalidArgumentError } from 'commander'
-import { type ClusterControl, type MemberRow, nodeControl } from './control.ts'
+import { type ClusterControl, type Joining, type MemberRow, nodeControl } from './control.ts'
+import { skerryError } from '../../../core/errors.ts'
 import { count, follow, print } from '../../../cli/output.ts'
 import { addRemoteFlags, type RemoteFlags } from '../../../cli/remote.ts'
 import { table } from '../../../cli/table.ts'
@@ -30,7 +31,7 @@ export function addCluster(program: Command): void {
       .option('--slots <number>', 'number of slots of the cluster in the registry', whole)
 
   add('members', 'list the members').action(act(showMembers))
-  add('join [id] [address]', 'add a member at host:port, or have the node asked join again')
+  add('join [id] [address]', 'add a member at host:port, or rejoin one, by default the node asked')
     .option('--path <path>', 'where its health is asked, by default /readyz')
     .option('--zone <zone>', 'the zone of the member')
     .option('--region <region>', 'the region of the member')
@@ -112,13 +113,33 @@ async function join(
   id: string | undefined,
   at: string | undefined,
 ): Promise<void> {
-  if (id === undefined || at === undefined) {
-    return printResult(flags, { joined: (await control.join()).id })
-  }
-  const [, address = at, port = ''] = /^(.*):(\d+)$/.exec(at) ?? []
-  const { path = '/readyz', zone, region, weight } = flags
-  const member = { id, address, port: Number(port), path, zone, region, weight }
+  const member = id === undefined ? undefined : await memberToJoin(control, flags, id, at)
   await printResult(flags, { joined: (await control.join(member)).id })
+}
+
+/**
+ * Describes the member to join: at the given address, or else as the cluster knows it.
+ * @returns undefined if `id` is the contacted node and has left, so that it rejoins by itself
+ */
+async function memberToJoin(
+  control: ClusterControl,
+  flags: JoinFlags,
+  id: string,
+  at: string | undefined,
+): Promise<Joining | undefined> {
+  if (at !== undefined) {
+    const [, address = at, port = ''] = /^(.*):(\d+)$/.exec(at) ?? []
+    const { path = '/readyz', zone, region, weight } = flags
+    return { id, address, port: Number(port), path, zone, region, weight }
+  }
+  const known = (await control.members()).find((member) => member.id === id)
+  if (known !== undefined) {
+    const { path, zone, region, weight } = { ...known, ...flags }
+    const { address, port, meta } = known
+    return { id, address, port, path, zone, region, weight, meta }
+  }
+  if (id === (await control.nodeId())) return undefined
+  throw skerryError('OPTION_INVALID', 'address', 'missing', `'${id}' is no member; give host:port`)
 }
 
 async function showOwner(

@@ -9,9 +9,11 @@ export interface Ownership {
   readonly nodes: readonly string[]
 }
 
-type Joining = { [Field in keyof MemberInput]: MemberInput[Field] | undefined }
+export type Joining = { [Field in keyof MemberInput]: MemberInput[Field] | undefined }
 
 export interface ClusterControl {
+  /** The id of the contacted node; undefined if the registry is contacted directly. */
+  nodeId(): Promise<string | undefined>
   members(): Promise<readonly MemberRow[]>
   /** Adds a member. Without `member`, the contacted node itself rejoins. */
   join(member?: Joining): Promise<{ readonly id: string }>
@@ -37,6 +39,7 @@ export function nodeControl(flags: RemoteFlags): ClusterControl {
   }
   const named = (id: string | undefined) => (id === undefined ? undefined : { id })
   return {
+    nodeId: async () => (await get<{ id?: string }>('')).id,
     members: () => get('/members'),
     join: (member) => post('/join', member),
     leave: async (id) => (await post('/leave', named(id))).id,

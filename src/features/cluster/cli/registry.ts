@@ -23,6 +23,7 @@ export async function registryControl(
     )
   }
   return {
+    nodeId: async () => undefined,
     members: async () => cluster.status().members,
     join: async (member) => cluster.join({ ...member, id: named(member?.id) } as MemberInput),
     leave: async (id) => {
