@@ -71,3 +71,12 @@ test.each([
   const made = createServer({ port: 0, memory: true, cluster: { registry } })
   await expect(made).rejects.toMatchObject({ code: 'SKERRY_OPTION_INVALID' })
 })
+
+test('a refused list of keepers does not show a password', async () => {
+  const registry = 'http://127.0.0.1:1,redis://:secret@127.0.0.1:2,http://127.0.0.1:3'
+  const made = createServer({ port: 0, memory: true, cluster: { registry } })
+  await expect(made).rejects.toMatchObject({
+    code: 'SKERRY_OPTION_INVALID',
+    message: expect.not.stringContaining('secret') as string,
+  })
+})

@@ -5,7 +5,7 @@ import type { Cluster, RedisOptions } from '../../src/cluster.ts'
 import type { Registry } from '../../src/features/cluster/registry/registry.ts'
 import { connect, newClient } from '../../src/features/redis/connection.ts'
 import { RedisRegistry } from '../../src/features/redis/registry/registry.ts'
-import { until, whyNoRedis } from '../redis-server.ts'
+import { RedisServer, until, whyNoRedis } from '../redis-server.ts'
 import { startRedisCluster, startSentinel, startTls } from '../cluster/redis-kinds.ts'
 import type { RedisKind } from '../cluster/redis-kinds.ts'
 import { registrySuite } from '../cluster/registry-suite.ts'
@@ -54,6 +54,19 @@ async function expectItWorks(cluster: Cluster): Promise<void> {
   await until(() => worker.rights().length === 32, 'rights')
   expect((await cluster.getNodeKeys('a')).sort()).toEqual([...keys].sort())
 }
+
+test('a comma in the password does not split the address of the registry', async () => {
+  const redis = await RedisServer.start()
+  cleanUp.push(() => redis.stop())
+  const admin = newClient({ url: redis.url })
+  cleanUp.push(async () => admin.disconnect())
+  await connect(admin)
+  await admin.call('CONFIG', 'SET', 'requirepass', 'one,two,three')
+  const registry = `redis://:one,two,three@127.0.0.1:${redis.port}`
+  const node = await runningNode({ id: 'a', cluster: { registry } })
+  expect((await node.joined()).members()).toMatchObject([{ id: 'a' }])
+  await node.close()
+})
 
 describe('Redis Cluster', () => {
   let kind: RedisKind

@@ -48,8 +48,8 @@ const KEEPER_TIMEOUT_MS = 2_000
 
 /** Splits the option `registry` into the addresses of the registry's nodes. */
 export function keepersIn(place: string): string[] {
-  // Commas in a Sentinel or Redis Cluster URL separate the hosts of one registry.
-  if (/^rediss?\+/.test(place)) return [place]
+  // A Redis URL is one registry: its commas separate hosts, or are part of the password.
+  if (/^rediss?[:+]/.test(place)) return [place]
   return place.split(',').map((url) => url.trim().replace(/\/$/, ''))
 }
 
@@ -67,7 +67,7 @@ function assertKeepers(given: string, keepers: readonly string[]): void {
   const isOdd = keepers.length % 2 === 1 && new Set(keepers).size === keepers.length
   if (areUrls && isOdd) return
   const why = 'give http(s)://host:port of three or five nodes, since more than half have to agree'
-  throw skerryError('OPTION_INVALID', 'registry', given, why)
+  throw skerryError('OPTION_INVALID', 'registry', withoutPassword(given), why)
 }
 
 /** Creates the registry that this node hosts for its whole cluster. */
