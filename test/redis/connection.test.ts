@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs'
+import { type AddressInfo, createConnection, createServer } from 'node:net'
 import { Redis } from 'ioredis'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { type Client, connect, newClient, subscribe } from '../../src/features/redis/connection.ts'
@@ -104,6 +105,56 @@ test('Redis Cluster speaks TLS where certificates name hosts, not addresses', as
   await connect(client)
   await client.set('told', 'in private')
   expect(await admin.get('told')).toBe('in private')
+})
+
+/** A TLS record of application data that no key decrypts. */
+const CORRUPT_RECORD = Buffer.from([23, 3, 3, 0, 32, ...new Array<number>(32).fill(1)])
+
+/**
+ * Starts a proxy that lets each TLS handshake pass, and answers the next request with a corrupt record.
+ * Once the client has reacted with an alert or by closing, it resets the connection.
+ */
+async function corruptingProxy(port: number): Promise<{ port: number; resets: number }> {
+  const server = createServer({ allowHalfOpen: true }, (near) => {
+    const far = createConnection(port, '127.0.0.1')
+    for (const socket of [near, far]) socket.on('error', () => undefined)
+    near.on('close', () => far.destroy())
+    near.once('data', (hello: Buffer) => far.write(hello))
+    far.pipe(near)
+    far.once('data', () => near.once('data', corrupt))
+    const reset = (): void => {
+      if (!near.destroyed) proxy.resets++
+      near.resetAndDestroy()
+    }
+    const corrupt = (): void =>
+      void near.once('data', reset).once('end', reset).write(CORRUPT_RECORD)
+  })
+  cleanUp.push(() => server.close())
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+  const proxy = { port: (server.address() as AddressInfo).port, resets: 0 }
+  return proxy
+}
+
+// An uncaught error fails the run of the tests, as it would end a node.
+test('a corrupt TLS record and then a reset end nothing, whoever opened the socket', async (context) => {
+  const tls = await startTls()
+  if (typeof tls === 'string') return context.skip(tls)
+  cleanUp.push(() => tls.stop())
+  const proxy = await corruptingProxy(tls.tlsPort)
+  const nodes = [`127.0.0.1:${proxy.port}`]
+  const given = { ca: readFileSync(tls.certificate), servername: 'localhost' }
+  const kinds = [
+    { url: `rediss://${nodes[0]}` },
+    { sentinel: { name: 'main', nodes } },
+    { cluster: nodes },
+  ]
+  for (const kind of kinds) {
+    const client = closing(newClient({ ...kind, tls: given }))
+    const enough = proxy.resets + 3
+    client.connect().catch(() => undefined)
+    await until(() => proxy.resets >= enough, 'three resets')
+    client.disconnect()
+  }
 })
 
 test('a user with the documented rights can keep a store; without publish it is refused at the start', async () => {

@@ -1,5 +1,6 @@
 import { Cluster, Redis } from 'ioredis'
 import type { ChainableCommander, RedisOptions as ClientOptions } from 'ioredis'
+import { setMaxListeners } from 'node:events'
 import type { ConnectionOptions } from 'node:tls'
 import { backoffSpanMs } from '../../core/backoff.ts'
 import { messageOf, skerryError, SkerryError } from '../../core/errors.ts'
@@ -63,7 +64,7 @@ export function newClient(given: RedisOptions): Client {
     if (common.db) {
       throw skerryError('OPTION_INVALID', 'database', common.db, 'Redis Cluster has only number 0')
     }
-    const cluster = new Cluster(options.cluster.map(endpoint), {
+    return new Cluster(options.cluster.map(endpoint), {
       redisOptions: common,
       lazyConnect: true,
       enableOfflineQueue: false,
@@ -73,30 +74,34 @@ export function newClient(given: RedisOptions): Client {
       // Keeps host names unresolved, since TLS checks certificates against names.
       ...(common.tls ? { dnsLookup: (host, callback) => callback(null, host) } : {}),
     })
-    return cluster.on('+node', guarded)
   }
   if (options.sentinel) {
     const { name, nodes, password, tls = common.tls } = options.sentinel
-    const client = new Redis({
+    return new Redis({
       ...common,
       ...(password === undefined ? {} : { sentinelPassword: password }),
       // ioredis needs these to use TLS for the sentinels and for their master.
-      ...(tls ? { sentinelTLS: tls === true ? {} : tls } : {}),
+      ...(tls ? { sentinelTLS: guarded(tls) } : {}),
       enableTLSForSentinelMode: true,
       name,
       sentinels: nodes.map(endpoint),
       sentinelRetryStrategy: backoff,
     })
-    return guarded(client)
   }
-  return guarded(new Redis(common))
+  return new Redis(common)
 }
 
-/** Keeps a second error of a TLS socket from ending the process. ioredis handles the first, and then stops listening. */
-function guarded(client: Redis): Redis {
-  const guard = () => (client.stream as Redis['stream'] | undefined)?.on('error', () => undefined)
-  // The socket is made after `connecting`, and behind a sentinel much later.
-  return client.on('connecting', () => setImmediate(guard)).on('connect', guard)
+/** A signal that never aborts; see {@link guarded}. */
+const NEVER_ABORTED = new AbortController().signal
+setMaxListeners(0, NEVER_ABORTED)
+
+/**
+ * Returns TLS options that keep a socket's second error, such as a reset after a corrupt record, from
+ * ending the process. ioredis listens only for the first, and hides its sockets for sentinels and
+ * subscribers. Node listens for all errors of a socket that was opened with a `signal`.
+ */
+function guarded(tls: true | ConnectionOptions): ConnectionOptions & { signal?: AbortSignal } {
+  return { signal: NEVER_ABORTED, ...(tls === true ? {} : tls) }
 }
 
 /**
@@ -174,7 +179,7 @@ function fromUrl(url = 'redis://127.0.0.1:6379'): ClientOptions {
     db: Number(database || 0),
     ...(username === '' ? {} : { username: decodeURIComponent(username) }),
     ...(password === '' ? {} : { password: decodeURIComponent(password) }),
-    ...(protocol === 'rediss:' ? { tls: {} } : {}),
+    ...(protocol === 'rediss:' ? { tls: guarded(true) } : {}),
   }
 }
 
@@ -186,7 +191,7 @@ function credentials({ username, password, database, tls }: RedisOptions): Clien
     ...(username === undefined ? {} : { username }),
     ...(password === undefined ? {} : { password }),
     ...(database === undefined ? {} : { db: database }),
-    ...(tls === undefined || tls === false ? {} : { tls: tls === true ? {} : tls }),
+    ...(tls === undefined || tls === false ? {} : { tls: guarded(tls) }),
   }
 }
 
