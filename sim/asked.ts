@@ -1,8 +1,13 @@
-/** The deletes requested by clients and operators. Any other delete is a violation. */
+/**
+ * Tracks the deletes that clients and operators have requested, so that a checker can flag any
+ * other delete.
+ */
 export class Asked {
   /** Counts of requested deletes not yet committed, by node and path. */
   readonly #deletes = new Map<string, Map<string, number>>()
-  /** Paths with an operator's decision on a withheld version, which may be a delete. */
+  /**
+   * Paths on which an operator has resolved a withheld version. Any delete of them is allowed.
+   */
   readonly #decided = new Set<string>()
 
   /** Records a client's request to delete a path. */
@@ -12,7 +17,9 @@ export class Asked {
     deletes.set(path, (deletes.get(path) ?? 0) + 1)
   }
 
-  /** Records an operator's decision on a path, at any node. */
+  /**
+   * Records that an operator has resolved a withheld version of the path, which may delete it.
+   */
   decided(path: string): void {
     this.#decided.add(path)
   }

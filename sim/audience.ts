@@ -11,29 +11,30 @@ import { QUERIES, type SimQuery, WHOLE } from './queries.ts'
 import type { Random } from './random.ts'
 import { Watcher } from './watcher.ts'
 
-/** The watched patterns, which cover most of the workload. */
+/** The path patterns that simulated subscribers watch. They cover most of the workload. */
 const PATTERNS = ['users/*', 'users/*/posts/*', 'log/*', 'users/0', 'users/1', 'settings']
 
 const MAX_WATCHING = 12
 
-/** A send buffer size above a subscriber's limit. */
+/** A send buffer size large enough to make a node treat the subscriber as too slow. */
 const STALLED_BYTES = 2 ** 21
 
-/** Deadline for every subscriber to have its view after healing. */
+/**
+ * Time within which every subscriber must have received its first snapshot, once faults have ended.
+ */
 const SHOWN_MS = 5000
 
-/** A connected subscriber. */
 interface Member {
   readonly pattern: string
   readonly query: SimQuery
   readonly node: Node
-  /** The state of the node's run at subscription. */
+  /** The node's data API at the time of subscribing. It is replaced when the node restarts. */
   readonly state: State
   readonly watcher: Watcher
   readonly subscription: Subscription
 }
 
-/** A disconnected subscriber, with its last copy. */
+/** A disconnected subscriber, which keeps its copy of the data. */
 type Absent = Pick<Member, 'pattern' | 'query' | 'watcher'>
 
 /**
@@ -61,7 +62,7 @@ export class Audience {
     this.#next()
   }
 
-  /** Stops the churn, and reconnects all absent subscribers. */
+  /** Stops subscribers from joining and leaving at random, and reconnects all disconnected ones. */
   async gather(): Promise<void> {
     const { world, nodes } = this.#cluster
     this.#running = false
@@ -72,7 +73,7 @@ export class Audience {
     for (const member of this.#members) drain(member)
   }
 
-  /** Checks at rest that every subscriber's copy matches its node. */
+  /** Checks that every subscriber's copy of the data matches its node, once writes have stopped. */
   async check(): Promise<void> {
     const { world } = this.#cluster
     await world.run(SHOWN_MS)
@@ -153,7 +154,7 @@ export class Audience {
     this.#members.push({ pattern, query, node, state, watcher, subscription })
   }
 
-  /** Compares after each commit of this run, once the views are updated. */
+  /** Compares the subscribers' copies with the node's disk after each commit. */
   #follow(node: Node, state: State): void {
     if (this.#followed.has(state)) return
     this.#followed.add(state)
@@ -168,7 +169,7 @@ export class Audience {
     })
   }
 
-  /** Removes subscribers whose node ended or that were dropped as stuck. */
+  /** Removes the subscribers whose node has stopped or has dropped them as too slow. */
   #removeEnded(): void {
     const { world } = this.#cluster
     const left = this.#members.filter(({ node, state, watcher }) => {
@@ -205,7 +206,10 @@ export class Audience {
       if (member.query !== WHOLE) void this.#compareList(member, entries)
   }
 
-  /** Repeats the query of a subscriber as a list. A list that overlaps a commit or a fault proves nothing. */
+  /**
+   * Runs a subscriber's query once more as a plain read, and checks the result. Skips the check if
+   * a commit or fault overlaps it.
+   */
   async #compareList({ node, state, pattern, query }: Member, entries: Entry[]): Promise<void> {
     let isOverlapped = false
     const unwatch = node.store.watch(() => (isOverlapped = true))
@@ -224,7 +228,7 @@ function visibleEntries(node: Node): Entry[] {
   return records(node.disk.copy()).flatMap((held) => visible(held) ?? [])
 }
 
-/** True unless the member waits for a first frame, or reads too slowly for patches. */
+/** True if the subscriber has received data and is keeping up with the updates. */
 function isUpToDate({ watcher }: Member): boolean {
   return watcher.texts.length > 0 && watcher.bufferedBytes === 0
 }
@@ -235,7 +239,10 @@ function drain({ watcher, subscription }: Member): void {
   subscription.drained()
 }
 
-/** The expected JSON of a pattern; a list is newest created first, ties by path. */
+/**
+ * Computes the JSON that a subscriber of the pattern should have. Lists are ordered by creation
+ * time, newest first.
+ */
 function shown(pattern: string, query: SimQuery, entries: readonly Entry[]): string {
   const matching = entries.filter(({ path }) => matches(pattern, path))
   if (!isGlob(pattern))

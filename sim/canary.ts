@@ -6,15 +6,18 @@ import { isHeldStep } from '../src/store/store-engine.ts'
 import type { NodePlan } from './node.ts'
 import { override, type Overrides } from './override.ts'
 
-/** The lead of a premature checkpoint. A longer lead needs fewer seeds for a crash to hit it. */
+/**
+ * How long the deliberately broken store saves a replication checkpoint before its data, so that a
+ * crash can fall in between.
+ */
 const AHEAD_MS = 100
 
-/** The first letter of the keys of range deletes. */
+/** The storage key prefix of pending range deletes. */
 const RANGE_DELETES = 'r'
 
 /** Stores that are broken on purpose, to show that the checkers detect each defect. */
 export const canaries: Readonly<Record<string, NonNullable<NodePlan['open']>>> = {
-  /** Versions are compared by origin first, and only then by time. */
+  /** Defect: conflicts are decided by the writer's id first, and only then by time. */
   'origin decides before time': broken(async (store, entries, source) => {
     const winners: Entry[] = []
     for (const entry of entries) {
@@ -23,14 +26,14 @@ export const canaries: Readonly<Record<string, NonNullable<NodePlan['open']>>> =
     }
     return store.merge(winners, source)
   }),
-  /** Tombstones from peers are not merged. */
+  /** Defect: deletes from peers are ignored. */
   'tombstones are ignored': broken((store, entries, source) =>
     store.merge(
       entries.filter(({ data }) => data !== null),
       source,
     ),
   ),
-  /** A checkpoint is written long before the changes that it covers. */
+  /** Defect: a replication checkpoint is saved before the changes that it covers. */
   'checkpoints run ahead': async (engine, env, options) =>
     override(await LocalStore.open(engine, env, options), {
       merge: async (store, entries: readonly Entry[], source: MergeSource) => {
@@ -39,16 +42,16 @@ export const canaries: Readonly<Record<string, NonNullable<NodePlan['open']>>> =
         return store.merge(entries, source)
       },
     }),
-  /** Tombstones are collected without waiting for peers. */
+  /** Defect: tombstones are purged without waiting for peers. */
   'tombstones are collected too early': replaced({
     collect: (store, rule: CollectionRule) => store.collect({ ...rule, waitFor: [] }),
   }),
-  /** Collected tombstones leave no horizon. */
+  /** Defect: the store keeps no record of how far it has purged tombstones. */
   'no horizon is kept': replaced({
     collect: (store, rule: CollectionRule) => store.collect({ ...rule, linked: false }),
   }),
   'tombstones never go': replaced({ collect: () => Promise.resolve(0) }),
-  /** A large delete by glob leaves no record, so that a crash undoes half of it. */
+  /** Defect: a large range delete is not logged, so a crash leaves it half done. */
   'a delete by glob is not recorded': (engine, env, options) => {
     const write: typeof engine.write = (steps, shown) =>
       engine.write(
@@ -57,13 +60,13 @@ export const canaries: Readonly<Record<string, NonNullable<NodePlan['open']>>> =
       )
     return LocalStore.open({ ...engine, write }, env, options)
   },
-  /** A large delete by glob is not resumed after a crash. */
+  /** Defect: a large range delete is not resumed after a crash. */
   'a delete by glob ends with the process': (engine, env, options) => {
     const scan: typeof engine.scan = (range) =>
       engine.scan(range.from === RANGE_DELETES ? { ...range, to: range.from } : range)
     return LocalStore.open({ ...engine, scan }, env, options)
   },
-  /** Writes are answered before they are durable. */
+  /** Defect: writes are acknowledged before they are durable. */
   'writes are acknowledged too early': async (engine, env, options) => {
     const hasty = {
       durable: true,
@@ -81,19 +84,20 @@ export const canaries: Readonly<Record<string, NonNullable<NodePlan['open']>>> =
   },
 }
 
-/** A store that never withholds a stale peer's versions. The scenarios in `deletion.ts` detect that. */
+/**
+ * A broken store that accepts old data from a long-absent peer, so that deleted entries come back.
+ */
 export const credulous = broken((store, entries, source) =>
   store.merge(entries, { ...source, doubted: new Set(), repair: false }),
 )
 
-/** Opens a store with a replaced `merge`. */
 function broken(
   merge: (store: Store, entries: readonly Entry[], source: MergeSource) => Promise<Merged>,
 ): NonNullable<NodePlan['open']> {
   return replaced({ merge })
 }
 
-/** Opens a store with some methods replaced. */
+/** Returns a function that opens a store with some methods replaced, to inject a defect. */
 export function replaced(methods: Overrides): NonNullable<NodePlan['open']> {
   return async (engine, env, options) =>
     override(await LocalStore.open(engine, env, options), methods)

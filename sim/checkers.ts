@@ -35,8 +35,8 @@ async function statesOf(nodes: readonly Node[]): Promise<State[]> {
 }
 
 /**
- * Checks that no checkpoint or acknowledgement runs ahead: the receiver has every version of the feed up to that
- * sequence number, or a newer one.
+ * Checks that replication checkpoints and acknowledgements are true: the receiver has every change
+ * up to that sequence number, or a newer version.
  */
 export async function checkProgress(cluster: Cluster): Promise<void> {
   const states = await statesOf(cluster.nodes)
@@ -68,7 +68,9 @@ export async function checkProgress(cluster: Cluster): Promise<void> {
   }
 }
 
-/** Checks the claim that `by` has merged the feed of `of` up to the position. */
+/**
+ * Checks that the node `by` really has all changes of the node `of`, up to the given feed position.
+ */
 function checkMerged(
   cluster: Cluster,
   { by, of, shared }: { by: State; of: State; shared: string },
@@ -103,7 +105,7 @@ function checkMerged(
   }
 }
 
-/** True if the node may have nothing at the path, since a tombstone as new as the version was collected. */
+/** True if the node may lack this version, because it has purged a tombstone at least as new. */
 function isForgotten({ node, horizons }: State, entry: Entry): boolean {
   const stamp = stampOf(entry)
   if (entry.data === null) return stamp <= horizons.at(entry.path)
@@ -111,7 +113,10 @@ function isForgotten({ node, horizons }: State, entry: Entry): boolean {
   return withheld !== undefined && stamp <= stampOf(withheld)
 }
 
-/** True if both nodes have the same version, or one has collected or withheld the other's. */
+/**
+ * True if two nodes agree on a path: they have the same version, or one has purged or withheld
+ * the other's.
+ */
 function alike(a: State, b: State, path: string): boolean {
   const [left, right] = [a.records.get(path)?.entry, b.records.get(path)?.entry]
   if (left === undefined && right !== undefined) return isForgotten(a, right)
@@ -131,7 +136,10 @@ function positionOf(value: Uint8Array): Position {
   return { epoch: epoch as string, run: run as string, seq: readCount(seq, 'sequence') }
 }
 
-/** True if the node was restamped or rolled back, which voids its acknowledgements. An empty disk is no such excuse. */
+/**
+ * True if the node's change feed was reset by a clock correction or a rollback, so its earlier
+ * acknowledgements no longer hold.
+ */
 function isNewHistory({ node, contents }: State): boolean {
   const bytes = contents.get(IDENTITY_KEY)
   if (bytes === undefined) return true
@@ -165,7 +173,7 @@ export async function difference(cluster: Cluster): Promise<string | undefined> 
   return undefined
 }
 
-/** Checks that each node holds only its own writes, and entries shared by one of its links. */
+/** Checks that no node has received an entry that its links are not configured to replicate. */
 export async function checkConfined(cluster: Cluster): Promise<void> {
   for (const { node, records } of await statesOf(cluster.nodes)) {
     const links = cluster.edges.filter(({ a, b }) => a === node || b === node)
@@ -178,7 +186,7 @@ export async function checkConfined(cluster: Cluster): Promise<void> {
   await cluster.world.run(0)
 }
 
-/** Checks that each feed has one change per path, and none for overwritten or collected versions. */
+/** Checks that each node's change feed has exactly one change per stored path. */
 export async function checkChangelogs({ world, nodes }: Cluster): Promise<void> {
   for (const { node, contents, records } of await statesOf(nodes)) {
     let changes = 0
@@ -188,7 +196,7 @@ export async function checkChangelogs({ world, nodes }: Cluster): Promise<void> 
   }
 }
 
-/** True if some version is deferred somewhere. */
+/** True if any node has a version that is hidden because its timestamp is in the future. */
 export async function anyDeferred(cluster: Cluster): Promise<boolean> {
   const states = await statesOf(cluster.nodes)
   return states.some((state) =>
@@ -196,7 +204,10 @@ export async function anyDeferred(cluster: Cluster): Promise<boolean> {
   )
 }
 
-/** Lists the nodes with withheld versions, and their paths. */
+/**
+ * Lists the nodes that hold versions awaiting an operator's decision, with the paths of those
+ * versions.
+ */
 export async function withheldPaths(cluster: Cluster): Promise<[node: Node, paths: string[]][]> {
   const states = await statesOf(cluster.nodes)
   const found: [Node, string[]][] = []
@@ -235,7 +246,7 @@ export async function visibleDifference(cluster: Cluster): Promise<string | unde
   return undefined
 }
 
-/** Checks that incrementally kept digests equal those rebuilt from the disk. */
+/** Checks that each node's incrementally updated hash trees equal ones rebuilt from its disk. */
 export async function checkDigests(cluster: Cluster): Promise<void> {
   const { world } = cluster
   for (const edge of cluster.edges) {

@@ -15,9 +15,9 @@ import type { NetworkOptions } from './connection.ts'
 import { type Links, Node, type NodePlan } from './node.ts'
 import type { World } from './world.ts'
 
-/** A variant of the product, such as an earlier release. */
+/** A variant of Skerry for a simulated node to run, such as an earlier release. */
 export interface Build {
-  /** Opens a store of another version; by default this one's. */
+  /** Opens the store of this variant. Default: the current store. */
   readonly open?: NonNullable<NodePlan['open']>
   readonly links: (options: SyncOptions) => Links
 }
@@ -26,9 +26,12 @@ export interface Build {
 export interface ClusterPlan {
   readonly topology: Topology
   readonly size: number
-  /** Each node's shared keys; by default those of the topology. */
+  /** Returns the path patterns that a node replicates. Default: those of the topology. */
   readonly keys?: (node: number) => readonly string[]
-  /** Whether a node accepts others' changes at a path; by default wherever it shares. */
+  /**
+   * Returns whether a node accepts other nodes' changes to a path. Default: for every replicated
+   * path.
+   */
   readonly takes?: (node: string, path: string) => boolean
   /** Each node's clock offset. */
   readonly clockOffsetMs?: (node: number) => number
@@ -38,36 +41,41 @@ export interface ClusterPlan {
   readonly repairIntervalMs?: number
   readonly collectIntervalMs?: number
   readonly tombstoneTtlMs?: number
-  /** The `leaderWins` option of n0, the leader. */
+  /** Path patterns for which the leader's deletes win over old data from a returning node. */
   readonly leaderWins?: readonly string[]
-  /** Data of at least this many characters is sent in parts. */
+  /** Values of at least this many characters are replicated in several messages. */
   readonly partsFrom?: number
-  /** The time that metered links may add until news and the loss of a link are known everywhere. */
+  /**
+   * Extra time allowed for convergence if some links run in their slower, bandwidth-saving mode.
+   */
   readonly meteredMs?: number
-  /** Each node's link secrets; by default links are not sealed. */
+  /** Returns the secrets that encrypt a node's links. Default: no encryption. */
   readonly secrets?: (node: number) => Secrets | undefined
-  /** Gives the node the next file of secrets. */
+  /** Advances a node to the next step of a secret rotation. */
   readonly rotate?: (node: number) => void
-  /** Alters each node's sync options, so that a canary can inject faults. */
+  /** Alters each node's replication options, so that a test can inject a defect. */
   readonly sync?: (options: SyncOptions) => SyncOptions
-  /** Alters each node's state options, so that a canary can inject faults. */
+  /** Alters the options of each node's data API, so that a test can inject a defect. */
   readonly state?: (options: StateOptions) => StateOptions
-  /** Opens the nodes' stores; a canary puts broken ones here. */
+  /** Opens each node's store. A test can supply a deliberately broken one. */
   readonly open?: (engine: StoreEngine, env: Env, options: { nodeId: string }) => Promise<Store>
-  /** The variant that each node runs; by default the product as it is. */
+  /**
+   * Returns the variant of Skerry that a node runs, such as an earlier release. Default: the
+   * current code.
+   */
   readonly build?: (node: number) => Build | undefined
 }
 
 export const FAST_DISK: DiskOptions = { writeMs: [0.1, 2], scanMs: [0, 1], chunk: 100 }
 
-/** Two nodes that are configured to be linked, and what they may share. */
+/** Two nodes that are configured to be linked, and the path patterns that they replicate. */
 export interface Edge {
   readonly a: Node
   readonly b: Node
   readonly keys: readonly string[]
 }
 
-/** Nodes named n0, n1, … with their links; in a star, chain or tree n0 leads, in a mixed one n0 and n1. */
+/** A simulated cluster of nodes named n0, n1, …, linked in the plan's topology. */
 export class Cluster {
   readonly world: World
   readonly network: Network
@@ -92,7 +100,7 @@ export class Cluster {
     for (const node of this.nodes) node.start()
   }
 
-  /** The node's data directory, copied to another machine; it is not started yet. */
+  /** Creates a second node from a copy of this node's disk. It is not started yet. */
   clone(node: Node): Node {
     const i = this.nodes.indexOf(node)
     const twin = this.#node(i, `${node.name}-twin`)
@@ -101,7 +109,10 @@ export class Cluster {
     return twin
   }
 
-  /** Cuts the nodes off from all others, both ways; or lets them back in. */
+  /**
+   * Partitions a node from all others in both directions, or heals that partition if `cut` is
+   * false.
+   */
   isolate(node: Node, cut = true): void {
     for (const other of this.nodes) if (other !== node) this.part(node, other, cut)
   }
@@ -133,7 +144,7 @@ export class Cluster {
     return this.plan.keys?.(i) ?? offered(this.plan.topology, i)
   }
 
-  /** The links of a node with lower ones. */
+  /** Lists the links between node `i` and the nodes with lower numbers. */
   #edgesOf(i: number): Edge[] {
     const lower = upwards(this.plan.topology, i, this.plan.size).filter(({ to }) => to < i)
     return lower.map(({ to, keys = this.#offered(i) }) => ({

@@ -1,7 +1,7 @@
 import type { Scenario } from './scenario.ts'
 import { Script } from './script.ts'
 
-/** The limit on dials in an hour: ten quick ones, then one every 15 s. */
+/** Limit on a node's connection attempts in an hour: ten quick ones, then one every 15 s. */
 const MAX_DIALS = 10 + 3600 / 15
 
 export const flapping: Scenario = {

@@ -18,34 +18,40 @@ import type { World } from './world.ts'
 /** Time for all links to come up when all nodes dial at once. */
 const LINKED_MS = 60_000
 
-/** Time limits of a write: for other nodes, and for its own disk. */
+/** Maximum time that a write waits for other nodes to acknowledge it. */
 const LONGEST_WAIT_MS = 2000
 const ON_DISK_MS = 1000
 
-/** Faults without disk loss, so that the scenario controls the number of lost disks. */
+/** The faults to inject. None loses a disk, so that the scenario controls how many are lost. */
 const KINDS: readonly Fault[] = [
   ...(['kill', 'power', 'stop', 'pause', 'part', 'isolate'] as const),
   ...(['deafen', 'reset', 'tarPit', 'disk', 'clock'] as const),
 ]
 
-/** Clock skews, including one beyond the allowed drift to force restamping. */
+/**
+ * Clock skews to choose from. The last exceeds the allowed drift, which forces timestamps to be
+ * corrected.
+ */
 const SKEWS_MS = [0, 50, 5000, 20_000, HOUR_MS]
 
-/** Checks that acknowledged commit levels are kept. */
+/** Checks that writes acknowledged at a consistency level are really stored on that many nodes. */
 class Promises {
   readonly #cluster: Cluster
   /** The newest version of each path acknowledged at QUORUM or ALL. */
   readonly #kept = new Map<string, Entry>()
   reached = 0
   short = 0
-  /** Set when disks are lost, since later answers may describe the state before. */
+  /**
+   * Set before disks are wiped. Later acknowledgements are not checked, since they may describe the
+   * earlier state.
+   */
   closed = false
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster
   }
 
-  /** Checks that every node named as committed has the write on its disk. */
+  /** Checks an acknowledged write: every node reported as having it must have it on disk. */
   answered(asked: CommitAsked, written: readonly Written[], commitment: Commitment): void {
     if (this.closed) return
     const { reached, committed, missing } = commitment
@@ -94,8 +100,8 @@ class Promises {
 }
 
 /**
- * True if `held` is the write or supersedes it. One node's writes are also compared by serial number, since it may
- * have restamped either.
+ * True if the stored version is this write or a later one. Writes of one node are also compared by
+ * their serial number, since timestamps may have been corrected.
  */
 function follows(held: Entry, entry: Entry): boolean {
   if (compareVersions(held, entry, sha256) >= 0) return true
@@ -191,7 +197,9 @@ function loseMinority({ world, nodes }: Cluster): void {
   }
 }
 
-/** Makes the scenario; a canary injects its defect through `base`. */
+/**
+ * Creates the scenario that checks consistency levels. A test can inject a defect through `base`.
+ */
 export function commitScenario(base: Partial<ClusterPlan> = {}): Scenario {
   return {
     name: 'commits',
@@ -200,7 +208,7 @@ export function commitScenario(base: Partial<ClusterPlan> = {}): Scenario {
   }
 }
 
-/** Breaks links on purpose: they acknowledge changes before merging them. */
+/** Injects a defect into replication: changes are acknowledged before they are stored. */
 export function hasty(options: SyncOptions): SyncOptions {
   const store = override(options.store, {
     merge: (held, entries: readonly Entry[], source: MergeSource) => {

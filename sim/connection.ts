@@ -3,46 +3,50 @@ import type { Process } from './process.ts'
 import type { Random } from './random.ts'
 import type { World } from './world.ts'
 
-/** More than this waiting to go out means that the sender heeds no flow control. */
+/** Limit of a connection's send buffer. Exceeding it means that the sender ignores flow control. */
 export const MAX_BUFFERED_BYTES = 8 * 1024 * 1024
 
 /** Network behaviour; all rates are probabilities. */
 export interface NetworkOptions {
   /** Range of the one-way delay, drawn for each frame. */
   readonly delayMs: readonly [low: number, high: number]
-  /** Bytes that a connection carries in a millisecond, each way. */
+  /** The bandwidth of a connection in each direction, in bytes per millisecond. */
   readonly bytesPerMs: number
-  /** Probabilities that a frame is lost, duplicated or reordered. */
+  /**
+   * Probability that a frame is lost. The next two fields are those of duplication and reordering.
+   */
   readonly loss: number
   readonly duplicate: number
   readonly reorder: number
   /** Probability, for each frame, that the connection breaks. */
   readonly reset: number
-  /** Probability that a dial to a listening node is refused. */
+  /** Probability that a connection attempt to a listening node is refused. */
   readonly refuse: number
 }
 
-/** The network as its connections use it. */
+/** The part of the simulated network that a connection uses. */
 export interface Medium {
   readonly world: World
   readonly random: Random
   readonly options: NetworkOptions
-  /** Frames carried so far, and the bytes in them. */
+  /** The total number of frames and bytes sent so far. */
   readonly carried: { frames: number; bytes: number }
-  /** Sees every frame that is sent, and changes nothing. */
+  /** An observer that is called with every frame sent. */
   readonly tap: ((from: string, to: string, frame: Uint8Array) => void) | undefined
   isBlocked(from: string, to: string): boolean
   delay(): number
   forget(connection: Connection): void
 }
 
-/** Two ends, and the frames under way between them. */
+/** A simulated connection between two processes. */
 export class Connection {
   readonly dialler: End
   readonly acceptor: End
   readonly #network: Medium
 
-  /** @param readyMs delay until the dialler sees the connection; nothing reaches it earlier */
+  /**
+   * @param readyMs delay until the connecting side sees the connection; nothing reaches it earlier
+   */
   constructor(network: Medium, from: Process, to: Process, readyMs: number) {
     this.#network = network
     this.dialler = new End(network, from)
@@ -84,7 +88,7 @@ interface Parcel {
   readonly arrive: () => void
 }
 
-/** One side of a connection: a channel to the process that holds it. */
+/** One end of a simulated connection, used by its process as a message channel. */
 class End implements Channel {
   readonly isRemote = true
   readonly process: Process
@@ -92,13 +96,13 @@ class End implements Channel {
   #peer!: End
   #listener: ChannelListener | undefined
   #closed = false
-  /** The machine lost its power: not even a reset comes back from it. */
+  /** True if this end's machine has lost power, so that it doesn't even send a reset. */
   #mute = false
   /** Frames received before a listener was set. */
   #early: Uint8Array[] = []
-  /** Frames that have not left yet, for counting what is buffered. */
+  /** Frames still in the send buffer. */
   #leaving: Parcel[] = []
-  /** Parcels held by a partition, in order. */
+  /** Messages held back by a network partition, in order. */
   #held: Parcel[] = []
   #lastLeavesMs = 0
   #lastArrivesMs = 0
@@ -155,12 +159,14 @@ class End implements Channel {
     this.#carry(0, () => this.#peer.#end(`closed by the peer: ${reason}`), 0)
   }
 
-  /** The connection broke; this side learns of it. */
+  /** Closes this end because the connection broke, and notifies its process. */
   break(reason: string): void {
     this.process.at(0, '', () => this.#end(reason))
   }
 
-  /** The process that held this end is gone. */
+  /**
+   * Closes this end because its process has died. The peer gets a reset, unless `silently` is set.
+   */
   abandon(silently: boolean): void {
     this.#closed = true
     this.#mute = silently

@@ -1,21 +1,21 @@
 import { compareVersions, type Entry } from '../src/core/entry.ts'
 import { sha256 } from './env.ts'
 
-/** A collected tombstone, and the peers that its node knew at the time. */
+/** A tombstone that a node has purged, and the peers that the node knew at the time. */
 interface Collected {
   readonly entry: Entry
   readonly known: ReadonlySet<string>
 }
 
 /**
- * The peers that each node has exchanged versions with since it last lost its disk. A node must keep tombstones for
- * these peers; a lost disk excuses only not waiting for others.
+ * Tracks which peers each node has exchanged data with since it last lost its disk. A node must
+ * keep tombstones for exactly those peers.
  */
 export class Contacts {
   readonly #known = new Map<string, Set<string>>()
   readonly #collected = new Map<string, Collected>()
 
-  /** Records an exchange of versions. */
+  /** Records that a node has exchanged data with another. */
   met(node: string, other: string): void {
     const known = this.#known.get(node)
     if (known === undefined) this.#known.set(node, new Set([other]))
@@ -27,7 +27,7 @@ export class Contacts {
     this.#known.delete(node)
   }
 
-  /** Records a collected tombstone with the peers known at that time. */
+  /** Records that a node has purged a tombstone, with the peers that it knew at that time. */
   collected(node: string, entry: Entry): void {
     const at = `${node} ${entry.path}`
     const before = this.#collected.get(at)?.entry
@@ -35,12 +35,12 @@ export class Contacts {
     this.#collected.set(at, { entry, known: new Set(this.#known.get(node)) })
   }
 
-  /** True if the node has ever collected a delete of the path. */
+  /** True if the node has ever purged a tombstone of the path. */
   hasCollected(node: string, path: string): boolean {
     return this.#collected.has(`${node} ${path}`)
   }
 
-  /** True if the node knew the other one as it collected its delete of the path. */
+  /** True if the node knew the other node when it purged its tombstone of the path. */
   knewOf(node: string, other: string, path: string): boolean {
     return this.#collected.get(`${node} ${path}`)?.known.has(other) === true
   }

@@ -3,17 +3,17 @@ import { decodeFrame } from '../src/sync/protocol/frame.ts'
 import { sha256 } from './env.ts'
 import type { Network } from './network.ts'
 
-/** Counts how often each version crosses each link, either way, from the frames themselves. */
+/** Counts how often each version is sent over each link, by decoding the network's frames. */
 export class Crossings {
-  /** Crossings by link and version. */
+  /** For each link, the number of times that each version was sent over it. */
   readonly #links = new Map<string, Map<string, number>>()
 
-  /** Counts from now on. Frames must not be sealed. */
+  /** Starts counting the versions sent over the network. Frames must not be encrypted. */
   constructor(network: Network) {
     network.tap = (from, to, frame) => this.#count([from, to].sort().join('–'), frame)
   }
 
-  /** The version that crossed a link most often, and how often that was. */
+  /** The link over which a single version was sent most often, and that count. */
   get most(): { readonly link: string; readonly times: number } {
     let most = { link: '', times: 0 }
     for (const [link, versions] of this.#links) {
@@ -22,12 +22,12 @@ export class Crossings {
     return most
   }
 
-  /** Number of distinct versions that crossed a link. */
+  /** The number of distinct versions sent over any link. */
   get versions(): number {
     return new Set([...this.#links.values()].flatMap((versions) => [...versions.keys()])).size
   }
 
-  /** Total number of crossings. */
+  /** The total number of versions sent, including repeats. */
   get total(): number {
     const counts = [...this.#links.values()].flatMap((versions) => [...versions.values()])
     return counts.reduce((sum, times) => sum + times, 0)

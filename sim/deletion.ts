@@ -9,7 +9,7 @@ import type { World } from './world.ts'
 
 const PLAN = { collectIntervalMs: 1000 }
 
-/** Starts a leader and two nodes, all with `users/u1`. */
+/** Starts a leader and two followers, and replicates the entry `users/u1` to all. */
 async function withUser(world: World, plan: Partial<ClusterPlan>): Promise<Script> {
   const script = new Script(world, { ...PLAN, ...plan })
   await script.put(script.node(1), 'users/u1', 1)
@@ -34,7 +34,9 @@ async function expectWithheld(script: Script, node: Node, count: number): Promis
   await script.world.run(0)
 }
 
-/** Makes the scenarios; a canary injects its defect through `plan`. */
+/**
+ * Creates the scenarios about deletes and tombstones. A test can inject a defect through `plan`.
+ */
 export function deletionScenarios(plan: Partial<ClusterPlan> = {}): readonly Scenario[] {
   return [...waitingScenarios(plan), ...sharingScenarios(plan), ...endingScenarios(plan)]
 }
@@ -82,7 +84,7 @@ function waitingScenarios(plan: Partial<ClusterPlan>): readonly Scenario[] {
   ]
 }
 
-/** Scenarios in which node 1 changes its shared keys between restarts. */
+/** Scenarios in which a node changes the paths that it replicates, between restarts. */
 function sharingScenarios(plan: Partial<ClusterPlan>): readonly Scenario[] {
   return [
     {

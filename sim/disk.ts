@@ -18,11 +18,13 @@ export interface DiskOptions {
   readonly scanMs: readonly [low: number, high: number]
   /** The maximum number of items in a chunk. */
   readonly chunk: number
-  /** The most writes that `loseTail` can take back; each costs a copy of the disk. Default: 8. */
+  /**
+   * Maximum number of recent writes that a simulated power cut can lose; each costs a copy of the
+   * disk. Default 8.
+   */
   readonly tailWrites?: number
 }
 
-/** The engine of a simulated disk. */
 export interface SimulatedEngine extends StoreEngine {
   /** Reads a path without verifying its checksum. */
   unchecked(path: string): Held | undefined
@@ -32,32 +34,33 @@ export interface SimulatedEngine extends StoreEngine {
 export type DiskFault =
   /** The write has no effect; the next one may work. */
   | 'write'
-  /** The sync fails: the write may survive a restart, and all writes fail until then. */
+  /**
+   * The fsync fails. The write may or may not survive a restart, and all writes fail until then.
+   */
   | 'sync'
   /** The write is interrupted. Reopening the disk shows whether it was stored; it is never stored in part. */
   | 'partial'
 
-/** The time to reopen the disk, which can exceed the time limit of waiting writes. */
+/** Range of the time needed to reopen a disk after an interrupted write, in milliseconds. */
 const REOPEN_MS = [50, 3000] as const
 
 /** Probability that an interrupted write was stored after all. */
 const WHOLE_RATE = 0.3
 
-/** The maximum number of synced writes that a lying disk loses at a power cut. */
+/** Maximum number of recent writes lost in a power cut by a disk that ignores fsync. */
 const MAX_TAIL = 8
 
-/** The state of an engine's disk. */
 interface Health {
   trouble: Trouble | undefined
   changed: TroubleListener
 }
 
-/** A stored item: a record's value, or a path's entry. */
+/** A value stored on the simulated disk: a metadata record or an entry. */
 type Item = Uint8Array | Held
 
 /**
- * A machine's disk, which outlives its processes. A write takes time, then becomes durable and visible at once. A
- * crash before that loses it, or keeps it unacknowledged.
+ * A simulated disk, which outlives its processes. A write takes time, then becomes durable
+ * atomically. A crash during a write may lose it or keep it.
  */
 export class Disk {
   readonly #options: DiskOptions
@@ -67,11 +70,13 @@ export class Disk {
   #faultRate = 0
   #faults: readonly DiskFault[] = []
   #broken = false
-  /** Items with a flipped bit, each with the step that removes it. */
+  /** The corrupted items, each with the write that would remove it. */
   readonly #damaged = new Map<Item, StoreStep>()
   /** The contents before each of the newest writes, oldest first. */
   #earlier: MemoryEngine[] = []
-  /** A detected loss of writes, until it is settled. */
+  /**
+   * Set after the disk lost recent writes in a detectable way, until the store has handled that.
+   */
   #loss: Loss | undefined
   #health: Health = newHealth()
   #losses = 0
@@ -87,7 +92,7 @@ export class Disk {
     return this.#options
   }
 
-  /** Number of wipes and rollbacks. */
+  /** The number of times that the disk was wiped or restored from a backup. */
   get losses(): number {
     return this.#losses
   }
@@ -97,12 +102,12 @@ export class Disk {
     return this.#reopened
   }
 
-  /** The epoch of the last restored copy, which the node keeps until it detects the rollback. */
+  /** The change feed's epoch in the last backup restored to this disk. */
   get copiedEpoch(): string | undefined {
     return this.#copiedEpoch
   }
 
-  /** Makes a share of all later writes fail. */
+  /** Makes each later write fail with probability `rate`, in one of the given ways. */
   fault(rate: number, faults: readonly DiskFault[]): void {
     this.#faultRate = rate
     this.#faults = faults
@@ -146,7 +151,7 @@ export class Disk {
     }
   }
 
-  /** Randomly loses or keeps the write in progress; returns the entries kept unacknowledged. */
+  /** Simulates a crash: randomly loses or keeps the write in progress. Returns the entries kept. */
   crash(): readonly Held[] {
     const pending = this.#pending
     this.#pending = undefined
@@ -155,7 +160,7 @@ export class Disk {
     return heldBy(pending)
   }
 
-  /** Loses some of the newest synced writes, as a lying disk does at a power cut. */
+  /** Loses some of the newest writes, as a disk that ignores fsync does in a power cut. */
   loseTail(): void {
     const [first] = this.#earlier.slice(-1 - this.#random.below(MAX_TAIL))
     this.#contents = first ?? this.#contents
@@ -180,14 +185,14 @@ export class Disk {
     this.#damage(damaged, { path, held: damaged, old: held }, { path, old: damaged })
   }
 
-  /** Flips a bit of the record. */
+  /** Marks a metadata record as corrupt. */
   flipRecord(key: string): void {
     // A damaged record is never returned, so its bytes need no change.
     const value = this.#contents.get(key)!.slice()
     this.#damage(value, { key, value }, { key })
   }
 
-  /** True if what the path holds is damaged. */
+  /** True if the entry stored at the path is corrupt. */
   isFlipped(path: string): boolean {
     const held = this.#contents.held(path)
     return held !== undefined && this.#damaged.has(held)
@@ -233,7 +238,7 @@ export class Disk {
     return this.#contents.all.flatMap(({ entry }) => this.shown(entry.path)?.path ?? [])
   }
 
-  /** The paths whose tombstones are still to be written. */
+  /** The paths covered by a pending range delete, whose tombstones are not written yet. */
   get dueTombstones(): string[] {
     const ranges = rangeDeletes(this.#contents)
     if (ranges.length === 0) return []
@@ -241,7 +246,7 @@ export class Disk {
     return due.map(({ entry }) => entry.path)
   }
 
-  /** The durable withheld version of a path. */
+  /** Reads the version of a path that awaits an operator's decision, if any. */
   withheld(path: string): Entry | undefined {
     const bytes = this.#contents.get(withheldKey(path))
     return bytes === undefined ? undefined : readEntry(readTuple(unpack(bytes), 'withheld')[0])

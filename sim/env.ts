@@ -18,19 +18,22 @@ export class WallClock {
   readonly #driftPpm: number
   #offsetMs: number
 
-  /** @param driftPpm how many microseconds it gains in a second */
+  /** @param driftPpm the microseconds that the clock gains per second */
   constructor(world: World, offsetMs = 0, driftPpm = 0) {
     this.#world = world
     this.#offsetMs = offsetMs
     this.#driftPpm = driftPpm
   }
 
-  /** Milliseconds ahead of true time. */
+  /** The clock's current error in milliseconds; positive if it is ahead. */
   get offsetMs(): number {
     return this.#offsetMs + (this.#world.nowMs * this.#driftPpm) / 1_000_000
   }
 
-  /** Nanoseconds, in whole milliseconds so that stamps collide. */
+  /**
+   * The clock's time in nanoseconds. It is rounded to milliseconds, so that timestamps collide as
+   * on a real machine.
+   */
   now(): bigint {
     return wallNs(this.#world.nowMs + this.offsetMs)
   }

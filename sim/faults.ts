@@ -24,17 +24,20 @@ export const FAULTS = [
 ] as const
 
 /**
- * All faults, with those that a scene must request: `flip` corrupts a bit at rest; `partial` interrupts writes;
- * `tail` loses the last synced writes at a power cut.
+ * All kinds of faults. Three are used only on request: `flip` corrupts stored data, `partial`
+ * interrupts writes, and `tail` loses the last synced writes.
  */
 export type Fault = (typeof FAULTS)[number] | 'flip' | 'partial' | 'tail'
 
 export interface FaultOptions {
-  /** The kinds of faults of this seed. Fewer kinds give more faults of each (swarm testing). */
+  /**
+   * The kinds of faults to inject in this run. Fewer kinds give more faults of each (swarm
+   * testing).
+   */
   readonly kinds: readonly Fault[]
   /** The mean time between two faults, in milliseconds. */
   readonly meanPauseMs: number
-  /** Duration of a fault. */
+  /** Range of a fault's duration, in milliseconds. */
   readonly lastsMs: readonly [low: number, high: number]
   /** The largest single jump of a clock, forwards or backwards. */
   readonly clockStepMs: number
@@ -137,7 +140,10 @@ export class Faults {
     }
   }
 
-  /** Crashes the node after it acknowledges a delete by glob, with most tombstones still unwritten. */
+  /**
+   * Crashes the node just after it acknowledges a range delete, before most of the tombstones are
+   * written.
+   */
   #endHalfway(node: Node): void {
     if (!node.serving) return
     node.deleteAll(this.#random.pick(GLOBS), () => {

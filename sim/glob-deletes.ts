@@ -3,7 +3,10 @@ import type { Commit } from '../src/store/store.ts'
 import type { Witness } from './witness.ts'
 import type { World } from './world.ts'
 
-/** Checks that a reported delete by glob is durable as a whole: only later writes remain. */
+/**
+ * Checks that a committed range delete is durable as a whole: no entry from before it is still
+ * visible on disk.
+ */
 export function checkDeleted(
   world: World,
   { name, disk }: Witness,

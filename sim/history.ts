@@ -16,39 +16,49 @@ import { say } from './say.ts'
 import { isSame, newestOn, type HistoryOptions, type Published, type Witness } from './witness.ts'
 import type { World } from './world.ts'
 
-/** A version that was restamped, and the time of the restamp. */
+/** A version whose timestamp was corrected, and the time of the correction. */
 interface Restamp {
   readonly from: Entry
   readonly atMs: number
 }
 
 /**
- * The checker's record of all writes and acknowledgements. The floor of a path is its newest acknowledged version
- * whose loss no disk failure excuses.
+ * Records all writes and acknowledgements of a simulation, and checks durability and ordering
+ * against them. For each path it keeps a "floor": the newest acknowledged version that must not be
+ * lost.
  */
 export class History {
   readonly #world: World
   readonly #together: NonNullable<HistoryOptions['together']>
   readonly #tombstoneTtlMs: number
   readonly #witnesses: Witness[] = []
-  /** Fingerprints of all versions that some node has written, and their paths. */
+  /** Fingerprints of all versions that any node has written. */
   readonly #written = new Set<string>()
   readonly #paths = new Set<string>()
   readonly #floors = new Map<string, Entry>()
-  /** The versions that each node has published, by path; it must not regress below them. */
+  /**
+   * For each node and path, the latest versions that the node has announced to its listeners. It
+   * must never go back to older ones.
+   */
   readonly #published = new Map<string, Map<string, Published>>()
-  /** The newest version that each node has restamped, by path. */
+  /** For each node and path, the newest version whose timestamp the node has corrected. */
   readonly #restamped = new Map<string, Map<string, Restamp>>()
-  /** Versions published by a node other than their writer. */
+  /** Fingerprints of the versions that have reached a node other than their writer. */
   readonly #replicated = new Set<string>()
-  /** Writes that may legitimately arrive after a collected delete; see {@link History.#noteLate}. */
+  /** Fingerprints of the writes that may legitimately arrive after a newer tombstone was purged. */
   readonly #late = new Set<string>()
   readonly #lostDeletes = new LostDeletes()
   readonly #requested = new Asked()
   readonly #contacts = new Contacts()
-  /** Versions brought back by an old disk, which don't prove that a tombstone was collected too early. */
+  /**
+   * Fingerprints of the versions that came back with a restored disk. They don't prove that a
+   * tombstone was purged too early.
+   */
   readonly #restored = new Set<string>()
-  /** Nodes that are collecting tombstones, each with its keys ever shared. */
+  /**
+   * The nodes that are purging tombstones right now, each with the path patterns that it has ever
+   * replicated.
+   */
   readonly #collecting = new Map<string, readonly string[] | undefined>()
   #acknowledged = 0
 
@@ -65,7 +75,7 @@ export class History {
     return this.#acknowledged
   }
 
-  /** The oldest acceptable version of each acknowledged path. */
+  /** For each path, the newest acknowledged version that must not be lost. */
   get floors(): ReadonlyMap<string, Entry> {
     return this.#floors
   }
@@ -76,7 +86,7 @@ export class History {
     this.#restamped.set(witness.name, new Map())
   }
 
-  /** Gives a clone the record of its original. */
+  /** Copies a node's recorded history to a second node that was cloned from its disk. */
   cloned(original: Witness, twin: Witness): void {
     this.#expectDueTombstones(twin)
     for (const [path, published] of this.#published.get(original.name)!) {
@@ -92,12 +102,15 @@ export class History {
     this.#requested.delete(name, path)
   }
 
-  /** Expects the remaining tombstones of a delete by glob after the next start. */
+  /**
+   * Allows the tombstones that a node will write after a restart, to finish an interrupted range
+   * delete.
+   */
   #expectDueTombstones({ name, disk }: Witness): void {
     for (const path of disk.dueTombstones) this.#requested.delete(name, path)
   }
 
-  /** Checks and records a commit that a node published. */
+  /** Checks and records a commit that a node has announced to its listeners. */
   committed(witness: Witness, { changes }: Commit): void {
     const last = new Map<string, Change>()
     for (const change of changes) {
@@ -124,7 +137,9 @@ export class History {
     }
   }
 
-  /** Records writes that reached the disk unpublished as a node's run ended. */
+  /**
+   * Records writes that reached a node's disk but were never announced, because the node crashed.
+   */
   kept(witness: Witness, records: readonly Held[]): void {
     const published = this.#published.get(witness.name)!
     for (const { entry, from } of records) {
@@ -140,7 +155,10 @@ export class History {
     if (remembered !== undefined) this.collected(witness, remembered)
   }
 
-  /** Checks that an acknowledged write, begun at `sinceMs`, is durable, and raises the path's floor. */
+  /**
+   * Checks that an acknowledged write is on the node's disk, and records that it must not be lost.
+   * @param sinceMs the time at which the write began
+   */
   acknowledgedWrite(witness: Witness, entry: Entry, sinceMs: number): void {
     this.#acknowledged++
     const held = witness.disk.record(entry.path)?.entry
@@ -166,7 +184,10 @@ export class History {
     }
   }
 
-  /** Excuses acknowledged writes that existed only on a wiped or rolled-back disk. */
+  /**
+   * Records that a node's disk was wiped or rolled back. Acknowledged writes that existed only
+   * there may then be lost.
+   */
   lost(witness: Witness): void {
     this.#expectDueTombstones(witness)
     this.#contacts.lost(witness.name)
@@ -175,7 +196,9 @@ export class History {
     for (const [path, floor] of this.#floors) this.#excuse(path, floor)
   }
 
-  /** Excuses only the writes in a disk's lost tail that no other disk has. */
+  /**
+   * Runs `lose`, which drops a disk's newest writes. Those that no other disk has may then be lost.
+   */
   lostTail(witness: Witness, lose: () => void): void {
     const held = (path: string): Entry | undefined => witness.disk.record(path)?.entry
     const before = [...this.#paths].map((path) => [path, held(path)] as const)
@@ -195,7 +218,9 @@ export class History {
     }
   }
 
-  /** Resets a node's published version of a path to the one on its disk. */
+  /**
+   * Resets the record of a node's latest version of a path to the one on its disk, after data loss.
+   */
   #resetToDisk(witness: Witness, path: string): void {
     const published = this.#published.get(witness.name)!
     const newest = published.get(path)?.newest
@@ -208,7 +233,10 @@ export class History {
     }
   }
 
-  /** Replaces a floor that is on no disk with the newest surviving version. */
+  /**
+   * Accepts the loss of an acknowledged version if no disk has it. The newest surviving version
+   * must be kept instead.
+   */
   #excuse(path: string, floor: Entry): void {
     const newest = newestOn(this.#witnesses, path)
     if (newest === undefined) this.#floors.delete(path)
@@ -229,14 +257,18 @@ export class History {
     }
   }
 
-  /** Marks a collection in progress, since a crash may leave it applied; undefined clears the mark. */
+  /**
+   * Records that a node is purging tombstones, since a crash may hide that it did. Undefined clears
+   * the record.
+   */
   collecting({ name }: Witness, remembered: readonly string[] | undefined): void {
     this.#collecting.set(name, remembered)
   }
 
   /**
-   * Records collected tombstones. One that was never shared binds no other node, so a lower stamp may follow it.
-   * @param remembered the keys ever shared
+   * Records the tombstones that a node has purged. A tombstone that was never replicated is
+   * forgotten entirely.
+   * @param remembered the path patterns that the node has ever replicated
    */
   collected(witness: Witness, remembered: readonly string[]): void {
     this.#collecting.delete(witness.name)
@@ -251,7 +283,10 @@ export class History {
     }
   }
 
-  /** Lifts all guarantees for a path after an operator's decision on a withheld version. */
+  /**
+   * Stops checking a path's earlier versions, after an operator has resolved a withheld version
+   * of it.
+   */
   decided(path: string): void {
     for (const published of this.#published.values()) published.delete(path)
     this.#floors.delete(path)
@@ -259,8 +294,8 @@ export class History {
   }
 
   /**
-   * True if rightful tombstone collection explains why the floor is on no disk, even for an unacknowledged delete.
-   * Older versions may then survive only on a rolled-back disk, withheld, or beyond the delete's reach.
+   * True if an acknowledged version is missing from all disks because it was deleted, and its
+   * tombstone was legitimately purged.
    */
   #isCollected(path: string, floor: Entry): boolean {
     // An expired tombstone is collected without waiting, so old disks may bring the entry back.
@@ -297,8 +332,8 @@ export class History {
   }
 
   /**
-   * True if a delete of the path should have waited for the node. Entries that are back with an old disk, or with a
-   * peer that was unknown after a loss, are withheld once offered.
+   * True if the node has a replicated entry at this path, so its tombstone had to be kept for the
+   * node. Entries from a restored disk don't count.
    */
   #isHolder(witness: Witness, path: string): boolean {
     const held = witness.disk.record(path)?.entry
@@ -306,7 +341,10 @@ export class History {
     return !this.#restored.has(fingerprint(held, sha256))
   }
 
-  /** Records a contact; for the sender only if it has not lost its disk since sending. */
+  /**
+   * Records that the sender and receiver of a change know each other. Skips the sender if it has
+   * since lost its disk.
+   */
   #noteContact(witness: Witness, { entry, from }: Change): void {
     if (from === '') return
     for (const giver of this.#witnesses) {
@@ -324,14 +362,14 @@ export class History {
     return stampOf(entry) <= wallNs(this.#world.nowMs - this.#tombstoneTtlMs)
   }
 
-  /** True for a write published only by its writer. */
+  /** True if the version has not left the node that wrote it. */
   #isOwn({ id }: Witness, entry: Entry): boolean {
     return entry.origin === id && !this.#replicated.has(fingerprint(entry, sha256))
   }
 
   /**
-   * Allows an unreplicated write over a newer tombstone collected by nodes that never met its writer: undoing a
-   * delete is better than losing a write.
+   * Allows a write from a long-absent node to win over a newer, purged tombstone. Undoing a delete
+   * is preferred to losing a write.
    */
   #noteLate(witness: Witness, { entry, from }: Change): void {
     // A late delete resurrects nothing, so it needs no allowance.
@@ -351,7 +389,10 @@ export class History {
     if (deleted) this.#floors.set(entry.path, entry)
   }
 
-  /** True of a version that came late to a node which has collected a delete at its path. */
+  /**
+   * True if this version legitimately reached the node after it had purged a newer tombstone of the
+   * path.
+   */
   cameLate(witness: Witness, entry: Entry): boolean {
     return (
       this.#contacts.hasCollected(witness.name, entry.path) &&
@@ -359,19 +400,22 @@ export class History {
     )
   }
 
-  /** True if the node's newest published version of the path is a tombstone. */
+  /** True if the node's latest known version of the path is a tombstone. */
   knewDeleted({ name }: Witness, path: string): boolean {
     const newest = this.#published.get(name)!.get(path)?.newest
     return newest !== undefined && isTombstone(newest)
   }
 
-  /** True if the writer does not know that the version was replicated, after a rollback or a lost acknowledgement. */
+  /**
+   * True if a version's writer may not know that it was replicated, because of a rollback or a lost
+   * acknowledgement.
+   */
   #isUnaware({ origin, path }: Entry): boolean {
     const writers = this.#witnesses.filter(({ id }) => id === origin)
     return writers.some((writer) => writer.disk.losses > 0 || !writer.knowsAcknowledged(path))
   }
 
-  /** True if some node has published a newer tombstone. */
+  /** True if any node has a tombstone newer than this version. */
   #isDeleted(entry: Entry): boolean {
     return [...this.#published.values()].some((published) => {
       const newest = published.get(entry.path)?.newest
@@ -410,8 +454,8 @@ export class History {
   }
 
   /**
-   * Lowers the floor when a node restamps its own acknowledged write; after a crash only a later write may show that.
-   * A version lost with a disk can't be restamped, since others may still have it.
+   * Lowers the version that must survive, when a node corrects the timestamp of its own
+   * acknowledged write.
    */
   #moveFloor(entry: Entry, before: Entry | undefined): void {
     const floor = this.#floors.get(entry.path)
@@ -420,7 +464,10 @@ export class History {
     if (knew && floor.origin === entry.origin) this.#floors.set(entry.path, entry)
   }
 
-  /** Checks that a published version is durable, never regresses, and resurrects nothing. */
+  /**
+   * Checks a version that a node has announced: it is on disk, is not older than the previous one,
+   * and undoes no delete.
+   */
   #checkShown(witness: Witness, entry: Entry, after: Entry | undefined): void {
     const durable = witness.disk.record(entry.path)?.entry
     if (durable === undefined || compareVersions(durable, entry, sha256) !== 0) {

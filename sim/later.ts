@@ -65,7 +65,10 @@ async function restart(world: World, node: Node): Promise<void> {
   await world.runUntil(() => node.serving, ANSWER_MS)
 }
 
-/** Makes the scenario; a canary injects its defect through `base`. */
+/**
+ * Creates the scenario that checks write order under wrong clocks. A test can inject a defect
+ * through `base`.
+ */
 export function laterScenario(base: Partial<ClusterPlan> = {}): Scenario {
   return {
     name: 'later',

@@ -1,20 +1,20 @@
 export const TOPOLOGIES = ['star', 'chain', 'mesh', 'tree', 'mixed'] as const
 export type Topology = (typeof TOPOLOGIES)[number]
 
-/** A node that another one dials. */
+/** A link that a node opens: the number of its target, and the paths to replicate. */
 export interface Upward {
   readonly to: number
-  /** The keys of this link; by default all that both offer. */
+  /** The path patterns replicated over this link. Default: all that both nodes offer. */
   readonly keys?: readonly string[]
 }
 
-/** The keys of the two leaders in a mixed cluster. */
+/** The path patterns led by each of the two leaders, in the topology `mixed`. */
 export const LED_KEYS: readonly (readonly string[])[] = [
   ['users/*', 'users/*/posts/*'],
   ['settings', 'log/*'],
 ]
 
-/** The nodes that node `i` dials, its leader first. In a mesh both ends dial. */
+/** Lists the nodes that node `i` connects to, its leader first. In a mesh, both ends connect. */
 export function upwards(topology: Topology, i: number, size: number): readonly Upward[] {
   const others = Array.from({ length: size }, (_, to) => ({ to })).filter(({ to }) => to !== i)
   if (topology === 'mesh') return others
@@ -24,7 +24,7 @@ export function upwards(topology: Topology, i: number, size: number): readonly U
   return [{ to: topology === 'chain' ? i - 1 : (i - 1) >> 1 }]
 }
 
-/** The default keys of node `i`. */
+/** Returns the path patterns that node `i` replicates by default. */
 export function offered(topology: Topology, i: number): readonly string[] {
   if (topology !== 'mixed') return ['**']
   return LED_KEYS[i] ?? LED_KEYS.flat()

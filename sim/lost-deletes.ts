@@ -8,18 +8,21 @@ export class LostDeletes {
   /** The newest tombstone of each path lost with a disk. */
   readonly #lost = new Map<string, Entry>()
 
-  /** Records that a node has a version. */
+  /** Records that a node has a version, if it is a tombstone. */
   has(node: string, entry: Entry): void {
     if (isTombstone(entry)) raise(this.#had, `${node} ${entry.path}`, entry)
   }
 
-  /** Records the tombstone lost with a node's newest version: that version itself, or the one it replaced. */
+  /**
+   * Records that a node has lost its newest version of a path with its disk, in case that was a
+   * delete.
+   */
   lose(node: string, newest: Entry): void {
     const deleted = isTombstone(newest) ? newest : this.#had.get(`${node} ${newest.path}`)
     if (deleted && isCovered(deleted, newest)) raise(this.#lost, newest.path, deleted)
   }
 
-  /** True if the node had a delete at least as new as the version, at whatever time. */
+  /** True if the node has ever had a delete at least as new as the version. */
   reached(node: string, entry: Entry): boolean {
     return isCovered(entry, this.#had.get(`${node} ${entry.path}`))
   }

@@ -46,7 +46,7 @@ export async function main(args: readonly string[]): Promise<number> {
   return run(names, options)
 }
 
-/** The named scenario, or by default all randomised scenes. */
+/** Returns the scenario to run, or all randomised scenarios if no name is given. */
 function namesOf(name: string | undefined): string[] {
   if (name === undefined) return scenes.map((scene) => scene.name)
   return scenarios.has(name) ? [name] : []

@@ -4,7 +4,7 @@ import type { Process } from './process.ts'
 import type { Random } from './random.ts'
 import type { World } from './world.ts'
 
-/** A network without faults: what remains when all has healed. */
+/** The settings of a fast network without faults. */
 export const CALM: NetworkOptions = {
   delayMs: [0.2, 2],
   bytesPerMs: 10_000,
@@ -23,13 +23,13 @@ export interface Listener {
   readonly accept: (channel: Channel) => void
 }
 
-/** The network between all nodes, and what is wrong with it. */
+/** The simulated network between all nodes, with its partitions and other faults. */
 export class Network implements Medium {
   readonly world: World
   readonly random: Random
   options: NetworkOptions
   readonly #listeners = new Map<string, Listener>()
-  /** Addresses where connections are accepted and then nothing ever comes back. */
+  /** Addresses that accept connections but never answer. */
   readonly #tarPits = new Set<string>()
   readonly #blocked = new Set<string>()
   readonly #connections = new Set<Connection>()
@@ -73,7 +73,7 @@ export class Network implements Medium {
     return this.#blocked.has(`${from}>${to}`)
   }
 
-  /** Every way is open again and the network is calm. */
+  /** Ends all partitions and other network faults. */
   heal(): void {
     this.options = CALM
     this.#blocked.clear()
@@ -89,8 +89,8 @@ export class Network implements Medium {
   }
 
   /**
-   * The process is gone. With its machine still up, the other sides learn that connections are
-   * reset; if the power failed they learn nothing.
+   * Closes the connections of a process that has died. Its peers get a reset, unless `silently`
+   * simulates a power cut.
    */
   abandon(process: Process, silently: boolean): void {
     for (const connection of this.#connections) connection.abandon(process, silently)
@@ -100,7 +100,7 @@ export class Network implements Medium {
     this.#connections.delete(connection)
   }
 
-  /** Draws the delay of one frame. */
+  /** Returns a random delay for one frame. */
   delay(): number {
     return this.random.within(this.options.delayMs)
   }

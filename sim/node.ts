@@ -27,7 +27,7 @@ import { OpenScans } from './scans.ts'
 import { stopwatch } from './stopwatch.ts'
 import type { World } from './world.ts'
 
-/** The part of `Sync` that a simulated node uses. */
+/** The replication methods that a simulated node calls. */
 export interface Links {
   readonly fleet?: { readonly reports: readonly NodeReport[] }
   start(): void
@@ -38,25 +38,27 @@ export interface Links {
   status(): SyncStatus
 }
 
-/** Configuration of a simulated node. */
 export interface NodePlan {
   readonly name: string
-  /** The id that it is started with; by default its name. Two nodes of one id are clones. */
+  /** The node's id; default its name. A clone has the id of its original. */
   readonly id?: string
   readonly url: string
   readonly disk: Disk
   readonly clock: WallClock
-  /** Makes the links of one run of the node. */
+  /** Creates the node's replication component at each start. */
   readonly links?: (parts: { store: Store; env: Env; transport: Transport }) => Links
-  /** Opens the store; a canary puts a broken one here. */
+  /** Opens the node's store. A test can supply a deliberately broken one. */
   readonly open?: (engine: StoreEngine, env: Env, options: { nodeId: string }) => Promise<Store>
-  /** Alters the state options, so that a canary can inject faults. */
+  /** Alters the options of the node's data API, so that a test can inject a defect. */
   readonly state?: (options: StateOptions) => StateOptions
-  /** False for the store of another version, which this version's state can't use. Default true. */
+  /**
+   * False to run without the data API and subscriptions, as a store of an older release requires.
+   * Default true.
+   */
   readonly hasViews?: boolean
 }
 
-/** The simulation shared by all nodes. */
+/** The parts of a simulation that all nodes share. */
 export interface Surroundings {
   readonly world: World
   readonly network: Network
@@ -66,7 +68,7 @@ export interface Surroundings {
 /** Delay before a failed start is retried, as by a supervisor. */
 const RESTART_MS = 500
 
-/** Errors of a node whose disk fails, or has damaged the entry. */
+/** The error codes that a request may fail with while the node's disk is failing or corrupt. */
 const DISK_ERRORS: ReadonlySet<string> = new Set([
   'SKERRY_WRITE_FAILED',
   'SKERRY_WRITE_UNSETTLED',
@@ -78,25 +80,36 @@ const DISK_ERRORS: ReadonlySet<string> = new Set([
 /** The longest time that a frame may be in flight: until its link times out. */
 const ON_ITS_WAY_MS = LONGEST_SILENCE_MS
 
-/** Tombstones that a delete by glob writes in one step: few, so that most deletes need several steps. */
+/**
+ * Number of tombstones that a range delete writes per commit. It is small, so that most deletes
+ * need several commits.
+ */
 const DELETES_PER_STEP = 2
 
-/** A whole node, made of the product's classes, on simulated hardware. */
+/**
+ * A simulated node: Skerry's real store and replication, on a simulated disk, clock and network.
+ */
 export class Node {
   readonly plan: NodePlan
   readonly #around: Surroundings
   readonly #random: Random
   #process: Process | undefined
   #store: Store | undefined
-  /** The unwrapped store, whose calls are not recorded. */
+  /**
+   * The node's store without the recording wrapper, so that checkers can query it without side
+   * effects.
+   */
   #opened: Store | undefined
   #engine: StoreEngine | undefined
   #scans: OpenScans | undefined
   #links: Links | undefined
   #state: State | undefined
-  /** Deletes by glob that this run of the node has not answered yet. */
+  /** The number of range deletes in progress since the node last started. */
   #deletesUnderWay = 0
-  /** The last time that links found a path's version unacknowledged, with its sequence number. */
+  /**
+   * For each path, the last time that replication reported its version as unacknowledged, and that
+   * version's sequence number.
+   */
   readonly #unacknowledged = new Map<string, { readonly seq: number; readonly atMs: number }>()
 
   constructor(plan: NodePlan, around: Surroundings) {
@@ -124,7 +137,7 @@ export class Node {
     return this.#links
   }
 
-  /** The fleet's reports that the node has, its own first. */
+  /** The status reports that this node has of itself and of other nodes. */
   get reports(): readonly NodeReport[] {
     return this.#links?.fleet?.reports ?? []
   }
@@ -133,7 +146,7 @@ export class Node {
     return this.plan.disk
   }
 
-  /** True while a delete by glob scans for matches, which is slow on a slow disk. */
+  /** True while a range delete is in progress on this node. */
   get isDeleting(): boolean {
     return this.serving && this.#deletesUnderWay > 0
   }
@@ -147,12 +160,12 @@ export class Node {
     return this.#opened!.wasAcknowledged(path, seq)
   }
 
-  /** True from its start to its end, paused or not. */
+  /** True while the node's process exists, even if it is paused. */
   get running(): boolean {
     return this.#process?.alive === true
   }
 
-  /** True if it takes requests. */
+  /** True if the node can take requests: it is running, not paused, and its store is open. */
   get serving(): boolean {
     return this.running && this.#store !== undefined && !this.paused
   }
@@ -161,12 +174,12 @@ export class Node {
     return this.#process?.paused === true
   }
 
-  /** The open store; only while it serves. */
+  /** The node's open store. Use it only while the node is serving. */
   get store(): Store {
     return this.#store!
   }
 
-  /** The state of the current run, while the node serves. */
+  /** The node's data API, for reads, writes and subscriptions; undefined while it is down. */
   get state(): State | undefined {
     return this.#state
   }
@@ -185,7 +198,10 @@ export class Node {
     })
   }
 
-  /** The process ends in the middle of whatever it does; `silently` if its machine goes too. */
+  /**
+   * Kills the node's process at once. With `silently`, peers get no connection reset, as in a power
+   * cut.
+   */
   crash(silently: boolean): void {
     const process = this.#process
     if (!process?.alive) return
@@ -198,7 +214,7 @@ export class Node {
     this.#state = undefined
   }
 
-  /** Ends it in an orderly way; calls `done` when it has ended. */
+  /** Shuts the node down gracefully, and calls `done` when it has stopped. */
   stop(done: () => void): void {
     const process = this.#process
     const store = this.#store
@@ -226,7 +242,7 @@ export class Node {
     })
   }
 
-  /** The machine hangs: whatever comes waits. */
+  /** Freezes the node's process. Its messages and timers wait until it resumes. */
   pause(): void {
     this.#process?.pause()
   }
@@ -235,7 +251,10 @@ export class Node {
     this.#process?.resume()
   }
 
-  /** The disk is lost, or an earlier copy of it put in its place; the node must not be running. */
+  /**
+   * Runs `replacement`, which wipes or rolls back the disk, and records the data loss. The node
+   * must not be running.
+   */
   lose(replacement: () => void): void {
     replacement()
     this.#around.history.lost(this)
@@ -265,7 +284,9 @@ export class Node {
     )
   }
 
-  /** Writes, and waits for other nodes; `done` gets what was written, and who has it. */
+  /**
+   * Writes at a consistency level. `done` gets the results, and the nodes that acknowledged them.
+   */
   commit(
     writes: readonly Write[],
     asked: CommitAsked,
@@ -288,7 +309,7 @@ export class Node {
     work().catch((error: unknown) => this.#refused(process, 'commit', error))
   }
 
-  /** Deletes all that a glob matches; `done` is called once that is acknowledged. */
+  /** Deletes all entries that match a glob, and calls `done` once that is acknowledged. */
   deleteAll(glob: string, done = (): void => undefined): void {
     const process = this.#process!
     const { world, history } = this.#around
@@ -316,7 +337,7 @@ export class Node {
     )
   }
 
-  /** Wraps writes so that the history records their deletes. */
+  /** Wraps writes so that their deletes are recorded as requested by a client. */
   #noted(writes: readonly Write[]): Write[] {
     return writes.map((write) => {
       const { path, decide } = write
@@ -331,7 +352,7 @@ export class Node {
     })
   }
 
-  /** Declares another node gone, as an operator would. */
+  /** Tells this node to stop keeping tombstones for another node, as an operator would. */
   forget(nodeId: string, done: () => void): void {
     const process = this.#process!
     this.#links!.forget(nodeId).then(done, (error: unknown) =>
@@ -414,7 +435,10 @@ export class Node {
     })
   }
 
-  /** Wraps the store to record its collections, and the versions that it finds unacknowledged. */
+  /**
+   * Wraps the store to record when it purges tombstones, and when it reports a version as
+   * unacknowledged.
+   */
   #recordingStore(process: Process, opened: Store): Store {
     return override(opened, {
       collect: async (store, rule: CollectionRule) => {

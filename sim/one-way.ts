@@ -12,13 +12,13 @@ import type { Scenario } from './scenario.ts'
 import { CONVERGENCE_LIMIT_MS, stopAll } from './settle.ts'
 import type { World } from './world.ts'
 
-/** Time limit for a node to serve. */
+/** Time limit for a node to start. */
 const SERVING_MS = 5000
 
-/** Interval of checking convergence; long enough for requests to reach the disks. */
+/** Interval between convergence checks; long enough for pending writes to reach the disks. */
 const POLL_MS = 500
 
-/** Time during which repairs and reconnects keep offering all entries. */
+/** Time to wait while repairs and reconnects could wrongly bring deleted entries back. */
 const OFFERED_MS = 60_000
 
 const PATHS = 4
@@ -29,14 +29,20 @@ const KINDS: readonly Fault[] = [
   ...(['part', 'isolate', 'deafen', 'reset', 'tarPit'] as const),
 ]
 
-/** True if the node accepts others' changes of the path: prices come from head office, and sales go there. */
+/**
+ * True if the node accepts other nodes' changes to the path. Shops accept only prices; the office
+ * accepts all but prices.
+ */
 function takes(node: string, path: string): boolean {
   return path.startsWith('prices/') !== (node === 'n0')
 }
 
 const salesOf = (node: string): string => `sales/${node}/*`
 
-/** Head office, `n0`, and its shops, which receive prices and send sales. */
+/**
+ * A simulated head office and its shops, with one-way replication: prices go to the shops, and
+ * sales to the office.
+ */
 class Chain {
   readonly cluster: Cluster
   readonly office: Node
@@ -77,13 +83,15 @@ class Chain {
     this.put(node, `${isPrice ? 'prices' : `sales/${shop.name}`}/${random.below(PATHS)}`)
   }
 
-  /** Writes the path, or deletes it. */
+  /** Writes a new value to the path, or randomly deletes it. */
   put(node: Node, path: string, isDelete = this.cluster.world.random.chance(0.3)): void {
     const data = isDelete ? null : `{"n":${this.#number++}}`
     node.write([{ path, decide: () => data }])
   }
 
-  /** Describes the first entry not yet replicated in its key's direction, if any. */
+  /**
+   * Describes the first price or sale that has not been replicated yet; undefined if there is none.
+   */
   left(): string | undefined {
     const held = (node: Node, path: string) => node.disk.record(path)?.entry
     for (const shop of this.shops) {
@@ -112,7 +120,10 @@ class Chain {
     return store.nodeId === 'n0' ? options : { ...options, directions }
   }
 
-  /** Checks that no change arrives against its key's direction, and no entry deleted by the office returns. */
+  /**
+   * Checks that no change is replicated in the wrong direction, and that no entry deleted by the
+   * office comes back.
+   */
   #check({ nodeId }: Store, { entry, from }: Change): void {
     const { world } = this.cluster
     const isOffice = nodeId === 'n0'
@@ -177,7 +188,7 @@ async function beginApart({ cluster, office, shops }: Chain): Promise<void> {
   for (const shop of shops) cluster.isolate(shop, false)
 }
 
-/** Waits until all entries have replicated in their keys' directions. */
+/** Waits until all prices have reached the shops, and all sales the office. */
 async function agree(chain: Chain): Promise<void> {
   const { world, nodes } = chain.cluster
   const endMs = world.nowMs + CONVERGENCE_LIMIT_MS
@@ -190,7 +201,9 @@ async function agree(chain: Chain): Promise<void> {
   }
 }
 
-/** Makes the scenario; a canary injects its defect through `base`. */
+/**
+ * Creates the scenario that checks one-way replication. A test can inject a defect through `base`.
+ */
 export function oneWayScenario(base: Partial<ClusterPlan> = {}): Scenario {
   return {
     name: 'one-way',

@@ -11,7 +11,7 @@ function scenario(name: string, summary: string, run: (world: World) => Promise<
   return { name, summary, run }
 }
 
-/** Starts a leader and two nodes, all with `users/u1`. */
+/** Starts a leader and two followers, and replicates the entry `users/u1` to all. */
 async function withUser(world: World): Promise<Script> {
   const script = new Script(world)
   await script.put(script.leader, 'users/u1', 1)
@@ -338,7 +338,7 @@ const ignoredGlobs = scenario(
   },
 )
 
-/** The defects of pivot that scripts can show. */
+/** Scenarios that lose or corrupt data with the Go library pivot. Skerry must pass them all. */
 export const pivotDefects: readonly Scenario[] = [
   deletedByPull,
   deletedBySync,

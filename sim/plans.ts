@@ -7,16 +7,19 @@ import type { Fault, FaultOptions } from './faults.ts'
 import type { Topology } from './layout.ts'
 import type { Random } from './random.ts'
 
-/** The longest offset of a clock, and so the longest that a version may be deferred. */
+/** One hour: the largest clock offset in a simulation. */
 export const HOUR_MS = 3_600_000
 
-/** A repair interval so long that the streams do all the work of a run. */
+/** An anti-entropy interval so long that normal replication has to do all the work. */
 export const RARE_REPAIRS_MS = 600_000
 
-/** Collection intervals for runs of hours, since each collection reads all waiting tombstones. */
+/**
+ * Intervals of tombstone collection for long simulations, which more frequent collections would
+ * slow down.
+ */
 export const RARE_COLLECTIONS_MS = [5000, 60_000]
 
-/** Draws the clocks, disks, network and shared keys of a cluster. */
+/** Chooses random clocks, disks, network behaviour and replicated paths for a simulated cluster. */
 export function randomPlan(random: Random, topology: Topology): ClusterPlan {
   const skewMs = random.pick([0, 0, 0, 50, 50, 5000, 5000, 50_000, HOUR_MS])
   const offsets = Array.from({ length: 6 }, () => random.within([-1, 1]) * skewMs)
@@ -73,7 +76,7 @@ function randomNetwork(random: Random): NetworkOptions {
   }
 }
 
-/** Draws the kinds, frequency and duration of faults, and the size of clock steps. */
+/** Chooses random kinds, frequency and duration of faults for a simulation. */
 export function randomFaults(
   random: Random,
   kinds: readonly Fault[],

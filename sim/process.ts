@@ -1,7 +1,7 @@
 import type { CancelTimer } from '../src/core/env.ts'
 import type { World } from './world.ts'
 
-/** One run of a node's program. Its events wait while it is paused, and are dropped once it is killed. */
+/** A simulated process. Its events wait while it is paused, and are dropped once it is killed. */
 export class Process {
   readonly name: string
   readonly #world: World

@@ -1,10 +1,10 @@
 import type { Entry } from '../src/core/entry.ts'
 import type { Range } from '../src/state/reads/range.ts'
 
-/** The indexes of simulated nodes with an audience. Queries of other globs scan. */
+/** The secondary indexes of simulated nodes that have subscribers. */
 export const INDEXES = { 'users/*': ['n', 'of'], 'log/*': ['n'] }
 
-/** A query, and the same in plain JavaScript on a list that is newest first. */
+/** A query, and a plain JavaScript function that computes its expected result. */
 export interface SimQuery {
   readonly range: Range
   readonly answer: (entries: Entry[]) => Entry[]
@@ -16,7 +16,7 @@ const EVEN = Array.from({ length: 200 }, (_, n) => 2 * n)
 
 export const WHOLE: SimQuery = { range: {}, answer: (all) => all }
 
-/** Queries on the data of `workload.ts`. */
+/** The queries that simulated subscribers watch. */
 export const QUERIES: readonly SimQuery[] = [
   { range: { limit: 2 }, answer: (all) => all.slice(0, 2) },
   {

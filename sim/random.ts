@@ -54,7 +54,9 @@ export class Random {
   }
 }
 
-/** Spreads a seed over as many words as are asked for, so that neighbouring seeds share nothing. */
+/**
+ * Expands a seed into a stream of 32-bit numbers, so that neighbouring seeds give unrelated states.
+ */
 function splitMix32(seed: number): () => number {
   let state = seed | 0
   return () => {

@@ -7,7 +7,7 @@ import type { MemoryEngine } from '../src/store/memory.ts'
 import { deletedBy, type RangeDelete, unpackRangeDelete } from '../src/store/range-delete.ts'
 import { isHeldStep, type StoreStep } from '../src/store/store-engine.ts'
 
-/** The entries written by these steps. */
+/** Extracts the entries from a batch of storage operations. */
 export function heldBy(steps: readonly StoreStep[]): Held[] {
   return steps.flatMap((step) => (isHeldStep(step) && step.held) || [])
 }
@@ -21,7 +21,7 @@ export function rangeDeletes(contents: MemoryEngine): RangeDelete[] {
   return contents.items('r', 's').map(([, value]) => unpackRangeDelete(value))
 }
 
-/** A path's effective record: under a pending range delete, a tombstone without a sequence number yet. */
+/** Returns a path's record as readers see it: a tombstone if a pending range delete covers it. */
 export function effectiveRecord(held: Held, contents: MemoryEngine): Held {
   const range = deletedBy(held, rangeDeletes(contents))
   if (range === undefined) return held

@@ -14,27 +14,33 @@ import type { World } from './world.ts'
 const PATH = 'settings/till'
 const SHOPS = 43
 
-/** The time within which the rollout has to show an event: a new version, a report, a departure or a return. */
+/**
+ * The time within which the rollout status must reflect a new version, a shop's report, or a shop
+ * leaving or returning.
+ */
 const LIMIT_MS = 30_000
 
 const STEP_MS = 1000
 const STORM_MS = 120_000
 
-/** The longest fault of a shop. Its backoff reaches the limit, and its link times out. */
+/**
+ * The longest outage of a shop. It is long enough for its link to time out and its reconnect
+ * backoff to reach the maximum.
+ */
 const LONGEST_ABSENCE_MS = 150_000
 const LONGEST_OFFICE_CRASH_MS = 40_000
 
-/** The time until the last shop is back, and a trial that waited for it has reached all. */
+/** Time allowed after the last fault for all shops to return and get the newest version. */
 const CALM_MS = LONGEST_ABSENCE_MS + 2 * LIMIT_MS
 
-/** A report of a shop's program that its node has stored. */
+/** A shop's report that it has applied or refused a version of the settings. */
 interface Outcome {
   readonly version: string
   readonly state: 'applied' | 'refused'
   readonly atMs: number
 }
 
-/** The latest fault of a node. */
+/** The start and end of a node's latest outage. */
 interface Absence {
   readonly fromMs: number
   readonly untilMs: number
@@ -42,7 +48,10 @@ interface Absence {
 
 const NEVER_ABSENT: Absence = { fromMs: 0, untilMs: 0 }
 
-/** @param isCareless programs name no version, so that a test sees the rule fail */
+/**
+ * Creates the scenario that rolls settings out to many shops.
+ * @param isCareless injects a defect: shops don't say which version they have applied
+ */
 export function rolloutScenario(isCareless = false): Scenario {
   return {
     name: 'rollout',
@@ -52,22 +61,25 @@ export function rolloutScenario(isCareless = false): Scenario {
   }
 }
 
-/** Half of the shops are metered. An operator asks for the rollout every second, and each answer is checked. */
+/**
+ * Simulates rolling out settings to shops that crash and go offline. Checks the office's rollout
+ * status every second.
+ */
 class RolloutRun {
   readonly #world: World
   readonly #isCareless: boolean
   readonly #cluster: Cluster
   readonly #office: Node
   readonly #rollouts = new WeakMap<Links, Rollouts>()
-  /** Each `shop version` that a program has truly applied. */
+  /** The versions that shops have really applied, each as `shop version`. */
   readonly #applied = new Set<string>()
   readonly #outcomes = new Map<string, Outcome>()
-  /** The version of each path that a shop's program has read since its start. */
+  /** For each shop and path, the version that its application has started to apply. */
   readonly #begun = new Map<Node, Map<string, string>>()
   readonly #absences = new Map<string, Absence>()
-  /** The shops that have to apply a version before all others get it. */
+  /** For each version on trial, the shops that must apply it before all others get it. */
   readonly #trials = new Map<string, readonly string[]>()
-  /** The time at which each version was first shown. */
+  /** The time at which each version first appeared in the rollout status. */
   readonly #shownMs = new Map<string, number>()
   #versions = 0
   #lastAnswer: Rollout | undefined
@@ -124,7 +136,9 @@ class RolloutRun {
     if (trial?.state === 'running') world.fail('rollout-late', 'a trial still runs in the end')
   }
 
-  /** Writes a new version now and then, for all shops or on trial for two. */
+  /**
+   * Occasionally writes a new version of the settings, either for all shops or as a trial for two.
+   */
   #change(): void {
     const { random } = this.#world
     if (!this.#office.serving || (this.#versions >= 3 && !random.chance(0.03))) return
@@ -164,7 +178,10 @@ class RolloutRun {
     return this.#absences.get(name) ?? NEVER_ABSENT
   }
 
-  /** Applies a new version, which takes so long that the next one may arrive meanwhile. */
+  /**
+   * Simulates a shop's application: it applies or refuses a new version after a delay, and reports
+   * that.
+   */
   #runProgram(shop: Node, path: string): void {
     const world = this.#world
     const { name } = shop
@@ -216,7 +233,10 @@ class RolloutRun {
     return state === 'waiting' || hasIt ? undefined : 'has not received'
   }
 
-  /** Describes an event that should be shown by now, and is not. */
+  /**
+   * Describes an event that the rollout status should show by now but doesn't; undefined if there
+   * is none.
+   */
   #missedEvent({ node, state, linked }: RolloutNode, version: string): string | undefined {
     const { nowMs } = this.#world
     const { fromMs, untilMs } = this.#absenceOf(node)
@@ -231,7 +251,7 @@ class RolloutRun {
   }
 }
 
-/** The version of a setting on a node's disk; 0 if there is none. */
+/** The version number of the settings on a node's disk; 0 if there is none. */
 function versionAt({ disk }: Node, path: string): number {
   return (JSON.parse(disk.shown(path)?.data ?? '{"version":0}') as { version: number }).version
 }

@@ -3,7 +3,7 @@ import { isMainThread, parentPort, Worker, workerData } from 'node:worker_thread
 import { type Outcome, simulate } from './scenario.ts'
 import { scenarios } from './scenarios.ts'
 
-/** Seeds that a worker gets at once. */
+/** Number of seeds sent to a worker thread at once. */
 const BATCH = 8
 
 export interface RunnerOptions {
@@ -11,7 +11,7 @@ export interface RunnerOptions {
   readonly scenarios: readonly string[]
   readonly firstSeed: number
   readonly runs: number
-  /** Number of worker threads. Default: one a core. */
+  /** Number of worker threads. Default: one per CPU core. */
   readonly workers?: number
 }
 
@@ -59,7 +59,10 @@ export async function runSeeds(
   await Promise.all(Array.from({ length: workers }, work))
 }
 
-/** Runs a worker thread: seeds in, outcomes out, until an empty batch. */
+/**
+ * The main loop of a worker thread: runs each batch of seeds and posts the outcomes, until it gets
+ * an empty batch.
+ */
 function serve(names: readonly string[]): void {
   parentPort!.on('message', (seeds: number[]) => {
     if (seeds.length === 0) return parentPort!.close()

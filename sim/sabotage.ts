@@ -27,14 +27,14 @@ import { rotationScene } from './scenes/rotation.ts'
 import { topologyScene } from './scenes/topologies.ts'
 import { watching } from './scenes/watching.ts'
 
-/** A deliberate defect, the scene that exposes it, and the rule that must detect it. */
+/** A deliberate defect, the scenario that exposes it, and the check that must detect it. */
 interface Sabotage {
   readonly scene: Scene
   readonly plan: Partial<ClusterPlan>
   readonly rule: string
 }
 
-/** A feed that forgets which peer a change came from. */
+/** Defect: the change feed forgets which peer a change came from, so it is sent back. */
 const forgetful = replaced({
   changesAfter: async (store, seq: number, limit: number): Promise<FeedPage> => {
     const { changes, upTo } = await store.changesAfter(seq, limit)
@@ -42,7 +42,7 @@ const forgetful = replaced({
   },
 })
 
-/** A store all of whose runs have one id. */
+/** Defect: the store reports the same run id after every start, so clones can't be told apart. */
 const ageless: NonNullable<NodePlan['open']> = async (engine, env, options) =>
   new Proxy(await LocalStore.open(engine, env, options), {
     get(store, name) {
@@ -52,7 +52,7 @@ const ageless: NonNullable<NodePlan['open']> = async (engine, env, options) =>
     },
   })
 
-/** A disk that refuses a write, and a store that acknowledges it all the same. */
+/** Defect: the store acknowledges a write that the disk refused. */
 const careless: NonNullable<NodePlan['open']> = async (engine, env, options) =>
   override(await LocalStore.open(engine, env, options), {
     write: (store, writes: readonly Write[]) =>
@@ -67,7 +67,7 @@ const careless: NonNullable<NodePlan['open']> = async (engine, env, options) =>
       ),
   })
 
-/** A store whose clients wait for something besides its disk. */
+/** Defect: each write is delayed by more than the disk needs. */
 const waiting: NonNullable<NodePlan['open']> = async (engine, env, options) =>
   override(await LocalStore.open(engine, env, options), {
     write: async (store, writes: readonly Write[]) => {
@@ -76,11 +76,11 @@ const waiting: NonNullable<NodePlan['open']> = async (engine, env, options) =>
     },
   })
 
-/** A store whose timers never fire, so that nothing is released that it defers. */
+/** Defect: the store's timers never fire, so future-dated versions never become visible. */
 const timeless: NonNullable<NodePlan['open']> = (engine, env, options) =>
   LocalStore.open(engine, { ...env, setTimer: () => () => undefined }, options)
 
-/** A store that shows the first version of a path again while it defers one. */
+/** Defect: while a future-dated version is pending, the store shows the path's oldest version. */
 const nostalgic = replaced({
   watch: (store, listener: (commit: Commit) => void) => {
     const first = new Map<string, Entry>()
@@ -96,13 +96,13 @@ const nostalgic = replaced({
   },
 })
 
-/** A store that looks at no checksum. */
+/** Defect: the store does not verify checksums. */
 const trusting: NonNullable<NodePlan['open']> = (engine, env, options) => {
   const held = (path: string) => (engine as SimulatedEngine).unchecked(path)
   return LocalStore.open({ ...engine, held }, env, options)
 }
 
-/** A store that makes each write in two halves at once. */
+/** Defect: a commit is not atomic, but written to the disk in two halves. */
 const halving: NonNullable<NodePlan['open']> = (engine, env, options) => {
   const write: StoreEngine['write'] = async (steps, shown) => {
     const half = Math.ceil(steps.length / 2)
@@ -112,7 +112,7 @@ const halving: NonNullable<NodePlan['open']> = (engine, env, options) => {
   return LocalStore.open({ ...engine, write }, env, options)
 }
 
-/** A store that begins anew where its disk has lost its newest writes. */
+/** Defect: the store erases everything when its disk has lost the newest writes. */
 const discouraged: NonNullable<NodePlan['open']> = async (engine, env, options) => {
   let isLost = false
   engine.watchLoss?.(() => (isLost = true))
@@ -127,19 +127,19 @@ const discouraged: NonNullable<NodePlan['open']> = async (engine, env, options) 
   return LocalStore.open(engine, env, options)
 }
 
-/** A store that ignores all signs of data loss, from its disk or its peers. */
+/** Defect: the store ignores all signs of data loss, from its disk or its peers. */
 const unaware: NonNullable<NodePlan['open']> = async (engine, env, options) =>
   override(await LocalStore.open({ ...engine, watchLoss: () => undefined }, env, options), {
     knows: () => true,
     remembers: () => true,
   })
 
-/** Links whose store has some methods replaced. */
+/** Returns a cluster configuration in which replication uses a store with some methods replaced. */
 function linked(methods: Overrides): Partial<ClusterPlan> {
   return { sync: (options) => ({ ...options, store: override(options.store, methods) }) }
 }
 
-/** Links that delete every entry which a repair did not offer. */
+/** Defect: anti-entropy deletes every entry that the peer did not send. */
 const covetous = linked({
   merge: async (store, entries: readonly Entry[], source: MergeSource) => {
     const merged = await store.merge(entries, source)
@@ -152,7 +152,7 @@ const covetous = linked({
   },
 })
 
-/** Links that are dialed once only. */
+/** Defect: a node never reconnects after losing a link. */
 const faintHearted: Partial<ClusterPlan> = {
   sync: ({ transport, ...options }) => {
     const dialed = new Set<string>()
@@ -165,7 +165,9 @@ const faintHearted: Partial<ClusterPlan> = {
   },
 }
 
-/** States whose store has some methods replaced. */
+/**
+ * Returns a cluster configuration in which subscriptions use a store with some methods replaced.
+ */
 function viewed(methods: Overrides): Partial<ClusterPlan> {
   // Simulated nodes have their state on a whole store.
   return {
@@ -173,7 +175,7 @@ function viewed(methods: Overrides): Partial<ClusterPlan> {
   }
 }
 
-/** Views that miss changes from peers. */
+/** Defect: subscribers are not told of changes from peers. */
 const deaf = viewed({
   watch: (store, listener: (commit: Commit) => void) =>
     store.watch(({ changes, seq }) => {
@@ -181,7 +183,7 @@ const deaf = viewed({
     }),
 })
 
-/** Lists that are older than their sequence number claims. */
+/** Defect: a subscriber's snapshot is older than its sequence number claims. */
 const behind = viewed({
   visit: async (store, pattern: string, visitor: (entry: Entry) => void) => {
     await store.visit(pattern, visitor)
@@ -189,7 +191,7 @@ const behind = viewed({
   },
 })
 
-/** An `Env` whose timers of one length can't be cancelled. */
+/** Wraps an environment so that timers with this delay can't be cancelled. */
 function withoutCancel(env: Env, lengthMs: number): Env {
   const setTimer: Env['setTimer'] = (delayMs, callback) => {
     const cancel = env.setTimer(delayMs, callback)
@@ -198,16 +200,16 @@ function withoutCancel(env: Env, lengthMs: number): Env {
   return { ...env, setTimer }
 }
 
-/** Views that never take back the deadline of a slow subscriber. */
+/** Defect: a slow subscriber's timeout is not cancelled after it catches up. */
 const unforgiving: Partial<ClusterPlan> = {
   state: (options) => ({ ...options, env: withoutCancel(options.env, 30_000) }),
 }
 
-/** A store that keeps the deadline of a failing disk after the disk has recovered. */
+/** Defect: the timeout for a failing disk is not cancelled after the disk recovers. */
 const resentful: NonNullable<NodePlan['open']> = (engine, env, options) =>
   LocalStore.open(engine, withoutCancel(env, 2000), options)
 
-/** A store whose backups don't notice that their reader has left. */
+/** Defect: a backup keeps its disk scan open after its reader has left. */
 const lingering = replaced({
   backup: (store): AsyncIterable<Uint8Array> => {
     const frames = store.backup!()[Symbol.asyncIterator]()
@@ -215,7 +217,7 @@ const lingering = replaced({
   },
 })
 
-/** Links that take reports from the holder of a token as from a peer with all rights. */
+/** Defect: a peer with only a token is trusted to report the status of other nodes. */
 const gullible = withTokens(({ fleet: { gossip } }) => {
   const receive = gossip.receive.bind(gossip)
   gossip.receive = ({ peer }, reports) => receive({ peer, restricted: false } as Link, reports)

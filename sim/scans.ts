@@ -1,6 +1,9 @@
 import type { World } from './world.ts'
 
-/** A scan that nobody reads for this long is abandoned. No fault holds a process up for so long. */
+/**
+ * A scan that is not read for this long counts as leaked. No simulated fault stalls a process for
+ * so long.
+ */
 const ABANDONED_MS = 120_000
 
 /** The open scans of one process. On a real disk, each holds a snapshot that keeps the log from being trimmed. */
@@ -13,7 +16,7 @@ export class OpenScans {
     this.#world = world
   }
 
-  /** Counts a scan as open from the call, which takes its snapshot, until it ends, fails or is closed. */
+  /** Tracks a scan as open until it ends, fails or is closed. */
   track<Chunk>(chunks: AsyncIterable<Chunk>): AsyncIterable<Chunk> {
     const scan = chunks[Symbol.asyncIterator]()
     this.#readMs.set(scan, this.#world.nowMs)

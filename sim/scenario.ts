@@ -8,18 +8,16 @@ export interface Scenario {
   readonly name: string
   /** The description shown by `--list`. */
   readonly summary: string
-  /** Throws a {@link Violation} if something is wrong. */
+  /** Runs the simulation. Throws a {@link Violation} if an invariant is broken. */
   readonly run: (world: World) => Promise<void>
 }
 
-/** The result of one run. */
 export interface Outcome {
   readonly scenario: string
   readonly seed: number
   readonly events: number
   /** Hash of the trace: equal for equal seeds. */
   readonly trace: string
-  /** The violation, if any. */
   readonly violation?: string
 }
 

@@ -23,7 +23,7 @@ import { watching } from './scenes/watching.ts'
 import { tillsScenario } from './tills/season.ts'
 import { seasonScenario } from './season.ts'
 
-/** Ways to link nodes. */
+/** The randomised scenarios for each way of linking nodes. */
 export const topologies: readonly Scene[] = [
   topologyScene('star'),
   topologyScene('chain'),
@@ -33,22 +33,22 @@ export const topologies: readonly Scene[] = [
   thin,
 ]
 
-/** Scenes of tombstone collection. */
+/** The randomised scenarios about deletes and tombstone collection. */
 export const deletes: readonly Scene[] = [collection, fencing, returning]
 
-/** Scenes of cloned nodes and rotated secrets. */
+/** The randomised scenarios about cloned nodes and rotated secrets. */
 export const upheavals: readonly Scene[] = [clone, rotationScene()]
 
-/** Disks that lie. */
+/** The randomised scenarios about disks that corrupt or lose data. */
 export const disks: readonly Scene[] = [damage]
 
-/** Clocks that lie. */
+/** The randomised scenarios about wrong clocks. */
 export const clocks: readonly Scene[] = [drift]
 
-/** Scenes with subscribers. */
+/** The randomised scenarios about subscribers. */
 export const views: readonly Scene[] = [watching]
 
-/** All randomised scenes. */
+/** All randomised scenarios. */
 export const scenes: readonly Scene[] = [
   ...topologies,
   ...deletes,
@@ -58,7 +58,6 @@ export const scenes: readonly Scene[] = [
   ...views,
 ]
 
-/** Every scenario by name. */
 export const scenarios: ReadonlyMap<string, Scenario> = new Map(
   [
     ...[...scenes, rights, backups].map((scene) => played(scene)),

@@ -7,35 +7,47 @@ import { settle, stopAll } from './settle.ts'
 import { Workload } from './workload.ts'
 import type { World } from './world.ts'
 
-/** A randomised scenario: a cluster plan and hooks around random work and faults. */
+/**
+ * A randomised scenario: a cluster configuration, and hooks that run around a random workload with
+ * random faults.
+ */
 export interface Scene {
   readonly name: string
   /** The description shown by `--list`. */
   readonly summary: string
   readonly plan: (random: Random) => ClusterPlan
-  /** The possible faults, of which each seed picks some. Default: `FAULTS`. */
+  /** The kinds of faults that may be injected; each run picks some. Default: `FAULTS`. */
   readonly faults?: readonly Fault[]
-  /** The mean time between two requests of clients, in milliseconds: one of these. Default: 2, 10 or 50. */
+  /**
+   * Choices for the mean time between client requests, in milliseconds; each run picks one.
+   * Default: 2, 10 or 50.
+   */
   readonly pausesMs?: readonly number[]
-  /** The mean time between two faults, in milliseconds: one of these. Default: 100, 400 or 1500. */
+  /**
+   * Choices for the mean time between faults, in milliseconds; each run picks one. Default: 100,
+   * 400 or 1500.
+   */
   readonly faultPausesMs?: readonly number[]
   /** Sets up the hooks, before the nodes start. */
   readonly begin?: (cluster: Cluster) => Act
 }
 
-/** A scene's hooks into the phases of a run. */
+/** The hooks that a randomised scenario runs in each phase of a simulation. */
 export interface Act {
   /** Runs before any fault. */
   readonly calm?: () => Promise<void>
   /** Runs during the workload and faults. */
   readonly storm?: () => Promise<void>
-  /** Runs after healing, to undo the scene's own faults. */
+  /** Runs after the random faults have ended, to undo the scenario's own faults. */
   readonly mend?: () => Promise<void>
-  /** Runs after convergence, for the scene's own checks. */
+  /** Runs after the nodes have converged, for the scenario's own checks. */
   readonly check?: () => Promise<void>
 }
 
-/** Makes a scenario of a scene; `base` overrides its plan, to inject defects. */
+/**
+ * Makes a runnable scenario from a randomised one's description. `base` overrides its
+ * configuration, to inject defects.
+ */
 export function played(scene: Scene, base: Partial<ClusterPlan> = {}): Scenario {
   const { name, summary } = scene
   return { name, summary, run: (world) => play(scene, world, base) }

@@ -7,7 +7,10 @@ import type { World } from './world.ts'
 /** The time limit for one step of a script. */
 const STEP_LIMIT_MS = 60_000
 
-/** A cluster driven step by step. In a star n0 leads. */
+/**
+ * Drives a simulated cluster step by step, for scripted scenarios. By default, node 0 leads two
+ * others.
+ */
 export class Script {
   readonly cluster: Cluster
   readonly world: World
@@ -42,7 +45,10 @@ export class Script {
     return found!.entry
   }
 
-  /** Fails unless all these nodes show these values: path → JSON text, or undefined for nothing. */
+  /**
+   * Checks that all these nodes return these values, given as JSON text by path; undefined means no
+   * entry.
+   */
   async expect(nodes: readonly Node[], shown: Record<string, string | undefined>): Promise<void> {
     for (const node of nodes) {
       for (const [path, data] of Object.entries(shown)) {
@@ -54,19 +60,19 @@ export class Script {
     await this.world.run(0)
   }
 
-  /** Cuts the node off from all others, or lets it back in. */
+  /** Partitions the node from all others, or heals that partition if `cut` is false. */
   cut(node: Node, cut = true): void {
     this.cluster.isolate(node, cut)
   }
 
-  /** Waits until the node has ended in order. */
+  /** Shuts the node down gracefully, and waits until it has stopped. */
   async stop(node: Node): Promise<void> {
     let stopped = false
     node.stop(() => (stopped = true))
     await this.until(`${node.name} stops`, () => stopped)
   }
 
-  /** Declares `gone` forgotten at `node`, as an operator would. */
+  /** Tells `node` to stop keeping tombstones for the node `gone`, as an operator would. */
   async forget(node: Node, gone: Node): Promise<void> {
     let done = false
     node.forget(gone.name, () => (done = true))
@@ -83,7 +89,7 @@ export class Script {
     return settle(this.cluster)
   }
 
-  /** Settles, and ends every node. */
+  /** Waits for convergence, checks all invariants, and stops every node. */
   async finish(): Promise<void> {
     await this.settle()
     await stopAll(this.cluster)

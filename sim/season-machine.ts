@@ -22,7 +22,10 @@ interface Surroundings {
   readonly open: NonNullable<NodePlan['open']>
 }
 
-/** A whole node of the scenario `season`. It is no `Node`, whose checkers expect one writer for each version. */
+/**
+ * A simulated node for the scenario of shops that share a stock count. It skips the usual checkers,
+ * which can't follow merged versions.
+ */
 export class SeasonMachine {
   readonly name: string
   readonly disk: Disk
@@ -31,14 +34,14 @@ export class SeasonMachine {
   readonly #leader: string | undefined
   readonly #backups: MemoryEngine[] = []
   #run: { process: Process; store: Store; state: State; sync: Sync } | undefined
-  /** Dials that wait for the line; undefined while the line is up. */
+  /** Connection attempts that wait until the node is back online; undefined while it is online. */
   #waitingDials: (() => void)[] | undefined
   #suspendedMs = 0
   #isNewEpochDue = false
   #isJustStarted = false
   #hasLinked = false
 
-  /** @param leader the name of its leader; none for the office */
+  /** @param leader the name of this node's leader; omitted for the head office */
   constructor(around: Surroundings, name: string, leader?: string) {
     this.name = name
     this.disk = new Disk(leader ? SHOP_DISK : OFFICE_DISK, around.world.random.fork())
@@ -59,12 +62,12 @@ export class SeasonMachine {
     return this.#waitingDials !== undefined
   }
 
-  /** True once a link has opened since the last start or cut. */
+  /** True once a link has opened since the node last started or went offline. */
   get hasLinked(): boolean {
     return (this.#hasLinked ||= this.#run!.sync.status().links.some(({ open }) => open))
   }
 
-  /** True from a start until the next suspension. */
+  /** True from the node's start until it is next suspended. */
   get isJustStarted(): boolean {
     return this.#isJustStarted
   }
@@ -121,7 +124,8 @@ export class SeasonMachine {
 
   /**
    * Replaces the disk of a stopped machine with one of its backups.
-   * @param isByHand false to begin a new epoch, as `skerry restore` does
+   * @param isByHand true to only copy the files; false to also tell the node of the restore, as
+   * `skerry restore` does
    */
   restore({ isByHand }: { isByHand: boolean }): void {
     const { world } = this.#around

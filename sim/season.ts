@@ -16,21 +16,21 @@ const HOUR_MS = 3_600_000
 const WEEK_MS = 7 * 24 * HOUR_MS
 const CLOCK_ERRORS_MS = [0, 30_000, HOUR_MS, 2 * WEEK_MS, 52 * WEEK_MS]
 
-/** The time over which the writes and cuts of one day are spread. */
+/** The time over which one simulated day's writes and outages are spread. */
 const TRADE_MS = 25
 
-/** A pause that is long enough for pings, which measure the clocks, and for saving acknowledgements. */
+/** A pause long enough for nodes to measure each other's clocks and save their acknowledgements. */
 const LULL_MS = 12_000
 
-/** The sales of a busy shop on one day: more than a tally has steps. */
+/** The number of sales of a busy shop in one day: more than a replicated counter records singly. */
 const RUSH = 10
 
-/** The longest that linked nodes may take to come into step. */
+/** Time limit for linked nodes to converge. */
 const SETTLE_LIMIT_MS = 120_000
 
 export interface SeasonPlan {
   readonly shops: number
-  /** Opens the stores; a canary puts broken ones here. */
+  /** Opens each node's store. A test can supply a deliberately broken one. */
   readonly open?: NodePlan['open']
 }
 
@@ -46,7 +46,7 @@ class Season {
   readonly #world: World
   readonly #office: SeasonMachine
   readonly #shops: readonly SeasonMachine[]
-  /** The last price, and deliveries less sales. */
+  /** The expected final entry: the last price, and the stock after all deliveries and sales. */
   readonly #expected = { price: 0, left: 0 }
   readonly #prices = new Set<number>()
   #unansweredWrites = 0
@@ -95,7 +95,9 @@ class Season {
     if (data !== expected) this.#world.fail('count', `all nodes show ${data}, not ${expected}`)
   }
 
-  /** Creates the article at the office. Shops without a line get it by an import. */
+  /**
+   * Starts all nodes, and creates the stock entry at the office. Offline shops get it by an import.
+   */
   async #open(): Promise<void> {
     for (const shop of this.#shops.slice(this.#shops.length / 2)) shop.cutOff()
     await this.#start([this.#office])
@@ -123,7 +125,10 @@ class Season {
     }
   }
 
-  /** Cuts the power of some machines, and restores disks whose data another linked shop has too. */
+  /**
+   * Crashes and restarts some machines. Some are restored from a backup, but only if their data
+   * also exists elsewhere.
+   */
   async #restart(isOfficeRestored: boolean): Promise<void> {
     const { random } = this.#world
     const shop = random.pick(this.#linked)
@@ -135,7 +140,10 @@ class Season {
     for (const machine of stopped) await this.#start([machine])
   }
 
-  /** Writes while lines go and come, so that some writes are ahead of the correction of a clock or a disk. */
+  /**
+   * Simulates one day: sales, a delivery and a price change, while one shop goes offline and
+   * another returns.
+   */
   #trade(): void {
     const { random } = this.#world
     for (const shop of this.#some(this.#shops, this.#shops.length / 4 + 1)) {
@@ -178,7 +186,7 @@ class Season {
     await this.#until('start', () => starting === 0)
   }
 
-  /** Waits until the linked shops hold the version of the office, and backs these machines up. */
+  /** Waits until all online shops have the office's version, then backs these machines up. */
   async #converge(): Promise<void> {
     const print = ({ disk }: SeasonMachine): string | undefined => {
       const entry = disk.record(PATH)?.entry

@@ -12,38 +12,41 @@ import type { Cluster } from './cluster.ts'
 import { HOUR_MS, RARE_REPAIRS_MS } from './plans.ts'
 
 /**
- * Deadline for convergence after healing. The worst case is twice an undetected dead link (40 s), a dial timeout (10
- * s) and backoff (30 s).
+ * Time limit for convergence after faults end. It allows twice for an undetected dead link (40 s),
+ * a connect timeout (10 s) and backoff (30 s).
  */
 export const CONVERGENCE_LIMIT_MS = 180_000
 
-/** Time for open requests to be answered after healing. */
+/** Time for pending requests to be answered after faults end. */
 const IN_FLIGHT_MS = 2000
 
-/** Deadline for the scan of a delete by glob, on the slowest disk. */
+/** Time limit for a range delete on the slowest simulated disk. */
 const DELETING_MS = 60_000
 
 const POLL_MS = 500
 
 /**
- * Deadline for all deferred versions to be released: clocks were off by an hour plus some steps, and timers last up
- * to an hour.
+ * Time limit for all future-dated versions to become visible. Clocks may have been a few hours
+ * ahead.
  */
 const DEFERRED_LIMIT_MS = 6 * HOUR_MS
 const DEFERRED_POLL_MS = 120_000
 
-/** Time for nodes to detect corrected clocks: a few pings. */
+/** Time for nodes to notice that their clocks were corrected, which takes a few pings. */
 const MEASURED_MS = 40_000
 
 /** Deadline for collecting all tombstones; acknowledgements spread with the pings. */
 const COLLECTION_LIMIT_MS = 120_000
 
-/** Traffic limits of an idle cluster: only pings and pongs. */
+/** The period over which an idle cluster's traffic is measured. */
 const QUIET_MS = 60_000
 const QUIET_FRAMES_PER_LINK = 40
 const QUIET_BYTES_PER_FRAME = 64
 
-/** Checks a healed cluster: the nodes converge in bounded time without requests, lose nothing, and become idle. */
+/**
+ * Checks a cluster after its faults have ended: the nodes converge in bounded time, lose nothing,
+ * and become idle.
+ */
 export async function settle(cluster: Cluster): Promise<void> {
   const { world, history } = cluster
   // Earlier requests are still on their way to the disks.
@@ -76,7 +79,10 @@ export async function converge(cluster: Cluster): Promise<void> {
   }
 }
 
-/** Releases or drops each withheld version at random, as an operator would, and waits for convergence. */
+/**
+ * Accepts or discards each withheld version at random, as an operator would, and waits for
+ * convergence.
+ */
 async function decide(cluster: Cluster): Promise<void> {
   const { world, history } = cluster
   for (let rounds = 0; rounds < 10; rounds++) {
@@ -112,7 +118,10 @@ async function checkCollected(cluster: Cluster): Promise<void> {
   await world.run(0)
 }
 
-/** Checks that all nodes show the same data once no version is deferred. */
+/**
+ * Corrects all clocks, waits until no version is future-dated, and checks that all nodes show the
+ * same data.
+ */
 async function checkVisible(cluster: Cluster): Promise<void> {
   const { world } = cluster
   for (const node of cluster.nodes) node.plan.clock.set()

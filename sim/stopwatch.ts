@@ -2,7 +2,10 @@ import type { Disk } from './disk.ts'
 import type { Process } from './process.ts'
 import type { World } from './world.ts'
 
-/** Returns a check that a request waited for nothing but the node's own disk. */
+/**
+ * Starts timing a request. The returned function fails the simulation if it took longer than the
+ * node's own disk explains.
+ */
 export function stopwatch(world: World, process: Process, disk: Disk, what: 'read' | 'write') {
   const limitMs = what === 'read' ? 0 : 2 * disk.options.writeMs[1]
   const { pauses, name } = process

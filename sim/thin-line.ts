@@ -13,7 +13,10 @@ import { World } from './world.ts'
 /** 64 kbit/s each way, as on a throttled SIM card. */
 const LINE = { ...CALM, bytesPerMs: 8, delayMs: [50, 60] } as const
 
-/** The most that a short frame costs besides itself: seal, WebSocket, TLS, TCP/IPv4, and a TCP acknowledgement. */
+/**
+ * The protocol overhead of a short frame: encryption, WebSocket, TLS, TCP/IPv4, and a TCP
+ * acknowledgement.
+ */
 const HEADER_BYTES = 24 + 6 + 22 + 52 + 52
 
 const HOUR_MS = 3_600_000
@@ -37,7 +40,7 @@ export class ThinLine {
     return this.#stores.get(side)!
   }
 
-  /** Starts the links of a side, on the data that it had. */
+  /** Starts the office's or the shop's node, keeping any data that it had. */
   async start(side: Side, options: Partial<SyncOptions> = {}): Promise<void> {
     const { world, network } = this
     const process = new Process(world, side)
@@ -56,7 +59,7 @@ export class ThinLine {
     sync.start()
   }
 
-  /** Starts both sides, and lets them come into step. */
+  /** Starts the office and the shop, and lets them finish their initial sync. */
   static async linked(shop: Partial<SyncOptions>, office: Partial<SyncOptions> = {}) {
     const line = new ThinLine()
     await line.start('office', office)
@@ -90,7 +93,10 @@ export class ThinLine {
     }
   }
 
-  /** Waits until so many further entries of the kind have reached a side. */
+  /**
+   * Waits until `count` more entries of this kind have reached one side. Returns the seconds and
+   * bytes that this took.
+   */
   async arrival(side: Side, kind: string, count: number) {
     const { world, network } = this
     const [sinceMs, bytes] = [world.nowMs, network.carried.bytes]
@@ -105,8 +111,9 @@ export class ThinLine {
   }
 
   /**
-   * The cost of 30 days, headers included, while the office is watched and takes sales that the shop must not share.
-   * @param watch called every 30 s, besides asking for the status
+   * Estimates the bytes that an idle link sends in 30 days, headers included. Meanwhile the office
+   * makes writes that are not replicated, and polls its status.
+   * @param watch called every 30 s
    */
   async monthAtRest(measuredHours: number, watch?: () => void): Promise<number> {
     const { carried } = this.network

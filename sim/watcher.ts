@@ -1,7 +1,7 @@
 import jsonPatch, { type Operation } from 'fast-json-patch'
 import type { EndReason, Frame, Subscriber } from '../src/state/live/subscription.ts'
 
-/** A frame as a client reads it. */
+/** A subscription message, as a client parses it. */
 interface Message {
   readonly snapshot: boolean
   readonly version: string
@@ -9,7 +9,10 @@ interface Message {
   readonly data: unknown
 }
 
-/** A subscriber as a client would be: it holds a copy and applies each patch to it, with a library. */
+/**
+ * A simulated subscriber. It keeps a copy of the data, and applies each JSON patch with an
+ * independent library.
+ */
 export class Watcher implements Subscriber {
   bufferedBytes = 0
   /** The client's copy; undefined before the first snapshot. */
@@ -50,7 +53,7 @@ export class Watcher implements Subscriber {
     return this.versions.at(-1) ?? this.#held
   }
 
-  /** Resolves when `count` frames have come in all. */
+  /** Resolves once `count` messages have arrived in total. */
   async frames(count: number): Promise<void> {
     while (this.texts.length < count) {
       await new Promise<void>((resolve) => this.#heard.push(resolve))

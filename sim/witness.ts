@@ -2,13 +2,16 @@ import { compareVersions, type Entry } from '../src/core/entry.ts'
 import type { Disk } from './disk.ts'
 import { sha256 } from './env.ts'
 
-/** A node's published versions of a path: the newest, and the newest visible. */
+/**
+ * The versions of a path that a node has announced to its listeners: the newest, and the newest
+ * visible to readers.
+ */
 export interface Published {
   readonly newest: Entry
   readonly shown: Entry | undefined
 }
 
-/** The part of a node that `History` inspects. */
+/** The parts of a simulated node that the checkers inspect. */
 export interface Witness {
   readonly name: string
   /** The node id, which clones share. */
@@ -18,7 +21,10 @@ export interface Witness {
   knowsAcknowledged(path: string): boolean
 }
 
-/** The cluster's connectivity and tombstone lifetime, as the history needs them. */
+/**
+ * The facts about a simulated cluster that its checker needs: which nodes replicate with each
+ * other, and how long tombstones last.
+ */
 export interface HistoryOptions {
   /** True if changes of the path replicate between the two nodes, directly or through others. */
   readonly together?: (a: Witness, b: Witness, path: string) => boolean

@@ -74,21 +74,21 @@ export class World {
     this.trace.add(this.#nowMs, what)
   }
 
-  /** Ends the simulation, which then throws; the first violation counts. */
+  /** Records a broken invariant, which makes the simulation throw. Only the first one is kept. */
   fail(rule: string, message: string): void {
     if (this.#violation !== undefined) return
     this.#violation = new Violation(rule, message)
     this.note(`VIOLATION ${this.#violation.message}`)
   }
 
-  /** Lets `durationMs` pass. */
+  /** Runs the simulation for `durationMs` of simulated time. */
   async run(durationMs: number): Promise<void> {
     await this.runUntil(() => false, durationMs)
   }
 
   /**
-   * Runs until the condition holds, which is looked at after each event; false if it does not within
-   * `limitMs`, and then that much time has passed.
+   * Runs the simulation until the condition holds, checking it after each event. Returns false if
+   * `limitMs` passes first.
    * @throws Violation
    */
   async runUntil(condition: () => boolean, limitMs: number): Promise<boolean> {

@@ -10,7 +10,7 @@ export class Checker {
   readonly violations: string[] = []
   readonly #world: World
   readonly #fleet: Fleet<RegistryPlace>
-  /** The highest epoch granted for each slot, as an external sink would see it. */
+  /** The highest fencing token granted for each slot so far. */
   readonly #epochs = new Map<number, number>()
 
   constructor(world: World, fleet: Fleet<RegistryPlace>) {
@@ -18,7 +18,10 @@ export class Checker {
     this.#fleet = fleet
   }
 
-  /** Checks C1: no slot has two holders at once; and C2: a later holder has a higher epoch. */
+  /**
+   * Checks each slot that a worker is granted: no other worker holds it, and its fencing token is
+   * higher than before.
+   */
   watch(process: Process): void {
     process.worker?.on('assigned', ({ slots }) => {
       for (const { slot, epoch } of slots) {
@@ -44,7 +47,7 @@ export class Checker {
     }
   }
 
-  /** Checks C4: `died` and `revived` alternate. */
+  /** Checks that each process sees a member's `died` and `revived` events alternate. */
   checkDeaths(): void {
     for (const { host, events } of this.#fleet.processes) {
       const dead = new Map<string, boolean>()
@@ -60,7 +63,7 @@ export class Checker {
     }
   }
 
-  /** Checks C3: no reachable member is declared dead. */
+  /** Checks that a member declared dead was really unreachable shortly before. */
   checkDeath(member: string): void {
     const impairedAt = this.#fleet.impairedAt.get(member) ?? -Infinity
     if (this.#world.now - impairedAt <= DEATH_WINDOW_MS) return
@@ -68,8 +71,8 @@ export class Checker {
   }
 
   /**
-   * Checks after healing. C5: all processes have the same view. C6: every slot is held by its
-   * owner. C7: every key belongs to one member. C8: stopped members are dead, running ones alive.
+   * Checks the cluster after all faults have ended. All processes see the same members, and every
+   * slot is held by its owner. Every key belongs to one member, and only stopped members are dead.
    */
   async checkQuiet(keys: ReadonlySet<string>, lostMember: string | undefined): Promise<void> {
     const live = this.#fleet.processes.filter(({ host }) => !host.crashed)
@@ -89,7 +92,7 @@ export class Checker {
     }
   }
 
-  /** Checks C15: two leases after it was emptied, the registry has its members and owners back. */
+  /** Checks that an emptied registry has got its members and slot owners back. */
   checkReturned(before: Snapshot): void {
     const found = this.#fleet.server.state.read()
     const ids = ({ members }: Snapshot): string => members.map(({ id }) => id).join(', ')
@@ -98,7 +101,7 @@ export class Checker {
     if (lost.length > 0) this.#violate(`C15 ${lost.length} slots have another owner`)
   }
 
-  /** Checks C16: every slot has a holder. */
+  /** Checks that every slot is held by a worker. */
   checkOwned(slots: number): void {
     const held = new Set<number>()
     for (const { host, worker } of this.#fleet.processes) {

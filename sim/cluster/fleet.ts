@@ -22,7 +22,7 @@ const TIMING: ClusterOptions = {
   handoverTimeoutMs: LEASE_MS,
 }
 
-/** The registry's backend: one server, or several keepers. */
+/** The simulated registry of a cluster: one server, or several replicated by Raft. */
 export interface RegistryPlace {
   readonly faults: RegistryFaults
   /** Names of the processes that can't reach the registry. */
@@ -35,7 +35,7 @@ export interface RegistryPlace {
 export interface Process {
   readonly host: Host
   readonly cluster: Cluster
-  /** The process's worker; undefined for a monitor. */
+  /** The process's worker; undefined if the process only runs health checks. */
   worker: Worker | undefined
   readonly events: { at: number; event: ClusterEvent }[]
 }
@@ -46,13 +46,18 @@ export class Fleet<Place extends RegistryPlace = RegistryServer> {
   readonly processes: Process[] = []
   readonly #slots: number
   readonly #timing: ClusterOptions
-  /** `monitor→member` pairs whose probes get lost. */
+  /** The pairs of monitor and member between which health checks are lost, as `monitor→member`. */
   readonly cut = new Set<string>()
   /** Members whose health check accepts connections but never responds. */
   readonly hung = new Set<string>()
-  /** Share of probes to a crashed process that are refused at once; the others time out. */
+  /**
+   * Fraction of health checks to a crashed process that are refused at once; the others time out.
+   */
   refused = 0.5
-  /** The last time at which each member could rightly be declared dead. */
+  /**
+   * For each member, the last time at which it was unreachable, and so could rightly be declared
+   * dead.
+   */
   readonly impairedAt = new Map<string, number>()
   readonly failures: string[] = []
 
@@ -64,7 +69,7 @@ export class Fleet<Place extends RegistryPlace = RegistryServer> {
     this.#timing = timing
   }
 
-  /** Starts a process: a monitor, or the worker of the member with that name. */
+  /** Starts a simulated process that either runs health checks or works for the member `name`. */
   async start(name: string, kind: 'monitor' | 'worker'): Promise<Process> {
     const host = new Host(this.world, name)
     const options = resolveClusterOptions(
@@ -103,8 +108,8 @@ export class Fleet<Place extends RegistryPlace = RegistryServer> {
   }
 
   /**
-   * Records which members may now be declared dead: unresponsive ones, and those cut off from a monitor with no other
-   * to vouch for them.
+   * Records which members may now be declared dead: those that don't respond, and those that no
+   * working monitor can reach.
    */
   watchImpairments(): void {
     const names = new Set(this.processes.map(({ host }) => host.name))

@@ -13,7 +13,7 @@ import { Host, type World } from './world.ts'
 
 const CALL_TIMEOUT_MS = 2_000
 const MESSAGE_TIMEOUT_MS = 800
-/** Shared by all timeouts, since a stack trace for each took a quarter of a run. */
+/** One error object shared by all timeouts, since creating a stack trace for each is slow. */
 const NO_ANSWER = skerryError('REGISTRY_UNAVAILABLE', 'no answer in time')
 
 interface KeeperProcess {
@@ -28,12 +28,12 @@ export interface KeepersOptions {
   readonly KeeperClass?: typeof Keeper | undefined
 }
 
-/** Nodes that replicate a registry over an unreliable network. */
+/** Simulates the nodes of a Raft-replicated registry, on an unreliable network. */
 export class Keepers {
   readonly world: World
   readonly faults: RegistryFaults = { loss: 0, slow: 0 }
   readonly cut = new Set<string>()
-  /** Names of the keepers whose disk is full. */
+  /** Names of the registry nodes whose disk is full. */
   readonly full = new Set<string>()
   readonly failures: string[] = []
   readonly #options: KeepersOptions

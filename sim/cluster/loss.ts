@@ -6,7 +6,7 @@ import { Keepers } from './keepers.ts'
 import type { Outcome } from './scenario.ts'
 import { World } from './world.ts'
 
-/** The product's default timing, for which the failover time is promised. */
+/** The default lease and health check settings, for which the manual promises a failover time. */
 const TIMING: ClusterOptions = { leaseMs: 10_000, heartbeatIntervalMs: 30_000, slots: 32 }
 const OWNED_WITHIN_MS = 15_000
 const START_MS = 20_000
@@ -15,9 +15,9 @@ const TROUBLE_MS = 60_000
 const QUIET_MS = 90_000
 
 /**
- * Simulates machines that each run a keeper of the registry, a worker and a monitor. The seed
- * chooses partitions, pauses, restarts, full disks and lost messages. After healing, one machine is
- * lost for good.
+ * Simulates machines that each run a registry replica, a worker and a monitor, under random
+ * partitions, pauses, restarts and full disks. Then destroys one machine, and checks that its work
+ * is taken over in time.
  */
 export function runLossScenario(seed: number, broken: Broken = {}): Promise<Outcome> {
   return new Scenario(seed, broken).run()
@@ -26,7 +26,7 @@ export function runLossScenario(seed: number, broken: Broken = {}): Promise<Outc
 /** Deliberate defects, to test the checkers. */
 export interface Broken {
   readonly KeeperClass?: typeof Keeper
-  /** The lease duration that a new leader assumes. */
+  /** The lease period that a new registry leader waits out. Too short a value is a defect. */
   readonly leaseMs?: number
 }
 

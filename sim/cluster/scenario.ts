@@ -6,7 +6,10 @@ import { RegistryServer } from './registry.ts'
 import { World } from './world.ts'
 
 const TROUBLE_MS = 50_000
-/** Time for a takeover, a recovery, a detection and a handover in sequence. */
+/**
+ * Time allowed for the cluster to recover after faults: a leader change, a registry recovery, a
+ * failure detection and a handover.
+ */
 const QUIET_MS = LEASE_MS * 5 + INTERVAL_MS * (MAX_FAILURES + 2) * 2
 const HOUR_MS = 3_600_000
 const ASIDE_EVERY = 5
@@ -97,7 +100,9 @@ class Scenario {
     return this.#outcome()
   }
 
-  /** Empties the registry after healing, since its recovery has no deadline during faults. */
+  /**
+   * Empties the registry once all faults have ended, and checks that its data is restored in time.
+   */
   async #emptyInQuiet(): Promise<void> {
     const { state } = this.#server
     const before = structuredClone(state.read())

@@ -73,7 +73,7 @@ export class World {
     this.now = until
   }
 
-  /** Adds an event to the digest, which must be equal for equal seeds. */
+  /** Adds an event to the hash of the run. Runs with the same seed must have the same hash. */
   note(text: string): void {
     for (let at = 0; at < text.length; at++) {
       this.#digest = Math.imul(this.#digest ^ text.charCodeAt(at), 0x01000193)

@@ -6,10 +6,7 @@ import { UnderReplicatedEvents } from '../../src/features/events/repair/under-re
 import { AgeingScenario } from './ageing.ts'
 import { EventsScenario } from './scenario.ts'
 
-/**
- * Returns the first violation found with these seeds. Several are tried, since a code change may alter what a seed
- * does.
- */
+/** Runs a simulation with each seed, and returns the first violation found. */
 async function firstFault(
   seeds: readonly number[],
   run: (seed: number) => Promise<unknown>,

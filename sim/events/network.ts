@@ -34,7 +34,7 @@ export class SimNetwork {
     this.loss = 0
   }
 
-  /** Returns the transport for one run of a node. */
+  /** Returns the transport by which a node reaches its peers, until it next crashes. */
   transport(from: string, life: Life): PeerTransport {
     return {
       put: (peer: Peer, { key, text }: Replica) =>

@@ -11,7 +11,9 @@ import type { Engine, EngineItem, EngineOp, EngineRange } from '../../src/store/
 import { MemoryEngine } from '../../src/store/memory.ts'
 import type { VirtualEnv } from './env.ts'
 
-/** One run of a node; its timers stop when it ends. */
+/**
+ * The clocks and timers of a simulated node from one start to the next crash, when the timers stop.
+ */
 export class Life implements Env {
   isOver = false
   readonly #env: VirtualEnv
@@ -55,7 +57,7 @@ export class Disk {
     this.#env = env
   }
 
-  /** Returns the storage engine for one run of the node. */
+  /** Returns a storage engine on this disk, which works until the node next crashes. */
   mount(life: Life): Engine {
     const { engine } = this
     return {
@@ -126,7 +128,7 @@ export class SimNode {
   #life: Life | undefined
   running: Running | undefined
   conflicts = 0
-  /** The peers known to the coordinator in this run. */
+  /** The peers that this node's coordinator has been told of since it started. */
   readonly peers = new Map<string, PeerLocation>()
 
   constructor(env: VirtualEnv, index: number, place: Place) {

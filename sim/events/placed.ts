@@ -13,7 +13,10 @@ export interface PlacementRule {
   readonly nodes: readonly PlacedNode[]
 }
 
-/** True if an event has enough replicas, placed as a put at one of its holders would place them. */
+/**
+ * True if an event has enough replicas, spread over zones and regions as the replication strategy
+ * requires.
+ */
 export function isPlaced(
   key: string,
   holders: readonly PlacedNode[],

@@ -13,8 +13,8 @@ export interface PromisedPut {
 }
 
 /**
- * The copies that LOCAL_QUORUM or EACH_QUORUM guarantees, by region: a majority of those placed there. Empty for
- * other levels.
+ * Computes how many replicas a put at LOCAL_QUORUM or EACH_QUORUM guarantees in each region. Empty
+ * for other levels.
  */
 export function promisedCopies(put: PromisedPut): ReadonlyMap<string, number> {
   const { key, level, peers, replicationFactor, replicationStrategy } = put

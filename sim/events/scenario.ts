@@ -27,9 +27,12 @@ interface Put {
   readonly node: SimNode
   readonly level: CommitLevel
   acknowledged: boolean
-  /** Number of disks with the event at its acknowledgement. */
+  /** The number of disks that had the event when it was acknowledged. */
   copies: number
-  /** Guaranteed copies by region, computed at the call and a moment later, since the peers may change in between. */
+  /**
+   * The replicas guaranteed in each region. Computed twice, at the call and just after, since the
+   * peers may change in between.
+   */
   readonly promised: ReadonlyMap<string, number>[]
 }
 
@@ -162,7 +165,10 @@ export class EventsScenario {
     this.#network.partition(new Map([...this.#nodes.keys()].map((id) => [id, this.#env.pick(2)])))
   }
 
-  /** Removes a node and its disks for good; at most one, so that two copies must suffice. */
+  /**
+   * Permanently removes a node and its disks. Does so at most once, so an event with two replicas
+   * must survive.
+   */
   #drop(): void {
     if (this.#dropped.length > 0 || this.#nodes.size <= this.replicationFactor) return
     const node = this.#anyNode()
@@ -263,8 +269,8 @@ export class EventsScenario {
   }
 
   /**
-   * Checks that after a repair each reachable event is well placed or listed as under-replicated. Crashed nodes stay
-   * down and count as holders, and one disk may be full.
+   * Runs a repair while some nodes are down or full. Then checks that each event is either
+   * correctly replicated or reported as under-replicated.
    */
   async #checkPlacesWhileDegraded(): Promise<void> {
     this.#network.heal()

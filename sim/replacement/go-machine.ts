@@ -8,7 +8,10 @@ import type { Http } from './http.ts'
 import type { Ledger } from './ledger.ts'
 import { LEADER, type Machine, NODES, PORT, USERS } from './machine.ts'
 
-/** A simulated Go server. It reports to the ledger which writes the pivot protocol allows it to lose. */
+/**
+ * A simulated Go server of the pivot protocol. It tells the checker which of its writes that
+ * protocol may lose.
+ */
 export class GoMachine extends GoServer implements Machine {
   readonly host: string
   readonly #http: Http

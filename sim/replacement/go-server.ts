@@ -4,7 +4,7 @@ import {
   ORIGINATOR_HEADER,
 } from '../../src/features/pivot/protocol/http.ts'
 
-/** An entry as Go peers store it, with times in nanoseconds. */
+/** An entry as a Go server stores it, with times in nanoseconds. */
 interface GoEntry {
   created: bigint
   updated: bigint
@@ -15,7 +15,7 @@ export interface GoServerOptions {
   readonly keys: readonly string[]
   /** The leader's `host:port`; absent if this server leads. */
   readonly leader?: string
-  /** Returns the `host:port` of the nodes that a leader notifies. */
+  /** Returns the `host:port` of the followers that this leader notifies. */
   readonly nodes?: () => readonly string[]
 }
 
@@ -23,9 +23,10 @@ export interface GoServerOptions {
 export type PeerRequest = Omit<HttpRequest, 'timeoutMs' | 'maxBytes'>
 
 /**
- * Models a Go server with the pivot library, including its faults. It compares one timestamp per key, fetches whole
- * lists and deletes unlisted entries. It ignores failed pushes, pulls before each read, and accepts any write or delete
- * whatever its time. Subclasses supply a clock and a network.
+ * Models a server built on the Go library pivot, including its flaws. It compares one timestamp per
+ * key, fetches whole lists and deletes unlisted entries. It ignores failed pushes, pulls before
+ * each read, and accepts any write or delete whatever its time. Subclasses supply a clock and a
+ * network.
  */
 export abstract class GoServer {
   readonly entries = new Map<string, GoEntry>()
@@ -76,7 +77,9 @@ export abstract class GoServer {
     return this.data(path)
   }
 
-  /** Fetches a key if the leader's `lastEntry` is above its own. */
+  /**
+   * Fetches a key from the leader, if the leader reports a later change time than this server has.
+   */
   pull(key: string): Promise<void> {
     return this.#inTurn(async () => {
       const base = baseOf(key)
@@ -86,7 +89,7 @@ export abstract class GoServer {
     })
   }
 
-  /** Synchronises both ways, as Go pivot optionally does at startup. */
+  /** Synchronises with the leader in both directions, as a Go server may do at startup. */
   synchronize(): Promise<void> {
     return this.#inTurn(async () => {
       for (const key of this.#options.keys) {

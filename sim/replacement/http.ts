@@ -3,7 +3,7 @@ import type { Network } from '../network.ts'
 import type { Process } from '../process.ts'
 import type { PeerRequest } from './go-server.ts'
 
-/** The connect timeout of both Go and Skerry. */
+/** The HTTP connect timeout, the same for Go servers and Skerry. */
 const CONNECT_LIMIT_MS = 500
 
 export interface HttpServer {

@@ -4,10 +4,16 @@ import { wallNs } from '../env.ts'
 import type { World } from '../world.ts'
 import type { Machine } from './machine.ts'
 
-/** Writes within this time of each other may win in either order, since a stamp is taken when the disk is ready. */
+/**
+ * Writes within this time of each other may win in either order, since timestamps are taken only at
+ * commit.
+ */
 const SAME_TIME_MS = 10
 
-/** The longest transit time of a delete. A Go leader applies it whatever its stamp, so it removes newer writes too. */
+/**
+ * The longest transit time of a delete. A Go leader ignores its timestamp, so it can remove writes
+ * made meanwhile.
+ */
 const DELETE_TRANSIT_MS = 1500
 
 /** A write by a client. The data of each is unique. */
@@ -16,7 +22,10 @@ export interface ClientWrite {
   readonly path: string
   readonly data: string | null
   readonly atMs: number
-  /** The effective time of an entry re-created by a Go node, which is its arrival at the leader. */
+  /**
+   * The time at which a write that re-creates an entry took effect. That may be later than the
+   * client made it.
+   */
   createdMs?: number
   /** True if a Skerry node has acknowledged or stored the write. */
   isAtSkerry: boolean
@@ -24,7 +33,10 @@ export interface ClientWrite {
   mustSurvive: boolean
 }
 
-/** Records all writes to a fleet, and checks which may be lost: rules G16 and G17 of docs/internals/invariants.md. */
+/**
+ * Records all client writes during a migration from Go servers, and checks that only those allowed
+ * to be lost are lost.
+ */
 export class Ledger {
   readonly #world: World
   readonly #writes: ClientWrite[] = []
@@ -45,7 +57,9 @@ export class Ledger {
     return write
   }
 
-  /** Notes a version on the disk of a Skerry node. */
+  /**
+   * Records that a write has reached the disk of a Skerry node, after which it must not be lost.
+   */
   stored({ data, created, updated }: Entry): void {
     const write = this.#writeOf(data)
     if (write === undefined || write.isAtSkerry) return
@@ -59,7 +73,7 @@ export class Ledger {
     if (write !== undefined) write.mustSurvive = false
   }
 
-  /** Allows the loss of writes that no Go node has when the Go leader stops. */
+  /** Records that the Go leader has stopped. Writes that no Go follower has may then be lost. */
   goLeaderEnded(goNodes: readonly Machine[]): void {
     this.#goLeaderEndedMs = this.#world.nowMs
     for (const write of this.#writes) {
@@ -67,7 +81,10 @@ export class Ledger {
     }
   }
 
-  /** Allows the loss of writes that a Go node made while fetching a list: it deletes them, and their push may fail. */
+  /**
+   * Records that a Go follower has pulled from its leader. Writes that it made during the pull may
+   * be lost.
+   */
   fetched(host: string, sinceMs: number): void {
     const isFromGo = sinceMs < this.#goLeaderEndedMs
     for (const write of this.#writes) {

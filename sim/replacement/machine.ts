@@ -5,10 +5,10 @@ export const PORT = 8800
 export const USERS = 'users/*'
 export const NODES = 'things/*'
 
-/** A server of the fleet, Go or Skerry, as its clients use it. */
+/** A simulated server, Go or Skerry, as its clients use it. */
 export interface Machine {
   readonly host: string
-  /** Writes JSON text, or deletes with null, and records that in the ledger. */
+  /** Writes JSON text, or deletes with null, and records the write for the checker. */
   write(path: string, data: string | null): Promise<void>
   data(path: string): string | undefined
   kill(): void

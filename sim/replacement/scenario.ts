@@ -9,7 +9,7 @@ import { Ledger } from './ledger.ts'
 import { LEADER, type Machine, PORT } from './machine.ts'
 import { SkerryMachine } from './skerry-machine.ts'
 
-/** Time allowed for convergence, longer than the longest pause between two dials or polls. */
+/** Time allowed for convergence. It exceeds the longest pause between reconnects or polls. */
 const SETTLE_MS = 90_000
 
 /** The time without writes that the migration guide requires before a Go node is stopped. */
@@ -18,7 +18,10 @@ const DRAIN_MS = 10_000
 /** Deliberate violations of the migration guide, to test that the checks notice them. */
 export type Mistake = 'wipe a node' | 'stop Go nodes unread'
 
-/** "Replacing a fleet" of docs/coming-from/pivot.md, with writes at every node, cuts and crashes. */
+/**
+ * Creates the scenario that follows the manual's migration from Go servers to Skerry, under writes,
+ * partitions and crashes.
+ */
 export function replacementScenario(mistake?: Mistake): Scenario {
   return {
     name: 'replacement',
@@ -33,7 +36,7 @@ class Replacement {
   readonly #http: Http
   readonly #ledger: Ledger
   readonly #machines = new Map<string, Machine>()
-  /** Hosts that get neither writes nor faults. */
+  /** Hosts that are about to be replaced, and so get neither writes nor faults. */
   readonly #draining = new Set<string>()
   #writes = 0
 
@@ -138,7 +141,8 @@ class Replacement {
   }
 
   /**
-   * Makes a Go node read or fully synchronise. Under a Go leader it only reads, since a full sync would delete entries.
+   * Makes a Go follower read a path or run a full sync. Under a Go leader it only reads, since a
+   * full sync would delete entries.
    */
   #readOrSynchronize(machine: GoMachine, path: string): void {
     const isSafe = this.#machines.get(LEADER) instanceof SkerryMachine
@@ -158,7 +162,7 @@ class Replacement {
     return machine
   }
 
-  /** Starts a node in place of the host's server: empty, or on the data directory of another. */
+  /** Replaces a host's server by a Skerry node, which starts empty or on the disk of `from`. */
   #startSkerry(host: string, from?: SkerryMachine): void {
     const { random } = this.#world
     this.#stop(host)

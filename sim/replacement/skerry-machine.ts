@@ -31,7 +31,7 @@ export interface SkerryPlan {
   readonly disk: Disk
 }
 
-/** One run of a Skerry node with both protocols and the default intervals. It leads if its host is the leader's. */
+/** A simulated Skerry node that speaks both its own protocol and that of the Go servers. */
 export class SkerryMachine implements Machine {
   readonly plan: SkerryPlan
   readonly host: string
@@ -102,7 +102,10 @@ export class SkerryMachine implements Machine {
     })
   }
 
-  /** Returns a transport that links natively once the leader offers that, as a real node does. */
+  /**
+   * Returns a transport that uses the pivot HTTP protocol until the leader offers WebSocket links,
+   * as a real node does.
+   */
   #transport(pivot: Pivot): Transport {
     const leader = new Remote(this.#http.client(this.#process), LEADER_URL, () => undefined)
     const links = this.#http.network.transport(this.#process)
@@ -126,7 +129,7 @@ async function answer(pivot: Pivot, request: PeerRequest, from: string): Promise
   }
 }
 
-/** The routes below `/_pivot`, without the server's access control. */
+/** Handles a request of the pivot protocol as the real server does, but without access control. */
 async function route(pivot: Pivot, request: PeerRequest, address: string): Promise<string> {
   const { method, headers = {}, body = '' } = request
   const { pathname, searchParams } = new URL(request.url)

@@ -2,10 +2,13 @@ import type { Node } from '../node.ts'
 import { randomPlan } from '../plans.ts'
 import type { Scene } from '../scene.ts'
 
-/** Each entry fills a frame of a backup, so a reader can leave between two frames. */
+/**
+ * A value large enough to fill one chunk of a backup stream, so that a reader can stop between
+ * chunks.
+ */
 const FRAME_OF_DATA = JSON.stringify('x'.repeat(256 * 1024))
 
-/** Shares only the workload's paths, so that the large entries stay on their node. */
+/** The replicated paths. They leave out the large entries, which stay on their node. */
 const KEYS = ['users/**', 'log/*', 'settings', 'drafts/*']
 
 export const backups: Scene = {

@@ -7,13 +7,16 @@ import type { Scene } from '../scene.ts'
 import { converge } from '../settle.ts'
 import { Workload } from '../workload.ts'
 
-/** Time for a clone to dial all its peers, and for cut links to time out. */
+/** Time for a cloned node to contact all its peers, and for broken links to time out. */
 const ASKED_MS = 60_000
 
-/** Duration of the workload before and after the copy. */
+/** Range of the workload's duration before and after a node is cloned. */
 const APART_MS: readonly [number, number] = [0, 3000]
 
-/** A data directory is copied and started twice, then one of the two goes; random work and faults follow. */
+/**
+ * Scenario: a copy of a node's disk is started as a second node, which its peers must refuse while
+ * the original runs.
+ */
 export const clone: Scene = {
   name: 'clone',
   summary:
@@ -45,7 +48,7 @@ async function cloneOne(cluster: Cluster): Promise<void> {
   network.options = options
 }
 
-/** While a node answers, no other run of it is let in anywhere. */
+/** Checks that all peers have refused the clone while the original node is running. */
 function expectRefused({ world }: Cluster, twin: Node): void {
   const { links = [], waiting = [] } = twin.status ?? {}
   const open = links.filter((link) => link.open)
@@ -54,7 +57,7 @@ function expectRefused({ world }: Cluster, twin: Node): void {
   if (others.length > 0) world.fail('clones', `${twin.name} was told ${others[0]!.lastError}`)
 }
 
-/** The original goes, and the clone is at work in its place until that comes back. */
+/** Crashes the original node, and lets its clone accept writes in its place for a while. */
 async function takePlace(cluster: Cluster, original: Node, twin: Node): Promise<void> {
   const { world } = cluster
   original.crash(world.random.chance(0.5))
@@ -63,7 +66,6 @@ async function takePlace(cluster: Cluster, original: Node, twin: Node): Promise<
   await world.run(world.random.within([0, 5000]))
 }
 
-/** Runs a workload for a random time. */
 async function work(cluster: Cluster): Promise<void> {
   const workload = new Workload(cluster, { paths: 5, meanPauseMs: 20 })
   workload.start()
@@ -71,7 +73,7 @@ async function work(cluster: Cluster): Promise<void> {
   workload.stop()
 }
 
-/** Writes at the clone, as unaware clients would. */
+/** Makes a few writes at the cloned node, as clients unaware of the clone would. */
 async function write({ world }: Cluster, twin: Node): Promise<void> {
   for (let n = 0; n < 5 && twin.serving; n++) {
     const data = world.random.chance(0.3) ? null : `{"twin":${n}}`

@@ -1,7 +1,7 @@
 import { randomPlan } from '../plans.ts'
 import type { Scene } from '../scene.ts'
 
-/** Disks that lie, while nodes come and go. */
+/** Scenario: disks corrupt and lose data, while nodes crash and are partitioned. */
 export const damage: Scene = {
   name: 'damage',
   summary:

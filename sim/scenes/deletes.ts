@@ -8,7 +8,10 @@ import type { Scene } from '../scene.ts'
 /** The shortest allowed tombstone lifetime, so that an absence can exceed it. */
 const TTL_MS = MIN_TOMBSTONE_TTL_MS
 
-/** Tombstones go early and often, while random nodes are away, crash, or lose their disks. */
+/**
+ * Scenario: tombstones are purged as early as possible, while nodes are partitioned, crash or lose
+ * their disks.
+ */
 export const collection: Scene = {
   name: 'collection',
   summary: 'tombstones go as soon as all have them; nodes are away, crash or lose their disks',
@@ -19,7 +22,7 @@ export const collection: Scene = {
   begin: (cluster) => ({ storm: () => cluster.world.run(cluster.world.random.within([0, 5000])) }),
 }
 
-/** Nodes stay away for longer than tombstones are kept, or come back with an old disk. */
+/** Scenario: nodes stay away for longer than tombstones are kept, or come back with an old disk. */
 export const fencing: Scene = {
   name: 'fencing',
   summary: 'nodes are away for longer than tombstones are kept, or come back with an old disk',
@@ -38,7 +41,10 @@ export const fencing: Scene = {
   begin: (cluster) => ({ storm: () => stayAway(cluster) }),
 }
 
-/** One node is cut off, its clients still at work, until all others have forgotten what was deleted. */
+/**
+ * Partitions one node, which keeps taking writes, until the others have purged their tombstones.
+ * May then roll its disk back.
+ */
 async function stayAway(cluster: Cluster): Promise<void> {
   const { world, nodes } = cluster
   const { random } = world

@@ -4,12 +4,12 @@ import { TOPOLOGIES } from '../layout.ts'
 import { HOUR_MS, randomPlan, RARE_COLLECTIONS_MS, RARE_REPAIRS_MS } from '../plans.ts'
 import type { Scene } from '../scene.ts'
 
-/** Duration of a clock error. */
+/** Range of the duration of a clock error, in milliseconds. */
 const WRONG_MS: readonly [number, number] = [50, 3000]
 
 const ROUNDS = 4
 
-/** Wall clocks further off than they may be: from the start, jumping, and put right again. */
+/** Scenario: wall clocks are off by more than the allowed drift, jump, and are corrected again. */
 export const drift: Scene = {
   name: 'drift',
   summary: 'clocks off by more than the allowed drift, jumping, and put right again',
@@ -27,13 +27,16 @@ export const drift: Scene = {
   begin: (cluster) => ({ storm: () => jump(cluster) }),
 }
 
-/** An offset between the allowed drift and an hour, either way. Log-uniform, since the run must wait it out. */
+/**
+ * Maps a number from -1 to 1 to a clock offset between the allowed drift and an hour. Small offsets
+ * are likelier, since the run must wait them out.
+ */
 function beyondDrift(share: number): number {
   const most = HOUR_MS / DEFAULT_MAX_CLOCK_DRIFT_MS
   return Math.sign(share) * DEFAULT_MAX_CLOCK_DRIFT_MS * most ** Math.abs(share)
 }
 
-/** One clock after another is set wrong while clients are at work; most are put right again. */
+/** Makes random clocks jump during the workload, and corrects most of them again. */
 async function jump({ world, nodes }: Cluster): Promise<void> {
   const { random } = world
   for (let round = 0; round < ROUNDS; round++) {

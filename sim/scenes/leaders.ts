@@ -3,7 +3,7 @@ import { randomPlan } from '../plans.ts'
 import { checkConfined } from '../checkers.ts'
 import type { Scene } from '../scene.ts'
 
-/** Keys with different leaders, and paths that stay on their node. */
+/** Scenario: different paths replicate through different leaders, and some are not replicated. */
 export const mixedLeaders: Scene = {
   name: 'mixed',
   summary: 'some keys follow one leader, some another, and some stay on their node',

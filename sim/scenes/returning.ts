@@ -10,23 +10,26 @@ import { converge, CONVERGENCE_LIMIT_MS } from '../settle.ts'
 
 const TTL_MS = MIN_TOMBSTONE_TTL_MS
 
-/** One path for each policy: the leader's delete wins, or an operator decides. */
+/** A path for which the leader's delete wins automatically over old data from a returning node. */
 const LED = 'led/dead'
 const ASKED = 'asked/dead'
 
-/** Writes of the absent node, under each policy. */
+/** The paths that the partitioned node writes, and that must survive its return. */
 const OWN = ['led/own', 'asked/own']
 
 /** Time for a returning node's entries to be replicated or deleted. */
 const SETTLED_MS = 60_000
 
-/** A write is tried again for so long: its node may be down at that moment. */
+/** Time for which a write is retried, since its node may be down. */
 const WRITE_LIMIT_MS = 60_000
 
 /** Deadline for an operator's decision to reach the disk. */
 const DECISION_LIMIT_MS = 10_000
 
-/** A node is away for longer than tombstones are kept; nobody touches what the leader deletes meanwhile. */
+/**
+ * Scenario: a node is partitioned for longer than tombstones are kept. Its own writes must survive,
+ * and deleted entries must not return.
+ */
 export const returning: Scene = {
   name: 'returning',
   summary: 'a node that was away too long brings what it wrote, and nothing that was deleted',
@@ -57,7 +60,7 @@ export const returning: Scene = {
   },
 }
 
-/** Waits until the first sync of each node is over: before that the leader can't tell what a node had. */
+/** Waits until every node has finished its initial sync with the leader. */
 async function sync({ world, nodes }: Cluster): Promise<void> {
   const isOver = ({ status }: Node): boolean =>
     status !== undefined &&
@@ -97,7 +100,10 @@ async function check(cluster: Cluster, away: Node): Promise<void> {
   await drop(cluster, ASKED)
 }
 
-/** Drops the path wherever it is withheld, and checks that no node serves it. */
+/**
+ * Discards the path's withheld versions on all nodes, as an operator would, and checks that no
+ * node serves it.
+ */
 async function drop(cluster: Cluster, path: string): Promise<void> {
   const { world, history, nodes } = cluster
   history.decided(path)

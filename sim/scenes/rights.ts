@@ -6,7 +6,7 @@ import type { Scene } from '../scene.ts'
 const HOLDER = { rights: { read: ['**'], write: ['**'] } }
 
 /**
- * Links that report to the fleet, and accept each peer as the holder of a token for all data.
+ * Builds nodes that treat each incoming peer as authenticated by a token, not as a trusted member.
  * @param alter injects a defect
  */
 export function withTokens(alter?: (sync: Sync) => void): Build {
@@ -32,7 +32,10 @@ export const rights: Scene = {
   begin: (cluster) => ({ check: () => checkReports(cluster) }),
 }
 
-/** Branches pass on the reports of their own nodes, but a leader takes a report only from its author. */
+/**
+ * Checks that each node has status reports from its direct peers, and has accepted none that a peer
+ * relayed for others.
+ */
 async function checkReports({ world, nodes, edges }: Cluster): Promise<void> {
   for (const node of nodes) {
     const linked = edges.filter(({ a, b }) => a === node || b === node)

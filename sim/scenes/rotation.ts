@@ -17,16 +17,16 @@ const SECRETS = {
 /** The contents of a node's secret file at each step. */
 type Steps = readonly (readonly (keyof typeof SECRETS)[])[]
 
-/** At each step others may be one step ahead or behind. */
+/** The steps of a secret rotation. They work even if nodes are one step apart. */
 const STEPS: Steps = [['old'], ['old', 'new'], ['new', 'old'], ['new']]
 
-/** Deadline for a repeatedly reset link to reopen; its backoff is at most 30 s. */
+/** Time within which a link must reopen after a reset. Its reconnect backoff is at most 30 s. */
 const GAP_MS = 45_000
 
-/** Duration of the workload between two changes of a file. */
+/** Duration of the workload after each change of a node's secrets. */
 const WORK_MS = 300
 
-/** Each node's step in the rotation. */
+/** Tracks which step of a secret rotation each node has reached. */
 class Rotation {
   readonly #steps: number[]
   readonly #files: readonly Secret[][]
@@ -45,7 +45,10 @@ class Rotation {
   }
 }
 
-/** The secret of a cluster is replaced under traffic; random work and faults follow. */
+/**
+ * Scenario: the cluster's shared secret is rotated under traffic, followed by a random workload
+ * with faults.
+ */
 export function rotationScene(steps = STEPS): Scene {
   return {
     name: 'rotation',
@@ -76,7 +79,7 @@ function rotating(cluster: Cluster): Act {
   return { calm: () => replaceAll(cluster) }
 }
 
-/** Step by step all nodes get the next file; whatever link is cut meanwhile comes back at once. */
+/** Rotates the secret node by node, and checks after each change that replication resumes. */
 async function replaceAll(cluster: Cluster): Promise<void> {
   const { world, network, nodes, plan } = cluster
   const { options } = network
@@ -99,7 +102,10 @@ async function replaceAll(cluster: Cluster): Promise<void> {
   network.options = options
 }
 
-/** Every link is open again, none was refused for its secret, and what was written meanwhile has passed. */
+/**
+ * Checks that the nodes converge after node `i` has changed its secrets, and that no link was
+ * refused as untrusted.
+ */
 async function expectLinked(cluster: Cluster, i: number): Promise<void> {
   const { world } = cluster
   const endMs = world.nowMs + GAP_MS

@@ -10,7 +10,7 @@ import type { Scene } from '../scene.ts'
 
 const FIRST = [[], ['settings'], ['users/*'], ['log/*', 'users/**', 'users/*']]
 
-/** Each node has its own link settings, or none. */
+/** Scenario: each node has its own random settings for compression and bandwidth saving. */
 export const thin: Scene = {
   name: 'thin',
   summary: 'compressed, plain and metered links side by side, with keys that overtake others',
@@ -26,7 +26,9 @@ export const thin: Scene = {
   },
 }
 
-/** Gives a plan the time that metered links need. */
+/**
+ * Lengthens a simulation's time limits for links in bandwidth-saving mode, which ping less often.
+ */
 export function meteredPlan({ collectIntervalMs }: ClusterPlan): Partial<ClusterPlan> {
   return {
     meteredMs: 2 * LONGEST_METERED_SILENCE_MS,

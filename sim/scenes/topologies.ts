@@ -11,11 +11,14 @@ import { Workload } from '../workload.ts'
 /** Time for all links to come up and repair when all nodes dial at once. */
 const LINKED_MS = 60_000
 
-/** Duration of the counted workload, and the time for its changes to spread. */
+/** Duration of the workload during which replication traffic is counted. */
 const WORK_MS = 1000
 const UNDER_WAY_MS = 5000
 
-/** Limit on a change's crossings of one link. In a mesh two nodes may send it to each other at once. */
+/**
+ * The most times that one change may be sent over one link. In a mesh, two nodes may send it to
+ * each other at once.
+ */
 const MOST_CROSSINGS: Readonly<Record<Topology, number>> = {
   star: 1,
   chain: 1,
@@ -31,7 +34,10 @@ const SUMMARIES: Readonly<Record<Exclude<Topology, 'mixed'>, string>> = {
   mesh: 'all linked with all, up to 8; a change crosses each link at most twice',
 }
 
-/** A topology's scene: counts crossings without faults, then runs random work and faults. */
+/**
+ * Creates the scenario for a topology. It first checks that changes are not sent twice, then runs a
+ * random workload with faults.
+ */
 export function topologyScene(topology: Exclude<Topology, 'mixed'>): Scene {
   return {
     name: topology,
@@ -43,7 +49,7 @@ export function topologyScene(topology: Exclude<Topology, 'mixed'>): Scene {
   }
 }
 
-/** Fails if a change crosses a link more often than it should while nothing goes wrong. */
+/** Checks that, without faults, no change is sent over a link more often than necessary. */
 async function countCrossings(cluster: Cluster): Promise<void> {
   const { world, network, nodes, plan } = cluster
   // Frequent repairs would carry some changes a second time.

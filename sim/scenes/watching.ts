@@ -4,7 +4,7 @@ import { randomPlan } from '../plans.ts'
 import type { Scene } from '../scene.ts'
 import { INDEXES } from '../queries.ts'
 
-/** Subscribers at all nodes, while clients are at work and anything goes wrong. */
+/** Scenario: subscribers join and leave at all nodes during a random workload with faults. */
 export const watching: Scene = {
   name: 'watching',
   summary: 'what subscribers hold, however they come and go, is what their node has at that moment',

@@ -9,24 +9,30 @@ import type { World } from '../world.ts'
 import { Shop } from './shop.ts'
 import { DEVICE, Till } from './till.ts'
 
-/** The days of a season. Idle hours are skipped: a day is a few sales and one fault. */
+/** The number of simulated days. Each has a few sales and one fault. */
 const DAYS = 90
 
-/** The time limit for a till to deliver after all faults are healed. */
+/** Time limit for a till to deliver its queued writes after all faults have ended. */
 const DELIVERY_MS = 600_000
 
-/** The count that each sale with a stock movement lowers by one. */
+/** The path of the stock counter, which some sales lower by one. */
 const STOCK = 'stock/lamp'
 
 const PEOPLE = [DEVICE, 'early shift', 'late shift']
 
-/** Two tills of a shop that sell through refusals, crashes and changes of user. */
+/**
+ * Simulates two offline-capable tills that make sales despite refused writes, crashes and changes
+ * of user.
+ */
 class Season {
   readonly #world: World
   readonly #cluster: Cluster
   readonly #shop: Shop
   readonly #tills: readonly Till[]
-  /** The sales by number, each with its count of entries and whether its page showed it as kept. */
+  /**
+   * The sales made so far: the number of entries that each wrote, and whether the till confirmed it
+   * to the user.
+   */
   readonly #sales: { entries: number; isKept: boolean }[] = []
   #isFilterBroken = false
 
@@ -64,7 +70,10 @@ class Season {
     await stopAll(this.#cluster)
   }
 
-  /** Sets the count as of long ago, since additions from before that moment would not count. */
+  /**
+   * Creates the stock counter with a very old timestamp, since increments dated before it would be
+   * ignored.
+   */
   async #stockUp(): Promise<void> {
     const { node } = this.#shop
     await this.#world.runUntil(() => node.serving, DELIVERY_MS)
@@ -100,7 +109,7 @@ class Season {
     }
   }
 
-  /** Heals all faults. The users have left, so the devices deliver their writes. */
+  /** Ends all faults, and waits until the tills have delivered all queued writes. */
   async #mend(): Promise<void> {
     this.#isFilterBroken = false
     this.#shop.forbidden = undefined
@@ -137,7 +146,7 @@ class Season {
   }
 }
 
-/** Makes the scenario; a canary injects its defect through `base`. */
+/** Creates the scenario of offline tills. A test can inject a defect through `base`. */
 export function tillsScenario(base: Partial<ClusterPlan> = {}): Scenario {
   return {
     name: 'tills',

@@ -9,10 +9,13 @@ import {
 } from '../../src/state/writes/client-write.ts'
 import type { Node } from '../node.ts'
 
-/** A shop's node as tills reach it, with a model of the socket and the token file. */
+/**
+ * A shop's node as its tills see it, with a simplified model of the WebSocket API and of
+ * permissions.
+ */
 export class Shop {
   readonly node: Node
-  /** The path prefix that is forbidden by a typo in the rights. */
+  /** A path prefix that tills may currently not write, to simulate misconfigured permissions. */
   forbidden: string | undefined
 
   constructor(node: Node) {
@@ -27,7 +30,10 @@ export class Shop {
     return { node: store.nodeId, epoch: store.epoch, time: store.time(), ...limits }
   }
 
-  /** Answers a delivery; undefined while the node is down. */
+  /**
+   * Applies a batch of a till's queued writes, and returns the response; undefined while the node
+   * is down.
+   */
   async deliver(name: string, request: string): Promise<string | undefined> {
     const { node, forbidden } = this
     const { state } = node

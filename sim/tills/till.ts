@@ -11,16 +11,20 @@ import { Process } from '../process.ts'
 import type { World } from '../world.ts'
 import type { Shop } from './shop.ts'
 
-/** The name under which a till signs in as a device. */
+/**
+ * The user name of the till itself, under which it delivers the queued writes of signed-out users.
+ */
 export const DEVICE = 'device'
 
-/** The maximum duration of a storage operation, and of a message. */
+/** The maximum duration of one operation on the till's local storage. */
 const STEP_MS = 10
 const MESSAGE_MS = 60
 
 const RECONNECT_MS = 3000
 
-/** A device with a clock, and a storage for each user. Both outlive its pages. */
+/**
+ * A simulated point-of-sale device. Its clock and each user's local storage survive page reloads.
+ */
 export class Till {
   readonly name: string
   readonly shop: Shop
@@ -36,7 +40,9 @@ export class Till {
     this.clock = new WallClock(world)
   }
 
-  /** Kills the page in the middle of whatever it does, and opens a new one. */
+  /**
+   * Signs a user in: kills the current browser page at any point of its work, and opens a new one.
+   */
   signIn(person: string): void {
     this.world.note(`${person} signs in at ${this.name}`)
     this.page?.process.kill()
@@ -45,7 +51,7 @@ export class Till {
   }
 }
 
-/** One run of a page, with the product's outbox and storage. */
+/** One load of a till's web page, running the real client's offline write queue. */
 class Page {
   readonly process: Process
   readonly status = new SyncStatus(() => Promise.resolve(), false)
@@ -53,7 +59,7 @@ class Page {
   readonly #person: string
   readonly #platform: Platform
   readonly #opening: Promise<{ storage: Storage; outbox: Outbox }>
-  /** The rejectors of the connection's open requests; undefined while disconnected. */
+  /** Functions that fail the requests in flight; undefined while disconnected. */
   #rejectors: ((error: Error) => void)[] | undefined
 
   constructor(till: Till, person: string) {
@@ -73,7 +79,7 @@ class Page {
     void this.#connect()
   }
 
-  /** Resolves once the page shows the sale as kept: delivered, waiting or refused. */
+  /** Writes a sale. Resolves once it is delivered, queued, or kept as refused. */
   async sell(drafts: readonly Draft[]): Promise<void> {
     const { outbox } = await this.#opening
     await outbox.write(drafts).catch((error: unknown) => {
