@@ -22,7 +22,7 @@ const STALLED_BYTES = 2 ** 21
 /**
  * Time within which every subscriber must have received its first snapshot, once faults have ended.
  */
-const SHOWN_MS = 5000
+const FIRST_SNAPSHOT_MS = 5000
 
 interface Member {
   readonly pattern: string
@@ -47,7 +47,7 @@ export class Audience {
   readonly #meanPauseMs: number
   readonly #followed = new WeakSet<State>()
   #members: Member[] = []
-  #absent: Absent[] = []
+  #disconnected: Absent[] = []
   #running = false
   #comparisons = 0
 
@@ -66,9 +66,9 @@ export class Audience {
   async gather(): Promise<void> {
     const { world, nodes } = this.#cluster
     this.#running = false
-    await world.runUntil(() => nodes.every((node) => node.serving), SHOWN_MS)
+    await world.runUntil(() => nodes.every((node) => node.serving), FIRST_SNAPSHOT_MS)
     this.#removeEnded()
-    for (const absent of this.#absent.splice(0)) this.#watch(absent)
+    for (const absent of this.#disconnected.splice(0)) this.#watch(absent)
     for (const node of nodes) this.#join(node)
     for (const member of this.#members) drain(member)
   }
@@ -76,7 +76,7 @@ export class Audience {
   /** Checks that every subscriber's copy of the data matches its node, once writes have stopped. */
   async check(): Promise<void> {
     const { world } = this.#cluster
-    await world.run(SHOWN_MS)
+    await world.run(FIRST_SNAPSHOT_MS)
     this.#removeEnded()
     for (const { node, pattern, watcher } of this.#members) {
       if (watcher.version !== undefined) continue
@@ -115,7 +115,7 @@ export class Audience {
     const kind = random.below(10)
     if (kind < 4) this.#join(random.pick(this.#cluster.nodes))
     else if (kind < 6) this.#leave()
-    else if (kind < 8) this.#comeBack()
+    else if (kind < 8) this.#reconnect()
     else if (kind < 9) this.#stall()
     else for (const member of this.#members) drain(member)
   }
@@ -131,11 +131,11 @@ export class Audience {
     const [member] = this.#members.splice(this.#random.below(this.#members.length), 1)
     if (member === undefined) return
     member.subscription.close()
-    this.#absent.push(member)
+    this.#disconnected.push(member)
   }
 
-  #comeBack(): void {
-    const [absent] = this.#absent.splice(this.#random.below(this.#absent.length), 1)
+  #reconnect(): void {
+    const [absent] = this.#disconnected.splice(this.#random.below(this.#disconnected.length), 1)
     if (absent !== undefined) this.#watch(absent)
   }
 
@@ -146,7 +146,7 @@ export class Audience {
 
   #watch(absent: Absent, node = this.#random.pick(this.#cluster.nodes)): void {
     const { state } = node
-    if (state === undefined || !node.serving) return void this.#absent.push(absent)
+    if (state === undefined || !node.serving) return void this.#disconnected.push(absent)
     const { pattern, query } = absent
     const watcher = absent.watcher.successor()
     this.#follow(node, state)
@@ -183,7 +183,7 @@ export class Audience {
       world.fail('views', `${node.name} showed something of ${pattern} that does not follow`)
     }
     this.#members = this.#members.filter((member) => !left.includes(member))
-    this.#absent = [...this.#absent, ...left].slice(-MAX_WATCHING)
+    this.#disconnected = [...this.#disconnected, ...left].slice(-MAX_WATCHING)
   }
 
   /** Compares the copies of a node's subscribers with its disk. */

@@ -68,7 +68,7 @@ export const canaries: Readonly<Record<string, NonNullable<NodePlan['open']>>> =
   },
   /** Defect: writes are acknowledged before they are durable. */
   'writes are acknowledged too early': async (engine, env, options) => {
-    const hasty = {
+    const unsynced = {
       durable: true,
       get: engine.get.bind(engine),
       held: engine.held.bind(engine),
@@ -80,14 +80,14 @@ export const canaries: Readonly<Record<string, NonNullable<NodePlan['open']>>> =
         shown?.()
       },
     }
-    return LocalStore.open(hasty, env, options)
+    return LocalStore.open(unsynced, env, options)
   },
 }
 
 /**
  * A broken store that accepts old data from a long-absent peer, so that deleted entries come back.
  */
-export const credulous = broken((store, entries, source) =>
+export const neverWithholds = broken((store, entries, source) =>
   store.merge(entries, { ...source, doubted: new Set(), repair: false }),
 )
 

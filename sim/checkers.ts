@@ -53,7 +53,7 @@ export async function checkProgress(cluster: Cluster): Promise<void> {
       for (const [key, value] of chunk) {
         const [peer, shared] = peerAndKey(key)
         const by = states.find(({ node }) => node.name === peer)
-        if (by === undefined || isNewHistory(by) || isNewHistory(state)) continue
+        if (by === undefined || wasFeedReset(by) || wasFeedReset(state)) continue
         const [epoch, packedSeq] = readTuple(unpack(value), 'acknowledgement')
         if (epoch !== unpackIdentity(by.contents.get(IDENTITY_KEY)!).epoch) continue
         const seq = readCount(packedSeq, 'sequence')
@@ -89,11 +89,11 @@ function checkMerged(
     // The version was merged and then damaged, which the node will detect.
     if (by.node.disk.isFlipped(entry.path)) continue
     // After a tombstone is collected, an older one may arrive from another peer.
-    if (held?.data === null && isForgotten(by, entry)) continue
-    if (held === undefined && isForgotten(by, entry)) continue
+    if (held?.data === null && isPurged(by, entry)) continue
+    if (held === undefined && isPurged(by, entry)) continue
     // A late, unreplicated write is accepted over a collected tombstone, until a peer resends that.
     const late = held !== undefined && cluster.history.cameLate(by.node, held)
-    if (late && entry.data === null && isForgotten(by, entry)) continue
+    if (late && entry.data === null && isPurged(by, entry)) continue
     // An expired tombstone is collected even if an absent node still has the entry.
     const expires = cluster.plan.tombstoneTtlMs !== undefined
     if (held === undefined && expires && stampOf(entry) <= by.horizons.at(entry.path)) continue
@@ -106,7 +106,7 @@ function checkMerged(
 }
 
 /** True if the node may lack this version, because it has purged a tombstone at least as new. */
-function isForgotten({ node, horizons }: State, entry: Entry): boolean {
+function isPurged({ node, horizons }: State, entry: Entry): boolean {
   const stamp = stampOf(entry)
   if (entry.data === null) return stamp <= horizons.at(entry.path)
   const withheld = node.disk.withheld(entry.path)
@@ -119,11 +119,11 @@ function isForgotten({ node, horizons }: State, entry: Entry): boolean {
  */
 function alike(a: State, b: State, path: string): boolean {
   const [left, right] = [a.records.get(path)?.entry, b.records.get(path)?.entry]
-  if (left === undefined && right !== undefined) return isForgotten(a, right)
-  if (right === undefined && left !== undefined) return isForgotten(b, left)
+  if (left === undefined && right !== undefined) return isPurged(a, right)
+  if (right === undefined && left !== undefined) return isPurged(b, left)
   // An older tombstone may sit beside a withheld version, which still awaits an operator.
   if (isWithheld(a, right) || isWithheld(b, left)) return true
-  return printOf(left) === printOf(right)
+  return fingerprintOf(left) === fingerprintOf(right)
 }
 
 function isWithheld({ node }: State, entry: Entry | undefined): boolean {
@@ -140,7 +140,7 @@ function positionOf(value: Uint8Array): Position {
  * True if the node's change feed was reset by a clock correction or a rollback, so its earlier
  * acknowledgements no longer hold.
  */
-function isNewHistory({ node, contents }: State): boolean {
+function wasFeedReset({ node, contents }: State): boolean {
   const bytes = contents.get(IDENTITY_KEY)
   if (bytes === undefined) return true
   const { epoch, runs } = unpackIdentity(bytes)
@@ -239,7 +239,7 @@ export async function visibleDifference(cluster: Cluster): Promise<string | unde
     for (const [path, held] of a.records) {
       if (!keys.some((key) => matches(key, path))) continue
       const [left, right] = [visible(held), visible(b.records.get(path))]
-      if (printOf(left) === printOf(right)) continue
+      if (fingerprintOf(left) === fingerprintOf(right)) continue
       return `${edge.a.name} shows ${say(left)} at ${path}, ${edge.b.name} ${say(right)}`
     }
   }
@@ -255,7 +255,7 @@ export async function checkDigests(cluster: Cluster): Promise<void> {
         let digest: Digest | undefined
         void node.store.digest(key).then((built) => (digest = built))
         await world.runUntil(() => digest !== undefined, 10_000)
-        const anew = digestAnew(node, key)
+        const anew = rebuiltDigest(node, key)
         if (digest?.root() === anew) continue
         world.fail('digests', `${node.name} has ${digest?.root()} for ${key}, it should be ${anew}`)
       }
@@ -263,7 +263,7 @@ export async function checkDigests(cluster: Cluster): Promise<void> {
   }
 }
 
-function digestAnew(node: Node, key: string): string {
+function rebuiltDigest(node: Node, key: string): string {
   const digest = new Digest(sha256)
   for (const { entry } of records(node.disk.copy())) {
     if (matches(key, entry.path)) digest.add(entry)
@@ -275,6 +275,6 @@ function stateOf(states: readonly State[], node: Node): State {
   return states.find((state) => state.node === node)!
 }
 
-function printOf(entry: Entry | undefined): string {
+function fingerprintOf(entry: Entry | undefined): string {
   return entry === undefined ? '' : fingerprint(entry, sha256)
 }

@@ -89,7 +89,7 @@ export class Cluster {
     this.plan = plan
     this.network = new Network(world, world.random.fork(), plan.network ?? CALM)
     this.history = new History(world, {
-      together: (a, b, path) => this.#together(a.name, b.name, path),
+      together: (a, b, path) => this.#areConnected(a.name, b.name, path),
       tombstoneTtlMs: plan.tombstoneTtlMs,
     })
     this.nodes = Array.from({ length: plan.size }, (_, i) => this.#node(i))
@@ -128,7 +128,7 @@ export class Cluster {
   }
 
   /** True if changes to `path` replicate between the two nodes, directly or through other nodes. */
-  #together(from: string, to: string, path: string): boolean {
+  #areConnected(from: string, to: string, path: string): boolean {
     const reached = new Set([from])
     for (const name of reached) {
       for (const { a, b, keys } of this.edges) {

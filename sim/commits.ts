@@ -35,7 +35,7 @@ const KINDS: readonly Fault[] = [
 const SKEWS_MS = [0, 50, 5000, 20_000, HOUR_MS]
 
 /** Checks that writes acknowledged at a consistency level are really stored on that many nodes. */
-class Promises {
+class CommitChecker {
   readonly #cluster: Cluster
   /** The newest version of each path acknowledged at QUORUM or ALL. */
   readonly #kept = new Map<string, Entry>()
@@ -115,13 +115,13 @@ function numberOf({ data }: Entry): number {
 /** Clients that write at random commit levels, with random pauses. */
 class CommittedWork {
   readonly #cluster: Cluster
-  readonly #promises: Promises
+  readonly #checker: CommitChecker
   #number = 0
   #running = true
 
-  constructor(cluster: Cluster, promises: Promises) {
+  constructor(cluster: Cluster, checker: CommitChecker) {
     this.#cluster = cluster
-    this.#promises = promises
+    this.#checker = checker
     this.#next(cluster.world.random.pick([2, 20]))
   }
 
@@ -144,7 +144,7 @@ class CommittedWork {
     const level = random.pick(['ONE', 'QUORUM', 'QUORUM', 'ALL'] as const)
     const asked = { level, timeoutMs: random.pick([1, 50, LONGEST_WAIT_MS]) }
     const writes = Array.from({ length: random.pick([1, 1, 3]) }, () => this.#one())
-    node.commit(writes, asked, (...came) => this.#promises.answered(asked, ...came))
+    node.commit(writes, asked, (...came) => this.#checker.answered(asked, ...came))
   }
 
   #one(): Write {
@@ -168,19 +168,19 @@ async function play(world: World, base: Partial<ClusterPlan>): Promise<void> {
   cluster.start()
   await world.run(LINKED_MS)
   cluster.network.options = network ?? CALM
-  const promises = new Promises(cluster)
-  const work = new CommittedWork(cluster, promises)
+  const checker = new CommitChecker(cluster)
+  const work = new CommittedWork(cluster, checker)
   faults.start()
   await world.run(random.within([500, 4000]))
   work.stop()
   // Wait for all answers while the faults last.
   await world.run(LONGEST_WAIT_MS + ON_DISK_MS)
-  promises.closed = true
+  checker.closed = true
   loseMinority(cluster)
   faults.heal()
   await converge(cluster)
-  promises.check()
-  world.note(`${promises.reached} writes reached their level, ${promises.short} did not`)
+  checker.check()
+  world.note(`${checker.reached} writes reached their level, ${checker.short} did not`)
   await world.run(0)
   await stopAll(cluster)
 }
@@ -209,7 +209,7 @@ export function commitScenario(base: Partial<ClusterPlan> = {}): Scenario {
 }
 
 /** Injects a defect into replication: changes are acknowledged before they are stored. */
-export function hasty(options: SyncOptions): SyncOptions {
+export function ackBeforeMerge(options: SyncOptions): SyncOptions {
   const store = override(options.store, {
     merge: (held, entries: readonly Entry[], source: MergeSource) => {
       held.merge(entries, source).catch(() => undefined)

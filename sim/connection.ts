@@ -97,11 +97,11 @@ class End implements Channel {
   #listener: ChannelListener | undefined
   #closed = false
   /** True if this end's machine has lost power, so that it doesn't even send a reset. */
-  #mute = false
+  #isPoweredOff = false
   /** Frames received before a listener was set. */
-  #early: Uint8Array[] = []
+  #unread: Uint8Array[] = []
   /** Frames still in the send buffer. */
-  #leaving: Parcel[] = []
+  #sendBuffer: Parcel[] = []
   /** Messages held back by a network partition, in order. */
   #held: Parcel[] = []
   #lastLeavesMs = 0
@@ -123,13 +123,13 @@ class End implements Channel {
 
   listen(listener: ChannelListener): void {
     this.#listener = listener
-    for (const frame of this.#early.splice(0)) listener.frame(frame)
+    for (const frame of this.#unread.splice(0)) listener.frame(frame)
   }
 
   get bufferedBytes(): number {
     const { nowMs } = this.#network.world
-    this.#leaving = this.#leaving.filter(({ leavesMs }) => leavesMs > nowMs)
-    return [...this.#leaving, ...this.#held].reduce((sum, { bytes }) => sum + bytes, 0)
+    this.#sendBuffer = this.#sendBuffer.filter(({ leavesMs }) => leavesMs > nowMs)
+    return [...this.#sendBuffer, ...this.#held].reduce((sum, { bytes }) => sum + bytes, 0)
   }
 
   send(frame: Uint8Array): void {
@@ -146,8 +146,8 @@ class End implements Channel {
     const deliver = (): void => this.#peer.#receive(frame)
     if (random.chance(options.loss)) return
     const late = random.chance(options.reorder) ? 5 + random.below(50) : 0
-    this.#carry(frame.length, deliver, late)
-    if (random.chance(options.duplicate)) this.#carry(frame.length, deliver, random.below(50))
+    this.#transmit(frame.length, deliver, late)
+    if (random.chance(options.duplicate)) this.#transmit(frame.length, deliver, random.below(50))
     if (this.bufferedBytes > MAX_BUFFERED_BYTES) {
       this.#network.world.fail('bounds', `${this.process.name} buffers without end for a peer`)
     }
@@ -156,7 +156,7 @@ class End implements Channel {
   close(reason: string): void {
     if (this.#closed) return
     this.#end(reason)
-    this.#carry(0, () => this.#peer.#end(`closed by the peer: ${reason}`), 0)
+    this.#transmit(0, () => this.#peer.#end(`closed by the peer: ${reason}`), 0)
   }
 
   /** Closes this end because the connection broke, and notifies its process. */
@@ -169,8 +169,8 @@ class End implements Channel {
    */
   abandon(silently: boolean): void {
     this.#closed = true
-    this.#mute = silently
-    if (!silently) this.#carry(0, () => this.#peer.#end('connection reset'), 0)
+    this.#isPoweredOff = silently
+    if (!silently) this.#transmit(0, () => this.#peer.#end('connection reset'), 0)
   }
 
   release(): void {
@@ -179,7 +179,7 @@ class End implements Channel {
     for (const { arrive } of this.#held.splice(0)) arrive()
   }
 
-  #carry(bytes: number, arrive: () => void, lateMs: number): void {
+  #transmit(bytes: number, arrive: () => void, lateMs: number): void {
     const { world, options } = this.#network
     const leavesMs = Math.max(world.nowMs, this.#lastLeavesMs) + bytes / options.bytesPerMs
     this.#lastLeavesMs = leavesMs
@@ -187,7 +187,7 @@ class End implements Channel {
     // A reordered frame does not delay later ones.
     if (lateMs === 0) this.#lastArrivesMs = inOrderMs
     const parcel = { bytes, leavesMs, arrive }
-    this.#leaving.push(parcel)
+    this.#sendBuffer.push(parcel)
     world.at(inOrderMs + lateMs - world.nowMs, '', () => this.#arrive(parcel))
   }
 
@@ -200,16 +200,16 @@ class End implements Channel {
 
   #receive(frame: Uint8Array): void {
     const { process } = this
-    if (this.#mute) return
+    if (this.#isPoweredOff) return
     if (this.#closed || !process.alive) {
       // Nobody holds this end any more: the machine answers with a reset.
-      this.#carry(0, () => this.#peer.#end('connection reset'), 0)
+      this.#transmit(0, () => this.#peer.#end('connection reset'), 0)
       return
     }
     const label = `${process.name} gets ${frame.length} B from ${this.#peer.process.name}`
     process.at(0, label, () => {
       if (this.#closed) return
-      if (this.#listener === undefined) this.#early.push(frame)
+      if (this.#listener === undefined) this.#unread.push(frame)
       else this.#listener.frame(frame)
     })
   }

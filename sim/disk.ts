@@ -69,11 +69,11 @@ export class Disk {
   #pending: readonly StoreStep[] | undefined
   #faultRate = 0
   #faults: readonly DiskFault[] = []
-  #broken = false
+  #hasSyncFailed = false
   /** The corrupted items, each with the write that would remove it. */
   readonly #damaged = new Map<Item, StoreStep>()
   /** The contents before each of the newest writes, oldest first. */
-  #earlier: MemoryEngine[] = []
+  #snapshots: MemoryEngine[] = []
   /**
    * Set after the disk lost recent writes in a detectable way, until the store has handled that.
    */
@@ -115,7 +115,7 @@ export class Disk {
 
   /** Opens the disk for one process. */
   open(process: Process): SimulatedEngine {
-    this.#broken = false
+    this.#hasSyncFailed = false
     let watcher: DamageListener = () => undefined
     const health: Health = newHealth()
     this.#health = health
@@ -162,9 +162,9 @@ export class Disk {
 
   /** Loses some of the newest writes, as a disk that ignores fsync does in a power cut. */
   loseTail(): void {
-    const [first] = this.#earlier.slice(-1 - this.#random.below(MAX_TAIL))
+    const [first] = this.#snapshots.slice(-1 - this.#random.below(MAX_TAIL))
     this.#contents = first ?? this.#contents
-    this.#earlier = []
+    this.#snapshots = []
     // The loss is not always detectable.
     if (this.#random.chance(0.5)) {
       const settle = (): Promise<void> => Promise.resolve(void (this.#loss = undefined))
@@ -215,7 +215,7 @@ export class Disk {
   restore(contents: MemoryEngine): void {
     this.#contents = contents.copy()
     this.#damaged.clear()
-    this.#earlier = []
+    this.#snapshots = []
     this.#loss = undefined
     this.#losses++
     this.#noteCopy()
@@ -254,7 +254,7 @@ export class Disk {
 
   #write(process: Process, steps: readonly StoreStep[], shown?: () => void): Promise<void> {
     return new Promise((resolve, reject) => {
-      if (!this.#broken) this.#pending = steps
+      if (!this.#hasSyncFailed) this.#pending = steps
       const delayMs = this.#random.within(this.#options.writeMs)
       process.at(delayMs, `${process.name} disk write of ${steps.length}`, () => {
         const finish = (): void => {
@@ -262,8 +262,8 @@ export class Disk {
           this.#apply(steps, shown)
           resolve()
         }
-        if (!this.#broken && !this.#random.chance(this.#faultRate)) return finish()
-        const fault = this.#broken ? 'write' : this.#random.pick(this.#faults)
+        if (!this.#hasSyncFailed && !this.#random.chance(this.#faultRate)) return finish()
+        const fault = this.#hasSyncFailed ? 'write' : this.#random.pick(this.#faults)
         const failed = (): void => reject(new Error('simulated disk error'))
         if (fault === 'partial') return this.#reopen(process, finish, failed)
         this.#fail(fault)
@@ -289,8 +289,8 @@ export class Disk {
 
   #apply(steps: readonly StoreStep[], shown?: () => void): void {
     const { tailWrites = MAX_TAIL } = this.#options
-    if (tailWrites > 0) this.#earlier.push(this.#contents.copy())
-    if (this.#earlier.length > tailWrites) this.#earlier.shift()
+    if (tailWrites > 0) this.#snapshots.push(this.#contents.copy())
+    if (this.#snapshots.length > tailWrites) this.#snapshots.shift()
     void this.#contents.write(steps, shown)
   }
 
@@ -298,7 +298,7 @@ export class Disk {
     this.#damaged.set(item, removal)
     void this.#contents.write([putting])
     // Drop the snapshots, so that losing recent writes can't undo the damage.
-    this.#earlier = []
+    this.#snapshots = []
   }
 
   #noteCopy(): void {
@@ -307,9 +307,9 @@ export class Disk {
   }
 
   #fail(fault: DiskFault): void {
-    if (fault === 'sync') this.#broken = true
+    if (fault === 'sync') this.#hasSyncFailed = true
     // After a failed sync the write stays pending, until `crash` keeps or loses it.
-    else if (!this.#broken) this.#pending = undefined
+    else if (!this.#hasSyncFailed) this.#pending = undefined
   }
 
   /** Yields a scan in chunks, with a delay for each and without damaged items. */

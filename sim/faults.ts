@@ -83,14 +83,14 @@ export class Faults {
       const node = this.#random.pick(this.#cluster.nodes)
       const kind = this.#random.pick(this.#options.kinds)
       this.#cluster.world.note(`fault: ${kind} ${node.name}`)
-      await this.#strike(kind, node)
+      await this.#inject(kind, node)
       this.#next()
       await checkProgress(this.#cluster)
       this.#cluster.history.checkNothingLost()
     })
   }
 
-  #strike(kind: Fault, node: Node): void | Promise<void> {
+  #inject(kind: Fault, node: Node): void | Promise<void> {
     const { network } = this.#cluster
     const other = this.#random.pick(this.#cluster.nodes)
     switch (kind) {
@@ -99,7 +99,7 @@ export class Faults {
         node.crash(kind === 'power')
         return this.#later(() => node.start())
       case 'halfway':
-        return this.#endHalfway(node)
+        return this.#crashDuringDelete(node)
       case 'stop':
         return node.stop(() => this.#startAfterStop(node))
       case 'pause':
@@ -144,7 +144,7 @@ export class Faults {
    * Crashes the node just after it acknowledges a range delete, before most of the tombstones are
    * written.
    */
-  #endHalfway(node: Node): void {
+  #crashDuringDelete(node: Node): void {
     if (!node.serving) return
     node.deleteAll(this.#random.pick(GLOBS), () => {
       if (!this.#running) return

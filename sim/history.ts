@@ -8,7 +8,7 @@ import {
 import { matches } from '../src/core/path.ts'
 import { type Held, visible } from '../src/store/held.ts'
 import type { Change, Commit } from '../src/store/store.ts'
-import { Asked } from './asked.ts'
+import { RequestedDeletes } from './requested-deletes.ts'
 import { Contacts } from './contacts.ts'
 import { sha256, wallNs } from './env.ts'
 import { LostDeletes } from './lost-deletes.ts'
@@ -29,7 +29,7 @@ interface Restamp {
  */
 export class History {
   readonly #world: World
-  readonly #together: NonNullable<HistoryOptions['together']>
+  readonly #areConnected: NonNullable<HistoryOptions['together']>
   readonly #tombstoneTtlMs: number
   readonly #witnesses: Witness[] = []
   /** Fingerprints of all versions that any node has written. */
@@ -48,7 +48,7 @@ export class History {
   /** Fingerprints of the writes that may legitimately arrive after a newer tombstone was purged. */
   readonly #late = new Set<string>()
   readonly #lostDeletes = new LostDeletes()
-  readonly #requested = new Asked()
+  readonly #requested = new RequestedDeletes()
   readonly #contacts = new Contacts()
   /**
    * Fingerprints of the versions that came back with a restored disk. They don't prove that a
@@ -67,7 +67,7 @@ export class History {
     { together = () => true, tombstoneTtlMs = Infinity }: HistoryOptions = {},
   ) {
     this.#world = world
-    this.#together = together
+    this.#areConnected = together
     this.#tombstoneTtlMs = tombstoneTtlMs
   }
 
@@ -117,7 +117,7 @@ export class History {
       const { entry, from, seq } = change
       const by = from === '' ? '' : ` from ${from}`
       this.#world.note(`${witness.name} has ${say(entry)}, number ${seq}${by}`)
-      if (change.from === '') this.#wrote(witness, change.entry, last.get(entry.path)?.entry)
+      if (change.from === '') this.#recordWrite(witness, change.entry, last.get(entry.path)?.entry)
       else if (!this.#written.has(fingerprint(change.entry, sha256))) {
         this.#fail(
           'invention',
@@ -143,7 +143,7 @@ export class History {
   kept(witness: Witness, records: readonly Held[]): void {
     const published = this.#published.get(witness.name)!
     for (const { entry, from } of records) {
-      if (from === '') this.#wrote(witness, entry)
+      if (from === '') this.#recordWrite(witness, entry)
       this.#lostDeletes.has(witness.name, entry)
       const shown = published.get(entry.path)?.shown
       const older = shown !== undefined && compareVersions(entry, shown, sha256) < 0
@@ -193,7 +193,7 @@ export class History {
     this.#contacts.lost(witness.name)
     // A restored copy may also bring back versions that were collected or lost earlier.
     for (const path of this.#paths) this.#resetToDisk(witness, path)
-    for (const [path, floor] of this.#floors) this.#excuse(path, floor)
+    for (const [path, floor] of this.#floors) this.#acceptLoss(path, floor)
   }
 
   /**
@@ -214,7 +214,7 @@ export class History {
       const had = entry
         ? compareVersions(entry, floor, sha256) >= 0
         : this.#lostDeletes.reached(witness.name, floor)
-      if (had) this.#excuse(path, floor)
+      if (had) this.#acceptLoss(path, floor)
     }
   }
 
@@ -237,7 +237,7 @@ export class History {
    * Accepts the loss of an acknowledged version if no disk has it. The newest surviving version
    * must be kept instead.
    */
-  #excuse(path: string, floor: Entry): void {
+  #acceptLoss(path: string, floor: Entry): void {
     const newest = newestOn(this.#witnesses, path)
     if (newest === undefined) this.#floors.delete(path)
     else if (!this.#witnesses.some(({ disk }) => isSame(disk.record(path)?.entry, floor)))
@@ -279,7 +279,7 @@ export class History {
       this.#published.get(witness.name)!.delete(path)
       const floor = this.#floors.get(path)
       if (floor === undefined || compareVersions(floor, newest, sha256) > 0) continue
-      this.#excuse(path, floor)
+      this.#acceptLoss(path, floor)
     }
   }
 
@@ -314,7 +314,7 @@ export class History {
     if (collectors.some(({ name }) => this.#isExpired(published(name)))) return true
     const holders = this.#witnesses.filter((witness) => this.#isHolder(witness, path))
     const knew = (by: Witness, holder: Witness): boolean =>
-      this.#together(by, holder, path) && this.#contacts.knewOf(by.name, holder.name, path)
+      this.#areConnected(by, holder, path) && this.#contacts.knewOf(by.name, holder.name, path)
     // A node waits only for its own peers, and one of them may have lost its disk before relaying the delete.
     const onTheWay = holders.every(
       (holder) =>
@@ -325,7 +325,7 @@ export class History {
     return collectors.some((collector) =>
       holders.every(
         (holder) =>
-          !this.#together(collector, holder, path) ||
+          !this.#areConnected(collector, holder, path) ||
           (collector.disk.losses > 0 && !knew(collector, holder)),
       ),
     )
@@ -337,7 +337,7 @@ export class History {
    */
   #isHolder(witness: Witness, path: string): boolean {
     const held = witness.disk.record(path)?.entry
-    if (held === undefined || isTombstone(held) || this.#isOwn(witness, held)) return false
+    if (held === undefined || isTombstone(held) || this.#isUnreplicated(witness, held)) return false
     return !this.#restored.has(fingerprint(held, sha256))
   }
 
@@ -363,7 +363,7 @@ export class History {
   }
 
   /** True if the version has not left the node that wrote it. */
-  #isOwn({ id }: Witness, entry: Entry): boolean {
+  #isUnreplicated({ id }: Witness, entry: Entry): boolean {
     return entry.origin === id && !this.#replicated.has(fingerprint(entry, sha256))
   }
 
@@ -375,7 +375,7 @@ export class History {
     // A late delete resurrects nothing, so it needs no allowance.
     if (isTombstone(entry)) return
     const print = fingerprint(entry, sha256)
-    const fresh = !this.#replicated.has(print) || this.#isUnaware(entry)
+    const fresh = !this.#replicated.has(print) || this.#isWriterUnaware(entry)
     if (entry.origin === from && fresh && this.#isDeleted(entry)) this.#late.add(print)
     const published = this.#published.get(witness.name)!
     const newest = published.get(entry.path)?.newest
@@ -410,7 +410,7 @@ export class History {
    * True if a version's writer may not know that it was replicated, because of a rollback or a lost
    * acknowledgement.
    */
-  #isUnaware({ origin, path }: Entry): boolean {
+  #isWriterUnaware({ origin, path }: Entry): boolean {
     const writers = this.#witnesses.filter(({ id }) => id === origin)
     return writers.some((writer) => writer.disk.losses > 0 || !writer.knowsAcknowledged(path))
   }
@@ -424,7 +424,7 @@ export class History {
   }
 
   /** Records a local write. `inCommit` is the path's previous version in the same commit, if any. */
-  #wrote(witness: Witness, entry: Entry, inCommit?: Entry): void {
+  #recordWrite(witness: Witness, entry: Entry, inCommit?: Entry): void {
     this.#written.add(fingerprint(entry, sha256))
     this.#paths.add(entry.path)
     const published = this.#published.get(witness.name)!

@@ -78,7 +78,7 @@ const DISK_ERRORS: ReadonlySet<string> = new Set([
 ])
 
 /** The longest time that a frame may be in flight: until its link times out. */
-const ON_ITS_WAY_MS = LONGEST_SILENCE_MS
+const IN_FLIGHT_MS = LONGEST_SILENCE_MS
 
 /**
  * Number of tombstones that a range delete writes per commit. It is small, so that most deletes
@@ -91,7 +91,7 @@ const DELETES_PER_STEP = 2
  */
 export class Node {
   readonly plan: NodePlan
-  readonly #around: Surroundings
+  readonly #shared: Surroundings
   readonly #random: Random
   #process: Process | undefined
   #store: Store | undefined
@@ -105,7 +105,7 @@ export class Node {
   #links: Links | undefined
   #state: State | undefined
   /** The number of range deletes in progress since the node last started. */
-  #deletesUnderWay = 0
+  #pendingDeletes = 0
   /**
    * For each path, the last time that replication reported its version as unacknowledged, and that
    * version's sequence number.
@@ -114,7 +114,7 @@ export class Node {
 
   constructor(plan: NodePlan, around: Surroundings) {
     this.plan = plan
-    this.#around = around
+    this.#shared = around
     this.#random = around.world.random.fork()
     around.history.join(this)
   }
@@ -148,7 +148,7 @@ export class Node {
 
   /** True while a range delete is in progress on this node. */
   get isDeleting(): boolean {
-    return this.serving && this.#deletesUnderWay > 0
+    return this.serving && this.#pendingDeletes > 0
   }
 
   knowsAcknowledged(path: string): boolean {
@@ -156,7 +156,7 @@ export class Node {
     if (seq === undefined || this.#store === undefined) return false
     const said = this.#unacknowledged.get(path)
     // A frame that marks the version as unacknowledged may still be in flight.
-    if (said?.seq === seq && this.#around.world.nowMs < said.atMs + ON_ITS_WAY_MS) return false
+    if (said?.seq === seq && this.#shared.world.nowMs < said.atMs + IN_FLIGHT_MS) return false
     return this.#opened!.wasAcknowledged(path, seq)
   }
 
@@ -186,7 +186,7 @@ export class Node {
 
   start(): void {
     if (this.running) return
-    const { world } = this.#around
+    const { world } = this.#shared
     const process = new Process(world, this.name)
     this.#process = process
     world.note(`${this.name} starts`)
@@ -205,10 +205,10 @@ export class Node {
   crash(silently: boolean): void {
     const process = this.#process
     if (!process?.alive) return
-    this.#around.world.note(`${this.name} crashes`)
+    this.#shared.world.note(`${this.name} crashes`)
     process.kill()
-    this.#around.history.kept(this, this.disk.crash())
-    this.#around.network.abandon(process, silently)
+    this.#shared.history.kept(this, this.disk.crash())
+    this.#shared.network.abandon(process, silently)
     this.#store = undefined
     this.#links = undefined
     this.#state = undefined
@@ -220,9 +220,9 @@ export class Node {
     const store = this.#store
     const links = this.#links
     if (!process?.alive || store === undefined) return done()
-    this.#around.world.note(`${this.name} stops`)
+    this.#shared.world.note(`${this.name} stops`)
     const { abandoned } = this.#scans!
-    if (abandoned > 0) this.#around.world.fail('scans', `${this.name} left ${abandoned} scans open`)
+    if (abandoned > 0) this.#shared.world.fail('scans', `${this.name} left ${abandoned} scans open`)
     this.#state?.close()
     this.#store = undefined
     this.#links = undefined
@@ -232,13 +232,13 @@ export class Node {
       await store.close()
       if (!process.alive) return
       process.kill()
-      this.#around.history.kept(this, this.disk.crash())
-      this.#around.network.abandon(process, false)
-      this.#around.world.note(`${this.name} has stopped`)
+      this.#shared.history.kept(this, this.disk.crash())
+      this.#shared.network.abandon(process, false)
+      this.#shared.world.note(`${this.name} has stopped`)
       done()
     }
     finish().catch((error: unknown) => {
-      this.#around.world.fail('stop', `${this.name} could not stop: ${messageOf(error)}`)
+      this.#shared.world.fail('stop', `${this.name} could not stop: ${messageOf(error)}`)
     })
   }
 
@@ -257,21 +257,21 @@ export class Node {
    */
   lose(replacement: () => void): void {
     replacement()
-    this.#around.history.lost(this)
+    this.#shared.history.lost(this)
   }
 
   /** Loses the disk's newest synced writes; the node must not be running. */
   loseTail(): void {
-    this.#around.history.lostTail(this, () => this.disk.loseTail())
+    this.#shared.history.lostTail(this, () => this.disk.loseTail())
   }
 
   /** Writes, and checks latency and durability. `done` gets the results. */
   write(writes: readonly Write[], done: (written: readonly Written[]) => void = () => {}): void {
     const process = this.#process!
-    const { world, history } = this.#around
+    const { world, history } = this.#shared
     const sinceMs = world.nowMs
     const checkLatency = stopwatch(world, process, this.disk, 'write')
-    this.store.write(this.#noted(writes)).then(
+    this.store.write(this.#recordingDeletes(writes)).then(
       (written) => {
         if (!process.alive) return
         checkLatency()
@@ -295,14 +295,14 @@ export class Node {
     const process = this.#process!
     const links = this.#links!
     const { store } = this
-    const sinceMs = this.#around.world.nowMs
+    const sinceMs = this.#shared.world.nowMs
     const work = async (): Promise<void> => {
       const place = await links.reserve(asked)
-      const written = await store.write(this.#noted(writes))
+      const written = await store.write(this.#recordingDeletes(writes))
       const commitment = await place.wait(changesOf(written))
       if (!process.alive) return
       for (const { entry, changed } of written) {
-        if (changed) this.#around.history.acknowledgedWrite(this, entry!, sinceMs)
+        if (changed) this.#shared.history.acknowledgedWrite(this, entry!, sinceMs)
       }
       done(written, commitment)
     }
@@ -312,18 +312,18 @@ export class Node {
   /** Deletes all entries that match a glob, and calls `done` once that is acknowledged. */
   deleteAll(glob: string, done = (): void => undefined): void {
     const process = this.#process!
-    const { world, history } = this.#around
+    const { world, history } = this.#shared
     const sinceMs = world.nowMs
     const paths = new Set<string>()
     const allow = (path: string): void => {
       if (!paths.has(path)) history.deleting(this, path)
       paths.add(path)
     }
-    this.#deletesUnderWay++
+    this.#pendingDeletes++
     this.store.deleteAll!(glob, allow).then(
       () => {
         if (!process.alive) return
-        this.#deletesUnderWay--
+        this.#pendingDeletes--
         for (const path of paths) {
           const entry = this.disk.record(path)?.entry
           if (entry?.data === null) history.acknowledgedWrite(this, entry, sinceMs)
@@ -331,21 +331,21 @@ export class Node {
         done()
       },
       (error: unknown) => {
-        if (process.alive) this.#deletesUnderWay--
+        if (process.alive) this.#pendingDeletes--
         this.#refused(process, 'delete', error)
       },
     )
   }
 
   /** Wraps writes so that their deletes are recorded as requested by a client. */
-  #noted(writes: readonly Write[]): Write[] {
+  #recordingDeletes(writes: readonly Write[]): Write[] {
     return writes.map((write) => {
       const { path, decide } = write
       if (typeof path !== 'string') return write
       const noted: Write['decide'] = (held, isDamaged) => {
         const data = decide(held, isDamaged)
         if (data === null && (held !== undefined || isDamaged))
-          this.#around.history.deleting(this, path)
+          this.#shared.history.deleting(this, path)
         return data
       }
       return { ...write, decide: noted }
@@ -362,12 +362,12 @@ export class Node {
 
   read(path: string, done: (entry: Entry | undefined) => void = () => {}): void {
     const process = this.#process!
-    const checkLatency = stopwatch(this.#around.world, process, this.disk, 'read')
+    const checkLatency = stopwatch(this.#shared.world, process, this.disk, 'read')
     this.store.read(path).then(
       (entry) => {
         if (!process.alive) return
         checkLatency()
-        this.#around.history.read(this, path, entry)
+        this.#shared.history.read(this, path, entry)
         done(entry)
       },
       (error: unknown) => this.#refused(process, 'read', error),
@@ -385,9 +385,9 @@ export class Node {
   }
 
   async #boot(process: Process): Promise<void> {
-    const { world, network, history } = this.#around
+    const { world, network, history } = this.#shared
     const { plan } = this
-    this.#deletesUnderWay = 0
+    this.#pendingDeletes = 0
     const env = simulatedEnv(world, process, plan.clock, this.#random.fork())
     const open = plan.open ?? ((...args) => LocalStore.open(...args))
     const options = { nodeId: this.id, deletesPerStep: DELETES_PER_STEP }
@@ -421,7 +421,7 @@ export class Node {
   #recordingEngine(process: Process, isOpening: () => boolean): StoreEngine {
     const engine = this.disk.open(process)
     const plain = { ...engine }
-    const scans = new OpenScans(this.#around.world)
+    const scans = new OpenScans(this.#shared.world)
     this.#engine = engine
     this.#scans = scans
     return Object.assign(engine, {
@@ -429,7 +429,7 @@ export class Node {
       walk: (order: Walk) => scans.track(plain.walk(order)),
       write: (steps: readonly StoreStep[], shown?: () => void) =>
         plain.write(steps, () => {
-          if (isOpening()) this.#around.history.kept(this, heldBy(steps))
+          if (isOpening()) this.#shared.history.kept(this, heldBy(steps))
           shown?.()
         }),
     })
@@ -442,7 +442,7 @@ export class Node {
   #recordingStore(process: Process, opened: Store): Store {
     return override(opened, {
       collect: async (store, rule: CollectionRule) => {
-        const { history } = this.#around
+        const { history } = this.#shared
         const shared = [...rule.keys, ...store.horizons().map(({ key }) => key)]
         const remembered = rule.linked ? shared : []
         if (process.alive) history.collecting(this, remembered)
@@ -453,14 +453,14 @@ export class Node {
       },
       wasAcknowledged: (store, path: string, seq: number) => {
         const acknowledged = store.wasAcknowledged(path, seq)
-        if (!acknowledged) this.#unacknowledged.set(path, { seq, atMs: this.#around.world.nowMs })
+        if (!acknowledged) this.#unacknowledged.set(path, { seq, atMs: this.#shared.world.nowMs })
         return acknowledged
       },
     })
   }
 
   #refused(process: Process, what: string, error: unknown): void {
-    const { world } = this.#around
+    const { world } = this.#shared
     if (!process.alive) return
     // Another version has error classes of its own.
     const code = (error as Partial<SkerryError>).code ?? String(error)

@@ -75,7 +75,7 @@ class RolloutRun {
   readonly #applied = new Set<string>()
   readonly #outcomes = new Map<string, Outcome>()
   /** For each shop and path, the version that its application has started to apply. */
-  readonly #begun = new Map<Node, Map<string, string>>()
+  readonly #applying = new Map<Node, Map<string, string>>()
   readonly #absences = new Map<string, Absence>()
   /** For each version on trial, the shops that must apply it before all others get it. */
   readonly #trials = new Map<string, readonly string[]>()
@@ -123,7 +123,7 @@ class RolloutRun {
         .then((rollout) => this.#check(rollout))
       if (world.nowMs < STORM_MS) {
         this.#change()
-        this.#disturb()
+        this.#injectFault()
       }
       for (const shop of this.#cluster.nodes.slice(1)) {
         for (const path of [PATH, trialPath(PATH, shop.name)]) this.#runProgram(shop, path)
@@ -151,7 +151,7 @@ class RolloutRun {
     void this.#rolloutsOf(this.#office)!.beginTrial(PATH, data, shops)
   }
 
-  #disturb(): void {
+  #injectFault(): void {
     const { random, nowMs } = this.#world
     const node = random.chance(0.02) ? this.#office : random.pick(this.#cluster.nodes)
     if (random.chance(0.6) || this.#absenceOf(node.name).untilMs >= nowMs) return
@@ -166,7 +166,7 @@ class RolloutRun {
       return
     }
     node.crash(isShop && random.chance(0.5))
-    this.#begun.delete(node)
+    this.#applying.delete(node)
     this.#world.at(lastsMs, '', () => node.start())
   }
 
@@ -189,9 +189,9 @@ class RolloutRun {
     const entry = shop.disk.shown(path)
     if (rollouts === undefined || entry === undefined) return
     const version = String(versionAt(shop, path))
-    const begun = this.#begun.get(shop) ?? new Map<string, string>()
+    const begun = this.#applying.get(shop) ?? new Map<string, string>()
     if (begun.get(path) === version) return
-    this.#begun.set(shop, begun.set(path, version))
+    this.#applying.set(shop, begun.set(path, version))
     world.at(1.5 * STEP_MS, `${name} decides on version ${version} of ${path}`, () => {
       // The trial may have ended meanwhile.
       if (this.#rolloutsOf(shop) !== rollouts || shop.disk.shown(path) === undefined) return

@@ -8,7 +8,7 @@ import type { Commit, FeedPage, MergeSource, Store, Write, Written } from '../sr
 import type { StoreEngine, StoreStep } from '../src/store/store-engine.ts'
 import type { Link } from '../src/sync/link/link.ts'
 import type { Transport } from '../src/sync/protocol/transport.ts'
-import { canaries, credulous, replaced } from './canary.ts'
+import { canaries, neverWithholds, replaced } from './canary.ts'
 import { type ClusterPlan, FAST_DISK } from './cluster.ts'
 import type { SimulatedEngine } from './disk.ts'
 import { sha256 } from './env.ts'
@@ -35,7 +35,7 @@ interface Sabotage {
 }
 
 /** Defect: the change feed forgets which peer a change came from, so it is sent back. */
-const forgetful = replaced({
+const feedWithoutSender = replaced({
   changesAfter: async (store, seq: number, limit: number): Promise<FeedPage> => {
     const { changes, upTo } = await store.changesAfter(seq, limit)
     return { changes: changes.map((change) => ({ ...change, from: '' })), upTo }
@@ -43,7 +43,7 @@ const forgetful = replaced({
 })
 
 /** Defect: the store reports the same run id after every start, so clones can't be told apart. */
-const ageless: NonNullable<NodePlan['open']> = async (engine, env, options) =>
+const constantRunId: NonNullable<NodePlan['open']> = async (engine, env, options) =>
   new Proxy(await LocalStore.open(engine, env, options), {
     get(store, name) {
       if (name === 'run') return 'run'
@@ -53,7 +53,7 @@ const ageless: NonNullable<NodePlan['open']> = async (engine, env, options) =>
   })
 
 /** Defect: the store acknowledges a write that the disk refused. */
-const careless: NonNullable<NodePlan['open']> = async (engine, env, options) =>
+const acksRefusedWrites: NonNullable<NodePlan['open']> = async (engine, env, options) =>
   override(await LocalStore.open(engine, env, options), {
     write: (store, writes: readonly Write[]) =>
       store.write(writes).catch(() =>
@@ -68,7 +68,7 @@ const careless: NonNullable<NodePlan['open']> = async (engine, env, options) =>
   })
 
 /** Defect: each write is delayed by more than the disk needs. */
-const waiting: NonNullable<NodePlan['open']> = async (engine, env, options) =>
+const delayedWrites: NonNullable<NodePlan['open']> = async (engine, env, options) =>
   override(await LocalStore.open(engine, env, options), {
     write: async (store, writes: readonly Write[]) => {
       await new Promise<void>((resolve) => env.setTimer(500, resolve))
@@ -77,11 +77,11 @@ const waiting: NonNullable<NodePlan['open']> = async (engine, env, options) =>
   })
 
 /** Defect: the store's timers never fire, so future-dated versions never become visible. */
-const timeless: NonNullable<NodePlan['open']> = (engine, env, options) =>
+const deadTimers: NonNullable<NodePlan['open']> = (engine, env, options) =>
   LocalStore.open(engine, { ...env, setTimer: () => () => undefined }, options)
 
 /** Defect: while a future-dated version is pending, the store shows the path's oldest version. */
-const nostalgic = replaced({
+const showsOldestVersion = replaced({
   watch: (store, listener: (commit: Commit) => void) => {
     const first = new Map<string, Entry>()
     return store.watch(({ changes, seq }) => {
@@ -97,13 +97,13 @@ const nostalgic = replaced({
 })
 
 /** Defect: the store does not verify checksums. */
-const trusting: NonNullable<NodePlan['open']> = (engine, env, options) => {
+const noChecksums: NonNullable<NodePlan['open']> = (engine, env, options) => {
   const held = (path: string) => (engine as SimulatedEngine).unchecked(path)
   return LocalStore.open({ ...engine, held }, env, options)
 }
 
 /** Defect: a commit is not atomic, but written to the disk in two halves. */
-const halving: NonNullable<NodePlan['open']> = (engine, env, options) => {
+const tornWrites: NonNullable<NodePlan['open']> = (engine, env, options) => {
   const write: StoreEngine['write'] = async (steps, shown) => {
     const half = Math.ceil(steps.length / 2)
     await Promise.all([engine.write(steps.slice(0, half)), engine.write(steps.slice(half))])
@@ -113,7 +113,7 @@ const halving: NonNullable<NodePlan['open']> = (engine, env, options) => {
 }
 
 /** Defect: the store erases everything when its disk has lost the newest writes. */
-const discouraged: NonNullable<NodePlan['open']> = async (engine, env, options) => {
+const erasesAfterLoss: NonNullable<NodePlan['open']> = async (engine, env, options) => {
   let isLost = false
   engine.watchLoss?.(() => (isLost = true))
   if (isLost) {
@@ -128,19 +128,19 @@ const discouraged: NonNullable<NodePlan['open']> = async (engine, env, options) 
 }
 
 /** Defect: the store ignores all signs of data loss, from its disk or its peers. */
-const unaware: NonNullable<NodePlan['open']> = async (engine, env, options) =>
+const ignoresLoss: NonNullable<NodePlan['open']> = async (engine, env, options) =>
   override(await LocalStore.open({ ...engine, watchLoss: () => undefined }, env, options), {
     knows: () => true,
     remembers: () => true,
   })
 
 /** Returns a cluster configuration in which replication uses a store with some methods replaced. */
-function linked(methods: Overrides): Partial<ClusterPlan> {
+function withSyncStore(methods: Overrides): Partial<ClusterPlan> {
   return { sync: (options) => ({ ...options, store: override(options.store, methods) }) }
 }
 
 /** Defect: anti-entropy deletes every entry that the peer did not send. */
-const covetous = linked({
+const deletesUnoffered = withSyncStore({
   merge: async (store, entries: readonly Entry[], source: MergeSource) => {
     const merged = await store.merge(entries, source)
     if (source.repair !== true) return merged
@@ -153,7 +153,7 @@ const covetous = linked({
 })
 
 /** Defect: a node never reconnects after losing a link. */
-const faintHearted: Partial<ClusterPlan> = {
+const neverRedials: Partial<ClusterPlan> = {
   sync: ({ transport, ...options }) => {
     const dialed = new Set<string>()
     const dial: Transport['dial'] = async (url) => {
@@ -168,7 +168,7 @@ const faintHearted: Partial<ClusterPlan> = {
 /**
  * Returns a cluster configuration in which subscriptions use a store with some methods replaced.
  */
-function viewed(methods: Overrides): Partial<ClusterPlan> {
+function withStateStore(methods: Overrides): Partial<ClusterPlan> {
   // Simulated nodes have their state on a whole store.
   return {
     state: (options) => ({ ...options, store: override(options.store as Store, methods) }),
@@ -176,7 +176,7 @@ function viewed(methods: Overrides): Partial<ClusterPlan> {
 }
 
 /** Defect: subscribers are not told of changes from peers. */
-const deaf = viewed({
+const viewsMissPeers = withStateStore({
   watch: (store, listener: (commit: Commit) => void) =>
     store.watch(({ changes, seq }) => {
       listener({ changes: changes.filter(({ from }) => from === ''), seq })
@@ -184,7 +184,7 @@ const deaf = viewed({
 })
 
 /** Defect: a subscriber's snapshot is older than its sequence number claims. */
-const behind = viewed({
+const staleSnapshots = withStateStore({
   visit: async (store, pattern: string, visitor: (entry: Entry) => void) => {
     await store.visit(pattern, visitor)
     return 1 + (await store.visit(pattern, () => undefined))
@@ -201,16 +201,16 @@ function withoutCancel(env: Env, lengthMs: number): Env {
 }
 
 /** Defect: a slow subscriber's timeout is not cancelled after it catches up. */
-const unforgiving: Partial<ClusterPlan> = {
+const keepsReaderTimeout: Partial<ClusterPlan> = {
   state: (options) => ({ ...options, env: withoutCancel(options.env, 30_000) }),
 }
 
 /** Defect: the timeout for a failing disk is not cancelled after the disk recovers. */
-const resentful: NonNullable<NodePlan['open']> = (engine, env, options) =>
+const keepsDiskTimeout: NonNullable<NodePlan['open']> = (engine, env, options) =>
   LocalStore.open(engine, withoutCancel(env, 2000), options)
 
 /** Defect: a backup keeps its disk scan open after its reader has left. */
-const lingering = replaced({
+const leaksBackupScan = replaced({
   backup: (store): AsyncIterable<Uint8Array> => {
     const frames = store.backup!()[Symbol.asyncIterator]()
     return { [Symbol.asyncIterator]: () => ({ next: () => frames.next() }) }
@@ -218,7 +218,7 @@ const lingering = replaced({
 })
 
 /** Defect: a peer with only a token is trusted to report the status of other nodes. */
-const gullible = withTokens(({ fleet: { gossip } }) => {
+const trustsHearsay = withTokens(({ fleet: { gossip } }) => {
   const receive = gossip.receive.bind(gossip)
   gossip.receive = ({ peer }, reports) => receive({ peer, restricted: false } as Link, reports)
 })
@@ -229,7 +229,7 @@ const star = topologyScene('star')
 export const sabotages: Readonly<Record<string, Sabotage>> = {
   'I1 I8: a link that was lost is not dialed again': {
     scene: star,
-    plan: faintHearted,
+    plan: neverRedials,
     rule: 'convergence',
   },
   'I1: digests stay as they were at first': {
@@ -244,23 +244,23 @@ export const sabotages: Readonly<Record<string, Sabotage>> = {
   },
   'I2: what the disk refused is acknowledged': {
     scene: star,
-    plan: { open: careless },
+    plan: { open: acksRefusedWrites },
     rule: 'durability',
   },
   'I3 I12: what a fenced node has is merged like anything else': {
     // Other faults would hide it for many seeds.
     scene: { ...fencing, faults: [] },
-    plan: { open: credulous },
+    plan: { open: neverWithholds },
     rule: 'order',
   },
   'I3 I10: what was there before is shown while a version waits': {
     scene: drift,
-    plan: { open: nostalgic },
+    plan: { open: showsOldestVersion },
     rule: 'tombstones',
   },
   'I4: versions change on their way': {
     scene: star,
-    plan: linked({
+    plan: withSyncStore({
       merge: (store, entries: readonly Entry[], source: MergeSource) =>
         store.merge(
           entries.map((entry) => ({ ...entry, origin: source.peer })),
@@ -274,17 +274,21 @@ export const sabotages: Readonly<Record<string, Sabotage>> = {
     plan: { open: canaries['checkpoints run ahead']! },
     rule: 'checkpoints',
   },
-  'I6: what a peer lacks is deleted': { scene: star, plan: covetous, rule: 'absence' },
-  'I7: subscribers hear of no change of a peer': { scene: watching, plan: deaf, rule: 'views' },
+  'I6: what a peer lacks is deleted': { scene: star, plan: deletesUnoffered, rule: 'absence' },
+  'I7: subscribers hear of no change of a peer': {
+    scene: watching,
+    plan: viewsMissPeers,
+    rule: 'views',
+  },
   'I7: a subscriber that has caught up is given up': {
     // Many writes make readers fall behind, and no crash ends their subscriptions.
     scene: { ...watching, faults: [], pausesMs: [2] },
-    plan: unforgiving,
+    plan: keepsReaderTimeout,
     rule: 'readers',
   },
   'I7: what is written while somebody joins is missed': {
     scene: watching,
-    plan: behind,
+    plan: staleSnapshots,
     rule: 'views',
   },
   'I7: a reader sees what is deleted or deferred': {
@@ -295,12 +299,12 @@ export const sabotages: Readonly<Record<string, Sabotage>> = {
   'I7 I10: what is deferred stays there': {
     scene: drift,
     // Each collection reads all that is deferred, for hours.
-    plan: { open: timeless, collectIntervalMs: 600_000 },
+    plan: { open: deadTimers, collectIntervalMs: 600_000 },
     rule: 'visible',
   },
   'I9: a write waits for more than its disk': {
     scene: star,
-    plan: { open: waiting },
+    plan: { open: delayedWrites },
     rule: 'latency',
   },
   'I11: everything is compared all the time': {
@@ -310,27 +314,27 @@ export const sabotages: Readonly<Record<string, Sabotage>> = {
   },
   'I26: checksums are not looked at': {
     scene: damage,
-    plan: { open: trusting },
+    plan: { open: noChecksums },
     rule: 'integrity',
   },
   'I5: a write reaches the disk in two halves': {
     scene: damage,
-    plan: { open: halving },
+    plan: { open: tornWrites },
     rule: 'checkpoints',
   },
   'I2: a store begins anew after its newest writes were lost': {
     scene: damage,
-    plan: { open: discouraged },
+    plan: { open: erasesAfterLoss },
     rule: 'loss',
   },
   'I1: nobody notices that the newest writes were lost': {
     scene: { ...damage, faults: ['tail', 'tail', 'part'], faultPausesMs: [100, 400] },
-    plan: { open: unaware },
+    plan: { open: ignoresLoss },
     rule: 'convergence',
   },
   'I12: what a node wrote while it was away is withheld as if it were old': {
     scene: returning,
-    plan: linked({
+    plan: withSyncStore({
       merge: (store, entries: readonly Entry[], source: MergeSource) =>
         store.merge(entries, { ...source, doubted: new Set(entries.map(({ path }) => path)) }),
     }),
@@ -353,7 +357,7 @@ export const sabotages: Readonly<Record<string, Sabotage>> = {
   },
   'I15: changes go back to where they came from': {
     scene: star,
-    plan: { open: forgetful },
+    plan: { open: feedWithoutSender },
     rule: 'crossings',
   },
   'I19: links carry more than their keys': {
@@ -367,7 +371,11 @@ export const sabotages: Readonly<Record<string, Sabotage>> = {
     },
     rule: 'confinement',
   },
-  'I21: two runs of a node look alike': { scene: clone, plan: { open: ageless }, rule: 'clones' },
+  'I21: two runs of a node look alike': {
+    scene: clone,
+    plan: { open: constantRunId },
+    rule: 'clones',
+  },
   'T3: a secret is replaced at one stroke': {
     scene: rotationScene([['old'], ['new'], ['new'], ['new']]),
     plan: {},
@@ -380,7 +388,7 @@ export const sabotages: Readonly<Record<string, Sabotage>> = {
   },
   'A11: a node with a token reports for others': {
     scene: rights,
-    plan: { build: () => gullible },
+    plan: { build: () => trustsHearsay },
     rule: 'hearsay',
   },
   'S1: a write is given up after its disk has recovered': {
@@ -389,12 +397,12 @@ export const sabotages: Readonly<Record<string, Sabotage>> = {
       ...{ ...damage, faults: ['partial', 'partial', 'partial'], pausesMs: [10] },
       begin: ({ world }) => ({ storm: () => world.run(10_000) }),
     },
-    plan: { open: resentful, disk: { ...FAST_DISK, writeMs: [20, 40] } },
+    plan: { open: keepsDiskTimeout, disk: { ...FAST_DISK, writeMs: [20, 40] } },
     rule: 'outage',
   },
   'S9: a backup stays open after its reader has left': {
     scene: backups,
-    plan: { open: lingering },
+    plan: { open: leaksBackupScan },
     rule: 'scans',
   },
   'S2: writes are told of before the disk has them': {

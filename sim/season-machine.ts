@@ -30,7 +30,7 @@ export class SeasonMachine {
   readonly name: string
   readonly disk: Disk
   readonly clock: WallClock
-  readonly #around: Surroundings
+  readonly #shared: Surroundings
   readonly #leader: string | undefined
   readonly #backups: MemoryEngine[] = []
   #run: { process: Process; store: Store; state: State; sync: Sync } | undefined
@@ -46,7 +46,7 @@ export class SeasonMachine {
     this.name = name
     this.disk = new Disk(leader ? SHOP_DISK : OFFICE_DISK, around.world.random.fork())
     this.clock = new WallClock(around.world)
-    this.#around = around
+    this.#shared = around
     this.#leader = leader
   }
 
@@ -73,7 +73,7 @@ export class SeasonMachine {
   }
 
   async start(): Promise<void> {
-    const { world, network, open } = this.#around
+    const { world, network, open } = this.#shared
     const process = new Process(world, this.name)
     const env: Env = {
       ...simulatedEnv(world, process, this.clock, world.random.fork()),
@@ -83,7 +83,7 @@ export class SeasonMachine {
     if (this.#isNewEpochDue) await store.renewEpoch()
     this.#isNewEpochDue = false
     const leader = this.#leader === undefined ? {} : { leader: `sim://${this.#leader}` }
-    const sync = new Sync({ store, env, transport: this.#line(process), ...leader })
+    const sync = new Sync({ store, env, transport: this.#transport(process), ...leader })
     network.listen(`sim://${this.name}`, { process, accept: (channel) => sync.accept(channel) })
     sync.start()
     this.#run = { process, store, sync, state: new State({ store, env, merge: ['stock/*'] }) }
@@ -95,7 +95,7 @@ export class SeasonMachine {
     const { process } = this.#run!
     process.kill()
     this.disk.crash()
-    this.#around.network.abandon(process, false)
+    this.#shared.network.abandon(process, false)
     this.#run = undefined
     this.#hasLinked = false
   }
@@ -110,7 +110,7 @@ export class SeasonMachine {
   cutOff(): void {
     this.#waitingDials = []
     this.#hasLinked = false
-    this.#around.network.reset(this.name, this.#leader!)
+    this.#shared.network.reset(this.name, this.#leader!)
   }
 
   reconnect(): void {
@@ -128,14 +128,14 @@ export class SeasonMachine {
    * `skerry restore` does
    */
   restore({ isByHand }: { isByHand: boolean }): void {
-    const { world } = this.#around
+    const { world } = this.#shared
     world.note(`${this.name} is restored${isByHand ? ' by hand' : ''}`)
     this.disk.restore(world.random.pick(this.#backups))
     this.#isNewEpochDue = !isByHand
   }
 
-  #line(process: Process): Transport {
-    const transport = this.#around.network.transport(process)
+  #transport(process: Process): Transport {
+    const transport = this.#shared.network.transport(process)
     return {
       dial: async (url) => {
         const waiting = this.#waitingDials

@@ -20,14 +20,14 @@ export class Watcher implements Subscriber {
   readonly texts: string[] = []
   readonly versions: string[] = []
   reason: EndReason | undefined
-  #held: string | undefined
-  #heard: (() => void)[] = []
+  #resumeVersion: string | undefined
+  #frameWaiters: (() => void)[] = []
 
   /** Makes a watcher that resumes from this one's copy and version. */
   successor(): Watcher {
     const watcher = new Watcher()
     watcher.copy = structuredClone(this.copy)
-    watcher.#held = this.version
+    watcher.#resumeVersion = this.version
     return watcher
   }
 
@@ -42,7 +42,7 @@ export class Watcher implements Subscriber {
     this.copy = message.snapshot
       ? message.data
       : jsonPatch.applyPatch(this.copy, message.data as Operation[], true).newDocument
-    for (const resolve of this.#heard.splice(0)) resolve()
+    for (const resolve of this.#frameWaiters.splice(0)) resolve()
   }
 
   ended(reason: EndReason): void {
@@ -50,13 +50,13 @@ export class Watcher implements Subscriber {
   }
 
   get version(): string | undefined {
-    return this.versions.at(-1) ?? this.#held
+    return this.versions.at(-1) ?? this.#resumeVersion
   }
 
   /** Resolves once `count` messages have arrived in total. */
   async frames(count: number): Promise<void> {
     while (this.texts.length < count) {
-      await new Promise<void>((resolve) => this.#heard.push(resolve))
+      await new Promise<void>((resolve) => this.#frameWaiters.push(resolve))
     }
   }
 }

@@ -64,7 +64,7 @@ class Scenario {
     await world.run(START_MS)
     this.#distribute()
     for (let at = 0; at < TROUBLE_MS; at += world.between(2_000, 15_000)) {
-      world.after(at, () => this.#trouble())
+      world.after(at, () => this.#injectFault())
     }
     await world.run(START_MS + TROUBLE_MS)
     this.#keepers.cut.clear()
@@ -79,7 +79,7 @@ class Scenario {
     return this.#outcome()
   }
 
-  #trouble(): void {
+  #injectFault(): void {
     const { faults, cut, full } = this.#keepers
     const world = this.#world
     const machine = world.pick(this.#machines)

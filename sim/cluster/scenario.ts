@@ -65,7 +65,7 @@ class Scenario {
     this.#keys = new Set(Array.from({ length: keys }, (_, index) => `key-${index}`))
     this.#workers = names('w', world.integer(2, 6))
     this.#monitors = names('m', world.integer(1, 3))
-    const all = Object.keys(this.#causes) as Fault[]
+    const all = Object.keys(this.#injectors) as Fault[]
     const drawn = all.filter((fault) => !UNDRAWN.includes(fault) && world.chance(0.5))
     // Derived from the seed instead of drawn, so that earlier seeds still replay the same run.
     const withAside = seed % ASIDE_EVERY === ASIDE_EVERY - 1
@@ -88,7 +88,7 @@ class Scenario {
     const began = world.now
     while (world.now < began + TROUBLE_MS) {
       await world.run(world.now + world.between(500, 4_000))
-      if (this.#faults.length > 0) this.#causes[world.pick(this.#faults)]()
+      if (this.#faults.length > 0) this.#injectors[world.pick(this.#faults)]()
     }
     this.#heal()
     await world.run(world.now + QUIET_MS)
@@ -111,7 +111,7 @@ class Scenario {
     this.#checker.checkReturned(before)
   }
 
-  readonly #causes = {
+  readonly #injectors = {
     crashWorker: () => this.#crash(this.#world.pick(this.#workers), 'worker'),
     crashMonitor: () => this.#crash(this.#world.pick(this.#monitors), 'monitor'),
     pause: () => {
@@ -155,7 +155,7 @@ class Scenario {
       this.#server.empty()
       this.#world.after(5_000, () => this.#distribute())
     },
-    unkindNetwork: () => {
+    lossyNetwork: () => {
       const { faults } = this.#server
       Object.assign(faults, {
         loss: this.#world.between(0, 0.1),
@@ -255,7 +255,7 @@ type Fault =
   | 'hangMember'
   | 'stepClock'
   | 'failOver'
-  | 'unkindNetwork'
+  | 'lossyNetwork'
   | 'drain'
   | 'stepAside'
   | 'emptyRegistry'

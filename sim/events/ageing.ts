@@ -29,7 +29,7 @@ export class AgeingScenario {
   readonly #replicationFactor: number
   readonly #keys = new Set<string>()
   /** Keys stored on a majority, which must be exported. */
-  readonly #certain = new Set<string>()
+  readonly #onMajority = new Set<string>()
   readonly #exported = new Set<string>()
   /** The highest retention cutoff seen on each node. */
   readonly #starts = new Map<string, string>()
@@ -51,7 +51,7 @@ export class AgeingScenario {
     }
     for (const node of this.#all) await this.#start(node)
     for (let step = 0; step < STEPS; step++) {
-      this.#disturb()
+      this.#injectFault()
       for (let put = this.#env.pick(3); put > 0; put--) this.#put()
       await this.#env.advance(this.#env.random() * 10 * MINUTE_MS)
       await this.#check()
@@ -86,7 +86,7 @@ export class AgeingScenario {
     return [...this.#nodes.values()]
   }
 
-  #disturb(): void {
+  #injectFault(): void {
     const node = this.#all[this.#env.pick(this.#nodes.size)] as SimNode
     const faults: readonly (() => void)[] = [
       () => this.#crash(node),
@@ -152,7 +152,7 @@ export class AgeingScenario {
     put.then(
       () => {
         this.#keys.add(key)
-        if (level === 'QUORUM') this.#certain.add(key)
+        if (level === 'QUORUM') this.#onMajority.add(key)
       },
       () => undefined,
     )
@@ -177,7 +177,7 @@ export class AgeingScenario {
     for (const key of this.#keys) {
       if (key > kept && !this.#all.some((node) => node.holds(key))) this.#fail(`${key} is gone`)
       const isKept = this.#all.some((node) => node.holds(key))
-      const isDue = this.#certain.has(key) && !this.#exported.has(key)
+      const isDue = this.#onMajority.has(key) && !this.#exported.has(key)
       if (isDue && !isKept) this.#fail(`${key} went before its export`)
     }
     await this.#scan()

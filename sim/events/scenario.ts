@@ -67,7 +67,7 @@ export class EventsScenario {
   #faults = 0
   #scans = 0
   #promises = 0
-  #made = 0
+  #nodesCreated = 0
   #listed = 0
 
   constructor(seed: number) {
@@ -95,7 +95,7 @@ export class EventsScenario {
     const count = this.replicationFactor + this.#env.pick(4)
     for (let node = 0; node < count; node++) await this.#env.pass(this.#join())
     for (let step = 0; step < STEPS; step++) {
-      this.#disturb()
+      this.#injectFault()
       for (let put = this.#env.pick(4); put > 0; put--) this.#put()
       if (this.#env.pick(12) === 0)
         this.#scan(this.#anyRunning()).catch((error) => this.#fail(error))
@@ -107,7 +107,7 @@ export class EventsScenario {
     return this.#check()
   }
 
-  #disturb(): void {
+  #injectFault(): void {
     const dice = this.#env.pick(40)
     const faults: readonly (() => unknown)[] = [
       () => this.#crash(),
@@ -130,9 +130,9 @@ export class EventsScenario {
   }
 
   async #join(): Promise<void> {
-    if (this.#made >= 9) return
+    if (this.#nodesCreated >= 9) return
     const place = { zone: `z${this.#env.pick(2)}`, region: `r${this.#env.pick(2)}` }
-    const node = new SimNode(this.#env, this.#made++, place)
+    const node = new SimNode(this.#env, this.#nodesCreated++, place)
     this.#nodes.set(node.id, node)
     await this.#start(node)
     for (const other of this.#nodes.values()) {
@@ -361,7 +361,7 @@ export class EventsScenario {
 
   #report(singleCopiesLost: number): ScenarioReport {
     return {
-      ...{ seed: this.#seed, nodes: this.#made, puts: this.#puts.length, singleCopiesLost },
+      ...{ seed: this.#seed, nodes: this.#nodesCreated, puts: this.#puts.length, singleCopiesLost },
       acknowledged: this.#puts.filter(({ acknowledged }) => acknowledged).length,
       ...{ faults: this.#faults, scans: this.#scans, promises: this.#promises },
       listed: this.#listed,

@@ -59,13 +59,13 @@ class Season {
       const till = random.pick(this.#tills)
       for (let sales = random.below(3); sales > 0; sales--) this.#sell(till)
       await this.#world.run(random.within([0, 150]))
-      this.#mishap(till)
+      this.#injectFault(till)
       if (random.chance(0.3)) this.#isFilterBroken = !this.#isFilterBroken
       if (random.chance(0.3))
         this.#shop.forbidden = random.pick(['sales/', 'moves/', undefined, undefined])
       await this.#world.run(random.pick([20, 500, 3000]))
     }
-    await this.#mend()
+    await this.#heal()
     this.#check(this.#cluster.nodes[0]!)
     await stopAll(this.#cluster)
   }
@@ -94,7 +94,7 @@ class Season {
     void till.page!.sell(drafts).then(() => (sale.isKept = true))
   }
 
-  #mishap(till: Till): void {
+  #injectFault(till: Till): void {
     const { random } = this.#world
     const { node } = this.#shop
     const dice = random.next()
@@ -110,7 +110,7 @@ class Season {
   }
 
   /** Ends all faults, and waits until the tills have delivered all queued writes. */
-  async #mend(): Promise<void> {
+  async #heal(): Promise<void> {
     this.#isFilterBroken = false
     this.#shop.forbidden = undefined
     this.#cluster.network.heal()

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { canaries, credulous } from '../../sim/canary.ts'
+import { canaries, neverWithholds } from '../../sim/canary.ts'
 import { deletionScenarios } from '../../sim/deletion.ts'
 import { sabotages } from '../../sim/sabotage.ts'
 import { simulate } from '../../sim/scenario.ts'
@@ -50,7 +50,7 @@ describe('a store that is broken on purpose is found out', () => {
   }
 
   test('what may undo deletes is merged like anything else', async () => {
-    for (const scenario of deletionScenarios({ open: credulous })) {
+    for (const scenario of deletionScenarios({ open: neverWithholds })) {
       const { violation } = await simulate(scenario, 1)
       if (scenario.name !== 'waiting') expect(violation, scenario.name).toBeDefined()
     }

@@ -1,7 +1,7 @@
 import { test } from 'vitest'
-import { commitScenario, hasty } from '../../sim/commits.ts'
+import { commitScenario, ackBeforeMerge } from '../../sim/commits.ts'
 import { expectFoundOut } from './seeds.ts'
 
 test('a node that acknowledges before its disk has it is found out', { timeout: 300_000 }, () =>
-  expectFoundOut(commitScenario({ sync: hasty }), 'commit'),
+  expectFoundOut(commitScenario({ sync: ackBeforeMerge }), 'commit'),
 )

@@ -2,7 +2,7 @@
  * Tracks the deletes that clients and operators have requested, so that a checker can flag any
  * other delete.
  */
-export class Asked {
+export class RequestedDeletes {
   /** Counts of requested deletes not yet committed, by node and path. */
   readonly #deletes = new Map<string, Map<string, number>>()
   /**
