@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { Asked } from '../../sim/asked.ts'
+import { RequestedDeletes } from '../../sim/requested-deletes.ts'
 import { Disk } from '../../sim/disk.ts'
 import { OLD, PATH, Stage, version } from './stage.ts'
 
@@ -63,7 +63,7 @@ test('a delete that was asked for, and lost with the run of the node, is found o
 })
 
 test('a delete that nobody asked for does not count against one that somebody asks for', () => {
-  const asked = new Asked()
+  const asked = new RequestedDeletes()
   expect(asked.done('a', PATH)).toBe(false)
   asked.delete('a', PATH)
   expect(asked.done('a', PATH)).toBe(true)
