@@ -36,10 +36,7 @@ export class History {
   readonly #written = new Set<string>()
   readonly #paths = new Set<string>()
   readonly #floors = new Map<string, Entry>()
-  /**
-   * For each node and path, the latest versions that the node has announced to its listeners. It
-   * must never go back to older ones.
-   */
+  /** The latest versions that each node has announced to its listeners, by path. */
   readonly #published = new Map<string, Map<string, Published>>()
   /** For each node and path, the newest version whose timestamp the node has corrected. */
   readonly #restamped = new Map<string, Map<string, Restamp>>()
@@ -50,15 +47,9 @@ export class History {
   readonly #lostDeletes = new LostDeletes()
   readonly #requested = new RequestedDeletes()
   readonly #contacts = new Contacts()
-  /**
-   * Fingerprints of the versions that came back with a restored disk. They don't prove that a
-   * tombstone was purged too early.
-   */
+  /** Fingerprints of the old versions that came back with a restored disk. */
   readonly #restored = new Set<string>()
-  /**
-   * The nodes that are purging tombstones right now, each with the path patterns that it has ever
-   * replicated.
-   */
+  /** The nodes that are purging tombstones now, each with the paths it has ever replicated. */
   readonly #collecting = new Map<string, readonly string[] | undefined>()
   #acknowledged = 0
 
@@ -102,10 +93,7 @@ export class History {
     this.#requested.delete(name, path)
   }
 
-  /**
-   * Allows the tombstones that a node will write after a restart, to finish an interrupted range
-   * delete.
-   */
+  /** Allows the tombstones that will finish an interrupted range delete after a restart. */
   #expectDueTombstones({ name, disk }: Witness): void {
     for (const path of disk.dueTombstones) this.#requested.delete(name, path)
   }
@@ -137,9 +125,7 @@ export class History {
     }
   }
 
-  /**
-   * Records writes that reached a node's disk but were never announced, because the node crashed.
-   */
+  /** Records writes that reached a node's disk but were never announced, due to a crash. */
   kept(witness: Witness, records: readonly Held[]): void {
     const published = this.#published.get(witness.name)!
     for (const { entry, from } of records) {
@@ -156,7 +142,7 @@ export class History {
   }
 
   /**
-   * Checks that an acknowledged write is on the node's disk, and records that it must not be lost.
+   * Checks that an acknowledged write is on disk, and records that it must not be lost.
    * @param sinceMs the time at which the write began
    */
   acknowledgedWrite(witness: Witness, entry: Entry, sinceMs: number): void {
@@ -184,10 +170,7 @@ export class History {
     }
   }
 
-  /**
-   * Records that a node's disk was wiped or rolled back. Acknowledged writes that existed only
-   * there may then be lost.
-   */
+  /** Records a wiped or rolled-back disk, and accepts the loss of writes that only it had. */
   lost(witness: Witness): void {
     this.#expectDueTombstones(witness)
     this.#contacts.lost(witness.name)
@@ -196,9 +179,7 @@ export class History {
     for (const [path, floor] of this.#floors) this.#acceptLoss(path, floor)
   }
 
-  /**
-   * Runs `lose`, which drops a disk's newest writes. Those that no other disk has may then be lost.
-   */
+  /** Drops a disk's newest writes by `lose`, and accepts the loss of those that only it had. */
   lostTail(witness: Witness, lose: () => void): void {
     const held = (path: string): Entry | undefined => witness.disk.record(path)?.entry
     const before = [...this.#paths].map((path) => [path, held(path)] as const)
@@ -218,9 +199,7 @@ export class History {
     }
   }
 
-  /**
-   * Resets the record of a node's latest version of a path to the one on its disk, after data loss.
-   */
+  /** Resets a node's recorded version of a path to the one on its disk, after data loss. */
   #resetToDisk(witness: Witness, path: string): void {
     const published = this.#published.get(witness.name)!
     const newest = published.get(path)?.newest
@@ -233,10 +212,7 @@ export class History {
     }
   }
 
-  /**
-   * Accepts the loss of an acknowledged version if no disk has it. The newest surviving version
-   * must be kept instead.
-   */
+  /** Accepts the loss of an acknowledged version if no disk has it any more. */
   #acceptLoss(path: string, floor: Entry): void {
     const newest = newestOn(this.#witnesses, path)
     if (newest === undefined) this.#floors.delete(path)
@@ -257,17 +233,13 @@ export class History {
     }
   }
 
-  /**
-   * Records that a node is purging tombstones, since a crash may hide that it did. Undefined clears
-   * the record.
-   */
+  /** Records that a node has begun to purge tombstones; undefined clears that record. */
   collecting({ name }: Witness, remembered: readonly string[] | undefined): void {
     this.#collecting.set(name, remembered)
   }
 
   /**
-   * Records the tombstones that a node has purged. A tombstone that was never replicated is
-   * forgotten entirely.
+   * Records purged tombstones. `remembered` lists the paths that the node ever replicated.
    * @param remembered the path patterns that the node has ever replicated
    */
   collected(witness: Witness, remembered: readonly string[]): void {
@@ -283,20 +255,14 @@ export class History {
     }
   }
 
-  /**
-   * Stops checking a path's earlier versions, after an operator has resolved a withheld version
-   * of it.
-   */
+  /** Stops checking a path's earlier versions, after an operator has overridden its data. */
   decided(path: string): void {
     for (const published of this.#published.values()) published.delete(path)
     this.#floors.delete(path)
     this.#requested.decided(path)
   }
 
-  /**
-   * True if an acknowledged version is missing from all disks because it was deleted, and its
-   * tombstone was legitimately purged.
-   */
+  /** True if a missing version was deleted, and its tombstone legitimately purged. */
   #isCollected(path: string, floor: Entry): boolean {
     // An expired tombstone is collected without waiting, so old disks may bring the entry back.
     if (isTombstone(floor) && this.#isExpired(floor)) return true
@@ -341,10 +307,7 @@ export class History {
     return !this.#restored.has(fingerprint(held, sha256))
   }
 
-  /**
-   * Records that the sender and receiver of a change know each other. Skips the sender if it has
-   * since lost its disk.
-   */
+  /** Records that the sender and the receiver of a change know each other as peers. */
   #noteContact(witness: Witness, { entry, from }: Change): void {
     if (from === '') return
     for (const giver of this.#witnesses) {
@@ -389,10 +352,7 @@ export class History {
     if (deleted) this.#floors.set(entry.path, entry)
   }
 
-  /**
-   * True if this version legitimately reached the node after it had purged a newer tombstone of the
-   * path.
-   */
+  /** True if the version was allowed to arrive after the node had purged a newer tombstone. */
   cameLate(witness: Witness, entry: Entry): boolean {
     return (
       this.#contacts.hasCollected(witness.name, entry.path) &&
@@ -406,10 +366,7 @@ export class History {
     return newest !== undefined && isTombstone(newest)
   }
 
-  /**
-   * True if a version's writer may not know that it was replicated, because of a rollback or a lost
-   * acknowledgement.
-   */
+  /** True if a version's writer may not know that a peer has received it. */
   #isWriterUnaware({ origin, path }: Entry): boolean {
     const writers = this.#witnesses.filter(({ id }) => id === origin)
     return writers.some((writer) => writer.disk.losses > 0 || !writer.knowsAcknowledged(path))
@@ -453,10 +410,7 @@ export class History {
     restamped.set(entry.path, { from: first ? earlier : before, atMs: this.#world.nowMs })
   }
 
-  /**
-   * Lowers the version that must survive, when a node corrects the timestamp of its own
-   * acknowledged write.
-   */
+  /** Updates the version that must survive, when its writer corrects its timestamp. */
   #moveFloor(entry: Entry, before: Entry | undefined): void {
     const floor = this.#floors.get(entry.path)
     if (floor === undefined || compareVersions(entry, floor, sha256) >= 0) return
@@ -464,10 +418,7 @@ export class History {
     if (knew && floor.origin === entry.origin) this.#floors.set(entry.path, entry)
   }
 
-  /**
-   * Checks a version that a node has announced: it is on disk, is not older than the previous one,
-   * and undoes no delete.
-   */
+  /** Checks that a version announced to listeners is on disk, and newer than the last one. */
   #checkShown(witness: Witness, entry: Entry, after: Entry | undefined): void {
     const durable = witness.disk.record(entry.path)?.entry
     if (durable === undefined || compareVersions(durable, entry, sha256) !== 0) {

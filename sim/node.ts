@@ -51,10 +51,7 @@ export interface NodePlan {
   readonly open?: (engine: StoreEngine, env: Env, options: { nodeId: string }) => Promise<Store>
   /** Alters the options of the node's data API, so that a test can inject a defect. */
   readonly state?: (options: StateOptions) => StateOptions
-  /**
-   * False to run without the data API and subscriptions, as a store of an older release requires.
-   * Default true.
-   */
+  /** False to run without subscriptions, as the store of an older release needs. Default true. */
   readonly hasViews?: boolean
 }
 
@@ -80,25 +77,17 @@ const DISK_ERRORS: ReadonlySet<string> = new Set([
 /** The longest time that a frame may be in flight: until its link times out. */
 const IN_FLIGHT_MS = LONGEST_SILENCE_MS
 
-/**
- * Number of tombstones that a range delete writes per commit. It is small, so that most deletes
- * need several commits.
- */
+/** Tombstones written per commit of a range delete: few, so that it takes several commits. */
 const DELETES_PER_STEP = 2
 
-/**
- * A simulated node: Skerry's real store and replication, on a simulated disk, clock and network.
- */
+/** A simulated node: the real store and replication on a simulated disk, clock and network. */
 export class Node {
   readonly plan: NodePlan
   readonly #shared: Surroundings
   readonly #random: Random
   #process: Process | undefined
   #store: Store | undefined
-  /**
-   * The node's store without the recording wrapper, so that checkers can query it without side
-   * effects.
-   */
+  /** The node's store without the wrapper that records calls for the checkers. */
   #opened: Store | undefined
   #engine: StoreEngine | undefined
   #scans: OpenScans | undefined
@@ -106,10 +95,7 @@ export class Node {
   #state: State | undefined
   /** The number of range deletes in progress since the node last started. */
   #pendingDeletes = 0
-  /**
-   * For each path, the last time that replication reported its version as unacknowledged, and that
-   * version's sequence number.
-   */
+  /** For each path, when replication last found its version unacknowledged by all peers. */
   readonly #unacknowledged = new Map<string, { readonly seq: number; readonly atMs: number }>()
 
   constructor(plan: NodePlan, around: Surroundings) {
@@ -198,10 +184,7 @@ export class Node {
     })
   }
 
-  /**
-   * Kills the node's process at once. With `silently`, peers get no connection reset, as in a power
-   * cut.
-   */
+  /** Kills the node's process. With `silently`, peers get no reset, as in a power cut. */
   crash(silently: boolean): void {
     const process = this.#process
     if (!process?.alive) return
@@ -251,10 +234,7 @@ export class Node {
     this.#process?.resume()
   }
 
-  /**
-   * Runs `replacement`, which wipes or rolls back the disk, and records the data loss. The node
-   * must not be running.
-   */
+  /** Wipes or rolls back the stopped node's disk by `replacement`, and records the loss. */
   lose(replacement: () => void): void {
     replacement()
     this.#shared.history.lost(this)
@@ -284,9 +264,7 @@ export class Node {
     )
   }
 
-  /**
-   * Writes at a consistency level. `done` gets the results, and the nodes that acknowledged them.
-   */
+  /** Writes at a consistency level. `done` gets the results and the acknowledging nodes. */
   commit(
     writes: readonly Write[],
     asked: CommitAsked,
@@ -435,10 +413,7 @@ export class Node {
     })
   }
 
-  /**
-   * Wraps the store to record when it purges tombstones, and when it reports a version as
-   * unacknowledged.
-   */
+  /** Wraps the store to record its tombstone purges and its acknowledgement lookups. */
   #recordingStore(process: Process, opened: Store): Store {
     return override(opened, {
       collect: async (store, rule: CollectionRule) => {
