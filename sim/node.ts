@@ -16,15 +16,14 @@ import type { Channel, Transport } from '../src/sync/protocol/transport.ts'
 import { LONGEST_SILENCE_MS } from '../src/sync/link/wire.ts'
 import type { Disk } from './disk.ts'
 import { simulatedEnv, type WallClock } from './env.ts'
-import { checkDeleted } from './glob-deletes.ts'
 import type { History } from './history.ts'
 import type { Network } from './network.ts'
+import { checkDeleted, DISK_ERRORS, stopwatch } from './node-checks.ts'
 import { override } from './override.ts'
 import { Process } from './process.ts'
 import type { Random } from './random.ts'
 import { heldBy } from './records.ts'
 import { OpenScans } from './scans.ts'
-import { stopwatch } from './stopwatch.ts'
 import type { World } from './world.ts'
 
 /** The replication methods that a simulated node calls. */
@@ -64,15 +63,6 @@ export interface Surroundings {
 
 /** Delay before a failed start is retried, as by a supervisor. */
 const RESTART_MS = 500
-
-/** The error codes that a request may fail with while the node's disk is failing or corrupt. */
-const DISK_ERRORS: ReadonlySet<string> = new Set([
-  'SKERRY_WRITE_FAILED',
-  'SKERRY_WRITE_UNSETTLED',
-  'SKERRY_STORE_FAILED',
-  'SKERRY_STORE_CLOSED',
-  'SKERRY_ENTRY_DAMAGED',
-])
 
 /** The longest time that a frame may be in flight: until its link times out. */
 const IN_FLIGHT_MS = LONGEST_SILENCE_MS

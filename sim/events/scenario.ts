@@ -4,8 +4,7 @@ import { SkerryError } from '../../src/core/errors.ts'
 import { quiet, VirtualEnv } from './env.ts'
 import { SimNetwork } from './network.ts'
 import { SimNode, type Running } from './node.ts'
-import { isPlaced } from './placed.ts'
-import { promisedCopies } from './promise.ts'
+import { isPlaced, promisedCopies } from './placed.ts'
 
 export interface ScenarioReport {
   readonly seed: number

@@ -1,4 +1,5 @@
 import { skerryError } from '../../../core/errors.ts'
+import { avalanche } from '../../cluster/ring/hash.ts'
 
 /**
  * A node that can store replicas. The coordinator uses only `id`; other properties, such as an address, are for the
@@ -139,12 +140,5 @@ export function hashOf(text: string): number {
   for (let index = 0; index < text.length; index++) {
     hash = Math.imul(hash ^ text.charCodeAt(index), 0x01000193)
   }
-  return mix(hash)
-}
-
-/** The finaliser of MurmurHash3: every input bit reaches every output bit. */
-export function mix(hash: number): number {
-  hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)
-  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35)
-  return (hash ^ (hash >>> 16)) >>> 0
+  return avalanche(hash)
 }

@@ -1,4 +1,5 @@
-import { hashOf, mix, type PlacedPeer } from '../peers/peers.ts'
+import { avalanche } from '../../cluster/ring/hash.ts'
+import { hashOf, type PlacedPeer } from '../peers/peers.ts'
 
 export interface ReplicationStrategy {
   readonly otherZoneReplicas: number
@@ -64,7 +65,7 @@ export function rank<T extends Ranked>(key: string, peers: readonly T[]): T[] {
 
 /** Weighted rendezvous hashing: -weight / ln(u), with u uniform in (0, 1) for this key and peer. */
 function score(keyHash: number, { seed, weight }: Ranked): number {
-  return -weight / Math.log((mix(keyHash ^ seed) + 0.5) / 0x1_0000_0000)
+  return -weight / Math.log((avalanche(keyHash ^ seed) + 0.5) / 0x1_0000_0000)
 }
 
 /** Picks `count` of the ranked peers, using each zone or region once before any is used again. */

@@ -1,7 +1,8 @@
 import { messageOf } from '../../../core/errors.ts'
 import { isExpired } from '../peers/attempt.ts'
 import type { Nodes } from '../reading/nodes.ts'
-import { hashOf, mix } from '../peers/peers.ts'
+import { avalanche } from '../../cluster/ring/hash.ts'
+import { hashOf } from '../peers/peers.ts'
 import { planRepair, type RepairPlan, type RepairReport } from '../placement/census.ts'
 import type { ReplicaPlaces } from '../placement/replica-places.ts'
 import { sameEvent } from '../peers/storage.ts'
@@ -157,7 +158,7 @@ function repairerOf(key: string, holders: readonly string[]): string | undefined
   let first: string | undefined
   let best = -1
   for (const id of holders) {
-    const score = mix(keyHash ^ hashOf(id))
+    const score = avalanche(keyHash ^ hashOf(id))
     if (score > best || (score === best && first !== undefined && id < first)) {
       best = score
       first = id

@@ -1,0 +1,51 @@
+import { matches } from '../src/core/path.ts'
+import type { Commit } from '../src/store/store.ts'
+import type { Disk } from './disk.ts'
+import type { Process } from './process.ts'
+import type { Witness } from './witness.ts'
+import type { World } from './world.ts'
+
+/** The error codes that a request may fail with while the node's disk is failing or corrupt. */
+export const DISK_ERRORS: ReadonlySet<string> = new Set([
+  'SKERRY_WRITE_FAILED',
+  'SKERRY_WRITE_UNSETTLED',
+  'SKERRY_STORE_FAILED',
+  'SKERRY_STORE_CLOSED',
+  'SKERRY_ENTRY_DAMAGED',
+])
+
+/**
+ * Starts timing a request. The returned function fails the simulation if it took longer than the
+ * node's own disk explains.
+ */
+export function stopwatch(world: World, process: Process, disk: Disk, what: 'read' | 'write') {
+  const limitMs = what === 'read' ? 0 : 2 * disk.options.writeMs[1]
+  const { pauses, name } = process
+  const { reopened } = disk
+  const startMs = world.nowMs
+  return (): void => {
+    const took = world.nowMs - startMs
+    if (took <= limitMs + 0.01 || process.pauses > pauses) return
+    // An interrupted write waits until the disk is reopened.
+    if (disk.reopened > reopened) return
+    world.fail('latency', `a ${what} on ${name} took ${took} ms, its disk ${limitMs}`)
+  }
+}
+
+/**
+ * Checks that a committed range delete is durable as a whole: no entry from before it is still
+ * visible on disk.
+ */
+export function checkDeleted(
+  world: World,
+  { name, disk }: Witness,
+  { changes, deleted = [] }: Commit,
+): void {
+  if (deleted.length === 0) return
+  const written = new Set(changes.map(({ entry }) => entry.path))
+  for (const path of disk.visiblePaths) {
+    const glob = deleted.find((each) => matches(each, path))
+    if (glob === undefined || written.has(path)) continue
+    world.fail('durability', `${name} told that all of ${glob} is deleted, its disk shows ${path}`)
+  }
+}
