@@ -89,7 +89,7 @@ export class Audience {
     await world.run(0)
   }
 
-  /** An index trusts the replaced versions that commits name. A wrong one would show in its size. */
+  /** Checks that each secondary index has exactly as many rows as there are matching entries. */
   #checkIndexes(node: Node): void {
     const entries = visibleEntries(node)
     for (const { pattern, state, entries: size } of node.state?.indexes() ?? []) {

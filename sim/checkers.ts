@@ -14,7 +14,6 @@ import { sha256 } from './env.ts'
 import { say } from './say.ts'
 import type { Node } from './node.ts'
 
-/** A snapshot of a node's disk. */
 interface State {
   readonly node: Node
   readonly contents: MemoryEngine

@@ -81,7 +81,7 @@ export class Connection {
   }
 }
 
-/** A frame or close in flight. */
+/** A message, or the closing of the connection, on its way to the other end. */
 interface Parcel {
   readonly bytes: number
   readonly leavesMs: number

@@ -72,7 +72,10 @@ export class Disk {
   #hasSyncFailed = false
   /** The corrupted items, each with the write that would remove it. */
   readonly #damaged = new Map<Item, StoreStep>()
-  /** The contents before each of the newest writes, oldest first. */
+  /**
+   * Copies of the disk from before each recent write, oldest first, so that those writes can be
+   * lost.
+   */
   #snapshots: MemoryEngine[] = []
   /**
    * Set after the disk lost recent writes in a detectable way, until the store has handled that.

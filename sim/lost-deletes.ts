@@ -1,7 +1,7 @@
 import { compareVersions, type Entry, isTombstone } from '../src/core/entry.ts'
 import { sha256 } from './env.ts'
 
-/** The nodes that had each delete, and the deletes that were lost with a disk. */
+/** Tracks which nodes have had each tombstone, and which tombstones were lost with a disk. */
 export class LostDeletes {
   /** The newest tombstone that each node ever had, by node name and path. */
   readonly #had = new Map<string, Entry>()

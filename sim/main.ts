@@ -3,7 +3,7 @@ import { runSeed, runSeeds } from './runner.ts'
 import type { Outcome } from './scenario.ts'
 import { scenarios, scenes } from './scenarios.ts'
 
-/** Runs between two progress lines. */
+/** Number of simulation runs between two progress lines. */
 const PROGRESS_EVERY = 100
 
 /** Limit on the failures printed in full. */

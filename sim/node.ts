@@ -230,7 +230,7 @@ export class Node {
     this.#shared.history.lost(this)
   }
 
-  /** Loses the disk's newest synced writes; the node must not be running. */
+  /** Drops the newest writes from the stopped node's disk, as if it had ignored fsync. */
   loseTail(): void {
     this.#shared.history.lostTail(this, () => this.disk.loseTail())
   }

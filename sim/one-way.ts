@@ -23,7 +23,7 @@ const OFFERED_MS = 60_000
 
 const PATHS = 4
 
-/** Faults without disk loss, so that each node's expected data is known. */
+/** The faults to inject. None loses a disk, so that each node's expected data is known. */
 const KINDS: readonly Fault[] = [
   ...(['kill', 'power', 'stop', 'pause'] as const),
   ...(['part', 'isolate', 'deafen', 'reset', 'tarPit'] as const),

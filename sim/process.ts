@@ -26,7 +26,6 @@ export class Process {
     return this.#pauses
   }
 
-  /** Schedules `action` in this process. */
   at(delayMs: number, label: string, action: () => void): CancelTimer {
     return this.#world.at(delayMs, label, () => this.#enter(action))
   }

@@ -26,7 +26,6 @@ export class Random {
     return Math.floor(this.next() * limit)
   }
 
-  /** Draws a number from the range. */
   within([low, high]: readonly [low: number, high: number]): number {
     return low + this.next() * (high - low)
   }

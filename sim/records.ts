@@ -12,7 +12,7 @@ export function heldBy(steps: readonly StoreStep[]): Held[] {
   return steps.flatMap((step) => (isHeldStep(step) && step.held) || [])
 }
 
-/** The records of all paths on a copied disk. */
+/** Reads the stored record of every path from a copy of a disk. */
 export function records(contents: MemoryEngine): Held[] {
   return contents.all.map((held) => effectiveRecord(held, contents))
 }

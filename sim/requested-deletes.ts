@@ -24,7 +24,7 @@ export class RequestedDeletes {
     this.#decided.add(path)
   }
 
-  /** Matches a committed delete to a request; false if there was none. */
+  /** Marks a requested delete as committed. Returns false if nobody requested it. */
   done(node: string, path: string): boolean {
     if (this.#decided.has(path)) return true
     const deletes = this.#deletes.get(node)

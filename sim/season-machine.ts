@@ -13,7 +13,7 @@ import type { World } from './world.ts'
 
 const SHOP_DISK: DiskOptions = { writeMs: [0.1, 4], scanMs: [0, 1], chunk: 100, tailWrites: 0 }
 
-/** The office's disk is slow, so that one commit gathers the sales of many shops. */
+/** The office's disk. It is slow, so that the sales of many shops share one commit. */
 const OFFICE_DISK: DiskOptions = { ...SHOP_DISK, writeMs: [30, 90] }
 
 interface Surroundings {

@@ -35,7 +35,7 @@ const DEFERRED_POLL_MS = 120_000
 /** Time for nodes to notice that their clocks were corrected, which takes a few pings. */
 const MEASURED_MS = 40_000
 
-/** Deadline for collecting all tombstones; acknowledgements spread with the pings. */
+/** Time limit for all tombstones to be purged once the nodes have converged. */
 const COLLECTION_LIMIT_MS = 120_000
 
 /** The period over which an idle cluster's traffic is measured. */

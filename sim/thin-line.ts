@@ -10,7 +10,7 @@ import { Random } from './random.ts'
 import { Trace } from './trace.ts'
 import { World } from './world.ts'
 
-/** 64 kbit/s each way, as on a throttled SIM card. */
+/** The settings of a slow network: 64 kbit/s each way, as on a throttled SIM card. */
 const LINE = { ...CALM, bytesPerMs: 8, delayMs: [50, 60] } as const
 
 /**
@@ -68,7 +68,7 @@ export class ThinLine {
     return line
   }
 
-  /** Writes new entries with random figures. */
+  /** Writes `count` new entries with random prices or sales at one node. */
   async write(side: Side, kind: 'prices' | 'sales', count: number): Promise<void> {
     const { random } = this.world
     for (let left = count; left > 0; left -= 1000) {

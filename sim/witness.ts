@@ -14,7 +14,7 @@ export interface Published {
 /** The parts of a simulated node that the checkers inspect. */
 export interface Witness {
   readonly name: string
-  /** The node id, which clones share. */
+  /** The node's id. A clone has the id of its original. */
   readonly id: string
   readonly disk: Disk
   /** True if the node knows that a peer has acknowledged its version of the path. */

@@ -4,7 +4,10 @@ import type { Node } from './node.ts'
 import type { Random } from './random.ts'
 
 export interface WorkloadOptions {
-  /** Number of paths of each kind; fewer cause more conflicts. */
+  /**
+   * The number of distinct users, and of posts per user, that the workload writes. Fewer cause more
+   * conflicts.
+   */
   readonly paths: number
   /** The mean time between two requests to the whole cluster, in milliseconds. */
   readonly meanPauseMs: number

@@ -69,7 +69,6 @@ export class World {
     return () => this.#queue.delete(moment)
   }
 
-  /** Writes a line to the trace. */
   note(what: string): void {
     this.trace.add(this.#nowMs, what)
   }

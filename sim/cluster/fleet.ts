@@ -98,7 +98,6 @@ export class Fleet<Place extends RegistryPlace = RegistryServer> {
     return process
   }
 
-  /** The latest process of that name. */
   named(name: string): Process | undefined {
     return this.processes.findLast(({ host }) => host.name === name)
   }

@@ -48,7 +48,9 @@ export class RegistryServer {
     this.#wallOffsetMs += byMs
   }
 
-  /** Stops the server. After `downMs`, the lagging replica takes over. */
+  /**
+   * Stops the registry server. After `downMs` its replica takes over, without the latest changes.
+   */
   failOver(downMs: number): void {
     if (!this.up) return
     this.up = false
@@ -134,7 +136,9 @@ class RegistryClient extends RegistryProxy {
     })
   }
 
-  /** True if the request is not sent, or lost. */
+  /**
+   * True if a request never reaches the registry: the client has crashed, or the network loses it.
+   */
   #silent(): boolean {
     return this.#host.crashed || this.#lost()
   }
@@ -150,7 +154,7 @@ class RegistryClient extends RegistryProxy {
   }
 }
 
-/** Copies only the parts that are mutated in place, since copies are frequent and rarely used. */
+/** Copies the registry's data for its replica. Immutable parts are shared, for speed. */
 function copyOf(data: RegistryData): RegistryData {
   const keys = Array.from(data.keys, ([slot, held]) => [slot, new Set(held)] as const)
   return { ...data, members: new Map(data.members), keys: new Map(keys) }

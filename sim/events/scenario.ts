@@ -13,7 +13,7 @@ export interface ScenarioReport {
   readonly acknowledged: number
   readonly faults: number
   readonly scans: number
-  /** The number of acknowledgements that guaranteed more than one replica in a region. */
+  /** The number of puts whose commit level guaranteed more than one replica in a region. */
   readonly promises: number
   /** The number of events listed as under-replicated while nodes were away or had full disks. */
   readonly listed: number

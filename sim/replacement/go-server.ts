@@ -301,7 +301,10 @@ export abstract class GoServer {
 
 const OK = { status: 200, body: '' }
 
-/** Matches an entry in JSON. The test data has no nested objects. */
+/**
+ * Matches an entry in a JSON response. A regular expression suffices, since the test data has no
+ * nested objects.
+ */
 const ENTRY =
   /"created":(\d+),"updated":(\d+),"index":"([^"]*)",(?:"path":"[^"]*",)?"data":("[^"]*"|\{[^}]*\}|[^,{}]+)\}/g
 

@@ -16,7 +16,7 @@ const SAME_TIME_MS = 10
  */
 const DELETE_TRANSIT_MS = 1500
 
-/** A write by a client. The data of each is unique. */
+/** A client's write, as recorded for the checker. Each write has unique data. */
 export interface ClientWrite {
   readonly host: string
   readonly path: string
@@ -29,7 +29,10 @@ export interface ClientWrite {
   createdMs?: number
   /** True if a Skerry node has acknowledged or stored the write. */
   isAtSkerry: boolean
-  /** True if a Go server has acknowledged the write, and no rule allows its loss. */
+  /**
+   * True if a Go server has acknowledged the write, and none of the known causes of data loss
+   * applies to it.
+   */
   mustSurvive: boolean
 }
 

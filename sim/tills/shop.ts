@@ -22,7 +22,10 @@ export class Shop {
     this.node = node
   }
 
-  /** Returns the node's greeting; undefined while the node is down. */
+  /**
+   * Returns the first message that the node sends to a connecting client; undefined while the node
+   * is down.
+   */
   hello(): Hello | undefined {
     if (!this.node.serving) return undefined
     const { store } = this.node

@@ -140,7 +140,10 @@ class Page {
     })
   }
 
-  /** Opens a storage whose steps take time, so that the page can die between any two. */
+  /**
+   * Opens a user's local storage. Each operation takes time, so that the page can be killed between
+   * any two.
+   */
   async #storageOf(person: string): Promise<Storage> {
     const { engines, world } = this.#till
     const engine = engines.get(person)!
