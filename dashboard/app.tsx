@@ -22,7 +22,7 @@ import { views } from './views.ts'
 /** Interval between polls of the status, while the page is visible. */
 const STATUS_INTERVAL_MS = 2000
 
-/** A list is reloaded after this many polls if the visitor may not read the status, which would show changes. */
+/** Number of status polls between list reloads, for a user who may not read the status and so can't detect changes. */
 const RELOAD_POLLS = 2
 
 /** The root component. A new token starts a new session, so no data of the old one stays on the screen. */
@@ -84,7 +84,7 @@ function useRightsOf(session: Session, refusals: number) {
   return { rights, refusal }
 }
 
-/** Sends the event `online` when the node answers again, so that the client reconnects at once. */
+/** Dispatches the browser event `online` when a failing node responds again, so the WebSocket reconnects at once. */
 function useRecovery(failing: boolean): void {
   const failed = useRef(false)
   useEffect(() => {

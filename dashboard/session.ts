@@ -1,6 +1,6 @@
 import { type Client, connect } from '../src/client.ts'
 
-/** The node's base URL. The script's URL gives it, since the page itself has several URLs. */
+/** The node's base URL. It is derived from this script's URL, since the dashboard page is served at several URLs. */
 export const NODE_URL = new URL('../../', import.meta.url).href
 
 /** The token's key in `sessionStorage`, which is cleared with the tab and keeps the token out of URLs. */

@@ -42,7 +42,7 @@ function Unshared({ unshared }: { unshared: NonNullable<Status['unshared']> }) {
   )
 }
 
-/** Lists the writes that clients keep because this node refuses them. */
+/** Lists the clients that still hold undelivered writes because this node rejected them. */
 function Refused({ refused: { count, named } }: { refused: NonNullable<Status['refusedWrites']> }) {
   if (count === 0) return null
   return (
@@ -106,7 +106,7 @@ function Links({ sync: { links, waiting, peers } }: { sync: SyncStatus }) {
   )
 }
 
-/** Shows the addresses of the leader, and the new address of this node if it moves. */
+/** Shows announced address changes: that of this node's leader, and that of this node itself. */
 function Relocation({ sync: { leader, relocation } }: { sync: SyncStatus }) {
   if (leader?.told === undefined && relocation === undefined) return null
   return (

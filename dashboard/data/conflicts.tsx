@@ -13,7 +13,7 @@ import { type ListProps, useListing } from './listing.ts'
 import { Restore } from './restore.tsx'
 import { Sides } from './sides.tsx'
 
-/** One version of a conflict. `stands` is true if it is the path's current value. */
+/** The winning or losing version of a write conflict. `stands` is true if that version is still the current value. */
 type ConflictSide = Side & { readonly stands?: boolean }
 
 /** A row of `GET /?api=conflicts`. */

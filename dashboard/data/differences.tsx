@@ -12,7 +12,7 @@ import { Preview } from './preview.tsx'
 interface Difference {
   readonly path: string
   readonly here: Side
-  /** The peer's version at the end of its last link; absent if this node's history has dropped that version. */
+  /** The version that the peer had when it disconnected; absent if this node's history no longer has that version. */
   readonly there?: Side
 }
 
@@ -69,7 +69,7 @@ function summaryOf({ total, more, keys }: DifferencesPage, { node, filter }: Pla
   return `${node} is missing ${more ? 'at least ' : ''}${changes} of this node.${shared}`
 }
 
-/** Links to an unlinked peer's own dashboard, since this node can't know the changes made there. */
+/** Links to a disconnected peer's own dashboard, since only that peer knows its changes since the disconnect. */
 function PeerSideLink({ peer, filter }: { peer: FleetNode; filter: string }) {
   const { id } = peer
   const href = pageOf(peer, {

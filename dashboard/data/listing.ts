@@ -18,7 +18,7 @@ export interface Line extends Previewed {
 export interface Browsed {
   /** The number of entries under each first path segment. */
   readonly groups: readonly { readonly name: string; readonly count: number }[]
-  /** The number of groups; only the first are listed. */
+  /** The total number of distinct first path segments. `groups` may list fewer. */
   readonly groupCount: number
   readonly held: number
   readonly entries: readonly Line[]
@@ -72,7 +72,7 @@ export function useListing<T>(api: string, { session, place, change }: ListProps
   return { ...loaded, value: value?.answer, isCurrent: value?.search === search, reload }
 }
 
-/** The longest time that a hanging read delays the next one. */
+/** Maximum time that a list request waits for the previous request to finish. */
 const MAX_WAIT_MS = 1000
 
 /** Runs one read at a time, and skips superseded ones, since each search scans the whole store. */

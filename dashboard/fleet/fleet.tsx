@@ -13,7 +13,7 @@ import { FleetMap } from './map.tsx'
 import { Icon } from './marks.tsx'
 import { Nodes } from './nodes.tsx'
 
-/** The panel of problems also lists recent incidents if it has at most this many problems. */
+/** Maximum number of open problems at which their panel still has room to list recent incidents too. */
 const MAX_ITEMS_BESIDE = 3
 
 const LATELY_LINES = 6

@@ -2,7 +2,10 @@ import type { Item } from '../../src/features/status/item.ts'
 import { type Group, groupOf } from '../../src/features/status/verdict.ts'
 import type { FleetNode } from '../../src/features/status/survey.ts'
 
-/** The state that a node's icon shows by its shape. The colour shows the urgency. */
+/**
+ * The shape of a status icon. `look`: the node has a problem. `far`: its state is unknown, because the node that relays
+ * its reports is unreachable. `well`: the whole fleet is healthy.
+ */
 export type Mark = 'ok' | 'behind' | 'look' | 'away' | 'far' | 'well'
 
 export const MARK_WORDS: Readonly<Record<Exclude<Mark, 'well'>, string>> = {

@@ -21,7 +21,7 @@ function extentOf(period: Period, fromMs: number, toMs = Infinity) {
 
 export interface BarProps {
   readonly period: Period
-  /** The time from which the journal has all incidents of the node. */
+  /** The time at which recording of the node's outages began. Its uptime before then is drawn as unknown. */
   readonly sinceMs: number
   readonly incidents: readonly Incident[]
   /** Outages of the nodes that relay this node's reports; its own state was unknown meanwhile. */

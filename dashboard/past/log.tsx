@@ -8,7 +8,7 @@ import type { LogLine } from './log-lines.ts'
 
 const MORE_LINES = 50
 
-/** Lists incidents and conflicts. Each time links to the hours around it. */
+/** Lists incidents and write conflicts. Each timestamp is a link to the timeline around that moment. */
 export function Log({ logLines, lines }: { logLines: readonly LogLine[]; lines: number }) {
   const [shown, setShown] = useState(lines)
   const mayRead = useRights().mayAny('read')

@@ -8,9 +8,8 @@ export const SAMPLES_KEPT_MS = 3 * 86_400_000
 /** An outage, restart or disk problem of a node. */
 export interface Incident {
   /**
-   * `stopped` and `crashed` are downtime of the journal's own node, with or without an orderly
-   * stop. `restarted` is the start of another node, and `left` the moment when it was forgotten;
-   * both have no duration.
+   * The type of incident. `stopped`, `crashed`: the recording node was down, with or without a clean shutdown.
+   * `restarted`: another node started. `left`: a node was removed from the fleet. The last two have no duration.
    */
   readonly kind: 'away' | 'stopped' | 'crashed' | 'restarted' | 'left' | 'disk-full' | 'disk-failed'
   readonly node: string
@@ -43,7 +42,7 @@ export interface Sample {
 export interface JournalPage {
   readonly fromMs: number
   readonly toMs: number
-  /** Each node, with the time since which the journal has all its incidents. */
+  /** Each node's id, with the time at which recording of its incidents began. */
   readonly nodes: readonly (readonly [node: string, sinceMs: number])[]
   readonly incidents: readonly Incident[]
   readonly samples: readonly Sample[]

@@ -5,8 +5,8 @@ import type { SortedPaths } from './server/sorted-paths.ts'
 export type { DeletedPath }
 
 /**
- * The directory of the built page, beside `dist/src`. The URL holds in the bundled command line too, since its
- * chunks lie as deep as this file.
+ * The directory of the built dashboard, beside `dist/src`. The relative URL also works in the bundled CLI, whose files
+ * are at the same directory depth as this one.
  */
 const BUNDLE = new URL('../../../dashboard/', import.meta.url)
 
@@ -17,8 +17,8 @@ export const dashboard: Plugin = {
 declare module '../../state/state.ts' {
   interface State {
     /**
-     * Returns all paths in order, from a cache for paging. Returns undefined if they are too many, or if a read filter
-     * may hide entries; use {@link State.keys} then.
+     * Returns all paths, sorted, from a cache for paging. Returns undefined if they don't fit the cache, or if a read
+     * filter may hide entries; use {@link State.keys} then.
      * @throws SKERRY_ROUTE_CLOSED
      */
     paths(): Promise<SortedPaths | undefined>

@@ -17,7 +17,7 @@ const MAX_DELETIONS = 100_000
 const MAX_CHANGES = 20_000
 const CHANGES_AT_ONCE = 1000
 
-/** The number of versions before a delete that are searched for one with data. */
+/** Number of history versions of a deleted path that are searched for its last value. */
 const VERSIONS_BEFORE = 10
 
 /** A path that was deleted. */
@@ -69,7 +69,7 @@ export class Inspector {
     return this.#parts.rules.reader(pattern) !== undefined
   }
 
-  /** Applies the read filters to a version; undefined if it is hidden. Under a filter, all tombstones are hidden. */
+  /** Applies the read filters to a version; undefined if hidden. Tombstones of filtered paths are always hidden. */
   shown(entry: Entry): Entry | undefined {
     const reader = this.#parts.rules.reader(entry.path)
     if (reader === undefined) return entry

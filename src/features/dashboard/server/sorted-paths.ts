@@ -3,7 +3,7 @@ import { literalPrefix, matches } from '../../../core/path.ts'
 /** The most paths in a chunk; a larger chunk is split. */
 const MAX_CHUNK = 1024
 
-/** Sorts above every character of a path. */
+/** A character that sorts after every path character. Appended to a prefix, it gives the end of that prefix's range. */
 const LAST = '\uffff'
 
 /** The first segment of a path. */

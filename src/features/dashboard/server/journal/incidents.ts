@@ -8,7 +8,8 @@ export const MAX_INCIDENTS = 5000
 export const RELINK_MS = 60_000
 
 /**
- * The longest delay in noticing a lost link. An earlier reported start of an outage is due to a wrong clock.
+ * Maximum delay in detecting a lost connection. An outage is backdated by no more than this before the previous poll,
+ * since an earlier start time can only come from a wrong clock.
  */
 const NOTICE_MS = 60_000
 
@@ -23,7 +24,7 @@ interface Run {
 }
 
 interface Tracked {
-  /** The time since which the log has all incidents of the node. */
+  /** The time at which recording of this node's incidents began. */
   sinceMs: number
   /** The last start, by the node's own clock. */
   startedMs?: number | undefined

@@ -11,7 +11,7 @@ import { Samples } from './samples.ts'
 
 export const SURVEY_INTERVAL_MS = 5000
 
-/** Interval between saves without new incidents or conflicts. It spares the disk, but dates a crash only this exactly. */
+/** Interval between saves of an idle journal. A crash is dated by the last save, so only to this precision. */
 export const SAVE_INTERVAL_MS = 300_000
 
 export interface JournalOptions {
@@ -21,15 +21,14 @@ export interface JournalOptions {
   readonly inspector: Inspector
   readonly status: () => FleetStatus & {
     /**
-     * True if this server runs the links. Of several servers on one store, only that one writes the
-     * journal.
+     * True if this server runs replication. Of several servers that share a store, only that server writes the journal.
      */
     readonly leads: boolean
     readonly events?: { readonly puts: { readonly acknowledged: number } }
   }
 }
 
-/** Records incidents, figures and conflicts of the fleet as seen by this node, in its store. */
+/** Records the outages, metrics and write conflicts of all nodes, as seen by this node, and saves them in its store. */
 export class Journal {
   readonly incidents: Incidents
   readonly samples: Samples
@@ -66,7 +65,7 @@ export class Journal {
     void this.#task.wake()
   }
 
-  /** Records an orderly stop. The links are still open, so no peer counts as away. */
+  /** Records a clean shutdown. Call it before peer connections close, so that no peer is recorded as unreachable. */
   async stop(): Promise<void> {
     this.#unwatch()
     await this.#task.stop()

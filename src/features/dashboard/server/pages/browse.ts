@@ -13,7 +13,7 @@ import { Ranking } from './ranking.ts'
 import { searchPaths } from './search.ts'
 import type { PagesSource } from './source.ts'
 
-/** Limit on the first path segments listed. With paths of one segment, each entry would have its own. */
+/** Limit on the groups (distinct first path segments) in a response. A flat key space has one group per entry. */
 const MAX_GROUPS = 200
 
 /** Limit on the total size of the values read for one page; later rows show only their path. */

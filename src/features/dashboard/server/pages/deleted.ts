@@ -49,7 +49,10 @@ export async function deletedPage(
   return { entries, total, held, bursts: [...bursts].filter(({ count }) => count > 1) }
 }
 
-/** Counts a delete for the latest burst of its group, or begins another. Deletes come newest first. */
+/**
+ * Adds a delete to the current burst (deletes in quick succession) of its first path segment, or starts a new burst.
+ * Call it with the newest delete first.
+ */
 function joinBurst(latest: Map<string, Burst>, group: string, deletedMs: number): Burst {
   let burst = latest.get(group)
   if (burst === undefined || burst.fromMs - deletedMs > BURST_GAP_MS) {

@@ -106,7 +106,7 @@ async function versionsOf(
   return store.history === undefined ? [] : (await state.history(path)).versions
 }
 
-/** The version that this node held when its link with the peer ended, if the history still has it. */
+/** Finds the version that this node had when the peer disconnected, if the history still has that version. */
 function versionAtEndOfLink(
   versions: readonly PathVersion[],
   { linked, endedMs }: PeerStatus,

@@ -40,12 +40,12 @@ export class Matcher {
     this.#clauses = new Query({ where }, invalidRange).clauses
   }
 
-  /** False if the path alone decides. */
+  /** True if the search has words or conditions, so that entry values must be read. Otherwise paths are enough. */
   get needsValues(): boolean {
     return this.#terms.words.length + this.#terms.conditions.length > 0
   }
 
-  /** True if the path is in the group and fits the globs. */
+  /** True if the path has the selected first segment, if any, and matches all globs of the search. */
   covers(path: string): boolean {
     if (this.#group !== '' && groupOf(path) !== this.#group) return false
     return this.#terms.globs.every((glob) => matches(glob, path))

@@ -19,7 +19,7 @@ const MAX_PATTERNS = 1000
 
 type Page = (source: PagesSource, query: URLSearchParams, principal: Principal) => unknown
 
-/** The handlers of `GET /?api=NAME`, by name. Names that the Go server ooo has too are compatible with it. */
+/** The handlers of `GET /?api=NAME`, by name. Those that also exist in the Go server ooo respond in its format. */
 const pages: Readonly<Record<string, Page>> = {
   keys: keysPage,
   browse: browsePage,
@@ -51,9 +51,9 @@ const pages: Readonly<Record<string, Page>> = {
 }
 
 /**
- * Answers `GET /?api=NAME`. A node with the option `static` refuses, unless a filter opens all paths to reading.
- * @throws SKERRY_REQUEST_INVALID if there is no such page, SKERRY_FORBIDDEN, SKERRY_RANGE_INVALID,
- * SKERRY_ROUTE_CLOSED
+ * Answers `GET /?api=NAME`. A node that serves only allow-listed paths (option `static`) refuses, unless all paths are
+ * readable.
+ * @throws SKERRY_REQUEST_INVALID if there is no such page, SKERRY_FORBIDDEN, SKERRY_RANGE_INVALID, SKERRY_ROUTE_CLOSED
  */
 export function apiPage(
   source: PagesSource,
