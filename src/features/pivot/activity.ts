@@ -9,8 +9,8 @@ import { feedPages, readNote } from '../../store/reading.ts'
 const PAGE = 1000
 
 /**
- * A write's timestamp is not reported as the last-change time if it is this far in the future,
- * since followers would then miss later changes.
+ * Maximum distance into the future of a write's timestamp that is still used as a key's last-change time. Followers
+ * poll that time, and a far-future value would make them miss later changes.
  */
 const MAX_AHEAD_NS = 300_000_000_000n
 
@@ -21,12 +21,12 @@ export interface Last {
 }
 
 /**
- * Tracks a key's last-change time (`lastEntry`), which followers poll to detect changes. Each
- * change raises it to the change's timestamp, or by one if that is older, so a slow clock hides
- * nothing. It is saved before it is reported, and never decreases.
+ * Tracks a key's last-change time (`lastEntry`), which followers poll to detect changes. Each change raises the time to
+ * its own timestamp, and at least by 1 ns, so changes under a slow clock are noticed too. The time is saved before it
+ * is reported, and never decreases.
  *
- * Go followers get a separate value that ignores entries they can't accept. Otherwise they would
- * fetch the whole list on every read.
+ * Go followers get a separate value that ignores entries they can't accept. Otherwise they would fetch the whole list
+ * on every read.
  */
 export class Activity {
   readonly #key: PivotKey

@@ -5,8 +5,7 @@ export interface DetectorOptions {
   readonly intervalMs: number
   readonly timeoutMs: number
   /**
-   * Limit of concurrent health checks. Slow checks stop counting, so that dead members can't block
-   * the rest.
+   * Limit of concurrent health checks. Slow checks are exempt, so that dead members can't delay checks of the others.
    */
   readonly concurrency: number
   readonly maxFailures: number
@@ -39,7 +38,7 @@ const SCORE_MAX = 7
  * before it declares members dead.
  */
 const SELF_SUSPICION_ROUNDS = 3
-/** Fraction of suspect members from which a failure counts as widespread. */
+/** Fraction of members that must fail their health checks for this monitor to suspect its own network instead. */
 const WIDESPREAD_SHARE = 0.75
 const WIDESPREAD_MEMBERS_MIN = 4
 /**

@@ -30,7 +30,7 @@ interface Follower {
   confirmed: number
   lastContactAt: number
   isInFlight: boolean
-  /** True if another message is due after the one in flight. */
+  /** True if the leader must send this follower another Raft message once the one in flight is answered. */
   isBehind: boolean
 }
 

@@ -17,7 +17,7 @@ export interface KeeperParts {
   ask(peer: string, message: KeeperMessage): Promise<KeeperReply>
   /**
    * Called when this node has won a Raft election.
-   * @param silentMs the least time that has passed since the previous leader served a request
+   * @param silentMs a lower bound on the time since the previous leader last served a request
    */
   elected(term: number, silentMs: number): void
   deposed(): void

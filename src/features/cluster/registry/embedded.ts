@@ -46,8 +46,8 @@ export interface EmbeddedOptions {
   /** Persists rows atomically and durably. Default: the store's own `write`. */
   readonly write?: ((rows: readonly Row[]) => Promise<void>) | undefined
   /**
-   * True if other processes use this registry. After a restart it then grants no slot until their
-   * old leases have expired. Default false.
+   * True if other processes use this registry. A restarted registry then assigns no work until the leases from before
+   * the restart have expired. Default false.
    */
   readonly shared?: boolean
 }

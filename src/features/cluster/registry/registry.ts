@@ -122,8 +122,8 @@ export interface Head {
   readonly version: number
   readonly recovering: boolean
   /**
-   * True during a recovery in which only leases were lost. Members can then be changed, but slots
-   * can't be claimed yet.
+   * True while the registry recovers from a restart in which it lost only the workers' leases. It then accepts
+   * membership changes, but grants no new leases yet.
    */
   readonly isWhole?: boolean
   /**

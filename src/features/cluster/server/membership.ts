@@ -34,7 +34,7 @@ export interface MembershipParts {
 
 export interface MembershipStatus extends Partial<ClusterStatus> {
   readonly name: string
-  /** The address of the registry without its password, or `own`. */
+  /** The address of the cluster's registry, without its password; the word `own` if this node hosts the registry. */
   readonly registry: string
   /** `joining`: the node has not reached the registry yet, and keeps retrying. */
   readonly state: 'joining' | 'joined' | 'left'

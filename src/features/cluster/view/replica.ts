@@ -14,8 +14,8 @@ import type { Draft, View } from './view.ts'
 const ATTEMPTS_MAX = 100
 const BACKOFF_MAX_MS = 200
 /**
- * A retry while the registry recovers counts as this fraction of an attempt, since recovery may
- * take two lease periods.
+ * Weight of a retry against the attempt limit while the registry recovers from a restart. It is below 1 because
+ * recovery may take two lease periods.
  */
 const RECOVERY_COST = 0.2
 

@@ -47,7 +47,10 @@ export interface EventLogEvents {
   error: [error: unknown]
 }
 
-/** The outcome of a write: `done` while pending, `error` if refused, and neither if the replica was stored before. */
+/**
+ * The result of starting a replica write. `done` resolves once it is durable; `error` is set if it was refused. Both
+ * are absent if the replica was already stored.
+ */
 interface Written {
   readonly done?: Promise<void> | undefined
   readonly error?: unknown

@@ -36,8 +36,8 @@ const OVERLAP_MS = 10_000
 const INCOMPLETE_MS = 60_000
 
 /**
- * Passes each event of a cluster to a handler once, and resumes after a restart. Remembers the
- * handled keys until no older event can arrive.
+ * Passes each event of a cluster to a handler once, and resumes after a restart. To skip duplicates, it stores the keys
+ * of handled events for as long as late events can still arrive among them.
  */
 export class Consumer {
   readonly name: string

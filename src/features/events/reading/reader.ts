@@ -27,8 +27,8 @@ export interface ScanOptions {
   /** Upper bound of keys, exclusive. Default: none. */
   readonly to?: string | undefined
   /**
-   * Maximum number of unreachable nodes before the scan fails. Default: the most at which no
-   * acknowledged event can be missed.
+   * Maximum number of unreachable nodes before the scan fails. Default: the highest number that still leaves a
+   * reachable replica of every acknowledged event.
    */
   readonly maxUnreachable?: number | undefined
   /**

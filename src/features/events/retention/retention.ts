@@ -57,8 +57,8 @@ export class Retention {
   #reportedStart = ''
   #trusted = ''
   /**
-   * A new retention cutoff that is not applied yet in case the clock is wrong, and the monotonic
-   * time when it was computed.
+   * The next retention cutoff, and the monotonic time at which it was computed. It takes effect only after a delay, so
+   * that a briefly wrong clock deletes no events.
    */
   #candidate: { readonly start: string; readonly atMs: number } | undefined
 

@@ -37,9 +37,9 @@ export interface PullFindings {
 }
 
 /**
- * The reason why entries are missing from a leader's list. `fine`: none is missing. `deleted`: the
- * leader deleted them. `rewound`: it lost them, so they are pushed again. `unproven`: it has
- * restarted; they are pushed again, and its reply settles it.
+ * The reason why entries are missing from a leader's list. `fine`: none is missing. `deleted`: the leader deleted them.
+ * `rewound`: the leader lost them, so they are pushed again. `unproven`: unknown, since the leader has restarted; they
+ * are pushed again, and the response says whether they were deleted.
  */
 export type Verdict = 'fine' | 'deleted' | 'unproven' | 'rewound'
 

@@ -18,8 +18,8 @@ import type { RemovedEntries } from './removed.ts'
 const READ_PAUSE_MS = 1000
 
 /**
- * Poll interval for keys in a separate store, while the other keys replicate over a WebSocket link.
- * The leader sends no notifications then.
+ * Interval for polling the leader over HTTP while a WebSocket link replicates only some of the keys. The leader then
+ * sends no change notifications for the remaining keys.
  */
 const BESIDE_LINK_POLL_MS = 500
 

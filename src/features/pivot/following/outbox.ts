@@ -146,8 +146,8 @@ export class Outbox {
   }
 
   /**
-   * True if the leader has acknowledged this version, given that all changes up to `cursor` were
-   * pushed.
+   * True if the leader has this version: it came from the leader, or was pushed and not refused.
+   * @param cursor the sequence number up to which local changes were pushed
    */
   isAcknowledged({ seq, from, entry }: SequencedEntry, cursor: number): boolean {
     if (this.#undeliverable.get(entry.path)?.seq === seq) return false

@@ -187,9 +187,9 @@ export class NodePeer {
   }
 
   /**
-   * Handles writes that name this follower as their sender. It is still notified at the next health
-   * check, in case the name is false. If a write overlapped a notification, it is notified at once,
-   * since it may have skipped that pull.
+   * Handles writes that claim to come from this follower. The claim may be false, so the follower is still notified of
+   * them at its next health check. If a write overlapped a notification, the follower may have skipped that pull, and
+   * is notified at once.
    */
   recordOwnWrites(key: PivotKey, entries: number, stamp: bigint): void {
     const notifiedAt = this.#notifiedAt.get(key) ?? 0n

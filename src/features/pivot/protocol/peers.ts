@@ -78,8 +78,8 @@ export class PivotPeers implements UnlinkedPeers {
   }
 
   /**
-   * Records an unidentified reader of a key as a peer, so that tombstones are kept for it. Does
-   * nothing if a named peer shares the key.
+   * Records that an unidentified peer has pulled the key, so that the key's tombstones are kept for that peer. Does
+   * nothing if they are already kept for a named peer.
    */
   async read(key: PivotKey): Promise<void> {
     await this.load()
