@@ -13,7 +13,7 @@ declare module '../../server/health/health.ts' {
   interface NodeStatus {
     /** The latest versions that lost to a concurrent write; `sync.conflicts` counts all. */
     readonly overruled: readonly OverruledVersion[]
-    /** Counters that fell below 0 since the start, for the 20 most recently changed entries. */
+    /** Counter fields in entries that have become negative since the node started; limited to the latest 20 entries. */
     readonly belowZero: readonly NegativeCount[]
     /** Entries that are not replicated, because no shared key covers their paths. */
     readonly unshared: readonly UnsharedEntries[]

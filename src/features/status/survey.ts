@@ -114,7 +114,7 @@ export interface FleetNode {
   readonly sinceMs: number | undefined
   /** True if the state may have begun before `sinceMs`. */
   readonly atLeast: boolean
-  /** The end of the node's previous link. */
+  /** The time at which the node's previous replication connection ended, in milliseconds since the epoch. */
   readonly endedMs: number | undefined
   /** The next hop from the node towards the queried node; undefined for that node itself. */
   readonly via: string | undefined
@@ -333,7 +333,7 @@ function isGone({ id, state, sinceMs = 0 }: FleetNode, routes: Routes, nowMs: nu
   return state !== 'linked' && routes.inMemory.has(id) && nowMs - sinceMs > GONE_MS
 }
 
-/** Blank figures for a node behind an unreachable one, since its last report is outdated. */
+/** Blank lag and clock values for a node whose reports are outdated, since their relay node is unreachable. */
 const OUT_OF_SIGHT = { missing: undefined, more: false, behindMs: 0, clockOffsetMs: undefined }
 
 const UNKNOWN = {

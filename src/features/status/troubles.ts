@@ -12,7 +12,7 @@ export const FLAPPING_LOSSES = 5
 /** A link is slow if its peer lags for this long. */
 export const SLOW_MS = 300_000
 
-/** Free space is low if it is below both limits. */
+/** Free disk space is reported as low if it is below both this fraction of the disk and {@link LOW_BYTES}. */
 const LOW_SHARE = 0.1
 const LOW_BYTES = 1e9
 
@@ -114,7 +114,7 @@ function missingRights({ id, sync }: FleetStatus) {
   return [...refusals, ...gaps]
 }
 
-/** Finds duplicates of unique members, and indexes that are out of use. */
+/** Reports violations of unique indexes, and indexes that are unusable because they failed or don't fit in memory. */
 function indexTroubles({ indexes = [] }: FleetStatus) {
   const item = { kind: 'index', urgency: 'later', node: undefined } as const
   return indexes.flatMap(({ pattern, state, error, duplicateCount, duplicates: [first] }) => {

@@ -161,7 +161,7 @@ function nodesBehind(id: string, nodes: readonly FleetNode[]): number {
   return next.reduce((sum, node) => sum + 1 + nodesBehind(node.id, nodes), 0)
 }
 
-/** Blames this node's own connection if all other nodes are away at once. */
+/** Reports that this node is probably the one cut off, if it knows at least three other nodes and reaches none. */
 function cutOffItem({ survey: { nodes, nowMs }, moment }: Context): Item | undefined {
   const [self, ...others] = nodes.filter(({ replacedBy, isStranger }) => !replacedBy && !isStranger)
   if (others.length < 3 || others.some(({ state }) => state === 'linked')) return undefined

@@ -3,13 +3,16 @@ import { type Verdict, verdictOf } from '../../status/verdict.ts'
 import { MAX_NAMED_PEERS } from '../../../server/feature.ts'
 import type { NodeStatus } from '../../../server/health/health.ts'
 
-/** The most pairs of a peer and a key that one metric names. */
+/** Limit on the time series of one metric, each labelled with a peer and possibly a replicated key. */
 const MAX_NAMED_PAIRS = 1000
 
 /** One value of a metric with its labels. */
 export type Series = readonly [labels: Readonly<Record<string, string>>, value: number]
 
-/** Keeps the values of the worst peers. Each of them gets its worst value before any gets a second one. */
+/**
+ * Limits a metric's cardinality by keeping the series with the largest absolute values. The largest series of each kept
+ * peer comes before the second largest of any peer.
+ */
 export function worstOf(all: readonly Series[]): Series[] {
   const counts = new Map<string | undefined, number>()
   const ranked: { series: Series; rank: number }[] = []
@@ -96,8 +99,8 @@ const GAUGES: readonly FleetGauge[] = [
 ]
 
 /**
- * Adds the metrics for alerts. They come from the same verdict as `skerry status --check`.
- * @param status returns the same object throughout one scrape
+ * Registers the gauges meant for alerting. They report the same problems as `skerry status --check`.
+ * @param status must return the same object throughout one scrape
  */
 export function addFleetMetrics(registry: Registry, status: () => NodeStatus): void {
   const verdicts = new WeakMap<NodeStatus, Verdict>()

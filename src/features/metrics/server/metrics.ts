@@ -79,8 +79,8 @@ export class Metrics {
   }
 
   /**
-   * Caches the status for one scrape, which runs in one turn. All metrics then agree, and a large node computes its
-   * status only once.
+   * Returns the node's status, cached for the duration of one scrape. So all metrics are consistent, and the costly
+   * status is computed only once.
    */
   #status(): NodeStatus {
     if (this.#cachedStatus === undefined) queueMicrotask(() => (this.#cachedStatus = undefined))
@@ -187,7 +187,7 @@ export class Metrics {
     })
   }
 
-  /** Labels omit the port, which changes with each attempt to link. */
+  /** Registers the gauge of processes that share a node id. Its labels omit the port, which changes per dial. */
   #cloneGauge(): void {
     const gauge = new Gauge({
       name: 'skerry_cloned_nodes',
@@ -259,7 +259,7 @@ export class Metrics {
     })
   }
 
-  /** @param total read when asked for; it only grows */
+  /** Registers a Prometheus counter that reads its value from `total` at each scrape. */
   #counter(name: string, help: string, total: () => number): void {
     let reported = 0
     const counter: Counter = new Counter({
@@ -275,7 +275,10 @@ export class Metrics {
   }
 }
 
-/** Counts unreachable addresses. An address is skipped if its node has dialed in, or if another server runs the links. */
+/**
+ * Counts the peer addresses that this node fails to connect to, except peers that have connected to this node instead.
+ * Returns 0 if another server of a shared store runs replication.
+ */
 function unreachedIn({ leads, sync }: NodeStatus): number {
   const linked = new Set(sync.links.filter(({ open }) => open).map(({ peer }) => peer))
   return leads ? sync.waiting.filter(({ peer }) => !linked.has(peer)).length : 0
@@ -284,7 +287,7 @@ function unreachedIn({ leads, sync }: NodeStatus): number {
 /** The label `path` of a built-in metric, in the text format of Prometheus. */
 const PATH_LABEL = /(?<=^skerry_\w+\{path=)"(?:[^"\\]|\\.)*"/gm
 
-/** Numbers the paths in metrics that the principal may not read, so that their series stay distinct. */
+/** Replaces `path` labels that the caller may not read with `(hidden N)`. The number keeps the series distinct. */
 function redactedMetrics(metrics: string, principal: Principal): string {
   if (principal.may('read', EVERYTHING)) return metrics
   const numbers = new Map<string, number>()

@@ -99,7 +99,7 @@ class Durations extends Histogram<Label> {
     this.#routes = routes
   }
 
-  /** Overrides an untyped method of prom-client, which its registry and `get` call. */
+  /** Returns the request duration histogram for a scrape. Overrides a prom-client method that its typings omit. */
   async getForPromString() {
     const values = [...this.#routes].flatMap(([route, figures]) =>
       [...figures.series].flatMap(([method, series]) => series.values({ method, route })),

@@ -60,7 +60,7 @@ export class Routes {
     return { ...operations, ...Object.fromEntries(added) }
   }
 
-  /** Every route, as `GET /_skerry/status`. */
+  /** The method and URL pattern of every route, such as `GET /_skerry/status`. */
   get keys(): readonly string[] {
     return [...this.#keys]
   }
@@ -147,7 +147,7 @@ function headersOf(responseHeaders: Readonly<Record<string, string>>): Schema {
   return Object.fromEntries(described) as Schema
 }
 
-/** Describes a response: JSON by schema, other content types by name, null for no body. */
+/** Builds an OpenAPI response object from the possible bodies: a JSON schema, a content type, or null for no body. */
 function response(answers: readonly (Answer | null)[]): Schema {
   const given = answers.filter((answer) => answer !== null)
   if (given.length === 0) return { description: 'Nothing more.' }

@@ -14,7 +14,7 @@ interface StatusFlags extends RemoteFlags {
 
 type SyncStatus = NodeStatus['sync']
 
-/** Limit on the lost conflicts printed; `--json` has more. */
+/** Limit on the printed writes that lost a conflict; `--json` lists more. */
 const MAX_OVERRULED = 5
 
 /** The pivot status of a node that was built without that feature. */

@@ -6,7 +6,7 @@ import { BelowZero } from './below-zero.ts'
 import { Overruled } from './overruled.ts'
 import { Unshared } from './unshared.ts'
 
-/** Adds problems of the data to the node's status: lost conflicts, negative counters and unshared entries. */
+/** Adds data problems to the node's status: writes that lost a conflict, negative counters and unreplicated entries. */
 export function statusFeature({ store, options }: NodeContext): BuiltInFeature {
   const { keys, logger = silent } = options
   const overruled = new Overruled()

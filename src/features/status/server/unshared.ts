@@ -24,7 +24,7 @@ export class Unshared {
   readonly #keys: readonly string[]
   readonly #groups = new Map<string, { count: number; path: string }>()
   #unwatch: () => void = () => undefined
-  /** Commits that arrive during a count; undefined while none runs. */
+  /** Commits buffered while a full scan counts the unreplicated entries; undefined while no scan is running. */
   #missed: Commit[] | undefined
   #failed: (error: unknown) => void = () => undefined
 

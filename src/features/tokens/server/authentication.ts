@@ -26,7 +26,10 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
   /** Sockets and links that a token has opened. */
   readonly #sessions: Sessions
   #tokens: Tokens | undefined
-  /** Maps principals that use the anonymous rights to the anonymous principal of that time, to detect revocation. */
+  /**
+   * Maps each principal that inherits the anonymous rights to the anonymous principal that it inherited them from. Its
+   * sessions end if a reload of the token file changes those rights.
+   */
   readonly #anonymousOf = new WeakMap<Principal, Principal>()
 
   constructor(options: ResolvedOptions, env: Env) {
@@ -116,7 +119,10 @@ export class Authentication extends WatchedFiles implements TokenAuthenticator {
     return both
   }
 
-  /** An invalid token still gives the anonymous rights; anything beyond them throws the token's error. */
+  /**
+   * Returns a principal with only the anonymous rights, for a caller whose token was rejected. Checking any other right
+   * throws the token's error.
+   */
   #asAnonymous(error: unknown): Principal {
     const anonymous = this.#tokens?.anonymous
     const isRefused = error instanceof SkerryError && error.code === 'SKERRY_UNAUTHENTICATED'

@@ -7,7 +7,7 @@ import type { Logger } from '../../../server/log.ts'
 /** The timeout for fetching the keys. */
 const TIMEOUT_MS = 5000
 
-/** The interval for fetching the keys: a withdrawn one stays valid for about as long. */
+/** Interval between fetches of the JWT signing keys. A revoked key stays accepted for about this long. */
 const REFRESH_MS = 60_000
 
 /** A JWKS fetched from a URL. While the URL is unreachable, the last fetched keys stay valid. */
@@ -21,7 +21,7 @@ export class RemoteKeys {
   /** The error of the last fetch, if it failed. */
   fault: string | undefined
 
-  /** @param changed called when there are other keys than before */
+  /** @param changed called when a fetch returns a different set of signing keys */
   constructor(url: string, env: Env, logger: Logger, changed: () => void) {
     this.#env = env
     this.#logger = logger
@@ -59,7 +59,7 @@ export class RemoteKeys {
   }
 }
 
-/** Moves name and password into a header: `fetch` refuses them in an address, and repeats them in its error. */
+/** Moves a URL's credentials into a Basic auth header. `fetch` rejects such URLs, and leaks them in errors. */
 function withoutCredentials(url: string): { address: URL; headers: Record<string, string> } {
   const address = new URL(url)
   const credentials = unescape(`${address.username}:${address.password}`)

@@ -4,7 +4,7 @@ import type { Open, Principal } from '../../../server/access/access.ts'
 /** The longest delay of Node's timers. */
 const MAX_TIMER_MS = 2 ** 31 - 1
 
-/** The interval for checking the tokens of running responses for expiry. */
+/** Interval between checks for streaming HTTP responses whose caller's token has expired. */
 const LOOK_MS = 5_000
 
 /** A socket or link that a token has opened. */
@@ -54,7 +54,7 @@ export class Sessions {
     }
   }
 
-  /** Also tracks the responses in flight, by polling. */
+  /** Starts polling the HTTP responses in flight, and ends each one whose caller's token has expired. */
   include(answers: () => Iterable<Open>): void {
     this.#answers = answers
     const look = (): void => {
