@@ -47,7 +47,7 @@ export interface Loss {
 export type LossListener = (loss: Loss) => void
 
 /**
- * The port to an ordered key-value engine.
+ * The interface of an ordered key-value storage engine.
  *
  * Keys are ASCII text in code-unit order. Readers see only completed writes. A store runs one write at a time.
  */
@@ -72,7 +72,7 @@ export interface Engine {
   readonly trouble?: Trouble | undefined
   /** Calls `listener` at each change of {@link Engine.trouble}. */
   watchTrouble?(listener: TroubleListener): void
-  /** Set while the engine is reopened and can't be read; resolves at the end. */
+  /** Set while the database is being reopened after a failure, and can't be read. Resolves once that is over. */
   readonly reopening?: Promise<void> | undefined
   /** Closes the engine. Idempotent. */
   close(): Promise<void>

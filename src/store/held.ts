@@ -1,8 +1,8 @@
 import type { Entry } from '../core/entry.ts'
 
 /**
- * Lower bounds for a path's next timestamp, from the versions that its record has overwritten or from a
- * garbage-collected tombstone. A clock correction must not lower a timestamp below them.
+ * Timestamps of a path's overwritten versions, or of its garbage-collected tombstone. A clock correction must keep the
+ * current version's timestamp above them, or an older version could win on a peer.
  */
 export interface Replaced {
   /** The highest timestamp of an overwritten version that peers are known to have; 0 if none. */

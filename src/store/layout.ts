@@ -15,8 +15,8 @@ import { allOf, type Engine, type EngineItem, type EngineRange } from './engine.
 import type { Held, Replaced } from './held.ts'
 
 /**
- * The first letter of a record's key, by its kind. Keys are ASCII; `escapePath` encodes other characters. Format,
- * identity and clock begin with `m`; backups keep entries at `e<depth><path>`.
+ * The one-letter prefix of storage keys, for each kind of record. Keys are ASCII; `escapePath` encodes other
+ * characters. Two more prefixes are taken: `m` for the store's own metadata, and `e` for entries in backups.
  */
 export const KIND = {
   /** `<stamp><path>`: a future-dated version that was overwritten before it became visible. */
@@ -29,7 +29,7 @@ export const KIND = {
   note: 'n',
   /** `<key>`: how far tombstones have been garbage-collected. */
   horizon: 'z',
-  /** `<path>`: a version that waits for an operator's decision. */
+  /** `<path>`: a peer's version that may resurrect a deleted entry, hidden until an operator decides. */
   withheld: 'w',
   /** `<stamp>`: a range delete whose tombstones are not all written yet. */
   rangeDelete: 'r',
@@ -39,7 +39,7 @@ export const KIND = {
   history: 'u',
   /** `<path> <position>`: one version in a path's history. */
   earlierVersion: 'v',
-  /** `<stamp><path>`: a deleted path of which only the history is left, by the time of its delete. */
+  /** `<stamp><path>`: an index, by time of deletion, of the deleted paths of which only the history remains. */
   gonePath: 'y',
 } as const
 

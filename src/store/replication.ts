@@ -21,7 +21,10 @@ export interface Checkpoint {
   /** The replicated path or glob, or {@link HIGH_WATERMARK}. */
   readonly key: string
   readonly position: Position
-  /** This store's epoch when the stream began. A new epoch drops the checkpoint, as merged data may be gone. */
+  /**
+   * This store's epoch when replication from the peer began. After a new epoch the checkpoint is void, since the merged
+   * data may have been lost.
+   */
   readonly ownEpoch: string
 }
 
@@ -30,7 +33,10 @@ export interface Acknowledgement {
   readonly peer: string
   readonly key: string
   readonly epoch: string
-  /** The peer has merged all changes up to this sequence number, and the peer's own earlier changes have arrived. */
+  /**
+   * The peer has merged this store's changes up to this sequence number. This store has also received every change that
+   * the peer made before then.
+   */
   readonly seq: number
   /** The highest sequence number that the peer ever acknowledged. */
   readonly ever: number
@@ -38,7 +44,7 @@ export interface Acknowledgement {
   readonly ownEpoch: string
 }
 
-/** Changes under a shared key that a peer has acknowledged: numbers above `after`, up to `upTo`. */
+/** A range of this store's sequence numbers (`after` < seq ≤ `upTo`) that a peer acknowledged for a shared key. */
 export interface AckRange {
   readonly peer: string
   readonly peerRun?: string | undefined
@@ -50,20 +56,23 @@ export interface AckRange {
 /** The newest version of a path with its place in the feed and the peer that it came from. */
 export type SequencedEntry = Pick<Change, 'seq' | 'entry' | 'from'>
 
-/** The source of merged entries, and the checkpoints that they complete. */
+/** Describes a batch of entries to merge: the peer that sent it, and the replication checkpoints to save with it. */
 export interface MergeSource {
   readonly peer: string
   /** The principal that made the writes. Default: this process. */
   readonly by?: Writer | undefined
   readonly checkpoints?: readonly Checkpoint[]
   /**
-   * Paths whose entries may undo a garbage-collected delete. Such an entry is withheld if this store lacks it and
-   * it is no newer than the collected tombstones.
+   * Paths at which the incoming entry may resurrect a delete whose tombstone was garbage-collected. The entry is held
+   * for an operator's decision if this store lacks the path and the entry is no newer than the collected tombstones.
    */
   readonly doubted?: ReadonlySet<string>
-  /** Paths that this store once had. An entry that may undo a collected delete is deleted again, not withheld. */
+  /**
+   * Paths that this store is known to have had. If an incoming entry would resurrect one after its tombstone was
+   * garbage-collected, the entry is deleted again without asking an operator.
+   */
   readonly deleted?: ReadonlySet<string>
-  /** True if the entries come from anti-entropy repair, which never releases a withheld version. */
+  /** True if the entries come from anti-entropy repair. Versions that await an operator's decision then stay hidden. */
   readonly repair?: boolean
 }
 
@@ -101,13 +110,13 @@ export interface Horizon {
   /** The highest timestamp of a tombstone collected by this node, or by a peer that repaired this node. */
   readonly stamp: bigint
   /**
-   * The highest sequence number of a collected tombstone; a peer behind it may have missed a delete. Adopting a
-   * peer's horizon sets this to the store's next sequence number.
+   * The highest sequence number of a garbage-collected tombstone. A peer that has not replicated this far may have
+   * missed a delete. Set to the store's next sequence number when the horizon is adopted from a peer.
    */
   readonly seq: number
 }
 
-/** A peer's version that may undo a collected delete. An operator decides on it. */
+/** A peer's version, hidden until an operator decides, since it may resurrect an entry whose tombstone is gone. */
 export interface Withheld {
   readonly entry: Entry
   readonly peer: string
@@ -125,7 +134,7 @@ export interface HashedPage {
   readonly upTo: string
 }
 
-/** Reads in the order in which entries lie in the store: by far the cheapest one. */
+/** Reads of entries in their physical storage order, which is by far the cheapest order to scan. */
 export interface OrderedReads {
   /** Streams the entries of {@link EntryStore.list} in chunks, with backpressure. */
   stream(pattern: string): AsyncIterable<readonly Entry[]>
@@ -176,8 +185,8 @@ export interface ReplicationStore {
   /** True if the position is from a store start that is still on record. Replication resumes only from such positions. */
   remembers(position: Position): boolean
   /**
-   * Begins a new epoch after the store has lost data, so that peers compare all entries again. Drops all checkpoints
-   * but {@link HIGH_WATERMARK}. Changes from before this start count as acknowledged.
+   * Begins a new epoch after the store has lost data, so that peers compare all entries again. Drops all replication
+   * checkpoints but {@link HIGH_WATERMARK}. Changes from before the store was opened are assumed to have reached peers.
    */
   renewEpoch(): Promise<void>
   /** Removes a batch of the tombstones that the rule allows, and atomically raises the garbage-collection horizons. */
@@ -198,7 +207,7 @@ export interface ReplicationStore {
    * with tombstones that reuse their timestamps.
    */
   resolveWithheld(paths: readonly string[], how: 'release' | 'drop'): Promise<number>
-  /** Corrects the clock that judges drift by `offsetNs`: the leader's time minus this node's. */
+  /** Sets the clock offset: the leader's time minus this node's. It is applied only if it exceeds the allowed drift. */
   correctClock(offsetNs: bigint): void
   /** Corrects the timestamps of unacknowledged local writes made under a wrong clock, preserving their order. */
   restamp(): Promise<number>
@@ -221,11 +230,11 @@ export interface CollectionRule {
   }[]
   /** Tombstones with a timestamp up to this value are collected even if unacknowledged. */
   readonly expired: bigint
-  /** True if a linked peer still waits for the change. Its tombstone stays, even if expired. */
+  /** True if a connected peer has yet to receive this delete. The tombstone is then kept even after it expires. */
   readonly isOwed?: (path: string, seq: number) => boolean
   /** True if deletes at the path must reach another node. A local tombstone is kept until a peer acknowledges it. */
   readonly isAwaited?: (path: string) => boolean
-  /** True if a peer never gets the delete but keeps sending the entry. Its tombstone stays, even if expired. */
+  /** True if a send-only peer would offer the deleted entry again. The tombstone is then kept even after it expires. */
   readonly stays?: (path: string) => Promise<boolean>
   /** Replicated paths and globs to start tracking a garbage-collection horizon for. */
   readonly keys: readonly string[]

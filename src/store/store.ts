@@ -16,7 +16,7 @@ export interface Note {
   readonly value?: Uint8Array
 }
 
-/** The size at which a page ends, in characters of paths and data. */
+/** Size limit of one page of results (entries, changes or history), in characters of paths and data. */
 export const MAX_PAGE_CHARACTERS = 256 * 1024
 
 /** A request for the leader among the servers that share a store, since only the leader runs replication. */
@@ -34,8 +34,9 @@ export interface LeaderRelay {
 }
 
 /**
- * The port to a store of entries: merges, feed, digests and checkpoints. Each call commits atomically; its promise, readers
- * and listeners follow the commit. `local.ts` implements it in one process, `src/features/redis` on Redis.
+ * The interface of an entry store, with its change feed, history and replication state. Each call commits atomically;
+ * its promise resolves, and readers and listeners see the change, only after the commit. `local.ts` implements it in
+ * one process, and `src/features/redis` on Redis.
  */
 export interface Store extends EntryStore, ReplicationStore, HistoryStore {
   /**

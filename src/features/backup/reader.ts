@@ -58,7 +58,7 @@ export async function* backupPieces(
   if (at !== names?.length) throw skerryError('BACKUP_INVALID', 'it ends too early')
 }
 
-/** The content of a frame. Backups of releases without checksums are taken as they are. */
+/** Verifies the checksum of a backup frame, and decodes the frame. Frames of older releases have no checksum. */
 function contentOf(payload: Uint8Array, crc32: Crc32): unknown {
   const value = checkedValue('', payload, crc32)
   if (value === undefined) throw skerryError('BACKUP_INVALID', 'its bytes are not as written')

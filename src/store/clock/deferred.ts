@@ -13,7 +13,7 @@ const MAX_WAIT_MS = 3_600_000
 
 const RETRY_MS = 1000
 
-/** Number of new overruled versions that triggers a trim of their list. */
+/** The list of future-dated versions that were overwritten while hidden is trimmed after this many additions. */
 const TRIM_AFTER = 1000
 
 const RELEASE_BATCH = 1000

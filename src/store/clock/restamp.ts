@@ -46,7 +46,7 @@ export async function restamp(host: RestampHost): Promise<number> {
   }
 }
 
-/** Finds the paths that are stamped too far ahead, and the highest stamp of the others. */
+/** Collects the paths with timestamps too far in the future, and the highest timestamp that is not. */
 export class DriftSurvey {
   /** Paths that hold, or held, a version stamped too far ahead. */
   readonly ahead = new Set<string>()
@@ -64,7 +64,7 @@ export class DriftSurvey {
   }
 }
 
-/** True for a local version that no peer has acknowledged. */
+/** True if a clock correction may lower the version's timestamp: it is a local write that no peer acknowledged. */
 export function mayLower({ entry, seq, from }: Held, knowledge: Knowledge): boolean {
   // A lower stamp would lose to the overruled version.
   if (stampOrigin(entry) !== knowledge.nodeId || entry.overrules === true) return false
@@ -94,7 +94,10 @@ function restampOwn(host: RestampHost, survey: DriftSurvey, wrong: Set<string>, 
   return due.length
 }
 
-/** Estimates the true timestamp of a write from before the restart, assuming that the clock was as fast as it is now. */
+/**
+ * Estimates the true timestamp of a write from before the restart, assuming that the clock was then ahead by as much as
+ * now. Undefined if the clock is not ahead, or the estimate is still too far in the future.
+ */
 function likelyStamp(stamp: bigint, clock: HybridClock): bigint | undefined {
   const likely = stamp + clock.applied
   return clock.applied < 0n && !clock.isAhead(likely) ? likely : undefined

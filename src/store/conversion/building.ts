@@ -35,7 +35,7 @@ export async function assertConverted(dir: string): Promise<void> {
   throw skerryError('DATA_DIR_UNREADABLE', dir, why)
 }
 
-/** True for a file with data of an earlier release. An unused directory has only the first manifest. */
+/** True for a LevelDB data file of an earlier release. Excludes the first manifest, which an unused database has. */
 export function isOldData(name: string): boolean {
   return /^(MANIFEST-(?!0*1$)\d+|\d+\.(ldb|sst|log))$/.test(name)
 }
@@ -46,7 +46,10 @@ export async function keepOutOldReleases(dir: string): Promise<void> {
   await writeFile(join(dir, CURRENT), NOTICE)
 }
 
-/** Commits the files built in {@link BUILDING}, with one atomic rename that also locks out older releases. */
+/**
+ * Commits a conversion or restore that was prepared in the subdirectory {@link BUILDING}. One atomic rename replaces
+ * LevelDB's `CURRENT` file, which also keeps older releases from opening the directory.
+ */
 export async function commitMove(dir: string): Promise<void> {
   const building = join(dir, BUILDING)
   for (const name of [...(await readdir(building)), '', '..']) await syncPath(join(building, name))

@@ -80,7 +80,7 @@ export class OldData {
     }
   }
 
-  /** Reads by iterators only: single reads of this LevelDB may give old versions. */
+  /** Reads all LevelDB records. Uses only iterators, since point reads in this LevelDB may return stale values. */
   async *#records(): AsyncGenerator<readonly EngineItem[], void> {
     let last: string | undefined
     let size = CHUNK
@@ -113,7 +113,7 @@ export class OldData {
   }
 }
 
-/** True for a store's metadata record, or for an entry, since the metadata may have been lost. */
+/** True if a LevelDB record identifies its database as a Skerry entry store: it is store metadata or an entry. */
 function isOfStore([key, value]: EngineItem): boolean {
   return /^m(format|identity|clock)$/.test(key) || (/^e\d\d/.test(key) && hasChecksum(value))
 }
@@ -144,7 +144,7 @@ async function openLevel(dir: string): Promise<Level> {
   }
 }
 
-/** LevelDB reports dropped records only in its file `LOG`. */
+/** Records as data loss the corrupt bytes that LevelDB skipped on opening. It reports them only in its `LOG` file. */
 async function noteDropped(dir: string): Promise<void> {
   const log = await readFile(join(dir, 'LOG'), 'latin1').catch(() => '')
   for (const [, file, bytes] of log.matchAll(/([^/ ]+): dropping (\d+) bytes/g)) {

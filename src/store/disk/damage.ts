@@ -99,7 +99,10 @@ export class Damage implements DamageHealth {
     return this.#keys.size > 0 && this.#keys.has(heldKey(path))
   }
 
-  /** Lets a peer's copy restore a damaged entry, which would otherwise look like the return of a deleted one. */
+  /**
+   * Exempts locally damaged paths from the check against resurrecting deleted entries. A damaged entry looks deleted,
+   * so a peer's intact copy would otherwise not be accepted.
+   */
   expecting(source: MergeSource): MergeSource {
     const { doubted, deleted } = source
     if (this.#keys.size === 0 || (doubted ?? deleted) === undefined) return source
@@ -108,7 +111,7 @@ export class Damage implements DamageHealth {
     return { ...source, doubted: whole(doubted), deleted: whole(deleted) }
   }
 
-  /** Forgets the damage of overwritten paths. */
+  /** Removes these paths from the list of damaged records, since they have been overwritten. */
   replaced(paths: Iterable<string>): void {
     if (this.#keys.size === 0) return
     for (const path of paths) this.#keys.delete(heldKey(path))

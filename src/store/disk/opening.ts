@@ -13,7 +13,7 @@ import { CLOCK_KEY, FORMAT, FORMAT_KEY, IDENTITY_KEY, KIND, recordsAt } from '..
 
 export type Opened = Awaited<ReturnType<typeof openStore>>
 
-/** Reads or makes the store's identity, and records the start of a new run. */
+/** Loads the store's node id, epoch and clock, or creates them for a new store. Also records this start. */
 export async function openStore(
   engine: StoreEngine,
   env: Env,
@@ -66,7 +66,7 @@ function readClock(bytes: Uint8Array | undefined): Clock {
   return { seq: readCount(seq, 'sequence'), mark: readStamp(mark, 'mark') }
 }
 
-/** Raises a lost or outdated clock record above all stored versions, by a full scan. */
+/** Recovers the highest sequence number and timestamp by a full scan, if their saved record is lost or outdated. */
 async function rebuiltClock(engine: StoreEngine, { seq, mark, origin }: Clock): Promise<Clock> {
   for await (const chunk of engine.walk({ by: 'path', pattern: EVERYTHING })) {
     for (const { entry, from, visibleEntry, seq: numbered } of chunk) {

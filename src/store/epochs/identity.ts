@@ -26,7 +26,7 @@ export interface Identity {
   readonly epoch: string
   readonly runs: readonly Run[]
   readonly formerly: readonly FormerEpoch[]
-  /** Changes up to this sequence number count as acknowledged, since their acknowledgements may have been lost. */
+  /** Local changes up to this sequence number are assumed to have reached peers: their acks may have been lost. */
   readonly acknowledgedTo: number
 }
 
@@ -55,8 +55,8 @@ export function rewound(env: Env, identity: Identity, firstSeq: number): Identit
 }
 
 /**
- * True if the position lies in the present epoch up to `seq`, or in a former one. Peers name only durable positions, so an
- * unknown one proves that the store was rewound.
+ * True if this store's change feed has reached the position, in the current epoch (up to `seq`) or an earlier one.
+ * Peers learn only durable positions, so an unknown position proves that the store was rolled back.
  */
 export function inHistory(identity: Identity, seq: number, position: Position): boolean {
   const { epoch, runs, formerly } = identity

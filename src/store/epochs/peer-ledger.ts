@@ -17,7 +17,7 @@ export class PeerLedger {
   readonly #acknowledged = new Map<string, Acknowledgement>()
   /** Acknowledgements received since startup, by peer and replicated key. They are saved only every few seconds. */
   readonly #recentAcks = new Map<string, AckRange>()
-  /** Changes up to this sequence number count as acknowledged. */
+  /** Local changes up to this sequence number are assumed to have reached peers, even without a recorded ack. */
   #floor: number
   #checkedScope: string | undefined
 
@@ -68,9 +68,9 @@ export class PeerLedger {
   }
 
   /**
-   * Returns the id under which this node adds to distributed counters. After a start it is a new id, until the node
-   * has synchronised with all known peers: the disk may have been rolled back unnoticed, and adding under the old id
-   * would undo increments that peers have. It includes the peers' run ids, since they may have been rolled back too.
+   * Returns this node's replica id for CRDT counters. The disk may have been rolled back unnoticed, and counting on
+   * under the old id would then undo increments that peers have. So each start uses a fresh id until the node has
+   * synchronised with all known peers. The later id includes the peers' run ids, since peers can be rolled back too.
    */
   tallyScope({ epoch, run }: Omit<Position, 'seq'>): string {
     if (this.#checkedScope?.startsWith(epoch)) return this.#checkedScope
@@ -121,7 +121,10 @@ export class PeerLedger {
   }
 }
 
-/** True if a new store epoch invalidates the checkpoint with this key. Only high watermarks survive. */
+/**
+ * True if a replication checkpoint must be dropped when this store starts a new epoch. Only the record of each peer's
+ * furthest known position is kept.
+ */
 export function endsWithEpoch(key: string): boolean {
   return peerAndKey(key)[1] !== HIGH_WATERMARK
 }

@@ -1,7 +1,6 @@
 /**
- * A bounded cache. A hand goes round all items, and evicts those unused since its last visit.
- *
- * After: the CLOCK algorithm of F. J. Corbató. Using an item costs one look into the map, and moves nothing.
+ * A size-bounded cache with CLOCK (second-chance) eviction, after F. J. Corbató. A sweep cycles through the items, and
+ * evicts those unused since its last pass. Unlike in an LRU list, a hit costs one map lookup and reorders nothing.
  */
 export class ClockCache<Value> {
   readonly #maxSize: number

@@ -14,7 +14,7 @@ import type { WriterThread } from './writer.ts'
 /** Pacing of the index check: the delay after startup, rows per batch, and the pause between batches. */
 const INSPECTION = { delayMs: 2000, rows: 1000, pauseMs: 5 }
 
-/** The lookups that have to find a row `v`, one for each index of its table. */
+/** SQL fragments for the index check, by table. Each looks up the row `v` through one index, and must find it. */
 const LOOKUPS = {
   versions: [
     'versions INDEXED BY paths WHERE depth = v.depth AND path = v.path',
@@ -44,7 +44,10 @@ export async function inspectIndexes(writer: WriterThread, signal: AbortSignal):
   }
 }
 
-/** @throws SKERRY_DATA_DIR_DAMAGED if a used database is missing or empty, where SQLite would begin anew */
+/**
+ * Checks that the database file of a previously used directory is still there. SQLite would silently create a new one.
+ * @throws SKERRY_DATA_DIR_DAMAGED if the file is missing or empty
+ */
 export async function assertPresent(dir: string): Promise<void> {
   const file = join(dir, DATABASE)
   if (sizeOfFile(file) > 0) return
@@ -66,7 +69,7 @@ export function isCutShort(dir: string): boolean {
   return sizeOfFile(path) < pages.readUInt32BE() * PAGE_BYTES
 }
 
-/** Describes a number of acknowledged writes that the log lacks; undefined for none. */
+/** Formats the message that `count` acknowledged writes are missing from the write-ahead log; undefined if none are. */
 export function missingWrites(count: number): string | undefined {
   if (count <= 0) return undefined
   return `the log ends ${count === 1 ? 'a write' : `${count} writes`} too early`

@@ -16,7 +16,7 @@ const CHUNK_SIZE = 256 * 1024
 
 const AT_PATH = `${SELECT} WHERE depth = ? AND path = ?`
 
-/** An engine on SQLite: adds the reads, which run on the main thread. */
+/** The SQLite storage engine. Implements reads, which run on the main thread; the base class does the writes. */
 export class SqliteEngine extends RecoveringEngine implements StoreEngine {
   readonly durable = true
   readonly maxLoadedCharacters = Math.floor(getHeapStatistics().heap_size_limit / 8)

@@ -1,11 +1,11 @@
-/** Result codes of SQLite. The last byte of an extended code is its kind. */
+/** SQLite's primary result codes. An extended result code has its primary code in the lowest byte. */
 export const BUSY = 5
 export const CORRUPT = 11
 const NO_DATABASE = 26
 /** The extended codes of failed reads: `IOERR_READ`, `IOERR_SHORT_READ` and `IOERR_CORRUPTFS`. */
 const READ_ERRORS = [266, 522, 8458]
 
-/** A code of our own: the writer has ended, or its log was removed. */
+/** Skerry's own error code: the database must be reopened, since the writer thread ended or the WAL was removed. */
 export const MUST_REOPEN = -1
 
 /** Recognises corruption by message, because the npm driver omits the code on some read errors. */

@@ -7,10 +7,10 @@ import { PRIVATE_DIRECTORY, PRIVATE_FILE } from '../../core/mode.ts'
 import { openDatabase } from './driver.ts'
 import { BUSY, codeOf } from './failure.ts'
 
-/** An empty database that the owner of a directory keeps locked. Other programs can still read the data. */
+/** The lock file of a data directory: an empty SQLite database. It is separate, so other programs can read the data. */
 export const LOCK = 'data.lock'
 
-/** The file with the number of the last acknowledged write. SQLite drops the rest of a damaged log in silence. */
+/** The file that counts acknowledged writes. It reveals lost writes, since SQLite silently truncates a damaged WAL. */
 export const MARK = 'data.mark'
 
 /**
@@ -63,14 +63,14 @@ export async function syncPath(path: string): Promise<void> {
   }
 }
 
-/** Makes a directory for its owner only, unless it is there. Its parents get the usual mode. */
+/** Creates a directory that only its owner can access, unless it exists. Missing parents get the default mode. */
 export function makePrivateDirectory(dir: string): void {
   mkdirSync(dirname(dir), { recursive: true })
   const made = mkdirSync(dir, { recursive: true, mode: PRIVATE_DIRECTORY })
   if (made !== undefined) giveToOwner(dir)
 }
 
-/** Makes an empty file for its owner only, unless it is there. */
+/** Creates an empty file that only its owner can access, unless the file exists. */
 export function makePrivateFile(path: string): void {
   try {
     writeFileSync(path, '', { flag: 'wx', mode: PRIVATE_FILE })

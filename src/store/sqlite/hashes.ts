@@ -7,8 +7,8 @@ import { SELECT } from './walks.ts'
 type HashOrder = Extract<Order, { by: 'hash' }>
 
 /**
- * Finds rows by the hash of their path, for repair. The index lies in memory, because on the disk each new path would write
- * a random page. Each walk first adds the rows that are new since the last one.
+ * An index of rows by the hash of their path, for anti-entropy repair. It is kept in memory, because on disk each
+ * insert would write a random page. Each scan first indexes the rows added since the previous scan.
  */
 export class HashIndex {
   /** Row ids for each leaf of the hash tree. Ids of deleted rows are not removed. */

@@ -15,10 +15,10 @@ const LONGEST_WAIT_MS = 2000
 
 const ROOM_CHECK_MS = 1000
 
-/** Disk space reserved for deletes. A full disk needs as much again before all writes are accepted. */
+/** Disk space reserved so that deletes work on a full disk. Other writes resume once this much is free besides. */
 const MARGIN_BYTES = 4 * MEBIBYTE
 
-/** Free space required beside the reserve file, for writes until the next space check. */
+/** Disk space that must stay free besides the space reserved for deletes, to last until the next space check. */
 const SPARE_BYTES = 2 * MEBIBYTE
 
 const FULL = 'no room is left on it'

@@ -19,7 +19,7 @@ import { type Command, WriterThread } from './writer.ts'
 /** Operations per message to the writer thread, which executes one message while the next is encoded. */
 const MESSAGE_STEPS = 128
 
-/** Size from which a message is encoded in a turn of the event loop of its own. */
+/** Target size of a message to the writer thread. Encoding also yields to the event loop after this many bytes. */
 const MESSAGE_BYTES = 1024 * 1024
 
 /** Operations that are encoded in one turn of the event loop. */
@@ -125,7 +125,7 @@ export class Session {
     this.writes = Number((await this.writer.call('get', 'SELECT writes FROM progress'))![0])
   }
 
-  /** Moves the log into the database. The next write restarts the log, unless a snapshot still needs it. */
+  /** Checkpoints the write-ahead log. The next write then overwrites the log, unless a reader still needs it. */
   async checkpoint(): Promise<void> {
     const mustWait = this.logBytes > WAITING_BYTES
     if (mustWait) await this.snapshots.evict()

@@ -13,7 +13,7 @@ const TURN_MS = 8
 /** Yields chunks, and returns the last chunk. An empty chunk only yields to the event loop. */
 export type Chunks<Item> = Generator<readonly Item[], readonly Item[]>
 
-/** A pool of read connections. One keeps its snapshot while a cursor or a running write has pinned it. */
+/** A pool of read connections. A connection keeps its snapshot for as long as a cursor or a running write pins it. */
 export class Snapshots {
   readonly file: string
   readonly cursors = new Set<Cursor<unknown>>()
@@ -31,7 +31,7 @@ export class Snapshots {
     this.prepare()
   }
 
-  /** Keeps the current snapshot. @returns a function that lets go of it */
+  /** Holds the current read snapshot open, so that later commits don't change it. Returns a release function. */
   pin(): () => void {
     const connection = this.current
     connection.begin()
@@ -75,7 +75,7 @@ export class Snapshots {
     if (this.#idle.length === 0) this.#idle.push(connect(this.file, true))
   }
 
-  /** Shows new readers all that is committed. */
+  /** Makes all commits visible to new reads, by switching to another connection if the current one holds a snapshot. */
   advance(): void {
     if (this.#pins.has(this.current)) this.current = this.#idle.pop() ?? connect(this.file, true)
   }
@@ -161,7 +161,7 @@ export class Cursor<Item> implements AsyncIterableIterator<readonly Item[]> {
     void this.return()
   }
 
-  /** Reads the rest into a temporary file at full speed. The reader goes on from there. */
+  /** Copies the cursor's unread rows to a temporary file, which frees its snapshot. Reading continues from there. */
   spill(): Promise<void> {
     return (this.#spilling ??= this.#spill().catch((error: unknown) => this.fail(error)))
   }

@@ -56,7 +56,10 @@ function* byPath(connection: Connection, pattern: string, after?: string): Gener
   }
 }
 
-/** Paths of a depth that begin with a prefix, which is empty, ends with a slash or is a whole path. */
+/**
+ * Reads the rows whose paths have this depth and prefix, in path order, starting after the path `after`.
+ * @param prefix empty, a parent path with its trailing slash, or one complete path
+ */
 function inDepth(
   connection: Connection,
   depth: number,

@@ -9,8 +9,8 @@ import { DATABASE, SETTINGS } from './schema.ts'
 export type Command = readonly [sql: string, values: Row]
 
 /**
- * Runs all writes and checkpoints in a thread, so no sync holds up the event loop. The thread starts from the text of this
- * class, which works from sources and bundles alike. So the class uses no imports and has no static members.
+ * Runs all writes and WAL checkpoints in a worker thread, so that fsync never blocks the event loop. The thread
+ * evaluates this class's source text, which also works in a bundle. So the class must use no imports or static members.
  */
 class Writer {
   readonly #connection: Connection
@@ -44,8 +44,8 @@ class Writer {
   }
 
   /**
-   * Runs the last statements and commits. The write counter file is updated afterwards, unsynced, so it is never
-   * ahead.
+   * Runs the transaction's last statements and commits. Then saves `mark`, the count of writes, to its file without
+   * fsync; the saved count may lag behind the database, but never exceeds it.
    * @returns the size of the write-ahead log, or which file was moved or deleted
    */
   commit(commands: readonly Command[], mark?: string): number | 'database' | 'log' {

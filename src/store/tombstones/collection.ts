@@ -25,9 +25,10 @@ export interface CollectionParts {
 }
 
 /**
- * Removes unneeded tombstones, and raises the horizons in the same step. A peer below a horizon may lack a delete.
+ * Garbage-collects tombstones, and atomically records how far it got (the GC horizon). A peer that has not replicated
+ * up to the horizon may have missed a delete.
  *
- * After: causal stability, as reconcile-rs has it (drop a tombstone once every member acknowledged it).
+ * The rule is causal stability, as in reconcile-rs: drop a tombstone once every member has acknowledged it.
  */
 export class Collection {
   readonly #parts: CollectionParts

@@ -3,7 +3,10 @@ import { allOf, type Engine, type EngineOp, type EngineRange } from '../engine.t
 import { KIND, prefixRange, withheldKey } from '../layout.ts'
 import type { Withheld } from '../store.ts'
 
-/** Versions that may undo a collected delete, one for each path, until an operator decides. */
+/**
+ * Stores peers' versions that may resurrect an entry whose tombstone was garbage-collected. They stay hidden, at most
+ * one per path, until an operator accepts or drops them.
+ */
 export class WithheldVersions {
   readonly #engine: Engine
   #count: number
