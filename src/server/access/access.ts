@@ -10,8 +10,8 @@ import { EVERYTHING } from '../../core/path.ts'
 export type Verb = 'read' | 'write' | 'delete' | 'monitor' | 'admin'
 
 /**
- * The WebSocket sub-protocol that carries a token, for browsers, which can't set headers there: they offer
- * `bearer` and behind it the token; the answer is `bearer`.
+ * The WebSocket subprotocol by which browsers send a token, since they can't set headers on a WebSocket. The client
+ * offers the subprotocols `bearer` and the token, in that order; the server selects `bearer`.
  */
 export const BEARER_PROTOCOL = 'bearer'
 
@@ -27,7 +27,7 @@ export interface Principal {
   readonly anonymous: boolean
   /** The token's expiry in ms since the Unix epoch; undefined if it never expires. */
   readonly expiresMs?: number | undefined
-  /** The ids of the nodes that may link with their token. Left out: any. */
+  /** The node ids under which this caller may open a replication link. Undefined allows any id. */
   readonly nodes?: readonly string[] | undefined
   /** True if the verb is allowed on every path that the pattern can match. */
   may(verb: Verb, pattern: string): boolean
@@ -43,7 +43,10 @@ export const EVERYONE: Principal = Object.freeze({
   may: () => true,
 })
 
-/** Any caller of a static node without tokens. It may use the paths that filters open, but not admin or monitor. */
+/**
+ * The principal of all callers if the node has no tokens and serves only allow-listed paths (option `static`). It has
+ * every right except `admin` and `monitor`.
+ */
 const VISITOR: Principal = Object.freeze({
   name: 'a visitor',
   authenticated: false,
@@ -75,7 +78,7 @@ export interface Session {
 
 /** Identifies callers by tokens, and ends their sockets and responses when a token expires or is revoked. */
 export interface TokenAuthenticator extends Authenticator {
-  /** The reason why tokens or keys are out of date, if they are. */
+  /** The error of the last attempt to reload the tokens or JWT signing keys, if it failed. */
   readonly fault: string | undefined
   follow(open: Open): Session
   /** Takes a function that lists the responses in flight. */
@@ -86,7 +89,7 @@ export interface TokenAuthenticator extends Authenticator {
 /** The authenticator of a node without authentication. */
 export const openAccess: Authenticator = { principalOf: () => EVERYONE }
 
-/** The authenticator of a static node without authentication. */
+/** The authenticator of a node that has no tokens and serves only allow-listed paths (option `static`). */
 export const staticAccess: Authenticator = { principalOf: () => VISITOR }
 
 /**

@@ -3,7 +3,7 @@ import { lookup as resolve } from 'node:dns'
 
 /** A set of IP addresses, given as CIDR blocks. */
 export interface AddressList {
-  /** False for undefined. */
+  /** True if the IP address lies in one of the blocks; false for an undefined address. */
   has(address: string | undefined): boolean
 }
 

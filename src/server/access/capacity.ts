@@ -15,7 +15,7 @@ export const SMALL_BYTES = 64 * 1024
 /** Writes of this size or more run one at a time, so a small write waits for at most one of them. */
 const LARGE_BYTES = 1024 * 1024
 
-/** Writes below this size skip all accounting: even a socket's maximum of them can't block the event loop. */
+/** Writes below this size skip admission control: even a socket's full queue of them can't block the event loop. */
 const TINY_BYTES = 1024
 
 /** Limit on the total size of small writes that run without yielding to the event loop. Patches count fourfold. */
@@ -32,7 +32,7 @@ export interface Load {
 /** Performs a write. Given `turns`, it yields to the event loop between its steps. */
 type Perform<T> = (turns?: Turns) => Promise<T>
 
-/** Fractions of the heap for large requests, in total and per caller. Large responses get as much again. */
+/** Fractions of the heap that large requests may use, in total and per caller. Large responses have an equal budget. */
 const ALL_CALLERS = 1 / 4
 const ONE_CALLER = 1 / 8
 
@@ -42,7 +42,7 @@ const ONE_MESSAGE = 1 / 12
 /** A body is in memory three times: as bytes, as text, and encoded for the store. */
 const COPIES = 3
 
-/** The limits on lists built concurrently, in total and per caller. */
+/** Limits on the responses of unknown size, such as lists, that are built at once, in total and per caller. */
 const LISTS = { total: 16, each: 4 }
 
 /** The idle timeout for a client that stops reading a large response. */
@@ -57,14 +57,17 @@ type Room = (characters: number) => Promise<void>
 export class Capacity {
   /** Bytes of requests while they are received and performed. */
   readonly requests: Shares
-  /** Characters of patches and responses. To avoid deadlock, a holder never waits for {@link requests}. */
+  /**
+   * The memory budget for patches and responses, in characters. To avoid deadlock, never wait for {@link requests}
+   * while holding part of this budget.
+   */
   readonly answers: Shares
   readonly lists = new Shares(LISTS)
   readonly #writes = new Shares({ total: 1, each: 1 })
   /** The most characters of a list that is sent in one message. */
   readonly maxMessageCharacters: number
   readonly #holding = new WeakSet<ServerResponse>()
-  /** Callers that have just read a large entry, with the pause before their next read. */
+  /** For each caller that has just read a large entry: a promise that delays its next read by one event-loop turn. */
   readonly #pauses = new Map<string, Promise<unknown>>()
   /** Runs large patches of one path in order, since each is computed from the result of the last. */
   readonly #patches = new WriteOrder()

@@ -49,8 +49,8 @@ export class Limits {
   }
 
   /**
-   * Counts an upgrade or a socket's write, which bypass Fastify's hooks. Returns undefined without a rate limit, to
-   * save the await.
+   * Counts a WebSocket upgrade or write against the rate limit, since those bypass Fastify's hooks. Returns undefined
+   * instead of a promise if no limit is set.
    * @throws SKERRY_RATE_LIMITED
    */
   count(remote: string | undefined): Promise<void> | undefined {

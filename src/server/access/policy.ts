@@ -63,7 +63,7 @@ function assertAll(principal: Principal, demands: readonly Demand[]): void {
 /** Replaces a node's id or address for callers without the right `monitor`. */
 const UNNAMED = 'a node'
 
-/** Redacts the node names of a commitment unless the principal has the right `monitor`. */
+/** Hides the names of the nodes that have or lack a write in its result, unless the caller has the right `monitor`. */
 export function redactedCommitment<T extends Pick<Commitment, 'committed' | 'missing'>>(
   principal: Principal,
   commitment: T,

@@ -14,8 +14,8 @@ const PATH_LISTS: ReadonlySet<string> = new Set(['damaged', 'named', 'paths'])
 const DETAILS: ReadonlySet<string> = new Set(['path', 'below', 'members', 'reason', 'why'])
 
 /**
- * Hides the paths in a status that the principal may not read; counts and shape stay. Paths are found by the names of
- * members, so the status of a feature is covered too.
+ * Replaces the paths that the caller may not read in a node's status, keeping counts and structure. Paths are
+ * recognised by their JSON field names, so fields added by plug-ins are covered too.
  */
 export function redactedStatus<T>(status: T, principal: Principal): T {
   if (principal.may('read', EVERYTHING)) return status

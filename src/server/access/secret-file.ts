@@ -7,9 +7,9 @@ import { type Logger, silent } from '../log.ts'
 const NO_FILE = new Set(['ENOENT', 'ENAMETOOLONG', 'ENOTDIR'])
 
 /**
- * Reads a file of secrets or tokens as {@link decodedText} does.
- * @param logger warned if the file is not Unicode: names with accents may be misread
- * @throws Error without the name if the file is missing: the user may have passed the secret itself
+ * Reads a file of secrets or tokens, in UTF-8, UTF-16 or Windows-1252.
+ * @param logger gets a warning if the file is not Unicode, since accented names may be misread
+ * @throws Error if the file is missing; the message omits the file name, which may be a secret passed by mistake
  */
 export function readSecretFile(file: string, logger: Logger = silent): string {
   const bytes = bytesOf(file)

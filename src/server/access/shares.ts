@@ -15,8 +15,8 @@ export interface SharesOptions {
 }
 
 /**
- * A fair, weighted semaphore for a resource such as memory. A request waits if it exceeds the remainder or the
- * caller's quota. Callers are served round-robin, so nobody waits behind another's whole queue.
+ * A fair, weighted semaphore for a resource such as memory. A request waits if it exceeds the free amount or the
+ * caller's quota. Callers are served round-robin, so one caller's long queue can't starve the others.
  */
 export class Shares {
   readonly #options: SharesOptions

@@ -38,16 +38,16 @@ export interface NodeStatus {
   readonly diskError?: string
   /** Errors from reloading tokens, keys, secrets or certificates. The previous contents stay in force. */
   readonly accessErrors: readonly string[]
-  /** True if this server runs the links. Of several servers that share a Redis store, only one does. */
+  /** True if this server runs replication. Of several servers that share a Redis store, only one does. */
   readonly leads: boolean
   readonly uptimeMs: number
   /** Open WebSockets, links included. */
   readonly sockets: number
   /** The number of paths and globs with subscribers. */
   readonly watched: number
-  /** The indexes, how far each is built, and values of unique members that several entries have. */
+  /** The secondary indexes, each with its build progress and any violations of uniqueness. */
   readonly indexes: readonly IndexStatus[]
-  /** Writes that this node refused and that connected clients still keep. */
+  /** Writes that this node rejected and that connected clients still hold as undelivered. */
   readonly refusedWrites: ReturnType<RefusedWrites['status']>
   /** The state of replication. */
   readonly sync: SyncStatus

@@ -4,7 +4,7 @@
  */
 export class WriteOrder {
   readonly #storeKeepsOrder: boolean
-  /** The number of running writes that the store already has in order; only a multi-path write waits for them. */
+  /** The number of unfinished writes whose order the store guarantees. Only a multi-path write waits for them. */
   #open = 0
   #noneOpen: () => void = () => undefined
   /** The last pending write to each path. */
@@ -12,7 +12,7 @@ export class WriteOrder {
   /** The last pending write to several paths. */
   #barrier: Promise<unknown> | undefined
 
-  /** @param storeKeepsOrder true: a write may begin as soon as the one before it was handed to the store */
+  /** @param storeKeepsOrder true if the store applies writes in call order, so they need not await each other */
   constructor(storeKeepsOrder = false) {
     this.#storeKeepsOrder = storeKeepsOrder
   }

@@ -1,8 +1,6 @@
 import { elapsedMs, type Env, NS_PER_MS } from '../../core/env.ts'
 
-/**
- * Jumps of the wall clock are held back for at most this long. Links measure clock offsets every 10 s.
- */
+/** Maximum time for which a jump of the wall clock is ignored. The offset to peers' clocks is measured every 10 s. */
 const MEASURED_MS = 30_000
 
 interface Moment {
@@ -12,8 +10,8 @@ interface Moment {
 }
 
 /**
- * Holds back jumps of the wall clock until links next measure its offset; meanwhile time follows the monotonic clock.
- * Otherwise a write in between could be stamped in the future, and stay hidden on other nodes.
+ * A wall clock that ignores jumps until its offset to peers' clocks is next measured, and follows the monotonic clock
+ * meanwhile. Otherwise a write after a jump could get a future timestamp, and stay hidden on other nodes.
  */
 export class SteadyClock {
   readonly env: Env

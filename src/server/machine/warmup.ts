@@ -4,9 +4,9 @@ const TICKS = 20_000
 let warmed: Promise<void> | undefined
 
 /**
- * Makes V8 optimise `process.nextTick` early, once per process; each request calls it half a dozen times. A tick
- * object holds an async id. If the id counter is optimised first, the id changes its representation, and V8 abandons
- * the fast path for good. In Node 20 that costs a sixth of the time of a REST read.
+ * Calls `process.nextTick` many times at startup, so that V8 optimises it before Node's async id counter. In the
+ * opposite order, the id's number representation changes and V8 permanently deoptimises `nextTick`. Each request calls
+ * it about six times, so in Node 20 that would cost a sixth of the time of a REST read.
  */
 export function warmUp(): Promise<void> {
   warmed ??= ticks()
@@ -14,8 +14,8 @@ export function warmUp(): Promise<void> {
 }
 
 /**
- * Chains the ticks, so that each dies young. With many alive at once, V8 could pretenure tick objects. Each would
- * then keep its request alive until a full GC, and scavenges would cost more than the requests.
+ * Calls `process.nextTick` repeatedly, one call at a time. With many calls pending, V8 could start allocating tick
+ * objects in the old generation. Each would then keep its request alive until a full GC, making minor GCs very costly.
  */
 function ticks(): Promise<void> {
   return new Promise((resolve) => {

@@ -100,7 +100,7 @@ function assertOverlapsAgree(keys: readonly ResolvedKey[]): void {
   }
 }
 
-/** Lists the keys that links share: the keys in the node's own store. */
+/** Lists the paths and globs that replicate over WebSocket links: those kept in the node's main store. */
 export function nativeKeys(keys: readonly ResolvedKey[]): string[] {
   return keys.filter(({ store }) => store === undefined).map(({ path }) => path)
 }

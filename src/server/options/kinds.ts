@@ -160,7 +160,7 @@ function assertPath(name: string, path: string): void {
 const member = text('<member>', 'a member of the data, such as price or address.city', MEMBER)
 const members = list(member)
 
-/** Member names by glob: one name, a list, or in a flag a comma-separated list. */
+/** The type of an option that maps globs to JSON field names: one name or a list, comma-separated in a flag. */
 export const membersByGlob = byPath<string | readonly string[], readonly string[]>(
   '<glob=member>',
   {

@@ -27,7 +27,7 @@ export interface ServerOptions extends Omit<Checked<OptionTable>, 'keys' | 'lead
   readonly leader?: string
 }
 
-/** The same options in all their spellings, those of flags included. */
+/** The options of a node as users give them, each under its own name or the name of its command-line flag. */
 export interface ServerConfig extends Given<OptionTable> {}
 
 /** All options with their defaults, each validated on its own. */
@@ -116,8 +116,8 @@ function filtersOf({ filters, open, openRead }: AllOptions): Filters {
 }
 
 /**
- * Adds a history of one version for pulled keys, so that a version replaced by the leader is not
- * lost.
+ * Returns the number of old versions to keep, by path or glob. Pull-only keys default to one, so that a local version
+ * overwritten by the leader can be recovered.
  */
 function historyOf(keys: readonly ResolvedKey[], { history, store }: AllOptions): HistoryCounts {
   const named = Object.keys(history)

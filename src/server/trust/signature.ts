@@ -102,7 +102,7 @@ export class SignatureCheck {
     throw refused('the address that it was sent to is not signed')
   }
 
-  /** Records a nonce for at least two windows, which outlasts its signature. */
+  /** Rejects a replayed nonce, and remembers a new one for at least as long as its signature stays valid. */
   #spend(nonce: string, nowMs: number): void {
     if (Math.abs(nowMs - this.#rotatedMs) > 2 * SIGNATURE_WINDOW_MS) {
       this.#older = this.#recent
