@@ -1,0 +1,102 @@
+import { onTestFinished, vi } from 'vitest'
+import { type ClientOptions, connect } from '../../src/client.ts'
+import '../../src/client/device.ts'
+import { turnEnd } from '../../src/server/http/turn.ts'
+
+export const NOW_MS = 1_767_602_580_000
+
+/** A request as the client sent it. */
+interface Request {
+  readonly id: number
+  readonly op: string
+  readonly path?: string
+  readonly version?: string
+  readonly data?: unknown
+}
+
+/** A socket whose node is played by the test. */
+export class ScriptedSocket extends EventTarget {
+  readyState = 1
+  readonly sent: Request[] = []
+
+  send(text: string): void {
+    this.sent.push(JSON.parse(text) as Request)
+  }
+
+  close(): void {
+    this.readyState = 3
+  }
+
+  all(op: string): Request[] {
+    return this.sent.filter((request) => request.op === op)
+  }
+
+  async say(id: number, body: unknown): Promise<void> {
+    this.dispatchEvent(new MessageEvent('message', { data: `${id}\n${JSON.stringify(body)}` }))
+    await pass()
+  }
+
+  /** Sends the greeting, and answers an offline client's question about the time. */
+  async greet(hello: object = {}): Promise<void> {
+    const abilities = { batches: true, finds: true, receipts: true, maxClockDriftMs: 60_000 }
+    await this.say(0, { hello: { node: 'n', ...abilities, ...hello }, time: Date.now() * 1e6 })
+    for (const { id } of this.all('ping')) await this.say(id, { result: null })
+  }
+
+  async end(): Promise<void> {
+    this.dispatchEvent(new Event('close'))
+    await pass()
+  }
+}
+
+/** Advances the fake timers, and lets all pending promises and imports settle. */
+export async function pass(ms = 0): Promise<void> {
+  await vi.advanceTimersByTimeAsync(ms)
+  for (let turn = 0; turn < 3; turn++) await turnEnd()
+}
+
+/** A client in a page with fake timers and storage in memory. Each retry waits the longest time. */
+export async function scriptedClient(options: ClientOptions = {}) {
+  vi.useFakeTimers({ now: NOW_MS, toFake: ['setTimeout', 'clearTimeout', 'Date', 'performance'] })
+  const random = vi.spyOn(crypto, 'getRandomValues').mockImplementation((values) => {
+    new Uint8Array(values.buffer).fill(255)
+    return values
+  })
+  const [window, document] = [new EventTarget(), new EventTarget()]
+  const page = {
+    window,
+    document: Object.assign(document, { visibilityState: 'visible' }),
+    navigator: { onLine: true },
+    fetch: vi.fn(() => Promise.resolve({ status: 400 })),
+    addEventListener: window.addEventListener.bind(window),
+    removeEventListener: window.removeEventListener.bind(window),
+    indexedDB: null,
+    BroadcastChannel: undefined,
+  }
+  for (const [name, value] of Object.entries(page)) vi.stubGlobal(name, value)
+  const sockets: ScriptedSocket[] = []
+  class WebSocket extends ScriptedSocket {
+    constructor() {
+      super()
+      sockets.push(this)
+    }
+  }
+  const client = connect('127.0.0.1:1', { WebSocket, ...options })
+  onTestFinished(async () => {
+    await Promise.all([client.close(), pass(5000)])
+    random.mockRestore()
+    vi.useRealTimers()
+    vi.unstubAllGlobals()
+  })
+  await vi.dynamicImportSettled()
+  await pass()
+  return { client, sockets, page, socket: () => sockets.at(-1)! }
+}
+
+export function entry(path: string, data: unknown, created = 1) {
+  return { created, updated: 0, index: path.split('/').at(-1), path, data }
+}
+
+export function snapshot(data: unknown, version = 'v1') {
+  return { snapshot: true, version, data }
+}

@@ -1,0 +1,351 @@
+import { writeFile } from 'node:fs/promises'
+import { hostname } from 'node:os'
+import { promisify } from 'node:util'
+import { exportJWK, generateKeyPair, SignJWT } from 'jose'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { skerryError } from '../../src/core/errors.ts'
+import { addressList, reachOf } from '../../src/server/access/addresses.ts'
+import { Authentication } from '../../src/features/tokens/server/authentication.ts'
+import { Capacity } from '../../src/server/access/capacity.ts'
+import { addressOf } from '../../src/server/access/client.ts'
+import { HostPolicy } from '../../src/server/access/host.ts'
+import {
+  redactedBatchError,
+  redactedError,
+  redactedStatus,
+} from '../../src/server/access/redaction.ts'
+import { Holder } from '../../src/features/tokens/server/rights.ts'
+import { Sessions } from '../../src/features/tokens/server/sessions.ts'
+import { Shares } from '../../src/server/access/shares.ts'
+import { linkUrl, outsideUrl, serverUrl } from '../../src/server/http/address.ts'
+import { OwnNames } from '../../src/server/trust/names.ts'
+import { ClusterSecrets } from '../../src/server/trust/secrets.ts'
+import { calledSignature, signature, SignatureCheck } from '../../src/server/trust/signature.ts'
+import { ofItem } from '../../src/state/writes/batch.ts'
+import { readSecrets } from '../../src/sync/trust/secrets.ts'
+import { VirtualEnv } from '../../src/testing.ts'
+import { passTime } from '../rules/time.ts'
+import { directory } from './directory.ts'
+
+const { privateKey, publicKey } = await generateKeyPair('ES256')
+const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn(), debug: vi.fn() }
+const bearer = (token: string) => ({ headers: { authorization: `Bearer ${token}` } })
+const reading = (path: string) => [{ verbs: ['read' as const], paths: [path] }]
+
+describe('tokens', () => {
+  const ada = { name: 'ada', token: 'ada-0123456789abcdef', rights: reading('a') }
+
+  async function opened(file: object) {
+    const [env, folder] = [new VirtualEnv(), await directory()]
+    const [tokenFile, jwks] = [`${folder}/tokens.json`, `${folder}/jwks.json`]
+    await writeFile(tokenFile, JSON.stringify(file))
+    await writeFile(jwks, JSON.stringify({ keys: [await exportJWK(publicKey)] }))
+    const jwt = { jwks, issuer: 'issuer', audience: 'skerry' }
+    const all = await new Authentication(
+      { tokenFile, jwt, tokenGraceMs: 0, logger } as never,
+      env,
+    ).start()
+    onTestFinished(() => all.close())
+    const rewrite = async (next: object) => {
+      logger.info.mockClear()
+      await writeFile(tokenFile, JSON.stringify(next, null, 1))
+      env.advance(1000)
+      await expect.poll(() => logger.info.mock.calls, { interval: 2 }).not.toEqual([])
+    }
+    return { all, rewrite }
+  }
+
+  const signed = (claims: object) =>
+    new SignJWT({ sub: 'bob', iss: 'issuer', aud: 'skerry', exp: 1_767_229_200, ...claims })
+      .setProtectedHeader({ alg: 'ES256' })
+      .sign(privateKey)
+
+  test('of an issuer add the anonymous rights to their own, and keep their end and nodes', async () => {
+    const { all } = await opened({ tokens: [], anonymous: reading('public') })
+    const token = await signed({ skerry: reading('own'), skerry_nodes: ['shop'] })
+    for (const bob of [
+      await all.principalOf(bearer(token)),
+      await all.principalOf(bearer(token)),
+    ]) {
+      expect(bob).toMatchObject({
+        name: 'bob',
+        authenticated: true,
+        anonymous: false,
+        nodes: ['shop'],
+      })
+      expect(['own', 'public', 'other'].map((path) => bob.may('read', path))).toEqual([
+        true,
+        true,
+        false,
+      ])
+      expect([bob.paths!('read'), bob.expiresMs]).toEqual([['own', 'public'], 1_767_229_200_000])
+    }
+  })
+
+  test('of an issuer are refused with nodes that are no list', async () => {
+    const { all } = await opened({ tokens: [] })
+    await expect(all.principalOf(bearer(await signed({ skerry_nodes: 'shop' })))).rejects.toThrow(
+      /node ids/,
+    )
+  })
+
+  test.each([
+    ['stay', { tokens: [], anonymous: reading('public') }, []],
+    ['change', { tokens: [], anonymous: reading('other') }, ['visitor', 'unknown', 'bob']],
+  ])('keep their sessions only while the anonymous rights %s', async (_, next, ended) => {
+    const { all, rewrite } = await opened({ tokens: [ada], anonymous: reading('public') })
+    const callers = {
+      visitor: { headers: {} },
+      unknown: bearer('unknown'),
+      bob: bearer(await signed({})),
+      ada: bearer(ada.token),
+    }
+    const found: string[] = []
+    for (const [name, asked] of Object.entries(callers))
+      all.follow({ principal: await all.principalOf(asked), end: () => found.push(name) })
+    await rewrite(next)
+    expect(found).toEqual([...ended, 'ada'])
+  })
+
+  test('of an issuer keep their sessions when the token file changes', async () => {
+    const { all, rewrite } = await opened({ tokens: [ada] })
+    const end = vi.fn()
+    all.follow({ principal: await all.principalOf(bearer(await signed({}))), end })
+    await rewrite({ tokens: [] })
+    expect(end).not.toHaveBeenCalled()
+  })
+
+  test('are not renewed by one for other nodes, nor by the anonymous rights', async () => {
+    const other = { ...ada, token: `${ada.token}2`, nodes: ['shop'] }
+    const { all } = await opened({ tokens: [ada, other], anonymous: [] })
+    const [holder, visitor] = [
+      await all.principalOf(bearer(ada.token)),
+      await all.principalOf({ headers: {} }),
+    ]
+    await expect(
+      all.follow({ principal: holder, end: vi.fn() }).renew(other.token),
+    ).rejects.toThrow(/same holder/)
+    await expect(all.follow({ principal: visitor, end: vi.fn() }).renew('unknown')).rejects.toThrow(
+      /same holder/,
+    )
+    expect(await all.principalOf({ headers: { 'sec-websocket-protocol': 'chat' } })).toBe(visitor)
+  })
+
+  test('end a long answer at the first look after their grace', () => {
+    const [env, end, lasting] = [new VirtualEnv(), vi.fn(), vi.fn()]
+    const sessions = new Sessions(env, 4000)
+    const expiresMs = Number(env.now() / 1_000_000n) + 2000
+    sessions.include(() => [
+      { principal: new Holder('a', [], { expiresMs }), end },
+      { principal: new Holder('b', []), end: lasting },
+    ])
+    env.advance(9999)
+    expect(end).not.toHaveBeenCalled()
+    env.advance(1)
+    sessions.stop()
+    expect([end.mock.calls.length, lasting.mock.calls.length, env.timers]).toEqual([1, 0, 0])
+  })
+})
+
+describe('a caller who may not read a path', () => {
+  const blind = new Holder('blind', reading('open'))
+  const patch = { op: 'patch', path: 'a', data: '{}' } as const
+
+  test.each([
+    skerryError('PATCH_INVALID', 'secret'),
+    skerryError('PATCH_TEST_FAILED', 0, 'secret'),
+    skerryError('NOT_FOUND', 'a'),
+    skerryError('DATA_TOO_LARGE', 1),
+    skerryError('DATA_TOO_COMPLEX', 'secret', 1),
+    skerryError('SCHEMA_VIOLATED', 'a', 'secret'),
+    skerryError('FILTER_REFUSED', 'write', 'a', 'secret'),
+  ])('learns nothing from $code of a patch, alone or in a batch', (error) => {
+    const hidden = {
+      code: 'SKERRY_PATCH_INVALID',
+      message: expect.stringContaining('may not read') as unknown,
+    }
+    expect(redactedError(blind, patch, error)).toMatchObject(hidden)
+    expect(redactedBatchError(blind, [patch, patch], ofItem(1, error))).toMatchObject({
+      ...hidden,
+      item: 1,
+    })
+    expect(redactedError(blind, { ...patch, path: 'open' }, error)).toBe(error)
+  })
+
+  test('still learns that the disk is full', () => {
+    const error = skerryError('STORE_FULL', 'no space')
+    expect(redactedError(blind, patch, error)).toBe(error)
+  })
+
+  test('sees none of its details in the status', () => {
+    const about = (path: string, text: string) => ({
+      path,
+      below: text,
+      members: [text],
+      reason: text,
+      why: text,
+    })
+    const lists = (path: string) => ({ damaged: [path, 'open'], named: [path], paths: [path] })
+    expect(redactedStatus([about('a', 'x'), about('open', 'x'), lists('a')], blind)).toEqual([
+      ...[about('(hidden)', '(hidden)'), about('open', 'x'), lists('(hidden)')],
+    ])
+  })
+})
+
+describe('addresses', () => {
+  test('are matched against networks of both families', () => {
+    const list = addressList(['::1', '2001:db8::/64', '192.0.2.0/24'])
+    const asked = ['::1', '2001:db8::5', '192.0.2.9', '::2', '2001:db8:1::5', undefined]
+    expect(asked.map((address) => list.has(address))).toEqual([
+      true,
+      true,
+      true,
+      false,
+      false,
+      false,
+    ])
+    for (const network of ['::1/129', '192.0.2.0/33', '192.0.2.0/x'])
+      expect(() => addressList([network])).toThrow(network)
+    expect(addressOf('2001:db8::')).toBe('2001:db8:0:0::/64')
+  })
+
+  test('inside the allowed networks are reached, by number and by name', async () => {
+    const { assertAllowed, lookup } = reachOf(['127.0.0.0/8'])!
+    expect(() => assertAllowed('127.0.0.1')).not.toThrow()
+    expect(() => assertAllowed('[::1]')).toThrow(/outside/)
+    expect(await promisify(lookup)('localhost', {})).toBe('127.0.0.1')
+    expect(await promisify(lookup)('localhost', { all: true })).toContainEqual({
+      address: '127.0.0.1',
+      family: 4,
+    })
+  })
+
+  test('of any name are permitted by the host *', () => {
+    expect(() => new HostPolicy('127.0.0.1', ['*']).assertPermitted('any.example')).not.toThrow()
+  })
+
+  test.each([
+    ['127.0.0.1', 'localhost:80', true],
+    ['127.0.0.1', 'localhost:81', false],
+    ['127.0.0.1', `${hostname()}.:80`, false],
+    ['192.0.2.1', 'localhost:80', false],
+    ['192.0.2.1', `${hostname()}:80`, false],
+    ['0.0.0.0', 'localhost:80', true],
+    ['::', `${hostname()}:80`, true],
+    ['::', 'other.example:80', false],
+    ['::', '*:80', false],
+    ['::', 'allowed.example:9', true],
+    ['::', 'shop.example:443', true],
+    ['::', 'shop.example:80', false],
+  ])('signed for a node on %s: %s is its own: %s', (host, called, isOwn) => {
+    const names = new OwnNames({
+      host,
+      advertised: ['https://shop.example'],
+      allowedHosts: ['*', 'Allowed.example'],
+    })
+    names.listening(80)
+    expect(names.has(called)).toBe(isOwn)
+  })
+
+  test('of links have no password, query or fragment, and those of nodes name a reachable host', () => {
+    expect(['ws://:pw@a', 'ws://a?b', 'ws://a#b'].map(linkUrl)).toEqual([
+      undefined,
+      undefined,
+      undefined,
+    ])
+    expect(serverUrl('::', 1, false)).toBe('http://[::1]:1')
+    expect(outsideUrl('http://[::1]:1', { host: '::' })).toBe(`http://${hostname()}:1`)
+    expect(outsideUrl('http://a:1', { host: 'a', advertise: 'https://b' })).toBe('https://b')
+  })
+})
+
+describe('cluster secrets', () => {
+  test('refuse a signature of another secret, and a malformed one', () => {
+    const [own, other] = readSecrets(`${'a'.repeat(32)}\n${'b'.repeat(32)}`)
+    const [check, request] = [
+      new SignatureCheck(
+        () => [own!],
+        () => 0,
+      ),
+      { method: 'GET', target: '/' },
+    ]
+    const [good, foreign] = [own!, other!].map((secret) => signature(secret, request, 0))
+    const refusal = expect.objectContaining({ code: 'SKERRY_UNAUTHENTICATED' }) as Error
+    for (const given of [foreign!, 'Skerry-HMAC x'])
+      expect(() => check.verify(given, request)).toThrow(refusal)
+    expect(() => check.calledIn(good!, 'a:1')).toThrow(refusal)
+    expect(() => check.calledIn(foreign!, calledSignature(other!, foreign!, 'a:1'))).toThrow(
+      refusal,
+    )
+  })
+
+  test('stay while their file is broken, which is reported until it is mended', async () => {
+    const [env, file] = [new VirtualEnv(), `${await directory()}/secret`]
+    await writeFile(file, 'a'.repeat(32))
+    const secrets = await ClusterSecrets.open(file, env, logger)
+    const before = secrets.current()
+    const faultAfter = async (text: string) => {
+      await writeFile(file, text)
+      env.advance(1000)
+      await expect.poll(() => env.timers, { interval: 2 }).toBe(1)
+      return secrets.fault
+    }
+    expect([await faultAfter('short'), secrets.current()]).toEqual([
+      expect.stringMatching(/^secretFile/),
+      before,
+    ])
+    expect(await faultAfter('b'.repeat(33))).toBeUndefined()
+    secrets.close()
+    expect(env.timers).toBe(0)
+  })
+})
+
+describe('capacity', () => {
+  test('is shared up to a total, in turns among those who wait', async () => {
+    const [shares, given] = [new Shares({ total: 2, each: 2 }), [] as string[]]
+    const release = await shares.take('a', 2)
+    for (const name of ['a', 'a', 'b']) void shares.take(name, 1).then(() => given.push(name))
+    void shares.take('c', 1)
+    await passTime(new VirtualEnv(), 0)
+    expect([given, shares.waiting]).toEqual([[], 4])
+    release()
+    release()
+    await passTime(new VirtualEnv(), 0)
+    expect([given, shares.held, shares.waiting]).toEqual([['a', 'b'], 2, 2])
+  })
+
+  test.each([
+    [undefined, 32],
+    ['a', 8],
+  ])(
+    'takes writes of 32 KiB with the patched path %s unsliced up to %d, and again after them',
+    async (patched, most) => {
+      const capacity = new Capacity()
+      const load = { weight: 32 * 1024, patched }
+      const write = () =>
+        capacity.write(
+          () => 'c',
+          load,
+          (turns) => Promise.resolve(turns === undefined),
+        )
+      const unsliced = await Promise.all(Array.from({ length: most + 1 }, write))
+      expect([unsliced.indexOf(false), await write()]).toEqual([most, true])
+    },
+  )
+
+  test('holds the next read of a caller back for a turn after a large entry', async () => {
+    const capacity = new Capacity()
+    const read = vi.fn(() => ({
+      path: 'a',
+      created: 1n,
+      updated: 0n,
+      origin: '',
+      data: '1'.repeat(70_000),
+    }))
+    const reads = ['c', 'c', 'd'].map(async (client) =>
+      capacity.entry(client, read, () => Promise.resolve()),
+    )
+    expect(read).toHaveBeenCalledTimes(2)
+    expect(await Promise.all(reads)).toMatchObject([{ path: 'a' }, { path: 'a' }, { path: 'a' }])
+  })
+})
