@@ -8,6 +8,7 @@ import { openapi } from '../features/openapi/plugin.ts'
 import { pivot } from '../features/pivot/plugin.ts'
 import { status } from '../features/status/plugin.ts'
 import { tokens } from '../features/tokens/plugin.ts'
+import { redis } from '../features/redis/plugin.ts'
 import { rollouts } from '../features/rollouts/plugin.ts'
 import { transfer } from '../features/transfer/plugin.ts'
 import type { Plugin } from '../server/feature.ts'
@@ -15,6 +16,7 @@ import type { Plugin } from '../server/feature.ts'
 /** The built-in features, in the order of their start. Events need the cluster. */
 export const plugins: readonly Plugin[] = [
   tokens,
+  redis,
   metrics,
   openapi,
   status,

@@ -1,5 +1,5 @@
 import { nodeOptions } from '../assembly/options.ts'
-import { oneOf, text, toggle, whole } from '../server/options/kinds.ts'
+import { oneOf, toggle, whole } from '../server/options/kinds.ts'
 import { type Checked, group, type Option } from '../server/options/option.ts'
 
 const output = group('Basics', {
@@ -19,30 +19,8 @@ const stop = group('Limits', {
   },
 })
 
-const redis = group('A store on Redis', {
-  redis: {
-    kind: text(
-      '<url>',
-      'redis://[user:password@]host:port[/database], redis+sentinel://… or redis+cluster://…; rediss for TLS',
-    ),
-    text: '[Redis or Valkey](features/redis.md#the-store) that keeps the data. Servers that share it are one node. Not together with `--data` or `--memory`.',
-  },
-  redisName: {
-    kind: text('<name>', '1 to 200 of A-Z a-z 0-9 _ . : -', /^[A-Za-z0-9_.:-]{1,200}$/),
-    text: 'Name of the store on that Redis.',
-    needs: ['redis'],
-    unset: '`default`',
-  },
-  redisDurability: {
-    kind: oneOf('<kind>', ['full', 'relaxed']),
-    text: '`relaxed` accepts a Redis that may lose acknowledged writes.',
-    needs: ['redis'],
-    unset: '`full`',
-  },
-})
-
 /** Options of `skerry serve` that `createServer` does not take. */
-export const commandOptions = { ...output, ...stop, ...redis }
+export const commandOptions = { ...output, ...stop }
 
 export const serveOptions = { ...nodeOptions, ...commandOptions }
 

@@ -2,7 +2,12 @@ import { readFileSync } from 'node:fs'
 import { basename } from 'node:path'
 import { messageOf, SkerryError, skerryError } from '../core/errors.ts'
 import { isObject } from '../server/options/kinds.ts'
-import { assertOneOf, checkOptions, nestOptions, type Option } from '../server/options/option.ts'
+import {
+  assertOneStorage,
+  checkOptions,
+  nestOptions,
+  type Option,
+} from '../server/options/option.ts'
 import { flagOf, flags, serveOptions, type Settings, variableOf } from './options.ts'
 import { decodedText } from './text.ts'
 
@@ -16,12 +21,12 @@ interface Source {
 
 const OTHER_VARIABLES = ['SKERRY_CONFIG', 'SKERRY_URL', 'SKERRY_TOKEN', 'SKERRY_TLS_CA']
 
-const STORAGE = ['redis', 'memory', 'data']
-
 /** The options that can be set by flag, environment variable or config file. */
 const writable = Object.fromEntries(
   Object.entries<Option>(serveOptions).filter(([, { kind }]) => kind.schema),
 )
+
+const STORAGE = Object.keys(writable).filter((name) => writable[name]!.isStorage)
 
 /**
  * Merges flags, environment and config file. A flag wins over a variable, and a variable over the
@@ -38,7 +43,7 @@ export function resolveSettings({ config, ...given }: Flags, env: NodeJS.Process
   const settings: Record<string, unknown> = {}
   for (const source of sources) {
     const values = checked(source)
-    assertOneOf(STORAGE, values, source.label)
+    assertOneStorage(writable, values, source.label)
     // A storage option replaces all storage options of weaker sources.
     if (STORAGE.some((name) => values[name])) for (const name of STORAGE) delete settings[name]
     Object.assign(settings, values)

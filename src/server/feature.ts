@@ -19,7 +19,7 @@ import type { SocketOperation } from './sockets/live.ts'
 import type { Streams } from './streams.ts'
 import type { Operation } from './operation.ts'
 import type { Table } from './options/option.ts'
-import type { AllOptions, ResolvedOptions, ServerConfig } from './options/resolve.ts'
+import type { AllOptions, ResolvedOptions, ServerConfig, ServerOptions } from './options/resolve.ts'
 import type { PeerHeaders } from './trust/credentials.ts'
 
 /** The most peers that one metric names. */
@@ -132,6 +132,8 @@ export interface NodeContext {
 /** The entry of a built-in feature: its options, and the way to open it. `assembly/plugins.ts` lists all. */
 export interface Plugin {
   readonly options?: Table
+  /** Changes the options of `skerry serve`, where they mean more than in a program. */
+  fromCommand?(options: ServerOptions): ServerOptions
   /** Changes or refuses options that depend on those of the feature. */
   adjust?(options: AllOptions): AllOptions
   /** Validates the location of the config file of `skerry serve`, before the node is created. */

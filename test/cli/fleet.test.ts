@@ -50,7 +50,7 @@ class Fleet {
     const port = isOffice ? this.#officePort : 0
     const file = join(this.dir, `${data}.json`)
     await writeFile(file, JSON.stringify({ ...config, ...own, port: 1, secretFile, ...leader }))
-    const options = await nodeOptions(resolveSettings({ config: file }, {}))
+    const options = nodeOptions(resolveSettings({ config: file }, {}))
     const node = await createServer({ ...options, port })
     this.nodes.set(data, node)
     return node

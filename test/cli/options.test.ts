@@ -22,7 +22,7 @@ function configFile(text: string): string {
 }
 
 const resolved = async (flags: Record<string, unknown>, env = {}) =>
-  resolveOptions(await nodeOptions(resolveSettings(flags, env)))
+  resolveOptions(nodeOptions(resolveSettings(flags, env)))
 
 describe('where options come from', () => {
   test('nothing said: loopback, port 8800, data on disk', async () => {

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { createCluster, type Registry } from '../../src/cluster.ts'
 import { EmbeddedRegistry } from '../../src/features/cluster/registry/embedded.ts'
 import { machineEnv } from '../../src/server/machine/env.ts'
-import { RedisRegistry } from '../../src/features/redis/registry/registry.ts'
+import { RedisRegistry } from '../../src/features/cluster/redis/registry.ts'
 import { silentServer } from './silent.ts'
 
 const CLOSED = { code: 'SKERRY_CLUSTER_CLOSED' }

@@ -3,7 +3,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from 'vitest
 import { createCluster } from '../../src/cluster.ts'
 import type { Cluster } from '../../src/cluster.ts'
 import { newMember } from '../../src/features/cluster/member.ts'
-import { RedisRegistry } from '../../src/features/redis/registry/registry.ts'
+import { RedisRegistry } from '../../src/features/cluster/redis/registry.ts'
 import { RedisServer, until, whyNoRedis } from '../redis-server.ts'
 
 const SLOTS = 32

@@ -1,6 +1,6 @@
 import { Redis } from 'ioredis'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
-import { RedisRegistry } from '../../src/features/redis/registry/registry.ts'
+import { RedisRegistry } from '../../src/features/cluster/redis/registry.ts'
 import type { RedisOptions } from '../../src/features/redis/connection.ts'
 import type { Registry } from '../../src/features/cluster/registry/registry.ts'
 import { newMember } from '../../src/features/cluster/member.ts'

@@ -37,6 +37,7 @@ const exceptions: Record<string, readonly string[]> = {
   // The flags of a node come from its table of options.
   'src/cli/options.ts': ['assembly', 'server'],
   'src/cli/serve.ts': ['assembly', 'server'],
+  'src/cli/serve/service.ts': ['assembly'],
   'src/cli/settings.ts': ['server'],
   // A new token is checked as a node would check it.
   'src/features/tokens/cli/commands.ts': ['server'],
@@ -63,7 +64,7 @@ function folderOf(path: string): string {
 function plugsInto(path: string): readonly string[] {
   if (/^src\/features\/\w+\/cli\//.test(path)) return ['cli', 'door']
   if (/^src\/features\/\w+\/dashboard\//.test(path)) return ['page', 'dashboard']
-  return /^src\/features\/\w+\/(server\/|plugin\.ts)/.test(path) ? ['server', 'redis'] : []
+  return /^src\/features\/\w+\/(server\/|plugin\.ts)/.test(path) ? ['server'] : []
 }
 
 const graph = importGraph()

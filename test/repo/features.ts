@@ -7,10 +7,8 @@ export const FEATURES = readdirSync(join(root, 'src/features'))
 
 /** The features that a feature imports, and is deleted with. */
 export const NEEDS: Record<string, readonly string[]> = {
-  // Backups for earlier releases have the index records that Redis still keeps.
-  backup: ['redis'],
+  cluster: ['redis'],
   dashboard: ['status'],
   events: ['cluster'],
   metrics: ['status'],
-  redis: ['cluster'],
 }

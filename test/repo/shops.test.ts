@@ -28,7 +28,7 @@ function followed() {
     expect(read(page)).toContain(`\nskerry serve --config ${name}.json\n`)
     const settings = resolveSettings({ config: join(root, `deploy/shops/${name}.json`) }, {})
     const { tokenFile, peerTokenFile } = settings
-    const options = await nodeOptions({
+    const options = nodeOptions({
       ...settings,
       ...(tokenFile && { tokenFile: join(dir, tokenFile) }),
       ...(peerTokenFile && { peerTokenFile: join(dir, peerTokenFile) }),

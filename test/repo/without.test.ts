@@ -15,7 +15,7 @@ const LISTS = [
 
 /** Files outside a feature's folders that serve it alone. */
 const ADAPTERS: Record<string, string[]> = {
-  cluster: ['src/features/redis/registry'],
+  cluster: ['src/features/cluster/redis'],
   pivot: ['sim/replacement'],
 }
 

@@ -1,5 +1,6 @@
 import { type Logger, destination, pino } from 'pino'
-import { type ServerOptions, createServer } from '../../index.ts'
+import { plugins } from '../../assembly/plugins.ts'
+import { type Server, type ServerOptions, createServer } from '../../index.ts'
 import { commandOptions, serveOptions, type Settings } from '../options.ts'
 import { stopRequest } from '../stop.ts'
 import { inWords } from './words.ts'
@@ -23,7 +24,7 @@ export async function serve(settings: Settings): Promise<void> {
     setTimeout(() => giveUp(logger), drain + STOP_LIMIT_MS).unref()
     return drain
   })
-  const server = await createServer({ ...(await nodeOptions(settings)), logger })
+  const server = await createServer({ ...nodeOptions(settings), logger })
   const { data = serveOptions.data.default } = settings
   // An empty store may also mean that the disk is not mounted.
   if (server.store.seq === 0 && server.store.durable) logger.info({ data }, NEW_NODE)
@@ -39,34 +40,14 @@ export async function serve(settings: Settings): Promise<void> {
   logger.info({}, 'stopped')
 }
 
-export async function nodeOptions(settings: Settings): Promise<ServerOptions> {
+export function nodeOptions(settings: Settings): ServerOptions {
   const passed = Object.entries(settings).filter(([name]) => !(name in commandOptions))
-  const { cluster, events, advertise } = settings
-  return {
-    ...Object.fromEntries(passed),
-    ...((cluster || events) && { cluster: { advertise, ...cluster } }),
-    store: await storeOf(settings),
-  }
+  const options: ServerOptions = Object.fromEntries(passed)
+  return plugins.reduce((sofar, plugin) => plugin.fromCommand?.(sofar) ?? sofar, options)
 }
 
-async function storeOf({
-  redis,
-  redisName,
-  redisDurability,
-}: Settings): Promise<ServerOptions['store']> {
-  if (redis === undefined) return undefined
-  const { redisStore } = await import('../../redis.ts')
-  return redisStore(redis, {
-    ...(redisName !== undefined && { name: redisName }),
-    ...(redisDurability !== undefined && { durability: redisDurability }),
-  })
-}
-
-function announce(
-  { json, memory, data, redis }: Settings,
-  { url, id }: { url: string; id: string },
-): void {
-  const elsewhere = redis === undefined ? `data in ${data}` : 'data on Redis'
+function announce({ json, memory, data }: Settings, { url, id, store }: Server): void {
+  const elsewhere = store.disk?.medium === 'redis' ? 'data on Redis' : `data in ${data}`
   const place = memory === true ? 'data in memory only' : elsewhere
   const line =
     json === true

@@ -8,6 +8,8 @@ export type { ServerClusterOptions } from './server/options.ts'
 
 /** Makes a node a member of a cluster. The code is loaded only if the option is set. */
 export const cluster: Plugin = {
+  fromCommand: (given) =>
+    given.cluster ? { ...given, cluster: { advertise: given.advertise, ...given.cluster } } : given,
   options: clusterOptions,
   adjust: (all) => ({ ...all, advertised: [...all.advertised, all.cluster?.advertise] }),
   async open(context) {

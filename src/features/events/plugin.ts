@@ -7,6 +7,8 @@ import type { CoordinatorStatus } from './status.ts'
 export type { ServerEventsOptions } from './server/options.ts'
 
 export const events: Plugin = {
+  fromCommand: (given) =>
+    given.events ? { ...given, cluster: { advertise: given.advertise, ...given.cluster } } : given,
   options: eventOptions,
   adjust(all) {
     if (all.events === undefined) return all

@@ -21,6 +21,8 @@ export interface Option {
   readonly into?: string
   /** Options that must be given with this one. */
   readonly needs?: readonly string[]
+  /** True if the option chooses where the data is kept. Only one such option may be given. */
+  readonly isStorage?: true
   readonly group?: string
 }
 
@@ -110,12 +112,15 @@ function hasMember(outer: unknown, [name, ...rest]: string[]): boolean {
   return outer !== undefined && (name === undefined || hasMember((outer as Values)[name], rest))
 }
 
-export function assertOneOf(
-  names: readonly string[],
+/** @throws SKERRY_OPTION_INVALID if several options choose where the data is kept */
+export function assertOneStorage(
+  table: Table,
   checked: Values,
   label = (name: string) => name,
 ): void {
-  const [first, second] = names.filter((name) => checked[name])
+  const [first, second] = Object.keys(table)
+    .filter((name) => table[name]!.isStorage && checked[name])
+    .reverse()
   if (first === undefined || second === undefined) return
   const why = `'${label(second)}' is set too; leave one of them out`
   throw skerryError('OPTION_INVALID', label(first), 'given', why)

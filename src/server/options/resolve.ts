@@ -6,7 +6,7 @@ import { isLoopback } from '../access/host.ts'
 import { withoutBrackets } from './addresses.ts'
 import { type KeyOptions, nativeKeys, pulledKeys, type ResolvedKey, resolveKeys } from './keys.ts'
 import {
-  assertOneOf,
+  assertOneStorage,
   type Checked,
   checkOptions,
   type Completed,
@@ -57,7 +57,7 @@ export interface ResolvedOptions extends Omit<AllOptions, 'data' | 'keys' | 'lea
  */
 export function completeOptions(table: Table, options: ServerConfig): AllOptions {
   const given = nestOptions(table, checkOptions(table, options))
-  assertOneOf(['memory', 'store', 'data'], given)
+  assertOneStorage(table, given)
   const values = Object.entries(table).map(([name, row]) => [name, given[name] ?? row.default])
   const all = Object.fromEntries(values) as Completed<OptionTable>
   return {

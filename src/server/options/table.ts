@@ -32,10 +32,12 @@ const basics = group('Basics', {
     kind: directory,
     text: 'Directory that keeps the data. It is created if missing. One node at a time can use it.',
     default: 'skerry-data',
+    isStorage: true,
   },
   memory: {
     kind: toggle,
     text: 'Keep the data in memory only, until the node stops. Not together with `--data`.',
+    isStorage: true,
     default: false,
   },
   store: {
@@ -44,6 +46,7 @@ const basics = group('Basics', {
       (given) => typeof given?.open === 'function',
     ),
     text: 'Keeps the data elsewhere, as `redisStore` of `skerry/redis` does.',
+    isStorage: true,
   },
   id: {
     kind: text('<name>', '1 to 64 of A-Z a-z 0-9 _ . -', /^[A-Za-z0-9_.-]{1,64}$/),

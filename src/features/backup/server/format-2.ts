@@ -1,7 +1,7 @@
 import { pack } from '../../../core/codec.ts'
 import type { Hash } from '../../../core/entry.ts'
 import { EVERYTHING } from '../../../core/path.ts'
-import { indexOps } from '../../redis/store/indexes.ts'
+import { indexOps } from '../../../store/index-keys.ts'
 import type { DamageListener, Engine, EngineItem } from '../../../store/engine.ts'
 import { itemOf } from '../../../store/items.ts'
 import { FORMAT_KEY, prefixRange } from '../../../store/layout.ts'

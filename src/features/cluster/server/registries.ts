@@ -1,6 +1,6 @@
 import { EmbeddedRegistry } from '../registry/embedded.ts'
 import { withoutPassword } from '../../redis/address.ts'
-import { RedisRegistry } from '../../redis/registry/registry.ts'
+import { RedisRegistry } from '../redis/registry.ts'
 import type { RedisOptions } from '../../redis/connection.ts'
 import { SeveralRegistry } from '../keepers/several.ts'
 import type { Registry } from '../registry/registry.ts'

@@ -2,7 +2,7 @@ import type { Entry } from '../../../core/entry.ts'
 import type { CreationIndex, CreationRange } from '../../../store/creation-index.ts'
 import { visible } from '../../../store/held.ts'
 import { creationKey, creationRange, escapePath } from '../../../store/layout.ts'
-import { creationKeys } from './indexes.ts'
+import { creationKeys } from '../../../store/index-keys.ts'
 import { afterKey, type Keyspace, parseHeld } from './keyspace.ts'
 
 const PAGE_ITEMS = 1000

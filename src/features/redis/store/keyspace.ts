@@ -9,7 +9,8 @@ import {
   unescapePath,
   unpackHeld,
 } from '../../../store/layout.ts'
-import { hashKey, seqAndPath, stampAndPath, tombstoneKey } from './layout.ts'
+import { hashKey, tombstoneKey } from '../../../store/index-keys.ts'
+import { seqAndPath, stampAndPath } from './layout.ts'
 import type { Walk } from '../../../store/store-engine.ts'
 import { type Head, parseHead, type Point } from './head.ts'
 import type { ResolvedRedisOptions } from './options.ts'

@@ -1,19 +1,8 @@
 import type { EngineRange } from '../../../store/engine.ts'
-import { escapePath, unescapePath } from '../../../store/layout.ts'
-
-// The keys of indexes, which Redis keeps beside the records of a store:
-//
-//   h <path hash> <path>      by hash, for repair
-//   i <depth> <parent> <created> <segment>   by creation
-//   a <stamp> <path>          paths whose newest version is deferred until that time
-//   t <seq> <path>            tombstones, in the order of the feed
+import { unescapePath } from '../../../store/layout.ts'
 
 /** The version of the data layout in Redis. */
 export const FORMAT = 2
-
-export function hashKey(hash: string, path: string): string {
-  return `h${hash}${escapePath(path)}`
-}
 
 export function hashAndPath(key: string): { hash: string; path: string } {
   return { hash: key.slice(1, HASH_KEY_PATH), path: unescapePath(key.slice(HASH_KEY_PATH)) }
@@ -39,10 +28,6 @@ export function stampAndPath(key: string): { stamp: bigint; path: string } {
 }
 
 const DEFERRED_KEY_PATH = 17
-
-export function tombstoneKey(seq: number, path: string): string {
-  return `t${seq.toString(16).padStart(14, '0')}${escapePath(path)}`
-}
 
 export function seqAndPath(key: string): { seq: number; path: string } {
   return {

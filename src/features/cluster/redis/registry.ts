@@ -1,7 +1,7 @@
-import { parseMember } from '../../cluster/member.ts'
-import type { Member } from '../../cluster/member.ts'
-import { NoticeListeners } from '../../cluster/registry/notices.ts'
-import { LOG_LENGTH } from '../../cluster/registry/registry.ts'
+import { parseMember } from '../member.ts'
+import type { Member } from '../member.ts'
+import { NoticeListeners } from '../registry/notices.ts'
+import { LOG_LENGTH } from '../registry/registry.ts'
 import type {
   Change,
   Checkpoint,
@@ -17,11 +17,11 @@ import type {
   Session,
   SessionAnswer,
   Snapshot,
-} from '../../cluster/registry/registry.ts'
-import { formatTable, readKeptTable } from '../../cluster/ring/table.ts'
+} from '../registry/registry.ts'
+import { formatTable, readKeptTable } from '../ring/table.ts'
 import { messageOf, skerryError, skerryErrorFrom, SkerryError } from '../../../core/errors.ts'
-import { connect, isRefusal, mastersOf, newClient, subscribe } from '../connection.ts'
-import type { ChainableCommander, Client, RedisOptions } from '../connection.ts'
+import { connect, isRefusal, mastersOf, newClient, subscribe } from '../../redis/connection.ts'
+import type { ChainableCommander, Client, RedisOptions } from '../../redis/connection.ts'
 import { SCRIPT_KEYS, scripts } from './scripts.ts'
 import type { ScriptName } from './scripts.ts'
 

@@ -1,11 +1,17 @@
-import { pack } from '../../../core/codec.ts'
-import { type Hash, stampOf } from '../../../core/entry.ts'
-import { pathHash } from '../../../store/digest.ts'
-import type { EngineOp } from '../../../store/engine.ts'
-import type { Held } from '../../../store/held.ts'
-import { creationKey, deferredKey } from '../../../store/layout.ts'
-import { hashKey, tombstoneKey } from './layout.ts'
-import type { HeldStep } from '../../../store/store-engine.ts'
+import { pack } from '../core/codec.ts'
+import { type Hash, stampOf } from '../core/entry.ts'
+import { pathHash } from './digest.ts'
+import type { EngineOp } from './engine.ts'
+import type { Held } from './held.ts'
+import { creationKey, deferredKey, escapePath } from './layout.ts'
+import type { HeldStep } from './store-engine.ts'
+
+// The keys of secondary indexes in a key-value layout, as on Redis and in backups for earlier releases:
+//
+//   h <path hash> <path>      by hash, for repair
+//   i <depth> <parent> <created> <segment>   by creation
+//   a <stamp> <path>          paths whose newest version is deferred until that time
+//   t <seq> <path>            tombstones, in the order of the feed
 
 const NOTHING = new Uint8Array(0)
 
@@ -44,4 +50,12 @@ function keysOf(held: Held): Required<EngineOp>[] {
     keys.push({ key: deferredKey(stampOf(entry), path), value: NOTHING })
   }
   return keys
+}
+
+export function hashKey(hash: string, path: string): string {
+  return `h${hash}${escapePath(path)}`
+}
+
+export function tombstoneKey(seq: number, path: string): string {
+  return `t${seq.toString(16).padStart(14, '0')}${escapePath(path)}`
 }
