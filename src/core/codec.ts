@@ -14,15 +14,15 @@ const packr = new Packr({ useRecords: false, int64AsType: 'bigint', moreTypes: f
 export type Packable = null | boolean | number | bigint | string | Uint8Array | readonly Packable[]
 
 /**
- * The packer returns views of a shared buffer. Small results are copied out of a buffer of this
- * size, so that they don't retain it.
+ * The packer returns views of a shared buffer. From this size on, a result is copied out unless it fills the buffer:
+ * a view retains all of it, and a message to another thread copies all of it.
  */
 const SHARED_BYTES_MAX = 64 * 1024
 
 export function pack(value: Packable): Uint8Array {
   const packed = packr.pack(value)
   const { byteLength } = packed.buffer
-  if (byteLength < SHARED_BYTES_MAX || packed.byteLength > byteLength / 8) return packed
+  if (byteLength < SHARED_BYTES_MAX || packed.byteLength > byteLength / 2) return packed
   // The copy must be a Buffer too: the Redis client accepts no other byte arrays.
   return Uint8Array.prototype.slice.call(packed)
 }

@@ -42,12 +42,12 @@ export class Turns {
     return this.#env.monotonicMs() - this.#sinceMs >= TURN_MS
   }
 
-  /** Visits all items, in as many turns as that takes. A visitor may return steps, which run before the next item. */
+  /** Visits all items, in as many turns as that takes. A promise of the visitor is awaited. */
   async each<T>(items: Iterable<T>, visitor: (item: T) => unknown): Promise<void> {
     for (const item of items) {
       const result = visitor(item)
-      if (isSteps(result)) await this.run(result)
-      else if (this.isOver) await this.next()
+      if (result instanceof Promise) await result
+      if (this.isOver) await this.next()
     }
   }
 

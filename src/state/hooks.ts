@@ -1,5 +1,7 @@
+import type { Env } from '../core/env.ts'
 import { messageOf, skerryErrorFrom } from '../core/errors.ts'
-import type { Steps } from '../core/turns.ts'
+import { serial } from '../core/serial.ts'
+import { atOnce, STEP_CHARACTERS, type Steps, Turns } from '../core/turns.ts'
 
 export interface HookFailure {
   /** Such as `write` or `onChange`. */
@@ -10,10 +12,22 @@ export interface HookFailure {
 
 /** Runs the user's filter hooks, confining their errors to one request. */
 export class Hooks {
-  readonly #report: (failure: HookFailure) => void
+  readonly report: (failure: HookFailure) => void
+  readonly #env: Env
+  readonly #inOrder = serial()
 
-  constructor(report: (failure: HookFailure) => void) {
-    this.#report = report
+  constructor(env: Env, report: (failure: HookFailure) => void) {
+    this.#env = env
+    this.report = report
+  }
+
+  /**
+   * Runs the steps of filtering so many characters: at once if they are few, otherwise in time slices. Long data is
+   * filtered one at a time, since its parsed value takes several times its size.
+   */
+  run<T>(characters: number, steps: Steps<T>): T | Promise<T> {
+    if (characters < STEP_CHARACTERS) return atOnce(steps)
+    return this.#inOrder(() => new Turns(this.#env).run(steps))
   }
 
   /**
@@ -62,15 +76,15 @@ export class Hooks {
     try {
       const answer = run()
       if (isPromise(answer)) {
-        answer.catch((error: unknown) => this.#report({ hook, path, error }))
+        answer.catch((error: unknown) => this.report({ hook, path, error }))
       }
     } catch (error) {
-      this.#report({ hook, path, error })
+      this.report({ hook, path, error })
     }
   }
 
   #refusal(hook: string, path: string, error: unknown): Error {
-    this.#report({ hook, path, error })
+    this.report({ hook, path, error })
     return skerryErrorFrom(error, 'FILTER_REFUSED', hook, path, messageOf(error))
   }
 }

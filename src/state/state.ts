@@ -9,6 +9,7 @@ import {
   type Performed,
   type WriteOptions,
 } from './writes/commitment.ts'
+import { announcer } from './announcer.ts'
 import { Live, type PatternSubscribers } from './live/live.ts'
 import type { DeliveryItem, DeliveryResult } from './writes/client-write.ts'
 import { deliver, receiptsOf, writtenPaths } from './writes/delivery.ts'
@@ -74,7 +75,7 @@ export class State extends Queries {
     const { store, env, maxDataCharacters = DEFAULT_MAX_DATA_CHARACTERS } = options
     const report = options.hookFailed ?? (() => undefined)
     const rules = new Rules(options.filters ?? {}, {
-      ...{ isStatic: options.static ?? false, readOnly: options.readOnly ?? [], report },
+      ...{ env, isStatic: options.static ?? false, readOnly: options.readOnly ?? [], report },
     })
     // Indexes follow commits before views do, whose listeners may read.
     const indexes = new Indexes(options)
@@ -92,7 +93,7 @@ export class State extends Queries {
     this.#writer = new Writer({ ...parts, store: uniqueness, planner: this.#planner, committer })
     this.#live = new Live(options, this.#rules, search)
     this.#evictors = this.#rules.terms().map((term) => new Evictor(term, { store, env, report }))
-    if (this.#rules.followsChanges || this.#evictors.length > 0) this.#follow(store)
+    if (this.#rules.followsChanges || this.#evictors.length > 0) this.#follow(options)
   }
 
   /** The number of open live views. */
@@ -383,12 +384,12 @@ export class State extends Queries {
     return reached(await this.perform(request, options))
   }
 
-  #follow(store: EntryStore): void {
+  #follow({ store, env }: StateOptions): void {
+    const announce = this.#rules.followsChanges ? announcer(this.#rules, env) : undefined
     this.#unfollow = store.watch(({ changes }) => {
-      for (const change of changes) {
-        if (change.before === change.after) continue
-        this.#rules.onChange(change)
-        for (const evictor of this.#evictors) evictor.changed(change)
+      announce?.(changes)
+      for (const evictor of this.#evictors) {
+        for (const change of changes) if (change.before !== change.after) evictor.changed(change)
       }
     })
   }

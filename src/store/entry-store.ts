@@ -166,9 +166,10 @@ export interface EntryStore {
   list(pattern: string): Promise<Listing>
   /**
    * Streams the result of {@link EntryStore.list} to `visitor`. Resolves to the sequence number of the snapshot.
-   * @param turns yields to the event loop between entries; a store may ignore it
+   * @param visitor its promise, if it returns one, is awaited
+   * @param turns yields to the event loop between entries
    */
-  visit(pattern: string, visitor: (entry: Entry) => void, turns?: Turns): Promise<number>
+  visit(pattern: string, visitor: (entry: Entry) => unknown, turns?: Turns): Promise<number>
   /**
    * Writes all or nothing.
    * @throws SKERRY_WRITE_FAILED if the disk failed; then nothing was written

@@ -45,7 +45,7 @@ test('finished jobs no longer count towards the backlog of live views', async ()
     yield weights.push(backlog.weight)
   }
   backlog.add(job(), 5)
-  await backlog.passed()
+  await backlog.run((function* () {})())
   backlog.add(job(), 3)
   expect(weights).toEqual([5, 3])
 })

@@ -237,7 +237,7 @@ test.each([2000, 5000])(
     await writeAll(first, 1200)
     const size = async () => {
       let count = 0
-      await store.pages.visit('log/*', () => count++)
+      for await (const entries of store.pages.stream('log/*')) count += entries.length
       return count
     }
     await expect.poll(size).toBe(1200)

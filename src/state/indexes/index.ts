@@ -106,12 +106,13 @@ export class Index {
     }
   }
 
-  follow({ changes, deleted, rewound, summarized }: Commit): void {
+  follow({ changes, deleted, rewound, summarized, bulk }: Commit): void {
     const { pattern } = this.definition
     const { store } = this.#options
-    // Neither a loss of data nor a range delete names its paths.
+    // Neither a loss of data nor a range delete names its paths, and a bulk commit names too many.
+    const isBulk = bulk === true && changes.some(({ entry }) => matches(pattern, entry.path))
     if (rewound || this.#epoch !== store.epoch) this.#rebuild('building')
-    else if (deleted?.some((glob) => intersect(glob, pattern) !== undefined)) {
+    else if (isBulk || deleted?.some((glob) => intersect(glob, pattern) !== undefined)) {
       this.#rebuild(this.isUsable && store.readNow !== undefined ? 'checking' : 'building')
     }
     if (this.state === 'failed' || this.state === 'too-large') return
@@ -124,7 +125,7 @@ export class Index {
     for (const { entry, before: replaced, after, range } of changes) {
       const { path } = entry
       // The build after a range delete has left out the entries that its later tombstones replace.
-      const before = range === undefined ? replaced : undefined
+      const before = range === undefined && !isBulk ? replaced : undefined
       if (before === after || !matches(pattern, path)) continue
       if (skipsSame && before && after && rows.isSame(before, after)) continue
       const old = hasBefore ? (before ? rows.rowOf(before) : null) : undefined

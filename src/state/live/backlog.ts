@@ -1,5 +1,5 @@
 import type { Env } from '../../core/env.ts'
-import { Turns } from '../../core/turns.ts'
+import { type Steps, Turns } from '../../core/turns.ts'
 
 interface Job {
   /** Each iteration runs one step of the job. */
@@ -24,9 +24,18 @@ export class Backlog {
     if (this.#jobs.push({ steps, weight }) === 1) void this.#run()
   }
 
-  /** Resolves once the jobs so far are done. */
-  passed(): Promise<void> {
-    return new Promise((resolve) => this.add(stepOf(resolve), 0))
+  /** Runs steps after the jobs so far, and resolves to their result. */
+  run<T>(steps: Steps<T>): Promise<T> {
+    return new Promise((resolve, reject: (error: Error) => void) => {
+      function* job(): Steps<void> {
+        try {
+          resolve(yield* steps)
+        } catch (error) {
+          reject(error as Error)
+        }
+      }
+      this.add(job(), 0)
+    })
   }
 
   async #run(): Promise<void> {
@@ -40,6 +49,6 @@ export class Backlog {
 }
 
 /** A job of one step. */
-export function* stepOf(step: () => void): Iterable<void> {
+export function* stepOf(step: () => void): Steps<void> {
   yield step()
 }

@@ -1,6 +1,6 @@
 import { type Entry, entryJson, MISSING_ENTRY_JSON } from '../../core/entry.ts'
 import { EVERYTHING, matches } from '../../core/path.ts'
-import type { Turns } from '../../core/turns.ts'
+import type { Steps, Turns } from '../../core/turns.ts'
 import { entryPatch, operation, removal } from './patch.ts'
 import { Timeline } from '../reads/timeline.ts'
 
@@ -9,6 +9,8 @@ export type Changes = ReadonlyMap<string, Entry | undefined>
 
 /** The data of a live view. */
 export interface Contents {
+  /** Applies the read filters to changes, before {@link Contents.apply}. Absent without filters. */
+  filtering?(changes: Changes): Steps<Changes>
   /**
    * Applies changes, and returns their JSON Patch operations: empty if nothing visible changed, undefined if
    * subscribers need a snapshot.

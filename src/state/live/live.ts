@@ -2,7 +2,7 @@ import { type Entry, sizeOf } from '../../core/entry.ts'
 import type { CancelTimer, Env } from '../../core/env.ts'
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import { intersect, isGlob, matches } from '../../core/path.ts'
-import { Turns } from '../../core/turns.ts'
+import { atOnce, type Steps, Turns } from '../../core/turns.ts'
 import type { Query } from '../../core/query/query.ts'
 import { invalidRange } from '../../core/query/words.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
@@ -55,6 +55,7 @@ export class Live {
   readonly #maxCharacters: number
   readonly #byPath = new Map<string, View>()
   readonly #byGlob = new Map<string, View>()
+  /** The views with a query or a read filter. They get their commits through the backlog. */
   readonly #byQuery = new Map<string, View>()
   /** Commits queued for query views; one change may affect thousands of views. */
   readonly #backlog: Backlog
@@ -132,7 +133,7 @@ export class Live {
   }
 
   #views({ pattern, query }: Pick<View, 'pattern' | 'query'>): Map<string, View> {
-    if (query !== undefined) return this.#byQuery
+    if (query !== undefined || this.#rules.reader(pattern)) return this.#byQuery
     return isGlob(pattern) ? this.#byGlob : this.#byPath
   }
 
@@ -146,7 +147,8 @@ export class Live {
     })
     this.#views(subject).set(name, view)
     // The router tests stored values, but a read filter may show other values.
-    if (query) this.#router.add(view, this.#rules.reader(pattern) === undefined ? query : undefined)
+    const isFiltered = this.#rules.reader(pattern) !== undefined
+    if (query || isFiltered) this.#router.add(view, isFiltered ? undefined : query)
     // No change is missed: the view follows the feed from now on, and the listing is at least as new.
     this.#fill(view).catch((error: unknown) => this.#end(view, reasonOf(error)))
     return view
@@ -167,7 +169,6 @@ export class Live {
     const reader = this.#rules.reader(view.pattern)
     for (let reserve = Math.max(RESERVE, query.limit); this.#isOpen(view);) {
       const window = await this.#windows.read(view.pattern, query, reserve)
-      await this.#backlog.passed()
       // Summing the sizes of all views is slow. Skip it for a list far below its share of the limit.
       const isSmall = window.characters < this.#maxCharacters / (16 * this.size)
       if (
@@ -177,7 +178,8 @@ export class Live {
         throw skerryError('WATCH_TOO_LARGE', view.pattern)
       }
       try {
-        if (view.fill(0, reader ? new FilteredContents(reader, [], () => window) : window)) return
+        const contents = reader ? atOnce(FilteredContents.of(reader, [], () => window)) : window
+        if (await this.#backlog.run(view.fill(0, contents))) return
       } catch (error) {
         if (!(error instanceof WindowDrained)) throw error
         // More entries left the list during the read than the reserve covers.
@@ -192,16 +194,18 @@ export class Live {
 
   async #fillWhole(view: View): Promise<void> {
     for (let isFilled = false; !isFilled;) {
-      const listing = await this.#list(view.pattern)
+      const listing = await this.#list(view)
       const contents = await this.#contents(view, listing)
-      if (view.query) await this.#backlog.passed()
+      const filling = view.fill(listing.seq, contents)
       // A range delete during the listing makes it stale, and it is read again.
-      isFilled = view.fill(listing.seq, contents)
+      isFilled =
+        this.#views(view) === this.#byQuery ? await this.#backlog.run(filling) : atOnce(filling)
     }
   }
 
   /** @throws SKERRY_WATCH_TOO_LARGE as soon as the list exceeds the memory budget */
-  async #list(pattern: string): Promise<Listed> {
+  async #list(view: View): Promise<Listed> {
+    const { pattern } = view
     const entries: Entry[] = []
     let characters = 0
     // Most lists are short; only a long one needs the sum over all views.
@@ -209,7 +213,7 @@ export class Live {
     const seq = await this.#store.visit(pattern, (entry) => {
       characters += lengthOf(entry)
       if (characters > allowed) {
-        allowed = this.#maxCharacters - this.#characters
+        allowed = this.#maxCharacters - this.#characters + view.characters
         if (characters > allowed) throw skerryError('WATCH_TOO_LARGE', pattern)
       }
       entries.push(entry)
@@ -226,16 +230,16 @@ export class Live {
 
   async #contents({ pattern, query }: View, { entries, characters }: Listed): Promise<Contents> {
     const reader = this.#rules.reader(pattern)
-    if (!isGlob(pattern)) {
-      const make = (shown: readonly Entry[]): Contents => new EntryContents(shown[0])
-      return reader === undefined ? make(entries) : new FilteredContents(reader, entries, make)
-    }
+    const turns = new Turns(this.#env)
     if (reader === undefined) {
-      return new ListContents(await Timeline.inTurns(entries, new Turns(this.#env)), characters)
+      if (!isGlob(pattern)) return new EntryContents(entries[0])
+      return new ListContents(await Timeline.inTurns(entries, turns), characters)
     }
-    return new FilteredContents(reader, entries, (shown) =>
-      query === undefined ? new ListContents(new Timeline(shown)) : wholeWindow(query, shown),
-    )
+    const make = (shown: readonly Entry[]): Contents => {
+      if (!isGlob(pattern)) return new EntryContents(shown[0])
+      return query === undefined ? new ListContents(new Timeline(shown)) : wholeWindow(query, shown)
+    }
+    return turns.run(FilteredContents.of(reader, entries, make))
   }
 
   #linger(view: View): void {
@@ -258,11 +262,12 @@ export class Live {
   #commit(commit: Commit): void {
     if (this.#byQuery.size > 0) this.#enqueue(commit)
     if (this.#byPath.size + this.#byGlob.size === 0) return
-    const { changes, seq, deleted, rewound } = commit
+    const { changes, seq, deleted, rewound, bulk } = commit
     if (rewound || deleted) {
       for (const view of [...this.#byPath.values(), ...this.#byGlob.values()])
-        this.#applyWithoutPaths(view, commit)
+        atOnce(this.#applyWithoutPaths(view, commit))
     }
+    if (bulk) for (const view of this.#byGlob.values()) this.#refill(view)
     const touched: Touched = new Map()
     for (const { entry, before, after } of changes) {
       // A deferred version leaves the visible entry unchanged.
@@ -270,15 +275,16 @@ export class Live {
       const { path } = entry
       const exact = this.#byPath.get(path)
       if (exact !== undefined) note(touched, exact, path, after)
+      if (bulk) continue
       for (const [glob, view] of this.#byGlob)
         if (matches(glob, path)) note(touched, view, path, after)
     }
-    for (const [view, noted] of touched) this.#update(view, () => view.change(seq, noted))
+    for (const [view, noted] of touched) atOnce(this.#update(view, view.change(seq, noted)))
   }
 
   #enqueue(commit: Commit): void {
     if (this.#isOverrun) return
-    if (this.#backlog.weight <= MAX_BACKLOG) {
+    if (!commit.bulk && this.#backlog.weight <= MAX_BACKLOG) {
       const weight = commit.changes.reduce(
         (sum, { entry, before }) => sum + sizeOf(entry) + (before ? sizeOf(before) : 0),
         0,
@@ -299,7 +305,7 @@ export class Live {
     const { changes, seq, deleted, rewound, summarized } = commit
     const views = this.#byQuery
     if (rewound || deleted)
-      for (const view of views.values()) yield this.#applyWithoutPaths(view, commit)
+      for (const view of views.values()) yield yield* this.#applyWithoutPaths(view, commit)
     const touched: Touched = new Map()
     for (const { entry, before, after } of changes) {
       if (before === after) continue
@@ -312,7 +318,7 @@ export class Live {
       }
       yield
     }
-    for (const [view, noted] of touched) yield this.#update(view, () => view.change(seq, noted))
+    for (const [view, noted] of touched) yield yield* this.#update(view, view.change(seq, noted))
   }
 
   #refill(view: View): void {
@@ -321,16 +327,20 @@ export class Live {
   }
 
   /** Applies the parts of a commit that list no paths: rewinds and range deletes. */
-  #applyWithoutPaths(view: View, { rewound, deleted = [] }: Commit): void {
+  *#applyWithoutPaths(view: View, { rewound, deleted = [] }: Commit): Steps<void> {
     if (rewound) this.#refill(view)
     for (const glob of deleted) {
-      if (intersect(glob, view.pattern) !== undefined) this.#update(view, () => view.delete(glob))
+      if (intersect(glob, view.pattern) !== undefined)
+        yield* this.#update(
+          view,
+          stepOf(() => view.delete(glob)),
+        )
     }
   }
 
-  #update(view: View, update: () => void): void {
+  *#update(view: View, update: Steps<void>): Steps<void> {
     try {
-      update()
+      yield* update
       if (view.characters > this.#maxCharacters) this.#end(view, 'large')
     } catch (error) {
       if (error instanceof WindowDrained) this.#refill(view)

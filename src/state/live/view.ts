@@ -1,6 +1,6 @@
 import type { Entry } from '../../core/entry.ts'
 import { covers, EVERYTHING } from '../../core/path.ts'
-import type { Turns } from '../../core/turns.ts'
+import type { Steps, Turns } from '../../core/turns.ts'
 import type { Query } from '../../core/query/query.ts'
 import type { Changes, Contents } from './contents.ts'
 import { ReplayBuffer } from './replay.ts'
@@ -85,14 +85,15 @@ export class View implements SubscribedView {
    * Sets the contents as of a sequence number, and applies the changes buffered while they were read.
    * @returns false if the contents are stale and must be read again
    */
-  fill(seq: number, contents: Contents): boolean {
+  *fill(seq: number, contents: Contents): Steps<boolean> {
     if (this.#isListingStale) {
       this.#isListingStale = false
       return false
     }
     this.#seq = seq
     const early = [...this.#bufferedChanges].filter(([, change]) => change.seq >= seq)
-    if (early.length > 0) contents.apply(new Map(early.map(([path, { entry }]) => [path, entry])))
+    const changes = new Map(early.map(([path, { entry }]) => [path, entry]))
+    if (changes.size > 0) yield* applying(contents, changes)
     this.#bufferedChanges.clear()
     this.#isListing = false
     const isRefilled = this.#contents !== undefined
@@ -123,7 +124,7 @@ export class View implements SubscribedView {
   }
 
   /** Applies a commit's changes within the pattern. */
-  change(seq: number, changes: Changes): void {
+  *change(seq: number, changes: Changes): Steps<void> {
     if (this.#isListing) {
       for (const [path, entry] of changes) this.#bufferedChanges.set(path, { seq, entry })
       return
@@ -131,7 +132,7 @@ export class View implements SubscribedView {
     // An equal number must pass: a deferred version becomes visible without a new sequence number.
     if (seq < this.#seq) return
     this.#seq = seq
-    const operations = this.#contents!.apply(changes)
+    const operations = yield* applying(this.#contents!, changes)
     if (operations?.length !== 0) this.#publish(operations)
   }
 
@@ -235,6 +236,11 @@ export class View implements SubscribedView {
     const versions = `"version":"${this.#version}","previous":"${previous}"`
     return { text: `{"snapshot":false,${versions},"data":[${patch}]}` }
   }
+}
+
+/** Applies changes. Only read filters pause, and the backlog keeps other changes from their view meanwhile. */
+function* applying(contents: Contents, changes: Changes): Steps<string[] | undefined> {
+  return contents.apply(contents.filtering ? yield* contents.filtering(changes) : changes)
 }
 
 function frameOf(version: string, json: string): Frame {

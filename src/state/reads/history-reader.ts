@@ -87,7 +87,7 @@ export class HistoryReader {
     if (rules.delaysReads) await rules.beforeRead(path)
     const range = before === undefined ? { limit } : { limit, before }
     const page = await store.history(path, range)
-    const versions = this.#shown(path, page, before === undefined)
+    const versions = await this.#shown(path, page, before === undefined)
     if (versions === undefined) return { versions: [] }
     return page.next === undefined ? { versions } : { versions, next: page.next }
   }
@@ -133,21 +133,22 @@ export class HistoryReader {
    * Applies the read filters. A hidden current version hides the whole history, and tombstones appear only beside a
    * visible version.
    */
-  #shown(
+  async #shown(
     path: string,
     { current, versions }: HistoryPage,
     first: boolean,
-  ): PathVersion[] | undefined {
+  ): Promise<PathVersion[] | undefined> {
     const { rules } = this.#parts
     const reader = rules.reader(path)
-    const show = (entry: Entry): Entry | undefined =>
-      entry.data === null || reader === undefined ? entry : reader.all([entry])[0]
-    const present = current && show(current)
+    const show = async (entry: Entry): Promise<Entry | undefined> =>
+      entry.data === null || reader === undefined ? entry : (await reader.all([entry]))[0]
+    const present = current && (await show(current))
     if (current !== undefined && present === undefined) return undefined
-    const shown: PathVersion[] = versions.flatMap(({ entry, kind, keptAt }) => {
-      const visible = show(entry)
-      return visible === undefined ? [] : [this.#version(visible, kind, keptAt)]
-    })
+    const shown: PathVersion[] = []
+    for (const { entry, kind, keptAt } of versions) {
+      const visible = await show(entry)
+      if (visible !== undefined) shown.push(this.#version(visible, kind, keptAt))
+    }
     if (first && present !== undefined) shown.unshift(this.#version(present, 'current', undefined))
     const isVisible = reader === undefined || shown.some(({ entry }) => entry.data !== null)
     return isVisible ? shown : []

@@ -53,8 +53,8 @@ export class Queries {
   }
 
   /**
-   * Like {@link Queries.get}, but returns or throws synchronously if the store is in this process and no `beforeRead`
-   * filter is set.
+   * Like {@link Queries.get}, but returns or throws synchronously if the store is in this process, no `beforeRead`
+   * filter is set, and no read filter gets a long entry.
    */
   read(path: string): Entry | undefined | Promise<Entry | undefined> {
     assertPattern(path)
@@ -73,7 +73,8 @@ export class Queries {
     let characters = 0
     for (const { path, created } of places) {
       const entry = await this.#store.read(path)
-      const shown = entry && reader ? reader.one(entry) : entry
+      let shown = reader ? undefined : entry
+      if (entry && reader) await reader.visit(entry, (filtered) => (shown = filtered))
       if (shown?.created !== created || !query.accepts(shown, fieldsOf(shown))) continue
       piece.push(shown)
       characters += sizeOf(shown)
@@ -156,7 +157,7 @@ export class Queries {
     const { after, orderBy } = query.options
     if (orderBy === undefined || typeof after?.key !== 'bigint') return query
     if (!matches(glob, after.path) || pathFault(after.path) !== undefined) return query
-    const entry = this.#filtered(after.path, await this.#store.read(after.path))
+    const entry = await this.#filtered(after.path, await this.#store.read(after.path))
     const key = entry && fieldsOf(entry)(orderBy)
     if (typeof key !== 'bigint' || keyOf(Number(key)) !== after.key) return query
     return queryOf({ ...query.options, after: { ...after, key } })
@@ -168,9 +169,16 @@ export class Queries {
   }
 
   /** Applies the read filters to an entry. */
-  #filtered(path: string, entry: Entry | undefined): Entry | undefined {
+  #filtered(path: string, entry: Entry | undefined): ReturnType<Queries['read']> {
     if (entry === undefined) return undefined
     const reader = this.#rules.reader(path)
-    return reader === undefined ? entry : reader.all([entry])[0]
+    if (reader === undefined) return entry
+    const store = this.#store
+    return reader.single(entry, store.readNow ? () => store.readNow!(path) : always(entry))
   }
+}
+
+/** Makes the closure in a scope of its own, so that no other closure retains the entry. */
+function always(entry: Entry): () => Entry {
+  return () => entry
 }

@@ -106,12 +106,9 @@ export class Search {
     const reader = this.#rules.reader(pattern)
     if (reader?.comparesEntries === true) {
       const { entries } = await this.#store.list(pattern)
-      return this.#inTurns(reader.all(entries.sort(newestFirst)), visitor)
+      return new Turns(this.#env).each(await reader.all(entries.sort(newestFirst)), visitor)
     }
-    const show = (entry: Entry): void => {
-      const shown = reader === undefined ? entry : reader.one(entry)
-      if (shown !== undefined) visitor(shown)
-    }
+    const show = reader === undefined ? visitor : (entry: Entry) => reader.visit(entry, visitor)
     await this.#store.visit(pattern, show, new Turns(this.#env))
   }
 
@@ -161,8 +158,8 @@ export class Search {
     const turns = new Turns(this.#env)
     for await (const entry of creations!.entries(glob, creationRangeOf(query))) {
       if (isDone(entry)) break
-      const shown = reader === undefined ? entry : reader.one(entry)
-      if (shown !== undefined) visitor(shown)
+      if (reader === undefined) visitor(entry)
+      else await reader.visit(entry, visitor)
       if (turns.isOver) await turns.next()
     }
   }

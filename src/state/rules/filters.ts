@@ -1,5 +1,7 @@
 import { type Entry, stampOf } from '../../core/entry.ts'
+import { parsing } from '../../core/json.ts'
 import { lastSegment } from '../../core/path.ts'
+import type { Steps } from '../../core/turns.ts'
 import type { StateEntry } from '../../core/value.ts'
 import type { Limit } from '../retention/limit.ts'
 
@@ -58,7 +60,7 @@ export interface Filter<T = any> {
   readonly ttlMs?: number
   /** Runs before a read, which waits for it, and before a view of subscribers is first filled. */
   readonly beforeRead?: (path: string) => unknown
-  /** Called for each visible change, local or replicated. */
+  /** Called for each visible change, local or replicated, in order. After a large write the call may come late. */
   readonly onChange?: (change: StateChange<T>) => unknown
   /** Called when a subscription to a path or glob starts. */
   readonly onSubscribe?: (path: string) => unknown
@@ -73,6 +75,11 @@ export type Filters = Readonly<Record<string, Filter>>
 export function valueOf(entry: Entry, data: unknown = JSON.parse(entry.data!)): StateEntry {
   const { path, created, updated } = entry
   return { path, index: lastSegment(path), created, updated, data }
+}
+
+/** {@link valueOf} in steps. */
+export function* parsingEntry(entry: Entry): Steps<StateEntry> {
+  return valueOf(entry, yield* parsing(entry.data!))
 }
 
 /** True if readers can't distinguish the two entries. */

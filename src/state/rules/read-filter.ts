@@ -1,9 +1,8 @@
-import type { Entry } from '../../core/entry.ts'
-import { parsing } from '../../core/json.ts'
-import { atOnce, type Steps } from '../../core/turns.ts'
+import { type Entry, sizeOf } from '../../core/entry.ts'
+import type { Steps } from '../../core/turns.ts'
 import { restating } from './exact.ts'
 import type { StateEntry } from '../../core/value.ts'
-import { valueOf } from './filters.ts'
+import { parsingEntry } from './filters.ts'
 import type { Hooks } from '../hooks.ts'
 import type { Rule, RuleMatcher } from './rule.ts'
 
@@ -32,20 +31,44 @@ export class ReadFilter {
     this.comparesEntries = reads.readList.all.some(({ filter }) => filter.readList !== undefined)
   }
 
+  /** Applies `read`, and passes the entry to the visitor unless it is hidden. A long entry is filtered later. */
+  visit(entry: Entry, visitor: (shown: Entry) => void): void | Promise<void> {
+    const pass = (shown: Entry | undefined): void => shown && visitor(shown)
+    const shown = this.#hooks.run(sizeOf(entry), this.showing(entry))
+    return shown instanceof Promise ? shown.then(pass) : pass(shown)
+  }
+
+  /** Runs {@link ReadFilter.showingAll}: at once for little data, otherwise in time slices. */
+  all(entries: readonly Entry[]): Entry[] | Promise<Entry[]> {
+    const characters = entries.reduce((sum, entry) => sum + sizeOf(entry), 0)
+    return this.#hooks.run(characters, this.showingAll(entries))
+  }
+
+  /**
+   * Like {@link ReadFilter.all}, for one stored entry.
+   * @param reread gets a long entry again when its turn has come; those of all waiting reads may not fit into memory
+   */
+  single(
+    entry: Entry,
+    reread: () => Entry | undefined,
+  ): Entry | undefined | Promise<Entry | undefined> {
+    return this.#hooks.run(sizeOf(entry), this.#showingRead(reread))
+  }
+
+  *#showingRead(read: () => Entry | undefined): Steps<Entry | undefined> {
+    const entry = read()
+    return entry && (yield* this.showingAll([entry]))[0]
+  }
+
   /**
    * Applies `read`; undefined if it hides the entry.
    * @throws SKERRY_FILTER_REFUSED
    */
-  one(entry: Entry): Entry | undefined {
-    return atOnce(this.showing(entry))
-  }
-
-  /** {@link ReadFilter.one} in steps. */
   *showing(entry: Entry): Steps<Entry | undefined> {
     const rule = this.#read.of(entry.path)
     const { read } = rule?.filter ?? {}
     if (read === undefined) return entry
-    const value = valueOf(entry, yield* parsing(entry.data!))
+    const value = yield* this.#hooks.guard('read', entry.path, parsingEntry(entry))
     const shown = this.#hooks.call('read', entry.path, () => read(entry.path, value))
     return shown === undefined || shown === null
       ? undefined
@@ -56,11 +79,6 @@ export class ReadFilter {
    * Applies `read` and `readList`, keeping the order.
    * @throws SKERRY_FILTER_REFUSED
    */
-  all(entries: readonly Entry[]): Entry[] {
-    return atOnce(this.showingAll(entries))
-  }
-
-  /** {@link ReadFilter.all} in steps. */
   *showingAll(entries: readonly Entry[]): Steps<Entry[]> {
     const read: Entry[] = []
     for (const entry of entries) {
@@ -91,7 +109,7 @@ export class ReadFilter {
     const values: StateEntry[] = []
     const byPath = new Map<string, Entry>()
     for (const entry of group) {
-      values.push(valueOf(entry, yield* parsing(entry.data!)))
+      values.push(yield* this.#hooks.guard('readList', this.#pattern, parsingEntry(entry)))
       yield void byPath.set(entry.path, entry)
     }
     const shown = this.#hooks.call('readList', this.#pattern, () => {

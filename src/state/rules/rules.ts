@@ -1,10 +1,11 @@
+import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { parsing } from '../../core/json.ts'
 import { covers, intersect, isGlob } from '../../core/path.ts'
 import { atOnce, STEP_CHARACTERS, type Steps } from '../../core/turns.ts'
 import { type Change, principalName, type Writer } from '../../store/entry-store.ts'
 import { restating } from './exact.ts'
-import { type Filter, type Filters, valueOf } from './filters.ts'
+import { type Filter, type Filters, parsingEntry } from './filters.ts'
 import { type HookFailure, Hooks } from '../hooks.ts'
 import { assertLedHere } from './read-only.ts'
 import { ReadFilter } from './read-filter.ts'
@@ -51,6 +52,7 @@ export interface Verdict {
 }
 
 export interface RulesOptions {
+  readonly env: Env
   /** True closes everything that no filter opens. */
   readonly isStatic: boolean
   /** Pull-only keys. */
@@ -69,11 +71,11 @@ export class Rules {
   readonly #schemas = new Map<Rule, Schema>()
 
   /** @throws SKERRY_OPTION_INVALID, SKERRY_OPTION_UNKNOWN, SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED */
-  constructor(filters: Filters, { isStatic, readOnly, report }: RulesOptions) {
+  constructor(filters: Filters, { env, isStatic, readOnly, report }: RulesOptions) {
     this.#rules = rulesOf(filters)
     this.#readOnly = readOnly
     this.#static = isStatic
-    this.#hooks = new Hooks(report)
+    this.#hooks = new Hooks(env, report)
     for (const rule of this.#rules) {
       const { pattern, filter } = rule
       if (filter.schema === undefined) continue
@@ -230,13 +232,18 @@ export class Rules {
     return this.#of('onChange').all.length > 0
   }
 
-  onChange({ entry, before, after }: Change): void {
-    const { path } = entry
+  /** Calls the `onChange` hook of a change, after parsing its entries in steps. */
+  *announcing(change: Change): Steps<void> {
+    const { path } = change.entry
     const onChange = this.#of('onChange').of(path)?.filter.onChange
     if (onChange === undefined) return
-    this.#hooks.notify('onChange', path, () =>
-      onChange({ path, before: before && valueOf(before), after: after && valueOf(after) }),
-    )
+    try {
+      const before = change.before && (yield* parsingEntry(change.before))
+      const after = change.after && (yield* parsingEntry(change.after))
+      this.#hooks.notify('onChange', path, () => onChange({ path, before, after }))
+    } catch (error) {
+      this.#hooks.report({ hook: 'onChange', path, error })
+    }
   }
 
   #of(kind: Kind): RuleMatcher {

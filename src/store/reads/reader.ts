@@ -82,11 +82,8 @@ export class Reader implements OrderedReads, CreationIndex {
   }
 
   /** Visits the visible entries of a path or glob, in no particular order. */
-  async visit(pattern: string, visitor: (entry: Entry) => void, turns?: Turns): Promise<void> {
-    for await (const entries of this.stream(pattern)) {
-      if (turns === undefined) entries.forEach(visitor)
-      else await turns.each(entries, visitor)
-    }
+  async visit(pattern: string, visitor: (entry: Entry) => void, turns: Turns): Promise<void> {
+    for await (const entries of this.stream(pattern)) await turns.each(entries, visitor)
   }
 
   async *stream(pattern: string): AsyncGenerator<readonly Entry[]> {

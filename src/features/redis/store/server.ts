@@ -43,7 +43,7 @@ export class NodeServer {
   readonly digests: RedisDigests
   readonly health: RedisHealth
   readonly relay: RedisRelay
-  readonly #env: Env
+  readonly env: Env
   readonly #options: ResolvedRedisOptions
   readonly #leadListeners = new Set<(leads: boolean) => void>()
   readonly gcMetadata: GcMetadata
@@ -65,7 +65,7 @@ export class NodeServer {
 
   constructor({ keyspace, options, env, maxClockDriftMs, head, durable }: Opened) {
     this.id = randomId(env)
-    this.#env = env
+    this.env = env
     this.#options = options
     this.keyspace = keyspace
     this.#durable = durable
@@ -155,7 +155,7 @@ export class NodeServer {
 
   #newDeferred(): DeferredVersions {
     const submit = this.submitFenced.bind(this)
-    return new DeferredVersions(this.#env, this.keyspace, this.clock, submit)
+    return new DeferredVersions(this.env, this.keyspace, this.clock, submit)
   }
 
   /** Runs a heartbeat immediately. After a failure, the next scheduled heartbeat retries. */
@@ -166,7 +166,7 @@ export class NodeServer {
 
   #commitHost(): ConstructorParameters<typeof Committer>[1] {
     return {
-      env: this.#env,
+      env: this.env,
       server: this.id,
       clock: this.clock,
       health: this.health,
@@ -175,7 +175,7 @@ export class NodeServer {
       context: () => ({
         nodeId: this.history.nodeId,
         epoch: this.history.epoch,
-        hash: this.#env.hash,
+        hash: this.env.hash,
         tallyScope: () => this.ledger.tallyScope(this.history),
         horizon: (path) => this.gcMetadata.horizons.at(path),
         withheld: (path) => this.gcMetadata.withheld(path),
@@ -199,7 +199,7 @@ export class NodeServer {
 
   #followerHost(): ConstructorParameters<typeof Follower>[2] {
     return {
-      env: this.#env,
+      env: this.env,
       server: this.id,
       epoch: () => this.history.epoch,
       known: (path) => this.committer.known(path),
@@ -301,7 +301,7 @@ export class NodeServer {
   #leaseHost(): ConstructorParameters<typeof Lease>[2] {
     return {
       server: this.id,
-      newRun: () => randomId(this.#env),
+      newRun: () => randomId(this.env),
       beaten: (head) => this.#onBeat(head),
       won: (run) => this.#onLeaseWon(run),
       ready: () => this.#announceLead(true),

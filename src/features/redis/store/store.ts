@@ -1,7 +1,7 @@
 import { type Entry, NODE_ID } from '../../../core/entry.ts'
 import type { Env } from '../../../core/env.ts'
 import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../../core/errors.ts'
-import type { Turns } from '../../../core/turns.ts'
+import { Turns } from '../../../core/turns.ts'
 import { Collection, takeHorizonsOver } from '../../../store/tombstones/collection.ts'
 import { deliver, deliveryKeys } from '../../../store/feed/delivery.ts'
 import type { Digest } from '../../../store/digest.ts'
@@ -122,10 +122,13 @@ export class RedisStore implements port.Store {
   }
 
   /** Loads the whole listing before visiting it, because only the complete listing is a consistent snapshot. */
-  async visit(pattern: string, visitor: (entry: Entry) => void, turns?: Turns): Promise<number> {
+  async visit(
+    pattern: string,
+    visitor: (entry: Entry) => void,
+    turns = new Turns(this.#server.env),
+  ): Promise<number> {
     const { seq, entries } = await this.list(pattern)
-    if (turns === undefined) entries.forEach(visitor)
-    else await turns.each(entries, visitor)
+    await turns.each(entries, visitor)
     return seq
   }
 

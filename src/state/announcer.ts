@@ -1,0 +1,28 @@
+import { sizeOf } from '../core/entry.ts'
+import type { Env } from '../core/env.ts'
+import { STEP_CHARACTERS, type Steps } from '../core/turns.ts'
+import type { Change } from '../store/entry-store.ts'
+import { Backlog } from './live/backlog.ts'
+import type { Rules } from './rules/rules.ts'
+
+/** The characters of waiting changes beyond which the hooks run without pauses, so that writers must wait for them. */
+const MAX_WAITING = 32 * 1024 * 1024
+
+/** Makes a listener that calls the `onChange` hooks in order: at once for a small commit, otherwise in time slices. */
+export function announcer(rules: Rules, env: Env): (changes: readonly Change[]) => void {
+  const backlog = new Backlog(env)
+  function* announcing(changes: readonly Change[], weight: number): Steps<void> {
+    const mayPause = () =>
+      backlog.weight >= STEP_CHARACTERS && backlog.weight - weight < MAX_WAITING
+    for (const change of changes) {
+      if (change.before === change.after) continue
+      for (const step of rules.announcing(change)) if (mayPause()) yield step
+      if (mayPause()) yield
+    }
+  }
+  return (changes) => {
+    let weight = 0
+    for (const { entry, before } of changes) weight += sizeOf(entry) + (before ? sizeOf(before) : 0)
+    backlog.add(announcing(changes, weight), weight)
+  }
+}
