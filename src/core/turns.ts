@@ -61,12 +61,8 @@ export class Turns {
   }
 
   /** Yields, and starts a new time slice. */
-  next(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#env.setTimer(0, () => {
-        this.#sinceMs = this.#env.monotonicMs()
-        resolve()
-      })
-    })
+  async next(): Promise<void> {
+    await new Promise<void>((resolve) => this.#env.setTimer(0, resolve))
+    this.#sinceMs = this.#env.monotonicMs()
   }
 }

@@ -175,14 +175,12 @@ export class LocalStore implements port.Store {
     return { seq, entries }
   }
 
-  async visit(
-    pattern: string,
-    visitor: (entry: Entry) => void,
-    turns = new Turns(this.#env),
-  ): Promise<number> {
+  async visit(pattern: string, visitor: (entry: Entry) => void, turns?: Turns): Promise<number> {
     if (this.disk.reopening) await this.disk.reopening
     const seq = this.#seq
-    await this.pages.visit(pattern, visitor, turns)
+    for await (const entries of this.pages.stream(pattern)) {
+      await (turns ??= new Turns(this.#env)).each(entries, visitor)
+    }
     return seq
   }
 

@@ -1,6 +1,5 @@
 import { type Entry, type Hash, sizeOf } from '../../core/entry.ts'
 import { isGlob, matches } from '../../core/path.ts'
-import type { Turns } from '../../core/turns.ts'
 import type { CreationIndex, CreationRange } from '../creation-index.ts'
 import { pathHash } from '../digest.ts'
 import { SCAN_CHUNK } from '../engine.ts'
@@ -81,11 +80,7 @@ export class Reader implements OrderedReads, CreationIndex {
     this.#cache.clear()
   }
 
-  /** Visits the visible entries of a path or glob, in no particular order. */
-  async visit(pattern: string, visitor: (entry: Entry) => void, turns: Turns): Promise<void> {
-    for await (const entries of this.stream(pattern)) await turns.each(entries, visitor)
-  }
-
+  /** Reads the visible entries of a path or glob, in no particular order. */
   async *stream(pattern: string): AsyncGenerator<readonly Entry[]> {
     if (!isGlob(pattern)) {
       const entry = this.visible(pattern)

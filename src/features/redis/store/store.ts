@@ -122,13 +122,9 @@ export class RedisStore implements port.Store {
   }
 
   /** Loads the whole listing before visiting it, because only the complete listing is a consistent snapshot. */
-  async visit(
-    pattern: string,
-    visitor: (entry: Entry) => void,
-    turns = new Turns(this.#server.env),
-  ): Promise<number> {
+  async visit(pattern: string, visitor: (entry: Entry) => void, turns?: Turns): Promise<number> {
     const { seq, entries } = await this.list(pattern)
-    await turns.each(entries, visitor)
+    await (turns ?? new Turns(this.#server.env)).each(entries, visitor)
     return seq
   }
 
