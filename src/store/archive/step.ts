@@ -39,7 +39,6 @@ export function readIndex(engine: Pick<Engine, 'get'>, path: string): HistoryInd
 /** Applies the history changes of one atomic write, in order. */
 export class Step {
   readonly #parts: ArchiveParts
-  readonly #indexes = new Map<string, HistoryIndex>()
   readonly #ops = new Map<string, Uint8Array | undefined>()
 
   constructor(parts: ArchiveParts) {
@@ -91,7 +90,6 @@ export class Step {
     for (let place = first; place < next; place++) this.#ops.set(keptKey(path, place), undefined)
     if (gone !== 0n) this.#ops.set(goneKey(gone, path), undefined)
     this.#ops.set(indexKey(path), undefined)
-    this.#indexes.set(path, EMPTY_INDEX)
   }
 
   #return(path: string): void {
@@ -131,11 +129,12 @@ export class Step {
   }
 
   #index(path: string): HistoryIndex {
-    return this.#indexes.get(path) ?? readIndex(this.#parts.engine, path)
+    const get = (key: string) =>
+      this.#ops.has(key) ? this.#ops.get(key) : this.#parts.engine.get(key)
+    return readIndex({ get }, path)
   }
 
   #set(path: string, index: HistoryIndex): void {
-    this.#indexes.set(path, index)
     this.#ops.set(indexKey(path), packIndex(index))
   }
 }

@@ -28,6 +28,9 @@ import type { StoreStep } from '../store-engine.ts'
 import { Staging } from './staging.ts'
 import { suspicionOf, withholdingOps } from '../withheld/withholding.ts'
 
+/** The memory of a changed record besides its path and data, in characters. Its history takes as much again. */
+const RECORD_OVERHEAD = 300
+
 /** A group commit: the writes that share one fsync. Each request sees the changes of earlier requests. */
 export class Group extends Staging {
   readonly #context: GroupContext
@@ -61,7 +64,8 @@ export class Group extends Staging {
     let durable = this.#durable.get(path)
     if (durable === undefined && !this.#durable.has(path)) {
       durable = this.#context.held(path)
-      if (durable !== undefined) this.loaded += sizeOf(durable.entry)
+      const overhead = this.#context.archive?.keeps(path) ? 2 * RECORD_OVERHEAD : RECORD_OVERHEAD
+      if (durable !== undefined) this.loaded += sizeOf(durable.entry) + overhead
       this.#durable.set(path, durable)
     }
     const range = deletedBy(durable, this.rangeDeletes)

@@ -39,7 +39,7 @@ export class Staging {
   protected by: Writer | undefined
   readonly #callbacks: (() => void)[] = []
   readonly #undoLog: [map: Map<string, unknown>, key: string, before: unknown][] = []
-  readonly #lists = [this.changes, this.history, this.withheld, this.#callbacks, this.#undoLog]
+  readonly #lists = [this.changes, this.history, this.withheld, this.#callbacks]
 
   constructor(seq: number, epoch: string, rangeDeletes: readonly RangeDelete[]) {
     this.seq = seq
@@ -73,11 +73,12 @@ export class Staging {
       check?.(this)
       return result
     } catch (error) {
-      const undone = this.#undoLog.slice(lengths.at(-1)).reverse()
-      for (const [map, key, before] of undone) put(map, key, before)
+      for (const [map, key, before] of this.#undoLog.reverse()) put(map, key, before)
       this.#lists.forEach((list, at) => (list.length = lengths[at]!))
       Object.assign(this, { seq, epoch, characters, rangeDeletes })
       throw error
+    } finally {
+      this.#undoLog.length = 0
     }
   }
 
