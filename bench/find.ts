@@ -8,9 +8,10 @@ import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { IndexFiles } from '../src/server/index-files.ts'
+import { IndexFiles } from '../src/features/indexes/server/files.ts'
 import { machineEnv as env } from '../src/server/machine/env.ts'
-import { LAG_RUNNING } from '../src/state/indexes/snapshots.ts'
+import { LAG_RUNNING } from '../src/features/indexes/snapshots.ts'
+import { Indexes } from '../src/features/indexes/indexes.ts'
 import { State } from '../src/state/state.ts'
 import { LocalStore } from '../src/store/local.ts'
 import { openEngine } from '../src/store/sqlite.ts'
@@ -50,6 +51,11 @@ async function memoryBytes(): Promise<number> {
 
 let listenersMs = 0
 
+interface Indexed {
+  readonly state: State
+  readonly indexes: Indexes
+}
+
 async function open(dir: string) {
   const store = await LocalStore.open(await openEngine(dir), env)
   // The listeners of the store are timed: the index does all its work for a write there.
@@ -63,11 +69,14 @@ async function open(dir: string) {
   const failed = (error: unknown): never => {
     throw error
   }
-  const indexSnapshots = { store, files: new IndexFiles(dir), failed }
+  const snapshots = { store, files: new IndexFiles(dir), failed }
   return {
     store,
     plain: () => new State({ store, env }),
-    indexed: () => new State({ store, env, index: { [GLOB]: ['barcode'] }, indexSnapshots }),
+    indexed(): Indexed {
+      const indexes = new Indexes({ store, env, index: { [GLOB]: ['barcode'] }, snapshots })
+      return { indexes, state: new State({ store, env, indexes }) }
+    },
   }
 }
 
@@ -131,10 +140,10 @@ async function measure(dir: string, size: number): Promise<object> {
   await find(plain, 0)
   const scanMs = await cpuMs(() => find(plain, 0))
   const before = await memoryBytes()
-  const state = node.indexed()
+  const { state, indexes } = node.indexed()
   const buildMs = await cpuMs(() => find(state, 0))
   // The build has begun a snapshot. No further one is saved, so that this is its whole cost.
-  const saveMs = await cpuMs(() => state.saveIndexes())
+  const saveMs = await cpuMs(() => indexes.save())
   const bytesPerEntry = Math.round(((await memoryBytes()) - before) / size)
   const findMs = await medianFindMs(state, size)
   const countMs = await cpuMs(() => state.count(GLOB))
@@ -148,7 +157,7 @@ async function measure(dir: string, size: number): Promise<object> {
       articleOf(n, 0, barcodeOf(added++)),
     ]),
   }
-  const restarts = await restart(second, node.store, state, size)
+  const restarts = await restart(second, node.store, { state, indexes }, size)
   await without.store.close()
   return { size, findMs, scanMs, buildMs, saveMs, countMs, bytesPerEntry, ...costs, ...restarts }
 }
@@ -157,13 +166,13 @@ async function measure(dir: string, size: number): Promise<object> {
 async function restart(
   dir: string,
   store: LocalStore,
-  state: State,
+  { state, indexes }: Indexed,
   size: number,
 ): Promise<object> {
   const figures: Record<string, number> = {}
   for (const [name, lag] of Object.entries({ afterStopMs: 0, afterCrashMs: LAG_RUNNING * size })) {
     await state.count(GLOB)
-    await state.saveIndexes()
+    await indexes.save()
     for (let written = 0; written < lag; written += 1000) {
       const numbers = Array.from({ length: 1000 }, () => below(size))
       await store.write(
@@ -171,13 +180,15 @@ async function restart(
       )
     }
     state.close()
+    indexes.close()
     await store.close()
     const node = await open(dir)
     store = node.store
-    const restarted = (state = node.indexed())
-    figures[name] = await cpuMs(() => find(restarted, 0))
+    const restarted = node.indexed()
+    ;({ state, indexes } = restarted)
+    figures[name] = await cpuMs(() => find(restarted.state, 0))
   }
-  await state.saveIndexes()
+  await indexes.save()
   state.close()
   await store.close()
   return figures

@@ -5,6 +5,7 @@ import type { State } from '../src/state/state.ts'
 import type { Subscription } from '../src/state/live/subscription.ts'
 import { visible } from '../src/store/held.ts'
 import type { Cluster } from './cluster.ts'
+import { checkIndexes } from './indexes/indexes.ts'
 import { records } from './records.ts'
 import type { Node } from './node.ts'
 import { QUERIES, type SimQuery, WHOLE } from './queries.ts'
@@ -84,20 +85,9 @@ export class Audience {
     }
     // A resumed subscriber that got no frame must already be current.
     for (const node of this.#cluster.nodes) await this.#compare(node, () => true)
-    for (const node of this.#cluster.nodes) this.#checkIndexes(node)
+    for (const node of this.#cluster.nodes) checkIndexes(world, node, visibleEntries(node))
     world.note(`${this.#comparisons} times what was watched was compared with what there is`)
     await world.run(0)
-  }
-
-  /** Checks that each secondary index has exactly as many rows as there are matching entries. */
-  #checkIndexes(node: Node): void {
-    const entries = visibleEntries(node)
-    for (const { pattern, state, entries: size } of node.state?.indexes() ?? []) {
-      const { length } = entries.filter(({ path }) => matches(pattern, path))
-      if (state !== 'ready' || size === length) continue
-      const counts = `${size} rows for ${length} entries`
-      this.#cluster.world.fail('views', `the index of ${pattern} at ${node.name} has ${counts}`)
-    }
   }
 
   #next(): void {

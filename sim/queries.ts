@@ -1,9 +1,6 @@
 import type { Entry } from '../src/core/entry.ts'
 import type { Range } from '../src/state/reads/range.ts'
 
-/** The secondary indexes of simulated nodes that have subscribers. */
-export const INDEXES = { 'users/*': ['n', 'of'], 'log/*': ['n'] }
-
 /** A query, and a plain JavaScript function that computes its expected result. */
 export interface SimQuery {
   readonly range: Range

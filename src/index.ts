@@ -16,7 +16,7 @@ export type { Filter, Filters, StateChange, WriteContext } from './state/rules/f
 export type { HistoryCounts } from './state/rules/history-retention.ts'
 export type { Limit } from './state/retention/limit.ts'
 export type { Count, CountOptions, Found, ListOptions, Where } from './core/query/options.ts'
-export type { IndexStatus } from './state/indexes/index.ts'
+export type { IndexStatus } from './features/indexes/plugin.ts'
 export type { PlainRange as Range } from './state/reads/range.ts'
 export type {
   HistoryOptions,

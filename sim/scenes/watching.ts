@@ -2,7 +2,7 @@ import { Audience } from '../audience.ts'
 import { TOPOLOGIES } from '../layout.ts'
 import { randomPlan } from '../plans.ts'
 import type { Scene } from '../scene.ts'
-import { INDEXES } from '../queries.ts'
+import { withIndexes } from '../indexes/indexes.ts'
 
 /** Scenario: subscribers join and leave at all nodes during a random workload with faults. */
 export const watching: Scene = {
@@ -10,7 +10,7 @@ export const watching: Scene = {
   summary: 'what subscribers hold, however they come and go, is what their node has at that moment',
   plan: (random) => ({
     ...randomPlan(random, random.pick(TOPOLOGIES)),
-    state: (options) => ({ ...options, index: INDEXES }),
+    state: withIndexes,
   }),
   begin: (cluster) => {
     const audience = new Audience(cluster)

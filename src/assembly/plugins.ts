@@ -3,6 +3,7 @@ import { backup } from '../features/backup/plugin.ts'
 import { cluster } from '../features/cluster/plugin.ts'
 import { dashboard } from '../features/dashboard/plugin.ts'
 import { events } from '../features/events/plugin.ts'
+import { indexes } from '../features/indexes/plugin.ts'
 import { metrics } from '../features/metrics/plugin.ts'
 import { openapi } from '../features/openapi/plugin.ts'
 import { pivot } from '../features/pivot/plugin.ts'
@@ -15,6 +16,7 @@ import type { Plugin } from '../server/feature.ts'
 
 /** The built-in features, in the order of their start. Events need the cluster. */
 export const plugins: readonly Plugin[] = [
+  indexes,
   tokens,
   redis,
   metrics,

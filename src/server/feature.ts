@@ -2,6 +2,7 @@ import type { FastifyInstance, FastifyRequest } from 'fastify'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Registry } from 'prom-client'
 import type { Env } from '../core/env.ts'
+import type { SecondaryIndexes } from '../state/indexes.ts'
 import type { State } from '../state/state.ts'
 import type { ValueState } from '../state/values.ts'
 import type { PartDamage } from '../store/disk-health.ts'
@@ -77,6 +78,7 @@ export interface BuiltInFeature extends Feature {
   readonly socketOperations?: Readonly<Record<string, SocketOperation>>
   backup?(): BackupPart[]
   damage?(): readonly PartDamage[]
+  readonly indexes?: SecondaryIndexes
   readonly protocol?: PeerProtocol
   /** Files that are served in front of the data. */
   readonly site?: {

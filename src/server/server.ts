@@ -103,7 +103,8 @@ export class Server {
     this.#streams = context.streams
     this.#logger = options.logger ?? silent
     this.state = stateOn(store, env, options, {
-      reserve: (asked) => this.#links.reserve(asked),
+      committer: { reserve: (asked) => this.#links.reserve(asked) },
+      indexes: features.find((feature) => feature.indexes)?.indexes,
     })
     this.#text = this.state.text
     this.#options = options
@@ -215,7 +216,6 @@ export class Server {
       accessErrors: this.#accessControl.faults,
       sockets: this.#upgrades.size,
       watched: this.#text.watched,
-      indexes: this.#text.indexes(),
       refusedWrites: this.#refusedWrites.status(),
       sync: this.#links.status(),
       fleet: this.#links.fleet,
@@ -291,7 +291,6 @@ export class Server {
     await this.#closeHooks.run('drained', budget, this.#logger)
     await budget.within(CLOSE_MS, this.#links.stop())
     if (this.#protocol) await budget.within(CLOSE_MS, this.#protocol.close())
-    await budget.within(CLOSE_MS, this.#text.saveIndexes())
     this.#text.close()
     await budget.within(CLOSE_MS, this.#upgrades.close())
     this.#upgrades.terminate()

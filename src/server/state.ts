@@ -1,10 +1,9 @@
 import { getHeapStatistics } from 'node:v8'
-import type { Committer } from '../core/commitment.ts'
 import type { Env } from '../core/env.ts'
+import type { StateOptions } from '../state/options.ts'
 import { State } from '../state/state.ts'
 import { ValueState } from '../state/values.ts'
 import type { Store } from '../store/store.ts'
-import { IndexFiles } from './index-files.ts'
 import { silent } from './log.ts'
 import type { ResolvedOptions } from './options/resolve.ts'
 import { pulledKeys } from './options/keys.ts'
@@ -12,35 +11,21 @@ import { pulledKeys } from './options/keys.ts'
 /** Heap bytes budgeted per character of a watched list: for its objects and JSON, with headroom. */
 const HEAP_PER_WATCHED_CHARACTER = 12
 
-/** Share of the heap that all indexes together may take. */
-const HEAP_FOR_INDEXES = 0.4
-
 /** Creates the state of a node. Errors of its hooks and listeners are logged. */
 export function stateOn(
   store: Store,
   env: Env,
   options: ResolvedOptions,
-  committer: Committer,
+  parts: Pick<StateOptions, 'committer' | 'indexes'>,
 ): ValueState {
-  const { bodyLimitBytes, data, filters, logger = silent } = options
+  const { bodyLimitBytes, filters, logger = silent } = options
   warnOfOrder(options)
   const text = new State({
     store,
     env,
-    committer,
+    ...parts,
     maxDataCharacters: bodyLimitBytes,
     maxWatchedCharacters: getHeapStatistics().heap_size_limit / HEAP_PER_WATCHED_CHARACTER,
-    index: options.index,
-    unique: options.unique,
-    maxIndexBytes: getHeapStatistics().heap_size_limit * HEAP_FOR_INDEXES,
-    ...(data !== undefined &&
-      options.store === undefined && {
-        indexSnapshots: {
-          store,
-          files: new IndexFiles(data),
-          failed: (err) => logger.warn({ err }, 'the snapshot of an index is unavailable'),
-        },
-      }),
     filters,
     merge: options.merge,
     static: options.static,

@@ -1,12 +1,16 @@
 import type { Committer } from '../core/commitment.ts'
+import type { Env } from '../core/env.ts'
 import type { EntryStore } from '../store/entry-store.ts'
 import type { HistoryStore } from '../store/history.ts'
 import type { Filters } from './rules/filters.ts'
 import type { HookFailure } from './hooks.ts'
-import type { IndexOptions } from './indexes/indexes.ts'
+import type { SecondaryIndexes } from './indexes.ts'
 
-export interface StateOptions extends IndexOptions {
+export interface StateOptions {
   readonly store: EntryStore & HistoryStore
+  readonly env: Env
+  /** Default: queries scan, and no member is unique. */
+  readonly indexes?: SecondaryIndexes | undefined
   /** The most characters that the data of one entry may have. Default 10,485,760. */
   readonly maxDataCharacters?: number
   /**

@@ -18,9 +18,6 @@ import { queryOf, type Range } from './reads/range.ts'
 import { storedEntry } from './rules/read-filter.ts'
 import { Queries } from './reads/queries.ts'
 import { Search } from './reads/search.ts'
-import type { IndexStatus } from './indexes/index.ts'
-import { Indexes } from './indexes/indexes.ts'
-import { Uniqueness } from './indexes/uniqueness.ts'
 import { type HistoryOptions, HistoryReader, type PathVersions } from './reads/history-reader.ts'
 import { Evictor } from './retention/retention.ts'
 import { type FilterDescription, Rules, type StateVerb } from './rules/rules.ts'
@@ -65,8 +62,8 @@ export class State extends Queries {
   readonly #planner: Planner
   readonly #writer: Writer
   readonly #rules: Rules
-  readonly #indexes: Indexes
-  readonly #uniqueness: Uniqueness
+  /** The store, or the check of unique members in front of it. */
+  readonly #writable: Pick<EntryStore, 'write' | 'deliver'>
   readonly #evictors: readonly Evictor[]
   #unfollow: () => void = () => undefined
 
@@ -77,20 +74,23 @@ export class State extends Queries {
     const rules = new Rules(options.filters ?? {}, {
       ...{ env, isStatic: options.static ?? false, readOnly: options.readOnly ?? [], report },
     })
-    // Indexes follow commits before views do, whose listeners may read.
-    const indexes = new Indexes(options)
-    const search = new Search(store, env, rules, indexes)
+    const search = new Search(options, rules)
     super(store, rules, search)
     this.#store = store
     this.#rules = rules
-    this.#indexes = indexes
-    const uniqueness = (this.#uniqueness = new Uniqueness(store, indexes))
+    const uniqueness = options.indexes?.uniqueness
+    this.#writable = uniqueness ?? store
     this.#versions = new Versions(env.hash)
     const parts = { store, env, uniqueness, versions: this.#versions, rules: this.#rules }
     this.#planner = new Planner({ ...parts, maxDataCharacters, merge: options.merge })
     this.parts = { ...parts, search, history: new HistoryReader(parts) }
     const { committer = new LoneCommitter(store) } = options
-    this.#writer = new Writer({ ...parts, store: uniqueness, planner: this.#planner, committer })
+    this.#writer = new Writer({
+      ...parts,
+      store: this.#writable,
+      planner: this.#planner,
+      committer,
+    })
     this.#live = new Live(options, this.#rules, search)
     this.#evictors = this.#rules.terms().map((term) => new Evictor(term, { store, env, report }))
     if (this.#rules.followsChanges || this.#evictors.length > 0) this.#follow(options)
@@ -119,11 +119,6 @@ export class State extends Queries {
   /** The number of open subscriptions. */
   get subscribers(): number {
     return this.subscriptions(Infinity).reduce((sum, { subscribers }) => sum + subscribers, 0)
-  }
-
-  /** The indexes, and how far each is built. */
-  indexes(): IndexStatus[] {
-    return this.#indexes.status()
   }
 
   /** Describes the filters, most specific first. */
@@ -292,7 +287,7 @@ export class State extends Queries {
     writes: readonly DeliveryItem[],
     turns = this.#planner.turns(),
   ): Promise<DeliveryResult[]> {
-    const results = await deliver(this.#uniqueness, this.#planner, { client, turns }, writes)
+    const results = await deliver(this.#writable, this.#planner, { client, turns }, writes)
     for (const path of writtenPaths(writes, results)) this.#rules.afterWrite(path)
     return results
   }
@@ -363,15 +358,9 @@ export class State extends Queries {
     return this.parts.history.clear(pattern)
   }
 
-  /** Saves the indexes for the next start. A node calls this when it stops. */
-  saveIndexes(): Promise<void> {
-    return this.#indexes.save()
-  }
-
   /** Ends subscriptions and evictions. Reads and writes work until the store closes. */
   close(): void {
     this.#unfollow()
-    this.#indexes.close()
     for (const evictor of this.#evictors) evictor.close()
     this.#live.close()
   }

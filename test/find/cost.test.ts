@@ -2,7 +2,8 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { Watcher } from '../../sim/watcher.ts'
 import type { Where } from '../../src/core/query/options.ts'
 import { Query } from '../../src/core/query/query.ts'
-import { RecordTree } from '../../src/state/indexes/tree.ts'
+import { Indexes, type IndexOptions } from '../../src/features/indexes/indexes.ts'
+import { RecordTree } from '../../src/features/indexes/tree.ts'
 import type { StateOptions } from '../../src/state/options.ts'
 import type { Range } from '../../src/state/reads/range.ts'
 import { State } from '../../src/state/state.ts'
@@ -11,7 +12,7 @@ import { MemoryEngine } from '../../src/store/memory.ts'
 import { ManualEnv } from '../state/manual-env.ts'
 import { names } from './shop.ts'
 
-async function filled(size: number, options: Partial<StateOptions> = {}) {
+async function filled(size: number, options: Partial<StateOptions & IndexOptions> = {}) {
   const env = new ManualEnv()
   const store = await LocalStore.open(new MemoryEngine(), env)
   await store.write(
@@ -20,21 +21,22 @@ async function filled(size: number, options: Partial<StateOptions> = {}) {
       decide: () => `{"n":${n},"open":true}`,
     })),
   )
-  const state = new State({ store, env, index: { 'x/*': ['open', 'n'] }, ...options })
+  const indexes = new Indexes({ store, env, index: { 'x/*': ['open', 'n'] }, ...options })
+  const state = new State({ store, env, indexes, ...options })
   onTestFinished(() => void vi.restoreAllMocks())
   const watch = (range: Range): Watcher => {
     const watcher = new Watcher()
     state.watch('x/*', watcher, undefined, range)
     return watcher
   }
-  return { env, store, state, watch }
+  return { env, store, state, indexes, watch }
 }
 
 test('an index is built in the background, and then only the entries of an answer are read', async () => {
-  const { store, state } = await filled(3000)
-  expect(state.indexes()).toMatchObject([{ pattern: 'x/*', state: 'building' }])
+  const { store, state, indexes } = await filled(3000)
+  expect(indexes.status()).toMatchObject([{ pattern: 'x/*', state: 'building' }])
   await state.count('x/*')
-  expect(state.indexes()).toMatchObject([{ state: 'ready', entries: 3000 }])
+  expect(indexes.status()).toMatchObject([{ state: 'ready', entries: 3000 }])
   const [read, visit] = [vi.spyOn(store, 'read'), vi.spyOn(store, 'visit')]
   const reads = async (asked: Promise<unknown>) =>
     asked.then(() => read.mock.calls.splice(0).length)
@@ -48,26 +50,26 @@ test('an index is built in the background, and then only the entries of an answe
 })
 
 test('changing keys does not pile up old records', async () => {
-  const { store, state } = await filled(2000, { index: { 'x/*': ['n'] } })
+  const { store, state, indexes } = await filled(2000, { index: { 'x/*': ['n'] } })
   await state.count('x/*')
-  const { bytes } = state.indexes()[0]!
+  const { bytes } = indexes.status()[0]!
   for (let round = 1; round <= 10; round++) {
     const data = (n: number) => `{"n":${2000 * round + n}}`
     await store.write(
       Array.from({ length: 2000 }, (_, n) => ({ path: `x/${n}`, decide: () => data(n) })),
     )
-    expect(state.indexes()[0]!.bytes).toBeLessThan(3 * bytes)
+    expect(indexes.status()[0]!.bytes).toBeLessThan(3 * bytes)
   }
   expect(await state.count('x/*', { where: { n: { lt: 20_010 } } })).toMatchObject({ count: 10 })
 })
 
 test('deleting a fifth of the entries frees their memory', async () => {
-  const { store, state } = await filled(3000, { index: { 'x/*': ['n'] } })
+  const { store, state, indexes } = await filled(3000, { index: { 'x/*': ['n'] } })
   await state.count('x/*')
-  const { bytes } = state.indexes()[0]!
+  const { bytes } = indexes.status()[0]!
   await store.write(Array.from({ length: 600 }, (_, n) => ({ path: `x/${n}`, decide: () => null })))
   expect(await state.count('x/*', { where: { n: { lt: 601 } } })).toMatchObject({ count: 1 })
-  expect(state.indexes()[0]!.bytes).toBeLessThan(0.9 * bytes)
+  expect(indexes.status()[0]!.bytes).toBeLessThan(0.9 * bytes)
 })
 
 test('a count that takes most rows walks through them, instead of looking each up', async () => {
@@ -94,15 +96,16 @@ test('a page is whole although most candidates fail a condition outside of the i
 
 test('lists scan while an index is too large, and one that failed is built again', async () => {
   const where = { n: 7 }
-  const small = await filled(100, { maxIndexBytes: 5000 })
+  const small = await filled(100, { maxBytes: 5000 })
   const found = await small.state.list('x/*', { where })
   expect([found.length, found.source]).toEqual([1, 'scan'])
-  expect(small.state.indexes()).toMatchObject([{ state: 'too-large', bytes: 0 }])
+  expect(small.indexes.status()).toMatchObject([{ state: 'too-large', bytes: 0 }])
   const { store, env } = small
   vi.spyOn(store, 'visit').mockRejectedValueOnce(new Error('the disk is away'))
-  const state = new State({ store, env, index: { 'x/*': ['n'] } })
+  const indexes = new Indexes({ store, env, index: { 'x/*': ['n'] } })
+  const state = new State({ store, env, indexes })
   await expect
-    .poll(() => state.indexes())
+    .poll(() => indexes.status())
     .toMatchObject([{ state: 'failed', error: 'the disk is away' }])
   expect((await state.list('x/*', { where })).source).toBe('index')
 })

@@ -4,6 +4,7 @@ import { Watcher } from '../../sim/watcher.ts'
 import { type Entry, entryJson } from '../../src/core/entry.ts'
 import { Turns } from '../../src/core/turns.ts'
 import type { Range } from '../../src/state/reads/range.ts'
+import { Indexes } from '../../src/features/indexes/indexes.ts'
 import { State } from '../../src/state/state.ts'
 import type { Store } from '../../src/store/store.ts'
 import { VirtualEnv } from '../../tools/testing/env.ts'
@@ -70,10 +71,8 @@ async function checkLists(state: State, glob: string, range: Range, all: Entry[]
 
 async function play(store: Store, writer: Store, { glob, first, later, emptied, ranges }: Scene) {
   await writer.write(first)
-  const states = [
-    new State({ store, env }),
-    new State({ store, env, index: { [GLOB]: ['a', 'c.d'] } }),
-  ]
+  const indexes = new Indexes({ store, env, index: { [GLOB]: ['a', 'c.d'] } })
+  const states = [new State({ store, env }), new State({ store, env, indexes })]
   try {
     // Indexes are built, views filled and lists read while the writes go on.
     const asked = states.flatMap((state) =>
@@ -114,7 +113,7 @@ async function play(store: Store, writer: Store, { glob, first, later, emptied, 
     }
     const { entries: all } = await writer.list(GLOB)
     expect(await states[1]!.count(GLOB)).toEqual({ count: all.length, source: 'index' })
-    expect(states[1]!.indexes()).toMatchObject([{ entries: all.length }])
+    expect(indexes.status()).toMatchObject([{ entries: all.length }])
     const sources = states.map(
       async (state) => (await state.list(glob, { where: { a: 1 } })).source,
     )
@@ -122,6 +121,7 @@ async function play(store: Store, writer: Store, { glob, first, later, emptied, 
   } finally {
     for (const each of ['x/0/*', 'x/1/*']) await states[0]!.delete(each)
     for (const state of states) state.close()
+    indexes.close()
   }
 }
 

@@ -3,7 +3,8 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { stampOf } from '../../src/core/entry.ts'
 import { createServer } from '../../src/index.ts'
-import { IndexFiles } from '../../src/server/index-files.ts'
+import { IndexFiles } from '../../src/features/indexes/server/files.ts'
+import { Indexes } from '../../src/features/indexes/indexes.ts'
 import { State } from '../../src/state/state.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
@@ -30,17 +31,28 @@ async function start(dir: string, env: ManualEnv, prepare?: (store: LocalStore) 
   }
   const errors: string[] = []
   const failed = (error: unknown) => errors.push((error as Error).message)
-  const indexSnapshots = { store, files: new IndexFiles(dir), failed }
-  const state = new State({ store, env, unique, indexSnapshots })
+  const snapshots = { store, files: new IndexFiles(dir), failed }
+  const indexes = new Indexes({ store, env, unique, snapshots })
+  const state = new State({ store, env, indexes })
   const crash = async () => {
     state.close()
+    indexes.close()
     await store.close()
   }
   onTestFinished(crash)
   await scanning
   const find = async (code: number) =>
     (await state.list('x/*', { where: { code } })).map(({ path }) => path).join()
-  return { store, state, errors, release, crash, find, status: () => state.indexes()[0]!.state }
+  return {
+    store,
+    state,
+    indexes,
+    errors,
+    release,
+    crash,
+    find,
+    status: () => indexes.status()[0]!.state,
+  }
 }
 
 /** A running state whose snapshot is saved, and won't be saved again. */
@@ -56,7 +68,7 @@ async function saved(
   await more?.(node.store)
   node.release()
   await node.state.count('x/*')
-  await node.state.saveIndexes()
+  await node.indexes.save()
   return { ...node, dir, env }
 }
 
@@ -79,7 +91,9 @@ test('after a crash, lists and unique members are right before the scan begins, 
   const count = node.state.count('x/*')
   node.release()
   expect(await count).toEqual({ count: SIZE, source: 'index' })
-  expect(node.state.indexes()).toMatchObject([{ state: 'ready', entries: SIZE, duplicateCount: 0 }])
+  expect(node.indexes.status()).toMatchObject([
+    { state: 'ready', entries: SIZE, duplicateCount: 0 },
+  ])
 })
 
 test('a restored index has deferred versions once they are due, and no sooner', async () => {
@@ -125,11 +139,11 @@ test('writes during the restore are not undone by the feed', async () => {
 })
 
 test('an index goes on answering during a large delete', async () => {
-  const { store, state, find } = await saved()
+  const { store, state, indexes, find } = await saved()
   store.visit = () => new Promise(() => undefined)
   await state.delete('x/*')
   await state.set('x/new', '{"code":7}')
-  expect([state.indexes()[0]!.state, await find(7), await find(8)]).toEqual([
+  expect([indexes.status()[0]!.state, await find(7), await find(8)]).toEqual([
     'checking',
     'x/new',
     '',
@@ -139,7 +153,7 @@ test('an index goes on answering during a large delete', async () => {
 test('a snapshot is not used with an older copy of the database, nor with another store', async () => {
   const [dir, copy, other, env] = [scratchDir(), scratchDir(), scratchDir(), new ManualEnv()]
   const first = await start(dir, env)
-  await first.state.saveIndexes()
+  await first.indexes.save()
   await first.store.write([{ path: 'x/1', decide: () => '{"code":-1}' }])
   await first.crash()
   cpSync(dir, copy, { recursive: true })
@@ -173,7 +187,7 @@ test('a damaged or cut snapshot is reported, and the index is built from the ent
     ])
     node.release()
     expect(await node.find(7)).toBe('x/7')
-    await node.state.saveIndexes()
+    await node.indexes.save()
     await node.crash()
     rmSync(file)
   }

@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { COMPOSITE, compareKeys, type Key, keyOf } from '../../src/core/query/key.ts'
-import { RecordReader, RecordWriter } from '../../src/state/indexes/encoding.ts'
-import { RecordTree } from '../../src/state/indexes/tree.ts'
+import { RecordReader, RecordWriter } from '../../src/features/indexes/encoding.ts'
+import { RecordTree } from '../../src/features/indexes/tree.ts'
 
 const anyUnit = fc.oneof(fc.constantFrom(0, 1, 97, 253, 254, 255, 256, 0xd83d), fc.nat(0xffff))
 const anyKey = fc.oneof(

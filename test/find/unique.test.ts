@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { verdictOf } from '../../src/features/status/verdict.ts'
 import { createServer } from '../../src/index.ts'
+import { Indexes } from '../../src/features/indexes/indexes.ts'
 import { State } from '../../src/state/state.ts'
 import { VirtualEnv } from '../../tools/testing/env.ts'
 import { scratchDir } from '../cli/command.ts'
@@ -35,7 +36,7 @@ test.for(['memory', 'SQLite', 'Redis'])(
     })
     await store.write([{ path: 'users/old', decide: () => '{"email":0.0}' }])
     // The first writers come while the index is built.
-    const state = new State({ store, env, unique })
+    const state = new State({ store, env, indexes: new Indexes({ store, env, unique }) })
     const writer = async (_: unknown, n: number) => {
       for (let email = 0; email < 20; email++) {
         const data = JSON.stringify({ email })
@@ -115,7 +116,7 @@ test('values that two nodes gave out apart both stand, and are reported until on
 test('without its index, no new value is let through', async () => {
   const env = new VirtualEnv()
   const store = await (await memoryPlace()).open(env, {})
-  const state = new State({ store, env, unique, maxIndexBytes: 1 })
+  const state = new State({ store, env, indexes: new Indexes({ store, env, unique, maxBytes: 1 }) })
   await state.set('users/a', '{"email":"a"}')
   await expect(state.set('users/b', '{"email":"a"}')).rejects.toMatchObject({
     code: 'SKERRY_INDEX_UNAVAILABLE',

@@ -1,6 +1,7 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { Entry } from '../../src/core/entry.ts'
 import { skerryError } from '../../src/core/errors.ts'
+import { Indexes, type IndexOptions } from '../../src/features/indexes/indexes.ts'
 import type { Filters } from '../../src/state/rules/filters.ts'
 import { loadValidators } from '../../src/state/rules/schema.ts'
 import { State } from '../../src/state/state.ts'
@@ -12,7 +13,7 @@ import type { Commit } from '../../src/store/store.ts'
 import { VirtualEnv } from '../../src/testing.ts'
 import { passTime } from '../rules/time.ts'
 
-type Options = Partial<ConstructorParameters<typeof State>[0]>
+type Options = Partial<ConstructorParameters<typeof State>[0] & IndexOptions>
 
 await loadValidators()
 
@@ -21,7 +22,8 @@ async function scene(options: Options = {}) {
   const [env, engine, hookFailed] = [new VirtualEnv(), new MemoryEngine(), vi.fn()]
   const store = await LocalStore.open(engine, env, { nodeId: 'own', deletesPerStep: 2 })
   const watch = vi.spyOn(store, 'watch')
-  const state = new State({ store, env, hookFailed, ...options })
+  const indexes = new Indexes({ store, env, ...options })
+  const state = new State({ store, env, indexes, hookFailed, ...options })
   onTestFinished(() => state.close())
   const values = new ValueState(state, hookFailed)
   const pass = (ms = 0, stepMs = ms) => passTime(env, ms, stepMs)
@@ -185,11 +187,11 @@ describe('an index', () => {
 
   test('with most of the members is chosen, unless it is too large', async () => {
     const index = { '*/*': ['m'], 'a/*': ['n'], '**': [] }
-    for (const [maxIndexBytes, source] of [
+    for (const [maxBytes, source] of [
       [Infinity, 'index'],
       [1, 'scan'],
     ] as const) {
-      const { values, fill } = await scene({ index, maxIndexBytes })
+      const { values, fill } = await scene({ index, maxBytes })
       await fill(3)
       expect(await values.count('a/*', { where: { n: 1 } })).toEqual({ count: 1, source })
     }

@@ -37,6 +37,11 @@ export interface Clause {
   readonly holds: (key: Key) => boolean
 }
 
+/** True if the operands are the only keys that meet the clause. */
+export function isEquality({ operator }: Clause): boolean {
+  return operator === 'eq' || operator === 'in'
+}
+
 interface Operator {
   /** The types of its operands. */
   readonly takes: readonly string[]

@@ -9,7 +9,6 @@ import type { Principal } from '../access/access.ts'
 import { MONITORS } from '../access/policy.ts'
 import { redactedStatus } from '../access/redaction.ts'
 import type { RefusedWrites } from '../sockets/refused.ts'
-import type { IndexStatus } from '../../state/indexes/index.ts'
 
 /** The response of `GET /_skerry/status`. */
 export interface NodeStatus {
@@ -45,8 +44,6 @@ export interface NodeStatus {
   readonly sockets: number
   /** The number of paths and globs with subscribers. */
   readonly watched: number
-  /** The secondary indexes, each with its build progress and any violations of uniqueness. */
-  readonly indexes: readonly IndexStatus[]
   /** Writes that this node rejected and that connected clients still hold as undelivered. */
   readonly refusedWrites: ReturnType<RefusedWrites['status']>
   /** The state of replication. */

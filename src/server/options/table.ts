@@ -17,7 +17,6 @@ import {
   directory,
   isObject,
   list,
-  membersByGlob,
   oneOf,
   pattern,
   text,
@@ -173,16 +172,6 @@ const data = group('Data', {
   history: {
     kind: byPath('<path=n>', whole('<n>', 0, MAX_HISTORY_VERSIONS)),
     text: 'How many [earlier versions](data.md#history) to keep of a path, or of each path of a glob, such as `docs/*=10`: 0 to 1,000. The most specific pattern applies.',
-    default: {},
-  },
-  index: {
-    kind: membersByGlob,
-    text: 'Member of the data to [index](data.md#indexes) for the entries of a glob, such as `articles/*=barcode`.',
-    default: {},
-  },
-  unique: {
-    kind: membersByGlob,
-    text: 'Member whose value must be [unique](reference/data.md#unique-members) among the entries of a glob, such as `users/*=email`.',
     default: {},
   },
   filters: {

@@ -15,7 +15,7 @@ import { type EndReason, type Subscriber, Subscription } from './subscription.ts
 import { View } from './view.ts'
 import type { StateOptions } from '../options.ts'
 import { listName } from '../reads/range.ts'
-import type { Search } from '../reads/search.ts'
+import { caughtUp, type Search } from '../reads/search.ts'
 import { Backlog, stepOf } from './backlog.ts'
 import { Router } from './router.ts'
 import { WindowDrained } from './window.ts'
@@ -169,6 +169,7 @@ export class Live {
     const reader = this.#rules.reader(view.pattern)
     for (let reserve = Math.max(RESERVE, query.limit); this.#isOpen(view);) {
       const window = await this.#windows.read(view.pattern, query, reserve)
+      await caughtUp(this.#store, this.#env)
       // Summing the sizes of all views is slow. Skip it for a list far below its share of the limit.
       const isSmall = window.characters < this.#maxCharacters / (16 * this.size)
       if (

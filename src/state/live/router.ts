@@ -2,8 +2,7 @@ import type { Entry } from '../../core/entry.ts'
 import { matches } from '../../core/path.ts'
 import { fieldsOf } from '../../core/query/fields.ts'
 import type { Key } from '../../core/query/key.ts'
-import type { Query } from '../../core/query/query.ts'
-import { isEquality } from '../indexes/rows.ts'
+import { isEquality, type Query } from '../../core/query/query.ts'
 import type { View } from './view.ts'
 
 /** The views of one glob with an equality condition on one member, by value. */

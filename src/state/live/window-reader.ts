@@ -27,7 +27,7 @@ export class WindowReader {
    * have their own queue, and don't wait for scans.
    */
   enqueue(glob: string, query: Query, fill: () => Promise<void>): Promise<void> {
-    const queue = `${glob}\n${this.#search.indexFor(glob, query) === undefined}`
+    const queue = `${glob}\n${this.#search.indexesFor(glob)?.serves(glob, query) === true}`
     const before = this.#queues.get(queue) ?? Promise.resolve(new Turns(this.#env))
     const filled = before.then(async (turns) => {
       if (turns.isOver) await turns.next()
@@ -57,7 +57,6 @@ export class WindowReader {
     const placed: Entry[] = []
     await turns.each(entries.reverse(), (entry) => placed.push(admitted(query, entry)!))
     const held = await Timeline.inTurns(placed, turns, query.compare)
-    await this.#search.indexes.caughtUp()
     return new Window(query, held, { capacity, last: selection.last })
   }
 }

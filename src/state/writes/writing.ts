@@ -10,7 +10,7 @@ import type { Decide, Write, Writer, Written } from '../../store/store.ts'
 import { DELETE } from './batch.ts'
 import { applyMergePatch, mergeData } from './merge.ts'
 import { applyOperations } from './operations.ts'
-import type { Uniqueness } from '../indexes/uniqueness.ts'
+import type { Uniqueness } from '../indexes.ts'
 import type { Rules, Verdict } from '../rules/rules.ts'
 import { Rewriting } from './rewriting.ts'
 import { type Condition, isUnconditional, type Versions } from './version.ts'
@@ -83,7 +83,7 @@ export interface PlannerOptions {
   readonly env: Env
   readonly versions: Versions
   readonly rules: Rules
-  readonly uniqueness: Uniqueness
+  readonly uniqueness: Uniqueness | undefined
   readonly maxDataCharacters: number
   /** As in `StateOptions`. */
   readonly merge?: readonly string[] | undefined
@@ -95,7 +95,7 @@ export class Planner {
   readonly #env: Env
   readonly #versions: Versions
   readonly #rules: Rules
-  readonly #uniqueness: Uniqueness
+  readonly #uniqueness: Uniqueness | undefined
   readonly #maxDataCharacters: number
   readonly #merge: readonly string[]
   #suffix = { epoch: '', digits: '' }
@@ -360,7 +360,7 @@ export class Planner {
   ): string {
     const admitted = this.#rules.write(path, data, by, verdict)
     this.#assertSize(admitted)
-    this.#uniqueness.claim(path, admitted)
+    this.#uniqueness?.claim(path, admitted)
     return admitted
   }
 

@@ -1,8 +1,11 @@
 import type { Entry } from '../../core/entry.ts'
+import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { matches } from '../../core/path.ts'
 import { fieldsOf } from '../../core/query/fields.ts'
 import { keyJson } from '../../core/query/key.ts'
+import type { Uniqueness } from '../../state/indexes.ts'
+import { caughtUp } from '../../state/reads/search.ts'
 import type {
   Decide,
   Delivered,
@@ -12,7 +15,6 @@ import type {
   Written,
 } from '../../store/entry-store.ts'
 import type { Index } from './index.ts'
-import type { Indexes } from './indexes.ts'
 import { isClaimable } from './rows.ts'
 
 /** A unique value reserved by a pending write. The index shows it only after the commit. */
@@ -37,18 +39,18 @@ interface Decision {
  * Enforces unique members. Writes pass through it to the store, and claim their values while they are decided. A
  * released value is free for other calls only after the commit, since that may fail.
  */
-export class Uniqueness implements Pick<EntryStore, 'write' | 'deliver'> {
+export class UniqueMembers implements Uniqueness {
   readonly #store: EntryStore
-  readonly #indexes: Indexes
+  readonly #env: Env
   readonly #unique: readonly Index[]
   /** The claims of all calls under way, by name. */
   readonly #taken = new Map<string, Set<Claim>>()
   #deciding: Decision | undefined
 
-  constructor(store: EntryStore, indexes: Indexes) {
+  constructor(store: EntryStore, env: Env, unique: readonly Index[]) {
     this.#store = store
-    this.#indexes = indexes
-    this.#unique = indexes.all.filter(({ definition }) => definition.unique.length > 0)
+    this.#env = env
+    this.#unique = unique
   }
 
   write(writes: readonly Write[]): Promise<Written[]> {
@@ -59,10 +61,6 @@ export class Uniqueness implements Pick<EntryStore, 'write' | 'deliver'> {
     return this.#submit(deliveries, (guarded) => this.#store.deliver(origin, guarded))
   }
 
-  /**
-   * Claims the values of the write that is being decided.
-   * @throws SKERRY_VALUE_TAKEN, SKERRY_INDEX_UNAVAILABLE
-   */
   claim(path: string, data: string): void {
     const decision = this.#deciding
     if (decision === undefined) return
@@ -108,10 +106,10 @@ export class Uniqueness implements Pick<EntryStore, 'write' | 'deliver'> {
   async #submitWhenCurrent<T>(indexes: readonly Index[], submit: () => Promise<T>): Promise<T> {
     // Submitting synchronously preserves the order of concurrent calls.
     if (this.#store.keepsOrder && indexes.every(({ isUsable }) => isUsable)) return submit()
-    await Promise.all(indexes.map((index) => this.#indexes.isCurrent(index)))
+    await Promise.all(indexes.map((index) => index.isCurrent()))
     const result = await submit()
     // The writes are durable, even if the store can't be reached any more.
-    await this.#indexes.caughtUp().catch(() => false)
+    await caughtUp(this.#store, this.#env).catch(() => false)
     return result
   }
 

@@ -126,9 +126,8 @@ export class IndexSnapshot {
     })
   }
 
-  /** Saves for the last time, unless the snapshot is recent. */
+  /** Saves for the last time, unless the snapshot is recent. Call {@link close} first. */
   async finish(): Promise<void> {
-    this.close()
     await this.#saving
     if (this.#lags(LAG_STOPPING)) await this.#save()
   }

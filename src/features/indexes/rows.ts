@@ -8,7 +8,7 @@ import {
   MAX_KEY_CHARACTERS,
   PATH,
 } from '../../core/query/key.ts'
-import type { Clause, Place, Query } from '../../core/query/query.ts'
+import { type Clause, isEquality, type Place, type Query } from '../../core/query/query.ts'
 import { type RecordReader, RecordWriter } from './encoding.ts'
 import { RecordTree } from './tree.ts'
 
@@ -262,11 +262,6 @@ function spansOf(member: string, clauses: readonly Clause[]): Span[] {
     if (compareKeys(to, high) < 0) high = to
   }
   return [[low, high]]
-}
-
-/** True if the operands are all the keys that meet the clause. */
-export function isEquality({ operator }: Clause): boolean {
-  return operator === 'eq' || operator === 'in'
 }
 
 function spanOf({ operator, operands: [key] }: Clause): Span {

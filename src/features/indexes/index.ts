@@ -4,6 +4,7 @@ import { messageOf } from '../../core/errors.ts'
 import { intersect, matches } from '../../core/path.ts'
 import type { Key } from '../../core/query/key.ts'
 import { Turns } from '../../core/turns.ts'
+import { caughtUp } from '../../state/reads/search.ts'
 import type { Commit, EntryStore } from '../../store/entry-store.ts'
 import { Rows, take, type Update } from './rows.ts'
 import { IndexSnapshot, type SnapshotOptions } from './snapshots.ts'
@@ -44,7 +45,7 @@ export interface IndexContext {
   readonly store: EntryStore
   readonly env: Env
   /** Keeps indexes across restarts. Default: queries wait for a scan at each start. */
-  readonly indexSnapshots?: SnapshotOptions | undefined
+  readonly snapshots?: SnapshotOptions | undefined
 }
 
 export type IndexDefinition = Pick<IndexStatus, 'pattern' | 'members' | 'unique'>
@@ -72,9 +73,9 @@ export class Index {
   #changed: Set<string> | undefined
 
   constructor(definition: IndexDefinition, options: IndexContext, hasRoom: () => boolean) {
-    const { store, env, indexSnapshots } = options
+    const { store, env, snapshots } = options
     this.definition = definition
-    this.snapshot = indexSnapshots && new IndexSnapshot(this, indexSnapshots, env)
+    this.snapshot = snapshots && new IndexSnapshot(this, snapshots, env)
     this.#options = options
     this.#hasRoom = hasRoom
     this.#epoch = store.epoch
@@ -97,6 +98,16 @@ export class Index {
       this.#rebuild('building')
     }
     while (this.state === 'building' || (isExact && this.state === 'checking')) await this.#work
+  }
+
+  /**
+   * Resolves to true once the index has every write that was acknowledged before the call.
+   * @param isExact true if the caller does not read the entries, and so can't notice rows of deleted ones
+   */
+  async isCurrent(isExact = false): Promise<boolean> {
+    const { store, env } = this.#options
+    await this.built(isExact)
+    return (await caughtUp(store, env)) && (isExact ? this.state === 'ready' : this.isUsable)
   }
 
   /** The paths at which the member has this value. Read them before the next change. */

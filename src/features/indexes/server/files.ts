@@ -1,8 +1,8 @@
 import { type FileHandle, open, readdir, rename, rm, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
-import type { SnapshotFiles } from '../state/indexes/snapshots.ts'
-import { makePrivateFile } from '../store/sqlite/files.ts'
+import type { SnapshotFiles } from '../snapshots.ts'
+import { makePrivateFile } from '../../../store/sqlite/files.ts'
 
 const NAME = /^index-[0-9a-f]+(\.new)?$/
 

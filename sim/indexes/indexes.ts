@@ -1,0 +1,28 @@
+import type { Entry } from '../../src/core/entry.ts'
+import { matches } from '../../src/core/path.ts'
+import { Indexes } from '../../src/features/indexes/indexes.ts'
+import type { StateOptions } from '../../src/state/options.ts'
+import type { Node } from '../node.ts'
+import type { World } from '../world.ts'
+
+/** The indexed members of simulated nodes with an audience. Queries of other globs scan. */
+const INDEXED = { 'users/*': ['n', 'of'], 'log/*': ['n'] }
+
+const byStore = new WeakMap<object, Indexes>()
+
+/** Adds secondary indexes to the state of a simulated node. */
+export function withIndexes({ store, env, ...options }: StateOptions): StateOptions {
+  const indexes = new Indexes({ store, env, index: INDEXED })
+  byStore.set(store, indexes)
+  return { ...options, store, env, indexes }
+}
+
+/** Compares the size of each index with the node's entries. A commit that names a wrong replaced version shows here. */
+export function checkIndexes(world: World, node: Node, entries: readonly Entry[]): void {
+  for (const { pattern, state, entries: size } of byStore.get(node.store)?.status() ?? []) {
+    const { length } = entries.filter(({ path }) => matches(pattern, path))
+    if (state !== 'ready' || size === length) continue
+    const counts = `${size} rows for ${length} entries`
+    world.fail('views', `the index of ${pattern} at ${node.name} has ${counts}`)
+  }
+}

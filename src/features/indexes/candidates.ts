@@ -1,0 +1,47 @@
+import { matches } from '../../core/path.ts'
+import type { Place, Query } from '../../core/query/query.ts'
+import { Selection } from '../../state/reads/selection.ts'
+import type { Row, Rows } from './rows.ts'
+
+/** The places that the first pass sorts beyond a page, since some entries may fail a condition that is not indexed. */
+const SPARE_PLACES = 64
+
+/** Returns the places of the candidates. They are sorted for a page, so that only its own entries are read. */
+export function placesOf(glob: string, query: Query, rows: Rows) {
+  const { orderBy } = query.options
+  const candidates = rows.candidates(query)
+  const found = () => matchingRows(glob, query, rows, candidates.rows)
+  if (query.limit === Infinity || (orderBy !== undefined && !rows.has(orderBy))) {
+    return { places: found(), isOrdered: false }
+  }
+  function* places() {
+    for (const row of found()) yield row && query.placeOf(row, rows.fieldsOf(row))
+  }
+  return { places: candidates.isOrdered ? places() : sorted(query, places), isOrdered: true }
+}
+
+/** Sorts in passes of growing size, as far as the caller reads. Yields undefined during a pass, to allow pauses. */
+function* sorted({ compare, limit, options }: Query, places: () => Iterable<Place | undefined>) {
+  let { after } = options
+  for (let size = 2 * limit + SPARE_PLACES; ; size *= 8) {
+    const first = new Selection(compare, size)
+    for (const place of places()) {
+      if (place && (after === undefined || compare(place, after) > 0)) first.add(place)
+      yield undefined
+    }
+    yield* first.places()
+    if (!first.hasMore) return
+    after = first.last
+  }
+}
+
+/** Tests rows against the conditions on indexed members. Yields undefined for a mismatch, to allow pauses. */
+export function* matchingRows(glob: string, query: Query, rows: Rows, candidates: Iterable<Row>) {
+  const clauses = query.clauses.filter(({ member }) => rows.has(member))
+  for (const row of candidates) {
+    const fields = rows.fieldsOf(row)
+    const passes =
+      query.isInPeriod(row) && clauses.every(({ member, holds }) => holds(fields(member)))
+    yield passes && matches(glob, row.path) ? row : undefined
+  }
+}

@@ -1,0 +1,163 @@
+import type { Entry } from '../../core/entry.ts'
+import type { Env } from '../../core/env.ts'
+import { SkerryError } from '../../core/errors.ts'
+import { covers } from '../../core/path.ts'
+import { fieldsOf } from '../../core/query/fields.ts'
+import { type Fields, PATH } from '../../core/query/key.ts'
+import type { Place, Query } from '../../core/query/query.ts'
+import { Turns } from '../../core/turns.ts'
+import type { SecondaryIndexes } from '../../state/indexes.ts'
+import type { Selection } from '../../state/reads/selection.ts'
+import type { EntryStore } from '../../store/entry-store.ts'
+import { matchingRows, placesOf } from './candidates.ts'
+import { Index, type IndexContext, type IndexStatus } from './index.ts'
+import { UniqueMembers } from './uniqueness.ts'
+
+/** The number of concurrent reads from a remote store. */
+const READS_AT_ONCE = 32
+
+export interface IndexOptions extends IndexContext {
+  /** The members to index, by glob. Default none. */
+  readonly index?: Readonly<Record<string, readonly string[]>>
+  /** The members that must be unique, by glob. Each gets an index. Default none. */
+  readonly unique?: Readonly<Record<string, readonly string[]>>
+  /** The memory limit of all indexes together, by estimate. Default: no limit. */
+  readonly maxBytes?: number
+}
+
+/**
+ * The secondary indexes of a store: one for each glob of the options `index` and `unique`. Create them before the
+ * state, so that they get each commit before its live views, whose listeners may run queries.
+ */
+export class Indexes implements SecondaryIndexes {
+  readonly uniqueness: UniqueMembers | undefined
+  readonly #all: readonly Index[]
+  readonly #store: EntryStore
+  readonly #env: Env
+  readonly #unwatch: (() => void) | undefined
+
+  constructor(options: IndexOptions) {
+    const { store, env, snapshots, index = {}, unique = {}, maxBytes = Infinity } = options
+    this.#store = store
+    this.#env = env
+    const hasRoom = () => this.#all.reduce((sum, { rows }) => sum + rows.bytes, 0) <= maxBytes
+    const [indexed, uniques] = [new Map(Object.entries(index)), new Map(Object.entries(unique))]
+    this.#all = Object.keys({ ...index, ...unique }).map((pattern) => {
+      const unique = uniques.get(pattern) ?? []
+      const named = new Set([...(indexed.get(pattern) ?? []), ...unique])
+      const members = [...named].filter((member) => member !== PATH)
+      return new Index({ pattern, members, unique }, options, hasRoom)
+    })
+    if (this.#all.length > 0) {
+      this.#unwatch = store.watch((commit) => this.#all.forEach((each) => each.follow(commit)))
+    }
+    const withUnique = this.#all.filter(({ definition }) => definition.unique.length > 0)
+    if (withUnique.length > 0) this.uniqueness = new UniqueMembers(store, env, withUnique)
+    snapshots?.files
+      .keepOnly(this.#all.map(({ snapshot }) => snapshot!.name))
+      .catch(snapshots.failed)
+  }
+
+  /** Saves the last snapshots before a stop. The indexes keep following the store. */
+  async save(): Promise<void> {
+    for (const { snapshot } of this.#all) snapshot?.close()
+    for (const { snapshot } of this.#all) await snapshot?.finish()
+  }
+
+  /** Stops following the store, without saving. */
+  close(): void {
+    this.#unwatch?.()
+    for (const { snapshot } of this.#all) snapshot?.close()
+  }
+
+  status(): IndexStatus[] {
+    return this.#all.map((index) => index.status())
+  }
+
+  serves(glob: string, query: Query): boolean {
+    return this.#selective(glob, query) !== undefined
+  }
+
+  async select(
+    glob: string,
+    query: Query,
+    selection: Selection,
+    visitor: (entry: Entry) => void,
+  ): Promise<boolean> {
+    const index = this.#selective(glob, query)
+    if (index === undefined || !(await index.isCurrent())) return false
+    const { places, isOrdered } = placesOf(glob, query, index.rows)
+    // An entry may have moved since its row was read, so the row's place decides when to stop.
+    const isDone = (next: Place): boolean =>
+      isOrdered && selection.hasMore && query.compare(next, selection.last!) > 0
+    await this.#read(places, visitor, isDone)
+    return true
+  }
+
+  /** Answers from the rows alone if one index has all needed members; otherwise reads the candidates. */
+  async each(
+    glob: string,
+    query: Query,
+    members: readonly string[],
+    visitor: (place: Place, fields: Fields) => void,
+  ): Promise<boolean> {
+    const needed = [...members, ...query.clauses.map(({ member }) => member)]
+    const best = this.#best(glob, needed)
+    const selective = this.#selective(glob, query)
+    await selective?.built(false)
+    // Reading the candidates is faster than waiting for the check of an index.
+    const readsFirst = best?.state === 'checking' && selective !== undefined
+    const isCovered = !readsFirst && needed.every((member) => best?.rows.has(member))
+    const index = isCovered ? best : selective
+    if (index === undefined || !(await index.isCurrent(isCovered))) return false
+    const { rows } = index
+    const found = matchingRows(glob, query, rows, rows.candidates(query, members).rows)
+    if (isCovered) {
+      await new Turns(this.#env).each(found, (row) => row && visitor(row, rows.fieldsOf(row)))
+    } else await this.#read(found, (entry) => visitor(entry, fieldsOf(entry)))
+    return true
+  }
+
+  /** Finds an index with a member of the conditions, or with the member that orders a page. */
+  #selective(glob: string, { clauses, options: { orderBy }, limit }: Query): Index | undefined {
+    const members = clauses.map(({ member }) => member)
+    if (orderBy !== undefined && limit < Infinity) members.push(orderBy)
+    const index = this.#best(glob, members)
+    return members.some((member) => index?.rows.has(member)) ? index : undefined
+  }
+
+  /** Among the indexes that cover the glob, returns the one with most of these members. */
+  #best(glob: string, members: readonly string[]): Index | undefined {
+    const score = ({ rows }: Index): number => members.filter((member) => rows.has(member)).length
+    return this.#all
+      .filter(({ definition, state }) => state !== 'too-large' && covers(definition.pattern, glob))
+      .sort((a, b) => score(b) - score(a) || a.rows.size - b.rows.size)[0]
+  }
+
+  async #read(
+    places: Iterable<Place | undefined>,
+    visitor: (entry: Entry) => void,
+    isDone?: (next: Place) => boolean,
+  ): Promise<void> {
+    const turns = new Turns(this.#env)
+    const atOnce = this.#store.readNow === undefined ? READS_AT_ONCE : 1
+    const paths: string[] = []
+    const read = async (): Promise<void> => {
+      const reads = paths.splice(0).map((path) => this.#store.read(path).catch(skipDamaged))
+      for (const entry of await Promise.all(reads)) if (entry !== undefined) visitor(entry)
+    }
+    for (const place of places) {
+      if (turns.isOver) await turns.next()
+      if (place === undefined) continue
+      if (isDone?.(place)) break
+      if (paths.push(place.path) === atOnce) await read()
+    }
+    await read()
+  }
+}
+
+/** Skips a damaged entry, as scans do. */
+function skipDamaged(error: unknown): undefined {
+  if (error instanceof SkerryError && error.code === 'SKERRY_ENTRY_DAMAGED') return undefined
+  throw error
+}

@@ -1,0 +1,20 @@
+import { getHeapStatistics } from 'node:v8'
+import type { BuiltInFeature, NodeContext } from '../../../server/feature.ts'
+import { silent } from '../../../server/log.ts'
+import { Indexes } from '../indexes.ts'
+import { IndexFiles } from './files.ts'
+
+/** The share of the heap that all indexes together may take. */
+const HEAP_SHARE = 0.4
+
+/** Starts to build the indexes of the options `index` and `unique`. A node with a data directory saves snapshots. */
+export function indexesFeature({ store, env, options }: NodeContext): BuiltInFeature {
+  const { index, unique, data, logger = silent } = options
+  const failed = (err: unknown) => logger.warn({ err }, 'the snapshot of an index is unavailable')
+  const indexes = new Indexes({
+    ...{ store, env, index, unique },
+    maxBytes: getHeapStatistics().heap_size_limit * HEAP_SHARE,
+    snapshots: data === undefined ? undefined : { store, files: new IndexFiles(data), failed },
+  })
+  return { name: 'indexes', indexes, status: () => indexes.status(), stop: () => indexes.save() }
+}
