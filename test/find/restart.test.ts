@@ -140,7 +140,12 @@ test('writes during the restore are not undone by the feed', async () => {
 
 test('an index goes on answering during a large delete', async () => {
   const { store, state, indexes, find } = await saved()
-  store.visit = () => new Promise(() => undefined)
+  const visit = store.visit.bind(store)
+  // The first scan counts the entries to delete. The second, that of the index, never ends.
+  store.visit = (...args) => {
+    store.visit = () => new Promise(() => undefined)
+    return visit(...args)
+  }
   await state.delete('x/*')
   await state.set('x/new', '{"code":7}')
   expect([indexes.status()[0]!.state, await find(7), await find(8)]).toEqual([
