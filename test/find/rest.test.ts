@@ -36,6 +36,14 @@ test('conditions and orders in a URL, and the source of each answer', async () =
   }
 })
 
+test('an unknown parameter is ignored, as in earlier releases', async () => {
+  const { url } = await shop()
+  const found = async (query: string) =>
+    names(await (await fetch(`${url}/articles/*?${query}`)).json())
+  expect(await found('barcode=5&v=1')).toBe('pot sencha mocha assam')
+  expect(await found('where=barcode:5&v=1')).toBe('pot')
+})
+
 test('a bad query is refused, and never answered with the whole list', async () => {
   const { url, state } = await shop()
   const many = Array.from({ length: 17 }, (_, n) => `where=m${n}:1`).join('&')
