@@ -1,6 +1,8 @@
 import { readFileSync, writeFileSync } from 'node:fs'
+import { pathToFileURL } from 'node:url'
 import { gzipSync } from 'node:zlib'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { Dashboard } from '../../src/features/dashboard/server/bundle.ts'
 import { shareChromium } from '../browser/chromium.ts'
 import { scratchDir, serve } from '../cli/command.ts'
 import { runningNode } from '../server/running.ts'
@@ -55,7 +57,14 @@ test('the page and its parts come with a strict policy, and are not sent again i
 })
 
 test('a static node, and one that runs from the sources, show a plain page instead', async () => {
-  for (const { url } of [await builtNode({ static: true }), await runningNode()]) {
+  const fixed = await builtNode({ static: true })
+  // The sources have no bundle beside them, but `npm test` runs their compiled files.
+  const read = Dashboard.built.bind(Dashboard)
+  const noBundle = vi
+    .spyOn(Dashboard, 'built')
+    .mockImplementation(() => read(pathToFileURL(`${scratchDir()}/`)))
+  onTestFinished(() => noBundle.mockRestore())
+  for (const { url } of [fixed, await runningNode()]) {
     const page = await fetch(url)
     expect(page.status).toBe(200)
     expect(await page.text()).toContain('This node keeps JSON state')

@@ -1,8 +1,7 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { networkInterfaces } from 'node:os'
-import { expect, onTestFinished, test, vi } from 'vitest'
-import { Dashboard } from '../../src/features/dashboard/server/bundle.ts'
+import { expect, onTestFinished, test } from 'vitest'
 import { createServer } from '../../src/index.ts'
 import { failure, runningNode } from './running.ts'
 
@@ -312,9 +311,7 @@ test('only permitted pages may write', async () => {
   expect(read.headers.get('access-control-allow-origin')).toBeNull()
 })
 
-test('the main page is there, also without the bundle of the dashboard', async () => {
-  const built = vi.spyOn(Dashboard, 'built').mockReturnValue(undefined)
-  onTestFinished(() => built.mockRestore())
+test('the main page is there', async () => {
   const { url } = await runningNode()
   const response = await fetch(url)
   expect(response.status).toBe(200)
