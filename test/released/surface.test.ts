@@ -1,9 +1,11 @@
 import { Command } from 'commander'
-import ts from 'typescript'
+import type TypeScript from 'typescript'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { addCommands } from '../../src/cli/commands.ts'
 import { createServer, type Server } from '../../src/index.ts'
-import { read } from '../repo/sources.ts'
+import { compiler, read } from '../repo/sources.ts'
+
+const ts = compiler()
 
 // All that release 0.1.0 offered stays, if only as a deprecated alias.
 const surface = JSON.parse(read('test/released/surface.json')) as Record<string, string[]>
@@ -35,13 +37,16 @@ const answer = async (path: string) => fetch(`${server.url}${path}`)
 
 test('every export of the package is there, with its members', { timeout: 300_000 }, () => {
   const doors = named('door .').map(([path, released]) => {
-    return { file: `src${path || '/index'}.ts`, released }
+    return { file: `dist/src${path || '/index'}.d.ts`, released }
   })
   const host = { ...ts.sys, onUnRecoverableConfigFileDiagnostic: () => undefined }
   const options = ts.getParsedCommandLineOfConfigFile('tsconfig.json', {}, host)!.options
+  const files = ts.createCompilerHost(options)
+  files.jsDocParsingMode = ts.JSDocParsingMode.ParseNone
   const program = ts.createProgram(
     doors.map(({ file }) => file),
     options,
+    files,
   )
   const checker = program.getTypeChecker()
   for (const { file, released } of doors) {
@@ -59,7 +64,7 @@ test('every export of the package is there, with its members', { timeout: 300_00
   }
 })
 
-function membersOf(symbol: ts.Symbol, checker: ts.TypeChecker): string[] {
+function membersOf(symbol: TypeScript.Symbol, checker: TypeScript.TypeChecker): string[] {
   const type = checker.getDeclaredTypeOfSymbol(symbol)
   const types = type.isUnion() ? [type, ...type.types] : [type]
   const properties = types.flatMap((each) => checker.getPropertiesOfType(each))

@@ -1,7 +1,8 @@
 import { readFileSync, readdirSync } from 'node:fs'
+import { createRequire } from 'node:module'
 import { dirname, join, normalize, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import ts from 'typescript'
+import type TypeScript from 'typescript'
 
 /** The root of the repository. */
 export const root = fileURLToPath(new URL('../..', import.meta.url))
@@ -46,6 +47,13 @@ export function packageFile(): PackageFile {
   return JSON.parse(read('package.json')) as PackageFile
 }
 
+let typescript: typeof TypeScript | undefined
+
+/** Loads TypeScript at first use, since most users of this file only read texts. An `import` would also scan its 9 MB. */
+export function compiler(): typeof TypeScript {
+  return (typescript ??= createRequire(import.meta.url)('typescript') as typeof TypeScript)
+}
+
 /** What one file imports, for its values or only for its types, statically or on demand. */
 export interface Imports {
   /** Files of the repository, by path from the root. */
@@ -79,6 +87,7 @@ function sorted(path: string, names: readonly string[]): Imports {
  */
 export function loadedWith(path: string): Imports {
   if (!loaded.has(path)) {
+    const ts = compiler()
     const source = ts.createSourceFile(path, read(path), ts.ScriptTarget.ESNext)
     loaded.set(path, sorted(path, source.statements.flatMap(loadedName)))
   }
@@ -87,7 +96,8 @@ export function loadedWith(path: string): Imports {
 
 const loaded = new Map<string, Imports>()
 
-function loadedName(node: ts.Statement): string[] {
+function loadedName(node: TypeScript.Statement): string[] {
+  const ts = compiler()
   if (!ts.isImportDeclaration(node) && !ts.isExportDeclaration(node)) return []
   const { moduleSpecifier: name } = node
   const typesOnly = ts.isImportDeclaration(node)
@@ -98,8 +108,9 @@ function loadedName(node: ts.Statement): string[] {
 
 /** What a file names in `import … from`, `export … from`, `import(…)` and `import('…').Type`. */
 function moduleNames(path: string): string[] {
+  const ts = compiler()
   const names: string[] = []
-  const visit = (node: ts.Node): void => {
+  const visit = (node: TypeScript.Node): void => {
     const name = moduleNameOf(node)
     if (name && ts.isStringLiteralLike(name)) names.push(name.text)
     ts.forEachChild(node, visit)
@@ -108,7 +119,8 @@ function moduleNames(path: string): string[] {
   return names
 }
 
-function moduleNameOf(node: ts.Node): ts.Node | undefined {
+function moduleNameOf(node: TypeScript.Node): TypeScript.Node | undefined {
+  const ts = compiler()
   if (ts.isImportDeclaration(node) || ts.isExportDeclaration(node)) return node.moduleSpecifier
   if (ts.isImportTypeNode(node) && ts.isLiteralTypeNode(node.argument)) return node.argument.literal
   const called = ts.isCallExpression(node) && node.expression.kind === ts.SyntaxKind.ImportKeyword
