@@ -36,12 +36,14 @@ export const COSTLY = [
   'test/events/six-nodes.test.ts',
 ]
 
+export const GLOBAL_SETUP = ['./test/outside-calls.ts', './test/released/builds.ts']
+
 export default defineConfig({
   test: {
     include: ['test/**/*.test.ts', 'sim/**/*.test.ts'],
     exclude: CHAOS,
     reporters: ['default', './test/reporter.ts'],
-    globalSetup: ['./test/outside-calls.ts', './test/released/builds.ts'],
+    globalSetup: GLOBAL_SETUP,
     setupFiles: ['./test/properties.ts'],
     allowOnly: false,
     sequence: { sequencer: LongestFirst },

@@ -1,9 +1,13 @@
 import { defineConfig } from 'vitest/config'
 import { builtSources } from './test/built.ts'
-import everyChange, { CHAOS, COSTLY } from './vitest.config.ts'
+import everyChange, { CHAOS, COSTLY, GLOBAL_SETUP } from './vitest.config.ts'
 
 /** The files that `npm test` runs. */
 export default defineConfig({
   plugins: [builtSources],
-  test: { ...everyChange.test, exclude: [...CHAOS, ...COSTLY] },
+  test: {
+    ...everyChange.test,
+    exclude: [...CHAOS, ...COSTLY],
+    globalSetup: [...GLOBAL_SETUP, './test/memory-disk.ts'],
+  },
 })
