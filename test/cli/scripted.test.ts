@@ -1,0 +1,510 @@
+import { once } from 'node:events'
+import { readFile, writeFile } from 'node:fs/promises'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { text } from 'node:stream/consumers'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { failureOf } from '../../src/cli/failure.ts'
+import { NODE_HEADER } from '../../src/core/headers.ts'
+import { SOURCE_HEADER } from '../../src/core/query/words.ts'
+import { directory } from '../server/directory.ts'
+import { run } from './in-process.ts'
+
+type Answer = object | string | readonly [status: number, body: string, headers?: object]
+
+/** Runs a command against a server that gives these answers in turn, and then the last one again. */
+async function ran(command: string, ...answers: Answer[]) {
+  const asked: string[] = []
+  const server = createServer((request, response) => {
+    void text(request).then((sent) => {
+      const answer = answers[asked.length] ?? answers.at(-1) ?? {}
+      const isProbe = /^\/_skerry\/(node|events\/-)$/.test(request.url!)
+      if (!isProbe)
+        asked.push(`${request.method} ${decodeURIComponent(request.url!)} ${sent}`.trim())
+      const isWhole = Array.isArray(answer) && typeof answer[0] === 'number'
+      const json = typeof answer === 'string' ? answer : JSON.stringify(answer)
+      const [status, body, headers] = (isWhole ? answer : [200, json]) as [number, string, object?]
+      const own = status === 200 && { [NODE_HEADER]: 'node', [SOURCE_HEADER]: 'index' }
+      response.writeHead(status, { ...own, ...headers }).end(body)
+    })
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => void server.close())
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  const { code, stdout, stderr } = await run(command.split(' '), { SKERRY_URL: url })
+  const lines = stdout.split('\n').map((line) => line.replace(/ {2,}|\t/g, ' | ').trim())
+  return { code, asked, stderr, lines: lines.filter((line) => line !== '') }
+}
+
+test.each([
+  ['leader a --stays', 'or --moves-to'],
+  ['leader a --moves-to b', 'or --moves-to'],
+  ['leader --node a', 'goes with --moves-to'],
+  ['history', 'name one'],
+  ['history --by ada --limit 0', 'whole number'],
+  ['history a --clear --limit 1', 'not go with --limit'],
+  ['history a --restore 1 --before 1', 'not go with --before'],
+  ['history a --before 1 --since 1h', 'not go with --since'],
+  ['count a', 'use a glob'],
+  ['list a --where n:1', 'names one entry'],
+  ...['--where n:1', '--order-by n', '--order asc', '--limit 1', '--from 1', '--to 1'].map(
+    (flag) => [`watch a ${flag}`, 'need a glob'],
+  ),
+  ['withheld --release a --drop a', 'both released and dropped'],
+  ['withheld --drop', 'add --all'],
+  ['rollout a --try 1', 'goes with --on'],
+  ['rollout a --on shop', 'goes with --on'],
+  ['rollout a --try 1 --on shop --cancel', 'without --cancel'],
+  ['rollout --cancel', 'name the setting'],
+  ['import a --into a/* --key a', 'not go with --into'],
+  ['backup a --for 0.1.0', 'needs --data'],
+  ['backup a --for 0.0.9 --data a', 'the only one'],
+  ['cluster owner a --count 0', 'whole number'],
+  ['new till test', 'not empty'],
+])('skerry %s is refused before anything is asked', async (command, why) => {
+  expect(await ran(command)).toMatchObject({
+    stderr: expect.stringContaining(why) as string,
+    asked: [],
+  })
+})
+
+const withheld = (...paths: string[]) => ({
+  withheld: paths.map((path) => ({ path, peer: path[0], data: 1, created: 1e9, updated: 2e9 })),
+  horizons: [
+    { key: 'a/*', stamp: 4e9 },
+    { key: 'a/1', stamp: 3e9 },
+  ],
+})
+const at = (seconds: number) => `1970-01-01T00:00:0${seconds}.000Z`
+const version = { version: '1', kind: 'set', created: 1e9, updated: 0, data: 1 }
+const member = { id: 'a', address: 'h', port: 1, status: 'up', slots: 1, weight: 2, failures: 0 }
+const report = { events: 1, copied: 2, missing: 0, unconfirmed: 3, conflicts: 0, unreachable: [] }
+
+test.each<[command: string, answer: Answer, asked: string | undefined, lines: string[]]>([
+  [
+    'leader a b',
+    { leader: { addresses: ['a', 'b'] } },
+    'POST /_skerry/leader {"addresses":["a","b"]}',
+    ['follows | a, then b'],
+  ],
+  [
+    'leader --stays --json',
+    { leader: {} },
+    'POST /_skerry/leader {"movesTo":null}',
+    ['{"leader":{}}'],
+  ],
+  [
+    'leader --moves-to u --node n',
+    { relocation: { url: 'u', nodes: [] } },
+    'POST /_skerry/leader {"movesTo":"u","node":"n"}',
+    ['follows | nobody', 'moves to | u, but no node follows this one'],
+  ],
+  [
+    'leader',
+    {
+      sync: {
+        leader: { addresses: ['a'], told: 'b' },
+        links: [
+          { url: 'b', open: false },
+          { url: 'a', open: true },
+        ],
+        relocation: {
+          url: 'u',
+          nodes: [
+            { node: 'x', state: 'knows' },
+            { node: 'y', state: 'refuses', refusal: 'no' },
+          ],
+        },
+      },
+    },
+    'GET /_skerry/status',
+    [
+      'follows | a',
+      'leader | moves to b',
+      'moves to | u, as 1 of 2 nodes knows',
+      'x | knows it',
+      'y | no',
+    ],
+  ],
+  ['history a --restore 1 --json', {}, 'POST /_skerry/history/a {"restore":"1"}', ['{}']],
+  ['history a --clear --json', { cleared: 2 }, 'DELETE /_skerry/history/a', ['{"cleared":2}']],
+  ['history a/* --clear', { cleared: 2 }, undefined, ['2 histories cleared.']],
+  [
+    'history a',
+    { versions: [{ ...version, origin: 'tab', via: 'shop' }, version], next: 7 },
+    undefined,
+    [
+      'version | kind | written | by | data',
+      `1 | set | ${at(1)} | tab at shop | 1`,
+      `1 | set | ${at(1)} | - | 1`,
+      'There is more: --before 7',
+    ],
+  ],
+  [
+    'count a/* --json --from 5 --to 6',
+    { count: 1 },
+    'GET /a/*?from=5&to=6&count=true',
+    ['{"count":1}'],
+  ],
+  ['count a/* --group-by n', { groups: [{ count: 1 }] }, undefined, ['(none) | 1']],
+  [
+    'withheld',
+    withheld('a/1', 'b/1'),
+    undefined,
+    [`a/1 | a | 1 | ${at(2)} | ${at(4)}`, `b/1 | b | 1 | ${at(2)}`],
+  ],
+  [
+    'withheld --drop a --json',
+    { released: 0, dropped: 1 },
+    'POST /_skerry/withheld {"drop":["a"]}',
+    ['{"released":0,"dropped":1}'],
+  ],
+  ['rollout', [], 'GET /_skerry/rollout', ['no node has reported on a setting yet']],
+  [
+    'rollout a --cancel',
+    { path: 'a', nodes: [] },
+    'DELETE /_skerry/rollout/a',
+    ['a: this node has no version to compare with'],
+  ],
+  [
+    'rollout a --try 1 --on x',
+    {
+      ...{ path: 'a', version: 'v', trial: { nodes: ['x'], state: 'taken back', reason: 'no' } },
+      nodes: [
+        { node: 'x', state: 'waiting' },
+        { node: 'y', state: 'in use', version: 'v', sinceMs: 1000 },
+      ],
+    },
+    'POST /_skerry/rollout/a?on=x 1',
+    [
+      'a, version v: applied by 1 of 2 nodes; missing x (away)',
+      'trial on x: taken back, since no',
+      'node | has applied | since | present version',
+      'x | - | - | away',
+      'y | v | 1970-01-01T00:00:01Z | in use, away',
+    ],
+  ],
+  [
+    'cluster members',
+    [
+      { ...member, failures: 2, draining: true, zone: 'z', region: 'r', awaySinceMs: 1000 },
+      { ...member, failures: 2, stopped: true },
+      { ...member, ready: true },
+    ],
+    undefined,
+    [
+      `a | h:1 | up, not ready, draining, 2 misses, since ${at(1)} | 1 slot | weight 2 | zone z, region r`,
+      'a | h:1 | stopped | 1 slot | weight 2',
+      'a | h:1 | up | 1 slot | weight 2',
+    ],
+  ],
+  [
+    'cluster owner k --count 2',
+    { nodes: ['a', 'b'] },
+    'GET /_skerry/cluster/owner?key=k&n=2',
+    ['a', 'b'],
+  ],
+  [
+    'cluster keys a --json',
+    { keys: ['k'] },
+    'GET /_skerry/cluster/keys?id=a',
+    ['{"id":"a","keys":["k"]}'],
+  ],
+  [
+    'cluster drain a --json',
+    { id: 'a' },
+    'POST /_skerry/cluster/drain {"id":"a"}',
+    ['{"drained":"a"}'],
+  ],
+  [
+    'events put 1 --level ALL --key k --json',
+    { key: 'k' },
+    'POST /_skerry/events?level=ALL&key=k 1',
+    ['{"key":"k"}'],
+  ],
+  ['events intervals --json', [], undefined, ['[]']],
+  [
+    'events scan --subject s --max-unreachable 1',
+    '{}',
+    'GET /_skerry/events?maxUnreachable=1&subject=s',
+    ['{}'],
+  ],
+  [
+    'events repair --from a --to b',
+    { report },
+    'POST /_skerry/events/repair?from=a&to=b&progress=1',
+    [
+      'events seen | 1',
+      'copies made | 2',
+      'events that lack replicas | 0',
+      'events unconfirmed | 3',
+      'events that differ | 0',
+      'nodes out of reach | none',
+    ],
+  ],
+])('skerry %s asks for it and words the answer', async (command, answer, asked, lines) => {
+  expect(await ran(command, answer)).toMatchObject({
+    code: 0,
+    lines,
+    ...(asked && { asked: [asked] }),
+  })
+})
+
+const applied = { path: 'a', version: 'v', nodes: [{ node: 'x', state: 'applied' }] }
+
+test.each<[command: string, answer: Answer, code: number, stderr: string]>([
+  ['rollout --check', [applied], 0, ''],
+  ['rollout --check', [], 1, ''],
+  ['rollout --check', [applied, { ...applied, nodes: [] }], 1, ''],
+  ['rollout a --check', { ...applied, trial: { nodes: [], state: 'running' } }, 1, ''],
+  ['events repair', { report: { ...report, missing: 1 } }, 1, 'SKERRY_EVENTS_MISSING'],
+  ['events repair', { report: { ...report, conflicts: 1 } }, 1, 'SKERRY_EVENTS_MISSING'],
+  ['events repair', { seen: 1, key: 'k' }, 1, 'broke off'],
+  ['events repair', { code: 'SKERRY_CLOSED', message: 'it closes' }, 1, 'it closes'],
+  ['history --by ada --origin shop', { changes: [] }, 0, 'written by ada at shop.'],
+  ['withheld', {}, 0, 'Nothing is withheld.'],
+  [
+    'get a',
+    [502, '<html><title>Bad</title>'],
+    1,
+    "a proxy answered 502, as if nothing ran behind it with the page 'Bad'",
+  ],
+  ['get a', [413, ''], 1, 'SKERRY_BODY_TOO_LARGE: the proxy'],
+  ['get a', [403, '<!doctype html>'], 1, 'with a web page; maybe this network'],
+  ['get a', [403, '{"code":"OTHER"}'], 1, 'SKERRY_NODE_FOREIGN'],
+  ['get a', [200, '{"a":', { 'content-type': 'application/json' }], 1, 'was cut off'],
+  ['export -', [200, '{}\n', { 'x-skerry-total': 2 }], 1, '1 of 2 entries came'],
+  [
+    'export -',
+    [200, '{}\n', { 'x-skerry-total': 1, 'x-skerry-damaged': 2 }],
+    0,
+    '2 entries are damaged',
+  ],
+])('skerry %s, answered %j, ends with %i', async (command, answer, code, stderr) => {
+  expect(await ran(command, answer)).toMatchObject({
+    code,
+    stderr: expect.stringContaining(stderr) as string,
+  })
+})
+
+test('a closed pipe is no failure, and an unforeseen one is named so', () => {
+  expect([failureOf({ code: 'EPIPE' }, ''), failureOf(new Error('a\n b'), '')]).toEqual([
+    { exitCode: 0 },
+    { exitCode: 1, line: expect.stringMatching(/^SKERRY_INTERNAL: a b; /) as string },
+  ])
+})
+
+test('withheld decides on what one node brought, a thousand paths at a time', async () => {
+  const paths = Array.from({ length: 1001 }, (_, n) => `a/${n}`)
+  const answers = [withheld('b/1', ...paths), { released: 2, dropped: 0 }]
+  const { asked, lines } = await ran('withheld --release --from a', ...answers)
+  expect([asked.length, asked[2], lines]).toEqual([
+    3,
+    'POST /_skerry/withheld {"release":["a/1000"]}',
+    ['4 released, 0 dropped.'],
+  ])
+})
+
+test('an export that is cut off leaves the file of before', async () => {
+  const file = `${await directory()}/all.ndjson`
+  await writeFile(file, 'before')
+  await ran(`export ${file}`, [200, '{}\n', { 'x-skerry-total': 2 }])
+  expect(await readFile(file, 'utf8')).toBe('before')
+  await expect(readFile(`${file}.part`)).rejects.toThrow(/ENOENT/)
+})
+
+describe('status', () => {
+  const lag = (entries: number, more = false) => ({
+    key: `k${entries}`,
+    entries,
+    seconds: 90_061,
+    more,
+  })
+  const link = { peer: 'a', open: true, refused: { count: 0 } }
+  const known = { peer: 'a', linked: true, durable: true, sinceMs: 1000, lag: [], withheld: 0 }
+  const statusWith = (sync: object, more: object = {}) => ({
+    ...{ id: 'n', url: 'u', version: '1', ready: true, seq: 1, uptimeMs: 3_725_000, ...more },
+    sync: {
+      keys: ['a', 'b'],
+      links: [],
+      waiting: [],
+      peers: [],
+      withheld: 0,
+      conflicts: 0,
+      ...sync,
+    },
+  })
+  const oldest = 'the oldest written 1 d 1 h ago'
+  const pivotKey = (key: string, entries: number) => ({
+    key,
+    lag: lag(entries),
+    rewound: entries > 0,
+    undeliverable: { count: entries },
+  })
+
+  test.each<[sync: object, more: object, lines: string[]]>([
+    [
+      {},
+      { ready: false, durable: true },
+      ['state | not ready, up 1 h 2 min, data on disk, 1 change so far', 'shares | a b'],
+    ],
+    [
+      { withheld: 1, conflicts: 2 },
+      {
+        ...{
+          app: { problem: 'p' },
+          accessErrors: ['e'],
+          deferred: 1,
+          diskError: 'd',
+          damagedCount: 3,
+          lostWrites: 'l',
+        },
+        overruled: [{ path: 'o', writtenMs: 1000, members: ['m'] }],
+      },
+      [
+        'shares | a b',
+        'app | not updated: p',
+        'withheld | 1 version; see skerry withheld',
+        'conflicts | 2 versions overruled unseen',
+        `overruled | o ["m"], written ${at(1)}`,
+        'not read | e',
+        'deferred | 1 version stamped ahead',
+        'disk | d',
+        'damaged | 3 records on the disk',
+        'lost | acknowledged writes: l',
+      ],
+    ],
+    [
+      {
+        peers: [{ ...known, withheld: 1 }],
+        links: [
+          {
+            ...{ ...link, repairing: { key: 'k', done: 1, total: 2 }, refused: { count: 1 } },
+            ...{
+              oversized: { count: 2 },
+              unsupportedPaths: { count: 3 },
+              unaccepted: { count: 4 },
+            },
+          },
+        ],
+      },
+      {},
+      [
+        'not taken | 4 versions, by a',
+        'peer | a | open, repairing k: 1 of 2, 1 version of it withheld, 1 entry refused, 2 entries too large for its version, 3 paths that its version does not take',
+      ],
+    ],
+    [
+      {
+        peers: [{ ...known, lag: [lag(0, true)] }],
+        links: [{ ...link, open: false, clockOffsetMs: 1.4 }],
+      },
+      {},
+      ['peer | a | greeting, lacks what was not counted yet, clock 1 ms off'],
+    ],
+    [
+      {
+        peers: [
+          { ...known, linked: false, endedMs: 2000, withheld: 1, lag: [lag(0), lag(2, true)] },
+        ],
+      },
+      {},
+      [
+        `known | a | last linked on ${at(2)}, lacks 2 or more changes, ${oldest}, 1 version of it withheld`,
+        `a lacks | k2 | 2 or more changes, ${oldest}`,
+      ],
+    ],
+    [
+      {},
+      {
+        pivot: {
+          nodes: [
+            { address: 'x', healthy: true, compatible: true, lag: [], lastCheck: 't' },
+            {
+              address: 'y',
+              healthy: true,
+              compatible: false,
+              reason: 'old',
+              lag: [],
+              lastCheck: null,
+            },
+          ],
+          leaders: [
+            {
+              leader: 'l',
+              active: true,
+              keys: [pivotKey('k', 0)],
+              lastError: null,
+              lastCheck: null,
+            },
+            {
+              leader: 'm',
+              active: false,
+              keys: [pivotKey('k', 1)],
+              lastError: 'e',
+              lastCheck: 't',
+            },
+            { leader: 'idle', active: false, keys: [pivotKey('k', 0)] },
+          ],
+        },
+      },
+      [
+        'pivot node | x | healthy, has all, checked on t',
+        'pivot node | y | old, has all',
+        'pivot leader | l | k: has all',
+        `pivot leader | m | k: lacks 1 change, ${oldest}, the leader lost entries and gets them again, 1 undeliverable, e, checked on t`,
+      ],
+    ],
+    [
+      { peers: [{ ...known, lag: Array.from({ length: 102 }, () => lag(1)) }] },
+      {},
+      ['and 2 more; see --json'],
+    ],
+  ])('ends with what is special: %#', async (sync, more, expected) => {
+    const { lines } = await ran('status', statusWith(sync, more))
+    expect(lines.slice(-expected.length)).toEqual(expected)
+  })
+
+  test('names twenty things at most', async () => {
+    const peers = Array.from({ length: 22 }, (_, n) => ({ ...known, peer: `p${n}`, withheld: 1 }))
+    const { lines } = await ran('status --check', statusWith({ peers }))
+    expect([lines.length, lines.at(-1)]).toEqual([42, 'and 2 more'])
+  })
+})
+
+describe('import --into', () => {
+  async function imported(name: string, contents: string, flags: string) {
+    const file = `${await directory()}/${name}`
+    await writeFile(file, contents)
+    return ran(`import ${file} --dry-run --into ${flags}`)
+  }
+  const entry = '{"path":"x/7","created":1,"updated":0,"data":{"n":1}}'
+
+  test.each([
+    ['a.csv', ' \n', 'a/*', 'the file is empty'],
+    ['a.csv', 'id,n\nabc,\0', 'a/*', 'it is no text'],
+    ['a.csv', 'id,n,n\n1,2,3', 'a/*', "two columns are called 'n'"],
+    ['a.csv', 'id,n,N\n1,2,3', 'a/* --number x', 'the header has'],
+    ['a.json', '7', 'a/*', 'an array or object'],
+    ['a.json', '[{"id":true}]', 'a/*', 'neither text nor a number'],
+    ['a.json', '[{"n":null}]', 'a/* --id n', "no 'n' to be its id"],
+    ['a.json', '[{"n":" "}]', 'a/* --id n', "no 'n' to be its id"],
+    ['a.json', '{"_skerry":{}}', '*', 'keeps that name'],
+  ])('refuses %s with %j', async (name, contents, flags, why) => {
+    expect(await imported(name, contents, flags)).toMatchObject({
+      stderr: expect.stringContaining(why) as string,
+      lines: [],
+    })
+  })
+
+  test.each([
+    ['a.json', entry, 'a/*', /^a\/7 \| {"n":1}$/],
+    ['a.json', entry, '*', /^7 \| {"n":1}$/],
+    ['a.json', '{"id":1}\n{"id":2}', '*', /^1 .*\n2 /],
+    ['a.json', '[{"id":null},7]', 'a/*', /^a\/\* .*\na\/\* \| 7$/],
+    ['a.json', `[${entry.replace('{', '{"id":1,')}]`, 'a/*', /^a\/1 \| {"id":1,"path"/],
+    ['a.csv', 'id;n\n1;1.000.000\n2;1.234', 'a/* --number n', /"n":1000000}\n.*"n":1234}/],
+  ])('reads %s with %j', async (name, contents, flags, expected) => {
+    expect((await imported(name, contents, flags)).lines.join('\n')).toMatch(expected)
+  })
+})
