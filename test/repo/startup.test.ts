@@ -56,7 +56,7 @@ test('a command that asks a node never loads one', () => {
     const packages = all.filter((one) => !/^node:/.test(one))
     expect([...LIGHT, ...ON_DEMAND], path).toEqual(expect.arrayContaining(packages))
     const folders = files.filter(
-      (file) => !/^src\/(cli|core|features\/(transfer|events|status))\//.test(file),
+      (file) => !/^src\/(cli|core|features\/(transfer|events|status|cluster\/ring))\//.test(file),
     )
     expect({ path, folders }).toEqual({ path, folders: [] })
   }

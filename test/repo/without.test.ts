@@ -3,9 +3,10 @@ import { cpSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } fr
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { scratchDir } from '../cli/command.ts'
+import { FEATURES, NEEDS } from './features.ts'
 import { read, root } from './sources.ts'
 
-/** The files that list the features, a line or a word for each. */
+/** The files that list the features by an import, an export or a command. */
 const LISTS = [
   'src/index.ts',
   'src/assembly/plugins.ts',
@@ -13,14 +14,30 @@ const LISTS = [
   'dashboard/views.ts',
 ]
 
-/** Files outside a feature's folders that serve it alone. */
-const ADAPTERS: Record<string, string[]> = {
-  cluster: ['src/features/cluster/redis'],
+/** Files outside a feature's folder that serve it alone, besides `src/NAME.ts` and `sim/NAME`. */
+const BELONGINGS: Record<string, string[]> = {
+  dashboard: ['dashboard'],
   pivot: ['sim/replacement'],
+  rollouts: ['sim/rollout.ts'],
+}
+
+/** The lines of the simulator that add a feature to a scenario. */
+const SIMULATED: Record<string, [files: string[], line: RegExp]> = {
+  pivot: [['sim/scenarios.ts'], /^.*replacementScenario.*\n/gm],
+  rollouts: [['sim/scenarios.ts'], /^.*rolloutScenario.*\n/gm],
+  indexes: [['sim/scenes/watching.ts', 'sim/audience.ts'], /^.*(with|check)Indexes.*\n/gm],
 }
 
 /** Tests of whole nodes that use no feature. `WITHOUT_TESTS` names others. */
 const TESTS = process.env['WITHOUT_TESTS'] ?? 'test/server/rest.test test/server/leader.test'
+
+/** `WITHOUT=each` deletes one feature after the other, and `WITHOUT=NAME` that one. */
+const CASES = process.env['WITHOUT'] === 'each' ? FEATURES : [process.env['WITHOUT'] ?? 'all']
+
+function withDependents(name: string): string[] {
+  const dependents = FEATURES.filter((other) => NEEDS[other]?.includes(name))
+  return [name, ...dependents.flatMap(withDependents)]
+}
 
 /** Copies the repository, with links to its packages and a cache of its own. */
 function copyOfRepository(): string {
@@ -37,42 +54,47 @@ function copyOfRepository(): string {
   return copy
 }
 
-// Events stand on the cluster, and go with it.
-test.each(['pivot', 'events', 'cluster and events'])(
-  'without %s the rest builds, and nodes serve and keep in step',
-  { timeout: 600_000 },
+function deleteFeatures(copy: string, features: readonly string[]): void {
+  const texts = new Map<string, string>()
+  const cut = (file: string, part: RegExp) =>
+    texts.set(file, (texts.get(file) ?? read(file)).replace(part, ''))
+  for (const name of features) {
+    const path = `'[^']*features/${name}/[^']*'`
+    for (const list of LISTS) {
+      cut(list, new RegExp(`^(import|export) (type )?\\{[^}]*\\} from ${path}\\n`, 'gm'))
+      cut(list, new RegExp(`^  \\{\\s+names: [^}]*${path}[^}]*\\},\\n`, 'gm'))
+      cut(list, new RegExp(`(?<=[[ ])${name}(,\\s|(?=\\]))`, 'g'))
+    }
+    const [files = [], line] = SIMULATED[name] ?? []
+    for (const file of files) cut(file, line!)
+  }
+  for (const [file, text] of texts) writeFileSync(join(copy, file), text)
+  for (const name of features) {
+    const paths = [`src/features/${name}`, `src/${name}.ts`, `sim/${name}`]
+    for (const path of [...paths, ...(BELONGINGS[name] ?? [])]) {
+      rmSync(join(copy, path), { recursive: true, force: true })
+    }
+  }
+}
+
+test.each(CASES)(
+  'without features (%s) the rest builds, and nodes serve and keep in step',
+  { timeout: 900_000 },
   (gone) => {
-    const features = gone.split(' and ')
     const copy = copyOfRepository()
-    for (const name of features) {
-      for (const path of [
-        `src/features/${name}`,
-        `src/${name}.ts`,
-        `sim/${name}`,
-        ...(ADAPTERS[name] ?? []),
-      ]) {
-        rmSync(join(copy, path), { recursive: true, force: true })
-      }
-    }
-    const any = `(${features.join('|')})`
-    const mention = new RegExp(`^.*features/${any}/.*\\n|\\b${any}(, |(?=\\]))`, 'gm')
-    for (const list of LISTS) writeFileSync(join(copy, list), read(list).replace(mention, ''))
-    if (features.includes('pivot')) {
-      const scenarios = read('sim/scenarios.ts').replace(/^.*replacementScenario.*\n/gm, '')
-      writeFileSync(join(copy, 'sim/scenarios.ts'), scenarios)
-    }
+    deleteFeatures(copy, gone === 'all' ? FEATURES : withDependents(gone))
     const node = (...args: string[]) => {
       const { status, stdout, stderr } = spawnSync(process.execPath, args, {
         cwd: copy,
         encoding: 'utf8',
-        timeout: 280_000,
+        timeout: 800_000,
       })
       expect(status, stdout + stderr).toBe(0)
       return stdout
     }
     node('build.js')
-    expect(node('node_modules/vitest/vitest.mjs', 'run', ...TESTS.split(' '))).toMatch(
-      /^\d{2,} passed, 0 failed/m,
-    )
+    expect(node('dist/src/cli/main.js', 'serve', '--help')).toContain('--data')
+    const run = ['node_modules/vitest/vitest.mjs', 'run', '--config', 'vitest.short.config.ts']
+    expect(node(...run, ...TESTS.split(' '))).toMatch(/^\d{2,} passed, 0 failed/m)
   },
 )
