@@ -195,7 +195,7 @@ export class Sync {
     const links = [...this.#links].map(([link, dialer]) => linkStatus(link, dialer))
     const waiting = this.#addresses.linked
       .filter(({ link }) => link === undefined)
-      .map((dialer) => waitingStatus(dialer, this.#addresses.nodeAt(dialer)))
+      .map((dialer) => waitingStatus(dialer, this.#addresses.nodeAt(dialer.url)))
     const { nodeId, epoch, run, seq, withheldCount } = store
     const { collected, lastError } = this.#collector
     return {
@@ -315,8 +315,7 @@ export class Sync {
       whenUnlinked: (nodeId: string, callback: () => void) =>
         this.#admission.whenUnlinked(nodeId, callback),
       unreached: (dialer: Dialer, reason: string) => {
-        if (!this.#addresses.isOwn(dialer))
-          this.#reporter.emit({ type: 'unreached', url: dialer.url, reason })
+        if (!dialer.isOwn) this.#reporter.emit({ type: 'unreached', url: dialer.url, reason })
       },
     }
     const dialer = new Dialer(host, urls, leads)
@@ -340,14 +339,14 @@ export class Sync {
 
   #metSelf(link: Link): void {
     const dialer = this.#links.get(link)
-    if (dialer?.leads === false) this.#addresses.setOwn(dialer, true)
+    if (dialer?.leads === false) dialer.isOwn = true
   }
 
   #assertFirst(link: Link): void {
     const dialer = this.#links.get(link)
     if (dialer !== undefined) {
       this.leadership.assertExpected(dialer, link.peer!.nodeId)
-      this.#addresses.setOwn(dialer, false)
+      dialer.isOwn = false
     }
     this.#admission.assertFirst(link)
   }

@@ -1,4 +1,4 @@
-import type { Refer } from '../../src/sync/protocol/codec.ts'
+import type { Refer } from '../../src/sync/protocol/fields.ts'
 import { decodeFrame, encodeFrame } from '../../src/sync/protocol/frame.ts'
 import type { PeerRights } from '../../src/sync/protocol/sharing.ts'
 import type { Hello, Message } from '../../src/sync/protocol/messages.ts'

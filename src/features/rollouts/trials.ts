@@ -1,12 +1,10 @@
-import { pack, readText, unpack } from '../../core/codec.ts'
 import type { Entry, Hash } from '../../core/entry.ts'
 import { trialPath } from '../../core/rollout.ts'
 import type { Store } from '../../store/store.ts'
+import { DurableMap, json } from '../../sync/protocol/records.ts'
 import { stateOf, versionOf } from './receipt.ts'
 import type { Receipts } from './receipts.ts'
 import type { Trial } from './rollout.ts'
-
-const NOTES = 'trial/'
 
 interface Plan {
   readonly trial: Trial
@@ -24,21 +22,17 @@ export class Trials {
   readonly #store: Store
   readonly #hash: Hash
   readonly #receipts: Receipts
-  readonly #plans = new Map<string, Plan>()
+  readonly #plans: DurableMap<Plan>
 
   constructor(store: Store, hash: Hash, receipts: Receipts) {
     this.#store = store
     this.#hash = hash
     this.#receipts = receipts
+    this.#plans = new DurableMap(store, 'trial/', json())
   }
 
-  async load(): Promise<void> {
-    for (const { name, value } of await this.#store.notes(NOTES)) {
-      this.#plans.set(
-        name.slice(NOTES.length),
-        JSON.parse(readText(unpack(value), 'trial')) as Plan,
-      )
-    }
+  load(): Promise<void> {
+    return this.#plans.load()
   }
 
   of(path: string): Trial | undefined {
@@ -50,7 +44,11 @@ export class Trials {
     const { path } = setting
     await this.takeBack(path, 'another one began')
     const base = versionOf(setting, this.#hash).id
-    await this.#save(path, { trial: { nodes, state: 'running' }, hash: this.#hash(data), base })
+    await this.#plans.save(path, {
+      trial: { nodes, state: 'running' },
+      hash: this.#hash(data),
+      base,
+    })
     await this.#store.write(
       nodes.map((node) => ({ path: trialPath(path, node), decide: () => data })),
     )
@@ -98,11 +96,6 @@ export class Trials {
     await this.#store.write(
       nodes.map((node) => ({ path: trialPath(path, node), decide: () => null })),
     )
-    await this.#save(path, { ...plan, trial: { nodes, ...outcome } })
-  }
-
-  async #save(path: string, plan: Plan): Promise<void> {
-    await this.#store.saveNotes([{ name: NOTES + path, value: pack(JSON.stringify(plan)) }])
-    this.#plans.set(path, plan)
+    await this.#plans.save(path, { ...plan, trial: { nodes, ...outcome } })
   }
 }

@@ -1,24 +1,36 @@
+import type { Hash } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
+import { untilDone } from '../../core/once.ts'
 import type { Store } from '../../store/store.ts'
 import type { Dialer } from '../link/dialer.ts'
 import type { LeaderAddresses } from '../leader/addresses.ts'
 import type { UnlinkedPeers } from '../peers/unlinked.ts'
-import { ReachedAddresses } from './reached.ts'
+import type { Field } from '../protocol/fields.ts'
+import { DurableMap } from '../protocol/records.ts'
+
+/** The id of the node found at an address; empty in the record of an older release, which stored no id. */
+const FOUND_NODE: Field<string> = {
+  write: (nodeId) => nodeId,
+  read: (value) => (typeof value === 'string' ? value : ''),
+}
 
 /** The addresses that a node dials, and the nodes found at them. */
 export class Addresses {
   readonly #unlinked: UnlinkedPeers
-  readonly #reached: ReachedAddresses
+  readonly #nodeId: string
+  readonly #hash: Hash
+  /** The node last found at each address. The key is the hash of the address, which may have any characters. */
+  readonly #reached: DurableMap<string>
   readonly #dialers: Dialer[] = []
-  /** Dialers whose address turned out to be this node's own. */
-  readonly #own = new Set<Dialer>()
   /** Ids already searched for. Each is searched once, so that two nodes can't keep triggering each other's dials. */
   readonly #sought = new Set<string>()
   #leader: { readonly dialer: Dialer; readonly addresses: LeaderAddresses } | undefined
 
   constructor(store: Store, env: Env, unlinked: UnlinkedPeers) {
     this.#unlinked = unlinked
-    this.#reached = new ReachedAddresses(store, env.hash)
+    this.#nodeId = store.nodeId
+    this.#hash = env.hash
+    this.#reached = new DurableMap(store, 'reached/', FOUND_NODE)
   }
 
   add(dialer: Dialer): void {
@@ -44,16 +56,17 @@ export class Addresses {
   }
 
   /** Loads the stored addresses; does nothing after the first success. */
-  async load(): Promise<void> {
+  readonly load = untilDone(async () => {
     const { addresses } = this.#leader ?? {}
     await addresses?.load()
-    const urls = this.#dialers.flatMap((dialer) => dialer.urls)
-    await this.#reached.load([...urls, ...(addresses?.urls ?? [])])
-  }
+    const urls = [...this.#dialers.flatMap((dialer) => dialer.urls), ...(addresses?.urls ?? [])]
+    const configured = new Set(urls.map((url) => this.#hash(url)))
+    await this.#reached.load((hash) => configured.has(hash))
+  })
 
   /** Dialers of other nodes, except those followed by another protocol. */
   get linked(): readonly Dialer[] {
-    const others = this.#dialers.filter((dialer) => !this.#own.has(dialer))
+    const others = this.#dialers.filter((dialer) => !dialer.isOwn)
     // Fast path: tombstone collection asks often, and most nodes have only native links.
     if (!this.#unlinked.any) return others
     return others.filter(({ url }) => !this.#unlinked.sharesAt(url))
@@ -65,7 +78,11 @@ export class Addresses {
   }
 
   get #unreached(): Dialer[] {
-    return this.linked.filter(({ urls }) => !urls.some((url) => this.#reached.has(url)))
+    return this.linked.filter(({ urls }) => this.#firstReached(urls) === undefined)
+  }
+
+  #firstReached(urls: readonly string[]): string | undefined {
+    return urls.find((url) => this.#reached.has(this.#hash(url)))
   }
 
   /**
@@ -81,35 +98,24 @@ export class Addresses {
     }
   }
 
-  /** The id of the node last found at the dialer's address. */
-  nodeAt({ url }: Dialer): string | undefined {
-    return this.#reached.at(url)
+  /** The id of the node last found at an address. */
+  nodeAt(url: string): string | undefined {
+    return this.#reached.get(this.#hash(url)) || undefined
   }
 
   /** Number of distinct other nodes at the addresses; an unreached address counts as one. */
   get nodes(): number {
-    const found = this.linked.map(({ urls }) => {
-      return urls.find((url) => this.#reached.has(url)) ?? urls[0]!
-    })
-    return this.#reached.count(found)
+    const urls = this.linked.map(({ urls }) => this.#firstReached(urls) ?? urls[0]!)
+    const nodes = urls.map((url) => this.nodeAt(url) ?? url)
+    return new Set(nodes.filter((node) => node !== this.#nodeId)).size
   }
 
   /** Records the node at a dialer's address. Returns the id of the node that it replaces, if any. */
   async note({ url }: Dialer, nodeId: string): Promise<string | undefined> {
     await this.load()
-    return this.#reached.note(url, nodeId)
-  }
-
-  isOwn(dialer: Dialer): boolean {
-    return this.#own.has(dialer)
-  }
-
-  /**
-   * Marks an address as this node's own, as when all nodes get the same peer list. It is still dialed, since a load
-   * balancer may route it elsewhere next time.
-   */
-  setOwn(dialer: Dialer, isOwn: boolean): void {
-    if (isOwn) this.#own.add(dialer)
-    else this.#own.delete(dialer)
+    const before = this.nodeAt(url)
+    if (before === nodeId) return undefined
+    await this.#reached.save(this.#hash(url), nodeId)
+    return before
   }
 }

@@ -111,7 +111,7 @@ export class Fleet {
 
   /** The end of the last link with a node, in Unix milliseconds; undefined if unknown. */
   endedMs(nodeId: string): number | undefined {
-    return msOf(this.#departures.get(nodeId).ended)
+    return msOf(this.#departures.get(nodeId)?.ended)
   }
 
   /**
@@ -125,7 +125,7 @@ export class Fleet {
     if (disk !== undefined) this.gossip.markDisk(peer!.nodeId, disk)
     this.gossip.changed()
     const report = this.gossip.textOf(peer!.nodeId)
-    const saved = this.#departures.note(peer!.nodeId, {
+    const saved = this.#departures.update(peer!.nodeId, {
       ended: this.#context.env.now(),
       replacedBy: undefined,
       ...(clockOffsetNs !== undefined && { clockOffset: clockOffsetNs }),
@@ -138,7 +138,7 @@ export class Fleet {
   /** Records that another node took over a node's address. */
   async replaced(nodeId: string, replacedBy: string): Promise<void> {
     if (this.#isReporting && nodeId !== this.#context.store.nodeId)
-      await this.#departures.note(nodeId, { replacedBy })
+      await this.#departures.update(nodeId, { replacedBy })
   }
 
   #scheduleSave(): void {
@@ -163,8 +163,8 @@ export class Fleet {
     if (this.#isReporting) await this.traffic.load()
     await this.#departures.load((nodeId) => known.get(nodeId)?.forgotten === false)
     const peers = known.all.filter(({ forgotten }) => !forgotten)
-    await this.#departures.endAll(peers.map(({ nodeId, since }) => [nodeId, since]))
-    for (const [, { report: text }] of this.#departures.all) {
+    await this.#departures.endAll(peers)
+    for (const { report: text } of this.#departures.values()) {
       const report = text === undefined ? undefined : readReport(text)
       if (report !== undefined) this.gossip.keep({ report, text: text! })
     }
@@ -173,7 +173,7 @@ export class Fleet {
   #peerReport(peer: KnownPeer): PeerReport {
     const { nodeId: id, durable } = peer
     const link = this.#context.admitted.get(id)
-    const departure = this.#departures.get(id)
+    const departure = this.#departures.get(id) ?? {}
     return {
       ...{ id, durable, linked: link !== undefined },
       ...(link === undefined ? awayOf(departure) : linkedOf(link, peer, departure)),

@@ -1,7 +1,9 @@
 import { untilDone } from '../../core/once.ts'
-import { pack, readStamp, readText, readTuple, unpack } from '../../core/codec.ts'
+import { pack } from '../../core/codec.ts'
 import type { Store } from '../../store/store.ts'
+import { flag, list, record, stamp, text, texts } from '../protocol/fields.ts'
 import type { Relocation } from '../protocol/messages.ts'
+import { readNote } from '../protocol/records.ts'
 
 const NOTE = 'leader'
 
@@ -16,6 +18,8 @@ interface AnnouncedAddress {
 }
 
 interface SavedAddresses {
+  /** The addresses in the options. */
+  readonly configured: readonly string[]
   /** The addresses last set by an operator, in the options or at runtime. */
   readonly named: readonly string[]
   /** The addresses announced by the leader, newest first. */
@@ -26,20 +30,26 @@ interface SavedAddresses {
   readonly moves: boolean
 }
 
+const SAVED = record<SavedAddresses>({
+  configured: texts,
+  named: texts,
+  announced: list(record({ url: text, node: text })),
+  stamp,
+  moves: flag,
+})
+
 /**
  * The durable list of the leader's addresses. The latest update wins, whether by the leader or an operator. Changed
  * options at a restart reset the list.
  */
 export class LeaderAddresses {
   readonly #store: Store
-  readonly #configured: readonly string[]
   #saved: SavedAddresses
 
   /** @param configured the addresses in the options */
   constructor(store: Store, configured: readonly string[]) {
     this.#store = store
-    this.#configured = configured
-    this.#saved = { named: configured, announced: [], stamp: 0n, moves: false }
+    this.#saved = { configured, named: configured, announced: [], stamp: 0n, moves: false }
   }
 
   /** Loads the saved state; does nothing after the first success. */
@@ -94,35 +104,16 @@ export class LeaderAddresses {
   }
 
   async #save(saved: SavedAddresses): Promise<void> {
-    const { named, announced, stamp, moves } = saved
-    const pairs = announced.map(({ url, node }) => [url, node])
-    const value = pack([this.#configured, named, pairs, stamp, moves])
-    await this.#store.saveNotes([{ name: NOTE, value }])
+    await this.#store.saveNotes([{ name: NOTE, value: pack(SAVED.write(saved)) }])
     this.#saved = saved
   }
 
   async #load(): Promise<void> {
-    const note = (await this.#store.notes(NOTE)).find(({ name }) => name === NOTE)
-    if (note === undefined) return
-    const [configured, named, announced, stamp, moves] = readTuple(unpack(note.value), 'leader')
-    const before = readUrls(configured)
-    const isSame =
-      before.length === this.#configured.length &&
-      before.every((url, i) => url === this.#configured[i])
+    const saved = await readNote(this.#store, NOTE, SAVED)
+    if (saved === undefined) return
+    const isSame = JSON.stringify(saved.configured) === JSON.stringify(this.#saved.configured)
+    if (isSame) this.#saved = saved
     // Delete the note, or it would apply again if the old options returned.
-    if (!isSame) return this.#store.saveNotes([{ name: NOTE }])
-    this.#saved = {
-      named: readUrls(named),
-      announced: readTuple(announced, 'told').map((pair) => {
-        const [url, node] = readTuple(pair, 'address')
-        return { url: readText(url, 'address'), node: readText(node, 'node id') }
-      }),
-      stamp: readStamp(stamp, 'stamp'),
-      moves: moves === true,
-    }
+    else await this.#store.saveNotes([{ name: NOTE }])
   }
-}
-
-function readUrls(value: unknown): string[] {
-  return readTuple(value, 'addresses').map((url) => readText(url, 'address'))
 }

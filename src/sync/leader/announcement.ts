@@ -1,8 +1,9 @@
 import { untilDone } from '../../core/once.ts'
-import { pack, readStamp, readText, readTuple, unpack } from '../../core/codec.ts'
+import { pack, unpack } from '../../core/codec.ts'
 import { NS_PER_MS } from '../../core/env.ts'
 import type { Store } from '../../store/store.ts'
 import type { KnownPeer } from '../peers/known.ts'
+import { FORMATS } from '../protocol/frame.ts'
 import type { Relocation, RelocationAnswer } from '../protocol/messages.ts'
 
 const NOTE = 'relocation'
@@ -29,13 +30,15 @@ export interface RelocationStatus {
   readonly nodes: readonly FollowerStatus[]
 }
 
-type Answer = Pick<RelocationAnswer, 'stamp' | 'refusal'>
+/** Announcements and answers are stored in their wire format. */
+const MOVE = FORMATS.relocation.body
+const ANSWER = FORMATS['relocation-answer'].body
 
 /** The durable record of this leader's announced move and its followers' answers. */
 export class Announcement {
   readonly #store: Store
   #current: Relocation | undefined
-  readonly #answers = new Map<string, Answer>()
+  readonly #answers = new Map<string, Omit<RelocationAnswer, 'kind'>>()
 
   constructor(store: Store) {
     this.#store = store
@@ -53,7 +56,7 @@ export class Announcement {
   async announce(url: string | undefined, node: string): Promise<Relocation> {
     await this.load()
     const stamp = this.#store.time()
-    const value = pack([stamp, url ?? null, node])
+    const value = pack(MOVE.write({ stamp, url, node }))
     const gone = [...this.#answers.keys()].map((id) => ({ name: `${ANSWERS}${id}` }))
     await this.#store.saveNotes([...gone, { name: NOTE, value }])
     this.#answers.clear()
@@ -67,7 +70,7 @@ export class Announcement {
     const before = this.#answers.get(nodeId)
     if (stamp !== this.#current?.stamp) return false
     if (before?.stamp === stamp && before.refusal === refusal) return false
-    const value = pack([stamp, refusal ?? null])
+    const value = pack(ANSWER.write({ stamp, refusal }))
     await this.#store.saveNotes([{ name: `${ANSWERS}${nodeId}`, value }])
     this.#answers.set(nodeId, { stamp, refusal })
     return true
@@ -85,22 +88,15 @@ export class Announcement {
 
   #statusOf({ nodeId: node, follows }: KnownPeer): FollowerStatus {
     const answer = this.#answers.get(node)
-    if (answer !== undefined) {
-      const { refusal } = answer
-      return { node, state: refusal === undefined ? 'knows' : 'refuses', refusal }
-    }
-    return { node, state: follows === true ? 'unaware' : 'outdated', refusal: undefined }
+    const refusal = answer?.refusal
+    if (answer === undefined) return { node, state: follows ? 'unaware' : 'outdated', refusal }
+    return { node, state: refusal === undefined ? 'knows' : 'refuses', refusal }
   }
 
   async #load(): Promise<void> {
     for (const { name, value } of await this.#store.notes(NOTE)) {
-      const tuple = readTuple(unpack(value), 'relocation')
-      const stamp = readStamp(tuple[0], 'stamp')
-      const text = tuple[1] === null ? undefined : readText(tuple[1], 'text')
-      if (name === NOTE) {
-        const node = readText(tuple[2], 'node id')
-        this.#current = { kind: 'relocation', stamp, url: text, node }
-      } else this.#answers.set(name.slice(ANSWERS.length), { stamp, refusal: text })
+      if (name === NOTE) this.#current = { kind: 'relocation', ...MOVE.read(unpack(value), name) }
+      else this.#answers.set(name.slice(ANSWERS.length), ANSWER.read(unpack(value), name))
     }
   }
 }

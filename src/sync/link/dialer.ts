@@ -28,6 +28,11 @@ export interface DialerHost {
 export class Dialer {
   /** True if the dialed node is the leader, whose clock is the reference. */
   readonly leads: boolean
+  /**
+   * True if this node itself answered last, as when all nodes get the same peer list. The address is still dialed,
+   * since a load balancer may route it elsewhere next time.
+   */
+  isOwn = false
   readonly #host: DialerHost
   #urls: readonly string[]
   /** Serial number of the latest attempt; results of earlier ones are ignored. */

@@ -1,7 +1,7 @@
 import type { CancelTimer } from '../../core/env.ts'
 import { type SkerryError, skerryError } from '../../core/errors.ts'
 import type { StoredConflict, Store } from '../../store/store.ts'
-import { FRAME_RIGHTS } from '../protocol/frame-rights.ts'
+import { FORMATS } from '../protocol/frame.ts'
 import { checkGreeting, greeting } from '../protocol/greeting.ts'
 import type { KnownPeer } from '../peers/known.ts'
 import type {
@@ -214,7 +214,7 @@ export class Link {
 
   #handle(message: Message, bytes: number): Promise<void> | void {
     // A restricted peer must not act for the whole fleet.
-    if (this.#rights !== undefined && FRAME_RIGHTS[message.kind] === 'all') return
+    if (this.#rights !== undefined && FORMATS[message.kind].rights === 'all') return
     if (this.#session !== undefined) {
       if (message.kind === 'reports') return this.#host.reported(this, message.reports)
       if (message.kind === 'receipts') return this.#host.extended(this, message)

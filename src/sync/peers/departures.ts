@@ -1,13 +1,10 @@
-import { pack, readStamp, readText, readTuple, unpack } from '../../core/codec.ts'
+import { pack } from '../../core/codec.ts'
 import type { Store } from '../../store/store.ts'
+import { nullable, record, stamp, text } from '../protocol/fields.ts'
+import { DurableMap, readNote } from '../protocol/records.ts'
 
-const NOTES = 'left/'
-
-/**
- * The name of the note with the last time at which any link was up. After a crash, that time stands in for the end of
- * the links.
- */
-const LINKED = 'linked-until'
+/** The name of the note with the last time at which a link was up. After a crash, links count as ended at that time. */
+const LINKED_UNTIL = 'linked-until'
 
 /** A node's state at the end of its last link. */
 export interface Departure {
@@ -21,71 +18,42 @@ export interface Departure {
   readonly replacedBy?: string | undefined
 }
 
-/** The durable record of how each node's last link ended, for the status of nodes that are away. */
-export class Departures {
+const DEPARTURE = record<Departure>({
+  ended: nullable(stamp),
+  clockOffset: nullable(stamp),
+  report: nullable(text),
+  replacedBy: nullable(text),
+})
+
+/** The durable record of how each node's last link ended, by node id. The status shows it while the node is away. */
+export class Departures extends DurableMap<Departure> {
   readonly #store: Store
-  readonly #departures = new Map<string, Departure>()
 
   constructor(store: Store) {
+    super(store, 'left/', DEPARTURE)
     this.#store = store
   }
 
-  get(nodeId: string): Departure {
-    return this.#departures.get(nodeId) ?? {}
+  /** Records that at least one link is up at this time. */
+  noteLinked(now: bigint): Promise<void> {
+    return this.#store.saveNotes([{ name: LINKED_UNTIL, value: pack([now]) }])
   }
 
-  get all(): Iterable<[nodeId: string, Departure]> {
-    return this.#departures
-  }
-
-  /** Loads the records, and deletes those of nodes for which `isKnown` is false. */
-  async load(isKnown: (nodeId: string) => boolean): Promise<void> {
-    const gone: { name: string }[] = []
-    for (const { name, value } of await this.#store.notes(NOTES)) {
-      const nodeId = name.slice(NOTES.length)
-      if (!isKnown(nodeId)) gone.push({ name })
-      // A record made during loading is newer.
-      else if (!this.#departures.has(nodeId)) this.#departures.set(nodeId, unpackDeparture(value))
-    }
-    if (gone.length > 0) await this.#store.saveNotes(gone)
-  }
-
-  /** Records that links are still up. */
-  async noteLinked(now: bigint): Promise<void> {
-    await this.#store.saveNotes([{ name: LINKED, value: pack([now]) }])
-  }
-
-  /**
-   * Sets the end time of links that were still up when this node stopped or crashed.
-   * @param linked each node with the start of its last link
-   */
-  async endAll(linked: readonly (readonly [nodeId: string, since: bigint])[]): Promise<void> {
-    const note = (await this.#store.notes(LINKED)).find(({ name }) => name === LINKED)
+  /** Sets the end time of the links that were still up when this node stopped or crashed. */
+  async endAll(peers: readonly { nodeId: string; since: bigint }[]): Promise<void> {
+    const note = await readNote(this.#store, LINKED_UNTIL, record({ until: stamp }))
     if (note === undefined) return
-    const until = readStamp(readTuple(unpack(note.value), LINKED)[0], 'time')
-    for (const [nodeId, since] of linked) {
-      const { ended } = this.get(nodeId)
+    for (const { nodeId, since } of peers) {
+      const ended = this.get(nodeId)?.ended
       if (ended !== undefined && ended >= since) continue
-      await this.note(nodeId, { ended: until > since ? until : since })
+      await this.update(nodeId, { ended: note.until > since ? note.until : since })
     }
   }
 
-  /** Updates a node's record. */
-  async note(nodeId: string, news: Departure): Promise<void> {
-    const departure = { ...this.get(nodeId), ...news }
-    this.#departures.set(nodeId, departure)
-    const { ended = null, clockOffset = null, report = null, replacedBy = null } = departure
-    const value = pack([ended, clockOffset, report, replacedBy])
-    await this.#store.saveNotes([{ name: `${NOTES}${nodeId}`, value }])
-  }
-}
-
-function unpackDeparture(bytes: Uint8Array): Departure {
-  const [ended, clockOffset, report, replacedBy] = readTuple(unpack(bytes), 'departure')
-  return {
-    ended: ended === null ? undefined : readStamp(ended, 'end'),
-    clockOffset: clockOffset === null ? undefined : readStamp(clockOffset, 'offset'),
-    report: report === null ? undefined : readText(report, 'report'),
-    replacedBy: replacedBy === null ? undefined : readText(replacedBy, 'node id'),
+  /** Changes some members of a node's record: in memory at once, and then on disk. */
+  update(nodeId: string, changed: Departure): Promise<void> {
+    const departure = { ...this.get(nodeId), ...changed }
+    this.set(nodeId, departure)
+    return this.write([[nodeId, departure]])
   }
 }

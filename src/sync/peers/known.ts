@@ -1,17 +1,18 @@
 import { untilDone } from '../../core/once.ts'
-import { pack, readStamp, readText, readTuple, unpack } from '../../core/codec.ts'
 import { skerryError } from '../../core/errors.ts'
 import { EVERYTHING, isNarrow, matches, sharedKeys } from '../../core/path.ts'
 import type { CollectionRule } from '../../store/replication.ts'
 import type { Store } from '../../store/store.ts'
 import { takesAnyPath } from '../protocol/carrier.ts'
+import { flag, nullable, record, stamp, text, texts } from '../protocol/fields.ts'
 import { FOLLOWS, type Forget, type Hello } from '../protocol/messages.ts'
+import { DurableMap } from '../protocol/records.ts'
 import type { Sharing } from '../protocol/sharing.ts'
 
 /** Limit on the peers recorded. */
 const MAX_KNOWN_PEERS = 1000
 
-const NOTES = 'peer/'
+const PREFIX = 'peer/'
 
 /** The record of a past or current peer, or of a node reported as forgotten. */
 export interface KnownPeer {
@@ -36,6 +37,13 @@ export interface KnownPeer {
   readonly forgotten: boolean
 }
 
+/** The stored form of a peer. Records of older releases end after `forgotten`. */
+const PEER = record<Omit<KnownPeer, 'nodeId'>>({
+  ...{ epoch: text, keys: texts, durable: flag, since: stamp, forgotten: flag },
+  receiveOnlyKeys: { ...texts, read: (keys = [], name) => texts.read(keys, name) },
+  ...{ bounded: flag, anyPath: flag, follows: nullable(flag) },
+})
+
 /**
  * The durable record of peers. A tombstone waits for every peer that shares its path, reachable or not, unless that
  * peer is forgotten.
@@ -43,16 +51,20 @@ export interface KnownPeer {
 export class KnownPeers {
   readonly #store: Store
   readonly #keys: readonly string[]
-  readonly #peers = new Map<string, KnownPeer>()
+  readonly #peers: DurableMap<KnownPeer>
 
   /** @param keys this node's shared keys */
   constructor(store: Store, keys: readonly string[]) {
     this.#store = store
     this.#keys = keys
+    this.#peers = new DurableMap<KnownPeer>(store, PREFIX, {
+      write: PEER.write,
+      read: (value, name) => ({ nodeId: name.slice(PREFIX.length), ...PEER.read(value, name) }),
+    })
   }
 
   /** Loads the peers; does nothing after the first success. */
-  readonly load = untilDone(() => this.#load())
+  readonly load = untilDone(() => this.#peers.load())
 
   get all(): readonly KnownPeer[] {
     return [...this.#peers.values()]
@@ -145,16 +157,10 @@ export class KnownPeers {
    * @throws SKERRY_PEERS_TOO_MANY if there is no room
    */
   async save(peer: KnownPeer): Promise<void> {
-    const { nodeId, epoch, keys, durable, since, forgotten, bounded, anyPath } = peer
-    const { receiveOnlyKeys, follows = null } = peer
+    const { nodeId } = peer
     const evicted = this.#peers.has(nodeId) ? undefined : this.#makeRoom()
-    const value = pack([
-      ...[epoch, keys, durable, since, forgotten],
-      ...[receiveOnlyKeys, bounded, anyPath, follows],
-    ])
-    const notes = [{ name: `${NOTES}${nodeId}`, value }]
-    const gone = evicted === undefined ? [] : [{ name: `${NOTES}${evicted}` }]
-    await this.#store.saveNotes([...gone, ...notes])
+    const deleted = evicted === undefined ? [] : [[evicted, undefined] as const]
+    await this.#peers.write([...deleted, [nodeId, peer]])
     if (evicted !== undefined) this.#peers.delete(evicted)
     this.#peers.set(nodeId, peer)
   }
@@ -184,31 +190,5 @@ export class KnownPeers {
     const oldest = free.sort((a, b) => (a.since < b.since ? -1 : 1))[0]
     if (oldest === undefined) throw skerryError('PEERS_TOO_MANY', MAX_KNOWN_PEERS)
     return oldest.nodeId
-  }
-
-  async #load(): Promise<void> {
-    for (const { name, value } of await this.#store.notes(NOTES)) {
-      const nodeId = name.slice(NOTES.length)
-      // A record made during loading is newer.
-      if (!this.#peers.has(nodeId)) this.#peers.set(nodeId, unpackPeer(nodeId, value))
-    }
-  }
-}
-
-function unpackPeer(nodeId: string, bytes: Uint8Array): KnownPeer {
-  const tuple = readTuple(unpack(bytes), 'peer')
-  const [epoch, keys, durable, since, forgotten, taken = [], bounded, anyPath, follows] = tuple
-  return {
-    nodeId,
-    epoch: readText(epoch, 'epoch'),
-    keys: readTuple(keys, 'keys').map((key) => readText(key, 'key')),
-    durable: durable === true,
-    since: readStamp(since, 'since'),
-    forgotten: forgotten === true,
-    // Records of older releases lack these fields.
-    receiveOnlyKeys: readTuple(taken, 'keys').map((key) => readText(key, 'key')),
-    bounded: bounded === true,
-    anyPath: anyPath === true,
-    follows: typeof follows === 'boolean' ? follows : undefined,
   }
 }

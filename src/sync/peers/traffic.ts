@@ -1,11 +1,10 @@
-import { pack, readText, unpack } from '../../core/codec.ts'
 import { type Entry, sizeOf } from '../../core/entry.ts'
 import { type Env, NS_PER_MS } from '../../core/env.ts'
 import { EVERYTHING, matches } from '../../core/path.ts'
 import type { Store } from '../../store/store.ts'
 import type { Message } from '../protocol/messages.ts'
+import { DurableMap, json } from '../protocol/records.ts'
 
-const NOTES = 'traffic/'
 const DAY_MS = 86_400_000
 const DAYS_KEPT = 31
 
@@ -45,21 +44,17 @@ interface Account {
 
 /** Counts the bytes of links by peer, key and day. A crash loses the counts since the last {@link Traffic.save}. */
 export class Traffic {
-  readonly #store: Store
   readonly #env: Env
-  readonly #accounts = new Map<string, Account>()
+  readonly #accounts: DurableMap<Account>
   readonly #unsaved = new Set<string>()
 
   constructor(store: Store, env: Env) {
-    this.#store = store
+    this.#accounts = new DurableMap(store, 'traffic/', json())
     this.#env = env
   }
 
-  async load(): Promise<void> {
-    for (const { name, value } of await this.#store.notes(NOTES)) {
-      const account = JSON.parse(readText(unpack(value), 'traffic')) as Account
-      this.#accounts.set(name.slice(NOTES.length), account)
-    }
+  load(): Promise<void> {
+    return this.#accounts.load()
   }
 
   /** Saves the counts, and drops peers without traffic on any of the days. */
@@ -69,12 +64,9 @@ export class Traffic {
       this.#accounts.delete(peer)
       this.#unsaved.add(peer)
     }
-    const notes = [...this.#unsaved].map((peer) => {
-      const account = this.#accounts.get(peer)
-      return { name: NOTES + peer, ...(account && { value: pack(JSON.stringify(account)) }) }
-    })
+    const changes = [...this.#unsaved].map((peer) => [peer, this.#accounts.get(peer)] as const)
     this.#unsaved.clear()
-    if (notes.length > 0) await this.#store.saveNotes(notes)
+    if (changes.length > 0) await this.#accounts.write(changes)
   }
 
   get status(): PeerTraffic[] {

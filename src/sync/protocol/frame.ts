@@ -1,209 +1,168 @@
-import {
-  pack,
-  type Packable,
-  readBytes,
-  readCount,
-  readStamp,
-  readText,
-  readTuple,
-  unpack,
-} from '../../core/codec.ts'
+import { pack, type Packable, readCount, readTuple, unpack } from '../../core/codec.ts'
 import { skerryError } from '../../core/errors.ts'
+import type { Position } from '../../store/store.ts'
 import {
-  type AnyCodec,
-  type Codec,
-  type Kind,
-  type Named,
+  bytes,
+  count,
+  counts,
+  entry,
+  type Field,
+  type Fields,
+  flag,
+  list,
+  nullable,
+  optional,
+  record,
   type Refer,
-  readEntries,
-  readPlaces,
-  sentEntries,
-} from './codec.ts'
-import { hello, resume, stream } from './greeting-codecs.ts'
-import type { Message } from './messages.ts'
-import { compare, compared, items, copy, entries, push, pushed, repaired } from './repair-codecs.ts'
+  type Resolve,
+  stamp,
+  text,
+  texts,
+} from './fields.ts'
+import type { Compared, Forget, Message } from './messages.ts'
+import { bothWays, type Offer } from './sharing.ts'
 
-const changes: Codec<'changes'> = {
-  fields: (m, refer) => [
-    m.since,
-    m.upTo,
-    sentEntries(m.entries, refer),
-    ...(m.heard || m.reached !== undefined ? [m.heard ?? []] : []),
-    ...(m.reached === undefined ? [] : [m.reached]),
+type Kind = Message['kind']
+type Body<K extends Kind> = Omit<Extract<Message, { kind: K }>, 'kind'>
+
+/**
+ * The rights that a peer needs for a message: `none`; `shared`, for the keys of its link; or `all`, for a message about
+ * the whole fleet. A message beyond the peer's rights is ignored.
+ */
+type Rights = 'none' | 'shared' | 'all'
+
+const format = <T>(rights: Rights, fields: Fields<T>) => ({ rights, body: record(fields) })
+
+const entries = list(entry)
+const position = nullable(record<Position>({ epoch: text, run: text, seq: count }))
+
+const differing: Field<Compared['differing']> = {
+  write: (pairs) => pairs.flat(),
+  read(value, name) {
+    const flat = counts.read(value, name)
+    return Array.from({ length: flat.length >> 1 }, (_, i) => [flat[2 * i]!, flat[2 * i + 1]!])
+  },
+}
+
+const forgottenNode: Field<Forget['nodes'][number]> = {
+  write: (pair) => pair,
+  read(value, name) {
+    const [nodeId, since] = readTuple(value, name)
+    return [text.read(nodeId, 'node id'), stamp.read(since, 'since')]
+  },
+}
+
+/** A tuple whose content is validated by the extension that receives it. */
+const opaque: Field<Packable> = {
+  write: (value) => value,
+  read: (value, name) => readTuple(value, name) as Packable,
+}
+
+/** The fields that the hello of every release has. */
+const FIRST_HELLO = {
+  ...{ oldest: count, newest: count, nodeId: text, epoch: text, run: text, durable: flag },
+  ...{ keys: texts, clock: stamp, window: count, previousEpochs: texts },
+}
+const firstHello = record<Pick<Body<'hello'>, keyof typeof FIRST_HELLO>>(FIRST_HELLO)
+
+const hello: Field<Body<'hello'>> = {
+  write: (m) => [
+    ...(firstHello.write(m) as Packable[]),
+    m.parts === true,
+    ...(m.features ? [m.reports === true, m.features] : m.reports === true ? [true] : []),
+    ...(m.offer ? [offerTuple(m.offer, m.keys), m.bounded === true] : []),
+    ...(m.offer && m.first ? [m.first] : []),
   ],
-  read: ([since, upTo, entries, heard, reached], named) => ({
-    since: readCount(since, 'since'),
-    upTo: readCount(upTo, 'up to'),
-    entries: readEntries(entries, named),
-    ...(heard !== undefined && { heard: readPlaces(heard) }),
-    ...(reached !== undefined && { reached: readCount(reached, 'reached') }),
+  read(value, name) {
+    const common = firstHello.read(value, name)
+    const added = readTuple(value, name).slice(Object.keys(FIRST_HELLO).length)
+    const [parts, reports, features, offer, bounded, first] = added
+    return {
+      ...common,
+      parts: parts === true,
+      ...(reports === true && { reports }),
+      ...(features !== undefined && { features: texts.read(features, 'features') }),
+      ...(offer !== undefined && { offer: readOffer(offer, common.keys) }),
+      ...(bounded === true && { bounded }),
+      ...(first !== undefined && { first: texts.read(first, 'first') }),
+    }
+  },
+}
+
+/** Encodes an offer without the two-way keys, which the hello already lists. */
+function offerTuple({ sends, takes, follows }: Offer, keys: readonly string[]): Packable {
+  const further = (offered: readonly string[]) => offered.filter((key) => !keys.includes(key))
+  return [further(sends), further(takes), follows]
+}
+
+function readOffer(value: unknown, keys: readonly string[]): Offer {
+  const [sends = [], takes = [], follows = []] = list(texts).read(value, 'offer')
+  if (sends.length + takes.length === 0) return bothWays(keys)
+  return { sends: [...keys, ...sends], takes: [...keys, ...takes], follows }
+}
+
+/** The last fields of the messages that carry the entries of a repair. */
+const repairMarks = { fresh: counts, seq: nullable(count), had: optional(counts) }
+
+/** The wire format of each message. Its index in this table is its number on the wire: append, and never reorder. */
+export const FORMATS: { readonly [K in Kind]: { rights: Rights; body: Field<Body<K>> } } = {
+  hello: { rights: 'none', body: hello },
+  resume: format('shared', { positions: list(position), seen: position }),
+  stream: format('shared', {
+    start: count,
+    resumed: list(flag),
+    horizons: list(stamp),
+    doubted: list(flag),
   }),
-}
-
-const ack: Codec<'ack'> = {
-  fields: (m) => [m.upTo, m.seq, m.aside],
-  read: ([upTo, seq, aside]) => ({
-    upTo: readCount(upTo, 'up to'),
-    seq: readCount(seq, 'sequence'),
-    aside: readTuple(aside, 'aside').map((path) => readText(path, 'path')),
+  changes: format('shared', {
+    since: count,
+    upTo: count,
+    entries,
+    heard: optional(counts, []),
+    reached: optional(count),
   }),
-}
-
-const ping: Codec<'ping'> = {
-  fields: (m) => [m.clock],
-  read: ([clock]) => ({ clock: readStamp(clock, 'clock') }),
-}
-
-const pong: Codec<'pong'> = {
-  fields: (m) => [m.clock, m.time ?? null],
-  read: ([clock, time]) => ({
-    clock: readStamp(clock, 'clock'),
-    // Older nodes omit this field.
-    time: time === undefined || time === null ? undefined : readStamp(time, 'time'),
+  ack: format('shared', { upTo: count, seq: count, aside: texts }),
+  ping: format('none', { clock: stamp }),
+  pong: format('none', { clock: stamp, time: nullable(stamp) }),
+  compare: format('shared', {
+    id: count,
+    key: count,
+    level: count,
+    live: flag,
+    parents: counts,
+    sums: bytes,
   }),
+  compared: format('shared', { id: count, differing }),
+  items: format('shared', { id: count, key: count, from: text, to: text, items: bytes }),
+  entries: format('shared', { id: count, entries, wanted: texts, upTo: text, ...repairMarks }),
+  push: format('shared', { id: count, key: count, entries, ...repairMarks }),
+  pushed: format('shared', { id: count }),
+  repaired: format('shared', { key: count }),
+  bye: format('none', { code: text, message: text }),
+  settled: format('shared', { key: count, seq: count, stamp: nullable(stamp) }),
+  forget: format('all', { nodes: list(forgottenNode) }),
+  horizon: format('shared', { key: count, stamp }),
+  part: format('shared', { id: text, total: count, at: count, bytes }),
+  'part-received': format('shared', { id: text, upTo: count }),
+  // A peer with limited rights may report only itself; see `Gossip`.
+  reports: format('none', { reports: texts }),
+  withheld: format('shared', { count, named: texts }),
+  progress: format('shared', { key: count, done: count, total: count }),
+  // The receiver of these two checks that the sender is its leader or follower.
+  relocation: format('none', { stamp, url: nullable(text), node: text }),
+  'relocation-answer': format('none', { stamp, refusal: nullable(text) }),
+  copy: format('shared', { id: count, key: count, after: text }),
+  // The rights are checked on the inflated frame.
+  deflated: format('none', { bytes }),
+  receipts: format('shared', { receipts: opaque }),
 }
 
-const settled: Codec<'settled'> = {
-  fields: (m) => [m.key, m.seq, m.stamp ?? null],
-  read: ([key, seq, stamp]) => ({
-    key: readCount(key, 'key'),
-    seq: readCount(seq, 'sequence'),
-    // Older nodes omit this field.
-    stamp: stamp === undefined || stamp === null ? undefined : readStamp(stamp, 'horizon'),
-  }),
-}
-
-const horizon: Codec<'horizon'> = {
-  fields: (m) => [m.key, m.stamp],
-  read: ([key, stamp]) => ({ key: readCount(key, 'key'), stamp: readStamp(stamp, 'horizon') }),
-}
-
-const forget: Codec<'forget'> = {
-  fields: (m) => [m.nodes],
-  read: ([nodes]) => ({
-    nodes: readTuple(nodes, 'nodes').map((node) => {
-      const [nodeId, since] = readTuple(node, 'node')
-      return [readText(nodeId, 'node id'), readStamp(since, 'since')] as const
-    }),
-  }),
-}
-
-const part: Codec<'part'> = {
-  fields: (m) => [m.id, m.total, m.at, m.bytes],
-  read: ([id, total, at, bytes]) => ({
-    id: readText(id, 'id'),
-    total: readCount(total, 'total'),
-    at: readCount(at, 'place'),
-    bytes: readBytes(bytes, 'bytes'),
-  }),
-}
-
-const partReceived: Codec<'part-received'> = {
-  fields: (m) => [m.id, m.upTo],
-  read: ([id, upTo]) => ({ id: readText(id, 'id'), upTo: readCount(upTo, 'up to') }),
-}
-
-const reports: Codec<'reports'> = {
-  fields: (m) => [m.reports],
-  read: ([list]) => ({
-    reports: readTuple(list, 'reports').map((report) => readText(report, 'report')),
-  }),
-}
-
-const withheld: Codec<'withheld'> = {
-  fields: (m) => [m.count, m.named],
-  read: ([count, named]) => ({
-    count: readCount(count, 'count'),
-    named: readTuple(named, 'paths').map((path) => readText(path, 'path')),
-  }),
-}
-
-const progress: Codec<'progress'> = {
-  fields: (m) => [m.key, m.done, m.total],
-  read: ([key, done, total]) => ({
-    key: readCount(key, 'key'),
-    done: readCount(done, 'done'),
-    total: readCount(total, 'total'),
-  }),
-}
-
-const relocation: Codec<'relocation'> = {
-  fields: (m) => [m.stamp, m.url ?? null, m.node],
-  read: ([stamp, url, node]) => ({
-    stamp: readStamp(stamp, 'stamp'),
-    url: url === null ? undefined : readText(url, 'address'),
-    node: readText(node, 'node id'),
-  }),
-}
-
-const relocationAnswer: Codec<'relocation-answer'> = {
-  fields: (m) => [m.stamp, m.refusal ?? null],
-  read: ([stamp, refusal]) => ({
-    stamp: readStamp(stamp, 'stamp'),
-    refusal: refusal === null ? undefined : readText(refusal, 'refusal'),
-  }),
-}
-
-const deflated: Codec<'deflated'> = {
-  fields: (m) => [m.bytes],
-  read: ([bytes]) => ({ bytes: readBytes(bytes, 'bytes') }),
-}
-
-const receipts: Codec<'receipts'> = {
-  fields: (m) => [m.receipts],
-  read: ([list]) => ({ receipts: readTuple(list, 'receipts') as Packable }),
-}
-
-const bye: Codec<'bye'> = {
-  fields: (m) => [m.code, m.message],
-  read: ([code, message]) => ({
-    code: readText(code, 'code'),
-    message: readText(message, 'message'),
-  }),
-}
-
-/** A message's index in this list is its number on the wire: append new ones, and never reorder. */
-const codecs: readonly (readonly [Kind, AnyCodec])[] = [
-  ['hello', hello],
-  ['resume', resume],
-  ['stream', stream],
-  ['changes', changes],
-  ['ack', ack],
-  ['ping', ping],
-  ['pong', pong],
-  ['compare', compare],
-  ['compared', compared],
-  ['items', items],
-  ['entries', entries],
-  ['push', push],
-  ['pushed', pushed],
-  ['repaired', repaired],
-  ['bye', bye],
-  ['settled', settled],
-  ['forget', forget],
-  ['horizon', horizon],
-  ['part', part],
-  ['part-received', partReceived],
-  ['reports', reports],
-  ['withheld', withheld],
-  ['progress', progress],
-  ['relocation', relocation],
-  ['relocation-answer', relocationAnswer],
-  ['copy', copy],
-  ['deflated', deflated],
-  ['receipts', receipts],
-]
-
-const numbers = new Map(codecs.map(([kind], number) => [kind, number]))
+const KINDS = Object.keys(FORMATS) as Kind[]
 
 /** Encodes a message, with its frame number on the link. */
-export function encodeFrame(
-  frame: number,
-  message: Message,
-  refer: Refer = () => undefined,
-): Uint8Array {
-  const number = numbers.get(message.kind)!
-  return pack([frame, number, ...codecs[number]![1].fields(message as never, refer)])
+export function encodeFrame(frame: number, message: Message, refer?: Refer): Uint8Array {
+  const fields = FORMATS[message.kind].body.write(message as never, refer) as Packable[]
+  return pack([frame, KINDS.indexOf(message.kind), ...fields])
 }
 
 /** Marker in the first frame of a sealed link; the number is the version of the seal. */
@@ -212,8 +171,8 @@ export const SEAL_OFFER = 'skerry seal 1'
 /** A frame with its number decoded, so that a duplicate can be dropped before its message is read. */
 export interface OpenedFrame {
   readonly frame: number
-  /** @throws SKERRY_CODEC_INVALID, and errors from `named` */
-  readonly message: (named: Named) => Message
+  /** @throws SKERRY_CODEC_INVALID, and errors from `resolve` */
+  readonly message: (resolve: Resolve) => Message
 }
 
 /** @throws SKERRY_CODEC_INVALID if it is not a frame of this protocol */
@@ -222,12 +181,12 @@ export function openFrame(bytes: Uint8Array): OpenedFrame {
   if (frame === SEAL_OFFER) {
     throw skerryError('LINK_UNTRUSTED', 'it seals its frames, and this node has no cluster secret')
   }
-  const codec = codecs[readCount(number, 'kind')]
-  if (codec === undefined)
+  const kind = KINDS[readCount(number, 'kind')]
+  if (kind === undefined)
     throw skerryError('CODEC_INVALID', `no message has kind ${String(number)}`)
   return {
     frame: readCount(frame, 'frame number'),
-    message: (named) => ({ kind: codec[0], ...codec[1].read(fields, named) }) as Message,
+    message: (resolve) => ({ kind, ...FORMATS[kind].body.read(fields, kind, resolve) }) as Message,
   }
 }
 

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { WebSocket } from 'ws'
 import type { Server } from '../../../src/index.ts'
 import { OPERATIONS } from '../../../src/server/sockets/operations.ts'
-import { FRAME_RIGHTS } from '../../../src/sync/protocol/frame-rights.ts'
+import { FORMATS } from '../../../src/sync/protocol/frame.ts'
 import { directory } from '../directory.ts'
 import { runningNode } from '../running.ts'
 
@@ -230,7 +230,7 @@ describe('callers x ways in', () => {
   })
 
   test('messages of links that concern the whole cluster are taken from who may share everything', () => {
-    const whole = Object.entries(FRAME_RIGHTS).filter(([, rights]) => rights === 'all')
+    const whole = Object.entries(FORMATS).filter(([, { rights }]) => rights === 'all')
     expect(whole.map(([kind]) => kind)).toEqual(['forget'])
   })
 })

@@ -1,0 +1,107 @@
+import {
+  entryTuple,
+  type Packable,
+  readBytes,
+  readCount,
+  readEntry,
+  readStamp,
+  readText,
+  readTuple,
+} from '../../core/codec.ts'
+import type { Entry } from '../../core/entry.ts'
+
+/** Returns the id of entry data that was uploaded ahead of the frame; undefined to send the data inline. */
+export type Refer = (data: string) => string | undefined
+
+/** Returns the uploaded entry data that has the id. */
+export type Resolve = (id: string) => string
+
+/** The encoding of a value in a frame or a stored record. `read` throws SKERRY_CODEC_INVALID, and cites `name`. */
+export interface Field<T> {
+  readonly write: (value: T, refer?: Refer) => Packable
+  readonly read: (value: unknown, name: string, resolve?: Resolve) => T
+  /** True if an undefined value is omitted at the end of its record. */
+  readonly isOmissible?: boolean
+}
+
+const same = <T>(value: T): T => value
+
+export const count: Field<number> = { write: same, read: readCount }
+export const stamp: Field<bigint> = { write: same, read: readStamp }
+export const text: Field<string> = { write: same, read: readText }
+export const bytes: Field<Uint8Array> = { write: same, read: readBytes }
+export const flag: Field<boolean> = { write: same, read: (value) => value === true }
+export const counts = list(count)
+export const texts = list(text)
+
+/** The index of an entry's data in the tuple of the entry. */
+const DATA_INDEX = 4
+
+/** An entry. Data that was uploaded ahead of the frame is replaced by `[id]`. */
+export const entry: Field<Entry> = {
+  write(value, refer) {
+    const tuple = entryTuple(value)
+    const id = value.data === null ? undefined : refer?.(value.data)
+    if (id !== undefined) tuple[DATA_INDEX] = [id]
+    return tuple
+  },
+  read(value, name, resolve = same) {
+    const tuple = readTuple(value, name)
+    const data = tuple[DATA_INDEX]
+    if (!Array.isArray(data)) return readEntry(tuple)
+    return readEntry(tuple.with(DATA_INDEX, resolve(readText(data[0], 'upload id'))))
+  },
+}
+
+export function list<T>(item: Field<T>): Field<readonly T[]> {
+  return {
+    write: (values, refer) => values.map((value) => item.write(value, refer)),
+    read: (values, name, resolve) => {
+      const itemName = `each of ${name}`
+      return readTuple(values, name).map((value) => item.read(value, itemName, resolve))
+    },
+  }
+}
+
+/** Encodes undefined as null. A missing field is read as undefined too, since older releases write fewer fields. */
+export function nullable<T>(field: Field<T>): Field<T | undefined> {
+  return {
+    write: (value) => (value === undefined ? null : field.write(value)),
+    read: (value, name) =>
+      value === undefined || value === null ? undefined : field.read(value, name),
+  }
+}
+
+/** Omits an undefined field at the end of a record. Before other fields, `filler` is written in its place. */
+export function optional<T>(field: Field<T>, filler: Packable = null): Field<T | undefined> {
+  return {
+    isOmissible: true,
+    write: (value) => (value === undefined ? filler : field.write(value)),
+    read: (value, name) => (value === undefined ? undefined : field.read(value, name)),
+  }
+}
+
+/** The field of each member of an object. */
+export type Fields<T> = { readonly [Name in keyof Required<T>]: Field<T[Name]> }
+
+/** Encodes an object as a tuple, in the order of `fields`. New fields are appended: older releases ignore them. */
+export function record<T>(fields: Fields<T>): Field<T> {
+  const members = Object.entries(fields) as [keyof T & string, Field<T[keyof T & string]>][]
+  return {
+    write(value, refer) {
+      const last = members.findLastIndex(
+        ([name, { isOmissible }]) => !isOmissible || value[name] !== undefined,
+      )
+      return members.slice(0, last + 1).map(([name, field]) => field.write(value[name], refer))
+    },
+    read(value, recordName, resolve) {
+      const tuple = readTuple(value, recordName)
+      const result = {} as T
+      members.forEach(([name, field], i) => {
+        const member = field.read(tuple[i], name, resolve)
+        if (member !== undefined || !field.isOmissible) result[name] = member
+      })
+      return result
+    },
+  }
+}

@@ -1,0 +1,62 @@
+import { pack, unpack } from '../../core/codec.ts'
+import type { Store } from '../../store/store.ts'
+import { type Field, text } from './fields.ts'
+
+/** A map that is kept in the notes of a store. The name of each note is the prefix, followed by the key. */
+export class DurableMap<T> extends Map<string, T> {
+  readonly #store: Store
+  readonly #prefix: string
+  readonly #field: Field<T>
+
+  constructor(store: Store, prefix: string, field: Field<T>) {
+    super()
+    this.#store = store
+    this.#prefix = prefix
+    this.#field = field
+  }
+
+  /** Loads the stored values, and deletes those whose key is not wanted any more. */
+  async load(isWanted: (key: string) => boolean = () => true): Promise<void> {
+    const unwanted: string[] = []
+    for (const { name, value } of await this.#store.notes(this.#prefix)) {
+      const key = name.slice(this.#prefix.length)
+      if (!isWanted(key)) unwanted.push(key)
+      // A value that was set during loading is newer.
+      else if (!this.has(key)) this.set(key, this.#field.read(unpack(value), name))
+    }
+    if (unwanted.length > 0) await this.write(unwanted.map((key) => [key, undefined]))
+  }
+
+  /** Sets a value once it is durable. */
+  async save(key: string, value: T): Promise<void> {
+    await this.write([[key, value]])
+    this.set(key, value)
+  }
+
+  /** Stores values in one transaction, without changing the map. An undefined value deletes the note. */
+  write(changes: readonly (readonly [key: string, value: T | undefined])[]): Promise<void> {
+    const notes = changes.map(([key, value]) => ({
+      name: this.#prefix + key,
+      ...(value !== undefined && { value: pack(this.#field.write(value)) }),
+    }))
+    return this.#store.saveNotes(notes)
+  }
+}
+
+/** Reads the note with exactly this name; undefined if there is none. */
+export async function readNote<T>(
+  store: Store,
+  name: string,
+  field: Field<T>,
+): Promise<T | undefined> {
+  const note = (await store.notes(name)).find((each) => each.name === name)
+  return note && field.read(unpack(note.value), name)
+}
+
+/** Encodes a value as JSON text. It is not validated, so use it only for this node's own records. */
+export function json<T>(): Field<T> {
+  return {
+    write: (value) => JSON.stringify(value),
+    read: (value, name) => JSON.parse(text.read(value, name)) as T,
+  }
+}
