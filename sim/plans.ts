@@ -1,4 +1,4 @@
-import { DEFAULT_PARTS_FROM } from '../src/sync/parts/text.ts'
+import { DEFAULT_PARTS_FROM } from '../src/sync/parts/sender.ts'
 import type { ClusterPlan } from './cluster.ts'
 import { FAST_DISK } from './cluster.ts'
 import type { NetworkOptions } from './connection.ts'

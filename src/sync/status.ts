@@ -1,15 +1,12 @@
-import { NS_PER_MS } from '../core/env.ts'
-import { offsetMs } from './clock/clocks.ts'
-import type { CloneStatus } from './fleet/clones.ts'
+import type { CloneStatus } from './fleet/admission.ts'
 import type { RelocationStatus } from './leader/announcement.ts'
 import type { LeaderStatus } from './leader/leadership.ts'
 import type { Dialer } from './link/dialer.ts'
 import type { Link } from './link/link.ts'
-import type { KnownPeer } from './peers/known.ts'
 import type { KeyLag } from './peers/lag.ts'
 import type { PeerTraffic } from './peers/traffic.ts'
 import type { OversizedEntry } from './protocol/carrier.ts'
-import type { RefusedEntry } from './stream/refused.ts'
+import type { RefusedEntry } from './repair/intake.ts'
 import type { RepairProgress } from './repair/repairs.ts'
 import type { WithheldFromPeer } from './tombstones/withheld-counts.ts'
 
@@ -125,58 +122,38 @@ export interface SyncStatus {
   readonly waitingCommits: number
 }
 
-type PeerFigures = Pick<
-  PeerStatus,
-  'linked' | 'endedMs' | 'lag' | 'withheld' | 'recentLosses' | 'lateMs'
->
-
-export function peerStatus(known: KnownPeer, figures: PeerFigures): PeerStatus {
-  const { nodeId, durable, forgotten, since } = known
-  const keys = [...known.keys, ...known.receiveOnlyKeys]
-  const sinceMs = Number(since / NS_PER_MS)
-  return { peer: nodeId, durable, forgotten, sinceMs, keys, ...figures }
-}
-
-export function waitingStatus(dialer: Dialer, peer: string | undefined): WaitingStatus {
-  const { url, leads, failures, lastError } = dialer
-  return { url, peer, leads, failures, lastError }
-}
-
-export function repairStatus({ peer, session }: Link): RepairStatus {
+export function repairStatus({ peer, open, session }: Link): RepairStatus {
   return {
     peer: peer?.nodeId,
-    open: session?.open === true,
+    open,
     unrepaired: session?.unrepaired ?? [],
-    repairing: session?.repairing,
+    repairing: session?.repairs.progress,
   }
 }
 
 export function linkStatus(link: Link, dialer: Dialer | undefined): LinkStatus {
-  const { session, peer, clockOffsetNs } = link
+  const { session, peer, leads, clockOffsetMs } = link
   const { terms, compresses, bytesSent, bytesReceived } = link.wire
   const { keys = [], sent = [], taken = [], unsent = [] } = session?.sharing ?? {}
   return {
-    peer: peer?.nodeId,
+    ...repairStatus(link),
     url: dialer?.url,
-    leads: dialer?.leads === true,
-    open: session?.open === true,
+    leads,
     keys,
     pulled: keys.filter((key) => !sent.includes(key)),
     pushed: keys.filter((key) => !taken.includes(key)),
     unshared: unsent,
     ...(peer?.bounded === true && { bounded: true }),
     unacknowledged: session?.unacknowledged ?? 0,
-    unrepaired: session?.unrepaired ?? [],
-    repairing: session?.repairing,
     doubted: session?.doubted ?? [],
-    clockOffsetMs: clockOffsetNs === undefined ? undefined : offsetMs(clockOffsetNs),
+    clockOffsetMs,
     compressed: compresses,
     metered: terms.metered,
     first: terms.first,
     bytesSent,
     bytesReceived,
-    refused: session?.refused ?? { count: 0, named: [] },
-    unaccepted: session?.reports.unaccepted ?? { count: 0, named: [] },
+    refused: session?.intake.refused ?? { count: 0, named: [] },
+    unaccepted: session?.unaccepted ?? { count: 0, named: [] },
     oversized: session?.carrier.oversized ?? { count: 0, named: [] },
     unsupportedPaths: session?.carrier.unsupportedPaths ?? { count: 0, named: [] },
   }

@@ -1,26 +1,20 @@
 import type { CommitAsked, CommitPlace } from '../core/commitment.ts'
-import { type SkerryError, skerryError } from '../core/errors.ts'
 import { NS_PER_MS } from '../core/env.ts'
+import { type SkerryError, skerryError } from '../core/errors.ts'
 import { assertKey, EVERYTHING } from '../core/path.ts'
 import type { CollectionRule } from '../store/replication.ts'
-import type { StoredConflict } from '../store/store.ts'
 import { Addresses } from './addresses/addresses.ts'
-import { offsetMs, PeerClocks } from './clock/clocks.ts'
-import type { SyncEvent } from './event.ts'
-import { Collector } from './tombstones/collector.ts'
-import { Admission } from './fleet/admission.ts'
-import { commitGroups, Commits } from './commits/commits.ts'
 import { type DialedNode, dialedNodes } from './addresses/dialed.ts'
-import { Dialer } from './link/dialer.ts'
-import { FirstSync } from './addresses/first-sync.ts'
+import { PeerClocks } from './clocks.ts'
+import { commitGroups, Commits } from './commits/commits.ts'
+import type { SyncEvent } from './event.ts'
+import { Admission } from './fleet/admission.ts'
 import { Fleet } from './fleet/fleet.ts'
-import { Forgetting } from './fleet/forgetting.ts'
-import { type KnownPeer, KnownPeers } from './peers/known.ts'
 import { Leadership } from './leader/leadership.ts'
 import type { SyncContext } from './link/context.ts'
+import { Dialer } from './link/dialer.ts'
 import { Link, type LinkHost, type TokenHolder } from './link/link.ts'
-import { type KeyLag, LagSurvey } from './peers/lag.ts'
-import type { Hello, ReceiptList } from './protocol/messages.ts'
+import { LONGEST_METERED_SILENCE_MS } from './link/wire.ts'
 import {
   DEFAULT_COLLECT_INTERVAL_MS,
   DEFAULT_REPAIR_INTERVAL_MS,
@@ -28,25 +22,23 @@ import {
   type SyncOptions,
 } from './options.ts'
 import { Partials } from './parts/partials.ts'
-import { DEFAULT_PARTS_FROM } from './parts/text.ts'
-import { NO_UNLINKED_PEERS, type UnlinkedPeers } from './peers/unlinked.ts'
-import { Precedence } from './tombstones/precedence.ts'
-import { Reporter } from './link/reporter.ts'
-import { ReplicationPositions } from './fleet/positions.ts'
+import { DEFAULT_PARTS_FROM } from './parts/sender.ts'
+import { type KnownPeer, KnownPeers } from './peers/known.ts'
+import { NO_UNLINKED_PEERS } from './peers/unlinked.ts'
+import type { Hello, NodeMessage, ReceiptList } from './protocol/messages.ts'
 import { offerToOthers } from './protocol/sharing.ts'
+import type { Channel } from './protocol/transport.ts'
 import {
   linkStatus,
   type PeerStatus,
-  peerStatus,
   type RepairStatus,
   repairStatus,
   type SyncStatus,
-  waitingStatus,
 } from './status.ts'
-import type { Channel } from './protocol/transport.ts'
-import { SealedChannel } from './trust/channel.ts'
-import { asSkerryError, LONGEST_METERED_SILENCE_MS } from './link/wire.ts'
+import { Collector } from './tombstones/collector.ts'
+import { Precedence } from './tombstones/precedence.ts'
 import { WithheldCounts } from './tombstones/withheld-counts.ts'
+import { SealedChannel } from './trust/channel.ts'
 
 /** A feature that exchanges its own messages over the links. A rejection of either method closes the link. */
 export interface SyncExtension {
@@ -63,8 +55,7 @@ export interface SyncExtension {
 export class Sync {
   /** This node's view of all nodes. */
   readonly fleet: Fleet
-  readonly positions: ReplicationPositions
-  readonly firstSync: FirstSync
+  readonly addresses: Addresses
   readonly leadership: Leadership
   readonly context: SyncContext
   readonly #extensions: SyncExtension[] = []
@@ -79,14 +70,11 @@ export class Sync {
   readonly #host: LinkHost
   #unwatch: () => void = () => undefined
   readonly #known: KnownPeers
-  readonly #addresses: Addresses
-  readonly #unlinkedPeers: UnlinkedPeers
   readonly #collector: Collector
   readonly #commits: Commits
-  readonly #lag: LagSurvey
-  readonly #forgetting: Forgetting
   readonly #admission: Admission
-  readonly #reporter: Reporter
+  /** The last count of withheld versions, by event type and peer. */
+  readonly #withheldCounts = new Map<string, number>()
   #conflicts = 0
   /** The store's epoch at the last check, to detect a new one. */
   #epoch: string
@@ -94,25 +82,20 @@ export class Sync {
 
   constructor(options: SyncOptions) {
     this.#options = options
-    this.#reporter = new Reporter(options.onEvent)
     this.#keys = options.keys ?? [EVERYTHING]
     this.#keys.forEach(assertKey)
     this.#tombstoneTtlMs = options.tombstoneTtlMs ?? DEFAULT_TOMBSTONE_TTL_MS
     const { store, env } = options
     this.#epoch = store.epoch
     this.#known = new KnownPeers(store, this.#keys)
-    const emit = (event: SyncEvent) => this.#reporter.emit(event)
-    const context = { store, env, known: this.#known, admitted: this.#admitted, emit }
+    const emit = (event: SyncEvent) => this.#emit(event)
+    const unlinked = options.unlinkedPeers ?? NO_UNLINKED_PEERS
+    const context = { store, env, known: this.#known, unlinked, admitted: this.#admitted, emit }
     this.context = context
-    this.positions = new ReplicationPositions(context)
-    this.#lag = new LagSurvey(env, () => this.positions.all)
-    this.#unlinkedPeers = options.unlinkedPeers ?? NO_UNLINKED_PEERS
-    this.#addresses = new Addresses(store, env, this.#unlinkedPeers)
-    this.firstSync = new FirstSync(store, this.#addresses, this.#admitted)
-    this.fleet = new Fleet(context, options.about, (peer) => this.#lagOf(peer))
-    this.#forgetting = new Forgetting(context, this.fleet.gossip, this.#unlinkedPeers)
+    this.fleet = new Fleet(context, options.about)
     const { secrets, tokenHosts, collectIntervalMs = DEFAULT_COLLECT_INTERVAL_MS } = options
     this.leadership = new Leadership(context, { sealed: secrets !== undefined, tokenHosts })
+    this.addresses = new Addresses(context, this.leadership)
     this.#admission = new Admission(context, this.#links)
     this.#clocks = new PeerClocks(options, emit)
     this.#commits = new Commits(env, (...asked) => this.#isCommittedAt(...asked))
@@ -123,9 +106,10 @@ export class Sync {
 
   #linkHost(): LinkHost {
     const options = this.#options
-    const { store, env, zlib, compress = 'auto', metered = false, first = [], leader } = options
+    const { store, env, emit } = this.context
+    const { zlib, compress = 'auto', metered = false, first = [], leader } = options
     return {
-      ...{ store, env, zlib, traffic: this.fleet.traffic },
+      ...{ store, env, emit, zlib, traffic: this.fleet.traffic },
       mayPingRarely: this.#tombstoneTtlMs >= 2 * LONGEST_METERED_SILENCE_MS,
       preferences: (leads) => ({
         compress: zlib === undefined ? 'never' : compress,
@@ -134,20 +118,16 @@ export class Sync {
       }),
       partials: new Partials(env.hash),
       partsFrom: options.partsFrom ?? DEFAULT_PARTS_FROM,
-      offer: offerToOthers(this.#keys, options.directions),
       measured: (link) => this.#measured(link),
       acknowledged: (nodeId) => this.#commits.progressed(nodeId),
-      conflict: (conflict) => this.#conflict(conflict),
-      withheldCounts: new WithheldCounts(store, env),
-      withheld: (event) => this.#reporter.emitWithheld(event),
-      opened: (link) => this.#opened(link),
-      forget: (link, nodes) => this.#forgetting.receive(link, nodes),
-      reports: options.about !== undefined,
-      reported: (link, reports) => this.fleet.gossip.receive(link, reports),
-      extended: async (link, message) => {
-        for (const extension of this.#extensions) await extension.receive(link, message)
+      conflict: ({ winner, loser, members }) => {
+        this.#conflicts++
+        options.onConflict?.({ winner, loser, ...(members && { members }) })
       },
-      relocated: (link, message) => this.leadership.receive(link, message),
+      withheldCounts: new WithheldCounts(store, env),
+      opened: (link) => this.#opened(link),
+      reports: options.about !== undefined,
+      receive: (link, message) => this.#receive(link, message),
       precedence: new Precedence(
         options.leaderWins ?? [],
         (id) => this.#known.get(id) !== undefined,
@@ -175,7 +155,7 @@ export class Sync {
       this.#renewed()
       for (const link of this.#admitted.values()) link.session?.wake()
     })
-    this.#addresses.start()
+    this.addresses.start()
     this.#collector.start()
     this.fleet.start()
   }
@@ -187,15 +167,18 @@ export class Sync {
   accept(channel: Channel, holder?: TokenHolder): void {
     if (this.#stopped) return channel.close('stopped')
     const opened = holder === undefined ? this.#sealed(channel, false) : channel
-    this.#links.set(new Link(this.#host, opened, { ...holder, dialed: false }), undefined)
+    const offer = offerToOthers(this.#keys, this.#options.directions)
+    this.#links.set(new Link(this.#host, opened, { ...holder, offer, dialed: false }), undefined)
   }
 
   status(): SyncStatus {
     const { store } = this.#options
     const links = [...this.#links].map(([link, dialer]) => linkStatus(link, dialer))
-    const waiting = this.#addresses.linked
+    const waiting = this.addresses.linked
       .filter(({ link }) => link === undefined)
-      .map((dialer) => waitingStatus(dialer, this.#addresses.nodeAt(dialer.url)))
+      .map(({ url, leads, failures, lastError }) => {
+        return { url, peer: this.addresses.nodeAt(url), leads, failures, lastError }
+      })
     const { nodeId, epoch, run, seq, withheldCount } = store
     const { collected, lastError } = this.#collector
     return {
@@ -213,13 +196,17 @@ export class Sync {
 
   /** The status of all known peers, linked or not. */
   get peers(): PeerStatus[] {
-    return this.#known.all.map((peer) => {
-      const { nodeId: id } = peer
-      const linked = this.#admitted.has(id)
-      const withheld = this.#host.withheldCounts.of(id).count
-      const lag = this.#lagOf(peer)
-      const endedMs = this.fleet.endedMs(id)
-      return peerStatus(peer, { linked, endedMs, lag, withheld, ...this.fleet.quality.of(id) })
+    return this.#known.all.map((known) => {
+      const { nodeId: peer, durable, forgotten } = known
+      return {
+        ...{ peer, durable, forgotten, sinceMs: Number(known.since / NS_PER_MS) },
+        keys: [...known.keys, ...known.receiveOnlyKeys],
+        linked: this.#admitted.has(peer),
+        endedMs: this.fleet.endedMs(peer),
+        lag: this.fleet.positions.lagOf(known),
+        withheld: this.#host.withheldCounts.of(peer).count,
+        ...this.fleet.quality.of(peer),
+      }
     })
   }
 
@@ -234,9 +221,8 @@ export class Sync {
    */
   async measureLag(): Promise<void> {
     await this.fleet.load()
-    await this.#addresses.load()
-    await this.#lag.measure()
-    this.fleet.noteLag()
+    await this.addresses.load()
+    await this.fleet.measureLag()
   }
 
   /**
@@ -247,7 +233,7 @@ export class Sync {
    * @throws SKERRY_PEER_LINKED if the node is linked: stop it first
    */
   forget(nodeId: string): Promise<void> {
-    return this.#forgetting.forget(nodeId)
+    return this.fleet.forget(nodeId)
   }
 
   /**
@@ -257,11 +243,11 @@ export class Sync {
    */
   async reserve(asked: CommitAsked): Promise<CommitPlace> {
     await this.#known.load()
-    await this.#addresses.load()
+    await this.addresses.load()
     const release = this.#commits.reserve(asked.from?.caller)
     const wait: CommitPlace['wait'] = async (changes) => {
       const { store } = this.#options
-      const groups = commitGroups(changes, store, this.#known, this.#addresses.unreached)
+      const groups = commitGroups(changes, store, this.#known, this.addresses.unreached)
       for (const link of this.#admitted.values()) link.session?.ask(store.seq)
       const commitment = await this.#commits.wait(asked, groups)
       release()
@@ -273,9 +259,8 @@ export class Sync {
   /** Closes all links gracefully, and stops dialing and accepting. */
   async stop(): Promise<void> {
     this.#stopped = true
-    this.#reporter.stop()
     this.#unwatch()
-    this.#addresses.stop()
+    this.addresses.stop()
     this.#collector.stop()
     this.#commits.stop()
     const noted = this.fleet.stop()
@@ -283,13 +268,13 @@ export class Sync {
   }
 
   async #collectionRule(): Promise<CollectionRule> {
+    const { unlinked } = this.context
     await this.#known.load()
-    await this.#unlinkedPeers.load()
-    await this.#addresses.load()
+    await unlinked.load()
+    await this.addresses.load()
     const expired = this.#options.store.time() - BigInt(this.#tombstoneTtlMs) * NS_PER_MS
-    const peers = this.#unlinkedPeers
-    const others = { waitFor: peers.waitFor(expired), linked: peers.any }
-    const rule = this.#known.rule(expired, this.#addresses.nodes, others)
+    const others = { waitFor: unlinked.waitFor(expired), linked: unlinked.any }
+    const rule = this.#known.rule(expired, this.addresses.nodes, others)
     return { ...rule, isOwed: (path, seq) => this.#isOwed(path, seq) }
   }
 
@@ -298,8 +283,22 @@ export class Sync {
     return [...this.#admitted.values()].some((link) => link.session?.isOwed(path, seq) !== false)
   }
 
-  #lagOf(peer: KnownPeer): KeyLag[] {
-    return this.positions.of(peer).map((position) => this.#lag.of(position))
+  #emit(event: SyncEvent): void {
+    if (event.type === 'withheld' || event.type === 'unaccepted') {
+      // Every new link repeats these counts, so report them only when they grow.
+      const name = `${event.type} ${event.peer}`
+      const before = this.#withheldCounts.get(name) ?? 0
+      this.#withheldCounts.set(name, event.count)
+      if (event.count <= before) return
+    }
+    if (!this.#stopped) this.#options.onEvent?.(event)
+  }
+
+  #receive(link: Link, message: NodeMessage): Promise<void> | void {
+    if (message.kind === 'reports') this.fleet.gossip.receive(link, message.reports)
+    else if (message.kind === 'forget') this.fleet.receiveForgotten(message).catch(link.close)
+    else if (message.kind !== 'receipts') this.leadership.receive(link, message).catch(link.close)
+    else return Promise.all(this.#extensions.map((one) => one.receive(link, message))).then()
   }
 
   #addDialer({ urls, leads, offer }: DialedNode): void {
@@ -307,20 +306,21 @@ export class Sync {
       env: this.#options.env,
       transport: this.#options.transport,
       link: (channel: Channel, dialer: Dialer) => {
-        const mine = { ...this.#host, offer }
-        const link = new Link(mine, this.#sealed(channel, true), { dialed: true, leads })
+        const link = new Link(this.#host, this.#sealed(channel, true), {
+          dialed: true,
+          leads,
+          offer,
+        })
         this.#links.set(link, dialer)
         return link
       },
       whenUnlinked: (nodeId: string, callback: () => void) =>
         this.#admission.whenUnlinked(nodeId, callback),
       unreached: (dialer: Dialer, reason: string) => {
-        if (!dialer.isOwn) this.#reporter.emit({ type: 'unreached', url: dialer.url, reason })
+        if (!dialer.isOwn) this.#emit({ type: 'unreached', url: dialer.url, reason })
       },
     }
-    const dialer = new Dialer(host, urls, leads)
-    if (leads) this.#addresses.addLeader(dialer, this.leadership.follow(dialer, urls))
-    else this.#addresses.add(dialer)
+    this.addresses.add(new Dialer(host, urls, leads))
   }
 
   #sealed(channel: Channel, dialed: boolean): Channel {
@@ -332,8 +332,8 @@ export class Sync {
   async #greeted(link: Link): Promise<void> {
     const dialer = this.#links.get(link)
     const { nodeId } = link.peer!
-    if (dialer === undefined) return this.#addresses.seek(nodeId)
-    const before = await this.#addresses.note(dialer, nodeId)
+    if (dialer === undefined) return this.addresses.seek(nodeId)
+    const before = await this.addresses.note(dialer, nodeId)
     if (before !== undefined) await this.fleet.replaced(before, nodeId)
   }
 
@@ -354,7 +354,7 @@ export class Sync {
   /** Admits and records a peer, unless it is a clone or the link is a duplicate. */
   async #admit(link: Link, hello: Hello): Promise<KnownPeer | undefined> {
     await this.fleet.load()
-    await this.#admission.admit(link, hello, () => this.positions.begin(hello.nodeId))
+    await this.#admission.admit(link, hello, () => this.fleet.positions.begin(hello.nodeId))
     this.#clocks.note(link)
     // Record only the shared keys, so that nothing waits for acknowledgements of others.
     const sharing = link.sharing(hello)
@@ -370,19 +370,14 @@ export class Sync {
     return this.#admitted.get(nodeId)?.session?.has(changes, seq) === true
   }
 
-  #conflict({ winner, loser, members }: StoredConflict): void {
-    this.#conflicts++
-    this.#options.onConflict?.({ winner, loser, ...(members && { members }) })
-  }
-
   /** Corrects the clock and restamps after a measurement, since the local clock may have jumped. */
   #measured(link: Link): void {
     if (this.#admitted.get(link.peer?.nodeId ?? '') !== link) return
     this.#clocks.note(link)
     // Record a completed initial sync while still linked. A disk failure is reported elsewhere.
-    this.firstSync.isOver().catch(() => undefined)
+    this.addresses.hasSynced().catch(() => undefined)
     const restamped = this.#clocks.restamp().then(() => this.#renewed())
-    restamped.catch((error: unknown) => link.close(asSkerryError(error)))
+    restamped.catch(link.close)
   }
 
   #opened(link: Link): void {
@@ -390,14 +385,12 @@ export class Sync {
     const dialer = this.#links.get(link)
     dialer?.opened()
     this.fleet.gossip.changed()
-    link.session!.forget(this.#known.forgotten)
-    this.leadership.opened(link)
-    for (const extension of this.#extensions) {
-      extension.opened(link).catch((error: unknown) => link.close(asSkerryError(error)))
-    }
+    const nodes = this.#known.forgotten
+    if (nodes.length > 0) link.wire.send({ kind: 'forget', nodes })
+    for (const part of [this.leadership, ...this.#extensions]) part.opened(link).catch(link.close)
     const { keys } = link.session!
-    const clockOffsetMs = offsetMs(link.clockOffsetNs ?? 0n)
-    this.#reporter.emit({ type: 'linked', peer, url: dialer?.url, keys, clockOffsetMs })
+    const clockOffsetMs = link.clockOffsetMs ?? 0
+    this.#emit({ type: 'linked', peer, url: dialer?.url, keys, clockOffsetMs })
   }
 
   #ended(link: Link, error: SkerryError): void {
@@ -406,11 +399,11 @@ export class Sync {
     const nodeId = link.peer?.nodeId
     if (nodeId !== undefined) this.#admission.awaitMerges(nodeId, link)
     if (nodeId !== undefined && this.#admitted.get(nodeId) === link) {
-      this.positions.end(nodeId, link.peer!.epoch, link.session)
+      this.fleet.positions.end(link)
       this.#admitted.delete(nodeId)
       if (!this.#stopped) this.fleet.ended(link, error)
-      if (link.session?.open === true) {
-        this.#reporter.emit({ type: 'unlinked', peer: nodeId, url: dialer?.url, reason: error })
+      if (link.open) {
+        this.#emit({ type: 'unlinked', peer: nodeId, url: dialer?.url, reason: error })
       }
       this.#admission.unlinked(nodeId)
     }
@@ -422,7 +415,7 @@ export class Sync {
     const { epoch } = this.#options.store
     if (epoch === this.#epoch) return
     this.#epoch = epoch
-    this.#reporter.emit({ type: 'renewed', epoch })
+    this.#emit({ type: 'renewed', epoch })
     for (const link of this.#links.keys()) {
       if (link.epoch !== epoch) link.close(skerryError('NODE_REWOUND'))
     }

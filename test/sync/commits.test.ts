@@ -10,14 +10,15 @@ import { Outgoing } from '../../src/sync/stream/outgoing.ts'
 import { bothWays, Sharing } from '../../src/sync/protocol/sharing.ts'
 import { HiddenChanges } from '../../src/sync/stream/hidden.ts'
 import { VirtualEnv } from '../../tools/testing/env.ts'
+import { hello } from './hand.ts'
 import { Loop, loopNode } from './loop.ts'
 
 /** A link for streams without large data. */
 const small = {
-  peerId: 'there',
+  ownEpoch: 'epoch',
   env: new VirtualEnv(),
   first: [],
-  isDoubted: () => false,
+  doubted: [],
   carrier: new EntryCarrier({ partsFrom: Infinity, upload: () => undefined }, { parts: true }),
 }
 
@@ -74,12 +75,20 @@ test('a change that was left out of a page for a newer one is not had before tha
   const store = await LocalStore.open(new MemoryEngine(), env, { nodeId: 'here' })
   const sent: Changes[] = []
   const send = (message: Changes): number => sent.push(message)
-  const failed = (error: unknown): never => {
+  const fail = (error: unknown): never => {
     throw error
   }
   const sharing = sharingOf('**')
-  const link = { ...small, sharing, unrepaired: new Set<string>(), send, failed }
-  const outgoing = new Outgoing(store, link, [0], 1)
+  const link = {
+    ...small,
+    store,
+    peer: { ...hello, window: 1 },
+    sharing,
+    unrepaired: [],
+    send,
+    fail,
+  }
+  const outgoing = new Outgoing(link, [0])
   const put = (path: string) => ({ path, decide: () => '1' })
   const [written] = await store.write([put('hot')])
   const changes = new Map([['hot', written!.seq]])
@@ -103,9 +112,10 @@ test('what a repair is to bring does not count as streamed', async () => {
   const store = await LocalStore.open(new MemoryEngine(), env, { nodeId: 'here' })
   const [written] = await store.write([{ path: 'users/1', decide: () => '1' }])
   const sharing = sharingOf('log/*', 'users/*')
-  const unrepaired = new Set(['users/*'])
-  const link = { ...small, sharing, unrepaired, send: () => 1, failed: () => {} }
-  const outgoing = new Outgoing(store, link, [0, store.seq], 1000)
+  const unrepaired = ['users/*']
+  const peer = { ...hello, window: 1000 }
+  const link = { ...small, store, peer, sharing, unrepaired, send: () => 1, fail: () => {} }
+  const outgoing = new Outgoing(link, [0, store.seq])
   outgoing.wake()
   outgoing.ask(store.seq)
   outgoing.acknowledge(store.seq, 0)

@@ -4,13 +4,21 @@ import { MemoryEngine } from '../../src/store/memory.ts'
 import { Gossip } from '../../src/sync/fleet/gossip.ts'
 import type { Link } from '../../src/sync/link/link.ts'
 import { KnownPeers } from '../../src/sync/peers/known.ts'
+import { NO_UNLINKED_PEERS } from '../../src/sync/peers/unlinked.ts'
 import { VirtualEnv } from '../../tools/testing/env.ts'
 
 test('one shop can not report for another', async () => {
   const env = new VirtualEnv(1)
   const store = await LocalStore.open(new MemoryEngine(), env, { nodeId: 'office' })
   const known = new KnownPeers(store, [])
-  const context = { store, env, known, admitted: new Map(), emit: () => undefined }
+  const context = {
+    store,
+    env,
+    known,
+    unlinked: NO_UNLINKED_PEERS,
+    admitted: new Map(),
+    emit: () => undefined,
+  }
   const gossip = new Gossip(
     context,
     () => ({ version: '1' }),

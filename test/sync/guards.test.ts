@@ -283,12 +283,12 @@ describe('a node', () => {
     const { loop, node, pass } = await alone({ leader: 'office' })
     const other = await loopNode(loop, 'till', { leader: 'node' })
     await loop.settled()
-    expect([node.sync.status().links.length, await node.sync.firstSync.isOver()]).toEqual([
+    expect([node.sync.status().links.length, await node.sync.addresses.hasSynced()]).toEqual([
       1,
       false,
     ])
     await pass(5000, [node, other, await loopNode(loop, 'office')])
-    expect(await node.sync.firstSync.isOver()).toBe(true)
+    expect(await node.sync.addresses.hasSynced()).toBe(true)
   })
 
   test('ignores the answer to an earlier announcement', async () => {

@@ -7,7 +7,6 @@ import { APP_PATH, type Applied, trialPath } from '../../core/rollout.ts'
 import { serial } from '../../core/serial.ts'
 import type { SequencedEntry } from '../../store/store.ts'
 import type { Fleet } from '../../sync/fleet/fleet.ts'
-import type { ReplicationPositions } from '../../sync/fleet/positions.ts'
 import type { SyncContext } from '../../sync/link/context.ts'
 import type { Link } from '../../sync/link/link.ts'
 import { FOLLOWS, type ReceiptList } from '../../sync/protocol/messages.ts'
@@ -35,16 +34,14 @@ const FRESH_VERSION_NS = 3_600_000n * NS_PER_MS
 export class Rollouts implements SyncExtension {
   readonly #context: SyncContext
   readonly #fleet: Fleet
-  readonly #positions: ReplicationPositions
   readonly #receipts: Receipts
   readonly #trials: Trials
   readonly #probes: Probes
   readonly #inTurn = serial()
 
-  constructor({ context, fleet, positions }: Sync) {
+  constructor({ context, fleet }: Sync) {
     this.#context = context
     this.#fleet = fleet
-    this.#positions = positions
     this.#receipts = new Receipts(context.store)
     this.#trials = new Trials(context.store, context.env.hash, this.#receipts)
     this.#probes = new Probes(context.env)
@@ -202,7 +199,7 @@ export class Rollouts implements SyncExtension {
   #hasReceived(node: string, { entry, seq, from }: SequencedEntry): boolean {
     const { store, known } = this.#context
     if (node === store.nodeId || node === from) return true
-    return this.#positions
+    return this.#fleet.positions
       .of(known.get(node)!)
       .some(({ key, position }) => position >= seq && matches(key, entry.path))
   }
@@ -258,7 +255,7 @@ export class Rollouts implements SyncExtension {
 
   #sendReceipts(link: Link): void {
     const features = link.peer?.features ?? []
-    if (!link.session?.open || !features.includes('receipts') || features.includes(FOLLOWS)) return
+    if (!link.open || !features.includes('receipts') || features.includes(FOLLOWS)) return
     const receipts = sharedBy(link, this.#receipts.of(this.#context.store.nodeId))
     link.wire.send({ kind: 'receipts', receipts: receiptTuples(receipts) })
   }

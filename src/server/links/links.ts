@@ -51,7 +51,7 @@ export class Links {
 
   /** Each peer's acknowledged position in this node's feed, by shared key. */
   get positions(): readonly ReplicationPosition[] {
-    return this.#sync.positions.all
+    return this.#sync.fleet.positions.all
   }
 
   /** The progress of each link's repair. */
@@ -64,9 +64,9 @@ export class Links {
     return this.#sync.fleet.reports
   }
 
-  /** True once the first sync with the leader is complete; see `FirstSync`. */
+  /** True once the first sync with the leader is complete. */
   hasSynced(): Promise<boolean> {
-    return this.#sync.firstSync.isOver()
+    return this.#sync.addresses.hasSynced()
   }
 
   /** Signals that this node's fleet report has changed. */

@@ -1,12 +1,13 @@
-import type { Hash } from '../../core/entry.ts'
-import type { Env } from '../../core/env.ts'
+import { pack } from '../../core/codec.ts'
 import { untilDone } from '../../core/once.ts'
-import type { Store } from '../../store/store.ts'
+import type { Leadership } from '../leader/leadership.ts'
+import type { SyncContext } from '../link/context.ts'
 import type { Dialer } from '../link/dialer.ts'
-import type { LeaderAddresses } from '../leader/addresses.ts'
-import type { UnlinkedPeers } from '../peers/unlinked.ts'
 import type { Field } from '../protocol/fields.ts'
 import { DurableMap } from '../protocol/records.ts'
+
+/** The name of a note that exists once the first sync has completed. */
+const SYNCED = 'synced'
 
 /** The id of the node found at an address; empty in the record of an older release, which stored no id. */
 const FOUND_NODE: Field<string> = {
@@ -16,35 +17,28 @@ const FOUND_NODE: Field<string> = {
 
 /** The addresses that a node dials, and the nodes found at them. */
 export class Addresses {
-  readonly #unlinked: UnlinkedPeers
-  readonly #nodeId: string
-  readonly #hash: Hash
+  readonly #context: SyncContext
+  readonly #leadership: Leadership
   /** The node last found at each address. The key is the hash of the address, which may have any characters. */
   readonly #reached: DurableMap<string>
   readonly #dialers: Dialer[] = []
   /** Ids already searched for. Each is searched once, so that two nodes can't keep triggering each other's dials. */
   readonly #sought = new Set<string>()
-  #leader: { readonly dialer: Dialer; readonly addresses: LeaderAddresses } | undefined
+  #hasSynced = false
 
-  constructor(store: Store, env: Env, unlinked: UnlinkedPeers) {
-    this.#unlinked = unlinked
-    this.#nodeId = store.nodeId
-    this.#hash = env.hash
-    this.#reached = new DurableMap(store, 'reached/', FOUND_NODE)
+  constructor(context: SyncContext, leadership: Leadership) {
+    this.#context = context
+    this.#leadership = leadership
+    this.#reached = new DurableMap(context.store, 'reached/', FOUND_NODE)
   }
 
   add(dialer: Dialer): void {
     this.#dialers.push(dialer)
-  }
-
-  /** Adds the leader's dialer. Its stored addresses may override those in the options. */
-  addLeader(dialer: Dialer, addresses: LeaderAddresses): void {
-    this.#leader = { dialer, addresses }
-    this.add(dialer)
+    if (dialer.leads) this.#leadership.follow(dialer)
   }
 
   start(): void {
-    const { dialer: leader, addresses } = this.#leader ?? {}
+    const { dialer: leader, addresses } = this.#leadership.leader ?? {}
     for (const dialer of this.#dialers) if (dialer !== leader) dialer.start()
     // Fall back to the configured addresses if the stored ones can't be read.
     const loaded = addresses?.load().catch(() => undefined)
@@ -57,10 +51,10 @@ export class Addresses {
 
   /** Loads the stored addresses; does nothing after the first success. */
   readonly load = untilDone(async () => {
-    const { addresses } = this.#leader ?? {}
+    const { addresses } = this.#leadership.leader ?? {}
     await addresses?.load()
     const urls = [...this.#dialers.flatMap((dialer) => dialer.urls), ...(addresses?.urls ?? [])]
-    const configured = new Set(urls.map((url) => this.#hash(url)))
+    const configured = new Set(urls.map((url) => this.#context.env.hash(url)))
     await this.#reached.load((hash) => configured.has(hash))
   })
 
@@ -68,8 +62,8 @@ export class Addresses {
   get linked(): readonly Dialer[] {
     const others = this.#dialers.filter((dialer) => !dialer.isOwn)
     // Fast path: tombstone collection asks often, and most nodes have only native links.
-    if (!this.#unlinked.any) return others
-    return others.filter(({ url }) => !this.#unlinked.sharesAt(url))
+    if (!this.#context.unlinked.any) return others
+    return others.filter(({ url }) => !this.#context.unlinked.sharesAt(url))
   }
 
   /** The first address of each dialer that has never connected. */
@@ -82,7 +76,7 @@ export class Addresses {
   }
 
   #firstReached(urls: readonly string[]): string | undefined {
-    return urls.find((url) => this.#reached.has(this.#hash(url)))
+    return urls.find((url) => this.#reached.has(this.#context.env.hash(url)))
   }
 
   /**
@@ -100,14 +94,14 @@ export class Addresses {
 
   /** The id of the node last found at an address. */
   nodeAt(url: string): string | undefined {
-    return this.#reached.get(this.#hash(url)) || undefined
+    return this.#reached.get(this.#context.env.hash(url)) || undefined
   }
 
   /** Number of distinct other nodes at the addresses; an unreached address counts as one. */
   get nodes(): number {
     const urls = this.linked.map(({ urls }) => this.#firstReached(urls) ?? urls[0]!)
     const nodes = urls.map((url) => this.nodeAt(url) ?? url)
-    return new Set(nodes.filter((node) => node !== this.#nodeId)).size
+    return new Set(nodes.filter((node) => node !== this.#context.store.nodeId)).size
   }
 
   /** Records the node at a dialer's address. Returns the id of the node that it replaces, if any. */
@@ -115,7 +109,24 @@ export class Addresses {
     await this.load()
     const before = this.nodeAt(url)
     if (before === nodeId) return undefined
-    await this.#reached.save(this.#hash(url), nodeId)
+    await this.#reached.save(this.#context.env.hash(url), nodeId)
     return before
+  }
+
+  /**
+   * True once the first sync has completed, in this run or an earlier one: with the leader, or else with any peer.
+   * Also true if this node dials no address.
+   */
+  async hasSynced(): Promise<boolean> {
+    const { store, admitted } = this.#context
+    if (this.#hasSynced || this.linked.length === 0) return true
+    if ((await store.notes(SYNCED)).length === 0) {
+      const follows = this.linked.some(({ leads }) => leads)
+      const links = [...admitted.values()].filter(({ leads, open }) => open && (leads || !follows))
+      if (!links.some(({ session }) => session!.unrepaired.length === 0)) return false
+      await store.saveNotes([{ name: SYNCED, value: pack(true) }])
+    }
+    this.#hasSynced = true
+    return true
   }
 }

@@ -17,16 +17,16 @@ export interface DialedNode {
 export function dialedNodes(options: SyncOptions, keys: readonly string[]): DialedNode[] {
   const { leader, otherLeaders = [], leaderKeys = keys, directions } = options
   const { branches = [], peers = [] } = options
-  const first = leader === undefined ? [] : [[leader, ...otherLeaders]]
+  const toLeader = offerToLeader(leaderKeys, directions)
   return [
-    ...first.map((urls) => {
-      return { urls, leads: true, offer: offerToLeader(leaderKeys, directions) }
-    }),
-    ...branches.map((branch) => {
-      return { urls: [branch.url], leads: false, offer: offerToLeader(branch.keys, directions) }
-    }),
-    ...peers.map((url) => {
-      return { urls: [url], leads: false, offer: offerToOthers(keys, directions) }
-    }),
+    ...(leader === undefined
+      ? []
+      : [{ urls: [leader, ...otherLeaders], leads: true, offer: toLeader }]),
+    ...branches.map(({ url, keys }) => ({
+      urls: [url],
+      leads: false,
+      offer: offerToLeader(keys, directions),
+    })),
+    ...peers.map((url) => ({ urls: [url], leads: false, offer: offerToOthers(keys, directions) })),
   ]
 }

@@ -4,35 +4,65 @@ import type { Dialer } from '../link/dialer.ts'
 import type { Link } from '../link/link.ts'
 import { PING_INTERVAL_MS } from '../link/wire.ts'
 import type { Hello } from '../protocol/messages.ts'
-import { type Claim, Clones, type CloneStatus } from './clones.ts'
 
 /** Time for an existing link to answer a ping, before a new link with the same peer id replaces it. */
 const PROBE_MS = 2_000
+
+/** A refused clone redials at least every 30 s, so after this silence it is gone. */
+const REFUSED_FOR_MS = 120_000
+
+/** Limit on the refused processes listed for one node id. */
+const MAX_REFUSED = 10
+
+/** A process that claims a node id. */
+export interface CloneHolder {
+  /** The process's remote or dialed address; undefined if unknown. */
+  readonly address: string | undefined
+  /** True for the admitted process; the others are refused. */
+  readonly linked: boolean
+}
+
+/** A node id under which several processes run, as from a copied data directory. */
+export interface CloneStatus {
+  readonly peer: string
+  readonly holders: readonly CloneHolder[]
+}
+
+/** The refused processes with one node id, by their run. */
+type Refusals = Map<string, { readonly address: string | undefined; readonly atMs: number }>
 
 /** Keeps one link for each peer, and refuses duplicates and clones. */
 export class Admission {
   readonly #context: SyncContext
   readonly #admitted: Map<string, Link>
   readonly #links: ReadonlyMap<Link, Dialer | undefined>
-  readonly #clones: Clones
+  readonly #refused = new Map<string, Refusals>()
   /** Running merges of ended links, by peer id. */
   readonly #merging = new Map<string, Promise<void>>()
   /** Callbacks that wait for the end of a peer's link, by peer id. */
   readonly #waiters = new Map<string, (() => void)[]>()
 
   /** @param links all links that have not ended, each with its dialer */
-  constructor(
-    context: SyncContext & { readonly admitted: Map<string, Link> },
-    links: ReadonlyMap<Link, Dialer | undefined>,
-  ) {
+  constructor(context: SyncContext, links: ReadonlyMap<Link, Dialer | undefined>) {
     this.#context = context
     this.#admitted = context.admitted
     this.#links = links
-    this.#clones = new Clones(context.env)
   }
 
   get clones(): CloneStatus[] {
-    return this.#clones.status([...this.#admitted.values()].map((link) => this.#claimOf(link)))
+    return [...this.#refused.keys()].flatMap((peer) => {
+      const refused = [...this.#recentRefusals(peer).values()]
+      if (refused.length === 0) {
+        this.#refused.delete(peer)
+        return []
+      }
+      const link = this.#admitted.get(peer)
+      const admitted = link ? [{ address: this.#addressOf(link), linked: true }] : []
+      return {
+        peer,
+        holders: [...admitted, ...refused.map(({ address }) => ({ address, linked: false }))],
+      }
+    })
   }
 
   /**
@@ -59,14 +89,14 @@ export class Admission {
       }
       if (old.peer?.run !== hello.run && (await old.wire.probe(PROBE_MS))) {
         this.#refuseClone(old, link)
-        throw skerryError('NODE_CLONED', hello.nodeId, this.#claimOf(old).address)
+        throw skerryError('NODE_CLONED', hello.nodeId, this.#addressOf(old))
       }
       if (this.#keepsOld(old, link, hello)) throw skerryError('LINK_REPLACED', hello.nodeId)
       old.close(skerryError('LINK_REPLACED', hello.nodeId))
     }
     if (!this.#links.has(link)) throw skerryError('LINK_CLOSED', 'it ended while it was let in')
     this.#admitted.set(hello.nodeId, link)
-    this.#clones.admit(this.#claimOf(link))
+    this.#refused.get(hello.nodeId)?.delete(hello.run)
     onAdmitted()
   }
 
@@ -101,15 +131,26 @@ export class Admission {
 
   /** Records a refused clone. It keeps dialing, so it is reported only once. */
   #refuseClone(old: Link, link: Link): void {
-    const claims = [old, link].map((each) => this.#claimOf(each))
-    if (!this.#clones.refuse(claims[1]!)) return
-    const addresses = claims.flatMap(({ address }) => address ?? [])
-    this.#context.emit({ type: 'cloned', peer: claims[0]!.peer, addresses })
+    const { nodeId: peer, run } = link.peer!
+    const refusals = this.#recentRefusals(peer)
+    const isFirst = refusals.size === 0
+    if (refusals.size < MAX_REFUSED || refusals.has(run)) {
+      refusals.set(run, { address: this.#addressOf(link), atMs: this.#context.env.monotonicMs() })
+    }
+    this.#refused.set(peer, refusals)
+    const addresses = [old, link].flatMap((each) => this.#addressOf(each) ?? [])
+    if (isFirst) this.#context.emit({ type: 'cloned', peer, addresses })
   }
 
-  /** The peer's id, run and address. The link must have received its hello. */
-  #claimOf(link: Link): Claim {
-    const { nodeId: peer, run } = link.peer!
-    return { peer, run, address: this.#links.get(link)?.url ?? link.remoteAddress }
+  #recentRefusals(peer: string): Refusals {
+    const refusals = this.#refused.get(peer) ?? (new Map() as Refusals)
+    for (const [run, { atMs }] of refusals) {
+      if (this.#context.env.monotonicMs() - atMs >= REFUSED_FOR_MS) refusals.delete(run)
+    }
+    return refusals
+  }
+
+  #addressOf(link: Link): string | undefined {
+    return this.#links.get(link)?.url ?? link.remoteAddress
   }
 }

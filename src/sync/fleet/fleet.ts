@@ -1,8 +1,8 @@
 import { untilDone } from '../../core/once.ts'
 import { type CancelTimer, NS_PER_MS } from '../../core/env.ts'
-import type { SkerryError } from '../../core/errors.ts'
+import { NODE_ID } from '../../core/entry.ts'
+import { type SkerryError, skerryError } from '../../core/errors.ts'
 import { type NodeReport, type PeerReport, readReport } from '../../core/fleet/report.ts'
-import { offsetMs } from '../clock/clocks.ts'
 import { type Departure, Departures } from '../peers/departures.ts'
 import { Gossip, type OwnFacts } from './gossip.ts'
 import { LinkQuality } from './link-quality.ts'
@@ -11,6 +11,8 @@ import type { KeyLag } from '../peers/lag.ts'
 import { Traffic } from '../peers/traffic.ts'
 import type { SyncContext } from '../link/context.ts'
 import type { Link } from '../link/link.ts'
+import type { Forget } from '../protocol/messages.ts'
+import { ReplicationPositions } from './positions.ts'
 
 /**
  * Interval of saving the traffic counts and the current time. After a crash, that time stands in for the end of the
@@ -33,23 +35,19 @@ export class Fleet {
   readonly quality: LinkQuality
   readonly traffic: Traffic
   readonly gossip: Gossip
+  readonly positions: ReplicationPositions
   readonly #context: SyncContext
   /** False if this node neither sends nor keeps reports. */
   readonly #isReporting: boolean
-  readonly #lagOf: (peer: KnownPeer) => readonly KeyLag[]
   readonly #departures: Departures
   #cancel: CancelTimer = () => undefined
 
   /** @param about supplies this node's report; undefined turns reports off */
-  constructor(
-    context: SyncContext,
-    about: (() => OwnFacts) | undefined,
-    lagOf: (peer: KnownPeer) => readonly KeyLag[],
-  ) {
+  constructor(context: SyncContext, about: (() => OwnFacts) | undefined) {
     const { store, env } = context
     this.#context = context
     this.#isReporting = about !== undefined
-    this.#lagOf = lagOf
+    this.positions = new ReplicationPositions(context)
     this.quality = new LinkQuality(env)
     this.traffic = new Traffic(store, env)
     this.#departures = new Departures(store)
@@ -95,11 +93,12 @@ export class Fleet {
     return Math.round(Number(this.#context.env.now() / NS_PER_MS) - link.wire.silentMs)
   }
 
-  /** Records which linked peers are late. Call it after each measurement of the lag. */
-  noteLag(): void {
+  /** Measures the lag of all peers, and records which linked ones are late. */
+  async measureLag(): Promise<void> {
+    await this.positions.survey.measure()
     const { known, admitted } = this.#context
     for (const peer of known.all) {
-      if (admitted.has(peer.nodeId)) this.quality.noteLag(peer.nodeId, this.#lagOf(peer))
+      if (admitted.has(peer.nodeId)) this.quality.noteLag(peer.nodeId, this.positions.lagOf(peer))
     }
   }
 
@@ -141,6 +140,42 @@ export class Fleet {
       await this.#departures.update(nodeId, { replacedBy })
   }
 
+  /** @throws SKERRY_PEER_UNKNOWN, SKERRY_PEER_LINKED; see `Sync.forget` */
+  async forget(nodeId: string): Promise<void> {
+    const { store, known, unlinked, admitted } = this.#context
+    if (await unlinked.drop(nodeId)) return
+    await known.load()
+    if (admitted.has(nodeId)) throw skerryError('PEER_LINKED', nodeId)
+    const peer = known.get(nodeId)
+    if (peer === undefined && this.gossip.textOf(nodeId) === undefined) {
+      throw skerryError('PEER_UNKNOWN', nodeId)
+    }
+    const now = store.time()
+    await this.#forgetEverywhere(
+      nodeId,
+      peer === undefined || now > peer.since ? now : peer.since + 1n,
+    )
+  }
+
+  /** Applies a peer's list of forgotten nodes, except to this node and those linked with it. */
+  async receiveForgotten({ nodes }: Forget): Promise<void> {
+    const { store, admitted } = this.#context
+    for (const [nodeId, since] of nodes) {
+      const isPresent = nodeId === store.nodeId || admitted.has(nodeId)
+      if (!isPresent && NODE_ID.test(nodeId)) await this.#forgetEverywhere(nodeId, since)
+    }
+  }
+
+  /** Marks a node as forgotten and, if that is new, passes it on to all peers. */
+  async #forgetEverywhere(nodeId: string, since: bigint): Promise<void> {
+    const { known, admitted } = this.#context
+    if (!(await known.forget(nodeId, since))) return
+    for (const link of admitted.values()) {
+      if (link.open) link.wire.send({ kind: 'forget', nodes: [[nodeId, since]] })
+    }
+    this.gossip.changed()
+  }
+
   #scheduleSave(): void {
     if (!this.#isReporting) return
     this.#cancel = this.#context.env.setTimer(SAVE_INTERVAL_MS, () => {
@@ -177,7 +212,7 @@ export class Fleet {
     return {
       ...{ id, durable, linked: link !== undefined },
       ...(link === undefined ? awayOf(departure) : linkedOf(link, peer, departure)),
-      ...this.#lagFigures(this.#lagOf(peer)),
+      ...this.#lagFigures(this.positions.lagOf(peer)),
     }
   }
 
@@ -192,21 +227,14 @@ export class Fleet {
 }
 
 function awayOf({ ended, clockOffset, replacedBy }: Departure): Partial<PeerReport> {
-  return { sinceMs: msOf(ended), clockOffsetMs: offsetOf(clockOffset), replacedBy }
+  return { sinceMs: msOf(ended), clockOffsetMs: msOf(clockOffset), replacedBy }
 }
 
 function linkedOf(link: Link, { since }: KnownPeer, { ended }: Departure): Partial<PeerReport> {
-  const { clockOffsetNs, leads } = link
-  return {
-    ...{ sinceMs: msOf(since), endedMs: msOf(ended), leads },
-    clockOffsetMs: offsetOf(clockOffsetNs),
-  }
+  const { clockOffsetMs, leads } = link
+  return { sinceMs: msOf(since), endedMs: msOf(ended), leads, clockOffsetMs }
 }
 
-function msOf(stamp: bigint | undefined): number | undefined {
-  return stamp === undefined ? undefined : Number(stamp / NS_PER_MS)
-}
-
-function offsetOf(offset: bigint | undefined): number | undefined {
-  return offset === undefined ? undefined : offsetMs(offset)
+function msOf(ns: bigint | undefined): number | undefined {
+  return ns === undefined ? undefined : Number(ns / NS_PER_MS)
 }

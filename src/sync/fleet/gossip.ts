@@ -171,7 +171,7 @@ export class Gossip {
     const others = this.#others()
     let characters = 0
     for (const link of this.#context.admitted.values()) {
-      if (link.peer?.reports !== true || link.session?.open !== true) continue
+      if (link.peer?.reports !== true || !link.open) continue
       const isCheap = !link.wire.terms.metered && others.length < MAX_RELAYED_REPORTS
       const getsAll = !link.restricted && (link.dialed || isCheap)
       characters += this.#send(link, getsAll ? [own, ...others] : [withoutPeers(own)])

@@ -1,7 +1,7 @@
 import type { KnownPeer } from '../peers/known.ts'
-import type { ReplicationPosition } from '../peers/lag.ts'
+import { type KeyLag, LagSurvey, type ReplicationPosition } from '../peers/lag.ts'
 import type { SyncContext } from '../link/context.ts'
-import type { Session } from '../link/session.ts'
+import type { Link } from '../link/link.ts'
 
 interface FinalPositions {
   readonly epoch: string
@@ -13,11 +13,13 @@ interface FinalPositions {
  * since startup it is the saved position, which may lag slightly.
  */
 export class ReplicationPositions {
+  readonly survey: LagSurvey
   readonly #context: SyncContext
   readonly #ofEndedLinks = new Map<string, FinalPositions>()
 
   constructor(context: SyncContext) {
     this.#context = context
+    this.survey = new LagSurvey(context.env, () => this.all)
   }
 
   /** Drops the last link's positions when a peer is admitted again. */
@@ -26,13 +28,13 @@ export class ReplicationPositions {
   }
 
   /** Keeps the positions of an ended link. */
-  end(nodeId: string, epoch: string, session: Session | undefined): void {
+  end({ peer, session }: Link): void {
     const positions = new Map<string, number>()
     for (const key of session?.sharing.sent ?? []) {
       const position = session?.position(key)
       if (position !== undefined) positions.set(key, position)
     }
-    this.#ofEndedLinks.set(nodeId, { epoch, positions })
+    this.#ofEndedLinks.set(peer!.nodeId, { epoch: peer!.epoch, positions })
   }
 
   get all(): ReplicationPosition[] {
@@ -51,6 +53,11 @@ export class ReplicationPositions {
       const position = session?.position(key) ?? this.#lastAcked(peer, key)
       return { store: this.#context.store, peer: peer.nodeId, key, position }
     })
+  }
+
+  /** A peer's lag for each shared key, as last measured. */
+  lagOf(peer: KnownPeer): KeyLag[] {
+    return this.of(peer).map((position) => this.survey.of(position))
   }
 
   #lastAcked({ nodeId, epoch }: KnownPeer, key: string): number {

@@ -5,7 +5,6 @@ import type { Dialer } from '../link/dialer.ts'
 import type { Link } from '../link/link.ts'
 import type { Relocation, RelocationAnswer } from '../protocol/messages.ts'
 import { httpUrl } from '../../core/address.ts'
-import { asSkerryError } from '../link/wire.ts'
 import { LeaderAddresses } from './addresses.ts'
 import { Announcement, type RelocationStatus } from './announcement.ts'
 import { type LeaderTrust, refusalOf } from './refusal.ts'
@@ -23,10 +22,11 @@ export interface LeaderStatus {
 
 /** Follows a leader that moves, and announces moves of this node. */
 export class Leadership {
+  /** The dialer and the addresses of this node's leader; undefined without a leader. */
+  leader: { readonly dialer: Dialer; readonly addresses: LeaderAddresses } | undefined
   readonly #context: SyncContext
   readonly #trust: LeaderTrust
   readonly #announcement: Announcement
-  #leader: { readonly dialer: Dialer; readonly addresses: LeaderAddresses } | undefined
   /** The stamp of a refused announcement, which the leader repeats on every link. */
   #refusedStamp: Relocation['stamp'] | undefined
 
@@ -36,21 +36,16 @@ export class Leadership {
     this.#announcement = new Announcement(context.store)
   }
 
-  /**
-   * Registers the leader's dialer.
-   * @param urls the addresses in the options
-   */
-  follow(dialer: Dialer, urls: readonly string[]): LeaderAddresses {
-    const addresses = new LeaderAddresses(this.#context.store, urls)
-    this.#leader = { dialer, addresses }
-    return addresses
+  /** Registers the dialer of the leader, which still has the addresses from the options. */
+  follow(dialer: Dialer): void {
+    this.leader = { dialer, addresses: new LeaderAddresses(this.#context.store, dialer.urls) }
   }
 
   get status(): {
     readonly leader: LeaderStatus | undefined
     readonly relocation: RelocationStatus | undefined
   } {
-    const { urls: addresses, announced: told } = this.#leader?.addresses ?? {}
+    const { urls: addresses, announced: told } = this.leader?.addresses ?? {}
     const leader = addresses && { addresses, told }
     return { leader, relocation: this.#announcement.status(this.#context.known.all) }
   }
@@ -81,37 +76,35 @@ export class Leadership {
    * @throws SKERRY_OPTION_INVALID for an invalid address
    */
   async readdress(urls: readonly string[]): Promise<void> {
-    if (this.#leader === undefined) throw skerryError('LEADER_MISSING')
+    if (this.leader === undefined) throw skerryError('LEADER_MISSING')
     if (urls.length === 0 || urls.length > MAX_LEADER_ADDRESSES) {
       const why = `use 1 to ${MAX_LEADER_ADDRESSES} addresses`
       throw skerryError('OPTION_INVALID', 'addresses', urls.length, why)
     }
     for (const url of urls) assertAddress('addresses', url)
-    const { dialer, addresses } = this.#leader
+    const { dialer, addresses } = this.leader
     await addresses.name(urls)
     dialer.readdress(addresses.urls)
   }
 
   /** @throws SKERRY_LEADER_UNEXPECTED if the leader announced another node id for the address */
   assertExpected({ url, leads }: Dialer, nodeId: string): void {
-    const expected = leads ? this.#leader?.addresses.nodeAt(url) : undefined
+    const expected = leads ? this.leader?.addresses.nodeAt(url) : undefined
     if (expected === undefined || expected === nodeId) return
     throw skerryError('LEADER_UNEXPECTED', url, nodeId, expected)
   }
 
   /** Sends the current announcement to a newly linked follower. */
-  opened(link: Link): void {
-    const sent = this.#announcement.load().then(() => this.#sendAnnouncement(link))
-    sent.catch((error: unknown) => link.close(asSkerryError(error)))
+  async opened(link: Link): Promise<void> {
+    await this.#announcement.load()
+    this.#sendAnnouncement(link)
   }
 
   /** Handles a leader's announcement or a follower's answer. */
-  receive(link: Link, message: Relocation | RelocationAnswer): void {
-    const handled =
-      message.kind === 'relocation'
-        ? this.#follow(link, message)
-        : this.#recordAnswer(link, message)
-    handled.catch((error: unknown) => link.close(asSkerryError(error)))
+  receive(link: Link, message: Relocation | RelocationAnswer): Promise<void> {
+    return message.kind === 'relocation'
+      ? this.#follow(link, message)
+      : this.#recordAnswer(link, message)
   }
 
   async #publish(url: string | undefined, node: string): Promise<void> {
@@ -122,16 +115,16 @@ export class Leadership {
   #sendAnnouncement(link: Link): void {
     const { current } = this.#announcement
     const { known } = this.#context
-    if (current === undefined || link.session?.open !== true) return
+    if (current === undefined || !link.open) return
     if (known.get(link.peer!.nodeId)?.follows === true) link.wire.send(current)
   }
 
   async #follow(link: Link, message: Relocation): Promise<void> {
     const peer = link.peer!.nodeId
-    if (!link.leads || this.#leader === undefined) {
+    if (!link.leads || this.leader === undefined) {
       throw skerryError('RELOCATION_REFUSED', `'${peer}' does not lead this node`)
     }
-    const { dialer, addresses } = this.#leader
+    const { dialer, addresses } = this.leader
     if (dialer.link !== link) return
     const { stamp, url } = message
     const why = refusalOf(url, dialer.url, addresses.named, this.#trust)

@@ -33,14 +33,16 @@ export class Dialer {
    * since a load balancer may route it elsewhere next time.
    */
   isOwn = false
+  /** The node's addresses, tried in order; a lost link starts again at the first. */
+  urls: readonly string[]
+  link: Link | undefined
+  /** Number of consecutive failed attempts. */
+  failures = 0
+  lastError: string | undefined
   readonly #host: DialerHost
-  #urls: readonly string[]
   /** Serial number of the latest attempt; results of earlier ones are ignored. */
   #attempt = 0
-  #link: Link | undefined
   #cancel: CancelTimer = () => undefined
-  #failures = 0
-  #lastError: string | undefined
   /** Index of the current address. */
   #urlIndex = 0
   /** The last reported failure, by address. */
@@ -51,31 +53,13 @@ export class Dialer {
 
   constructor(host: DialerHost, urls: readonly string[], leads: boolean) {
     this.#host = host
-    this.#urls = urls
+    this.urls = urls
     this.leads = leads
-  }
-
-  /** The node's addresses, tried in order; a lost link starts again at the first. */
-  get urls(): readonly string[] {
-    return this.#urls
   }
 
   /** The address of the current link or attempt. */
   get url(): string {
-    return this.#urls[this.#urlIndex]!
-  }
-
-  get link(): Link | undefined {
-    return this.#link
-  }
-
-  /** Number of consecutive failed attempts. */
-  get failures(): number {
-    return this.#failures
-  }
-
-  get lastError(): string | undefined {
-    return this.#lastError
+    return this.urls[this.#urlIndex]!
   }
 
   start(): void {
@@ -86,7 +70,7 @@ export class Dialer {
 
   /** Dials now instead of after the pause, unless there is a link or the first attempt is still under way. */
   hurry(): void {
-    if (this.#stopped || this.#link !== undefined || this.#failures === 0) return
+    if (this.#stopped || this.link !== undefined || this.failures === 0) return
     this.#cancel()
     this.start()
   }
@@ -94,10 +78,10 @@ export class Dialer {
   /** Replaces the addresses. The current link is closed unless its address is among them. */
   readdress(urls: readonly string[]): void {
     const linked = urls.indexOf(this.url)
-    if (linked === -1) this.#link?.close(skerryError('LINK_CLOSED', 'the address was changed'))
-    this.#urls = urls
+    if (linked === -1) this.link?.close(skerryError('LINK_CLOSED', 'the address was changed'))
+    this.urls = urls
     this.#urlIndex = Math.max(linked, 0)
-    if (this.#stopped || this.#link !== undefined) return
+    if (this.#stopped || this.link !== undefined) return
     this.#urlIndex = 0
     this.#cancel()
     this.start()
@@ -115,15 +99,15 @@ export class Dialer {
 
   /** Schedules a redial after the link ends. */
   ended(error: SkerryError): void {
-    const { peer, session } = this.#link ?? {}
-    const nodeId = peer?.nodeId
+    const nodeId = this.link?.peer?.nodeId
+    const isLost = this.link?.open === true
     const heldMs = this.#host.env.monotonicMs() - this.#linkedAtMs
-    this.#link = undefined
+    this.link = undefined
     // Don't report these as unreached: an open link's end has its own event, and a duplicate is no loss.
-    const isReported = session?.open === true || error.code === 'SKERRY_LINK_REPLACED'
+    const isReported = isLost || error.code === 'SKERRY_LINK_REPLACED'
     if (isReported) this.#reported.set(this.url, error.message)
-    if (heldMs >= STEADY_MS) this.#failures = 0
-    const [attempt, isLost] = [this.#attempt, session?.open === true]
+    if (heldMs >= STEADY_MS) this.failures = 0
+    const attempt = this.#attempt
     // The peer may have dialed this node at the same time; one link of the two is enough.
     if (nodeId === undefined) this.#retry(error.message, { attempt })
     else this.#host.whenUnlinked(nodeId, () => this.#retry(error.message, { attempt, isLost }))
@@ -133,18 +117,18 @@ export class Dialer {
     const channel = await this.#host.transport.dial(this.url)
     if (this.#stopped || attempt !== this.#attempt) return channel.close('stopped')
     this.#linkedAtMs = this.#host.env.monotonicMs()
-    this.#link = this.#host.link(channel, this)
+    this.link = this.#host.link(channel, this)
   }
 
   /** Schedules the next attempt: at the first address after a lost link, else at the next. */
   #retry(reason: string, { attempt, isLost = false }: { attempt: number; isLost?: boolean }): void {
     if (attempt !== this.#attempt) return
-    this.#lastError = reason
+    this.lastError = reason
     if (this.#stopped) return
-    this.#failures++
+    this.failures++
     if (reason !== this.#reported.get(this.url)) this.#host.unreached(this, reason)
     this.#reported.set(this.url, reason)
-    this.#urlIndex = isLost ? 0 : (this.#urlIndex + 1) % this.#urls.length
+    this.#urlIndex = isLost ? 0 : (this.#urlIndex + 1) % this.urls.length
     // Back off only after every address was tried.
     const delayMs = this.#urlIndex > 0 ? 0 : this.#pauseMs()
     this.#cancel = this.#host.env.setTimer(delayMs, () => this.start())
@@ -153,6 +137,6 @@ export class Dialer {
   #pauseMs(): number {
     const { env } = this.#host
     const tookMs = Math.min(env.monotonicMs() - this.#dialedAtMs, MAX_ATTEMPT_MS)
-    return Math.min(backoffMs(this.#failures, env.random()), MAX_ATTEMPT_INTERVAL_MS - tookMs)
+    return Math.min(backoffMs(this.failures, env.random()), MAX_ATTEMPT_INTERVAL_MS - tookMs)
   }
 }

@@ -1,22 +1,11 @@
-import type { CancelTimer } from '../../core/env.ts'
+import { type CancelTimer, NS_PER_MS } from '../../core/env.ts'
 import { type SkerryError, skerryError } from '../../core/errors.ts'
-import type { StoredConflict, Store } from '../../store/store.ts'
+import { PeerClock } from '../clock/peer-clock.ts'
+import type { KnownPeer } from '../peers/known.ts'
+import type { Traffic } from '../peers/traffic.ts'
 import { FORMATS } from '../protocol/frame.ts'
 import { checkGreeting, greeting } from '../protocol/greeting.ts'
-import type { KnownPeer } from '../peers/known.ts'
-import type {
-  Forget,
-  Hello,
-  Message,
-  ReceiptList,
-  Relocation,
-  RelocationAnswer,
-} from '../protocol/messages.ts'
-import type { WithheldEvent } from './reporter.ts'
-import { Session } from './session.ts'
-import { PeerClock } from '../clock/peer-clock.ts'
-import type { Precedence } from '../tombstones/precedence.ts'
-import type { SessionLink } from './session-link.ts'
+import { type Hello, isNodeMessage, type Message, type NodeMessage } from '../protocol/messages.ts'
 import {
   bothWays,
   type Offer,
@@ -26,28 +15,22 @@ import {
   plainKeys,
   Sharing,
 } from '../protocol/sharing.ts'
-import type { Traffic } from '../peers/traffic.ts'
 import { type LinkPreferences, termsOf } from '../protocol/terms.ts'
 import type { Channel } from '../protocol/transport.ts'
-import { asSkerryError, Wire, type WireHost } from './wire.ts'
-import type { WithheldCounts } from '../tombstones/withheld-counts.ts'
+import { Session, type SessionHost } from './session.ts'
+import { Wire, type WireHost } from './wire.ts'
 
 const HANDSHAKE_LIMIT_MS = 10_000
-
-/** Multiplier of the repair interval on a metered link: 6 hours instead of 10 minutes by default. */
-const METERED_REPAIR_FACTOR = 36
 
 /** Limit on the messages queued behind one that is being handled. */
 const MAX_WAITING = 1000
 
-/** The node's services and callbacks for a link. */
-export interface LinkHost extends WireHost {
-  readonly store: Store
-  readonly offer: Offer
-  readonly precedence: Precedence
-  readonly repairIntervalMs: number
+/** The services and callbacks of a node for its links. */
+export interface LinkHost extends WireHost, SessionHost {
   readonly traffic: Traffic
-  /** This node's preferred link settings, towards its leader or another node. */
+  /** True if this node accepts node reports. */
+  readonly reports: boolean
+  /** Returns this node's preferred link settings, towards its leader or another node. */
   preferences(leads: boolean): LinkPreferences
   /** Called when this node has dialed itself. */
   metSelf(link: Link): void
@@ -55,31 +38,14 @@ export interface LinkHost extends WireHost {
   assertFirst(link: Link): void
   /** Called after the peer's hello. */
   greeted(link: Link): Promise<void>
-  /** Admits the peer or throws; resolves to its previous record. */
-  admit(link: Link, hello: Hello): Promise<KnownPeer | undefined>
   /** Called after each measurement of the peer's clock, even before admission. */
   measured(link: Link): void
-  /** Called when an admitted peer acknowledges more changes. */
-  acknowledged(nodeId: string): void
-  /** Called when a merge finds concurrent writes to a path. */
-  conflict(conflict: StoredConflict): void
-  readonly withheldCounts: WithheldCounts
-  /** Called when the count of withheld versions changes on either side. */
-  withheld(event: WithheldEvent): void
+  /** Admits the peer or throws; resolves to its previous record. */
+  admit(link: Link, hello: Hello): Promise<KnownPeer | undefined>
   /** Called when the handshake is complete. */
   opened(link: Link): void
-  /** Called with the peer's list of forgotten nodes. */
-  forget(link: Link, nodes: Forget['nodes']): void
-  /** True if this node accepts node reports. */
-  readonly reports: boolean
-  /** Called with node reports from an admitted peer. */
-  reported(link: Link, reports: readonly string[]): void
-  /** Called with a message for the extensions. The peer's later messages wait for the result. */
-  extended(link: Link, message: ReceiptList): Promise<void>
-  /** Called with a leader's announced move, or a follower's answer. */
-  relocated(link: Link, message: Relocation | RelocationAnswer): void
-  /** Called when the store begins a new epoch; links of the old one must end. */
-  renewed(): void
+  /** Handles a message from an admitted peer. Its later messages wait for the result. */
+  receive(link: Link, message: NodeMessage): Promise<void> | void
   /** Called once, when the link has ended. */
   ended(link: Link, error: SkerryError): void
 }
@@ -98,6 +64,8 @@ export interface LinkOrigin extends TokenHolder {
   readonly dialed: boolean
   /** True if the peer is this node's leader. Default false. */
   readonly leads?: boolean
+  /** The keys that this node offers to share. */
+  readonly offer: Offer
 }
 
 /**
@@ -114,6 +82,10 @@ export class Link {
   /** The epoch in this node's hello. */
   readonly epoch: string
   readonly wire: Wire
+  /** The peer's hello, once received. */
+  peer: Hello | undefined
+  /** The replication over this link; undefined until the peer is admitted. */
+  session: Session | undefined
   readonly #host: LinkHost
   readonly #clock: PeerClock
   readonly #rights: PeerRights | undefined
@@ -125,14 +97,12 @@ export class Link {
   #greeting: Hello | undefined
   #countTraffic: ReturnType<Traffic['counter']> | undefined
   #handling = false
-  #peer: Hello | undefined
-  #session: Session | undefined
   #closed = false
 
   constructor(
     host: LinkHost,
     channel: Channel,
-    { dialed, leads = false, rights, nodes }: LinkOrigin,
+    { dialed, leads = false, offer, rights, nodes }: LinkOrigin,
   ) {
     this.#nodes = nodes
     this.#host = host
@@ -141,7 +111,7 @@ export class Link {
     this.#isRemote = channel.isRemote === true
     this.leads = leads
     this.#rights = rights
-    this.#offer = host.offer
+    this.#offer = offer
     const { env, store } = host
     this.epoch = store.epoch
     this.#clock = new PeerClock({ env, leads, time: () => store.time() })
@@ -160,14 +130,9 @@ export class Link {
     if (rights === undefined) this.#sendHello()
   }
 
-  /** The peer's hello, once received. */
-  get peer(): Hello | undefined {
-    return this.#peer
-  }
-
-  /** Undefined until the peer is admitted. */
-  get session(): Session | undefined {
-    return this.#session
+  /** True once the handshake is complete and changes flow. */
+  get open(): boolean {
+    return this.session?.open === true
   }
 
   /** True if the peer has limited rights: it shares only some keys and can't speak for other nodes. */
@@ -180,23 +145,26 @@ export class Link {
     return this.#clock.offsetNs
   }
 
+  get clockOffsetMs(): number | undefined {
+    const offsetNs = this.clockOffsetNs
+    return offsetNs === undefined ? undefined : Number(offsetNs / NS_PER_MS)
+  }
+
   /** Saves the replication progress, then closes the link. */
   async stop(): Promise<void> {
     // A failing disk must not block shutdown: the next handshake recovers the progress.
-    await this.#session?.saveProgress().catch(() => undefined)
+    await this.session?.saveProgress().catch(() => undefined)
     this.close(skerryError('LINK_CLOSED', 'the node is stopping'))
   }
 
   /** Ends the link, and sends the reason to the peer. */
-  close(error: SkerryError): void {
-    this.wire.close(error)
-  }
+  readonly close = (reason: unknown): void => this.wire.close(reason)
 
   #enqueue(message: Message, bytes: number): void {
     if (this.#queue.length >= MAX_WAITING) throw skerryError('LINK_PROTOCOL', 'it does not wait')
     this.#queue.push({ message, bytes })
     if (this.#handling) return
-    this.#handleQueue().catch((error: unknown) => this.close(asSkerryError(error)))
+    this.#handleQueue().catch(this.close)
   }
 
   async #handleQueue(): Promise<void> {
@@ -215,13 +183,9 @@ export class Link {
   #handle(message: Message, bytes: number): Promise<void> | void {
     // A restricted peer must not act for the whole fleet.
     if (this.#rights !== undefined && FORMATS[message.kind].rights === 'all') return
-    if (this.#session !== undefined) {
-      if (message.kind === 'reports') return this.#host.reported(this, message.reports)
-      if (message.kind === 'receipts') return this.#host.extended(this, message)
-      if (message.kind === 'relocation' || message.kind === 'relocation-answer') {
-        return this.#host.relocated(this, message)
-      }
-      return this.#session.handle(message, bytes)
+    if (this.session !== undefined) {
+      if (isNodeMessage(message)) return this.#host.receive(this, message)
+      return this.session.handle(message, bytes)
     }
     if (message.kind === 'hello') return this.#handleHello(message)
     throw skerryError('LINK_PROTOCOL', `'${message.kind}' came before hello`)
@@ -234,7 +198,7 @@ export class Link {
     if (this.#nodes?.includes(hello.nodeId) === false) {
       throw skerryError('NODE_ID_FOREIGN', hello.nodeId)
     }
-    this.#peer = hello
+    this.peer = hello
     this.#host.assertFirst(this)
     if (this.#rights !== undefined) {
       this.#offer = offerWithin(this.#offer, offerOf(hello), this.#rights)
@@ -251,15 +215,19 @@ export class Link {
     await store.restamp()
     if (store.epoch !== this.epoch) this.#host.renewed()
     if (this.#closed) return
-    const link = this.#sessionLink(hello.nodeId, known?.forgotten === true)
     const sharing = this.sharing(hello)
-    this.#countTraffic = this.#host.traffic.counter(hello.nodeId, [
-      ...this.wire.terms.first,
-      ...sharing.keys,
-    ])
+    const keys = [...this.wire.terms.first, ...sharing.keys]
+    this.#countTraffic = this.#host.traffic.counter(hello.nodeId, keys)
     this.#countTraffic('sent', this.wire.bytesSent)
     this.#countTraffic('received', this.wire.bytesReceived)
-    this.#session = new Session(link, hello, sharing)
+    this.session = new Session(this.#host, this.wire, {
+      ...{ peer: hello, sharing, dialed: this.dialed, leads: this.leads },
+      forgotten: known?.forgotten === true,
+      opened: () => {
+        this.#cancelHandshake()
+        this.#host.opened(this)
+      },
+    })
   }
 
   #sendHello(): void {
@@ -282,36 +250,8 @@ export class Link {
     return new Sharing(known, offerOf(hello), this.#offer.sends)
   }
 
-  #sessionLink(nodeId: string, forgotten: boolean): SessionLink {
-    const { store, env, repairIntervalMs, partsFrom } = this.#host
-    return {
-      store,
-      partsFrom,
-      forgotten,
-      env,
-      repairIntervalMs: repairIntervalMs * (this.wire.terms.metered ? METERED_REPAIR_FACTOR : 1),
-      first: this.wire.terms.first,
-      dialed: this.dialed,
-      leads: this.leads,
-      precedence: this.#host.precedence,
-      send: (message) => this.wire.send(message),
-      upload: (entries) => this.wire.upload(entries),
-      failed: (error) => this.close(asSkerryError(error)),
-      renewed: () => this.#host.renewed(),
-      opened: () => {
-        this.#cancelHandshake()
-        this.#host.opened(this)
-      },
-      acknowledged: () => this.#host.acknowledged(nodeId),
-      conflict: (conflict) => this.#host.conflict(conflict),
-      withheldCounts: this.#host.withheldCounts,
-      withheld: (event) => this.#host.withheld(event),
-      forget: (nodes) => this.#host.forget(this, nodes),
-    }
-  }
-
   #saveProgress(isQuiet = false): void {
-    this.#session?.saveProgress(isQuiet).catch((error: unknown) => this.close(asSkerryError(error)))
+    this.session?.saveProgress(isQuiet).catch(this.close)
   }
 
   #end(error: SkerryError): void {
@@ -319,7 +259,7 @@ export class Link {
     this.#cancelHandshake()
     // If the save fails, the next handshake recovers the progress.
     this.#saveProgress()
-    this.#session?.close(error.message)
+    this.session?.close(error.message)
     this.#host.ended(this, error)
   }
 }

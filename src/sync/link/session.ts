@@ -1,120 +1,128 @@
 import type { Entry } from '../../core/entry.ts'
+import type { Env } from '../../core/env.ts'
 import { skerryError } from '../../core/errors.ts'
 import { matches } from '../../core/path.ts'
-import type { Merged } from '../../store/store.ts'
-import { type Arrival, arrivalOf, lowerAcknowledgements } from '../stream/arrival.ts'
+import type { Merged, SequencedEntry, Store } from '../../store/store.ts'
+import type { SyncEvent } from '../event.ts'
 import { EntryCarrier } from '../protocol/carrier.ts'
-import { Conflicts } from '../stream/conflicts.ts'
-import { Following } from '../repair/following.ts'
+import { provesRewind, resumeOf } from '../protocol/epochs.ts'
 import { WINDOW_BYTES } from '../protocol/greeting.ts'
-import { HadEntries } from '../stream/had.ts'
-import { Handover } from '../tombstones/handover.ts'
-import { Incoming } from '../stream/incoming.ts'
-import { SavedAcknowledgements } from '../stream/acknowledged.ts'
 import type {
   Ack,
   Changes,
-  Compare,
-  Forget,
   Hello,
   HorizonRaised,
   Message,
+  RepairEntries,
   Resume,
   Stream,
 } from '../protocol/messages.ts'
-import { type HasSeen, Outgoing, type OutgoingLink } from '../stream/outgoing.ts'
-import { Refused } from '../stream/refused.ts'
-import type { RepairEntries } from '../repair/repair.ts'
-import { RepairMerges } from '../repair/merges.ts'
-import { type RepairProgress, Repairs } from '../repair/repairs.ts'
-import { hasAcknowledged, provesRewind, resumeOf } from '../protocol/epochs.ts'
-import type { SessionLink } from './session-link.ts'
+import { supports } from '../protocol/messages.ts'
 import type { Sharing } from '../protocol/sharing.ts'
+import { adoptBeaten } from '../repair/following.ts'
+import { Intake, type IntakeHost, type IntakeLink } from '../repair/intake.ts'
+import { Repairs, type RepairsLink } from '../repair/repairs.ts'
+import { Arrival } from '../stream/arrival.ts'
 import { HiddenChanges } from '../stream/hidden.ts'
-import { ProgressReports } from './progress.ts'
+import { Incoming } from '../stream/incoming.ts'
+import { type HasSeen, Outgoing, type OutgoingLink } from '../stream/outgoing.ts'
+import { Handover } from '../tombstones/handover.ts'
+import { NOTHING_WITHHELD, type WithheldCounts } from '../tombstones/withheld-counts.ts'
+import type { Wire } from './wire.ts'
 
-const NOTHING_SEEN: HasSeen = () => false
+/** Multiplier of the repair interval on a metered link: 6 hours instead of 10 minutes by default. */
+const METERED_REPAIR_FACTOR = 36
 
-/**
- * Replication over one link: a stream of changes in each direction, and the repair of keys without a usable
- * checkpoint. The node that opened the link drives repairs.
- */
-export class Session {
+/** The services and callbacks of a node for its sessions. */
+export interface SessionHost extends IntakeHost {
+  readonly store: Store
+  readonly env: Env
+  readonly repairIntervalMs: number
+  readonly withheldCounts: WithheldCounts
+  emit(event: SyncEvent): void
+  /** Called after each acknowledgement from a peer. */
+  acknowledged(nodeId: string): void
+  /** Called when the store begins a new epoch, which ends all links. */
+  renewed(): void
+}
+
+/** The result of a link's handshake. */
+export interface Handshake {
+  readonly peer: Hello
   readonly sharing: Sharing
-  readonly refused = new Refused()
+  /** True if this node opened the link, and so drives the repairs. */
+  readonly dialed: boolean
+  /** True if the peer is this node's leader. */
+  readonly leads: boolean
+  /** True if an operator has declared the peer gone. */
+  readonly forgotten: boolean
+  /** Called once both streams have started. */
+  opened(): void
+}
+
+/** Replicates over one link: streams changes in both directions, and repairs the keys without a usable checkpoint. */
+export class Session implements OutgoingLink, IntakeLink, RepairsLink {
+  readonly store: Store
+  readonly env: Env
+  readonly wire: Wire
+  readonly peer: Hello
+  readonly leads: boolean
+  readonly ownEpoch: string
+  readonly sharing: Sharing
+  /** The shared keys; messages refer to them by index. */
+  readonly keys: readonly string[]
+  readonly first: readonly string[]
+  readonly checkpointed: readonly string[]
   readonly carrier: EntryCarrier
-  readonly reports: ProgressReports
-  readonly #following: Following
-  readonly #link: SessionLink
-  readonly #peer: Hello
-  readonly #ownEpoch: string
-  readonly #repairs: Repairs
-  readonly #handover: Handover
+  readonly handover: Handover
+  readonly intake: Intake
+  readonly repairs: Repairs
+  /** This node's versions that the peer withholds. */
+  unaccepted = NOTHING_WITHHELD
+  /** The peer's versions that this node withholds, as last reported to the peer. */
+  #withheld = NOTHING_WITHHELD
+  readonly #host: SessionHost
+  readonly #handshake: Handshake
   /** Keys whose repair has exchanged all entries, and has only the GC horizon left to adopt. */
   readonly #settling = new Set<string>()
-  readonly #conflicts: Conflicts
-  readonly #merges: RepairMerges
   readonly #hidden = new HiddenChanges()
-  readonly #savedAcks: SavedAcknowledgements
-  /** Undefined until the peer's `resume` arrives. */
-  #had: HadEntries | undefined
+  #arrival: Arrival | undefined
   #outgoing: Outgoing | undefined
   #incoming: Incoming | undefined
   #bytesMerging = 0
 
-  constructor(link: SessionLink, peer: Hello, sharing: Sharing) {
-    this.#link = link
-    this.#peer = peer
+  constructor(host: SessionHost, wire: Wire, handshake: Handshake) {
+    const { peer, sharing } = handshake
+    this.#host = host
+    this.#handshake = handshake
+    this.store = host.store
+    this.env = host.env
+    this.wire = wire
+    this.peer = peer
+    this.leads = handshake.leads
+    this.ownEpoch = host.store.epoch
     this.sharing = sharing
-    const { keys } = sharing
-    this.#following = new Following(link.store, peer.nodeId, sharing)
-    this.#ownEpoch = link.store.epoch
-    const { store, env, repairIntervalMs } = link
-    const resume = resumeOf(store, peer, keys)
-    this.reports = new ProgressReports(link, peer, keys)
-    this.#handover = new Handover(store, keys)
-    this.#savedAcks = new SavedAcknowledgements(store, peer)
-    this.#conflicts = new Conflicts((conflict) => link.conflict(conflict))
-    this.carrier = new EntryCarrier(link, peer)
-    this.#merges = new RepairMerges({
-      ...{ store, sharing, peerId: peer.nodeId, refused: this.refused, conflicts: this.#conflicts },
-      ...{ leads: link.leads, precedence: link.precedence, staleKeys: this.#handover.staleKeys },
-      known: () => this.#peerHasSeen,
-      resumes: (key) => resume.positions[keys.indexOf(key)] !== undefined,
-      saw: (seq) => this.#incoming!.saw(seq),
-    })
-    this.#repairs = new Repairs({
-      store,
-      env,
-      sharing,
-      following: this.#following,
-      ...{ intervalMs: repairIntervalMs, peer, first: link.first },
-      send: (message) => this.#send(message),
-      carrier: this.carrier,
-      failed: (error) => link.failed(error),
-      merge: (received, of) => this.#merge(received, of),
-      isSettled: ({ seq }, key) => hasAcknowledged(store, peer, key, seq),
-      repaired: (key) => this.#repaired(key),
-      // Needed only if the peer treats this node as stale.
-      had: async (found, key) => this.#handover.doubted.of(key) && this.#had?.places(found, key),
-      progress: (progress) => this.reports.sendProgress(progress),
-    })
-    link.send(resume)
+    this.keys = sharing.keys
+    this.first = wire.terms.first
+    this.carrier = new EntryCarrier(wire.uploads, peer)
+    this.handover = new Handover(this.store, this.keys)
+    this.intake = new Intake(this, host)
+    this.repairs = new Repairs(this)
+    const resume = resumeOf(this.store, peer, this.keys)
+    this.checkpointed = this.keys.filter((_, i) => resume.positions[i] !== undefined)
+    wire.send(resume)
   }
 
-  /** The shared keys; messages refer to them by index. */
-  get keys(): readonly string[] {
-    return this.sharing.keys
-  }
+  readonly fail = (error: unknown): void => this.wire.close(error)
 
   /** Sequence numbers of this node's feed not yet acknowledged, over all keys. */
   get unacknowledged(): number {
-    return this.#link.store.seq - (this.#outgoing?.acknowledged.latest ?? 0)
+    return this.store.seq - (this.#outgoing?.acknowledged.latest ?? 0)
   }
 
   /** The peer's acknowledged position for a key; undefined until the key is repaired. */
   position(key: string): number | undefined {
-    return this.#repairs.open.has(key) ? undefined : this.#outgoing?.position(key)
+    return this.repairs.open.has(key) ? undefined : this.#outgoing?.position(key)
   }
 
   /** True if the peer may still need the change, by stream or repair. */
@@ -123,11 +131,14 @@ export class Session {
     return sent.some((key) => matches(key, path) && seq > (this.position(key) ?? 0))
   }
 
-  /** A snapshot of which local changes the peer has seen. */
-  get #peerHasSeen(): HasSeen {
-    const acknowledged = this.#outgoing?.known ?? NOTHING_SEEN
-    const open = this.unrepaired
-    return (path, seq) => acknowledged(path, seq) && this.#had?.lacks(path, seq, open) !== true
+  get peerHasSeen(): HasSeen {
+    const outgoing = this.#outgoing
+    if (outgoing === undefined) return () => false
+    const { known, seqAtStart } = outgoing
+    const { unrepaired } = this
+    // The stream of an unrepaired key skips the changes from before the link.
+    return (path, seq) =>
+      known(path, seq) && (seq > seqAtStart || !this.#arrival!.lacks(path, seq, unrepaired))
   }
 
   /** True once both streams have started. */
@@ -136,17 +147,12 @@ export class Session {
   }
 
   get unrepaired(): readonly string[] {
-    return [...this.#repairs.open]
-  }
-
-  /** Progress of the repair, whichever side drives it. */
-  get repairing(): RepairProgress | undefined {
-    return this.#repairs.progress ?? this.reports.progress
+    return [...this.repairs.open]
   }
 
   /** Keys for which the peer treats this node as stale, and withholds versions that may undo deletes. */
   get doubted(): readonly string[] {
-    return this.#handover.doubted.at(this.#outgoing?.acknowledged.latest ?? 0)
+    return this.handover.doubted.at(this.#outgoing?.acknowledged.latest ?? 0)
   }
 
   /** Handles a message; returns a promise if the next one must wait. */
@@ -164,23 +170,27 @@ export class Session {
       case 'copy':
       case 'items':
       case 'push':
-        return this.#sendAnswer(this.#repairs.answer(message))
+        return this.repairs.answer(message)
       case 'compared':
       case 'entries':
       case 'pushed':
-        return this.#repairs.answered(message)
+        return this.repairs.answered(message)
       case 'repaired':
-        return this.#repairs.done(this.#key(message))
+        return this.repairs.done(this.#key(message))
       case 'settled':
-        return this.#handover.staleKeys.end(this.#key(message), message.seq, message.stamp)
+        return this.handover.staleKeys.end(this.#key(message), message.seq, message.stamp)
       case 'horizon':
         return this.#horizonRaised(message)
-      case 'forget':
-        return this.#link.forget(message.nodes)
       case 'withheld':
-        return this.reports.receiveWithheld(message)
+        this.unaccepted = { count: message.count, named: message.named }
+        return this.#host.emit({ type: 'unaccepted', peer: this.peer.nodeId, count: message.count })
       case 'progress':
-        return this.reports.receiveProgress(message, this.#key(message))
+        this.repairs.progress = {
+          key: this.#key(message),
+          done: message.done,
+          total: message.total,
+        }
+        return
       default:
         throw skerryError('LINK_PROTOCOL', `'${message.kind}' is out of place`)
     }
@@ -189,11 +199,6 @@ export class Session {
   /** Signals new changes in the store. */
   wake(): void {
     this.#outgoing?.wake()
-  }
-
-  /** Sends the list of forgotten nodes. */
-  forget(nodes: Forget['nodes']): void {
-    if (this.open && nodes.length > 0) this.#link.send({ kind: 'forget', nodes })
   }
 
   /**
@@ -214,68 +219,47 @@ export class Session {
     this.#sendHorizons()
     if (!isQuiet) this.#outgoing?.reportProgress()
     if (this.#settle()) await this.#saveAcknowledged()
-    await this.reports.sendWithheld()
+    await this.#reportWithheld()
   }
 
   /** Resolves once the merges of all received changes have finished or failed. */
   async settled(): Promise<void> {
-    await Promise.all([this.#incoming?.settled(), this.#merges.settled()])
+    await Promise.all([this.#incoming?.settled(), this.intake.settled()])
   }
 
   close(reason: string): void {
-    this.#repairs.close(reason)
+    this.repairs.close(reason)
     this.#outgoing?.close()
   }
 
   /** Starts the outgoing stream from the peer's checkpoints, or a new epoch if they prove a rollback here. */
   async #resume(resume: Resume): Promise<void> {
-    const { store } = this.#link
+    const { store } = this
     const { positions, seen } = resume
     if (this.#outgoing !== undefined || positions.length !== this.keys.length) {
       throw skerryError('LINK_PROTOCOL', 'resume does not fit the shared keys')
     }
     if ([...positions, seen].some((at) => provesRewind(store, at))) {
       await store.renewEpoch()
-      return this.#link.renewed()
+      return this.#host.renewed()
     }
-    const { forgotten } = this.#link
-    const arrival = arrivalOf(store, this.#peer, { keys: this.keys, forgotten }, positions)
-    await lowerAcknowledgements(
-      store,
-      this.#peer,
-      { keys: this.keys, ownEpoch: this.#ownEpoch },
-      arrival,
-    )
-    this.#had = new HadEntries(store, this.#peer, this.keys, arrival)
-    this.#begin(arrival)
-  }
-
-  #begin({ known, staleKeys }: Arrival): void {
-    const { store } = this.#link
-    const floors = known.map((at) => at?.seq ?? store.seq)
-    this.#outgoing = new Outgoing(store, this.#streamLink(), floors, this.#peer.window)
-    for (const key of this.keys.filter((_, i) => known[i] === undefined)) this.#repairs.need(key)
+    const arrival = new Arrival(this, resume, this.#handshake.forgotten)
+    await arrival.lowerAcknowledgements()
+    const { keys } = arrival
+    const floors = keys.map(({ resumes, checkpoint }) => (resumes ? checkpoint! : store.seq))
+    this.#arrival = arrival
+    this.#outgoing = new Outgoing(this, floors)
+    for (const { key, resumes } of keys) if (!resumes) this.repairs.open.add(key)
     this.#outgoing.recordAcks()
-    const resumed = known.map((at) => at !== undefined)
-    const horizons = this.#handover.begin(resumed, staleKeys)
-    const doubted = staleKeys.map((staleness) => staleness !== undefined)
-    this.#link.send({ kind: 'stream', start: this.#outgoing.start, resumed, horizons, doubted })
+    this.wire.send({
+      kind: 'stream',
+      start: this.#outgoing.start,
+      resumed: keys.map(({ resumes }) => resumes),
+      horizons: this.handover.begin(keys),
+      doubted: keys.map(({ staleness }) => staleness !== undefined),
+    })
     this.#outgoing.wake()
     this.#beginRepairs()
-  }
-
-  #streamLink(): OutgoingLink {
-    return {
-      peerId: this.#peer.nodeId,
-      peerRun: this.#peer.run,
-      ...{ env: this.#link.env, first: this.#link.first },
-      sharing: this.sharing,
-      unrepaired: this.#repairs.open,
-      isDoubted: () => this.doubted.length > 0,
-      carrier: this.carrier,
-      send: (message) => this.#send(message),
-      failed: (error) => this.#link.failed(error),
-    }
   }
 
   /** Starts the incoming stream. */
@@ -284,19 +268,18 @@ export class Session {
     if (this.#incoming !== undefined || lengths.some((length) => length !== this.keys.length)) {
       throw skerryError('LINK_PROTOCOL', 'stream does not fit the shared keys')
     }
-    this.#handover.receive(horizons, doubted)
-    const fresh = this.keys.filter((_, i) => !resumed[i])
-    for (const key of fresh) this.#repairs.need(key)
-    const { nodeId, epoch, run } = this.#peer
-    const stream = { at: { epoch, run }, ownEpoch: this.#ownEpoch, start, repairing: fresh }
-    this.#incoming = new Incoming(this.#link.store, nodeId, this.keys, stream)
+    this.handover.receive(horizons, doubted)
+    const unrepaired = this.keys.filter((_, i) => !resumed[i])
+    for (const key of unrepaired) this.repairs.open.add(key)
+    this.#incoming = new Incoming(this, start, unrepaired)
     this.#beginRepairs()
   }
 
   #beginRepairs(): void {
     if (!this.open) return
-    this.#link.opened()
-    if (this.#link.dialed) this.#repairs.drive()
+    this.#handshake.opened()
+    const factor = this.wire.terms.metered ? METERED_REPAIR_FACTOR : 1
+    if (this.#handshake.dialed) this.repairs.drive(this.#host.repairIntervalMs * factor)
   }
 
   #changes(message: Changes, bytes: number): void {
@@ -308,25 +291,24 @@ export class Session {
     if (this.#bytesMerging > WINDOW_BYTES) throw skerryError('LINK_PROTOCOL', 'the window is full')
     this.#bytesMerging += bytes
     const { upTo } = message
-    const entries = this.refused.acceptable(message.entries, this.sharing.taken)
-    const known = this.#peerHasSeen
-    const doubted = (): string[] => {
+    const entries = this.intake.acceptable(message.entries, this.sharing.taken)
+    const known = this.peerHasSeen
+    const toWithhold = (): string[] => {
       this.#sendHorizons()
-      const paths = this.#merges.doubted(message, entries)
-      return paths.filter((path) => !this.sharing.followsAt(path))
+      return this.intake.toWithhold(message, entries)
     }
     incoming
-      .merge(entries, message, doubted)
+      .merge(entries, message, toWithhold)
       .then(async (merged) => {
-        await this.#following.takeBeaten(merged)
+        await adoptBeaten(this, merged)
         this.#bytesMerging -= bytes
         const paths = new Set(entries.map(({ path }) => path))
-        this.#conflicts.report(merged, known, paths)
+        this.intake.reportConflicts(merged, known, paths)
         this.#resendNewer(merged, known, entries)
         const aside = merged?.aside.filter((path) => paths.has(path)) ?? []
-        this.#send({ kind: 'ack', upTo, seq: this.#link.store.seq, aside })
+        this.send({ kind: 'ack', upTo, seq: this.store.seq, aside })
       })
-      .catch((error: unknown) => this.#link.failed(error))
+      .catch(this.fail)
   }
 
   /**
@@ -338,7 +320,7 @@ export class Session {
     const mine = new Set(offered)
     const forgotten = (merged?.beaten ?? []).filter(
       ({ entry, by: { seq, from } }) =>
-        mine.has(entry) && (known(entry.path, seq) || from === this.#peer.nodeId),
+        mine.has(entry) && (known(entry.path, seq) || from === this.peer.nodeId),
     )
     if (forgotten.length > 0) this.#outgoing?.resend(forgotten.map(({ entry }) => entry.path))
   }
@@ -347,31 +329,23 @@ export class Session {
     if (this.#outgoing === undefined) return
     this.#outgoing.acknowledge(upTo, seq)
     this.#hidden.note(aside, Math.max(upTo, this.#outgoing.reached))
-    this.#link.acknowledged()
+    this.#host.acknowledged(this.peer.nodeId)
   }
 
-  /** Merges entries from a repair, after sending the GC horizons that they are checked against. */
-  #merge(received: RepairEntries, key: string): Promise<void> {
+  merge(received: RepairEntries, key: string): Promise<void> {
+    // The peer must know the GC horizons against which its entries are checked.
     this.#sendHorizons()
-    return this.#merges.merge(received, key)
+    return this.intake.mergeRepaired(received, key, this.#incoming!)
   }
 
-  /** Sends the response to a repair request, after uploading its large data. */
-  #sendAnswer(answer: Promise<Message>): void {
-    answer
-      .then(async (message) => {
-        const uploaded = message.kind === 'entries' && this.carrier.upload(message.entries)
-        const release = uploaded && (await uploaded)
-        this.#send(message)
-        if (release) release()
-      })
-      .catch((error: unknown) => this.#link.failed(error))
+  async had(found: readonly SequencedEntry[], key: string): Promise<number[] | undefined> {
+    // Needed only if the peer treats this node as stale.
+    return this.handover.doubted.of(key) && this.#arrival?.had(found, key)
   }
 
   /** Finishes a key's repair; the first one also adopts the peer's GC horizon. */
-  async #repaired(key: string): Promise<void> {
-    this.reports.repaired(key)
-    if (this.#repairs.open.has(key)) await this.#settleHorizon(key)
+  async repaired(key: string): Promise<void> {
+    if (this.repairs.open.has(key)) await this.#settleHorizon(key)
     else await this.#incoming?.repaired(key)
   }
 
@@ -379,16 +353,16 @@ export class Session {
   async #horizonRaised(raised: HorizonRaised): Promise<void> {
     const key = this.#key(raised)
     if (this.#incoming === undefined) throw skerryError('LINK_PROTOCOL', 'horizon before stream')
-    this.#handover.raise(raised)
+    this.handover.raise(raised)
     // Wait for a running repair, whose older entries must not be withheld.
-    if (!this.#repairs.open.has(key) || this.#settling.has(key)) await this.#settleHorizon(key)
+    if (!this.repairs.open.has(key) || this.#settling.has(key)) await this.#settleHorizon(key)
   }
 
   /** Adopts the peer's GC horizon, and reports the sequence number from which merges respect it. */
   async #settleHorizon(key: string): Promise<void> {
-    const { store } = this.#link
+    const { store } = this
     this.#settling.add(key)
-    const stamp = this.#handover.take(key)
+    const stamp = this.handover.take(key)
     // The peer's deletes don't matter for a key that is only sent to it.
     const isTaken = this.sharing.taken.includes(key)
     if (stamp > 0n && isTaken) await store.raiseHorizons([{ key, stamp }])
@@ -396,40 +370,50 @@ export class Session {
     await this.#incoming?.repaired(key)
     await this.settled()
     await this.#saveAcknowledged([key])
-    this.#handover.doubted.end(key, store.seq)
-    this.#send({ kind: 'settled', key: this.keys.indexOf(key), seq: store.seq, stamp })
-    await this.reports.sendWithheld()
+    this.handover.doubted.end(key, store.seq)
+    this.send({ kind: 'settled', key: this.keys.indexOf(key), seq: store.seq, stamp })
+    await this.#reportWithheld()
   }
 
   /** Sends a message, preceded by any raised GC horizons, which the peer must apply first. */
-  #send(message: Message): number {
+  send(message: Message): number {
     this.#sendHorizons()
-    return this.#link.send(message)
+    return this.wire.send(message)
   }
 
   #sendHorizons(): void {
     if (this.#outgoing === undefined) return
-    const due = this.#handover.due((key) => this.position(key))
-    for (const raised of due) this.#link.send({ kind: 'horizon', ...raised })
+    const due = this.handover.due((key) => this.position(key))
+    for (const raised of due) this.wire.send(raised)
   }
 
   /** Advances the settled position (see `Acknowledged`); true if there are acknowledgements to save. */
   #settle(): boolean {
     const acknowledged = this.#outgoing?.acknowledged
     if (acknowledged === undefined || this.#incoming === undefined) return false
-    if (this.#repairs.idle && this.#merges.idle) acknowledged.settle(this.#incoming.merged)
-    return this.#savedAcks.lacks(acknowledged)
+    if (this.repairs.idle && this.intake.idle) acknowledged.settle(this.#incoming.merged)
+    return acknowledged.isUnsaved
   }
 
   async #saveAcknowledged(also: readonly string[] = []): Promise<void> {
-    const acknowledged = this.#outgoing?.acknowledged
-    if (acknowledged === undefined) return
-    const keys = this.keys.filter((key) => !this.#repairs.open.has(key) || also.includes(key))
-    await this.#savedAcks.save(acknowledged, keys)
+    const keys = this.keys.filter((key) => !this.repairs.open.has(key) || also.includes(key))
+    await this.#outgoing?.acknowledged.save(this, keys)
+  }
+
+  /** Reports the peer's versions that this node withholds, if they have changed: to the operator, and to the peer. */
+  async #reportWithheld(): Promise<void> {
+    const { nodeId: peer } = this.peer
+    await this.#host.withheldCounts.refresh()
+    const { count, named } = this.#host.withheldCounts.of(peer)
+    const before = this.#withheld
+    if (count === before.count && named.every((path, i) => path === before.named[i])) return
+    this.#withheld = { count, named }
+    this.#host.emit({ type: 'withheld', peer, count })
+    if (supports(this.peer, 'withheld')) this.wire.send({ kind: 'withheld', count, named })
   }
 
   /** @throws SKERRY_LINK_PROTOCOL if there is no such shared key */
-  #key({ key }: Pick<Compare, 'key'>): string {
+  #key({ key }: { key: number }): string {
     const name = this.keys[key]
     if (name === undefined) throw skerryError('LINK_PROTOCOL', 'there is no such shared key')
     return name

@@ -1,4 +1,3 @@
-import type { Entry } from '../../core/entry.ts'
 import type { CancelTimer, Env } from '../../core/env.ts'
 import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../core/errors.ts'
 import { encodeFrame, openFrame } from '../protocol/frame.ts'
@@ -82,6 +81,9 @@ export interface WireHost {
  */
 export class Wire {
   terms = PLAIN_TERMS
+  bytesSent = 0
+  bytesReceived = 0
+  readonly uploads: PartSender
   readonly #compression: Compression | undefined
   readonly #mayPingRarely: boolean
   /** True after sending changes or receipts, until any byte arrives from the peer. */
@@ -95,12 +97,10 @@ export class Wire {
   readonly #listener: WireListener
   #framesSent = 0
   #framesReceived = 0
-  #bytesSent = 0
-  #bytesReceived = 0
   #lastAliveMs: number
   #cancelTick: CancelTimer
-  #probes: (() => void)[] = []
-  #clockWaiters: (() => void)[] = []
+  readonly #probes: (() => void)[] = []
+  readonly #clockWaiters: (() => void)[] = []
   #clockRetries = 0
   #ticks = 0
   #lastPingMs: number
@@ -109,7 +109,6 @@ export class Wire {
   #closed = false
   /** Time of the oldest unanswered ping, if any. */
   #unansweredSinceMs: number | undefined
-  readonly #sender: PartSender
   readonly #receiver: PartReceiver
   /** Bytes that the channel had received at the last check. */
   #channelBytes: number | undefined
@@ -119,7 +118,7 @@ export class Wire {
     this.#env = env
     this.#compression = host.zlib && new Compression(host.zlib)
     this.#mayPingRarely = host.mayPingRarely === true
-    this.#sender = new PartSender(env, partsFrom, (part) => this.send(part))
+    this.uploads = new PartSender(env, partsFrom, (part) => this.send(part))
     this.#receiver = new PartReceiver(partials)
     this.#clock = peer.clock
     this.#dialed = peer.dialed
@@ -132,14 +131,6 @@ export class Wire {
       frame: (bytes) => this.#receive(bytes),
       closed: (reason) => this.#end(skerryError('LINK_CLOSED', reason)),
     })
-  }
-
-  get bytesSent(): number {
-    return this.#bytesSent
-  }
-
-  get bytesReceived(): number {
-    return this.#bytesReceived
   }
 
   get compresses(): boolean {
@@ -177,20 +168,15 @@ export class Wire {
   send(message: Message): number {
     if (this.#closed) return 0
     const number = this.#framesSent++
-    const frame = encodeFrame(number, message, (data) => this.#sender.refer(data))
+    const frame = encodeFrame(number, message, (data) => this.uploads.refer(data))
     const bytes =
       this.compresses && isWorthDeflating(message, frame) && this.#compression?.deflate(frame)
     const sent = bytes ? encodeFrame(number, { kind: 'deflated', bytes }) : frame
-    this.#bytesSent += sent.length
+    this.bytesSent += sent.length
     this.#awaitsAck ||= message.kind === 'changes' || message.kind === 'receipts'
     this.#listener.carried('sent', sent.length, message)
     this.#channel.send(sent)
-    return frame.length + this.#sender.takeReferred()
-  }
-
-  /** Uploads large entry data ahead of its frame; see `PartSender.upload`. */
-  upload(entries: readonly Entry[]): Promise<() => void> | undefined {
-    return this.#sender.upload(entries)
+    return frame.length + this.uploads.takeReferred()
   }
 
   /** Pings the peer; true if it responds within `timeoutMs`. */
@@ -216,8 +202,9 @@ export class Wire {
   }
 
   /** Closes the channel, after sending the reason. */
-  close(error: SkerryError): void {
+  close(reason: unknown): void {
     if (this.#closed) return
+    const error = asSkerryError(reason)
     this.send({ kind: 'bye', code: error.code, message: error.message })
     this.#end(error)
     this.#channel.close(error.code)
@@ -227,7 +214,7 @@ export class Wire {
     if (this.#closed) return
     this.#noteAlive()
     this.#channelBytes = this.#channel.receivedBytes
-    this.#bytesReceived += bytes.length
+    this.bytesReceived += bytes.length
     try {
       const opened = openFrame(bytes)
       const { frame } = opened
@@ -242,7 +229,7 @@ export class Wire {
       this.#listener.carried('received', bytes.length, message)
       this.#deliver(message, plain.length + this.#receiver.takeNamed())
     } catch (error) {
-      this.close(asSkerryError(error))
+      this.close(error)
     }
   }
 
@@ -256,7 +243,7 @@ export class Wire {
     else if (message.kind === 'bye') this.#handleBye(message)
     else if (message.kind === 'pong') this.#handlePong(message)
     else if (message.kind === 'part') this.send(this.#receiver.take(message))
-    else if (message.kind === 'part-received') this.#sender.received(message)
+    else if (message.kind === 'part-received') this.uploads.received(message)
     else this.#listener.message(message, bytes)
   }
 
@@ -274,14 +261,11 @@ export class Wire {
     if (this.#clock.note(pong)) {
       this.#endMeasuring()
       this.#listener.measured()
-    } else if (this.#clockWaiters.length > 0) this.#retryMeasuring()
-  }
-
-  /** Repeats an unusable clock measurement; beyond the limit, the regular pings take over. */
-  #retryMeasuring(): void {
-    if (this.#clockRetries === MAX_CLOCK_RETRIES) return
-    this.#clockRetries++
-    this.#sendPing()
+    } else if (this.#clockWaiters.length > 0 && this.#clockRetries < MAX_CLOCK_RETRIES) {
+      // The measurement was unusable. Beyond the limit of retries, the regular pings take over.
+      this.#clockRetries++
+      this.#sendPing()
+    }
   }
 
   #sendPing(): void {
@@ -293,10 +277,8 @@ export class Wire {
   }
 
   #endMeasuring(): void {
-    const waiters = this.#clockWaiters
-    this.#clockWaiters = []
     this.#clockRetries = 0
-    for (const resolve of waiters) resolve()
+    for (const resolve of this.#clockWaiters.splice(0)) resolve()
   }
 
   #handleBye({ code, message }: Extract<Message, { kind: 'bye' }>): void {
@@ -320,10 +302,8 @@ export class Wire {
   }
 
   #tick(): void {
-    if (this.#overdueMs >= SILENCE_LIMIT_MS) {
-      this.close(skerryError('LINK_TIMEOUT', SILENCE_LIMIT_MS))
-      return
-    }
+    if (this.#overdueMs >= SILENCE_LIMIT_MS)
+      return this.close(skerryError('LINK_TIMEOUT', SILENCE_LIMIT_MS))
     this.#cancelTick = this.#scheduleTick()
     if (!this.#hasPinged && (!this.#pingsRarely || this.#isMeteredPingDue)) this.#sendPing()
     this.#hasPinged = false
@@ -354,9 +334,7 @@ export class Wire {
   }
 
   #answerProbes(): void {
-    const probes = this.#probes
-    this.#probes = []
-    for (const answer of probes) answer()
+    for (const answer of this.#probes.splice(0)) answer()
   }
 
   #end(error: SkerryError): void {
@@ -365,7 +343,7 @@ export class Wire {
     this.#cancelTick()
     this.#answerProbes()
     this.#endMeasuring()
-    this.#sender.close(error)
+    this.uploads.close(error)
     this.#receiver.close()
     this.#listener.closed(error)
   }

@@ -2,7 +2,9 @@ import { readText, unpack } from '../../core/codec.ts'
 import type { Hash } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import type { Part } from '../protocol/messages.ts'
-import { MAX_TEXT_BYTES } from './text.ts'
+
+/** Size limit of a packed text sent in parts. */
+const MAX_TEXT_BYTES = 1024 * 1024 * 1024
 
 /** Limit on the bytes kept of abandoned transfers. The latest transfer is kept regardless of its size. */
 const MAX_ABANDONED_BYTES = 64 * 1024 * 1024

@@ -1,10 +1,15 @@
 import { pack } from '../../core/codec.ts'
-import type { Entry, Hash } from '../../core/entry.ts'
+import type { Entry } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { type SkerryError } from '../../core/errors.ts'
 import type { Part, PartReceived } from '../protocol/messages.ts'
 import { SendWindow } from '../protocol/window.ts'
-import { largeTexts, partBytes } from './text.ts'
+
+/** The default size, in characters, from which entry data is sent in parts. */
+export const DEFAULT_PARTS_FROM = 128 * 1024
+
+/** The smallest data that is sent in parts is split into this many. */
+const PARTS_IN_SMALLEST = 8
 
 /** Limit on unacknowledged bytes of parts. */
 const MAX_WINDOW_BYTES = 1024 * 1024
@@ -35,8 +40,10 @@ const NONE: ReadonlyMap<string, Uploaded> = new Map()
  * window leaves room for other frames.
  */
 export class PartSender {
+  /** Data of at least this many characters is sent in parts. */
+  readonly partsFrom: number
+  readonly #partBytes: number
   readonly #env: Env
-  readonly #minLength: number
   readonly #send: (part: Part) => void
   readonly #window: SendWindow
   /** The part whose round trip is being timed. */
@@ -48,12 +55,12 @@ export class PartSender {
   #referred = 0
   #closed: SkerryError | undefined
 
-  /** @param from data of at least this many characters is sent in parts */
-  constructor(env: Env, from: number, send: (part: Part) => void) {
+  constructor(env: Env, partsFrom: number, send: (part: Part) => void) {
     this.#env = env
-    this.#minLength = from
+    this.partsFrom = partsFrom
+    this.#partBytes = Math.ceil(partsFrom / PARTS_IN_SMALLEST)
     this.#send = send
-    this.#window = new SendWindow(LEAST_PARTS * partBytes(from), MAX_WINDOW_BYTES)
+    this.#window = new SendWindow(LEAST_PARTS * this.#partBytes, MAX_WINDOW_BYTES)
   }
 
   /**
@@ -61,8 +68,10 @@ export class PartSender {
    * called. Undefined if no data is large.
    */
   upload(entries: readonly Entry[]): Promise<() => void> | undefined {
-    const texts = largeTexts(entries, this.#minLength)
-    if (texts.length === 0) return undefined
+    const texts = new Set<string>()
+    for (const { data } of entries)
+      if (data !== null && data.length >= this.partsFrom) texts.add(data)
+    if (texts.size === 0) return undefined
     const before = this.#queue
     let release = (): void => undefined
     this.#queue = new Promise<void>((resolve) => {
@@ -74,10 +83,10 @@ export class PartSender {
     return before.then(() => this.#uploadAll(texts, release))
   }
 
-  async #uploadAll(texts: readonly string[], release: () => void): Promise<() => void> {
+  async #uploadAll(texts: Iterable<string>, release: () => void): Promise<() => void> {
     try {
       const uploaded = new Map<string, Uploaded>()
-      for (const text of texts) uploaded.set(text, await this.#uploadText(text, this.#env.hash))
+      for (const text of texts) uploaded.set(text, await this.#uploadText(text))
       this.#uploaded = uploaded
       return release
     } catch (error) {
@@ -121,9 +130,9 @@ export class PartSender {
     this.#transfer = undefined
   }
 
-  #uploadText(text: string, hash: Hash): Promise<Uploaded> {
+  #uploadText(text: string): Promise<Uploaded> {
     const bytes = pack(text)
-    const id = hash(text)
+    const id = this.#env.hash(text)
     return new Promise((resolve, reject) => {
       if (this.#closed !== undefined) return reject(this.#closed)
       const done = (): void => resolve({ id, bytes: bytes.length })
@@ -140,7 +149,7 @@ export class PartSender {
     const total = bytes.length
     while (transfer.sent < total && transfer.sent - transfer.acknowledged < this.#window.bytes) {
       const at = transfer.sent
-      const part = bytes.subarray(at, at + partBytes(this.#minLength))
+      const part = bytes.subarray(at, at + this.#partBytes)
       transfer.sent += part.length
       this.#timed ??= { upTo: transfer.sent, atMs: this.#env.monotonicMs() }
       this.#send({ kind: 'part', id, total, at, bytes: part })

@@ -3,9 +3,8 @@ import { skerryError } from '../../core/errors.ts'
 import { EVERYTHING, isNarrow, matches, sharedKeys } from '../../core/path.ts'
 import type { CollectionRule } from '../../store/replication.ts'
 import type { Store } from '../../store/store.ts'
-import { takesAnyPath } from '../protocol/carrier.ts'
 import { flag, nullable, record, stamp, text, texts } from '../protocol/fields.ts'
-import { FOLLOWS, type Forget, type Hello } from '../protocol/messages.ts'
+import { FOLLOWS, type Forget, type Hello, supports } from '../protocol/messages.ts'
 import { DurableMap } from '../protocol/records.ts'
 import type { Sharing } from '../protocol/sharing.ts'
 
@@ -39,9 +38,15 @@ export interface KnownPeer {
 
 /** The stored form of a peer. Records of older releases end after `forgotten`. */
 const PEER = record<Omit<KnownPeer, 'nodeId'>>({
-  ...{ epoch: text, keys: texts, durable: flag, since: stamp, forgotten: flag },
+  epoch: text,
+  keys: texts,
+  durable: flag,
+  since: stamp,
+  forgotten: flag,
   receiveOnlyKeys: { ...texts, read: (keys = [], name) => texts.read(keys, name) },
-  ...{ bounded: flag, anyPath: flag, follows: nullable(flag) },
+  bounded: flag,
+  anyPath: flag,
+  follows: nullable(flag),
 })
 
 /**
@@ -145,7 +150,7 @@ export class KnownPeers {
       ...{ nodeId, epoch, durable, keys: sent, forgotten: false },
       receiveOnlyKeys: taken.filter((key) => !sent.includes(key)),
       bounded: hello.bounded === true,
-      anyPath: takesAnyPath(hello),
+      anyPath: supports(hello, 'paths'),
       follows: hello.features?.includes(FOLLOWS),
       since: known === undefined || now > known.since ? now : known.since + 1n,
     })

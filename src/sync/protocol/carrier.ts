@@ -1,7 +1,7 @@
 import { pack } from '../../core/codec.ts'
 import type { Entry } from '../../core/entry.ts'
 import { isNarrow } from '../../core/path.ts'
-import type { Hello } from './messages.ts'
+import { type Hello, supports } from './messages.ts'
 
 /** An entry too large for a peer. */
 export interface OversizedEntry {
@@ -21,11 +21,6 @@ const CHARACTER_BYTES = 3
 /** Limits on the held-back entries that the status lists and counts. */
 const NAMED = 10
 const MAX_COUNTED = 10_000
-
-/** True if the peer accepts paths with any character. Older releases accept only some; see {@link isNarrow}. */
-export function takesAnyPath({ features }: Pick<Hello, 'features'>): boolean {
-  return features?.includes('paths') === true
-}
 
 export interface CarrierLink {
   /** Data of at least this many characters is sent in parts, if the peer supports that. */
@@ -47,7 +42,7 @@ export class EntryCarrier {
   constructor(link: CarrierLink, peer: Pick<Hello, 'parts' | 'features'>) {
     this.#link = link
     this.#takesParts = peer.parts === true
-    this.#takesAnyPath = takesAnyPath(peer)
+    this.#takesAnyPath = supports(peer, 'paths')
   }
 
   /** Entries held back as too large for the peer's release. */

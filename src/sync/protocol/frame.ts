@@ -25,13 +25,18 @@ import { bothWays, type Offer } from './sharing.ts'
 type Kind = Message['kind']
 type Body<K extends Kind> = Omit<Extract<Message, { kind: K }>, 'kind'>
 
-/**
- * The rights that a peer needs for a message: `none`; `shared`, for the keys of its link; or `all`, for a message about
- * the whole fleet. A message beyond the peer's rights is ignored.
- */
-type Rights = 'none' | 'shared' | 'all'
+interface Format<T> {
+  /**
+   * The rights that a peer needs for the message: `none`; `shared`, for the keys of its link; or `all`, for a message
+   * about the whole fleet. A message beyond the peer's rights is ignored.
+   */
+  readonly rights: 'none' | 'shared' | 'all'
+  readonly body: Field<T>
+}
 
-const format = <T>(rights: Rights, fields: Fields<T>) => ({ rights, body: record(fields) })
+function format<T>(rights: Format<T>['rights'], fields: NoInfer<Fields<T>>): Format<T> {
+  return { rights, body: record<T>(fields) }
+}
 
 const entries = list(entry)
 const position = nullable(record<Position>({ epoch: text, run: text, seq: count }))
@@ -60,8 +65,16 @@ const opaque: Field<Packable> = {
 
 /** The fields that the hello of every release has. */
 const FIRST_HELLO = {
-  ...{ oldest: count, newest: count, nodeId: text, epoch: text, run: text, durable: flag },
-  ...{ keys: texts, clock: stamp, window: count, previousEpochs: texts },
+  oldest: count,
+  newest: count,
+  nodeId: text,
+  epoch: text,
+  run: text,
+  durable: flag,
+  keys: texts,
+  clock: stamp,
+  window: count,
+  previousEpochs: texts,
 }
 const firstHello = record<Pick<Body<'hello'>, keyof typeof FIRST_HELLO>>(FIRST_HELLO)
 
@@ -105,7 +118,7 @@ function readOffer(value: unknown, keys: readonly string[]): Offer {
 const repairMarks = { fresh: counts, seq: nullable(count), had: optional(counts) }
 
 /** The wire format of each message. Its index in this table is its number on the wire: append, and never reorder. */
-export const FORMATS: { readonly [K in Kind]: { rights: Rights; body: Field<Body<K>> } } = {
+export const FORMATS: { readonly [K in Kind]: Format<Body<K>> } = {
   hello: { rights: 'none', body: hello },
   resume: format('shared', { positions: list(position), seen: position }),
   stream: format('shared', {

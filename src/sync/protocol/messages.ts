@@ -18,10 +18,17 @@ export const OLDEST_PROTOCOL = 1
  * - `receipts`: the versions of settings that a node has applied
  */
 export const FEATURES = ['withheld', 'progress', 'had', 'paths', 'copy', 'receipts'] as const
-export type Feature = (typeof FEATURES)[number]
 
 /** The feature that a node lists only to its leader, to receive announcements of a move. */
 export const FOLLOWS = 'relocation'
+
+/** True if the sender of a hello lists the protocol extension. */
+export function supports(
+  hello: Pick<Hello, 'features'>,
+  feature: (typeof FEATURES)[number],
+): boolean {
+  return hello.features?.includes(feature) === true
+}
 
 /** The first message each way: the sender's identity and offered keys. */
 export interface Hello {
@@ -154,16 +161,9 @@ export interface Copy {
   readonly after: string
 }
 
-/**
- * The response to `items` or `copy`, for the range up to `upTo`. It has the versions that the requester lacks, and the
- * path hashes that the responder wants.
- */
-export interface Entries {
-  readonly kind: 'entries'
-  readonly id: number
+/** Versions that a repair sends, with the facts by which the receiver judges those of a stale peer. */
+export interface RepairEntries {
   readonly entries: readonly Entry[]
-  readonly wanted: readonly string[]
-  readonly upTo: string
   /** Indexes in `entries` of the sender's own writes that no peer has acknowledged. */
   readonly fresh: readonly number[]
   /** Indexes in `entries` of versions that the receiver once had; omitted if unneeded or unknown. */
@@ -172,18 +172,21 @@ export interface Entries {
   readonly seq?: number | undefined
 }
 
-/** Versions that the receiver lacks. */
-export interface Push {
+/** The response to `items` or `copy`: the versions that the requester lacks. */
+export interface Entries extends RepairEntries {
+  readonly kind: 'entries'
+  readonly id: number
+  /** The path hashes of the versions that the responder lacks. */
+  readonly wanted: readonly string[]
+  /** The end of the range that this response covers. */
+  readonly upTo: string
+}
+
+/** Sends the versions that the receiver has listed as `wanted`. */
+export interface Push extends RepairEntries {
   readonly kind: 'push'
   readonly id: number
   readonly key: number
-  readonly entries: readonly Entry[]
-  /** Indexes in `entries` of the sender's own writes that no peer has acknowledged. */
-  readonly fresh: readonly number[]
-  /** Indexes in `entries` of versions that the receiver once had; omitted if unneeded or unknown. */
-  readonly had?: readonly number[] | undefined
-  /** The sender's sequence number after reading the entries; omitted by older nodes. */
-  readonly seq?: number | undefined
 }
 
 /** The response to `push`, once the versions are durable. */
@@ -300,7 +303,23 @@ export interface Bye {
   readonly message: string
 }
 
+/** A message that the node handles, since it is not about the replication over one link. */
+export type NodeMessage = Forget | Reports | Relocation | RelocationAnswer | ReceiptList
+
+const NODE_KINDS: ReadonlySet<Message['kind']> = new Set<NodeMessage['kind']>([
+  'forget',
+  'reports',
+  'relocation',
+  'relocation-answer',
+  'receipts',
+])
+
+export function isNodeMessage(message: Message): message is NodeMessage {
+  return NODE_KINDS.has(message.kind)
+}
+
 export type Message =
+  | NodeMessage
   | Hello
   | Resume
   | Stream
@@ -318,14 +337,9 @@ export type Message =
   | Bye
   | Settled
   | HorizonRaised
-  | Forget
   | Part
   | PartReceived
-  | Reports
   | WithheldReport
   | ProgressReport
-  | Relocation
-  | RelocationAnswer
   | Copy
   | Deflated
-  | ReceiptList

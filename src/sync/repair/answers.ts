@@ -1,13 +1,16 @@
-import type { Hash } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { DIGEST_BYTES, DIGEST_FANOUT, DIGEST_LEVELS } from '../../store/digest.ts'
-import type { SequencedEntry, Store } from '../../store/store.ts'
-import type { EntryCarrier } from '../protocol/carrier.ts'
-import { freshOf, type IsSettled, itemOf, newer, unpackItems } from './items.ts'
+import type { Store } from '../../store/store.ts'
+import { itemOf, newer, unpackItems } from './items.ts'
 import type { Compare, Compared, Copy, Entries, Items } from '../protocol/messages.ts'
-import type { RepairTarget } from './order.ts'
-import { childrenOf, MAX_PAGE_ENTRIES } from './repair.ts'
-import type { Sharing } from '../protocol/sharing.ts'
+import { childrenOf } from './repair.ts'
+import {
+  MAX_PAGE_ENTRIES,
+  repairEntries,
+  type RepairLink,
+  type RepairTarget,
+  settledUnder,
+} from './target.ts'
 
 // The responding side of a repair. It keeps no state between requests.
 
@@ -39,23 +42,14 @@ export async function answerCompare(
   return { kind: 'compared', id, differing }
 }
 
-export interface AnswerRules {
-  readonly hash: Hash
-  /** True for a tombstone that the peer has acknowledged. */
-  readonly isSettled: IsSettled
-  readonly carrier: EntryCarrier
-  /** Indexes of the entries that the peer once had; undefined if unneeded or unknown. */
-  readonly had: (found: readonly SequencedEntry[]) => Promise<readonly number[] | undefined>
-  readonly sharing: Sharing
-}
-
 /** Compares a range of path hashes: returns the entries that the peer lacks, and asks for those missing or older here. */
 export async function answerItems(
-  store: Store,
+  link: RepairLink,
   { key, paths }: RepairTarget,
   question: Items,
-  { hash, isSettled, carrier, sharing, had }: AnswerRules,
 ): Promise<Entries> {
+  const { store, env, carrier, sharing } = link
+  const isSettled = settledUnder(link, key)
   const { id, from, to } = question
   const theirs = unpackItems(question.items)
   const page = await store.hashed(paths, from, to, MAX_PAGE_ENTRIES)
@@ -65,50 +59,41 @@ export async function answerItems(
   const found = []
   const wanted = []
   for (const hashed of page.entries) {
-    const news = newer(itemOf(hashed, hash, isSettled), theirs.get(hashed.hash))
+    const isNewer = newer(itemOf(hashed, env.hash, isSettled), theirs.get(hashed.hash))
     const isListed = theirs.delete(hashed.hash)
     // The older version may have members that the newer one lacks.
-    if (hashed.entry.members && isListed && (news.mine || news.theirs))
-      news.mine = news.theirs = true
-    const isDue = isSent && (news.mine || (leads && news.theirs))
+    if (hashed.entry.members && isListed && (isNewer.mine || isNewer.theirs))
+      isNewer.mine = isNewer.theirs = true
+    const isDue = isSent && (isNewer.mine || (leads && isNewer.theirs))
     if (isDue && carrier.fits(hashed.entry)) found.push(hashed)
-    if (isTaken && news.theirs) wanted.push(hashed.hash)
+    if (isTaken && isNewer.theirs) wanted.push(hashed.hash)
   }
   for (const [missing, { settled }] of theirs) {
     if (missing < page.upTo && !settled && isTaken) wanted.push(missing)
   }
-  const entries = found.map(({ entry }) => entry)
-  const { seq } = store
   return {
     kind: 'entries',
     id,
-    entries,
     wanted,
     upTo: page.upTo,
-    fresh: freshOf(store, found),
-    had: await had(found),
-    seq,
+    ...(await repairEntries(link, key, found)),
   }
 }
 
 /** Returns one page of a full copy, for an empty peer. */
 export async function answerCopy(
-  store: Store,
+  link: RepairLink,
   { key, paths }: RepairTarget,
   { id, after }: Copy,
-  { isSettled, carrier, sharing, had }: Omit<AnswerRules, 'hash'>,
 ): Promise<Entries> {
-  const isSent = sharing.sent.includes(key)
-  if (!isSent || store.pages === undefined) {
+  const { store, carrier, sharing } = link
+  const isSettled = settledUnder(link, key)
+  if (!sharing.sent.includes(key) || store.pages === undefined) {
     return { kind: 'entries', id, entries: [], wanted: [], upTo: '', fresh: [] }
   }
   const { placed, mark } = await store.pages.after(paths, after)
   const found = placed.filter(
     (each) => !(each.entry.data === null && isSettled(each)) && carrier.fits(each.entry),
   )
-  const entries = found.map(({ entry }) => entry)
-  const { seq } = store
-  const fresh = freshOf(store, found)
-  const once = await had(found)
-  return { kind: 'entries', id, entries, wanted: [], upTo: mark, fresh, had: once, seq }
+  return { kind: 'entries', id, wanted: [], upTo: mark, ...(await repairEntries(link, key, found)) }
 }

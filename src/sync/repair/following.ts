@@ -1,47 +1,36 @@
 import { entryFault } from '../../core/codec.ts'
 import { type Entry, stampOf } from '../../core/entry.ts'
-import type { Beaten, HashedEntry, Merged, Store, Write } from '../../store/store.ts'
-import type { Sharing } from '../protocol/sharing.ts'
+import type { HashedEntry, Merged, Write } from '../../store/store.ts'
+import type { Peering } from '../protocol/peering.ts'
 
-/**
- * Enforces the leader's versions under pull-only keys. A newer local version, such as one from before the key was
- * one-way, is overwritten; a history keeps it.
- */
-export class Following {
-  readonly #store: Store
-  readonly #leader: string
-  readonly #sharing: Sharing
+// Under a pull-only key, the leader's version wins even over a newer local one, such as one from before the key was
+// one-way. The local version is overwritten; a history keeps it.
 
-  constructor(store: Store, leader: string, sharing: Sharing) {
-    this.#store = store
-    this.#leader = leader
-    this.#sharing = sharing
-  }
+/** Writes the leader's streamed versions again if they lost a merge, so that they win. */
+export async function adoptBeaten(
+  { store, peer, sharing }: Peering,
+  merged: Merged | undefined,
+): Promise<void> {
+  const writes = (merged?.beaten ?? [])
+    .filter(({ entry, by }) => by.from !== peer.nodeId && sharing.followsAt(entry.path))
+    .map(({ entry, by }) => replacing(by.entry, entry.data))
+  if (writes.length > 0) await store.write(writes)
+}
 
-  /** Rewrites the leader's streamed versions that lost a merge, so that they win. */
-  async takeBeaten(merged: Merged | undefined): Promise<void> {
-    const isLate = ({ by }: Beaten): boolean => by.from === this.#leader
-    const lost = (merged?.beaten ?? []).filter(
-      (one) => !isLate(one) && this.#sharing.followsAt(one.entry.path),
-    )
-    await this.#write(lost.map(({ entry, by }) => replacing(by.entry, entry.data)))
-  }
-
-  /** Adopts the leader's older versions from a repair. Entries that the leader lacks stay. */
-  async takeAnswer(listed: readonly HashedEntry[], entries: readonly Entry[]): Promise<void> {
-    const theirs = new Map(entries.map((entry) => [entry.path, entry]))
-    const older = listed.flatMap(({ entry: held }) => {
-      const entry = theirs.get(held.path)
-      if (entry === undefined || stampOf(entry) > stampOf(held)) return []
-      // The merge refuses an invalid entry, but this write bypasses the merge.
-      return entryFault(entry) === undefined ? replacing(held, entry.data) : []
-    })
-    await this.#write(older)
-  }
-
-  async #write(writes: readonly Write[]): Promise<void> {
-    if (writes.length > 0) await this.#store.write(writes)
-  }
+/** Overwrites local versions with the older ones that the leader sent in a repair. Entries that the leader lacks stay. */
+export async function adoptOlder(
+  { store }: Peering,
+  local: readonly HashedEntry[],
+  received: readonly Entry[],
+): Promise<void> {
+  const theirs = new Map(received.map((entry) => [entry.path, entry]))
+  const writes = local.flatMap(({ entry: held }) => {
+    const entry = theirs.get(held.path)
+    if (entry === undefined || stampOf(entry) > stampOf(held)) return []
+    // The merge refuses an invalid entry, but this write bypasses the merge.
+    return entryFault(entry) === undefined ? replacing(held, entry.data) : []
+  })
+  if (writes.length > 0) await store.write(writes)
 }
 
 /** Makes a write that replaces a version only if it is still current. */

@@ -1,7 +1,6 @@
 import { fingerprint, type Hash, stampOf } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
-import { wholeOrigin } from '../../core/members/entries.ts'
-import type { HashedEntry, SequencedEntry, Store } from '../../store/store.ts'
+import type { HashedEntry, SequencedEntry } from '../../store/store.ts'
 
 // An item summarises a version: 8 bytes of path hash, 8 of stamp, 4 of fingerprint. The last bit marks a tombstone
 // acknowledged by the peer; a peer without the path has collected it and does not need it again.
@@ -71,15 +70,4 @@ export function newer(mine: Item, theirs: Item | undefined): { mine: boolean; th
   }
   const differ = mine.print !== theirs.print
   return { mine: differ, theirs: differ }
-}
-
-/**
- * Indexes of local writes that no peer has acknowledged. Their origin may be an offline client, or this node's former
- * id.
- */
-export function freshOf(store: Store, found: readonly SequencedEntry[]): number[] {
-  return found.flatMap(({ entry, seq, from }, place) => {
-    const isOwn = wholeOrigin(entry) === store.nodeId || (from === '' && !entry.members)
-    return isOwn && !store.wasAcknowledged(entry.path, seq) ? [place] : []
-  })
 }

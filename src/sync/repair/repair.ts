@@ -1,20 +1,31 @@
-import type { Hash } from '../../core/entry.ts'
 import type { Digest, DigestScope } from '../../store/digest.ts'
 import { DIGEST_BYTES, DIGEST_FANOUT, DIGEST_LEVELS, hashRange } from '../../store/digest.ts'
-import type { HashedEntry, SequencedEntry, Store } from '../../store/store.ts'
-import type { EntryCarrier } from '../protocol/carrier.ts'
-import type { Following } from './following.ts'
-import { freshOf, type IsSettled, packItems } from './items.ts'
-import type { Compare, Compared, Copy, Entries, Items, Push, Pushed } from '../protocol/messages.ts'
+import type { HashedEntry } from '../../store/store.ts'
+import {
+  type Compare,
+  type Compared,
+  type Copy,
+  type Entries,
+  type Items,
+  type Push,
+  type Pushed,
+  supports,
+} from '../protocol/messages.ts'
+import { adoptOlder } from './following.ts'
+import { packItems } from './items.ts'
+import {
+  MAX_PAGE_ENTRIES,
+  repairEntries,
+  type RepairLink,
+  type RepairTarget,
+  settledUnder,
+} from './target.ts'
 
 /** A differing tree node with at most this many entries is compared entry by entry. */
 const FEW_ITEMS = 16
 
 /** A range with more entries at the peer is split and fetched in parallel. */
 const MANY_ITEMS = 1000
-
-/** Limit on the entries of one repair frame. */
-export const MAX_PAGE_ENTRIES = 1000
 
 /** Limit on the parent nodes in one `compare` message. */
 const MAX_PARENTS = 512
@@ -26,31 +37,18 @@ const MERGES_AHEAD = 8
 const CONCURRENCY = 8
 const CONCURRENCY_WITH_FIRST_KEYS = 2
 
-/** A request without its id and kind. */
-type Question<M> = Omit<M, 'id' | 'kind'>
+export type Request = Compare | Items | Copy | Push
+export type Response = Compared | Entries | Pushed
 
-/** Entries received in a repair, with their marks. */
-export type RepairEntries = Pick<Entries, 'entries' | 'fresh' | 'had' | 'seq'>
-
-/** The link's services for one repair. */
-export interface RepairLink {
-  compare(question: Question<Compare>): Promise<Compared>
-  items(question: Question<Items>): Promise<Entries>
-  /** Omitted if the peer does not support full copies. */
-  copy?(question: Question<Copy>): Promise<Entries>
-  push(question: Question<Push>): Promise<Pushed>
-  merge(received: RepairEntries): Promise<void>
-  /** Set if the peer's versions always win under the key. */
-  readonly following?: Following
-  /** True for a tombstone that the peer has acknowledged. */
-  readonly isSettled: IsSettled
-  readonly carrier: EntryCarrier
-  /** True if urgent changes must not wait behind many pages. */
-  readonly yieldsToFirstKeys: boolean
-  /** Indexes of the entries that the peer once had; undefined if unneeded or unknown. */
-  had(found: readonly SequencedEntry[]): Promise<readonly number[] | undefined>
-  /** Reports that about `done` of the peer's `total` entries are here. */
-  progress(done: number, total: number): void
+/** Sends the requests of a repair, and receives its progress. */
+export interface RepairDriver {
+  /** Sends a request under a new id, and resolves to the response of the given kind. */
+  request<K extends Response['kind']>(
+    kind: K,
+    make: (id: number) => Request,
+  ): Promise<Extract<Response, { kind: K }>>
+  /** Reports that about `done` of the peer's `total` entries under the key are here. */
+  progressed(key: string, done: number, total: number): void
 }
 
 /** A range of path hashes: `from` ≤ hash < `to`. */
@@ -67,32 +65,22 @@ interface HashRange {
  * After: Riak's anti-entropy (hash trees compared top down).
  */
 export class Repair {
-  readonly #store: Store
   readonly #link: RepairLink
-  readonly #hash: Hash
-  readonly #key: string
-  /** The key's index in messages. */
-  readonly #index: number
+  readonly #driver: RepairDriver
+  readonly #target: RepairTarget
   /** Excludes tombstones once the streams have carried them, since nodes collect them at different times. */
   readonly #scope: DigestScope
   #total = 0
 
-  constructor(
-    store: Store,
-    link: RepairLink,
-    hash: Hash,
-    shared: { readonly key: string; readonly index: number; readonly scope: DigestScope },
-  ) {
-    this.#store = store
+  constructor(link: RepairLink, driver: RepairDriver, target: RepairTarget, scope: DigestScope) {
     this.#link = link
-    this.#hash = hash
-    this.#key = shared.key
-    this.#index = shared.index
-    this.#scope = shared.scope
+    this.#driver = driver
+    this.#target = target
+    this.#scope = scope
   }
 
   async run(): Promise<void> {
-    const digest = await this.#store.digest(this.#key)
+    const digest = await this.#link.store.digest(this.#target.paths)
     if (digest.count(0, 0) === 0) await this.#copy(digest)
     let parents: readonly number[] = []
     for (let level = 0; level <= DIGEST_LEVELS; level++) {
@@ -112,7 +100,7 @@ export class Repair {
           }
         }
       }
-      const concurrency = this.#link.yieldsToFirstKeys ? CONCURRENCY_WITH_FIRST_KEYS : CONCURRENCY
+      const concurrency = this.#link.first.length > 0 ? CONCURRENCY_WITH_FIRST_KEYS : CONCURRENCY
       await eachOf(ranges, concurrency, (range) => this.#exchange(digest, range))
       if (deeper.length === 0) return
       parents = deeper
@@ -121,8 +109,8 @@ export class Repair {
 
   /** Fetches a full copy into an empty key. The comparison afterwards finds concurrent changes. */
   async #copy(digest: Digest): Promise<void> {
-    const link = this.#link
-    if (link.copy === undefined) return
+    const { key, index } = this.#target
+    if (!supports(this.#link.peer, 'copy')) return
     // Counting may take the peer a full scan, so don't wait for it.
     let total = 0
     const counted = this.#compare(digest, 0, []).then(([root]) => void (total = root?.[1] ?? 0))
@@ -130,9 +118,10 @@ export class Repair {
     // Merge several pages at once: they share one disk sync, and the next page is fetched meanwhile.
     const merging: Promise<void>[] = []
     for (let after: string | undefined = ''; after !== undefined;) {
-      const page: Entries = await link.copy({ key: this.#index, after })
+      const request: Omit<Copy, 'id'> = { kind: 'copy', key: index, after }
+      const page = await this.#driver.request('entries', (id) => ({ ...request, id }))
       after = page.upTo === '' ? undefined : page.upTo
-      const merged = link.merge(page)
+      const merged = this.#link.merge(page, key)
       // The error surfaces where the merge is awaited below.
       merged.catch(() => undefined)
       merging.push(merged)
@@ -153,21 +142,31 @@ export class Repair {
       const some = parents.slice(at, at + MAX_PARENTS)
       const sums = packSums(digest, this.#scope, level, some)
       const live = this.#scope === 'live'
-      const question = { key: this.#index, level, live, parents: some, sums }
-      differing.push(...(await this.#link.compare(question)).differing)
+      const request = {
+        kind: 'compare',
+        key: this.#target.index,
+        level,
+        live,
+        parents: some,
+        sums,
+      } as const
+      const answer = await this.#driver.request('compared', (id) => ({ ...request, id }))
+      differing.push(...answer.differing)
     }
     return differing
   }
 
   /** Exchanges the differing versions in a range of hashes, page by page. */
   async #exchange(digest: Digest, { from, to }: HashRange): Promise<void> {
+    const link = this.#link
+    const { key, paths, index } = this.#target
     let next = from
     while (next < to) {
-      const page = await this.#store.hashed(this.#key, next, to, MAX_PAGE_ENTRIES)
-      const items = packItems(page.entries, this.#hash, this.#link.isSettled)
-      const question = { key: this.#index, from: next, to: page.upTo, items }
-      const answer = await this.#link.items(question)
-      await Promise.all([this.#link.merge(answer), this.#reconcile(page.entries, answer)])
+      const page = await link.store.hashed(paths, next, to, MAX_PAGE_ENTRIES)
+      const items = packItems(page.entries, link.env.hash, settledUnder(link, key))
+      const request = { kind: 'items', key: index, from: next, to: page.upTo, items } as const
+      const answer = await this.#driver.request('entries', (id) => ({ ...request, id }))
+      await Promise.all([link.merge(answer, key), this.#reconcile(page.entries, answer)])
       this.#report(digest, this.#total)
       next = answer.upTo
     }
@@ -178,24 +177,28 @@ export class Repair {
    * peer's total.
    */
   #report(digest: Digest, total: number): void {
-    this.#link.progress(Math.min(digest.count(0, 0, this.#scope), total), total)
+    const done = Math.min(digest.count(0, 0, this.#scope), total)
+    this.#driver.progressed(this.#target.key, done, total)
   }
 
   /** Sends the versions that the peer wants. Under a pull-only key, adopts the leader's versions instead. */
   async #reconcile(here: readonly HashedEntry[], answer: Entries): Promise<void> {
-    const { following, carrier } = this.#link
-    if (following !== undefined) return following.takeAnswer(here, answer.entries)
+    const link = this.#link
+    const { key, index } = this.#target
+    if (link.sharing.follows(key)) return adoptOlder(link, here, answer.entries)
     const wanted = new Set(answer.wanted)
-    await this.#push(here.filter(({ hash, entry }) => wanted.has(hash) && carrier.fits(entry)))
-  }
-
-  async #push(hashed: readonly HashedEntry[]): Promise<void> {
-    if (hashed.length === 0) return
-    const entries = hashed.map(({ entry }) => entry)
-    const { seq } = this.#store
-    const fresh = freshOf(this.#store, hashed)
-    const had = await this.#link.had(hashed)
-    await this.#link.push({ key: this.#index, entries, fresh, seq, had })
+    const found = here.filter(({ hash, entry }) => wanted.has(hash) && link.carrier.fits(entry))
+    if (found.length === 0) return
+    const sent = await repairEntries(link, key, found)
+    const release = await link.carrier.upload(sent.entries)
+    const pushed = this.#driver.request('pushed', (id) => ({
+      kind: 'push',
+      id,
+      key: index,
+      ...sent,
+    }))
+    release?.()
+    await pushed
   }
 }
 

@@ -1,26 +1,21 @@
-import type { Hash } from '../../core/entry.ts'
-import type { CancelTimer, Env } from '../../core/env.ts'
-import { skerryError } from '../../core/errors.ts'
-import type { DigestScope } from '../../store/digest.ts'
-import type { SequencedEntry, Store } from '../../store/store.ts'
-import { answerCompare, answerCopy, answerItems, type AnswerRules } from './answers.ts'
-import type { EntryCarrier } from '../protocol/carrier.ts'
-import type {
-  Compare,
-  Compared,
-  Copy,
-  Entries,
-  Hello,
-  Items,
-  Message,
-  Push,
-  Pushed,
+import type { CancelTimer } from '../../core/env.ts'
+import { type SkerryError, skerryError } from '../../core/errors.ts'
+import {
+  type Copy,
+  type Entries,
+  type Message,
+  type ProgressReport,
+  supports,
 } from '../protocol/messages.ts'
-import { type RepairEntries, Repair, type RepairLink } from './repair.ts'
-import { repairOrder, type RepairTarget } from './order.ts'
-import { Requests } from './requests.ts'
-import type { Following } from './following.ts'
-import type { Sharing } from '../protocol/sharing.ts'
+import { answerCompare, answerCopy, answerItems } from './answers.ts'
+import { Repair, type RepairDriver, type Request, type Response } from './repair.ts'
+import { type RepairLink, repairOrder, type RepairTarget } from './target.ts'
+
+/** Fraction of a repair between two progress messages. */
+const PROGRESS_STEP = 0.01
+
+/** A repair of fewer entries sends no progress messages, since it ends too soon. */
+const MIN_REPORTED_ENTRIES = 1000
 
 /** Progress of a shared key's repair, in entries. */
 export interface RepairProgress {
@@ -29,55 +24,41 @@ export interface RepairProgress {
   readonly total: number
 }
 
-export interface RepairsSession {
-  readonly store: Store
-  readonly env: Env
-  readonly sharing: Sharing
-  readonly following: Following
-  readonly intervalMs: number
-  readonly peer: Hello
-  /** Keys that are repaired before all others. */
-  readonly first: readonly string[]
-  send(message: Message): void
-  readonly carrier: EntryCarrier
-  failed(error: unknown): void
-  merge(received: RepairEntries, key: string): Promise<void>
-  /** True for a tombstone that the peer has acknowledged. */
-  isSettled(placed: SequencedEntry, key: string): boolean
-  /** Indexes of the entries that the peer once had; undefined if unneeded or unknown. */
-  had(found: readonly SequencedEntry[], key: string): Promise<readonly number[] | undefined>
-  /** Called when both sides agree on the key. */
+export interface RepairsLink extends RepairLink {
+  /** Called when both sides have the same versions under the key. */
   repaired(key: string): Promise<void>
-  /** Called with the progress of a repair driven by this side. */
-  progress(progress: RepairProgress): void
+  /** The connection, for messages that need no GC horizons before them. */
+  readonly wire: { send(message: ProgressReport): number }
+}
+
+interface PendingRequest {
+  readonly responseKind: Response['kind']
+  readonly resolve: (response: never) => void
+  readonly reject: (error: SkerryError) => void
 }
 
 /** Runs the repairs of one link: drives them on the dialing side, and responds on the other. */
-export class Repairs {
-  readonly #session: RepairsSession
-  readonly #requests: Requests
+export class Repairs implements RepairDriver {
+  /** Keys whose first repair on this link has not finished. The streams don't carry all their differences. */
+  readonly open = new Set<string>()
+  /** The progress of the running repair, whichever side drives it. */
+  progress: RepairProgress | undefined
+  readonly #link: RepairsLink
   readonly #targets: readonly RepairTarget[]
-  /** Keys that need a repair, since the streams won't carry all their differences. */
-  readonly #open = new Set<string>()
   /** Keys whose repair is under way. */
   readonly #active = new Set<string>()
+  readonly #pending = new Map<number, PendingRequest>()
+  #lastRequestId = 0
   /** The next page of a full copy, read before the peer requests it. */
-  #prefetched:
-    { readonly key: string; readonly after: string; readonly page: Promise<Entries> } | undefined
-  #progress: RepairProgress | undefined
-  #cancel: CancelTimer = () => undefined
+  #prefetched: { paths: string; after: string; page: Promise<Entries> } | undefined
+  /** The value of `done` in the last progress message. */
+  #reportedDone = 0
+  #cancelTimer: CancelTimer = () => undefined
   #closed = false
 
-  constructor(session: RepairsSession) {
-    const { sharing, first, peer } = session
-    this.#session = session
-    this.#targets = repairOrder(sharing.keys, first, peer.first !== undefined)
-    this.#requests = new Requests((message) => session.send(message))
-  }
-
-  /** Keys whose first repair on this link has not finished. */
-  get open(): ReadonlySet<string> {
-    return this.#open
+  constructor(link: RepairsLink) {
+    this.#link = link
+    this.#targets = repairOrder(link)
   }
 
   /** True if no repair is running, so no repair entries are in flight. */
@@ -85,140 +66,128 @@ export class Repairs {
     return this.#active.size === 0
   }
 
-  get progress(): RepairProgress | undefined {
-    return this.#progress
-  }
-
-  /** Marks a key as needing a repair. */
-  need(key: string): void {
-    this.#open.add(key)
-  }
-
-  /** Repairs the keys that need it now, and then all keys periodically. */
-  drive(): void {
-    this.#drive([...this.#open])
+  /** Repairs the keys, by default the open ones. Then repairs all shared keys periodically, with ±50% jitter. */
+  drive(intervalMs: number, keys: readonly string[] = [...this.open]): void {
+    const { env, sharing, fail } = this.#link
+    this.#repairAll(keys)
+      .then(() => {
+        if (this.#closed) return
+        const delayMs = intervalMs * (0.5 + env.random())
+        this.#cancelTimer = env.setTimer(delayMs, () => this.drive(intervalMs, sharing.keys))
+      })
+      .catch(fail)
   }
 
   close(reason: string): void {
     this.#closed = true
-    this.#cancel()
-    this.#requests.close(skerryError('LINK_CLOSED', reason))
+    this.#cancelTimer()
+    for (const { reject } of this.#pending.values()) reject(skerryError('LINK_CLOSED', reason))
+    this.#pending.clear()
   }
 
-  /** Handles the peer's response to a request. */
-  answered(answer: Compared | Entries | Pushed): void {
-    this.#requests.answered(answer)
+  request<K extends Response['kind']>(
+    responseKind: K,
+    make: (id: number) => Request,
+  ): Promise<Extract<Response, { kind: K }>> {
+    const id = ++this.#lastRequestId
+    return new Promise((resolve, reject) => {
+      this.#pending.set(id, { responseKind, resolve, reject })
+      this.#link.send(make(id))
+    })
   }
 
-  /** Responds to a repair request of the peer. @throws SKERRY_LINK_PROTOCOL */
-  answer(question: Compare | Items | Copy | Push): Promise<Message> {
-    const target = this.#targets.find(({ index }) => index === question.key)
-    if (target === undefined) throw skerryError('LINK_PROTOCOL', 'there is no such shared key')
-    if (question.kind === 'push') return this.#answerPush(question, target.key)
-    if (question.kind !== 'compare') return this.#answerEntries(question, target)
-    this.#active.add(target.key)
-    return answerCompare(this.#session.store, target.paths, question)
-  }
-
-  #answerEntries(message: Items | Copy, target: RepairTarget): Promise<Message> {
-    const { key, paths } = target
-    const hash: Hash = this.#session.env.hash
-    const isSettled = (placed: SequencedEntry): boolean => this.#session.isSettled(placed, key)
-    const { store, carrier, sharing } = this.#session
-    const had: AnswerRules['had'] = (found) => this.#session.had(found, key)
-    const rules = { hash, isSettled, carrier, sharing, had }
-    if (message.kind === 'items') return answerItems(store, target, message, rules)
-    return this.#copyPage(paths, message, (after) =>
-      answerCopy(store, target, { ...message, after }, rules),
-    )
-  }
-
-  /** Returns a page of a full copy, and prefetches the next one. */
-  async #copyPage(
-    key: string,
-    { id, after }: Copy,
-    read: (after: string) => Promise<Entries>,
-  ): Promise<Entries> {
-    const prefetched = this.#prefetched
-    this.#prefetched = undefined
-    const isNext = prefetched?.key === key && prefetched.after === after
-    const page = await (isNext ? prefetched.page : read(after))
-    if (page.upTo !== '' && !this.#closed) {
-      const next = read(page.upTo)
-      // The error surfaces when the page is requested.
-      next.catch(() => undefined)
-      this.#prefetched = { key, after: page.upTo, page: next }
+  /**
+   * Passes the peer's response to the request that waits for it.
+   * @throws SKERRY_LINK_PROTOCOL if no such request is pending
+   */
+  answered(response: Response): void {
+    const pending = this.#pending.get(response.id)
+    if (pending?.responseKind !== response.kind) {
+      throw skerryError('LINK_PROTOCOL', 'an answer nobody asked for')
     }
-    return { ...page, id }
+    this.#pending.delete(response.id)
+    pending.resolve(response as never)
   }
 
-  async #answerPush(message: Push, key: string): Promise<Message> {
-    await this.#session.merge(message, key)
-    return { kind: 'pushed', id: message.id }
+  progressed(key: string, done: number, total: number): void {
+    const { peer, sharing, wire } = this.#link
+    this.progress = { key, done, total }
+    if (total < MIN_REPORTED_ENTRIES || !supports(peer, 'progress')) return
+    if (Math.abs(done - this.#reportedDone) < total * PROGRESS_STEP) return
+    this.#reportedDone = done
+    wire.send({ kind: 'progress', key: sharing.keys.indexOf(key), done, total })
+  }
+
+  /**
+   * Responds to a request of the peer. Large entry data is uploaded ahead of the response.
+   * @throws SKERRY_LINK_PROTOCOL if the request names no shared key
+   */
+  answer(request: Request): void {
+    const link = this.#link
+    this.#responseTo(request)
+      .then(async (response) => {
+        const uploaded = response.kind === 'entries' && link.carrier.upload(response.entries)
+        const release = uploaded && (await uploaded)
+        link.send(response)
+        if (release) release()
+      })
+      .catch(link.fail)
   }
 
   /** Marks a key as repaired on both sides. */
   async done(key: string): Promise<void> {
     this.#active.delete(key)
-    await this.#session.repaired(key)
-    this.#open.delete(key)
+    this.#reportedDone = 0
+    if (this.progress?.key === key) this.progress = undefined
+    await this.#link.repaired(key)
+    this.open.delete(key)
   }
 
-  #drive(keys: readonly string[]): void {
-    this.#driveAll(keys)
-      .then(() => {
-        if (this.#closed) return
-        const { env, intervalMs } = this.#session
-        const delayMs = intervalMs * (0.5 + env.random())
-        this.#cancel = env.setTimer(delayMs, () => this.#drive(this.#session.sharing.keys))
-      })
-      .catch((error: unknown) => this.#session.failed(error))
-  }
-
-  async #driveAll(keys: readonly string[]): Promise<void> {
-    const { store, env } = this.#session
-    for (const { key, paths, index } of this.#targets) {
-      const isPart = paths !== key
-      if (!keys.includes(key) || (isPart && !this.#open.has(key))) continue
-      // Later repairs ignore tombstones: the streams carry them, and nodes collect them at different times.
-      const scope: DigestScope = this.#open.has(key) ? 'all' : 'live'
-      const shared = { key: paths, index, scope }
-      this.#active.add(key)
-      await new Repair(store, this.#repairLink(key), env.hash, shared).run()
-      this.#progress = undefined
-      if (isPart) continue
-      this.#session.send({ kind: 'repaired', key: shared.index })
-      await this.done(key)
+  #responseTo(request: Request): Promise<Message> {
+    const link = this.#link
+    const target = this.#targets.find(({ index }) => index === request.key)
+    if (target === undefined) throw skerryError('LINK_PROTOCOL', 'there is no such shared key')
+    switch (request.kind) {
+      case 'compare':
+        this.#active.add(target.key)
+        return answerCompare(link.store, target.paths, request)
+      case 'items':
+        return answerItems(link, target, request)
+      case 'copy':
+        return this.#copyPage(target, request)
+      case 'push':
+        return link.merge(request, target.key).then(() => ({ kind: 'pushed', id: request.id }))
     }
   }
 
-  #repairLink(key: string): RepairLink {
-    const { carrier, following, sharing } = this.#session
-    return {
-      compare: (question) =>
-        this.#requests.ask('compared', (id) => ({ ...question, kind: 'compare', id })),
-      items: (question) =>
-        this.#requests.ask('entries', (id) => ({ ...question, kind: 'items', id })),
-      ...(this.#session.peer.features?.includes('copy') && {
-        copy: (question) =>
-          this.#requests.ask('entries', (id) => ({ ...question, kind: 'copy', id })),
-      }),
-      push: async (question) => {
-        const release = await carrier.upload(question.entries)
-        const pushed = this.#requests.ask('pushed', (id) => ({ ...question, kind: 'push', id }))
-        release?.()
-        return pushed
-      },
-      carrier,
-      yieldsToFirstKeys: this.#session.first.length > 0,
-      merge: (received) => this.#session.merge(received, key),
-      ...(sharing.follows(key) && { following }),
-      isSettled: (hashed) => this.#session.isSettled(hashed, key),
-      had: (found) => this.#session.had(found, key),
-      progress: (done, total) => {
-        this.#progress = { key, done, total }
-        this.#session.progress(this.#progress)
-      },
+  /** Returns a page of a full copy, and prefetches the next one. */
+  async #copyPage(target: RepairTarget, request: Copy): Promise<Entries> {
+    const { paths } = target
+    const prefetched = this.#prefetched
+    this.#prefetched = undefined
+    const isNext = prefetched?.paths === paths && prefetched.after === request.after
+    const page = await (isNext ? prefetched.page : answerCopy(this.#link, target, request))
+    if (page.upTo !== '' && !this.#closed) {
+      const next = answerCopy(this.#link, target, { ...request, after: page.upTo })
+      // The error surfaces when the page is requested.
+      next.catch(() => undefined)
+      this.#prefetched = { paths, after: page.upTo, page: next }
+    }
+    return { ...page, id: request.id }
+  }
+
+  async #repairAll(keys: readonly string[]): Promise<void> {
+    for (const target of this.#targets) {
+      const { key, paths, index } = target
+      const isPart = paths !== key
+      if (!keys.includes(key) || (isPart && !this.open.has(key))) continue
+      this.#active.add(key)
+      // Later repairs ignore tombstones: the streams carry them, and nodes collect them at different times.
+      await new Repair(this.#link, this, target, this.open.has(key) ? 'all' : 'live').run()
+      this.progress = undefined
+      if (isPart) continue
+      this.#link.send({ kind: 'repaired', key: index })
+      await this.done(key)
     }
   }
 }

@@ -1,5 +1,4 @@
-import type { Store } from '../../store/store.ts'
-import type { Hello } from '../protocol/messages.ts'
+import type { Peering } from '../protocol/peering.ts'
 
 /** An acknowledged position, with the peer's own sequence number at that time. */
 interface Ack {
@@ -15,6 +14,7 @@ export class Acknowledged {
   #latest: Ack
   #unsettled: Ack | undefined
   #settled: number
+  #saved = { settled: 0, latest: 0 }
 
   /** @param start the peer's position at the start of the stream */
   constructor(start: number) {
@@ -27,9 +27,9 @@ export class Acknowledged {
     return this.#latest.upTo
   }
 
-  /** The highest settled position. */
-  get settled(): number {
-    return this.#settled
+  /** True if a position has advanced since the last save. */
+  get isUnsaved(): boolean {
+    return this.#settled > this.#saved.settled || this.latest > this.#saved.latest
   }
 
   /** Records an acknowledgement up to `upTo`, sent at the peer's sequence number `seq`. */
@@ -45,34 +45,12 @@ export class Acknowledged {
     this.#unsettled = this.#latest.upTo > this.#settled ? this.#latest : undefined
     if (this.#unsettled !== undefined) this.settle(merged)
   }
-}
 
-type AckPositions = Pick<Acknowledged, 'settled' | 'latest'>
-
-/** Saves a linked peer's acknowledgements in the store. */
-export class SavedAcknowledgements {
-  readonly #store: Store
-  readonly #peer: Hello
-  /** This store's epoch when the link began. */
-  readonly #ownEpoch: string
-  #saved: AckPositions = { settled: 0, latest: 0 }
-
-  constructor(store: Store, peer: Hello) {
-    this.#store = store
-    this.#peer = peer
-    this.#ownEpoch = store.epoch
-  }
-
-  /** True if there are unsaved acknowledgements. */
-  lacks({ settled, latest }: AckPositions): boolean {
-    return settled > this.#saved.settled || latest > this.#saved.latest
-  }
-
-  /** Saves the positions for the given keys. */
-  async save({ settled, latest }: AckPositions, keys: readonly string[]): Promise<void> {
-    this.#saved = { settled, latest }
-    const { nodeId: peer, epoch } = this.#peer
-    const ack = { peer, epoch, seq: settled, ever: latest, ownEpoch: this.#ownEpoch }
-    await this.#store.saveAcknowledgements(keys.map((key) => ({ ...ack, key })))
+  /** Saves the settled and the latest position as the peer's acknowledgement of these keys. */
+  async save({ store, peer, ownEpoch }: Peering, keys: readonly string[]): Promise<void> {
+    const [seq, ever] = [this.#settled, this.latest]
+    this.#saved = { settled: seq, latest: ever }
+    const ack = { peer: peer.nodeId, epoch: peer.epoch, seq, ever, ownEpoch }
+    await store.saveAcknowledgements(keys.map((key) => ({ ...ack, key })))
   }
 }

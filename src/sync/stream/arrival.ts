@@ -1,71 +1,89 @@
-import type { Position, Store } from '../../store/store.ts'
-import { collectedTo, type Staleness } from '../tombstones/stale-peer.ts'
-import type { Hello, Resume } from '../protocol/messages.ts'
-import { savedAckOf, isItsEpoch, isOwnEpoch } from '../protocol/epochs.ts'
-import { judgeResumption, type ResumptionFacts } from './resumption.ts'
+import { matches } from '../../core/path.ts'
+import type { Position, SequencedEntry } from '../../store/store.ts'
+import { isItsEpoch, isOwnEpoch, savedAckOf } from '../protocol/epochs.ts'
+import { type Resume, supports } from '../protocol/messages.ts'
+import type { Peering } from '../protocol/peering.ts'
+import { collectedTo } from '../tombstones/stale-peer.ts'
+import { judgeResumption, type Resumption } from './resumption.ts'
 
-/** The state of a peer as the link begins, for each shared key. */
-export interface Arrival {
-  /** The peer's checkpoint in this store's feed; undefined if it has none in this history. */
-  readonly named: readonly (Position | undefined)[]
-  /** The checkpoint if the stream can resume there; undefined if a repair is needed. */
-  readonly known: readonly (Position | undefined)[]
-  /** The reason why the peer is stale, if it is. */
-  readonly staleKeys: readonly (Staleness | undefined)[]
+/**
+ * Size up to which an acknowledged entry certainly reached the peer. A larger one may have been held back from an
+ * older release.
+ */
+const MAX_CERTAIN_CHARACTERS = 4 * 1024 * 1024
+
+/** A peer's state for one shared key at the start of a link. */
+export interface KeyArrival extends Resumption {
+  readonly key: string
+  /** The peer's checkpoint in this store's feed; undefined if it has none from an epoch that this store continues. */
+  readonly checkpoint: number | undefined
 }
 
-/** @param forgotten true if an operator has declared the peer gone */
-export function arrivalOf(
-  store: Store,
-  peer: Hello,
-  { keys, forgotten }: { readonly keys: readonly string[]; readonly forgotten: boolean },
-  positions: Resume['positions'],
-): Arrival {
-  const named = positions.map((at) => (at && isOwnEpoch(store, at.epoch) ? at : undefined))
-  const judged = keys.map((key, i) =>
-    judgeResumption({ ...factsOf(store, peer, key, named[i]), isForgotten: forgotten }),
-  )
-  return {
-    named,
-    known: named.map((at, i) => (judged[i]!.resumes ? at : undefined)),
-    staleKeys: judged.map(({ staleness }) => staleness),
+/** Derives from a peer's checkpoints which keys can resume, and which local entries the peer once had. */
+export class Arrival {
+  readonly keys: readonly KeyArrival[]
+  readonly #link: Peering
+
+  /** @param isForgotten true if an operator has declared the peer gone */
+  constructor(link: Peering, { positions }: Resume, isForgotten: boolean) {
+    this.#link = link
+    this.keys = link.sharing.keys.map((key, i) => this.#judge(key, positions[i], isForgotten))
   }
-}
 
-function factsOf(
-  store: Store,
-  peer: Hello,
-  key: string,
-  named: Position | undefined,
-): Omit<ResumptionFacts, 'isForgotten'> {
-  const ack = savedAckOf(store, peer, key)
-  const merged = store.checkpoint(peer.nodeId, key)
-  return {
-    named: named?.seq,
-    isRemembered: named !== undefined && store.remembers(named),
-    acknowledged: ack?.seq,
-    acknowledgedIn: ack && epochOf(peer, ack.epoch),
-    mergedOf: merged && epochOf(peer, merged.epoch),
-    collected: collectedTo(store.horizons(), key),
+  /** Lowers the saved acknowledgements to the checkpoints, if the peer's disk was rewound. */
+  async lowerAcknowledgements(): Promise<void> {
+    const { store, peer, ownEpoch } = this.#link
+    const lowered = this.keys
+      .filter(({ staleness }) => staleness === 'rewound')
+      .map(({ key, checkpoint: seq = 0 }) => {
+        return { peer: peer.nodeId, key, epoch: peer.epoch, seq, ever: seq, ownEpoch }
+      })
+    if (lowered.length > 0) await store.saveAcknowledgements(lowered)
   }
-}
 
-/** The peer's current or former epoch; undefined if unknown. */
-function epochOf(peer: Hello, epoch: string): 'present' | 'former' | undefined {
-  if (epoch === peer.epoch) return 'present'
-  return isItsEpoch(peer, epoch) ? 'former' : undefined
-}
+  /** True if a change under one of the keys is newer than the peer's checkpoint for that key. */
+  lacks(path: string, seq: number, keys: readonly string[]): boolean {
+    return keys.some((key) => seq > (this.#checkpointOf(key) ?? Infinity) && matches(key, path))
+  }
 
-/** Lowers the saved acknowledgements of a peer that was rolled back. */
-export async function lowerAcknowledgements(
-  store: Store,
-  { nodeId: peer, epoch }: Hello,
-  { keys, ownEpoch }: { readonly keys: readonly string[]; readonly ownEpoch: string },
-  { named, staleKeys }: Arrival,
-): Promise<void> {
-  const lowered = keys.flatMap((key, i) => {
-    const seq = named[i]?.seq ?? 0
-    return staleKeys[i] === 'rewound' ? [{ peer, key, epoch, seq, ever: seq, ownEpoch }] : []
-  })
-  if (lowered.length > 0) await store.saveAcknowledgements(lowered)
+  /** Lists the indexes of the entries that the peer has sent or acknowledged; undefined if that is unknown. */
+  async had(found: readonly SequencedEntry[], key: string): Promise<number[] | undefined> {
+    const { store, peer } = this.#link
+    const checkpoint = this.#checkpointOf(key)
+    const isUncertain = found.some(
+      ({ entry }) => (entry.data?.length ?? 0) > MAX_CERTAIN_CHARACTERS,
+    )
+    if (checkpoint === undefined || !supports(peer, 'had') || isUncertain) return undefined
+    const merged = store.checkpoint(peer.nodeId, key)
+    const keptItsData = merged !== undefined && isItsEpoch(peer, merged.epoch)
+    const indexes: number[] = []
+    for (const [index, { entry, seq }] of found.entries()) {
+      const sender = seq > checkpoint && keptItsData && (await store.placed(entry.path))?.from
+      if (seq <= checkpoint || sender === peer.nodeId) indexes.push(index)
+    }
+    return indexes
+  }
+
+  #checkpointOf(key: string): number | undefined {
+    return this.keys.find((each) => each.key === key)?.checkpoint
+  }
+
+  #judge(key: string, position: Position | undefined, isForgotten: boolean): KeyArrival {
+    const { store, peer } = this.#link
+    const own = position && isOwnEpoch(store, position.epoch) ? position : undefined
+    const ack = savedAckOf(store, peer, key)
+    const merged = store.checkpoint(peer.nodeId, key)
+    const ageOf = (epoch: string) =>
+      epoch === peer.epoch ? 'present' : isItsEpoch(peer, epoch) ? 'former' : undefined
+    const resumption = judgeResumption({
+      named: own?.seq,
+      isRemembered: own !== undefined && store.remembers(own),
+      acknowledged: ack?.seq,
+      acknowledgedIn: ack && ageOf(ack.epoch),
+      mergedOf: merged && ageOf(merged.epoch),
+      collected: collectedTo(store.horizons(), key),
+      isForgotten,
+    })
+    return { key, checkpoint: own?.seq, ...resumption }
+  }
 }

@@ -1,24 +1,14 @@
 import type { Entry } from '../../core/entry.ts'
-import {
-  type Checkpoint,
-  type Merged,
-  type Position,
-  HIGH_WATERMARK,
-  type Store,
-} from '../../store/store.ts'
+import { type Checkpoint, HIGH_WATERMARK, type Merged } from '../../store/store.ts'
 import type { Changes } from '../protocol/messages.ts'
+import type { Peering } from '../protocol/peering.ts'
 
 /**
  * Merges the stream of one peer's changes into this store. A checkpoint is written atomically with the changes that it
  * covers, so it never runs ahead of the data. A key under repair has no checkpoint until the repair is done.
  */
 export class Incoming {
-  readonly #store: Store
-  readonly #peerId: string
-  readonly #keys: readonly string[]
-  /** This store's epoch when the link began. */
-  readonly #ownEpoch: string
-  readonly #at: Omit<Position, 'seq'>
+  readonly #link: Peering
   readonly #repairing: Set<string>
   /** The last position received. */
   #received: number
@@ -37,39 +27,19 @@ export class Incoming {
   #next: Promise<Merged | undefined> | undefined
 
   /**
-   * @param at the peer's epoch and run
-   * @param ownEpoch this store's epoch when the link began
    * @param start the first position of the stream
-   * @param repairing the shared keys that can't resume
+   * @param repairing the shared keys that can't resume from a checkpoint
    */
-  constructor(
-    store: Store,
-    peerId: string,
-    keys: readonly string[],
-    stream: {
-      at: Omit<Position, 'seq'>
-      ownEpoch: string
-      start: number
-      repairing: Iterable<string>
-    },
-  ) {
-    this.#store = store
-    this.#peerId = peerId
-    this.#keys = keys
-    this.#ownEpoch = stream.ownEpoch
-    this.#at = stream.at
-    this.#repairing = new Set(stream.repairing)
-    this.#received = stream.start
-    this.#merged = stream.start
-    this.#seen = stream.start
+  constructor(link: Peering, start: number, repairing: readonly string[]) {
+    this.#link = link
+    this.#repairing = new Set(repairing)
+    this.#received = start
+    this.#merged = start
+    this.#seen = start
   }
 
   get merged(): number {
     return this.#merged
-  }
-
-  get repairing(): ReadonlySet<string> {
-    return this.#repairing
   }
 
   /**
@@ -119,10 +89,11 @@ export class Incoming {
     this.#doubted = []
     const checkpoints = this.#checkpoints(upTo)
     // Save the checkpoint before acknowledging: a checkpoint below an acknowledgement means a rollback.
+    const { store, peer } = this.#link
     const merged =
       entries.length > 0
-        ? await this.#store.merge(entries, { peer: this.#peerId, checkpoints, doubted })
-        : await this.#store.saveCheckpoints(checkpoints).then(() => undefined)
+        ? await store.merge(entries, { peer: peer.nodeId, checkpoints, doubted })
+        : await store.saveCheckpoints(checkpoints).then(() => undefined)
     this.#merged = upTo
     return merged
   }
@@ -135,16 +106,16 @@ export class Incoming {
   /** Starts checkpointing a key after its repair. */
   async repaired(key: string): Promise<void> {
     this.#repairing.delete(key)
-    await this.#store.saveCheckpoints(this.#checkpoints(this.#merged))
+    await this.#link.store.saveCheckpoints(this.#checkpoints(this.#merged))
   }
 
   #checkpoints(seq: number): Checkpoint[] {
-    const covered = this.#keys.filter((key) => !this.#repairing.has(key))
+    const covered = this.#link.sharing.keys.filter((key) => !this.#repairing.has(key))
     return [...covered.map((key) => this.#checkpoint(key, seq)), this.saw(seq)]
   }
 
   #checkpoint(key: string, seq: number): Checkpoint {
-    const position = { ...this.#at, seq }
-    return { peer: this.#peerId, key, position, ownEpoch: this.#ownEpoch }
+    const { peer, ownEpoch } = this.#link
+    return { peer: peer.nodeId, key, position: { epoch: peer.epoch, run: peer.run, seq }, ownEpoch }
   }
 }

@@ -1,13 +1,10 @@
 import { sizeOf } from '../../core/entry.ts'
-import type { Env } from '../../core/env.ts'
 import { matches } from '../../core/path.ts'
 import { wholeOrigin } from '../../core/members/entries.ts'
 import type { FeedPage, SequencedEntry, Store } from '../../store/store.ts'
 import { Acknowledged } from './acknowledged.ts'
-import type { EntryCarrier } from '../protocol/carrier.ts'
-import type { Changes } from '../protocol/messages.ts'
+import type { Peering } from '../protocol/peering.ts'
 import { type PostponedVersion, PostponedEntries } from './postponed.ts'
-import type { Sharing } from '../protocol/sharing.ts'
 import { SendWindow } from '../protocol/window.ts'
 import { type LanePage, Lanes, MAX_FRAME_CHARACTERS, MAX_FRAME_ENTRIES } from './lanes.ts'
 
@@ -23,21 +20,11 @@ const LEAST_WINDOW_BYTES = 64 * 1024
 /** Limit on the paths queued for resending; the next repair covers the rest. */
 const MAX_RESENDS = 1000
 
-export interface OutgoingLink {
-  readonly peerId: string
-  readonly peerRun?: string
-  readonly env: Env
-  /** Keys whose changes overtake a backlog. */
-  readonly first: readonly string[]
-  readonly sharing: Sharing
+export interface OutgoingLink extends Peering {
   /** Shared keys for which the peer may lack changes from before the stream. */
-  readonly unrepaired: ReadonlySet<string>
-  /** True while the peer treats this node as stale, and judges changes by stream position. */
-  isDoubted(): boolean
-  /** Sends the frame; returns its size in bytes. */
-  send(message: Changes): number
-  readonly carrier: EntryCarrier
-  failed(error: unknown): void
+  readonly unrepaired: readonly string[]
+  /** Shared keys for which the peer treats this node as stale, and so judges changes by their stream position. */
+  readonly doubted: readonly string[]
 }
 
 /** Tests a change, by path and sequence number, against a snapshot of what a peer has seen. */
@@ -69,7 +56,7 @@ export class Outgoing {
   /** The position from which each shared key is streamed. */
   readonly #floors: ReadonlyMap<string, number>
   /** The sequence number when the link began; older writes may have been deleted elsewhere. */
-  readonly #seqAtStart: number
+  readonly seqAtStart: number
   /** The last position read from the feed. */
   #cursor: number
   /** The last position sent to the peer. */
@@ -100,11 +87,13 @@ export class Outgoing {
   #closed = false
 
   /** @param floors the start position of each shared key; the stream starts at the lowest */
-  constructor(store: Store, link: OutgoingLink, floors: readonly number[], window: number) {
+  constructor(link: OutgoingLink, floors: readonly number[]) {
+    const { store } = link
+    const { window } = link.peer
     this.#store = store
     this.#link = link
     this.#floors = new Map(link.sharing.keys.map((key, i) => [key, floors[i]!]))
-    this.#seqAtStart = store.seq
+    this.seqAtStart = store.seq
     this.#window = new SendWindow(link.first.length > 0 ? LEAST_WINDOW_BYTES : window, window)
     this.#lanes = new Lanes(store, link.first, (change) => this.#mayOvertake(change))
     this.#cursor = Math.min(...floors, store.seq)
@@ -128,7 +117,7 @@ export class Outgoing {
   /** Starts the send loop unless it is running. Called after each commit. */
   wake(): void {
     if (this.#isSending || this.#closed) return
-    this.#sendLoop().catch((error: unknown) => this.#link.failed(error))
+    this.#sendLoop().catch(this.#link.fail)
   }
 
   /** Handles an acknowledgement up to `upTo`, sent at the peer's sequence number `seq`. */
@@ -153,9 +142,10 @@ export class Outgoing {
 
   /** Passes acknowledgements to the store at once, since restamping may need them at any moment. */
   recordAcks(): void {
-    const { peerId: peer, peerRun, sharing, unrepaired } = this.#link
+    const { sharing, unrepaired } = this.#link
+    const { nodeId: peer, run: peerRun } = this.#link.peer
     sharing.sent.forEach((key) => {
-      const after = unrepaired.has(key) ? this.#floorOf(key) : 0
+      const after = unrepaired.includes(key) ? this.#floorOf(key) : 0
       this.#store.hear({ peer, peerRun, key, after, upTo: this.acknowledged.latest })
     })
   }
@@ -233,7 +223,7 @@ export class Outgoing {
    * stale.
    */
   get #mustWait(): boolean {
-    return this.#postponed.isFull || (!this.#postponed.isEmpty && this.#link.isDoubted())
+    return this.#postponed.isFull || (!this.#postponed.isEmpty && this.#link.doubted.length > 0)
   }
 
   #wakeWindowWaiters(): void {
@@ -267,12 +257,12 @@ export class Outgoing {
   /** True if `first` keys may overtake the backlog. They can't while the peer judges staleness by stream position. */
   get #isOvertaken(): boolean {
     const backlog = this.#store.seq - this.#cursor
-    return this.#link.first.length > 0 && backlog > SHORT_BACKLOG && !this.#link.isDoubted()
+    return this.#link.first.length > 0 && backlog > SHORT_BACKLOG && this.#link.doubted.length === 0
   }
 
   #mayOvertake({ entry, from, seq }: SequencedEntry): boolean {
-    const { peerId, carrier } = this.#link
-    const isDue = from !== peerId && this.#isStreamed(entry.path, seq)
+    const { peer, carrier } = this.#link
+    const isDue = from !== peer.nodeId && this.#isStreamed(entry.path, seq)
     return isDue && carrier.fits(entry) && !carrier.isLarge(entry)
   }
 
@@ -310,7 +300,7 @@ export class Outgoing {
     }
     if (!carrier.isLarge(entry)) return false
     this.#postponed.add(entry.path, seq)
-    this.#sendLarge().catch((error: unknown) => this.#link.failed(error))
+    this.#sendLarge().catch(this.#link.fail)
     return true
   }
 
@@ -368,7 +358,7 @@ export class Outgoing {
       }
       this.#cursor = seq
       this.#postponed.replaced(entry.path)
-      if (from === this.#link.peerId || !this.#isStreamed(entry.path, seq)) continue
+      if (from === this.#link.peer.nodeId || !this.#isStreamed(entry.path, seq)) continue
       const wentAhead = this.#lanes.hasSent(change) && !this.#postponed.lacks(entry.path, 0)
       hasSkipped ||= wentAhead
       if (wentAhead || this.#postpones(change)) {
@@ -386,7 +376,7 @@ export class Outgoing {
   }
 
   #isLargeForPeer({ entry, from }: SequencedEntry): boolean {
-    return from !== this.#link.peerId && this.#link.carrier.isLarge(entry)
+    return from !== this.#link.peer.nodeId && this.#link.carrier.isLarge(entry)
   }
 
   #sendVersions(placed: readonly SequencedEntry[], upTo: number, ahead?: LanePage): void {
@@ -396,7 +386,7 @@ export class Outgoing {
 
   /** True for a local write from before the link that some peer acknowledged: it may have been deleted since. */
   #wasReplicated({ entry, seq }: SequencedEntry): boolean {
-    if (seq > this.#seqAtStart || wholeOrigin(entry) !== this.#store.nodeId) return false
+    if (seq > this.seqAtStart || wholeOrigin(entry) !== this.#store.nodeId) return false
     return this.#store.wasAcknowledged(entry.path, seq)
   }
 
@@ -428,14 +418,7 @@ export class Outgoing {
     this.#completeSent = this.#complete
     this.#bytesInFlight += bytes
     const filledMs = this.#hasRoom ? undefined : this.#link.env.monotonicMs()
-    this.#inFlight.push({
-      upTo,
-      reached,
-      complete: this.#complete,
-      bytes,
-      outstanding,
-      ahead,
-      filledMs,
-    })
+    const complete = this.#complete
+    this.#inFlight.push({ upTo, reached, complete, bytes, outstanding, ahead, filledMs })
   }
 }

@@ -8,14 +8,16 @@ const MAX_STEPS = 100
 
 /** Collects unneeded tombstones periodically. */
 export class Collector {
+  /** Number of tombstones collected since startup. */
+  collected = 0
+  /** The error of the last round, if any. */
+  lastError: string | undefined
   readonly #store: Store
   readonly #env: Env
   readonly #intervalMs: number
   readonly #rule: () => Promise<CollectionRule>
   #cancel: CancelTimer = () => undefined
   #stopped = false
-  #collected = 0
-  #lastError: string | undefined
 
   /** @param rule returns the current rule for which tombstones may be collected */
   constructor(store: Store, env: Env, intervalMs: number, rule: () => Promise<CollectionRule>) {
@@ -23,16 +25,6 @@ export class Collector {
     this.#env = env
     this.#intervalMs = intervalMs
     this.#rule = rule
-  }
-
-  /** Tombstones collected since startup. */
-  get collected(): number {
-    return this.#collected
-  }
-
-  /** The error of the last round, if any. */
-  get lastError(): string | undefined {
-    return this.#lastError
   }
 
   start(): void {
@@ -49,10 +41,10 @@ export class Collector {
   async #round(): Promise<void> {
     try {
       await this.#collect()
-      this.#lastError = undefined
+      this.lastError = undefined
     } catch (error) {
       // Nothing is lost: the tombstones are still there for the next round.
-      this.#lastError = messageOf(error)
+      this.lastError = messageOf(error)
     }
     this.start()
   }
@@ -60,7 +52,7 @@ export class Collector {
   async #collect(): Promise<void> {
     for (let step = 0; step < MAX_STEPS && !this.#stopped; step++) {
       const gone = await this.#store.collect(await this.#rule())
-      this.#collected += gone
+      this.collected += gone
       if (gone === 0) return
     }
   }

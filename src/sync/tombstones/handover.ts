@@ -1,11 +1,6 @@
 import type { Horizon, Store } from '../../store/store.ts'
+import type { HorizonRaised } from '../protocol/messages.ts'
 import { collectedTo, type Staleness, StaleKeys, horizonOf } from './stale-peer.ts'
-
-/** The GC horizon of a shared key, by the key's index. */
-export interface RaisedHorizon {
-  readonly key: number
-  readonly stamp: bigint
-}
 
 /** Exchanges GC horizons over a link. A side adopts the other's horizon if it may lack tombstones collected there. */
 export class Handover {
@@ -16,7 +11,7 @@ export class Handover {
   readonly #store: Store
   readonly #keys: readonly string[]
   /** The horizon sent for adoption, for each shared key; negative if none. */
-  #sentHorizons: bigint[] = []
+  readonly #sentHorizons: bigint[] = []
   /** The store's horizons at the last check. */
   #lastChecked: readonly Horizon[] = []
   /** The peer's GC horizon for each shared key. */
@@ -28,16 +23,15 @@ export class Handover {
   }
 
   /**
-   * Returns the horizons for the `stream` message, and marks the peer's stale keys.
-   * @param resumed the keys that resume; the peer adopts no horizon for them
+   * Returns the horizons for the `stream` message, and marks the keys for which the peer is stale.
+   * @param keys the peer's state for each shared key; it adopts no horizon for a key that resumes
    */
-  begin(resumed: readonly boolean[], staleKeys: readonly (Staleness | undefined)[]): bigint[] {
+  begin(keys: readonly { resumes: boolean; staleness: Staleness | undefined }[]): bigint[] {
     this.#lastChecked = this.#store.horizons()
     const horizons = this.#keys.map((key) => horizonOf(this.#lastChecked, key))
-    this.#sentHorizons = horizons.map((stamp, i) => (resumed[i] ? -1n : stamp))
-    this.#keys.forEach((key, i) => {
-      const staleness = staleKeys[i]
-      if (staleness !== undefined) this.staleKeys.begin(key, staleness, horizons[i])
+    keys.forEach(({ resumes, staleness }, i) => {
+      this.#sentHorizons[i] = resumes ? -1n : horizons[i]!
+      if (staleness !== undefined) this.staleKeys.begin(this.#keys[i]!, staleness, horizons[i])
     })
     return horizons
   }
@@ -49,7 +43,7 @@ export class Handover {
   }
 
   /** Records a raised horizon of the peer. */
-  raise({ key, stamp }: RaisedHorizon): void {
+  raise({ key, stamp }: HorizonRaised): void {
     if (stamp > this.#peerHorizons[key]!) this.#peerHorizons[key] = stamp
     this.doubted.begin(this.#keys[key]!)
   }
@@ -67,12 +61,12 @@ export class Handover {
    * stale until it adopts them.
    * @param has returns the peer's position for a key; undefined until the key is repaired
    */
-  due(has: (key: string) => number | undefined): RaisedHorizon[] {
+  due(has: (key: string) => number | undefined): HorizonRaised[] {
     const horizons = this.#store.horizons()
     // Fast path, since this runs for every message.
     if (horizons === this.#lastChecked) return []
     this.#lastChecked = horizons
-    const due: RaisedHorizon[] = []
+    const due: HorizonRaised[] = []
     for (const [i, key] of this.#keys.entries()) {
       const stamp = horizonOf(horizons, key)
       const at = has(key)
@@ -80,7 +74,7 @@ export class Handover {
       if (at !== undefined && at >= collectedTo(horizons, key)) continue
       this.#sentHorizons[i] = stamp
       this.staleKeys.begin(key, this.staleKeys.of(key) ?? 'fenced', stamp)
-      due.push({ key: i, stamp })
+      due.push({ kind: 'horizon', key: i, stamp })
     }
     return due
   }

@@ -16,7 +16,7 @@ export interface WithheldFromPeer {
   readonly named: readonly string[]
 }
 
-const NOTHING: WithheldFromPeer = { count: 0, named: [] }
+export const NOTHING_WITHHELD: WithheldFromPeer = { count: 0, named: [] }
 
 /** Counts withheld versions by the peer that offered them. All links share one count. */
 export class WithheldCounts {
@@ -35,7 +35,9 @@ export class WithheldCounts {
 
   /** A peer's withheld versions as last counted. */
   of(peer: string): WithheldFromPeer {
-    return this.#store.withheldCount === 0 ? NOTHING : (this.#peers.get(peer) ?? NOTHING)
+    return this.#store.withheldCount === 0
+      ? NOTHING_WITHHELD
+      : (this.#peers.get(peer) ?? NOTHING_WITHHELD)
   }
 
   /** Recounts if the total has changed, or the last count is old. */

@@ -1,0 +1,22 @@
+import type { Env } from '../../core/env.ts'
+import type { Store } from '../../store/store.ts'
+import type { EntryCarrier } from './carrier.ts'
+import type { Hello, Message } from './messages.ts'
+import type { Sharing } from './sharing.ts'
+
+/** One link after its handshake, as its streams and repairs see it. */
+export interface Peering {
+  readonly store: Store
+  readonly env: Env
+  readonly peer: Hello
+  /** The epoch of this node's store when the link began. */
+  readonly ownEpoch: string
+  readonly sharing: Sharing
+  /** Keys that replicate before all others, highest priority first. */
+  readonly first: readonly string[]
+  readonly carrier: EntryCarrier
+  /** Sends a message; returns its size in bytes. */
+  send(message: Message): number
+  /** Closes the link with an error. */
+  readonly fail: (error: unknown) => void
+}

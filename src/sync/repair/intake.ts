@@ -1,0 +1,150 @@
+import { entryFault } from '../../core/codec.ts'
+import type { Entry } from '../../core/entry.ts'
+import { skerryError } from '../../core/errors.ts'
+import { membersFault } from '../../core/members/entries.ts'
+import { matches } from '../../core/path.ts'
+import type { Merged, StoredConflict } from '../../store/store.ts'
+import type { Changes, RepairEntries } from '../protocol/messages.ts'
+import type { Peering } from '../protocol/peering.ts'
+import type { Incoming } from '../stream/incoming.ts'
+import type { HasSeen } from '../stream/outgoing.ts'
+import type { Handover } from '../tombstones/handover.ts'
+import type { Precedence, Ruling } from '../tombstones/precedence.ts'
+
+/** Limit on the refused entries listed in the status; all are counted. */
+const MAX_NAMED = 10
+
+/** An invalid entry from a peer. */
+export interface RefusedEntry {
+  readonly path: string
+  readonly why: string
+}
+
+export interface IntakeLink extends Peering {
+  /** True if the peer is this node's leader. */
+  readonly leads: boolean
+  readonly handover: Handover
+  /** A snapshot of which local changes the peer has seen. */
+  readonly peerHasSeen: HasSeen
+  /** The keys for which this node sent the peer a checkpoint. */
+  readonly checkpointed: readonly string[]
+}
+
+/** The node's part in judging entries. */
+export interface IntakeHost {
+  readonly precedence: Precedence
+  /** Called when a merge finds concurrent writes to a path. */
+  conflict(conflict: StoredConflict): void
+}
+
+/**
+ * Judges the entries that a peer sends. It refuses invalid ones, withholds those that may undo a collected delete, and
+ * reports conflicts.
+ */
+export class Intake {
+  readonly refused = { count: 0, named: [] as RefusedEntry[] }
+  readonly #link: IntakeLink
+  readonly #host: IntakeHost
+  /** Running merges of repairs. A failed merge is never removed, since its entries are still missing. */
+  readonly #merges = new Set<Promise<unknown>>()
+  /** Conflicts already reported, since frames that are merged together share one result. */
+  readonly #reported = new WeakSet<StoredConflict>()
+
+  constructor(link: IntakeLink, host: IntakeHost) {
+    this.#link = link
+    this.#host = host
+  }
+
+  /** True if every merge of a repair has succeeded. */
+  get idle(): boolean {
+    return this.#merges.size === 0
+  }
+
+  /** Resolves once all merges of repairs have finished or failed. */
+  async settled(): Promise<void> {
+    await Promise.allSettled(this.#merges)
+  }
+
+  /**
+   * Returns the valid entries, and records the others for the status.
+   * @throws SKERRY_LINK_PROTOCOL if an entry is not under the keys
+   */
+  acceptable(entries: readonly Entry[], keys: readonly string[]): readonly Entry[] {
+    return entries.filter((entry) => {
+      const { path } = entry
+      if (!keys.some((key) => matches(key, path))) {
+        throw skerryError('LINK_PROTOCOL', `'${path}' is not shared`)
+      }
+      const why = entryFault(entry) ?? membersFault(entry)
+      if (why === undefined) return true
+      this.refused.count++
+      if (this.refused.named.length < MAX_NAMED) this.refused.named.push({ path, why })
+      return false
+    })
+  }
+
+  /** Merges the entries that the repair of a key has received. */
+  async mergeRepaired(
+    { entries, fresh, had, seq }: RepairEntries,
+    key: string,
+    incoming: Incoming,
+  ): Promise<void> {
+    const { store, peer, sharing, handover } = this.#link
+    const freshEntries = new Set(fresh.map((index) => entries[index]))
+    const hadEntries = had && new Set(had.map((index) => entries[index]))
+    const acceptable = this.acceptable(entries, sharing.taken.includes(key) ? [key] : [])
+    if (acceptable.length === 0) return
+    const staleness = sharing.follows(key) ? undefined : handover.staleKeys.of(key)
+    const rulings = { withheld: new Set<string>(), deleted: new Set<string>(), merged: new Set() }
+    for (const entry of staleness === undefined ? [] : acceptable) {
+      const isFresh = staleness !== 'rewound' && freshEntries.has(entry)
+      const ruling = isFresh ? 'merged' : this.#rule(entry, key, hadEntries?.has(entry))
+      rulings[ruling].add(entry.path)
+    }
+    const { peerHasSeen } = this.#link
+    const merge = store.merge(acceptable, {
+      peer: peer.nodeId,
+      checkpoints: seq === undefined ? [] : [incoming.saw(seq)],
+      repair: true,
+      doubted: rulings.withheld,
+      deleted: rulings.deleted,
+    })
+    this.#merges.add(merge)
+    this.reportConflicts(await merge, peerHasSeen)
+    this.#merges.delete(merge)
+  }
+
+  /**
+   * Lists the paths of streamed entries that must be withheld if they would undo a collected delete.
+   * @param accepted the frame's valid entries
+   */
+  toWithhold(message: Changes, accepted: readonly Entry[]): string[] {
+    const { handover, peer, sharing, checkpointed } = this.#link
+    return handover.staleKeys.paths(message, accepted, peer.nodeId).flatMap(({ entry, key }) => {
+      // A resumed stream brings only entries that this node never had.
+      const ruling = this.#rule(entry, key, checkpointed.includes(key) ? false : undefined)
+      return ruling === 'withheld' && !sharing.followsAt(entry.path) ? [entry.path] : []
+    })
+  }
+
+  /**
+   * Reports the versions that the peer wrote without having seen this node's version.
+   * @param paths the paths of one frame; by default all merged paths
+   */
+  reportConflicts(merged: Merged | undefined, hasSeen: HasSeen, paths?: ReadonlySet<string>): void {
+    for (const conflict of merged?.contests ?? []) {
+      const { winner, loser, seq, isCertain } = conflict
+      if (!isCertain && hasSeen(winner.path, seq)) continue
+      if (winner.data === loser.data || this.#reported.has(conflict)) continue
+      if (paths !== undefined && !paths.has(winner.path)) continue
+      this.#reported.add(conflict)
+      this.#host.conflict(conflict)
+    }
+  }
+
+  #rule(entry: Entry, key: string, had: boolean | undefined): Ruling {
+    const { peer, leads, handover } = this.#link
+    const staleness = handover.staleKeys.of(key)!
+    return this.#host.precedence.rule(entry, { nodeId: peer.nodeId, leads, staleness, had })
+  }
+}

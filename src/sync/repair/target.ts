@@ -1,0 +1,64 @@
+import { wholeOrigin } from '../../core/members/entries.ts'
+import { intersect } from '../../core/path.ts'
+import type { SequencedEntry } from '../../store/store.ts'
+import { hasAcknowledged } from '../protocol/epochs.ts'
+import type { RepairEntries } from '../protocol/messages.ts'
+import type { Peering } from '../protocol/peering.ts'
+import type { IsSettled } from './items.ts'
+
+/** Limit on the entries of one repair frame. */
+export const MAX_PAGE_ENTRIES = 1000
+
+export interface RepairLink extends Peering {
+  /** Merges the entries that the repair of a key has received. */
+  merge(received: RepairEntries, key: string): Promise<void>
+  /** Lists the indexes of the entries that the peer once had; undefined if unneeded or unknown. */
+  had(found: readonly SequencedEntry[], key: string): Promise<readonly number[] | undefined>
+}
+
+/** A shared key, or a part of it that is repaired ahead of the rest. */
+export interface RepairTarget {
+  readonly key: string
+  /** The pattern of the paths to compare: the key itself, or a part of it. */
+  readonly paths: string
+  /** The target's number in messages: shared keys by their index, then the parts. */
+  readonly index: number
+}
+
+/** Lists the targets of a link in the order of their repair: those under the `first` keys, then the others. */
+export function repairOrder({ sharing: { keys }, first, peer }: Peering): RepairTarget[] {
+  // A release without `first` keys repairs whole keys only.
+  const takesParts = peer.first !== undefined
+  const wholes = keys.map((key, index) => ({ key, paths: key, index }))
+  const order = new Set<RepairTarget>()
+  let index = keys.length
+  for (const urgent of first) {
+    for (const whole of wholes) {
+      const paths = intersect(whole.key, urgent)
+      if (paths === undefined || order.has(whole)) continue
+      order.add(takesParts && paths !== whole.key ? { ...whole, paths, index: index++ } : whole)
+    }
+  }
+  return [...new Set([...order, ...wholes])]
+}
+
+/** Makes the test for whether the peer has acknowledged a tombstone under the key. */
+export function settledUnder({ store, peer }: Peering, key: string): IsSettled {
+  return ({ seq }) => hasAcknowledged(store, peer, key, seq)
+}
+
+/** Prepares local versions for sending in a repair. */
+export async function repairEntries(
+  link: RepairLink,
+  key: string,
+  found: readonly SequencedEntry[],
+): Promise<RepairEntries> {
+  const { store } = link
+  const fresh = found.flatMap(({ entry, seq, from }, index) => {
+    // The origin of a local write may also be an offline client, or this node's former id.
+    const isOwn = wholeOrigin(entry) === store.nodeId || (from === '' && !entry.members)
+    return isOwn && !store.wasAcknowledged(entry.path, seq) ? [index] : []
+  })
+  const entries = found.map(({ entry }) => entry)
+  return { entries, fresh, seq: store.seq, had: await link.had(found, key) }
+}
