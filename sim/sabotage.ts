@@ -313,7 +313,8 @@ export const sabotages: Readonly<Record<string, Sabotage>> = {
     rule: 'quiet',
   },
   'I26: checksums are not looked at': {
-    scene: damage,
+    // Many flips and reads, so that a client reads a flipped entry before another rule notices it.
+    scene: { ...damage, faults: ['flip', 'flip', 'flip'], pausesMs: [2], faultPausesMs: [100] },
     plan: { open: noChecksums },
     rule: 'integrity',
   },

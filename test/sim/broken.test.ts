@@ -39,7 +39,7 @@ const FIRST_SEEDS: Readonly<Record<string, number>> = {
   'I19: links carry more than their keys': 3,
   'I21: two runs of a node look alike': 3,
   'S1: a write is given up after its disk has recovered': 5,
-  'I26: checksums are not looked at': 42,
+  'I26: checksums are not looked at': 10,
 }
 
 describe('a store that is broken on purpose is found out', () => {
