@@ -26,7 +26,9 @@ export function effectiveRecord(held: Held, contents: MemoryEngine): Held {
   const range = deletedBy(held, rangeDeletes(contents))
   if (range === undefined) return held
   const { path } = held.entry
-  const { nodeId } = unpackIdentity(contents.get(IDENTITY_KEY)!)
+  // A copy of a disk lacks the identity if that record is corrupt.
+  const identity = contents.get(IDENTITY_KEY)
+  const nodeId = identity === undefined ? '' : unpackIdentity(identity).nodeId
   const floor = ceilingOf(held)
   const stamp = floor < range.stamp ? range.stamp : floor + 1n
   return { entry: tombstone(path, stamp, nodeId), seq: Infinity, from: '' }
