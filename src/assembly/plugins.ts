@@ -4,8 +4,10 @@ import { cluster } from '../features/cluster/plugin.ts'
 import { dashboard } from '../features/dashboard/plugin.ts'
 import { events } from '../features/events/plugin.ts'
 import { indexes } from '../features/indexes/plugin.ts'
+import { history } from '../features/history/plugin.ts'
 import { metrics } from '../features/metrics/plugin.ts'
 import { openapi } from '../features/openapi/plugin.ts'
+import { operator } from '../features/operator/plugin.ts'
 import { pivot } from '../features/pivot/plugin.ts'
 import { status } from '../features/status/plugin.ts'
 import { tokens } from '../features/tokens/plugin.ts'
@@ -24,6 +26,8 @@ export const plugins: readonly Plugin[] = [
   status,
   dashboard,
   app,
+  history,
+  operator,
   transfer,
   backup,
   pivot,

@@ -27,12 +27,18 @@ export const commandFiles: readonly CommandFile[] = [
   },
   { names: ['count'], load: async () => (await import('./count.ts')).addCount },
   { names: ['sql'], load: async () => (await import('../features/transfer/cli/sql.ts')).addSql },
-  { names: ['history'], load: async () => (await import('./history.ts')).addHistory },
+  {
+    names: ['history'],
+    load: async () => (await import('../features/history/cli/commands.ts')).addHistory,
+  },
   {
     names: ['forget', 'withheld'],
-    load: async () => (await import('./withheld.ts')).addWithheld,
+    load: async () => (await import('../features/operator/cli/withheld.ts')).addWithheld,
   },
-  { names: ['leader'], load: async () => (await import('./leader.ts')).addLeader },
+  {
+    names: ['leader'],
+    load: async () => (await import('../features/operator/cli/leader.ts')).addLeader,
+  },
   {
     names: ['applied', 'rollout'],
     load: async () => (await import('../features/rollouts/cli/commands.ts')).addRollout,

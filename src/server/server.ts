@@ -39,9 +39,6 @@ import type { AccessControl } from './access-control.ts'
 import { METHODS, restRoutes } from './rest/rest.ts'
 import { stateOn } from './state.ts'
 import { syncOptions } from './sync-options.ts'
-import { leaderRoute } from './data/leader.ts'
-import { changesRoutes } from './data/changes.ts'
-import { tombstoneRoutes } from './data/tombstones.ts'
 import { RefusedWrites } from './sockets/refused.ts'
 import { SocketTargets } from './sockets/targets.ts'
 import { Upgrades } from './sockets/upgrade.ts'
@@ -394,9 +391,6 @@ export class Server {
       fresh: () => this.#lag.fresh(),
       isFilled: async () => !this.#options.waitForSync || this.#links.hasSynced(),
     })
-    void app.register(tombstoneRoutes(this.store, this.#links))
-    void app.register(leaderRoute(this.#links))
-    void app.register(changesRoutes(this.store, this.#text))
     const status = this.#protocol?.board ?? this.#text
     const beforeRead = (pattern: string) => this.#protocol?.beforeRead(pattern)
     void app.register(restRoutes(this.#text, { status, beforeRead }))

@@ -179,3 +179,11 @@ test('an absolute target without a path asks for the front route', async () => {
   expect(answer.statusCode).toBe(200)
   expect(await json(answer)).toMatchObject({ keys: ['a'] })
 })
+
+test('the main page is there', async () => {
+  const { url } = await runningNode()
+  const response = await fetch(url)
+  expect(response.status).toBe(200)
+  expect(response.headers.get('content-type')).toBe('text/html; charset=utf-8')
+  expect(await response.text()).toMatch(/<(h1|title)>Skerry<\/\1>/)
+})

@@ -6,6 +6,8 @@ import { commandOptions, flagOf, flags, serveOptions, variableOf } from '../../s
 import { operations as dashboard } from '../../src/features/dashboard/server/operations.ts'
 import { openapiPath } from '../../src/features/openapi/server/document.ts'
 import { operations as backup } from '../../src/features/backup/plugin.ts'
+import { operations as history } from '../../src/features/history/plugin.ts'
+import { operations as operator } from '../../src/features/operator/plugin.ts'
 import { operations as transfer } from '../../src/features/transfer/plugin.ts'
 import { operations } from '../../src/features/openapi/server/operations.ts'
 import { defaultText, type Option } from '../../src/server/options/option.ts'
@@ -79,6 +81,8 @@ const escaped = (text: string) => text.replaceAll(/[*<]/g, '\\$&')
 export function routesPage(): string {
   const routes = Object.entries({
     ...operations,
+    ...history,
+    ...operator,
     ...transfer,
     ...backup,
     ...dashboard,

@@ -13,9 +13,6 @@ const LIGHT = ['commander']
 /** Modules that a command may load besides, if its flags or the terminal call for it. */
 const ON_DEMAND = ['undici', 'cli-progress']
 
-/** Commands that ask a node and print what it says. */
-const ASKING = ['data', 'history', 'withheld']
-
 /** Packages and folders that are loaded with a file, by the file that names them. */
 function reached(start: string, importsOf: (path: string) => ReturnType<typeof loadedWith>) {
   const files = new Set([start])
@@ -45,7 +42,9 @@ test('a command is known before anything heavy is loaded', () => {
 test('a command that asks a node never loads one', () => {
   const graph = importGraph()
   for (const path of [
-    ...ASKING.map((name) => `src/cli/${name}.ts`),
+    'src/cli/data.ts',
+    'src/features/history/cli/commands.ts',
+    'src/features/operator/cli/withheld.ts',
     'src/features/events/cli/commands.ts',
     'src/features/transfer/cli/export.ts',
     'src/features/transfer/cli/import.ts',
@@ -56,7 +55,10 @@ test('a command that asks a node never loads one', () => {
     const packages = all.filter((one) => !/^node:/.test(one))
     expect([...LIGHT, ...ON_DEMAND], path).toEqual(expect.arrayContaining(packages))
     const folders = files.filter(
-      (file) => !/^src\/(cli|core|features\/(transfer|events|status|cluster\/ring))\//.test(file),
+      (file) =>
+        !/^src\/(cli|core|features\/(transfer|events|status|history|operator|cluster\/ring))\//.test(
+          file,
+        ),
     )
     expect({ path, folders }).toEqual({ path, folders: [] })
   }

@@ -311,14 +311,6 @@ test('only permitted pages may write', async () => {
   expect(read.headers.get('access-control-allow-origin')).toBeNull()
 })
 
-test('the main page is there', async () => {
-  const { url } = await runningNode()
-  const response = await fetch(url)
-  expect(response.status).toBe(200)
-  expect(response.headers.get('content-type')).toBe('text/html; charset=utf-8')
-  expect(await response.text()).toContain('<h1>Skerry</h1>')
-})
-
 test('large answers are compressed for who takes that, small ones never', async () => {
   const {
     url,

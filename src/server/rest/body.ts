@@ -1,4 +1,4 @@
-import type { FastifyRequest } from 'fastify'
+import type { FastifyInstance, FastifyRequest } from 'fastify'
 import type { IncomingMessage } from 'node:http'
 import { isAscii, isUtf8, transcode } from 'node:buffer'
 import { messageOf, SkerryError, skerryError, skerryErrorFrom } from '../../core/errors.ts'
@@ -10,7 +10,7 @@ export const JSON_TYPE = 'application/json; charset=utf-8'
  * Reads a request body up to the limit. Fastify's own parser removes its listeners and copies the body again, which
  * costs a twentieth of the CPU time of a small write.
  */
-export function bodyReader(limitBytes: number) {
+function bodyReader(limitBytes: number) {
   return (
     { headers }: FastifyRequest,
     payload: IncomingMessage,
@@ -76,4 +76,12 @@ export function bodyMembers(
     throw skerryError('REQUEST_INVALID', `send an object with ${names.join(' or ')}, nothing else`)
   }
   return value as Record<string, unknown>
+}
+
+/** Makes the routes of a scope ignore the content type: every body is checked as JSON and stored verbatim. */
+export function readBodiesAsJson(app: FastifyInstance): void {
+  app.removeAllContentTypeParsers()
+  const reader = bodyReader(app.initialConfig.bodyLimit!)
+  // Registering the usual type by name gives Fastify a fast lookup.
+  for (const type of ['application/json', '*']) app.addContentTypeParser(type, reader)
 }

@@ -15,11 +15,10 @@ import { targetPath, targetQuery } from '../http/address.ts'
 import { turnEnd } from '../http/turn.ts'
 import { Answers } from './answers.ts'
 import { assertMayTest, batchRoute, loadOf } from './batch.ts'
-import { bodyReader, bodyText, JSON_TYPE } from './body.ts'
+import { readBodiesAsJson, bodyText, JSON_TYPE } from './body.ts'
 import { commitAskedBy, commitShortfall } from './commit.ts'
 import { sendPieces, sendText } from './compression.ts'
 import { conditionOf, etagOf } from './conditions.ts'
-import { historyRoutes } from './history.ts'
 import { charactersOf, listJson, listPieces } from './lists.ts'
 import { nextLink } from './paging.ts'
 import { countOf, rangeOf } from './query.ts'
@@ -40,11 +39,7 @@ export interface RestParts {
  */
 export function restRoutes(state: State, { status, beforeRead }: RestParts) {
   return async function rest(app: FastifyInstance): Promise<void> {
-    // Ignore the content type: every body is checked as JSON and stored verbatim.
-    app.removeAllContentTypeParsers()
-    const reader = bodyReader(app.initialConfig.bodyLimit!)
-    // Registering the usual type by name gives Fastify a fast lookup.
-    for (const type of ['application/json', '*']) app.addContentTypeParser(type, reader)
+    readBodiesAsJson(app)
     const [ofState, ofStatus] = [new Answers(state), new Answers(status)]
     app.get('/*', { config: { access: onTarget('read') } }, (request, reply) => {
       const path = targetPath(request.raw.url!)
@@ -63,7 +58,6 @@ export function restRoutes(state: State, { status, beforeRead }: RestParts) {
     app.patch('/*', writing, (request, reply) => patch(state, request, reply))
     app.delete('/*', deleting, (request, reply) => remove(state, request, reply))
     batchRoute(app, state)
-    historyRoutes(app, state)
   }
 }
 

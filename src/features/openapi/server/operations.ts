@@ -50,25 +50,6 @@ const state: Record<string, Operation> = {
     query: COMMIT,
     body: JSON_BODY,
   },
-  'GET /_skerry/history/*': {
-    summary: 'Lists the current and earlier versions of a path, newest first.',
-    answers: { 200: ref('History') },
-    errors: [501],
-    query: ['limit', 'before'],
-  },
-  'POST /_skerry/history/*': {
-    summary: 'Takes `{"restore":"<version>"}`, and writes that data again. Answers `{"index"}`.',
-    answers: { 200: ref('Index'), 202: ref('Short') },
-    errors: [404, 408, 409, 412, 413, 415, 501],
-    query: COMMIT,
-    headers: CONDITIONS,
-    body: JSON_BODY,
-  },
-  'DELETE /_skerry/history/*': {
-    summary: 'Deletes the earlier versions of a path or glob. Answers `{"cleared":1}`.',
-    answers: { 200: ref('Cleared') },
-    errors: [501],
-  },
 }
 
 const node: Record<string, Operation> = {
@@ -86,44 +67,7 @@ const node: Record<string, Operation> = {
   },
 }
 
-const tombstones: Record<string, Operation> = {
-  'POST /_skerry/forget': {
-    summary: 'Takes `{"node":"north"}`: that node will not come back. Answers the same.',
-    answers: { 200: ref('Any') },
-    errors: [404, 408, 409, 413, 415],
-    body: JSON_BODY,
-  },
-  'POST /_skerry/leader': {
-    summary:
-      'Takes `{"movesTo":"https://…"}`: this leader moves there, or stays if it is null. With `{"addresses":[…]}`, this node looks for its leader there.',
-    answers: { 200: ref('Any') },
-    errors: [408, 409, 413, 415],
-    body: JSON_BODY,
-  },
-  'GET /_skerry/changes': {
-    summary:
-      'Lists the writes and deletes of a node (`origin`) or person (`by`) since a time in nanoseconds, as `{"changes":[…],"next"}`. Pass `next` as `after` for the next page.',
-    answers: { 200: ref('Changes') },
-    errors: [501],
-    query: ['key', 'origin', 'by', 'since', 'after'],
-  },
-  'GET /_skerry/withheld': {
-    summary:
-      'Lists up to 1,000 withheld versions after the path `after`, as `{"count","withheld":[…]}`, with `next` if there are more.',
-    answers: { 200: ref('Withheld') },
-    query: ['after'],
-  },
-  'POST /_skerry/withheld': {
-    summary:
-      'Takes `{"release":[path],"drop":[path]}`, or one of both. Answers `{"released":1,"dropped":0}`.',
-    answers: { 200: ref('Decided') },
-    errors: [408, 413, 415],
-    body: JSON_BODY,
-  },
-}
-
 export const operations: Readonly<Record<string, Operation>> = {
   ...state,
   ...node,
-  ...tombstones,
 }

@@ -1,8 +1,8 @@
 import type { Command } from 'commander'
-import { skerryError } from '../core/errors.ts'
-import { jsonElements, jsonMembers } from '../core/json.ts'
-import { EVERYTHING, isGlob, matches } from '../core/path.ts'
-import { addRemoteFlags, Remote, type RemoteFlags } from './remote.ts'
+import { skerryError } from '../../../core/errors.ts'
+import { jsonElements, jsonMembers } from '../../../core/json.ts'
+import { EVERYTHING, isGlob, matches } from '../../../core/path.ts'
+import { addRemoteFlags, Remote, type RemoteFlags } from '../../../cli/remote.ts'
 
 const ROUTE = '/_skerry/withheld'
 

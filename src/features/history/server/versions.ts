@@ -1,25 +1,25 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import { authorMembers } from '../../core/author.ts'
-import { skerryError } from '../../core/errors.ts'
-import { splitMembers } from '../../core/json.ts'
-import { scanRequest } from '../../core/json-scan.ts'
-import { isGlob, lastSegment, pathJson } from '../../core/path.ts'
-import type { Turns } from '../../core/turns.ts'
+import { authorMembers } from '../../../core/author.ts'
+import { skerryError } from '../../../core/errors.ts'
+import { splitMembers } from '../../../core/json.ts'
+import { scanRequest } from '../../../core/json-scan.ts'
+import { isGlob, lastSegment, pathJson } from '../../../core/path.ts'
+import type { Turns } from '../../../core/turns.ts'
 import type {
   HistoryOptions,
   MemberChange,
   PathVersion,
   PathVersions,
-} from '../../state/reads/history-reader.ts'
-import type { State } from '../../state/state.ts'
-import type { Verb } from '../access/access.ts'
-import { clientOf } from '../access/client.ts'
-import { type Access, OPERATORS, writerIn } from '../access/policy.ts'
-import { targetPath, targetQuery } from '../http/address.ts'
-import { bodyText, JSON_TYPE } from './body.ts'
-import { commitAskedBy, commitShortfall } from './commit.ts'
-import { sendText } from './compression.ts'
-import { conditionOf, etagOf } from './conditions.ts'
+} from '../../../state/reads/history-reader.ts'
+import type { State } from '../../../state/state.ts'
+import type { Verb } from '../../../server/access/access.ts'
+import { clientOf } from '../../../server/access/client.ts'
+import { type Access, OPERATORS, writerIn } from '../../../server/access/policy.ts'
+import { targetPath, targetQuery } from '../../../server/http/address.ts'
+import { bodyText, JSON_TYPE, readBodiesAsJson } from '../../../server/rest/body.ts'
+import { commitAskedBy, commitShortfall } from '../../../server/rest/commit.ts'
+import { sendText } from '../../../server/rest/compression.ts'
+import { conditionOf, etagOf } from '../../../server/rest/conditions.ts'
 
 const HISTORY_PATH = '_skerry/history/'
 
@@ -33,6 +33,7 @@ const WHOLE = /^\d{1,15}$/
  * - `DELETE /_skerry/history/{path or glob}` clears the history; for operators
  */
 export function historyRoutes(app: FastifyInstance, state: State): void {
+  readBodiesAsJson(app)
   app.get('/_skerry/history/*', { config: { access: onPath('read') } }, async (request, reply) => {
     const path = pathOf(request)
     const range = rangeOf(targetQuery(request.raw.url!))

@@ -1,7 +1,7 @@
-import { skerryError } from '../core/errors.ts'
-import { jsonElements, jsonMembers } from '../core/json.ts'
-import { millisecondsAt } from './moment.ts'
-import type { Remote } from './remote.ts'
+import { skerryError } from '../../../core/errors.ts'
+import { jsonElements, jsonMembers } from '../../../core/json.ts'
+import { millisecondsAt } from '../../../cli/moment.ts'
+import type { Remote } from '../../../cli/remote.ts'
 
 export interface ChangesFlags {
   readonly origin?: string

@@ -1,9 +1,9 @@
 import type { Command } from 'commander'
-import { skerryError } from '../core/errors.ts'
-import { followerWords } from '../core/fleet/words.ts'
-import { type LeaderStatus, relocationRows } from './relocation.ts'
-import { addRemoteFlags, Remote, type RemoteFlags } from './remote.ts'
-import { table } from './table.ts'
+import { skerryError } from '../../../core/errors.ts'
+import { followerWords } from '../../../core/fleet/words.ts'
+import { type LeaderStatus, relocationRows } from '../../../cli/relocation.ts'
+import { addRemoteFlags, Remote, type RemoteFlags } from '../../../cli/remote.ts'
+import { table } from '../../../cli/table.ts'
 
 interface LeaderFlags extends RemoteFlags {
   readonly movesTo?: string

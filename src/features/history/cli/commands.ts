@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
-import { skerryError } from '../core/errors.ts'
-import { jsonElements, jsonMembers } from '../core/json.ts'
+import { skerryError } from '../../../core/errors.ts'
+import { jsonElements, jsonMembers } from '../../../core/json.ts'
 import { type ChangesFlags, printChanges } from './changes.ts'
 import {
   addRemoteFlags,
@@ -9,8 +9,8 @@ import {
   type RemoteFlags,
   targetOf,
   withQuery,
-} from './remote.ts'
-import { table } from './table.ts'
+} from '../../../cli/remote.ts'
+import { table } from '../../../cli/table.ts'
 
 interface HistoryFlags extends RemoteFlags, ChangesFlags {
   readonly before?: string

@@ -1,14 +1,14 @@
 import type { FastifyInstance } from 'fastify'
-import { SkerryError, skerryError } from '../../core/errors.ts'
-import { stampOf } from '../../core/entry.ts'
-import { assertKey, EVERYTHING, matches } from '../../core/path.ts'
-import type { PathVersion } from '../../state/reads/history-reader.ts'
-import type { State } from '../../state/state.ts'
-import type { Store } from '../../store/store.ts'
-import type { Principal } from '../access/access.ts'
-import { OPERATORS } from '../access/policy.ts'
-import { JSON_TYPE } from '../rest/body.ts'
-import { versionMembers } from '../rest/history.ts'
+import { SkerryError, skerryError } from '../../../core/errors.ts'
+import { stampOf } from '../../../core/entry.ts'
+import { assertKey, EVERYTHING, matches } from '../../../core/path.ts'
+import type { PathVersion } from '../../../state/reads/history-reader.ts'
+import type { State } from '../../../state/state.ts'
+import type { Store } from '../../../store/store.ts'
+import type { Principal } from '../../../server/access/access.ts'
+import { OPERATORS } from '../../../server/access/policy.ts'
+import { JSON_TYPE } from '../../../server/rest/body.ts'
+import { versionMembers } from './versions.ts'
 
 /** The most paths that one answer looks at. */
 const MAX_LOOKED_PATHS = 1000
@@ -36,27 +36,25 @@ interface Asked {
  * time. It covers the newest change of each path, and earlier ones if history is kept. `next` is the `after` of the
  * next page.
  */
-export function changesRoutes(store: Store, state: State) {
-  return async function changes(app: FastifyInstance): Promise<void> {
-    const operators = { config: { access: OPERATORS } }
-    app.get<ChangesRoute>('/_skerry/changes', operators, async ({ query, principal }, reply) => {
-      const { key = EVERYTHING, origin, by } = query
-      assertKey(key)
-      const [since, after] = [wholeIn(query, 'since'), wholeIn(query, 'after')]
-      const { changes, upTo } = await store.changesAfter(Number(after), MAX_LOOKED_PATHS)
-      const asked = { key, origin, by, since, principal }
-      const found: string[] = []
-      for (const { entry } of changes) {
-        // Earlier changes of a path are older than its newest one.
-        if (stampOf(entry) < since || !matches(key, entry.path)) continue
-        if (principal.may('read', entry.path))
-          found.push(...(await written(state, entry.path, asked)))
-      }
-      void reply.header('content-type', JSON_TYPE)
-      const next = upTo < store.seq && upTo > Number(after) ? `,"next":${upTo}` : ''
-      return `{"changes":[${found.join(',')}]${next}}`
-    })
-  }
+export function changesRoute(app: FastifyInstance, store: Store, state: State): void {
+  const operators = { config: { access: OPERATORS } }
+  app.get<ChangesRoute>('/_skerry/changes', operators, async ({ query, principal }, reply) => {
+    const { key = EVERYTHING, origin, by } = query
+    assertKey(key)
+    const [since, after] = [wholeIn(query, 'since'), wholeIn(query, 'after')]
+    const { changes, upTo } = await store.changesAfter(Number(after), MAX_LOOKED_PATHS)
+    const asked = { key, origin, by, since, principal }
+    const found: string[] = []
+    for (const { entry } of changes) {
+      // Earlier changes of a path are older than its newest one.
+      if (stampOf(entry) < since || !matches(key, entry.path)) continue
+      if (principal.may('read', entry.path))
+        found.push(...(await written(state, entry.path, asked)))
+    }
+    void reply.header('content-type', JSON_TYPE)
+    const next = upTo < store.seq && upTo > Number(after) ? `,"next":${upTo}` : ''
+    return `{"changes":[${found.join(',')}]${next}}`
+  })
 }
 
 /** Serialises the versions of a path that match the query. */

@@ -1,0 +1,54 @@
+import type { Plugin } from '../../server/feature.ts'
+import { JSON_BODY, type Operation, ref } from '../../server/operation.ts'
+import type { Links } from '../../server/links/links.ts'
+
+export const operations: Record<string, Operation> = {
+  'POST /_skerry/forget': {
+    summary: 'Takes `{"node":"north"}`: that node will not come back. Answers the same.',
+    answers: { 200: ref('Any') },
+    errors: [404, 408, 409, 413, 415],
+    body: JSON_BODY,
+  },
+  'POST /_skerry/leader': {
+    summary:
+      'Takes `{"movesTo":"https://…"}`: this leader moves there, or stays if it is null. With `{"addresses":[…]}`, this node looks for its leader there.',
+    answers: { 200: ref('Any') },
+    errors: [408, 409, 413, 415],
+    body: JSON_BODY,
+  },
+  'GET /_skerry/withheld': {
+    summary:
+      'Lists up to 1,000 withheld versions after the path `after`, as `{"count","withheld":[…]}`, with `next` if there are more.',
+    answers: { 200: ref('Withheld') },
+    query: ['after'],
+  },
+  'POST /_skerry/withheld': {
+    summary:
+      'Takes `{"release":[path],"drop":[path]}`, or one of both. Answers `{"released":1,"dropped":0}`.',
+    answers: { 200: ref('Decided') },
+    errors: [408, 413, 415],
+    body: JSON_BODY,
+  },
+}
+
+/** Adds the routes by which an operator forgets a node, decides on withheld versions, and moves the leader. */
+export const operator: Plugin = {
+  async open({ store }) {
+    const { tombstoneRoutes } = await import('./server/tombstones.ts')
+    const { leaderRoute } = await import('./server/leader.ts')
+    let links: Links
+    return {
+      name: 'operator',
+      operations,
+      attach: (parts) => (links = parts.links),
+      routes(app) {
+        app.removeAllContentTypeParsers()
+        app.addContentTypeParser('*', { parseAs: 'buffer' }, (_request, body, done) =>
+          done(null, body),
+        )
+        tombstoneRoutes(app, store, links)
+        leaderRoute(app, links)
+      },
+    }
+  },
+}
