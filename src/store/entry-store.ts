@@ -111,7 +111,7 @@ export interface Change {
   readonly by?: Writer | undefined
 }
 
-/** Changes that became durable together; those of one atomic write are never split. */
+/** Changes that became durable together; those of one atomic write are never split, except after `bulk`. */
 export interface Commit {
   readonly changes: readonly Change[]
   /** The newest sequence number now durable. */
@@ -120,10 +120,20 @@ export interface Commit {
   readonly summarized?: true
   /** Globs that were emptied before these changes; their tombstones come in later commits. */
   readonly deleted?: readonly string[]
-  /** Set if the changes are too many or too large for one turn of the event loop. Listeners should reload instead. */
-  readonly bulk?: true
+  /** Announces a commit that is too large for one turn of the event loop. Listeners must reload cached entries. */
+  readonly bulk?: Bulk
+  /** Set on the parts in which the changes of a bulk commit follow. Readers have seen all of them since `bulk`. */
+  readonly late?: true
   /** Set if the store lost unknown changes. Listeners must reload any cached entries. */
   readonly rewound?: true
+}
+
+/** A summary of the changes of a bulk commit. */
+export interface Bulk {
+  /** Paths and globs that cover all changed paths. */
+  readonly patterns: readonly string[]
+  /** The entries that the commit wrote. All its other changes are deletes. */
+  readonly written: readonly Entry[]
 }
 
 /** The visible entries of a glob, and the sequence number of that snapshot. */

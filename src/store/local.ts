@@ -2,13 +2,15 @@ import { pack } from '../core/codec.ts'
 import type { Entry } from '../core/entry.ts'
 import type { Env } from '../core/env.ts'
 import { DEFAULT_MAX_CLOCK_DRIFT_MS, HybridClock } from '../core/hlc.ts'
-import { Turns } from '../core/turns.ts'
+import { type Steps, Turns } from '../core/turns.ts'
 import { Archive, deletionsIn } from './archive/archive.ts'
 import { NO_HISTORY } from './archive/policy.ts'
 import { DeferredVersions } from './clock/deferred.ts'
 import { backupBytes } from './disk/backup.ts'
 import { closable, type ClosableEngine } from './disk/closable.ts'
 import { CommitQueue, type Submit } from './commit/queue.ts'
+import { isBulk, summarizing } from './feed/bulk.ts'
+import type { Bulk } from './entry-store.ts'
 import { deliver } from './feed/delivery.ts'
 import type { Digest } from './digest.ts'
 import { Digests } from './feed/digests.ts'
@@ -34,10 +36,6 @@ import * as port from './store.ts'
 import type { StoreEngine } from './store-engine.ts'
 import type { LocalStoreOptions } from './opener.ts'
 import type { WithheldVersions } from './withheld/withheld.ts'
-
-/** A commit beyond this many changes, or characters of replaced entries, is published as `bulk`. */
-const BULK_CHANGES = 15_000
-const BULK_CHARACTERS = 32 * 1024 * 1024
 
 /** A store on an engine that one process owns: in memory or embedded on the disk. */
 export class LocalStore implements port.Store {
@@ -221,7 +219,9 @@ export class LocalStore implements port.Store {
     return this.#digests.of(key)
   }
 
-  hashed(key: string, from: string, to: string, limit: number): Promise<port.HashedPage> {
+  async hashed(key: string, from: string, to: string, limit: number): Promise<port.HashedPage> {
+    const indexing = this.#engine.indexingByHash?.(this.#env.hash)
+    if (indexing) await this.#submit(() => indexing)
     return this.pages.hashed(key, from, to, limit)
   }
 
@@ -399,6 +399,8 @@ export class LocalStore implements port.Store {
   }
 
   async #commit(group: Group, turns: Turns): Promise<void> {
+    const bulk = isBulk(group) ? await turns.run(summarizing(group)) : undefined
+    let late: Steps<void> | undefined
     try {
       const withheldMore = group.withheldMore
       const steps = await turns.run(group.steps())
@@ -408,7 +410,7 @@ export class LocalStore implements port.Store {
         const shown = (): void => {
           this.#withheld.changed(withheldMore)
           applyDigests()
-          this.#publish(group)
+          late = this.#publish(group, bulk)
         }
         return this.#engine.write(steps, shown, turns)
       })
@@ -417,19 +419,22 @@ export class LocalStore implements port.Store {
       this.#clock.raise(group.mark)
       throw error
     }
+    if (late) await turns.run(late)
   }
 
-  #publish(group: Group): void {
-    this.pages.follow(group)
+  /** Shows a durable commit to readers and listeners. For a bulk commit, returns the steps that remain. */
+  #publish(group: Group, bulk: Bulk | undefined): Steps<void> | undefined {
+    if (bulk) this.pages.clearCache()
+    else this.pages.follow(group)
     this.disk.damage.replaced(group.records.keys())
     for (const [path, { seq }] of group.collected) this.#feed.drop(path, seq)
     this.#seq = group.seq
     group.finish()
     this.#deferred.follow(group)
     const { changes, deleted } = group
-    if (changes.length + deleted.length === 0) return
-    const bulk = changes.length > BULK_CHANGES || group.loaded > BULK_CHARACTERS
-    const flags = { ...(deleted.length > 0 && { deleted }), ...(bulk && { bulk }) }
-    this.#feed.publish({ changes, seq: this.#seq, ...flags })
+    const commit = { changes, seq: this.#seq, ...(deleted.length > 0 && { deleted }) }
+    if (bulk) return this.#feed.announce({ ...commit, bulk })
+    if (changes.length + deleted.length > 0) this.#feed.publish(commit)
+    return undefined
   }
 }

@@ -1,6 +1,6 @@
-import { stampOf } from '../core/entry.ts'
+import { type Hash, stampOf } from '../core/entry.ts'
 import { BTree } from '../core/tree.ts'
-import type { Turns } from '../core/turns.ts'
+import { atOnce, type Steps, type Turns } from '../core/turns.ts'
 import { pathHash } from './digest.ts'
 import { type EngineItem, type EngineRange, SCAN_CHUNK } from './engine.ts'
 import { type Held, visible } from './held.ts'
@@ -100,14 +100,27 @@ export class MemoryEngine implements StoreEngine {
     }
   }
 
+  indexingByHash(hash: Hash): Steps<void> | undefined {
+    const order = { by: 'hash', hash, from: '', to: '' } as const
+    const isQuick = this.#paths.size <= STEPS_AT_ONCE
+    return this.#indexOf(order) || isQuick ? undefined : this.#indexing(order)
+  }
+
   #treeOf(order: Order): Tree<Held> {
     if (order.by === 'path') return this.#paths
-    const known = this.#indexes.find((index) => index.order.by === order.by)
-    if (known !== undefined) return known.tree
+    atOnce(this.#indexing(order))
+    return this.#indexOf(order)!
+  }
+
+  #indexOf({ by }: Order): Tree<Held> | undefined {
+    return this.#indexes.find(({ order }) => order.by === by)?.tree
+  }
+
+  *#indexing(order: Order): Steps<void> {
+    if (this.#indexOf(order)) return
     const tree = newTree<Held>()
-    for (const held of this.all) put(tree, keyOf(order, held), held)
+    for (const held of this.#paths.values()) yield put(tree, keyOf(order, held), held)
     this.#indexes.push({ order, tree })
-    return tree
   }
 }
 

@@ -1,5 +1,5 @@
 import type { Hash } from '../core/entry.ts'
-import type { Turns } from '../core/turns.ts'
+import type { Steps, Turns } from '../core/turns.ts'
 import type { CreationRange } from './creation-index.ts'
 import type { DamageListener, Engine, EngineOp } from './engine.ts'
 import type { Held } from './held.ts'
@@ -43,6 +43,8 @@ export interface StoreEngine extends Engine {
   /** The most characters of stored entries that one atomic write may read into memory. Default: any number. */
   readonly maxLoadedCharacters?: number
   held(path: string): Held | undefined
+  /** Returns the steps that build a missing index by hash. No write may run meanwhile. */
+  indexingByHash?(hash: Hash): Steps<void> | undefined
   /** Reads records in chunks, from a snapshot taken at the call. */
   walk(walk: Walk): AsyncIterable<readonly Held[]>
   /** @param turns slices a long write; readers see none of it until `shown` */

@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { tombstone } from '../../src/core/entry.ts'
+import type { StateChange } from '../../src/state/rules/filters.ts'
 import { State } from '../../src/state/state.ts'
 import { Digest } from '../../src/store/digest.ts'
 import { LocalStore } from '../../src/store/local.ts'
@@ -7,6 +8,7 @@ import { MemoryEngine } from '../../src/store/memory.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
 import type { Commit, Write } from '../../src/store/store.ts'
 import { directory } from '../server/directory.ts'
+import { runningNode } from '../server/running.ts'
 import { HurriedEnv } from './hurried.ts'
 
 const ENGINES = {
@@ -47,6 +49,44 @@ test.each(Object.entries(ENGINES))('in %s, a sliced commit is all or none', asyn
   expect(late.length).toBeGreaterThan(2)
   for (const each of [digest, ...(await Promise.all(late))])
     expect(each.root()).toBe(scanned.root())
+})
+
+test('after a bulk commit, lists and indexes are whole, and hooks get each change in order', async () => {
+  const env = new HurriedEnv()
+  const store = await LocalStore.open(new MemoryEngine(), env)
+  const paths = pathsOf(16_000)
+  await store.write(writesOf([...paths, 'other/a'], '{"code":1}'))
+  const changed: string[] = []
+  const onChange = ({ path, after }: StateChange) => changed.push(`${path} ${after !== undefined}`)
+  const { url, state } = await runningNode({
+    ...{ memory: false, store: { open: () => Promise.resolve(store) } },
+    ...{ unique: { 'box/*': ['code'] }, filters: { 'box/*': { onChange } } },
+  })
+  const frames = (pattern: string) => {
+    const texts: string[] = []
+    const frame = ({ text }: { text: string }) => texts.push(text)
+    state.text.watch(pattern, { frame, bufferedBytes: 0, ended: () => undefined })
+    return texts
+  }
+  const [list, entry, other] = [frames('box/*'), frames('box/9'), frames('other/*')]
+  await expect.poll(() => list.length + entry.length + other.length).toBe(3)
+  const batch = state.text.batch([
+    { op: 'delete', path: 'box/*' },
+    { op: 'set', path: 'box/7', data: '{"code":2}' },
+  ])
+  await expect.poll(() => store.readNow('box/9'), { interval: 1 }).toBeUndefined()
+  const post = (code: number) =>
+    fetch(`${url}/box/new`, { method: 'POST', body: `{"code":${code}}` })
+  expect((await post(2)).status).toBe(409)
+  await batch
+  await expect.poll(() => list.length + entry.length).toBe(4)
+  expect(JSON.parse(list[1]!)).toMatchObject({ snapshot: true, data: [{ path: 'box/7' }] })
+  expect(entry[1]).not.toContain('box/9')
+  expect((await post(1)).status).toBe(200)
+  const deletes = paths.toSorted().map((path) => `${path} false`)
+  await expect.poll(() => changed.length).toBe(paths.length + 2)
+  expect(changed).toEqual([...deletes, 'box/7 true', 'box/new true'])
+  expect(other).toHaveLength(1)
 })
 
 /** A store with five entries of 6 MB, of which one request may read three. */

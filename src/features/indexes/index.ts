@@ -3,7 +3,7 @@ import type { Env } from '../../core/env.ts'
 import { messageOf } from '../../core/errors.ts'
 import { intersect, matches } from '../../core/path.ts'
 import type { Key } from '../../core/query/key.ts'
-import { Turns } from '../../core/turns.ts'
+import { STEP_CHARACTERS, Turns } from '../../core/turns.ts'
 import { caughtUp } from '../../state/reads/search.ts'
 import type { Commit, EntryStore } from '../../store/entry-store.ts'
 import { Rows, take, type Update } from './rows.ts'
@@ -117,13 +117,14 @@ export class Index {
     }
   }
 
-  follow({ changes, deleted, rewound, summarized, bulk }: Commit): void {
+  follow({ changes, deleted, rewound, summarized, bulk, late }: Commit): void {
+    if (late) return
     const { pattern } = this.definition
     const { store } = this.#options
-    // Neither a loss of data nor a range delete names its paths, and a bulk commit names too many.
-    const isBulk = bulk === true && changes.some(({ entry }) => matches(pattern, entry.path))
+    // A loss of data, a range delete and a bulk commit don't list their deletes.
+    const unlisted = [...(deleted ?? []), ...(bulk?.patterns ?? [])]
     if (rewound || this.#epoch !== store.epoch) this.#rebuild('building')
-    else if (isBulk || deleted?.some((glob) => intersect(glob, pattern) !== undefined)) {
+    else if (unlisted.some((glob) => intersect(glob, pattern) !== undefined)) {
       this.#rebuild(this.isUsable && store.readNow !== undefined ? 'checking' : 'building')
     }
     if (this.state === 'failed' || this.state === 'too-large') return
@@ -136,12 +137,18 @@ export class Index {
     for (const { entry, before: replaced, after, range } of changes) {
       const { path } = entry
       // The build after a range delete has left out the entries that its later tombstones replace.
-      const before = range === undefined && !isBulk ? replaced : undefined
+      const before = range === undefined ? replaced : undefined
       if (before === after || !matches(pattern, path)) continue
-      if (skipsSame && before && after && rows.isSame(before, after)) continue
-      const old = hasBefore ? (before ? rows.rowOf(before) : null) : undefined
+      // Looking the old row up is faster than reading a long entry.
+      const isLong = (before?.data?.length ?? 0) > STEP_CHARACTERS
+      if (!isLong && skipsSame && before && after && rows.isSame(before, after)) continue
+      const old = hasBefore && !isLong ? (before ? rows.rowOf(before) : null) : undefined
       updates.push({ path, row: after && rows.rowOf(after), old })
       this.#changed?.add(path)
+    }
+    for (const entry of bulk?.written ?? []) {
+      if (matches(pattern, entry.path)) updates.push({ path: entry.path, row: rows.rowOf(entry) })
+      this.#changed?.add(entry.path)
     }
     this.#scanned.apply(updates)
     if (this.rows !== this.#scanned) this.rows.apply(updates)

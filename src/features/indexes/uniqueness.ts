@@ -96,7 +96,12 @@ export class UniqueMembers implements Uniqueness {
     )
     if (concerned.length === 0) return submit(writes)
     const call: Call = new Map()
-    const guarded = writes.map((write) => ({ ...write, decide: this.#guard(call, write) }))
+    // The many deletes of a glob share one decision, and so one guard.
+    const guards = new Map<Decide, Decide>()
+    const guarded = writes.map((write) => {
+      if (!guards.has(write.decide)) guards.set(write.decide, this.#guard(call, write.decide))
+      return { ...write, decide: guards.get(write.decide)! }
+    })
     return this.#submitWhenCurrent(concerned, () => submit(guarded)).finally(() =>
       this.#release(call),
     )
@@ -113,14 +118,14 @@ export class UniqueMembers implements Uniqueness {
     return result
   }
 
-  #guard(call: Call, { path, decide }: Write | Delivery): Decide {
+  #guard(call: Call, decide: Decide): Decide {
     const decision: Decision = { call }
     return (...seen) => {
       decision.held = seen[0]
       this.#deciding = decision
       try {
         const data = decide(...seen)
-        if (data === null) this.#setClaims(call, path as string, [])
+        if (data === null && seen[0]) this.#setClaims(call, seen[0].path, [])
         return data
       } catch (error) {
         // The whole call is undone, so later calls of the same commit may claim its values.
@@ -152,7 +157,7 @@ export class UniqueMembers implements Uniqueness {
   }
 
   #release(call: Call): void {
-    for (const path of call.keys()) this.#setClaims(call, path, [])
+    for (const [path, { length }] of call) if (length > 0) this.#setClaims(call, path, [])
     call.clear()
   }
 }

@@ -261,14 +261,14 @@ export class Live {
   }
 
   #commit(commit: Commit): void {
+    if (commit.late) return
     if (this.#byQuery.size > 0) this.#enqueue(commit)
     if (this.#byPath.size + this.#byGlob.size === 0) return
     const { changes, seq, deleted, rewound, bulk } = commit
-    if (rewound || deleted) {
+    if (rewound || deleted || bulk) {
       for (const view of [...this.#byPath.values(), ...this.#byGlob.values()])
         atOnce(this.#applyWithoutPaths(view, commit))
     }
-    if (bulk) for (const view of this.#byGlob.values()) this.#refill(view)
     const touched: Touched = new Map()
     for (const { entry, before, after } of changes) {
       // A deferred version leaves the visible entry unchanged.
@@ -276,7 +276,6 @@ export class Live {
       const { path } = entry
       const exact = this.#byPath.get(path)
       if (exact !== undefined) note(touched, exact, path, after)
-      if (bulk) continue
       for (const [glob, view] of this.#byGlob)
         if (matches(glob, path)) note(touched, view, path, after)
     }
@@ -285,7 +284,7 @@ export class Live {
 
   #enqueue(commit: Commit): void {
     if (this.#isOverrun) return
-    if (!commit.bulk && this.#backlog.weight <= MAX_BACKLOG) {
+    if (this.#backlog.weight <= MAX_BACKLOG) {
       const weight = commit.changes.reduce(
         (sum, { entry, before }) => sum + sizeOf(entry) + (before ? sizeOf(before) : 0),
         0,
@@ -303,9 +302,9 @@ export class Live {
   /** Applies a commit to the query views, yielding after each step. */
   *#route(commit: Commit): Iterable<void> {
     if (this.#isOverrun) return
-    const { changes, seq, deleted, rewound, summarized } = commit
+    const { changes, seq, deleted, rewound, bulk, summarized } = commit
     const views = this.#byQuery
-    if (rewound || deleted)
+    if (rewound || deleted || bulk)
       for (const view of views.values()) yield yield* this.#applyWithoutPaths(view, commit)
     const touched: Touched = new Map()
     for (const { entry, before, after } of changes) {
@@ -327,9 +326,9 @@ export class Live {
       this.#fill(view).catch((error: unknown) => this.#end(view, reasonOf(error)))
   }
 
-  /** Applies the parts of a commit that list no paths: rewinds and range deletes. */
-  *#applyWithoutPaths(view: View, { rewound, deleted = [] }: Commit): Steps<void> {
-    if (rewound) this.#refill(view)
+  /** Applies the parts of a commit that list no paths: rewinds, range deletes and the announcement of a bulk commit. */
+  *#applyWithoutPaths(view: View, { rewound, bulk, deleted = [] }: Commit): Steps<void> {
+    if (rewound || bulk?.patterns.some((glob) => intersect(glob, view.pattern))) this.#refill(view)
     for (const glob of deleted) {
       if (intersect(glob, view.pattern) !== undefined)
         yield* this.#update(

@@ -105,9 +105,11 @@ export class Writer {
       place?.release()
       throw error
     })
-    // Publishing the deletes of a glob may have used up this turn of the event loop.
+    // Each pass over the deletes of a glob may use up a turn of the event loop.
     if (turns?.isOver) await turns.next()
-    const commitment = place?.wait(changesOf(written))
+    const changes = place && changesOf(written)
+    if (turns?.isOver) await turns.next()
+    const commitment = place?.wait(changes!)
     const result = resultOf(written)
     for (const each of [result].flat()) if ('entry' in each) rules.afterWrite(each.entry.path)
     return { result, commitment }

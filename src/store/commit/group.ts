@@ -347,9 +347,10 @@ export class Group extends Staging {
     const history = this.#context.archive ? yield* this.#context.archive.ops(this.history) : []
     const withholding = withholdingOps(this.withheld, this.records, this.#context)
     const steps: StoreStep[] = [...this.metadata.values(), ...withholding, ...history]
-    yield
     for (const [path, old] of this.collected) steps.push({ path, old })
-    for (const [path, held] of this.records) steps.push({ path, held, old: this.replaced(path) })
+    for (const [path, held] of this.records) {
+      if (steps.push({ path, held, old: this.replaced(path) }) % 1024 === 0) yield
+    }
     return steps
   }
 

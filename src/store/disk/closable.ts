@@ -17,6 +17,7 @@ export function closable(engine: StoreEngine): ClosableEngine {
     held: (path) => open().held(path),
     scan: (range) => open().scan(range),
     walk: (walk) => open().walk(walk),
+    indexingByHash: (hash) => open().indexingByHash?.(hash),
     write: (steps, shown, turns) => engine.write(steps, shown, turns),
     close: () => {
       isClosed = true

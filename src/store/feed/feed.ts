@@ -1,5 +1,6 @@
 import { sizeOf } from '../../core/entry.ts'
 import { type Env, throwLater } from '../../core/env.ts'
+import type { Steps } from '../../core/turns.ts'
 import type { SequencedEntry } from '../replication.ts'
 import { type Change, type Commit, type FeedPage, MAX_PAGE_CHARACTERS } from '../store.ts'
 
@@ -7,10 +8,15 @@ import { type Change, type Commit, type FeedPage, MAX_PAGE_CHARACTERS } from '..
 const RECENT_CHANGES = 8192
 const RECENT_CHARACTERS = 16 * 1024 * 1024
 
+/** The changes in one part of a bulk commit. */
+const PART_CHANGES = 1000
+
+type Listener = (commit: Commit) => void
+
 /** Passes each commit on to its listeners, and remembers the newest changes. */
 export class Feed {
   readonly #env: Pick<Env, 'setTimer'>
-  readonly #listeners = new Set<(commit: Commit) => void>()
+  readonly #listeners = new Set<Listener>()
   /** Ring buffer of recent changes, indexed by `seq % RECENT_CHANGES`. */
   readonly #recent = new Array<SequencedEntry | undefined>(RECENT_CHANGES)
   /** The newest buffered sequence number of each path. Updated lazily, when the feed is read. */
@@ -33,21 +39,36 @@ export class Feed {
     return this.#first
   }
 
-  watch(listener: (commit: Commit) => void): () => void {
+  watch(listener: Listener): () => void {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)
   }
 
-  publish(commit: Commit): void {
+  publish(commit: Commit, listeners = [...this.#listeners]): void {
     // A deferred version that is released has its old number: it is news to readers only.
     for (const change of commit.changes) if (change.seq > this.#last) this.#remember(change)
-    for (const listener of [...this.#listeners]) {
+    for (const listener of listeners) {
       try {
         if (this.#listeners.has(listener)) listener(commit)
       } catch (error) {
         // A failing listener affects neither the commit nor other listeners.
         throwLater(this.#env, error)
       }
+    }
+  }
+
+  /** Announces a bulk commit at once. Returns the steps that pass its changes to the present listeners. */
+  announce({ changes, ...commit }: Commit): Steps<void> {
+    const listeners = [...this.#listeners]
+    this.restart(commit.seq)
+    this.publish({ ...commit, changes: [] }, listeners)
+    return this.#publishingParts(changes, commit.seq, listeners)
+  }
+
+  *#publishingParts(all: readonly Change[], seq: number, listeners: Listener[]): Steps<void> {
+    for (let at = 0; at < all.length; at += PART_CHANGES) {
+      yield
+      this.publish({ changes: all.slice(at, at + PART_CHANGES), seq, late: true }, listeners)
     }
   }
 
