@@ -5,6 +5,7 @@ import { type Entry, entryOf } from '../../../core/entry.ts'
 import { messageOf, skerryError } from '../../../core/errors.ts'
 import { assertJson, jsonMembers, parseInt64 } from '../../../core/json.ts'
 import { assertKey, EVERYTHING, matches, pathJson } from '../../../core/path.ts'
+import type { Steps } from '../../../core/turns.ts'
 import { DAMAGED_HEADER, PLACE_HEADER, TOTAL_HEADER } from '../headers.ts'
 import { assertLedHere } from '../../../state/rules/read-only.ts'
 import type { Store } from '../../../store/store.ts'
@@ -61,7 +62,10 @@ export function transferRoutes(
   const order = new ImportOrder()
   app.post<ImportRoute>('/_skerry/import', importing, async (request, reply) => {
     const merge = async (turn?: () => Promise<void>) => {
-      const entries = importedBy(request, readOnly)
+      const entries = await app.capacity.run(
+        request.body?.length ?? 0,
+        importedBy(request, readOnly),
+      )
       await turn?.()
       const { changed } = await store.merge(entries, { peer: '', by: writerIn(request) })
       return { entries: entries.length, changed }
@@ -74,13 +78,13 @@ export function transferRoutes(
 }
 
 /** The entries that a request imports, if the caller may write all of them. */
-function importedBy(
+function* importedBy(
   { query, body, principal }: FastifyRequest<ImportRoute>,
   readOnly: readonly string[],
-): Entry[] {
+): Steps<Entry[]> {
   const keys = [query.key ?? EVERYTHING].flat()
   keys.forEach(assertKey)
-  const posted = importedEntries(bodyText(body))
+  const posted = yield* importedEntries(bodyText(body))
   const entries = posted.filter(({ path }) => keys.some((key) => matches(key, path)))
   for (const { path } of entries) {
     assertMay(principal, 'write', path)
@@ -137,19 +141,22 @@ function oneLine(data: string): string {
 }
 
 /** @throws SKERRY_IMPORT_INVALID naming the line */
-function importedEntries(text: string): Entry[] {
-  const lines = text.split('\n')
+function* importedEntries(text: string): Steps<Entry[]> {
+  const lines = text.split('\n', MAX_IMPORT_LINES + 2)
   if (lines.at(-1) === '') lines.pop()
   if (lines.length > MAX_IMPORT_LINES) {
     throw skerryError('IMPORT_INVALID', lines.length, `a request has at most ${MAX_IMPORT_LINES}`)
   }
-  return lines.map((line, at) => {
+  const entries: Entry[] = []
+  for (const line of lines) {
+    yield
     try {
-      return importedEntry(line)
+      entries.push(importedEntry(line))
     } catch (error) {
-      throw skerryError('IMPORT_INVALID', at + 1, messageOf(error))
+      throw skerryError('IMPORT_INVALID', entries.length + 1, messageOf(error))
     }
-  })
+  }
+  return entries
 }
 
 /** A line as `export` writes it. */
