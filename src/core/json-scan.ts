@@ -82,6 +82,11 @@ export const LONG_RUN = 32
 
 /** Valid characters of a string. The repetitions are bounded, since each takes room on the stack. */
 const CHARACTERS = /(?:[ !#-[\]-\uffff]+|\\["\\/bfnrt]|\\u[\da-fA-F]{4}){0,1024}/y
+const TEXT = /"[ !#-[\]-\uffff]{0,256}"/.source
+const SCALAR = `(?:-?(?:0|[1-9]\\d{0,30})(?:\\.\\d{1,30})?|${TEXT})`
+/** Runs of plain elements and members, each with its comma. Skipping them is faster, but counts nothing. */
+const ELEMENTS = new RegExp(`(?:${SCALAR},){0,256}`, 'y')
+const MEMBERS = new RegExp(`(?:${TEXT}:${SCALAR},){0,256}`, 'y')
 const BLANKS = /[ \t\r\n]*/y
 const DIGITS = /\d*/y
 
@@ -140,6 +145,7 @@ class JsonScan {
   /** Scans up to the first value that ends behind the offset. Returns true at the end of the text. */
   advance(to = this.#text.length): boolean {
     const open = this.#open
+    const skips = this.#bounds === NO_BOUNDS && this.#tooLarge === undefined
     let isOpened = this.#isOpened ?? this.#value()
     while (open.length > 0) {
       if (this.#at > to) {
@@ -157,6 +163,8 @@ class JsonScan {
       if (!isOpened) {
         if (char !== COMMA) this.#fail()
         this.#at++
+        if (skips)
+          this.#at = runEnd(close === CLOSE_ARRAY ? ELEMENTS : MEMBERS, this.#text, this.#at)
       }
       if (this.#tooLarge !== undefined && this.#exceedsEnvelope(close)) throw this.#tooLarge()
       if (close === CLOSE_OBJECT) this.#name()

@@ -60,6 +60,7 @@ test('long strings, numbers and blanks are judged as JSON.parse judges them', ()
   const piece = fc.constantFrom(
     ...['x'.repeat(40), '1'.repeat(40), ' '.repeat(40), '\\n'.repeat(1100)],
     ...['"', '\\', '\\"', '\\u00e9', '\\u00g9', '\\x', '\n', 'é😀', ']', '[', ',', '.', 'e'],
+    ...['1,', '01,', '-0.5,', '1.,', '"a",', '"a":1,', '{"a":1,', '"a":1}'],
   )
   const texts = fc.tuple(fc.constantFrom('"', ''), fc.array(piece, { maxLength: 5 }))
   fc.assert(
