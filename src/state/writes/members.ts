@@ -8,8 +8,9 @@ import { isCounted, isObject } from '../../core/members/version.ts'
 
 // Finds the members named by a patch, and applies the form `add`.
 
-/** The most members at the top level of an entry whose patches merge: each patch splits the data several times. */
+/** The most top-level members and characters of an entry whose patches merge: each splits the data several times. */
 const MAX_TOP_MEMBERS = 10_000
+const MAX_CHARACTERS = 4 * 1024 * 1024
 
 /** The cost of rewriting a changed member, in unchanged members. */
 const CHANGED_MEMBER_COST = 8
@@ -101,6 +102,9 @@ export function checkEdit(held: Entry, patched: string, edit: Edit): number {
 
 /** @throws SKERRY_DATA_TOO_COMPLEX */
 function topMembers(data: string): number {
+  if (data.length > MAX_CHARACTERS) {
+    throw skerryError('DATA_TOO_COMPLEX', 'characters to merge or add to', MAX_CHARACTERS)
+  }
   const count = isObject(data) ? countMembers(data, MAX_TOP_MEMBERS) : 0
   if (count <= MAX_TOP_MEMBERS) return count
   throw skerryError('DATA_TOO_COMPLEX', 'members to merge or add to', MAX_TOP_MEMBERS)
