@@ -18,7 +18,7 @@ export const COSTLY = [
   'test/cluster/{worlds,keepers}.test.ts',
   'test/reporter.test.ts',
   // Full sizes.
-  'test/budget/{fuzz,turns,ways}.test.ts',
+  'test/budget/{bulk,fuzz,turns,ways}.test.ts',
   'test/cluster/ring/balance.test.ts',
   'test/sim/mesh.test.ts',
   'test/sync/bytes.test.ts',

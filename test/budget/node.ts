@@ -1,4 +1,4 @@
-import { type ChildProcess, fork } from 'node:child_process'
+import { type ChildProcess, fork, type Serializable } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, onTestFinished } from 'vitest'
 import { WebSocket } from 'ws'
@@ -8,15 +8,31 @@ import { bundledProgram } from '../programs.ts'
 /** The longest turn that any valid request may cause, in milliseconds of the processor. */
 const MAX_TURN_MS = 250
 
-/**
- * The options of tests at the limits. A busy machine stretches processor time too, through shared cores and caches.
- * That only ever adds time, so a test gets three attempts: a real fault fails all of them.
- */
-export const PATIENCE = { timeout: 300_000, retry: 2 }
+/** The options of tests at the limits, which a busy machine makes slow. */
+export const PATIENCE = { timeout: 300_000 }
 
 /** An object with so many members. */
 export function members(count: number, prefix = 'm'): string {
   return `{${Array.from({ length: count }, (_, at) => `"${prefix}${at}":1`).join()}}`
+}
+
+/**
+ * On a busy machine the collector's threads get no processor, and the main thread does their work. So collections
+ * count only in a run by hand, which needs a quiet machine.
+ */
+export const IS_BY_HAND = process.env['BUDGET_REQUESTS'] !== undefined
+
+/** The longest turn of an event loop in milliseconds of the processor, with and without garbage collection. */
+export interface LongestTurn {
+  readonly wholeMs: number
+  readonly ownMs: number
+}
+
+export interface CappedOptions extends ServerOptions {
+  /** The number of entries in `small/*` before the node listens or links. */
+  readonly entries?: number
+  /** The address of a Redis that keeps the data. */
+  readonly redis?: string
 }
 
 /** A node in a process of its own, with a heap of 256 MB. */
@@ -30,8 +46,7 @@ export class CappedNode {
     this.url = url
   }
 
-  /** @param options `entries` fills `small/*` with so many entries before the node listens or links */
-  static async start(options: ServerOptions & { entries?: number } = {}): Promise<CappedNode> {
+  static async start(options: CappedOptions = {}): Promise<CappedNode> {
     const program = await bundledProgram('test/budget/processes/capped.ts')
     const child = fork(program, [JSON.stringify(options)], {
       execArgv: ['--max-old-space-size=256'],
@@ -59,9 +74,19 @@ export class CappedNode {
     return { status: response.status, text, code: /"code":"SKERRY_(\w+)"/.exec(text)?.[1] }
   }
 
-  /** Opens the socket of a client, and waits for the greeting. */
-  async socket(): Promise<WebSocket> {
-    const socket = new WebSocket(`${this.url.replace('http', 'ws')}/_skerry/live`)
+  async versionOf(path: string): Promise<string | undefined> {
+    const { headers } = await fetch(`${this.url}/${path}`, { method: 'HEAD' })
+    return /[0-9a-f]{24}/.exec(headers.get('etag') ?? '')?.[0]
+  }
+
+  /** Writes so many small entries below `parent`. */
+  async fill(parent: string, count: number): Promise<void> {
+    await this.#ask([parent, count])
+  }
+
+  /** Opens the socket of a client or a subscriber, and waits for the first message. */
+  async socket(path = '_skerry/live'): Promise<WebSocket> {
+    const socket = new WebSocket(`${this.url.replace('http', 'ws')}/${path}`)
     onTestFinished(() => socket.terminate())
     await once(socket, 'message')
     return socket.on('error', () => undefined)
@@ -78,14 +103,19 @@ export class CappedNode {
 
   /** The longest turn of its event loop since the last call, in milliseconds of the processor. */
   async longestTurn(): Promise<number> {
+    const { wholeMs, ownMs } = (await this.#ask('report')) as LongestTurn
+    return IS_BY_HAND ? wholeMs : ownMs
+  }
+
+  #ask(question: Serializable): Promise<unknown> {
     return new Promise((resolve, reject) => {
       const ended = () => reject(new Error('the node has ended'))
       this.#child.once('exit', ended)
-      this.#child.once('message', (longest) => {
+      this.#child.once('message', (answer) => {
         this.#child.off('exit', ended)
-        resolve(longest as number)
+        resolve(answer)
       })
-      this.#child.send('report')
+      this.#child.send(question)
     })
   }
 
@@ -93,7 +123,7 @@ export class CappedNode {
   async assertShared(what: string, mostMs = MAX_TURN_MS): Promise<number> {
     const longestMs = await this.longestTurn()
     if (process.env['BUDGET_SHOW']) console.log(`${Math.round(longestMs)} ms: ${what}`)
-    expect(longestMs, what).toBeLessThan(mostMs)
+    expect.soft(longestMs, what).toBeLessThan(mostMs)
     return longestMs
   }
 }

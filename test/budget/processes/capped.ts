@@ -3,38 +3,87 @@
  * time, so waiting for a busy machine does not count.
  */
 import { existsSync, readFileSync } from 'node:fs'
-import { createServer, type ServerOptions } from '../../../src/index.ts'
+import { type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks'
+import { createServer, type Filters } from '../../../src/index.ts'
+import { redisStore } from '../../../src/redis.ts'
+import type { CappedOptions, LongestTurn } from '../node.ts'
 
 /** Linux counts the time of each thread. The threads that collect garbage or write to the disk hold up no caller. */
 const THREAD_TIMES = '/proc/thread-self/schedstat'
 const hasThreadTimes = existsSync(THREAD_TIMES)
 
-const { entries = 0, ...options } = JSON.parse(process.argv[2]!) as ServerOptions & {
-  entries?: number
+/** Changes the data in constant time, so that all measured time is the node's own. */
+function marked<T>(data: T, mark: string): T {
+  if (Array.isArray(data)) data[0] = mark
+  else if (typeof data === 'object' && data !== null) Object.assign(data, { mark })
+  return data
 }
-const server = await createServer({ port: 0, memory: true, ...options })
-for (let from = 0; from < entries; from += 1000) {
-  const paths = Array.from({ length: 1000 }, (_, at) => `small/${from + at}`)
-  await server.state.text.batch(paths.map((path) => ({ op: 'set', path, data: `"${server.id}"` })))
+
+const FUNCTIONS: Filters = {
+  'filtered/*': {
+    write: (_path, data: unknown) => marked(data, 'written'),
+    read: (_path, { data }) => ({ data: marked<unknown>(data, 'read') }),
+    onChange: () => undefined,
+  },
+  'ranked/*': { readList: (_path, entries) => entries.slice(0, 10) },
+  'many/*': { delete: () => undefined, onChange: () => undefined },
 }
+
+const { entries = 0, redis, ...options } = JSON.parse(process.argv[2]!) as CappedOptions
+const server = await createServer({
+  ...{ port: 0, memory: true, ...options, filters: { ...FUNCTIONS, ...options.filters } },
+  ...(redis && {
+    store: redisStore(redis, { name: `capped-${process.pid}`, durability: 'relaxed' }),
+  }),
+})
+await fill('small', entries)
 await server.listen()
 
 let last = { workedMs: workedMs(), atMs: performance.now() }
-let longestMs = 0
+let turns: { workedMs: number; fromMs: number; toMs: number }[] = []
+let collections: PerformanceEntry[] = []
+new PerformanceObserver((list) => collections.push(...list.getEntries())).observe({ type: 'gc' })
 setInterval(endTurn, 2)
-process.on('message', () => {
+process.on('message', (asked: 'report' | [string, number]) => {
+  if (asked !== 'report') return void fill(...asked).then(() => process.send!(0))
   endTurn()
-  process.send!(longestMs)
-  longestMs = 0
+  // The observer learns of collections in the next turn.
+  setImmediate(() => setImmediate(report))
 })
 process.on('disconnect', () => process.exit())
 process.send!(server.url)
 
+async function fill(parent: string, count: number): Promise<void> {
+  for (let from = 0; from < count; from += 1000) {
+    const writes = Array.from({ length: Math.min(1000, count - from) }, (_, n) => {
+      const at = from + n
+      const data = `{"name7":${at % 1000},"name8":${at},"by":"${server.id.slice(0, 8)}"}`
+      return { op: 'set', path: `${parent}/${at}`, data } as const
+    })
+    await server.state.text.batch(writes)
+    await new Promise((resolve) => setImmediate(resolve))
+  }
+}
+
 function endTurn(): void {
   const now = { workedMs: workedMs(), atMs: performance.now() }
   // The time of all threads together may exceed the time that has passed.
-  longestMs = Math.max(longestMs, Math.min(now.workedMs - last.workedMs, now.atMs - last.atMs))
+  const worked = Math.min(now.workedMs - last.workedMs, now.atMs - last.atMs)
+  if (worked > 10) turns.push({ workedMs: worked, fromMs: last.atMs, toMs: now.atMs })
   last = now
+}
+
+function report(): void {
+  const longest = { wholeMs: 0, ownMs: 0 }
+  for (const { workedMs, fromMs, toMs } of turns) {
+    const within = collections.filter(({ startTime }) => startTime >= fromMs && startTime < toMs)
+    const collectedMs = within.reduce((sum, { duration }) => sum + duration, 0)
+    longest.wholeMs = Math.max(longest.wholeMs, workedMs)
+    longest.ownMs = Math.max(longest.ownMs, workedMs * (1 - collectedMs / (toMs - fromMs)))
+  }
+  process.send!(longest satisfies LongestTurn)
+  turns = []
+  collections = []
 }
 
 function workedMs(): number {

@@ -1,0 +1,71 @@
+import { expect, test } from 'vitest'
+import { directory } from '../server/directory.ts'
+import { CappedNode, PATIENCE } from './node.ts'
+import { MAX_MANY } from './requests.ts'
+
+const offline = () => `{"kind":"delete","path":"many/*","stamp":${Date.now() + 1000}000000}`
+
+/** The ways to delete a glob entry by entry, in one atomic step. */
+const DELETES = {
+  'in a batch': async (node: CappedNode) => {
+    const { text } = await node.send('POST', '_skerry/batch', '[{"op":"delete","path":"many/*"}]')
+    expect(text).toContain(`"deleted":${MAX_MANY}`)
+  },
+  'with a commit level': async (node: CappedNode) => {
+    expect((await node.send('DELETE', 'many/*?commit=ONE')).status).toBe(204)
+  },
+  'from an outbox': async (node: CappedNode) => {
+    const message = `{"id":1,"op":"deliver","client":"${'a'.repeat(32)}","data":[${offline()}]}`
+    expect(await node.tell(message)).toContain('"written"')
+  },
+}
+
+test.each(Object.entries(DELETES))(
+  'a delete of the most entries %s holds up no reader',
+  PATIENCE,
+  async (way, remove) => {
+    const node = await CappedNode.start({
+      ...{ memory: false, data: await directory(), keys: ['many/*'] },
+      ...{ index: { 'many/*': ['name7'] }, unique: { 'many/*': ['name8'] } },
+    })
+    await node.fill('many', MAX_MANY)
+    const socket = await node.socket()
+    const last = new Map<string, string>()
+    socket.on('message', (data: Buffer) =>
+      last.set(data.toString('utf8', 0, 1), data.subarray(-12).toString()),
+    )
+    socket.send('{"id":1,"op":"watch","path":"many/*"}')
+    socket.send(
+      JSON.stringify({ id: 2, op: 'watch', path: 'many/*\n{"orderBy":"name7","limit":10000}' }),
+    )
+    await expect.poll(() => [...last.values()].join()).toMatch(/\}\]\},.*\}\]\}$/)
+    await node.send('GET', '?api=keys')
+    await node.assertShared(`${way}: before`)
+    await remove(node)
+    await expect
+      .poll(() => [...last.values()])
+      .toEqual([',"data":[]}', ',"data":[]}'].map((end) => `"${end}`))
+    expect((await node.send('GET', 'many/*?where=name7:gt:5&count')).text).toContain('"count":0')
+    await node.assertShared(way)
+  },
+)
+
+test('deletes with history are done or refused, but never end the node', PATIENCE, async () => {
+  const history = { '*/*': 1 }
+  const node = await CappedNode.start({ memory: false, data: await directory(), history })
+  await node.fill('many', MAX_MANY / 2)
+  await node.fill('more', MAX_MANY / 2)
+  expect((await node.send('DELETE', '*/*?commit=ONE')).code).toBe('WRITE_TOO_HEAVY')
+  expect((await node.send('DELETE', 'many/*?commit=ONE')).status).toBe(204)
+  await node.assertShared('history')
+})
+
+test('a batch that would read more than the heap holds is refused', PATIENCE, async () => {
+  const node = await CappedNode.start({ memory: false, data: await directory() })
+  const film = JSON.stringify('x'.repeat(9_900_000))
+  for (let at = 0; at < 30; at++) await node.send('POST', `films/${at}`, film)
+  const { code } = await node.send('POST', '_skerry/batch', '[{"op":"delete","path":"films/*"}]')
+  expect(code).toBe('WRITE_TOO_HEAVY')
+  expect((await node.send('DELETE', 'films/*')).status).toBe(204)
+  await node.assertShared('films')
+})

@@ -1,0 +1,243 @@
+import { Random } from '../../sim/random.ts'
+
+/** A request by HTTP, or a message on the socket of a client. */
+export type Ask = [method: string, path: string, body?: string, type?: string] | string
+
+/** The entries of `many/*`, which is filled anew for each round. Its deletes must stay within their limit. */
+export const MAX_MANY = 100_000
+
+/** One path for each treatment of large entries; `capped.ts` and the fuzzer configure them. */
+const PATHS = ['box/a', 'box/b', 'box/c', 'listed/a', 'filtered/a', 'ranked/a', 'unique/a']
+
+const GLOBS = ['box/*', 'filtered/*', 'ranked/*', 'unique/*', 'many/*', 'many/*']
+
+const QUERIES = [
+  ...['', '?limit=2', '?where=name99999:exists:true&orderBy=name7', '?orderBy=name7&limit=10000'],
+  ...['?count', '?groupBy=name7&sum=name8', '?where=name7:gt:5&where=name8:lt:99999&count'],
+]
+
+const OPTIONS = [
+  ...['', '\\n{\\"limit\\":10000,\\"orderBy\\":\\"name7\\"}', '\\n{\\"limit\\":2}'],
+  '\\n{\\"where\\":{\\"name7\\":{\\"gt\\":5}}}',
+]
+
+const PAGES = [
+  ...[
+    'keys',
+    'keys&filter=99',
+    'browse',
+    'browse&filter=name99999',
+    'browse&group=many&sort=data.name7',
+  ],
+  ...[
+    'deleted',
+    'deleted&filter=name7',
+    'deletes',
+    'conflicts',
+    'differences&node=PEER',
+    'copies&path=box/a',
+    'journal',
+  ],
+  ...['info', 'filters', 'state', 'pivot', 'rights'],
+]
+
+const FORMS = ['application/json', 'application/merge-patch+json', 'application/add+json']
+
+const many = (count: number, text: (at: number) => string) =>
+  Array.from({ length: count }, (_, at) => text(at)).join()
+
+/** Requests that keep all stated limits, many of them at those limits. */
+export class Requests {
+  /** A version of `box/a` that its history may still have. */
+  version = '0'.repeat(24)
+  /** The id of the linked node. */
+  peer = ''
+  readonly #random: Random
+  readonly #deck: (() => Ask)[] = []
+  #stamp = 0n
+
+  /** The ways in, each named by its route or socket operation and, after a comma, its variant. */
+  readonly ways: Readonly<Record<string, () => Ask>> = {
+    ...Object.fromEntries(
+      PATHS.flatMap((path): [string, () => Ask][] => [
+        [`POST /{path}, ${path}`, () => ['POST', path + this.#level(), this.#data()]],
+        [`PATCH /{path}, ${path}`, () => ['PATCH', path, this.#patch(), this.#pick(FORMS)]],
+      ]),
+    ),
+    'POST /{path}, push': () => ['POST', this.#pick(GLOBS.slice(0, 4)), this.#data()],
+    'PATCH /{path}, operations': () => {
+      return ['PATCH', this.#path(), this.#operations(), 'application/json-patch+json']
+    },
+    'GET /{path}': () => ['GET', this.#path()],
+    'GET /{path}, list': () => ['GET', this.#pick([...GLOBS, '*/*']) + this.#pick(QUERIES)],
+    'GET /{path}, long list': () => ['GET', `many/*${this.#pick(QUERIES)}`],
+    'DELETE /{path}': () => ['DELETE', this.#path()],
+    'DELETE /{path}, glob': () => ['DELETE', this.#pick(GLOBS) + this.#level()],
+    'POST /_skerry/batch': () => ['POST', `_skerry/batch${this.#level()}`, this.#batch()],
+    'GET /_skerry/history/{path}': () => ['GET', `_skerry/history/${this.#path()}`],
+    'POST /_skerry/history/{path}': () => {
+      return ['POST', '_skerry/history/box/a', `{"restore":"${this.version}"}`]
+    },
+    'DELETE /_skerry/history/{path}': () => ['DELETE', `_skerry/history/${this.#pick(GLOBS)}`],
+    'GET /': () => ['GET', `?api=${this.#pick(PAGES.slice(8))}`.replace('PEER', this.peer)],
+    'GET /, search': () => ['GET', `?api=${this.#pick(PAGES.slice(0, 8))}`],
+    'GET /metrics': () => ['GET', 'metrics'],
+    'GET /_skerry/status': () => ['GET', '_skerry/status'],
+    'GET /_skerry/changes': () => ['GET', '_skerry/changes?key=box/*'],
+    'GET /_skerry/export': () => ['GET', `_skerry/export?key=${this.#pick([...GLOBS, '**'])}`],
+    'GET /_skerry/backup': () => ['GET', '_skerry/backup'],
+    'POST /_skerry/import': () => ['POST', '_skerry/import', this.#lines()],
+    'POST /_skerry/withheld': () => {
+      return [
+        'POST',
+        '_skerry/withheld',
+        `{"drop":[${many(this.#upTo(1000), (at) => `"many/${at}"`)}]}`,
+      ]
+    },
+    get: () => message('get', this.#path()),
+    list: () => message('list', this.#pick(GLOBS) + this.#pick(OPTIONS)),
+    watch: () => message('watch', this.#pick(GLOBS) + this.#pick(OPTIONS)),
+    'watch, entry': () => message('watch', this.#path()),
+    set: () => message('set', this.#path(), this.#data()),
+    push: () => message('push', this.#pick(GLOBS.slice(0, 4)), this.#data()),
+    patch: () => message('patch', this.#path(), this.#patch()),
+    add: () => message('add', this.#path(), this.#numbers()),
+    delete: () => message('delete', this.#pick([...PATHS, ...GLOBS])),
+    batch: () => message('batch', '', this.#batch()),
+    deliver: () => this.#delivery(this.#offline(this.#pick(['set', 'patch']), this.#data())),
+    'deliver, many': () => {
+      const write = () => this.#offline(this.#pick(['set', 'patch', 'add']), '{"name7":1}')
+      return this.#delivery(many(1 + this.#upTo(99), write))
+    },
+    'deliver, glob': () => this.#delivery(this.#offline('delete', '0', this.#pick(GLOBS))),
+  }
+
+  constructor(seed: number) {
+    this.#random = new Random(seed)
+  }
+
+  /** Draws from a shuffled deck, so that each way comes once before any comes again. */
+  next(): Ask {
+    if (this.#deck.length === 0) this.#deck.push(...Object.values(this.ways))
+    return this.#deck.splice(this.#random.below(this.#deck.length), 1)[0]!()
+  }
+
+  /** A write for the linked node, which passes it on. */
+  linked(): Ask {
+    return ['POST', this.#pick(['box/a', 'box/d']), this.#data()]
+  }
+
+  /** A write of the entry that a request names; undefined if it names none. */
+  entryFor(ask: Ask): Ask | undefined {
+    const head = (typeof ask === 'string' ? ask : ask[1]).slice(0, 50)
+    const path = PATHS.find((each) => head.includes(each))
+    return path === undefined ? undefined : ['POST', path, this.#data()]
+  }
+
+  /** The number of entries for `many/*`. */
+  crowd(most: number): number {
+    return this.#upTo(most)
+  }
+
+  /** Draws a size: tiny, anywhere up to the limit, or the limit itself. */
+  #upTo(limit: number): number {
+    return this.#pick([this.#random.below(20), this.#random.below(limit), limit])
+  }
+
+  #pick<T>(choices: readonly T[]): T {
+    return this.#random.pick(choices)
+  }
+
+  #path(): string {
+    return this.#pick(PATHS)
+  }
+
+  #level(): string {
+    return this.#pick(['', '?commit=ONE', '?commit=ALL'])
+  }
+
+  #data(): string {
+    const members = () => this.#upTo(99_990)
+    return this.#pick([
+      () => `{${many(members(), (at) => `"name${at}":${at}`)}}`,
+      () => `[${many(members(), (at) => `{"own${at}":{}}`)}]`,
+      () => `[${many(this.#upTo(500_000), String)}]`,
+      () => {
+        const depth = this.#random.below(64)
+        return `${'{"a":['.repeat(depth)}1${']}'.repeat(depth)}`
+      },
+      () => `{${many(this.#upTo(10_000), (at) => `"name${at}":"${'\\"'.repeat(190)}"`)}}`,
+      () => `{"text":"${'x'.repeat(this.#upTo(9_900_000))}"}`,
+      () => `{${many(members(), (at) => `"name${at}":"${'y'.repeat(80)}"`)}}`,
+      () => `{${many(members(), (at) => `"name${at}": ${at}.0`)}}`,
+      () => `{"list":[${many(this.#upTo(499_000), (at) => `${at}.12345678901`)}]}`,
+      () => `{"text":"${'é€😀'.repeat(this.#upTo(1_100_000))}"}`,
+      () => `{"text":"${'\\u00e9\\"'.repeat(this.#upTo(1_000_000))}"}`,
+    ])()
+  }
+
+  #patch(): string {
+    return this.#random.chance(0.4) ? this.#data() : this.#numbers()
+  }
+
+  #numbers(): string {
+    const random = this.#random
+    const names = Array.from({ length: this.#upTo(1000) }, () => `name${random.below(100_000)}`)
+    return JSON.stringify(Object.fromEntries(names.map((name) => [name, random.below(9)])))
+  }
+
+  #operations(): string {
+    const one = () => {
+      const path = `/name${this.#random.below(100_000)}`
+      return this.#pick([
+        { op: 'add', path, value: [1] },
+        { op: 'add', path: '/list/0', value: 1 },
+        { op: 'test', path: '', value: {} },
+        { op: 'copy', from: '', path },
+        { op: 'move', from: '/text', path },
+        { op: 'remove', path },
+      ])
+    }
+    return JSON.stringify(Array.from({ length: 1 + this.#upTo(999) }, one))
+  }
+
+  #batch(): string {
+    const random = this.#random
+    const write = (): string => {
+      const path = `"path":"${this.#path()}"`
+      const set = `{"op":"set",${path},"data":{"n":${random.below(9)}}}`
+      return random.chance(0.3) ? set : `${set},{"op":"patch",${path},"data":{"m":1}}`
+    }
+    const glob = `{"op":"delete","path":"${this.#pick(GLOBS)}"}`
+    const large = `{"op":"set","path":"${this.#path()}","data":${this.#data()}}`
+    return `[${[glob, ...Array.from({ length: this.#upTo(499) }, write), large].join()}]`
+  }
+
+  #lines(): string {
+    const line = (path: string, data: string) =>
+      `{"path":"${path}","created":${this.#nextStamp()},"updated":0,"origin":"old","data":${data}}\n`
+    if (this.#random.chance(0.5)) return line(this.#path(), this.#data())
+    const data = (at: number) => `{"name7":${at},"text":"${'z'.repeat(this.#pick([1, 900]))}"}`
+    return Array.from({ length: 1 + this.#upTo(9999) }, (_, at) =>
+      line(`bulk/${at}`, data(at)),
+    ).join('')
+  }
+
+  #offline(kind: string, data: string, path = this.#path()): string {
+    return `{"kind":"${kind}","path":"${path}","stamp":${this.#nextStamp()},"data":${data}}`
+  }
+
+  #delivery(writes: string): string {
+    const client = this.#stamp.toString(16).padStart(32, 'a')
+    return `{"id":1,"op":"deliver","client":"${client}","data":[${writes}]}`
+  }
+
+  #nextStamp(): bigint {
+    const now = BigInt(Date.now()) * 1_000_000n
+    return (this.#stamp = now > this.#stamp ? now : this.#stamp + 1n)
+  }
+}
+
+function message(op: string, path: string, data?: string): string {
+  return `{"id":1,"op":"${op}","path":"${path}"${data === undefined ? '' : `,"data":${data}`}}`
+}
