@@ -27,7 +27,8 @@ export async function* listPieces(listed: Listed): AsyncGenerator<string> {
 
 /** The JSON of a list that fits into memory. */
 export async function listJson(entries: readonly Entry[]): Promise<string> {
-  if (entries.length <= TURN_ENTRIES) return `[${entries.map(entryJson).join(',')}]`
+  const isShort = entries.length <= TURN_ENTRIES && charactersOf(entries) <= TURN_CHARACTERS
+  if (isShort) return `[${entries.map(entryJson).join(',')}]`
   let json = ''
   for await (const piece of listPieces(entries)) json += piece
   return json

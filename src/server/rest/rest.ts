@@ -26,6 +26,9 @@ import { countOf, rangeOf } from './query.ts'
 /** The methods of a path or glob. */
 export const METHODS = 'GET, HEAD, POST, PATCH, DELETE'
 
+/** The longest list that is encoded and sent in one turn of the event loop. */
+const WHOLE_CHARACTERS = 4 * 1024 * 1024
+
 export interface RestParts {
   /** The state that serves {@link STATUS_PATH}. */
   readonly status: State
@@ -89,14 +92,12 @@ async function list(
     const { entries, last, source } = await state.pageInPieces(glob, range)
     void reply.header(SOURCE_HEADER, source)
     if (last !== undefined) void reply.header('link', nextLink(glob, query, last))
-    if (Array.isArray(entries)) {
-      await capacity.hold(reply, charactersOf(entries))
-      void sendText(reply, await listJson(entries))
-    } else {
-      // One piece is on its way while the next is made, and each may be an entry of the largest size.
-      await capacity.hold(reply, 2 * reply.server.initialConfig.bodyLimit!)
-      void sendPieces(reply, listPieces(entries))
-    }
+    // Of a streamed list, one piece is on its way while the next is made, and each may be of the largest size.
+    const isHeld = Array.isArray(entries)
+    const characters = isHeld ? charactersOf(entries) : 2 * reply.server.initialConfig.bodyLimit!
+    await capacity.hold(reply, characters)
+    if (isHeld && characters <= WHOLE_CHARACTERS) void sendText(reply, await listJson(entries))
+    else void sendPieces(reply, listPieces(entries))
   } finally {
     release()
   }
