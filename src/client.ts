@@ -4,13 +4,16 @@ export { connect } from './client/connect.ts'
 export type { Entry } from './client/entry.ts'
 export { ClientError, type Refusal } from './client/error.ts'
 export type { ClientOptions } from './client/options.ts'
-export type { WriteOutcome } from './client/outbox.ts'
-export type { PendingWrite } from './client/overlay.ts'
 export type { SocketClass, SocketLike } from './client/platform.ts'
 export type { LeaderStanding, Rights, SyncState, SyncStatus } from './client/status.ts'
-export type { RefusedWrite } from './client/storage.ts'
 export type { BatchWrite, TypedClient } from './client/typed.ts'
-export type { WriteOptions, Written } from './client/writes.ts'
+export type {
+  PendingWrite,
+  RefusedWrite,
+  WriteOptions,
+  WriteOutcome,
+  Written,
+} from './client/writes.ts'
 export type { CommitLevel } from './core/commitment.ts'
 export type { Count, CountOptions, Found, ListOptions, Where } from './core/query/options.ts'
 export type { Watch } from './core/watch.ts'

@@ -1,4 +1,4 @@
-import type { Draft } from '../../src/client/draft.ts'
+import type { Draft } from '../../src/client/writes.ts'
 import type { Entry } from '../../src/core/entry.ts'
 import { Cluster, type ClusterPlan } from '../cluster.ts'
 import type { Node } from '../node.ts'

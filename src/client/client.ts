@@ -13,19 +13,24 @@ import {
 } from '../core/query/options.ts'
 import { patternOf } from '../core/query/target.ts'
 import { Connection, type Hello } from './connection.ts'
-import type { Draft } from './draft.ts'
 import { type Entry, stampOf } from './entry.ts'
 import { type ClientError, clientError, errorIn } from './error.ts'
 import { answerIn, explained, targetFor } from './find.ts'
-import { Offline } from './offline.ts'
+import type { OfflineMode } from './offline-mode.ts'
 import { type ClientOptions, resolveClientOptions } from './options.ts'
-import type { WriteOutcome } from './outbox.ts'
-import type { Overlay } from './overlay.ts'
 import { after } from './platform.ts'
+import { openOffline } from './plugins.ts'
 import { Requests } from './requests.ts'
 import { delivered, type SyncState, SyncStatus } from './status.ts'
-import { SharedWatch } from './shared-watch.ts'
-import { assertText, keepWrites, sendWrites, type WriteOptions, type Written } from './writes.ts'
+import { SharedWatch, wholeOf } from './shared-watch.ts'
+import {
+  assertText,
+  type Draft,
+  sendWrites,
+  type WriteOptions,
+  type WriteOutcome,
+  type Written,
+} from './writes.ts'
 
 const RESUBSCRIBE_MS = 1000
 
@@ -37,7 +42,7 @@ export class Client {
   readonly #requests: Requests
   readonly #watches = new Map<string, SharedWatch>()
   readonly #byId = new Map<number, SharedWatch>()
-  readonly #offline: Offline | undefined
+  readonly #offline: OfflineMode | undefined
   #lastId = 0
   #hello: Hello | undefined
   #hasTriedConnecting = false
@@ -54,23 +59,24 @@ export class Client {
       (text) => this.#connection.send(text),
       () => ++this.#lastId,
     )
+    if (resolved.storage !== undefined) {
+      this.#offline = openOffline({
+        name: resolved.storage,
+        directory: resolved.directory,
+        device: resolved.device,
+        status: this.sync,
+        watches: this.#watches,
+        subscribe: (shared) => this.#subscribe(shared),
+        ask: (members) => this.#requests.ask(members, false),
+        reconnect: () => this.#connection.renew(),
+      })
+    }
     this.#connection = new Connection(resolved, {
       identified: (token) => this.#offline?.identify(token),
       opened: (hello) => void this.#opened(hello),
       message: (id, body) => this.#message(id, body),
       lost: (reason) => this.#lost(reason),
       refused: (reason) => this.#refused(reason),
-    })
-    if (resolved.storage === undefined) return
-    this.#offline = new Offline({
-      name: resolved.storage,
-      directory: resolved.directory,
-      device: resolved.device,
-      status: this.sync,
-      ask: (members) => this.#requests.ask(members, false),
-      reconnect: () => this.#connection.renew(),
-      changed: (overlay) => this.#setOverlay(overlay),
-      principalChanged: () => this.#principalChanged(),
     })
   }
 
@@ -164,7 +170,7 @@ export class Client {
   async batch(writes: readonly Draft[], options: WriteOptions = {}): Promise<Written[]> {
     this.#assertOpen()
     if (writes.length === 0) return []
-    if (this.#offline !== undefined) return keepWrites(this.#offline, writes, options)
+    if (this.#offline !== undefined) return this.#offline.write(writes, options)
     if ((writes.length > 1 || writes[0]!.op === 'add') && this.#hello && !this.#hello.batches)
       throw clientError('BATCH_UNSUPPORTED')
     return sendWrites(this.#requests, writes, options)
@@ -279,7 +285,6 @@ export class Client {
     if (known !== undefined) return [known, 'device']
     // Listing a plain path gives its entry, if any.
     const [value, source] = answerIn(target, await this.#ask(isGlob(target) ? op : 'get', target))
-    this.#observe(value)
     return [
       this.#offline === undefined ? value : await this.#offline.cacheRead(target, value),
       source,
@@ -292,22 +297,17 @@ export class Client {
    */
   #readLocally<T>(
     target: string,
-    find: (offline: Offline, whole: Value | undefined) => Promise<T | undefined>,
+    find: (offline: OfflineMode, whole: Value | undefined) => Promise<T | undefined>,
   ): Promise<T | undefined> | undefined {
     this.#assertOpen()
     assertText(target)
     if (this.#hello !== undefined || this.#offline === undefined) return undefined
-    const whole = this.#wholeOf(target)
+    const whole = wholeOf(this.#watches, target)
     return find(this.#offline, whole?.held && whole.value).then((known) => {
       if (known !== undefined || !this.#hasTriedConnecting || this.#hello !== undefined)
         return known
       throw clientError('OFFLINE', `nothing is kept of '${patternOf(target)}'`)
     })
-  }
-
-  /** Returns the watch of the unfiltered glob, for a target with options. */
-  #wholeOf(target: string): SharedWatch | undefined {
-    return target === patternOf(target) ? undefined : this.#watches.get(patternOf(target))
   }
 
   #ask(op: 'get' | 'list', target: string): Promise<string> {
@@ -333,7 +333,7 @@ export class Client {
     this.#watches.set(pattern, shared)
     this.#byId.set(shared.id, shared)
     if (this.#offline === undefined) this.#subscribe(shared)
-    else void this.#loadCached(shared)
+    else void this.#offline.openWatch(shared)
     return shared
   }
 
@@ -363,18 +363,6 @@ export class Client {
     if (this.#hello !== hello) return
     if (!this.sync.state.online) this.sync.change({ online: true })
     for (const shared of this.#byId.values()) this.#subscribe(shared)
-  }
-
-  #principalChanged(): void {
-    for (const shared of this.#byId.values()) {
-      shared.clear()
-      void this.#loadCached(shared)
-    }
-  }
-
-  async #loadCached(shared: SharedWatch): Promise<void> {
-    await this.#offline?.loadCached(shared)
-    this.#subscribe(shared)
   }
 
   #lost(reason: ClientError): void {
@@ -424,21 +412,6 @@ export class Client {
       this.#subscribe(shared)
       return
     }
-    this.#observe(shared.held!.value)
     this.#offline?.cacheWatch(shared)
-  }
-
-  /** Advances the clock past the stamps read, so that later writes are newer. */
-  #observe(value: Value): void {
-    if (this.#offline === undefined || value === null) return
-    const entries: readonly Entry[] = Array.isArray(value) ? value : [value as Entry]
-    for (const entry of entries) this.#offline.observe(stampOf(entry))
-  }
-
-  #setOverlay(overlay: Overlay | undefined): void {
-    for (const shared of this.#byId.values()) {
-      shared.whole = this.#wholeOf(shared.pattern)?.held?.value ?? shared.whole
-      shared.setOverlay(overlay)
-    }
   }
 }

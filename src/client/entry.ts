@@ -12,9 +12,3 @@ export interface Entry<T = unknown> extends StateEntry<T> {
 export function stampOf({ created, updated }: Entry): bigint {
   return created > updated ? created : updated
 }
-
-/** The order of lists: newest created first, ties by path. */
-export function newestFirst(a: Entry, b: Entry): number {
-  if (a.created !== b.created) return a.created > b.created ? -1 : 1
-  return a.path < b.path ? -1 : 1
-}

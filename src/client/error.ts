@@ -57,14 +57,3 @@ export function clientError<N extends keyof Table>(
 export function errorIn(json: string): ClientError {
   return new ClientError(JSON.parse(json) as Refusal)
 }
-
-export function refusalOf({ code, status, message }: ClientError): Refusal {
-  return { code, status, message }
-}
-
-export function storageError(error: unknown): ClientError {
-  if (error instanceof ClientError) return error
-  const why = error instanceof Error ? `${error.name}: ${error.message}` : String(error)
-  const failure = clientError('STORAGE_FAILED', why)
-  return new ClientError(refusalOf(failure), error)
-}

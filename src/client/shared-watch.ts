@@ -1,10 +1,13 @@
 import type { ClientError } from './error.ts'
 import { Copy, type Snapshot } from '../core/copy.ts'
+import { patternOf } from '../core/query/target.ts'
 import { sharedValue } from '../core/sharing.ts'
 import type { Value } from '../core/value.ts'
 import { notify } from './platform.ts'
-import type { Overlay } from './overlay.ts'
 import type { Watched } from '../core/watch.ts'
+
+/** Applies local writes to the value of a target. `whole` is the unfiltered list, if known. */
+export type Overlay = (target: string, value: Value, whole?: Value) => Value
 
 /** The shared state of a watched path or glob: the node's value with local writes applied. */
 export class SharedWatch implements Watched<ClientError> {
@@ -143,4 +146,12 @@ export class SharedWatch implements Watched<ClientError> {
   #notify(): void {
     notify(this.#listeners)
   }
+}
+
+/** Finds the watch of the unfiltered glob, for a target with options. */
+export function wholeOf(
+  watches: ReadonlyMap<string, SharedWatch>,
+  target: string,
+): SharedWatch | undefined {
+  return target === patternOf(target) ? undefined : watches.get(patternOf(target))
 }

@@ -1,7 +1,7 @@
 import type { ClientError } from './error.ts'
 import { EVERYTHING } from '../core/path.ts'
 import { after, notify } from './platform.ts'
-import type { RefusedWrite } from './storage.ts'
+import type { RefusedWrite } from './writes.ts'
 
 /** The paths and globs that a token allows, by verb. */
 export type Rights = Readonly<

@@ -1,13 +1,22 @@
 import type { CommitLevel } from '../core/commitment.ts'
 import { jsonOf } from '../core/value.ts'
-import type { Draft } from './draft.ts'
-import { clientError } from './error.ts'
-import { assertSendable } from './message.ts'
-import type { Offline } from './offline.ts'
-import type { WriteOutcome } from './outbox.ts'
+import { clientError, type Refusal } from './error.ts'
 import type { Requests } from './requests.ts'
 
 const OPS: readonly Draft['op'][] = ['set', 'push', 'patch', 'add', 'delete']
+
+/** Size limit of a write: a node's limit for messages, less room for the envelope. */
+const MAX_WRITE_BYTES = 16 * 1024 * 1024 - 1024
+
+/** A requested write, before it has a stamp. */
+export interface Draft {
+  readonly op: Exclude<PendingWrite['kind'], 'batch'> | 'push'
+  readonly path: string
+  readonly data?: unknown
+}
+
+/** The outcome of a write; see `Written.outcome`. */
+export type WriteOutcome = 'written' | 'overruled' | 'known' | 'pending'
 
 export interface Written {
   readonly path: string
@@ -30,6 +39,31 @@ export interface WriteOptions {
   readonly commitTimeoutMs?: number
 }
 
+/** A write that waits to be delivered. */
+export interface PendingWrite {
+  readonly kind: 'set' | 'patch' | 'add' | 'delete' | 'batch'
+  /** The target; a glob only for `delete`. A batch has the path of its first write. */
+  readonly path: string
+  /**
+   * The payload: a value for `set`, increments for `add`, a merge patch (RFC 7396) for `patch`, a list of `{ kind,
+   * path, data }` for `batch`.
+   */
+  readonly data?: unknown
+  /** The time of the write by the client's hybrid clock, in nanoseconds; unique for this client. */
+  readonly stamp: bigint
+  /** The client id to deliver under, if the write was requeued or adopted. */
+  readonly client?: string
+  /** The id of the original client, if the write was adopted. */
+  readonly outbox?: string
+}
+
+/** A write that a node refused, and why. */
+export interface RefusedWrite {
+  readonly write: PendingWrite
+  readonly error: Refusal
+}
+
+/** Sends one write, or several as a batch, straight to the node. */
 export async function sendWrites(
   requests: Requests,
   drafts: readonly Draft[],
@@ -46,23 +80,7 @@ export async function sendWrites(
   return written([op === 'push' ? (JSON.parse(answer) as Written).path : path], 'written')
 }
 
-export async function keepWrites(
-  offline: Offline,
-  drafts: readonly Draft[],
-  { commit }: WriteOptions,
-): Promise<Written[]> {
-  const json = batchJson(drafts)
-  assertSendable(json)
-  if (commit !== undefined) {
-    const why = 'with offline, nobody waits for nodes; connect without'
-    throw clientError('CLIENT_OPTION_INVALID', 'commit', why)
-  }
-  // The outbox gets a copy, since the caller may change its objects.
-  const { paths, outcome } = await offline.write(JSON.parse(json) as Draft[])
-  return written(paths, outcome)
-}
-
-function batchJson(drafts: readonly Draft[]): string {
+export function batchJson(drafts: readonly Draft[]): string {
   const texts = drafts.map(
     (draft) => `{${membersOf(draft)}${draft.op === 'patch' ? ',"form":"merge-patch"' : ''}}`,
   )
@@ -78,7 +96,7 @@ function membersOf({ op, path, data, ...rest }: Draft): string {
   return `"op":"${op}","path":${JSON.stringify(path)}${value}`
 }
 
-function written(paths: readonly string[], outcome: WriteOutcome): Written[] {
+export function written(paths: readonly string[], outcome: WriteOutcome): Written[] {
   return paths.map((path) => ({ path, index: path.slice(path.lastIndexOf('/') + 1), outcome }))
 }
 
@@ -97,4 +115,18 @@ function jsonText(value: unknown): string {
   } catch (error) {
     throw clientError('VALUE_INVALID', (error as Error).message)
   }
+}
+
+/**
+ * @throws SKERRY_WRITE_TOO_LARGE if the text exceeds a node's message limit, which would end the
+ * connection
+ */
+export function assertSendable(text: string): void {
+  // A character takes at most three bytes, so few texts have to be encoded to be sure.
+  if (3 * text.length <= MAX_WRITE_BYTES || bytesIn(text) <= MAX_WRITE_BYTES) return
+  throw clientError('WRITE_TOO_LARGE', MAX_WRITE_BYTES)
+}
+
+export function bytesIn(text: string): number {
+  return new TextEncoder().encode(text).length
 }

@@ -44,6 +44,7 @@ const exceptions: Record<string, readonly string[]> = {
   // The only files that name the features.
   'src/assembly/plugins.ts': FEATURES,
   'src/cli/commands.ts': [...FEATURES, 'tools'],
+  'src/client/plugins.ts': FEATURES,
   'dashboard/views.ts': FEATURES,
   // A restore lets each feature prepare its part.
   'src/features/backup/server/restore.ts': ['assembly'],
@@ -63,6 +64,7 @@ function folderOf(path: string): string {
 /** The parts of a feature that plug it into a node, the command line or the dashboard may import those. */
 function plugsInto(path: string): readonly string[] {
   if (/^src\/features\/\w+\/cli\//.test(path)) return ['cli', 'door']
+  if (/^src\/features\/\w+\/client\//.test(path)) return ['client']
   if (/^src\/features\/\w+\/dashboard\//.test(path)) return ['page', 'dashboard']
   return /^src\/features\/\w+\/(server\/|plugin\.ts)/.test(path) ? ['server'] : []
 }

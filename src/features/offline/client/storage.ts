@@ -1,11 +1,11 @@
-import type { Snapshot } from '../core/copy.ts'
-import { isGlob, matches } from '../core/path.ts'
-import { patternOf } from '../core/query/target.ts'
+import type { Snapshot } from '../../../core/copy.ts'
+import { isGlob, matches } from '../../../core/path.ts'
+import { patternOf } from '../../../core/query/target.ts'
 import { type Engine, MemoryEngine, type Step, type Table, type TableName } from './engine.ts'
-import type { Refusal } from './error.ts'
-import { overlaid, partsOf, type PendingWrite } from './overlay.ts'
+import type { PendingWrite, RefusedWrite } from '../../../client/writes.ts'
+import { overlaid, partsOf } from './overlay.ts'
 import type { StorageMap } from './storage-map.ts'
-import { randomHex } from './platform.ts'
+import { randomHex } from '../../../client/platform.ts'
 import { dropReceipts, keepReceipts, readReceipts, type ReceiptRow } from './receipts.ts'
 
 export interface ClientRecord {
@@ -20,12 +20,6 @@ export interface ClientRecord {
   readonly delivered: bigint
   /** The node's clock minus this device's at the last connection, in nanoseconds. */
   readonly offset: bigint
-}
-
-/** A write that a node refused, and why. */
-export interface RefusedWrite {
-  readonly write: PendingWrite
-  readonly error: Refusal
 }
 
 export type KeptCopy = Pick<Snapshot, 'value'> & {

@@ -1,13 +1,13 @@
 import { writeFile } from 'node:fs/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Client, Entry } from '../../src/client.ts'
-import { Storage } from '../../src/client/storage.ts'
+import { Storage } from '../../src/features/offline/client/storage.ts'
 import type { Server } from '../../src/index.ts'
 import { Cutter } from '../browser/cutter.ts'
 import { directory } from '../server/directory.ts'
 import { runningNode } from '../server/running.ts'
 import { ManualEnv } from '../state/manual-env.ts'
-import { connected, untilOnline } from './connected.ts'
+import { connected, untilOnline } from '../client/connected.ts'
 
 interface Scene {
   readonly server: Server

@@ -1,6 +1,7 @@
-import { DEFAULT_MAX_CLOCK_DRIFT_MS, HybridClock } from '../core/hlc.ts'
-import type { Hello } from './connection.ts'
-import { partsOf, type PendingWrite } from './overlay.ts'
+import { DEFAULT_MAX_CLOCK_DRIFT_MS, HybridClock } from '../../../core/hlc.ts'
+import type { Hello } from '../../../client/connection.ts'
+import type { PendingWrite } from '../../../client/writes.ts'
+import { partsOf } from './overlay.ts'
 import { type Platform, ticks } from './platform.ts'
 import type { ClientRecord } from './storage.ts'
 

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { Cutter } from '../browser/cutter.ts'
 import { scratchDir } from '../cli/command.ts'
 import { runningNode } from '../server/running.ts'
-import { connected, untilOnline } from './connected.ts'
+import { connected, untilOnline } from '../client/connected.ts'
 
 const tokenOf = (name: string) => `${name}-0123456789abcdef`
 

@@ -1,13 +1,6 @@
-import { isGlob } from '../core/path.ts'
-import { clientError } from './error.ts'
-import type { PendingWrite } from './overlay.ts'
-
-/** A requested write, before it has a stamp. */
-export interface Draft {
-  readonly op: Exclude<PendingWrite['kind'], 'batch'> | 'push'
-  readonly path: string
-  readonly data?: unknown
-}
+import { isGlob } from '../../../core/path.ts'
+import { clientError } from '../../../client/error.ts'
+import type { Draft, PendingWrite } from '../../../client/writes.ts'
 
 /** The nodes' limit on the writes of one batch. */
 const MAX_BATCH_WRITES = 1000

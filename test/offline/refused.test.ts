@@ -3,7 +3,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { Cutter } from '../browser/cutter.ts'
 import { directory } from '../server/directory.ts'
 import { runningNode } from '../server/running.ts'
-import { connected, untilOnline } from './connected.ts'
+import { connected, untilOnline } from '../client/connected.ts'
 
 const token = 'till-0123456789abcdef'
 

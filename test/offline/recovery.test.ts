@@ -1,13 +1,13 @@
 import { mkdir, open, readdir, rm, writeFile } from 'node:fs/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { storageOf } from '../../src/client/device.ts'
-import { Outbox } from '../../src/client/outbox.ts'
-import { platform } from '../../src/client/platform.ts'
+import { storageOf } from '../../src/features/offline/client/device.ts'
+import { Outbox } from '../../src/features/offline/client/outbox.ts'
+import { platform } from '../../src/features/offline/client/platform.ts'
 import { SyncStatus } from '../../src/client/status.ts'
 import { Cutter } from '../browser/cutter.ts'
 import { scratchDir } from '../cli/command.ts'
 import { runningNode } from '../server/running.ts'
-import { connected, untilOnline } from './connected.ts'
+import { connected, untilOnline } from '../client/connected.ts'
 
 const FAILED = { code: 'SKERRY_STORAGE_FAILED' }
 

@@ -1,32 +1,30 @@
-import type { Hello } from './connection.ts'
-import type { Value } from '../core/value.ts'
-import type { Count } from '../core/query/options.ts'
-import type { Draft } from './draft.ts'
+import type { Hello } from '../../../client/connection.ts'
+import { type Entry, stampOf } from '../../../client/entry.ts'
+import { clientError } from '../../../client/error.ts'
+import type { OfflineMode, OfflineUser } from '../../../client/offline-mode.ts'
+import { after } from '../../../client/platform.ts'
+import { type Overlay, type SharedWatch, wholeOf } from '../../../client/shared-watch.ts'
+import {
+  assertSendable,
+  batchJson,
+  type Draft,
+  type WriteOptions,
+  type Written,
+  written,
+} from '../../../client/writes.ts'
+import type { Count } from '../../../core/query/options.ts'
+import type { Value } from '../../../core/value.ts'
 import { storageError } from './error.ts'
 import type { CopyWriter } from './local.ts'
-import type { Outbox, OutboxUser } from './outbox.ts'
-import type { Overlay } from './overlay.ts'
+import type { Outbox } from './outbox.ts'
 import type { StorageMap, StorageUser } from './storage-map.ts'
-import { after } from './platform.ts'
 import type { Storage } from './storage.ts'
-import type { SharedWatch } from './shared-watch.ts'
 
 interface OpenStorage {
   readonly name: string
   readonly storage: Storage
   readonly outbox: Outbox
   readonly copyWriter: CopyWriter
-}
-
-/** Options and callbacks that offline mode gets from its client. */
-export interface OfflineUser extends Omit<OutboxUser, 'changed'> {
-  /** Called when the pending or refused writes change. */
-  changed(overlay: Overlay | undefined): void
-  readonly directory: string
-  /** True to also deliver the writes of earlier users of this device. */
-  readonly device: boolean
-  /** Called after switching to another principal's storage; values shown so far must be dropped. */
-  principalChanged(): void
 }
 
 /** The report of refused writes that a node assumes on a new connection. */
@@ -44,8 +42,11 @@ type StorageChoice = (
   before: { name: string; busy: boolean },
 ) => StorageMap
 
+/** Opens the offline mode of a client. Most of its code is loaded only then. */
+export const offline = (user: OfflineUser): OfflineMode => new Offline(user)
+
 /** Offline mode: caches reads and queues writes in an outbox on this device. Each principal has a separate storage. */
-export class Offline {
+class Offline implements OfflineMode {
   readonly #user: OfflineUser
   readonly #module = import('./device.ts')
   readonly #storages = new Map<string, Storage>()
@@ -72,10 +73,6 @@ export class Offline {
     void this.#reopenOnFailure(this.#opening)
   }
 
-  /**
-   * Selects the storage for a token.
-   * @param token empty without one; undefined if unavailable, which keeps the last user's storage
-   */
   identify(token: string | undefined): void {
     const before = this.#tokenKey
     const key = token === undefined ? (before ?? 'last') : tokenKey(token)
@@ -85,15 +82,18 @@ export class Offline {
     else void this.#switchStorage()
   }
 
-  observe(stamp: bigint): void {
-    if (stamp > this.#observed) this.#observed = stamp
-    this.#opened?.outbox.observe(stamp)
+  /** Advances the clock past the stamps read, so that later writes are newer. */
+  #observe(value: Value): void {
+    if (value === null) return
+    const entries: readonly Entry[] = Array.isArray(value) ? value : [value as Entry]
+    for (const entry of entries) {
+      const stamp = stampOf(entry)
+      if (stamp > this.#observed) this.#observed = stamp
+      this.#opened?.outbox.observe(stamp)
+    }
   }
 
-  /**
-   * Switches to the storage of the principal named by the node. Watches must wait for this, or their values would be
-   * cached in the wrong storage.
-   */
+  /** Switches to the storage of the principal that the node names. */
   async opened(greeting: Hello): Promise<void> {
     const losses = this.#losses
     const { selectByPrincipal, withLiveClock } = await this.#module
@@ -126,7 +126,11 @@ export class Offline {
 
   /** Handles a change of the outbox. Once a temporary storage is drained, switches to the principal's own. */
   #changed(overlay: Overlay | undefined): void {
-    this.#user.changed(overlay)
+    const { watches } = this.#user
+    for (const shared of watches.values()) {
+      shared.whole = wholeOf(watches, shared.pattern)?.held?.value ?? shared.whole
+      shared.setOverlay(overlay)
+    }
     if (this.#opened === undefined) return
     const { outbox, copyWriter } = this.#opened
     copyWriter.note()
@@ -158,7 +162,6 @@ export class Offline {
     this.#opened?.outbox.lost()
   }
 
-  /** Reads a path or glob locally; undefined if nothing is cached. */
   async read(pattern: string, watched?: Value): Promise<Value | undefined> {
     const { readLocally } = await this.#module
     return this.#read(({ storage, outbox }) => readLocally(storage, pattern, outbox.shown, watched))
@@ -169,8 +172,8 @@ export class Offline {
     return this.#read(({ storage, outbox }) => countLocally(storage, target, outbox.shown, watched))
   }
 
-  /** Caches the node's answer, and returns it with pending writes applied. */
   async cacheRead(pattern: string, value: Value): Promise<Value> {
+    this.#observe(value)
     const { storage, outbox } = await this.#opening
     const kept = await storage.copy(pattern)
     // A watch keeps its own copy, with a version.
@@ -183,10 +186,11 @@ export class Offline {
   }
 
   cacheWatch(shared: SharedWatch): void {
+    this.#observe(shared.held!.value)
     this.#opened?.copyWriter.note(shared)
   }
 
-  async loadCached(shared: SharedWatch): Promise<void> {
+  async openWatch(shared: SharedWatch): Promise<void> {
     try {
       const { copiesOf, overlayOf } = await this.#module
       const [{ copy: kept, whole }, { shown }] = await this.#read(
@@ -199,16 +203,24 @@ export class Offline {
     } catch (error) {
       this.#failed(error)
     }
+    this.#user.subscribe(shared)
   }
 
-  async write(drafts: readonly Draft[]): ReturnType<Outbox['write']> {
+  async write(drafts: readonly Draft[], { commit }: WriteOptions): Promise<Written[]> {
+    const json = batchJson(drafts)
+    assertSendable(json)
+    if (commit !== undefined) {
+      const why = 'with offline, nobody waits for nodes; connect without'
+      throw clientError('CLIENT_OPTION_INVALID', 'commit', why)
+    }
     const outbox = await this.#read(async (opened) => opened.outbox).catch((error: unknown) => {
       throw storageError(error)
     })
-    return outbox.write(drafts)
+    // The outbox gets a copy, since the caller may change its objects.
+    const { paths, outcome } = await outbox.write(JSON.parse(json) as Draft[])
+    return written(paths, outcome)
   }
 
-  /** Counts undelivered writes in the storage, since the sync state lags at startup and behind other pages. */
   async unsent(): Promise<number> {
     try {
       const { writes, refused } = await this.#read(({ storage }) => storage.outgoing())
@@ -223,8 +235,7 @@ export class Offline {
     await (await this.#opening).outbox[what](refusedAt(pattern))
   }
 
-  /** @param erase true to remove all data of the principal */
-  async close(erase = false): Promise<void> {
+  async close(erase: boolean): Promise<void> {
     this.#closed = true
     this.#cancelReopen?.()
     try {
@@ -286,7 +297,12 @@ export class Offline {
       const opened = await now
       // Skip this if another switch has begun.
       if (this.#opening === now) this.#activate(opened)
-      if ((await before) !== opened) this.#user.principalChanged()
+      if ((await before) === opened) return
+      // The values shown so far belong to another principal.
+      for (const shared of this.#user.watches.values()) {
+        shared.clear()
+        void this.openWatch(shared)
+      }
     } catch (error) {
       this.#failed(error)
     }

@@ -1,11 +1,12 @@
-import { matches } from '../core/path.ts'
+import { matches } from '../../../core/path.ts'
 import { MemoryEngine } from './engine.ts'
 import { type DatabaseFactory, IndexedEngine } from './indexeddb.ts'
 import { isNode } from './node.ts'
 import { partsOf } from './overlay.ts'
 import { globals, platform } from './platform.ts'
-import type { SyncState } from './status.ts'
-import { type RefusedWrite, Storage } from './storage.ts'
+import type { SyncState } from '../../../client/status.ts'
+import type { RefusedWrite } from '../../../client/writes.ts'
+import { Storage } from './storage.ts'
 
 // Code for offline mode only, loaded on demand.
 export { copiesOf, CopyWriter, countLocally, readLocally } from './local.ts'

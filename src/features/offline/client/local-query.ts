@@ -1,11 +1,11 @@
-import { type Fields, keyOf, PATH } from '../core/query/key.ts'
-import type { Count } from '../core/query/options.ts'
-import { optionsIn } from '../core/query/parse.ts'
-import { Query } from '../core/query/query.ts'
-import { Tally } from '../core/query/tally.ts'
-import { memberOf } from '../core/query/target.ts'
-import type { Entry } from './entry.ts'
-import { clientError } from './error.ts'
+import { type Fields, keyOf, PATH } from '../../../core/query/key.ts'
+import type { Count } from '../../../core/query/options.ts'
+import { optionsIn } from '../../../core/query/parse.ts'
+import { Query } from '../../../core/query/query.ts'
+import { Tally } from '../../../core/query/tally.ts'
+import { memberOf } from '../../../core/query/target.ts'
+import type { Entry } from '../../../client/entry.ts'
+import { clientError } from '../../../client/error.ts'
 
 /**
  * Runs a query on local entries.

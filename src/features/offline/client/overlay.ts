@@ -1,27 +1,11 @@
-import { isGlob, matches } from '../core/path.ts'
-import type { Value } from '../core/value.ts'
-import { patternOf } from '../core/query/target.ts'
-import { type Entry, newestFirst, stampOf } from './entry.ts'
-import type { Refusal } from './error.ts'
+import { isGlob, matches } from '../../../core/path.ts'
+import type { Value } from '../../../core/value.ts'
+import { patternOf } from '../../../core/query/target.ts'
+import { type Entry, stampOf } from '../../../client/entry.ts'
+import type { Refusal } from '../../../client/error.ts'
+import type { Overlay } from '../../../client/shared-watch.ts'
+import type { PendingWrite } from '../../../client/writes.ts'
 import { selected } from './local-query.ts'
-
-/** A write that waits to be delivered. */
-export interface PendingWrite {
-  readonly kind: 'set' | 'patch' | 'add' | 'delete' | 'batch'
-  /** The target; a glob only for `delete`. A batch has the path of its first write. */
-  readonly path: string
-  /**
-   * The payload: a value for `set`, increments for `add`, a merge patch (RFC 7396) for `patch`, a list of `{ kind,
-   * path, data }` for `batch`.
-   */
-  readonly data?: unknown
-  /** The time of the write by the client's hybrid clock, in nanoseconds; unique for this client. */
-  readonly stamp: bigint
-  /** The client id to deliver under, if the write was requeued or adopted. */
-  readonly client?: string
-  /** The id of the original client, if the write was adopted. */
-  readonly outbox?: string
-}
 
 /**
  * Splits a batch into its writes, with consecutive stamps up to the batch's own. Any other write is
@@ -40,9 +24,6 @@ export interface ShownWrite extends PendingWrite {
   /** Set once the write is delivered. */
   readonly landed?: true
 }
-
-/** Applies local writes to a value; see {@link overlaid}. */
-export type Overlay = (target: string, value: Value, whole?: Value) => Value
 
 export function overlayOf(writes: readonly ShownWrite[]): Overlay | undefined {
   if (writes.length === 0) return undefined
@@ -153,4 +134,10 @@ function mergePatched(target: unknown, patch: unknown, adds: boolean): unknown {
 
 function isObject(value: unknown): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
+}
+
+/** The order of lists: newest created first, ties by path. */
+function newestFirst(a: Entry, b: Entry): number {
+  if (a.created !== b.created) return a.created > b.created ? -1 : 1
+  return a.path < b.path ? -1 : 1
 }

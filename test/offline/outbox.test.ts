@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Hello } from '../../src/client/connection.ts'
 import { ClientError } from '../../src/client/error.ts'
-import { Outbox } from '../../src/client/outbox.ts'
+import { Outbox } from '../../src/features/offline/client/outbox.ts'
 import { SyncStatus } from '../../src/client/status.ts'
-import { type ClientRecord, MemoryStorage } from '../../src/client/storage.ts'
+import { type ClientRecord, MemoryStorage } from '../../src/features/offline/client/storage.ts'
 
 const NOW_MS = 1_767_602_580_000
 const NOW = BigInt(NOW_MS) * 1_000_000n

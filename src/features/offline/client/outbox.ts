@@ -1,15 +1,22 @@
-import { backoffSpanMs } from '../core/backoff.ts'
-import { elementsIn, membersIn } from '../core/json.ts'
-import type { Hello } from './connection.ts'
+import { backoffSpanMs } from '../../../core/backoff.ts'
+import { elementsIn, membersIn } from '../../../core/json.ts'
+import type { Hello } from '../../../client/connection.ts'
 import { byStamp, deliveriesOf, exclusively } from './delivery.ts'
-import { assertDrafts, type Draft, stamped } from './draft.ts'
-import { ClientError, clientError, errorIn, refusalOf, storageError } from './error.ts'
-import { assertSendable } from './message.ts'
-import { partsOf, type PendingWrite, type ShownWrite } from './overlay.ts'
+import { assertDrafts, stamped } from './draft.ts'
+import { ClientError, clientError, errorIn } from '../../../client/error.ts'
+import {
+  assertSendable,
+  type Draft,
+  type PendingWrite,
+  type RefusedWrite,
+  type WriteOutcome,
+} from '../../../client/writes.ts'
+import { refusalOf, storageError } from './error.ts'
+import { partsOf, type ShownWrite } from './overlay.ts'
 import { type Broadcast, type Platform, platform } from './platform.ts'
 import { Stamps } from './stamps.ts'
-import type { SyncStatus } from './status.ts'
-import type { Outgoing, RefusedWrite, Storage } from './storage.ts'
+import type { SyncStatus } from '../../../client/status.ts'
+import type { Outgoing, Storage } from './storage.ts'
 import { type ReceiptRow, receiptsIn, receiptsMember } from './receipts.ts'
 
 /** Limit on pending and refused writes together. */
@@ -30,9 +37,6 @@ const ANSWER_TIMEOUT_MS = 5000
 
 /** Delay for batching other pages' changes before the outbox is reread. */
 const REFRESH_DELAY_MS = 100
-
-/** The outcome of a write; see `Written.outcome`. */
-export type WriteOutcome = 'written' | 'overruled' | 'known' | 'pending'
 
 export interface OutboxUser {
   readonly name: string

@@ -2,12 +2,12 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { appendFile, open, readdir, readFile, symlink, writeFile } from 'node:fs/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { storageOf } from '../../src/client/device.ts'
-import { lock } from '../../src/client/lock.ts'
+import { storageOf } from '../../src/features/offline/client/device.ts'
+import { lock } from '../../src/features/offline/client/lock.ts'
 import { Cutter } from '../browser/cutter.ts'
 import { scratchDir } from '../cli/command.ts'
 import { runningNode } from '../server/running.ts'
-import { connected } from './connected.ts'
+import { connected } from '../client/connected.ts'
 
 /** A line to a node that is cut. */
 async function cutLine() {

@@ -1,5 +1,5 @@
-import { bytesIn } from './message.ts'
-import { partsOf, type PendingWrite } from './overlay.ts'
+import { bytesIn, type PendingWrite } from '../../../client/writes.ts'
+import { partsOf } from './overlay.ts'
 import type { Platform } from './platform.ts'
 import type { Outgoing } from './storage.ts'
 

@@ -1,5 +1,5 @@
 import { isWindows, node } from './node.ts'
-import { after } from './platform.ts'
+import { after } from '../../../client/platform.ts'
 
 /** Retries for the lock: a restarted program's predecessor may still be exiting. */
 const TRIES = 50

@@ -1,0 +1,53 @@
+import type { Count } from '../core/query/options.ts'
+import type { Value } from '../core/value.ts'
+import type { Hello } from './connection.ts'
+import type { SharedWatch } from './shared-watch.ts'
+import type { SyncStatus } from './status.ts'
+import type { Draft, WriteOptions, Written } from './writes.ts'
+
+/** The port through which a client caches reads and queues writes on its device. */
+export interface OfflineMode {
+  /**
+   * Selects the storage for a token.
+   * @param token empty without one; undefined if unavailable, which keeps the last user's storage
+   */
+  identify(token: string | undefined): void
+  /** Starts delivering on a new connection. Watches must wait for it, or they would be cached for the wrong user. */
+  opened(hello: Hello): Promise<void>
+  lost(): void
+  /**
+   * Reads a target from the cache, with pending writes applied; undefined if it is not cached.
+   * @param whole the watched value of the target's whole glob, which is newer than the cache
+   */
+  read(target: string, whole?: Value): Promise<Value | undefined>
+  count(target: string, whole?: Value): Promise<Count | undefined>
+  /** Caches the node's answer, and returns it with pending writes applied. */
+  cacheRead(target: string, value: Value): Promise<Value>
+  /** Caches the value that a watch has just received. */
+  cacheWatch(shared: SharedWatch): void
+  /** Gives a new watch its cached value, then subscribes it. */
+  openWatch(shared: SharedWatch): Promise<void>
+  write(drafts: readonly Draft[], options: WriteOptions): Promise<Written[]>
+  /** Counts undelivered writes in the storage, since the sync state lags at startup and behind other pages. */
+  unsent(): Promise<number>
+  /** Retries or discards the refused writes at a path or glob. */
+  decide(what: 'retry' | 'dismiss', pattern: string): Promise<void>
+  /** @param erase true to remove all data of the signed-in user */
+  close(erase: boolean): Promise<void>
+}
+
+/** The options and parts of a client that its offline mode uses. */
+export interface OfflineUser {
+  /** The name of the device's first storage. */
+  readonly name: string
+  readonly directory: string
+  /** True to also deliver the writes of earlier users of this device. */
+  readonly device: boolean
+  readonly status: SyncStatus
+  /** The open watches, by target. */
+  readonly watches: ReadonlyMap<string, SharedWatch>
+  subscribe(shared: SharedWatch): void
+  /** Sends a request, given by its JSON members, and resolves with the result as JSON text. */
+  ask(members: string): Promise<string>
+  reconnect(): void
+}

@@ -1,0 +1,43 @@
+import { after, randomHex } from '../../../client/platform.ts'
+
+// Structural types for the browser APIs in use, so that no DOM types are needed.
+
+interface Locks {
+  request<T>(name: string, options: { signal: AbortSignal }, run: () => Promise<T>): Promise<T>
+}
+
+export interface Broadcast {
+  postMessage(message: unknown): void
+  addEventListener(type: 'message', listener: () => void): void
+  close(): void
+}
+
+interface Globals {
+  readonly navigator?: {
+    readonly locks?: Locks
+    readonly vendor?: string
+    /** True on the home screen of an iPhone or iPad. */
+    readonly standalone?: boolean
+    readonly storage?: { persist?(): Promise<boolean> }
+  }
+  readonly matchMedia?: (query: string) => { readonly matches: boolean }
+  readonly BroadcastChannel?: new (name: string) => Broadcast
+  readonly indexedDB?: unknown
+}
+
+export const globals = globalThis as unknown as Globals
+
+/** Wall time in nanoseconds since the Unix epoch. */
+function wallClock(): bigint {
+  return BigInt(Date.now()) * 1_000_000n
+}
+
+/** Monotonic nanoseconds since the page loaded. Some browsers pause them while the device sleeps. */
+export function ticks(): bigint {
+  return BigInt(Math.round(performance.now() * 1e6))
+}
+
+/** Clocks, randomness and globals of an outbox. The simulator replaces them. */
+export const platform = { globals, wallClock, ticks, after, randomHex }
+
+export type Platform = typeof platform
