@@ -1,5 +1,5 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
-import { SkerryError, skerryError } from '../core/errors.ts'
+import { SkerryError } from '../core/errors.ts'
 import { END_HEADER } from '../core/headers.ts'
 import { bodyOf } from './request.ts'
 
@@ -41,22 +41,6 @@ export class Answer {
     const marker = this.headers[END_HEADER]
     if (typeof marker === 'string') yield* this.#withoutMarker(`${marker}\n`)
     else yield* this.#received()
-  }
-
-  /** Yields the non-empty lines of the body as they arrive. */
-  async *lines(): AsyncGenerator<string> {
-    const decoder = new TextDecoder()
-    let rest = ''
-    for await (const piece of this.pieces()) {
-      const lines = decoder.decode(piece, { stream: true }).split('\n')
-      lines[0] = rest + lines[0]!
-      rest = lines.pop()!
-      yield* lines.filter((line) => line.trim() !== '')
-      if (rest.length > MAX_LINE) {
-        throw skerryError('FILE_FAILED', this.#url, 'a line of it has no end')
-      }
-    }
-    if (rest.trim() !== '') yield rest
   }
 
   /** @throws SKERRY_NODE_UNREACHABLE if the body is truncated */

@@ -1,10 +1,9 @@
 import { urlPath } from '../core/path.ts'
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import { randomUUID } from 'node:crypto'
 import { addressAt } from '../core/address.ts'
 import { SkerryError, skerryError } from '../core/errors.ts'
-import { END_HEADER, NODE_HEADER } from '../core/headers.ts'
-import { Answer, cutOff } from './answer.ts'
+import { NODE_HEADER } from '../core/headers.ts'
+import { Answer } from './answer.ts'
 import { codeIn, foreignError, type ReadAnswer } from './foreign.ts'
 import { request } from './request.ts'
 import { addTlsFlags, type ClientTls, type TlsFlags, tlsOf } from './tls.ts'
@@ -139,40 +138,6 @@ export class Remote {
 async function read(answer: Answer, from: string | undefined): Promise<ReadAnswer> {
   const { status, headers } = answer
   return { status, headers, text: await answer.beginning(), from }
-}
-
-/**
- * Streams an NDJSON response, without a timeout.
- * @throws SKERRY_NODE_UNREACHABLE if it is truncated, or the node's error
- */
-export async function* answerLines(
-  remote: Remote,
-  method: string,
-  target: string,
-  signal?: AbortSignal,
-): AsyncGenerator<string> {
-  const headers = { [END_HEADER]: randomUUID() }
-  const asked = { unhurried: true, headers, ...(signal !== undefined && { signal }) }
-  const answer = await remote.ask(method, target, asked)
-  if (method === 'GET' && !answer.hasEndMarker) {
-    const advice = 'upgrade it, or compare with another export'
-    process.stderr.write(`the node is older than 0.2.0 and can't say that this is all: ${advice}\n`)
-  }
-  yield* answer.lines()
-}
-
-/**
- * Streams an endless NDJSON response until the signal aborts.
- * @throws SKERRY_NODE_UNREACHABLE if it ends earlier
- */
-export async function* liveLines(
-  remote: Remote,
-  target: string,
-  signal: AbortSignal,
-): AsyncGenerator<string> {
-  const answer = await remote.ask('GET', target, { unhurried: true, signal })
-  yield* answer.lines()
-  if (!signal.aborted) throw cutOff(remote.url, 'the node or a proxy ended it')
 }
 
 /**

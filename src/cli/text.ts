@@ -2,7 +2,7 @@ import { isUtf8 } from 'node:buffer'
 import { text as textOf } from 'node:stream/consumers'
 import { TextDecoder } from 'node:util'
 import { SkerryError, skerryError } from '../core/errors.ts'
-import { encodingOf, fromLatin1, WINDOWS_1252 } from '../core/text.ts'
+import { encodingOf } from '../core/text.ts'
 
 /** Advice for an unsupported encoding, most often from a spreadsheet or an old editor. */
 const ENCODING_ADVICE =
@@ -80,39 +80,6 @@ export function decodedText(bytes: Uint8Array): string {
     return decoder.decode(bytes)
   } catch {
     throw otherEncoding(decoder, bytes, 0)
-  }
-}
-
-/** Decoded text, with the guessed code page if it was not Unicode. */
-export interface Decoded {
-  readonly text: string
-  readonly page?: string
-}
-
-/**
- * Decodes a user's file. Falls back to Windows-1252, in which Excel saves CSV in half of Europe.
- * @param encoding the encoding named by the user
- * @throws TypeError if the bytes are not in that encoding
- */
-export function decodedFile(bytes: Buffer, encoding?: string): Decoded {
-  const name = encoding ?? encodingOf(bytes)
-  const isGuessed = encoding === undefined && name === 'utf-8' && !isUtf8(bytes)
-  if (isGuessed || name.toLowerCase() === WINDOWS_1252) {
-    const text = fromLatin1(bytes.toString('latin1'))
-    return isGuessed ? { text, page: WINDOWS_1252 } : { text }
-  }
-  try {
-    return { text: new TextDecoder(name, { fatal: true }).decode(bytes) }
-  } catch {
-    throw new TypeError(`it is no text in ${name}`)
-  }
-}
-
-export function isEncoding(name: string): boolean {
-  try {
-    return new TextDecoder(name).encoding !== ''
-  } catch {
-    return false
   }
 }
 

@@ -1,5 +1,6 @@
 import type { Member, MemberInput } from '../../../cluster.ts'
-import { liveLines, Remote, type RemoteFlags, withQuery } from '../../../cli/remote.ts'
+import { Remote, type RemoteFlags, withQuery } from '../../../cli/remote.ts'
+import { liveLines } from './lines.ts'
 
 export type MemberRow = Member & { readonly slots: number }
 

@@ -1,7 +1,7 @@
 import { type Env, elapsedMs } from '../../../core/env.ts'
 import { skerryError, SkerryError } from '../../../core/errors.ts'
-import { sleep } from '../../../core/sleep.ts'
-import { Pledge } from '../../../core/pledge.ts'
+import { sleep } from '../sleep.ts'
+import { Pledge } from '../pledge.ts'
 import { ForwardingRegistry } from '../registry/proxy.ts'
 import type { Registry } from '../registry/registry.ts'
 

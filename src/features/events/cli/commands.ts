@@ -5,15 +5,9 @@ import { exportLines } from '../reading/export.ts'
 import { keyTimeMs } from '../log/key.ts'
 import { Progress } from '../../../cli/progress.ts'
 import { fileFailure } from '../../../cli/file.ts'
-import { count, follow, print } from '../../../cli/output.ts'
-import {
-  addRemoteFlags,
-  answerLines,
-  liveLines,
-  Remote,
-  type RemoteFlags,
-  withQuery,
-} from '../../../cli/remote.ts'
+import { count, print } from '../../../cli/output.ts'
+import { addRemoteFlags, Remote, type RemoteFlags, withQuery } from '../../../cli/remote.ts'
+import { answerLines, follow, liveLines } from '../../cluster/cli/lines.ts'
 import { table } from '../../../cli/table.ts'
 import { stdinText } from '../../../cli/text.ts'
 

@@ -6,7 +6,7 @@ import { ImportRequests } from './import/requests.ts'
 import { count } from '../../../cli/output.ts'
 import { Progress } from '../../../cli/progress.ts'
 import { addRemoteFlags, Remote, type RemoteFlags, withQuery } from '../../../cli/remote.ts'
-import { isEncoding } from '../../../cli/text.ts'
+import { isEncoding } from './import/encoding.ts'
 
 interface RecordFlags {
   readonly id?: string

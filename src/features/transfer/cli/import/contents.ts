@@ -1,5 +1,5 @@
 import { skerryError } from '../../../../core/errors.ts'
-import { type Decoded, decodedFile } from '../../../../cli/text.ts'
+import { type Decoded, decodedFile } from './encoding.ts'
 import { csvLines } from './csv.ts'
 import { lineFault, type Row } from './row.ts'
 import { type TableOptions, tableRows } from './table.ts'

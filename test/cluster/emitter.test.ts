@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
-import { Emitter } from '../../src/core/emitter.ts'
+import { Emitter } from '../../src/features/cluster/emitter.ts'
 import { createCoordinator } from '../../src/events.ts'
 import { machineEnv } from '../../src/server/machine/env.ts'
 

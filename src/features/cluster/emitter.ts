@@ -1,4 +1,4 @@
-import { type Env, throwLater } from './env.ts'
+import { type Env, throwLater } from '../../core/env.ts'
 
 /** An event listener. A returned promise is awaited only where the event documents it. */
 export type Listener<Args extends readonly unknown[]> = (...args: Args) => unknown
