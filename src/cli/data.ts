@@ -30,9 +30,6 @@ interface WriteAnswer {
 }
 
 const JSON_FLAG = ['--json', 'print what the node answers, as it is'] as const
-const MERGE_TYPE = 'application/merge-patch+json'
-const ADD_TYPE = 'application/add+json'
-const OPERATIONS_TYPE = 'application/json-patch+json'
 
 export function addData(program: Command): void {
   addRemoteFlags(program.command('get'))
@@ -59,7 +56,7 @@ function addWrites(program: Command): void {
   const value = ['<json>', 'the data as JSON; - reads it from stdin'] as const
   command('set', 'create or overwrite an entry', 'such as settings')
     .argument(...value)
-    .action(send)
+    .action(set)
   command('push', 'create an entry under a fresh index', "a glob such as 'users/*'")
     .argument(...value)
     .action(push)
@@ -103,30 +100,28 @@ async function list(glob: string, flags: ListFlags & DataFlags): Promise<void> {
   process.stdout.write(lines.join(''))
 }
 
-async function send(path: string, json: string, flags: WriteFlags): Promise<void> {
-  const body = await jsonArgument(json)
-  await write('POST', path, flags, { body, headers: { 'content-type': 'application/json' } })
+/** Makes the action of a command that sends JSON; `typeOf` picks the content type. */
+function sending(method: string, typeOf: (body: string) => string) {
+  return async (path: string, json: string, flags: WriteFlags): Promise<void> => {
+    const body = await jsonArgument(json)
+    await write(method, path, flags, { body, headers: { 'content-type': typeOf(body) } })
+  }
 }
+
+const set = sending('POST', () => 'application/json')
+const add = sending('PATCH', () => 'application/add+json')
+const patch = sending('PATCH', (body) =>
+  body.trimStart().startsWith('[') ? 'application/json-patch+json' : 'application/merge-patch+json',
+)
 
 async function push(glob: string, json: string, flags: WriteFlags): Promise<void> {
   // Without a glob, the POST would overwrite the path itself.
-  if (glob.includes('*')) return send(glob, json, flags)
+  if (glob.includes('*')) return set(glob, json, flags)
   throw skerryError(
     'PATH_INVALID',
     glob,
     `a push goes to a glob; for a fresh index use '${glob}/*'`,
   )
-}
-
-async function patch(path: string, json: string, flags: WriteFlags): Promise<void> {
-  const body = await jsonArgument(json)
-  const type = body.trimStart().startsWith('[') ? OPERATIONS_TYPE : MERGE_TYPE
-  await write('PATCH', path, flags, { body, headers: { 'content-type': type } })
-}
-
-async function add(path: string, json: string, flags: WriteFlags): Promise<void> {
-  const body = await jsonArgument(json)
-  await write('PATCH', path, flags, { body, headers: { 'content-type': ADD_TYPE } })
 }
 
 /**

@@ -14,6 +14,7 @@ export interface RemoteFlags extends TlsFlags {
   readonly timeoutMs?: number
 }
 
+/** The options of one request. */
 export interface Asked {
   readonly body?: string | Uint8Array
   readonly headers?: Readonly<Record<string, string>>
@@ -49,12 +50,12 @@ function millisecondsOf(text: string): number {
   throw new InvalidArgumentError('give a whole number from 1.')
 }
 
+/** The node that a command talks to, over HTTP. */
 export class Remote {
   readonly url: string
-  /** TLS certificates; undefined: no client certificate, and Node's default authorities. */
+  /** The TLS certificates; undefined means no client certificate, and Node's default authorities. */
   readonly tls: ClientTls | undefined
   readonly token: string | undefined
-  readonly #authorization: Readonly<Record<string, string>>
   readonly #timeoutMs: number
   /** True if the server sends no node header: a node before 0.2.0, or a program with only the event routes. */
   #lacksNodeHeader = false
@@ -68,7 +69,6 @@ export class Remote {
     this.url = url
     this.tls = url.startsWith('https:') ? tlsOf(flags) : undefined
     this.token = checkedToken(flags.token)
-    this.#authorization = this.token === undefined ? {} : { authorization: `Bearer ${this.token}` }
     this.#timeoutMs = flags.timeoutMs ?? DEFAULT_TIMEOUT_MS
   }
 
@@ -124,7 +124,7 @@ export class Remote {
     if (!unhurried) ends.push(AbortSignal.timeout(this.#timeoutMs * (1 + behind)))
     const { message, from } = await request(addressAt(this.url, target), {
       method,
-      headers: { ...this.#authorization, ...headers },
+      headers: { ...(this.token && { authorization: `Bearer ${this.token}` }), ...headers },
       ...(body !== undefined && { body }),
       signal: AbortSignal.any(ends),
       tls: this.tls,
@@ -175,7 +175,7 @@ export function withQuery(target: string, values: Query): string {
 /** The `serve` flag that turns on the routes of each feature. */
 const FEATURE_FLAGS = { cluster: '--cluster', events: '--replication-factor' } as const
 
-/** Converts a node's error to an error of the command. */
+/** Converts a node's error response to the error that the command prints. */
 export function refused(code: string, status: number, message: string): SkerryError {
   // Replace the node's advice, which is meant for programs and browsers.
   const said =

@@ -24,7 +24,7 @@ const REDIRECTIONS = 5
  * commands run.
  */
 export async function request(address: string, asked: Request): Promise<Answered> {
-  let headers = asked.headers
+  const headers = { ...asked.headers }
   for (let url = new URL(address), redirections = 0; ; redirections++) {
     const message = await sent(url, { ...asked, headers })
     const next = redirectionOf(message, asked.method)
@@ -35,7 +35,7 @@ export async function request(address: string, asked: Request): Promise<Answered
     const { origin } = url
     url = new URL(next, url)
     // Never send the token to another origin.
-    if (url.origin !== origin) headers = without('authorization', headers)
+    if (url.origin !== origin) delete headers['authorization']
   }
 }
 
@@ -67,10 +67,7 @@ function redirectionOf({ statusCode, headers }: IncomingMessage, method: string)
   return same.includes(statusCode!) ? headers.location : undefined
 }
 
-function without(name: string, headers: Request['headers']): Request['headers'] {
-  return Object.fromEntries(Object.entries(headers).filter(([each]) => each !== name))
-}
-
+/** Returns the body of a response, unpacked if it is compressed. */
 export async function bodyOf(answer: IncomingMessage): Promise<AsyncIterable<Uint8Array>> {
   if (answer.headers['content-encoding'] !== 'gzip') return answer
   const { createGunzip } = await import('node:zlib')

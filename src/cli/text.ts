@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer'
 import { text as textOf } from 'node:stream/consumers'
 import { TextDecoder } from 'node:util'
-import { SkerryError, skerryError } from '../core/errors.ts'
+import { skerryError } from '../core/errors.ts'
 import { encodingOf } from '../core/text.ts'
 
 /** Advice for an unsupported encoding, most often from a spreadsheet or an old editor. */
@@ -12,86 +12,67 @@ export const NEWLINE = 10
 
 const UTF8_BOM = [0xef, 0xbb, 0xbf]
 
-const LATER_CHUNKS = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
-
 /**
- * Decodes UTF-8, or UTF-16 with a byte order mark, and drops the mark.
+ * Converts UTF-8, or UTF-16 with a byte order mark, to UTF-8 chunks of whole characters, and drops the mark.
  * @throws TypeError for any other encoding, which would be stored garbled
  */
-export function decoded(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
-  return converted(pieces, decodedPiece)
-}
-
-/** Like {@link decoded}, but yields UTF-8 bytes, which take a third of the time to pass on. */
-export function utf8Of(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  return converted(pieces, checkedPiece)
-}
-
-/** A chunk of encoded text; in UTF-8 it ends at a character boundary. */
-interface Chunk {
-  readonly decoder: TextDecoder
-  readonly bytes: Uint8Array
-  /** Number of earlier lines, for error messages. */
-  readonly lines: number
-  readonly isLast?: boolean
-}
-
-async function* converted<T>(
-  pieces: AsyncIterable<Uint8Array>,
-  convert: (chunk: Chunk) => T,
-): AsyncGenerator<T> {
+export async function* utf8Of(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   let decoder: TextDecoder | undefined
   /** The first bytes of a character split across chunks. */
   let rest: Uint8Array = new Uint8Array()
   let lines = 0
+  let isStart = true
   for await (const piece of pieces) {
-    decoder ??= new TextDecoder(encodingOf(piece), { fatal: true })
+    decoder ??= decoderFor(piece)
+    if (decoder.encoding !== 'utf-8') {
+      yield Buffer.from(decode(decoder, piece, 0, true))
+      continue
+    }
     const bytes = rest.length === 0 ? piece : Buffer.concat([rest, piece])
-    const end = decoder.encoding === 'utf-8' ? endOfCharacters(bytes) : bytes.length
+    const whole = bytes.subarray(0, endOfCharacters(bytes))
     // Copy, since the next chunk may reuse the buffer.
-    rest = Uint8Array.from(bytes.subarray(end))
-    yield convert({ decoder, bytes: bytes.subarray(0, end), lines })
-    // UTF-8 chunks are decoded separately, which is faster. Only the first may have a byte order mark.
-    if (end > 0 && decoder.encoding === 'utf-8') decoder = LATER_CHUNKS
-    lines += newlinesIn(bytes.subarray(0, end))
+    rest = Uint8Array.from(bytes.subarray(whole.length))
+    // UTF-8 is only validated, which is faster than decoding it.
+    if (!isUtf8(whole)) throw otherEncoding(decoder, whole, lines)
+    lines += newlinesIn(whole)
+    const hasMark = isStart && UTF8_BOM.every((byte, at) => whole[at] === byte)
+    isStart &&= whole.length === 0
+    yield hasMark ? whole.subarray(UTF8_BOM.length) : whole
   }
-  if (decoder !== undefined) yield convert({ decoder, bytes: rest, lines, isLast: true })
+  if (decoder !== undefined) yield Buffer.from(decode(decoder, rest, lines))
 }
 
-function checkedPiece(chunk: Chunk): Uint8Array {
-  const { decoder, bytes, lines } = chunk
-  if (decoder.encoding !== 'utf-8') return Buffer.from(decodedPiece(chunk))
-  if (!isUtf8(bytes)) throw otherEncoding(decoder, bytes, lines)
-  const hasMark = !decoder.ignoreBOM && UTF8_BOM.every((byte, at) => bytes[at] === byte)
-  return hasMark ? bytes.subarray(UTF8_BOM.length) : bytes
+/** Like {@link utf8Of}, but yields text. */
+export async function* decoded(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
+  for await (const bytes of utf8Of(pieces)) yield Buffer.from(bytes).toString()
 }
 
-function decodedPiece({ decoder, bytes, lines, isLast = false }: Chunk): string {
+/** Like {@link decoded}, for a whole file. */
+export function decodedText(bytes: Uint8Array): string {
+  return decode(decoderFor(bytes), bytes, 0)
+}
+
+function decoderFor(start: Uint8Array): TextDecoder {
+  return new TextDecoder(encodingOf(start), { fatal: true })
+}
+
+function decode(decoder: TextDecoder, bytes: Uint8Array, lines: number, stream = false): string {
   try {
-    return decoder.decode(bytes, { stream: decoder.encoding !== 'utf-8' && !isLast })
+    return decoder.decode(bytes, { stream })
   } catch {
     throw otherEncoding(decoder, bytes, lines)
   }
 }
 
-export function decodedText(bytes: Uint8Array): string {
-  const decoder = new TextDecoder(encodingOf(bytes), { fatal: true })
-  try {
-    return decoder.decode(bytes)
-  } catch {
-    throw otherEncoding(decoder, bytes, 0)
-  }
-}
-
 /**
- * All of stdin as text.
+ * Reads all of stdin as text.
  * @throws SKERRY_JSON_INVALID if its encoding is not known
  */
 export async function stdinText(): Promise<string> {
   try {
     return await textOf(decoded(process.stdin))
   } catch (error) {
-    if (error instanceof SkerryError || !(error instanceof TypeError)) throw error
+    if (!(error instanceof TypeError)) throw error
     throw skerryError('JSON_INVALID', error.message)
   }
 }
@@ -108,6 +89,7 @@ function otherEncoding({ encoding }: TextDecoder, bytes: Uint8Array, lines: numb
   }
 }
 
+/** Finds the end of the last complete UTF-8 character. */
 function endOfCharacters(bytes: Uint8Array): number {
   for (let back = 1; back <= 3 && back <= bytes.length; back++) {
     const byte = bytes[bytes.length - back]!

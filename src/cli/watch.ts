@@ -30,7 +30,6 @@ export function addWatch(program: Command): void {
 async function watch(path: string, flags: WatchFlags): Promise<void> {
   const remote = new Remote(flags)
   const { url, tls, token } = remote
-  const { json } = flags
   const options = optionsOf(path, flags)
   const { connect } = await import('../client.ts')
   let blocked: (why: string) => void = () => undefined
@@ -42,11 +41,11 @@ async function watch(path: string, flags: WatchFlags): Promise<void> {
   const asked = remote.text('GET', '/?api=rights')
   try {
     await new Promise<void>((resolve, reject) => {
-      const printer = new Printer(path, json === true ? jsonLine : plainLine)
+      const print = changePrinter(path, flags.json === true ? jsonLine : plainLine)
       const failed = ({ code, status, message }: ClientError): void =>
         reject(refused(code, status, message))
       blocked = (why) => reject(skerryError('UPGRADE_INVALID', why))
-      client.watch(path, options).subscribe((value) => printer.print(value), failed)
+      client.watch(path, options).subscribe(print, failed)
       // The client retries silently for ever, so a plain request finds out why it can't connect.
       void asked.catch((error: SkerryError) => {
         if (FATAL_CODES.has(error.code)) reject(error)
@@ -99,31 +98,20 @@ async function socketsOver(
   }
 }
 
-/** Prints the changes between successive values. Unchanged entries are recognised by object identity. */
-class Printer {
-  readonly #path: string
-  readonly #line: (path: string, entry: Entry | undefined) => string
-  #previous = new Map<string, Entry>()
-
-  constructor(path: string, line: (path: string, entry: Entry | undefined) => string) {
-    this.#path = path
-    this.#line = line
-  }
-
-  print(value: Seen): void {
+/** Makes a listener that prints the changes between successive values. Unchanged entries keep their object identity. */
+function changePrinter(watched: string, line: typeof plainLine): (value: Seen) => void {
+  let previous = new Map<string, Entry>()
+  return (value) => {
     const entries = value === null ? [] : [value].flat()
     const now = new Map(entries.map((entry) => [entry.path, entry]))
-    const gone = [...this.#previous.keys()].filter((path) => !now.has(path))
+    const gone = [...previous.keys()].filter((path) => !now.has(path))
     // A missing entry gets a line; an empty list gets none.
-    if (value === null && gone.length === 0) gone.push(this.#path)
-    const changed = entries.filter((entry) => this.#previous.get(entry.path) !== entry)
-    this.#previous = now
-    const lines = [
-      ...gone.map((path) => this.#line(path, undefined)),
-      // Lists are newest first, so reverse them to print the newest last.
-      ...changed.reverse().map((entry) => this.#line(entry.path, entry)),
-    ]
-    for (const line of lines) process.stdout.write(`${line}\n`)
+    if (value === null && gone.length === 0) gone.push(watched)
+    const changed = entries.filter((entry) => previous.get(entry.path) !== entry)
+    previous = now
+    for (const path of gone) process.stdout.write(`${line(path, undefined)}\n`)
+    // Lists are newest first, so reverse them to print the newest last.
+    for (const entry of changed.reverse()) process.stdout.write(`${line(entry.path, entry)}\n`)
   }
 }
 

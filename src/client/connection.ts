@@ -96,20 +96,18 @@ export class Connection {
     void this.#dial()
   }
 
-  /** Returns false if there is no connection. */
+  /** Sends a message; returns false if there is no connection. */
   send(text: string): boolean {
     if (!this.#online || this.#socket?.readyState !== OPEN) return false
-    if (this.#joining === undefined) this.#socket.send(text)
-    else this.#join(this.#joining, text)
+    const joining = this.#joining
+    // Flush in a microtask, after the other requests of this tick.
+    if (joining?.isEmpty) void Promise.resolve().then(() => joining.flush())
+    if (joining === undefined) this.#socket.send(text)
+    else joining.add(text)
     return true
   }
 
-  #join(joining: Joining, text: string): void {
-    // Flush in a microtask, after the other requests of this tick.
-    if (joining.isEmpty) void Promise.resolve().then(() => joining.flush())
-    joining.add(text)
-  }
-
+  /** Replaces an open connection by a new one. */
   renew(): void {
     if (this.#online) this.#reconnectLater()
   }

@@ -23,21 +23,13 @@ const nothing = (): Seen<unknown> => NOTHING
 const unconnected = (): SyncState => UNCONNECTED
 
 /** Adapts a watch to `useSyncExternalStore`: open while subscribed, with stable snapshots. */
-class WatchStore {
-  readonly #client: Client
-  readonly #pattern: string
-  #seen = NOTHING
-
-  constructor(client: Client, pattern: string) {
-    this.#client = client
-    this.#pattern = pattern
-  }
-
-  readonly subscribe = (onChange: () => void): (() => void) => {
-    const watch = this.#client.watch<unknown>(this.#pattern)
+function watchStore(client: Client, target: string) {
+  let seen = NOTHING
+  const subscribe = (onChange: () => void): (() => void) => {
+    const watch = client.watch<unknown>(target)
     const refresh = (): void => {
       const { value, live, failure } = watch
-      this.#seen = Object.freeze({ value, live, failure })
+      seen = Object.freeze({ value, live, failure })
     }
     watch.listen(() => {
       refresh()
@@ -46,8 +38,7 @@ class WatchStore {
     refresh()
     return () => watch.close()
   }
-
-  readonly snapshot = (): Seen<unknown> => this.#seen
+  return { subscribe, snapshot: () => seen }
 }
 
 /**
@@ -79,7 +70,7 @@ export function useWatch<S, P extends string>(
 export function useWatch(client: object, path: string, options?: object): Seen<unknown> {
   // Memoise by the target's text, since the options are a new object at each render.
   const pattern = targetFor(path, options)
-  const store = useMemo(() => new WatchStore(client as Client, pattern), [client, pattern])
+  const store = useMemo(() => watchStore(client as Client, pattern), [client, pattern])
   return useSyncExternalStore(store.subscribe, store.snapshot, nothing)
 }
 

@@ -45,10 +45,10 @@ export class Requests {
     })
   }
 
-  /** Settles the request `id`; false if there is none. */
-  answer(id: number, members: ReadonlyMap<string, string>): boolean {
+  /** Settles the request `id` with the JSON members of its response. */
+  answer(id: number, members: ReadonlyMap<string, string>): void {
     const waiting = this.#waiting.get(id)
-    if (waiting === undefined) return false
+    if (waiting === undefined) return
     this.#waiting.delete(id)
     // V8 keeps removed items of a map in memory while others are added. That took a quarter of the client's time.
     if (this.#waiting.size === 0) this.#waiting = new Map()
@@ -56,7 +56,6 @@ export class Requests {
     const error = members.get('error')
     if (error === undefined) waiting.resolve(members.get('result') ?? 'null')
     else waiting.reject(errorIn(error))
-    return true
   }
 
   opened(): void {

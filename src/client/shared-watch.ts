@@ -16,13 +16,15 @@ export class SharedWatch implements Watched<ClientError> {
   readonly pattern: string
   /** The unfiltered list, if known locally. */
   whole: Value | undefined
+  /** The number of open watches that share this state. */
   watches = 0
   failure: ClientError | undefined
+  value: Value | undefined
+  live = false
+  ended = false
   #copy: Copy
+  /** The value from the device's cache, shown until the node has sent one. */
   #cached: Value | undefined
-  #live = false
-  #ended = false
-  #value: Value | undefined
   #overlay: Overlay | undefined
   readonly #listeners = new Set<() => void>()
 
@@ -30,18 +32,6 @@ export class SharedWatch implements Watched<ClientError> {
     this.id = id
     this.pattern = pattern
     this.#copy = new Copy(pattern)
-  }
-
-  get value(): Value | undefined {
-    return this.#value
-  }
-
-  get live(): boolean {
-    return this.#live
-  }
-
-  get ended(): boolean {
-    return this.#ended
   }
 
   /** The node's latest value and version. */
@@ -71,7 +61,7 @@ export class SharedWatch implements Watched<ClientError> {
     this.#copy.take(members, this.held?.value ?? this.#cached)
     this.#cached = undefined
     this.failure = undefined
-    this.#live = true
+    this.live = true
     this.#show()
   }
 
@@ -84,28 +74,28 @@ export class SharedWatch implements Watched<ClientError> {
   /** Drops all data, when the principal changes. */
   clear(): void {
     this.#copy = new Copy(this.pattern)
-    this.#cached = this.#value = undefined
+    this.#cached = this.value = undefined
     this.#overlay = this.whole = undefined
-    this.#notify()
+    notify(this.#listeners)
   }
 
   setLive(live: boolean): void {
-    if (this.#live === live) return
-    this.#live = live
+    if (this.live === live) return
+    this.live = live
     if (live) this.failure = undefined
-    this.#notify()
+    notify(this.#listeners)
   }
 
   end(): void {
-    this.#ended = true
-    this.#live = false
-    this.#notify()
+    this.ended = true
+    this.live = false
+    notify(this.#listeners)
   }
 
   fail(error: ClientError): void {
     this.failure = error
-    this.#live = false
-    this.#notify()
+    this.live = false
+    notify(this.#listeners)
   }
 
   setOverlay(overlay: Overlay | undefined): void {
@@ -124,8 +114,8 @@ export class SharedWatch implements Watched<ClientError> {
     if (base === undefined) return
     const value = this.#overlaid(base)
     // The overlay makes new objects each time, so reuse the unchanged ones.
-    this.#value = value === base ? base : sharedValue(this.#value, value)
-    this.#notify()
+    this.value = value === base ? base : sharedValue(this.value, value)
+    notify(this.#listeners)
   }
 
   #overlaid(value: Value): Value {
@@ -141,10 +131,6 @@ export class SharedWatch implements Watched<ClientError> {
   #blank(): Value | undefined {
     const blank = this.pattern.includes('*') ? [] : null
     return this.#overlaid(blank) === blank ? undefined : blank
-  }
-
-  #notify(): void {
-    notify(this.#listeners)
   }
 }
 

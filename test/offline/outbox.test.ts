@@ -3,7 +3,8 @@ import type { Hello } from '../../src/client/connection.ts'
 import { ClientError } from '../../src/client/error.ts'
 import { Outbox } from '../../src/features/offline/client/outbox.ts'
 import { SyncStatus } from '../../src/client/status.ts'
-import { type ClientRecord, MemoryStorage } from '../../src/features/offline/client/storage.ts'
+import { MemoryEngine } from '../../src/features/offline/client/engine.ts'
+import { type ClientRecord, Storage } from '../../src/features/offline/client/storage.ts'
 
 const NOW_MS = 1_767_602_580_000
 const NOW = BigInt(NOW_MS) * 1_000_000n
@@ -26,7 +27,7 @@ async function outboxWith(
   writes: readonly [string, bigint, unknown?][],
 ) {
   vi.useFakeTimers({ now: NOW_MS })
-  const storage = new MemoryStorage()
+  const storage = new Storage((begin) => begin(new MemoryEngine()))
   await storage.open(() => ({ client: 'c', mark: 0n, delivered: 0n, offset: 0n, ...record }))
   for (const [path, stamp, data = 1] of writes) {
     const write = { kind: 'set', path, data, stamp } as const

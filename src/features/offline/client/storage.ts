@@ -1,7 +1,7 @@
 import type { Snapshot } from '../../../core/copy.ts'
 import { isGlob, matches } from '../../../core/path.ts'
 import { patternOf } from '../../../core/query/target.ts'
-import { type Engine, MemoryEngine, type Step, type Table, type TableName } from './engine.ts'
+import { type Engine, type Step, type Table, type TableName } from './engine.ts'
 import type { PendingWrite, RefusedWrite } from '../../../client/writes.ts'
 import { overlaid, partsOf } from './overlay.ts'
 import type { StorageMap } from './storage-map.ts'
@@ -187,7 +187,7 @@ export class Storage {
     return this.#read(['record'], ({ record }) => readReceipts(record, additions, client))
   }
 
-  dismiss(chosen: (refused: RefusedWrite) => boolean = () => true): Promise<void> {
+  dismiss(chosen: (refused: RefusedWrite) => boolean): Promise<void> {
     return this.#change(['refused'], async ({ refused }) => {
       for (const row of (await refused.all()) as RefusedRow[]) {
         if (chosen(row)) refused.delete(row.key)
@@ -337,12 +337,6 @@ export class Storage {
 }
 
 type RefusedRow = RefusedWrite & { readonly key: string | number }
-
-export class MemoryStorage extends Storage {
-  constructor() {
-    super((begin) => begin(new MemoryEngine()))
-  }
-}
 
 function newRecord(): ClientRecord {
   return { client: randomHex(32), mark: 0n, delivered: 0n, offset: 0n }
