@@ -1,6 +1,6 @@
 import { onTestFinished, vi } from 'vitest'
 import { type ClientOptions, connect } from '../../src/client.ts'
-import '../../src/client/device.ts'
+import '../../src/features/offline/client/device.ts'
 import { turnEnd } from '../../src/server/http/turn.ts'
 
 export const NOW_MS = 1_767_602_580_000

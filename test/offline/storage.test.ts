@@ -1,14 +1,16 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { deliveriesOf, exclusively } from '../../src/client/delivery.ts'
-import { lifetimeOf, takeOver } from '../../src/client/device.ts'
+import { deliveriesOf, exclusively } from '../../src/features/offline/client/delivery.ts'
+import { lifetimeOf, takeOver } from '../../src/features/offline/client/device.ts'
 import type { Entry } from '../../src/client/entry.ts'
-import { countLocally, readLocally } from '../../src/client/local.ts'
-import { Outbox } from '../../src/client/outbox.ts'
-import { overlaid, type PendingWrite, type ShownWrite } from '../../src/client/overlay.ts'
-import { type Platform, platform } from '../../src/client/platform.ts'
+import { countLocally, readLocally } from '../../src/features/offline/client/local.ts'
+import { Outbox } from '../../src/features/offline/client/outbox.ts'
+import { overlaid, type ShownWrite } from '../../src/features/offline/client/overlay.ts'
+import { type Platform, platform } from '../../src/features/offline/client/platform.ts'
 import { SyncStatus } from '../../src/client/status.ts'
-import { selectByPrincipal } from '../../src/client/storage-map.ts'
-import { MemoryStorage } from '../../src/client/storage.ts'
+import { selectByPrincipal } from '../../src/features/offline/client/storage-map.ts'
+import type { PendingWrite } from '../../src/client/writes.ts'
+import { MemoryEngine } from '../../src/features/offline/client/engine.ts'
+import { Storage } from '../../src/features/offline/client/storage.ts'
 import { VirtualEnv } from '../../src/testing.ts'
 import { turnEnd } from '../../src/server/http/turn.ts'
 
@@ -22,13 +24,13 @@ const entry = (path: string, data: unknown, created = 5n): Entry => {
 const copy = (value: Entry | Entry[]) => ({ value, version: 'v' })
 
 async function storageWith(...writes: PendingWrite[]) {
-  const storage = new MemoryStorage()
+  const storage = new Storage((begin) => begin(new MemoryEngine()))
   for (const write of writes)
     await storage.append((held) => [{ ...held, mark: write.stamp }, write])
   return storage
 }
 
-async function recordOf(storage: MemoryStorage) {
+async function recordOf(storage: Storage) {
   let found = {}
   await storage.rewrite((record, writes) => [(found = record), writes])
   return found as { client: string; mark: bigint; delivered: bigint }
