@@ -28,7 +28,7 @@ export class Answer {
     message.socket.setKeepAlive(true, KEEP_ALIVE_MS)
   }
 
-  /** True if the response has an end marker; nodes before 0.2.0 send none. */
+  /** True if the node ends this streamed response with a marker that reveals truncation; nodes before 0.2.0 do not. */
   get hasEndMarker(): boolean {
     return this.headers[END_HEADER] !== undefined
   }
@@ -91,7 +91,7 @@ export class Answer {
     }
   }
 
-  /** True for JSON without a content length: a proxy may hide that the node broke off. */
+  /** True for JSON without a content length, where a proxy may pass on a truncated body as complete. */
   get #mayBeTruncated(): boolean {
     const { 'content-length': length, 'content-type': type = '' } = this.headers
     return length === undefined && this.status !== 204 && type.startsWith('application/json')

@@ -3,12 +3,12 @@ import { debuglog } from 'node:util'
 import { messageOf, SkerryError } from '../core/errors.ts'
 
 export interface Failure {
-  /** 0: help or version was printed. 1: the command failed. 2: wrong usage. */
+  /** The exit code: 0 after help or version, 1 if the command failed, 2 for wrong usage. */
   readonly exitCode: number
   readonly line?: string
 }
 
-/** These errors are raised before anything is touched, so they count as wrong usage. */
+/** Matches the error codes that count as wrong usage, since they are raised before anything is changed. */
 const USAGE = /^SKERRY_(OPTION_|HOST_INSECURE)/
 
 const debug = debuglog('skerry')
@@ -30,7 +30,7 @@ export function failureOf(thrown: unknown, command: string): Failure {
   return { exitCode: 1, line: `SKERRY_INTERNAL: ${oneLine(messageOf(thrown))}; ${advice}` }
 }
 
-/** Commander has printed help and version itself; anything else it throws is wrong usage. */
+/** Converts an exception of the argument parser: no failure after help or version, otherwise wrong usage. */
 function misuseOf({ exitCode, code, message }: CommanderError, command: string): Failure {
   if (exitCode === 0) return { exitCode }
   if (code === 'commander.help') return { exitCode: 2 }

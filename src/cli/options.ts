@@ -39,7 +39,7 @@ export function flagOf(name: string): string {
   return `--${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`
 }
 
-/** `maxClockDriftMs` → `SKERRY_MAX_CLOCK_DRIFT_MS`. */
+/** Derives the environment variable of an option: `maxClockDriftMs` → `SKERRY_MAX_CLOCK_DRIFT_MS`. */
 export function variableOf(name: string): string {
   return `SKERRY_${name.replace(/[A-Z]/g, '_$&').toUpperCase()}`
 }

@@ -20,7 +20,7 @@ export interface Asked {
   readonly headers?: Readonly<Record<string, string>>
   /** Turns the timeout off, for streamed responses. Default false. */
   readonly unhurried?: boolean
-  /** Number of requests queued ahead of this one; each extends the timeout. Default 0. */
+  /** The number of pipelined requests ahead of this one; each extends the timeout. Default 0. */
   readonly behind?: number
   readonly signal?: AbortSignal
 }
@@ -106,8 +106,8 @@ export class Remote {
   }
 
   /**
-   * Checks that the server is a node: every version refuses the probed path with a Skerry error code. Event commands
-   * probe an event route, since an embedding program may serve no others.
+   * Checks that the server is a Skerry node, by requesting a path that every version refuses with a Skerry error code.
+   * Event commands probe an event route, since an embedding program may serve no others.
    * @throws SKERRY_NODE_FOREIGN
    */
   async #assertNode(target: string): Promise<void> {

@@ -7,7 +7,7 @@ export interface Request {
   readonly headers: Readonly<Record<string, string>>
   readonly body?: string | Uint8Array
   readonly signal?: AbortSignal
-  /** TLS certificates; undefined: no client certificate, and Node's default authorities. */
+  /** The TLS certificates; undefined means no client certificate, and Node's default authorities. */
   readonly tls: ClientTls | undefined
 }
 

@@ -29,8 +29,7 @@ const writable = Object.fromEntries(
 const STORAGE = Object.keys(writable).filter((name) => writable[name]!.isStorage)
 
 /**
- * Merges flags, environment and config file. A flag wins over a variable, and a variable over the
- * file.
+ * Merges flags, environment and config file. A flag wins over a variable, and a variable over the file.
  * @throws SKERRY_OPTION_UNKNOWN, SKERRY_OPTION_INVALID naming the flag, variable or member
  */
 export function resolveSettings({ config, ...given }: Flags, env: NodeJS.ProcessEnv): Settings {
@@ -84,7 +83,7 @@ function fromEnvironment(env: NodeJS.ProcessEnv): Source {
   return { values: parsed(texts), label: variableOf }
 }
 
-/** Reads `a,b`, or `["a","b"]` where a part has a comma. */
+/** Parses a list from an environment variable: `a,b`, or `["a","b"]` if an item contains a comma. */
 function partsOf(text: string | undefined): unknown {
   if (text?.startsWith('[') !== true) return text?.split(',')
   try {

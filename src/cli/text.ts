@@ -4,7 +4,7 @@ import { TextDecoder } from 'node:util'
 import { skerryError } from '../core/errors.ts'
 import { encodingOf } from '../core/text.ts'
 
-/** Advice for an unsupported encoding, most often from a spreadsheet or an old editor. */
+/** The error text for an unsupported encoding, which most often comes from a spreadsheet or an old editor. */
 const ENCODING_ADVICE =
   'is text neither in UTF-8 nor in UTF-16; save it as UTF-8, and nothing is misread'
 

@@ -41,7 +41,7 @@ export class Client {
   readonly #connection: Connection
   readonly #requests: Requests
   readonly #watches = new Map<string, SharedWatch>()
-  readonly #byId = new Map<number, SharedWatch>()
+  readonly #watchesById = new Map<number, SharedWatch>()
   readonly #offline: OfflineMode | undefined
   #lastId = 0
   #hello: Hello | undefined
@@ -219,7 +219,10 @@ export class Client {
     return this.#hello?.node
   }
 
-  /** Reports a setting as applied, or as refused; by default the version that this client watches. @throws ClientError */
+  /**
+   * Reports to the node that a setting was applied, or refused. The version defaults to that of the open watch.
+   * @throws ClientError
+   */
   async applied(path: string, report: Applied = {}): Promise<void> {
     this.#assertOpen()
     if (this.#hello && !this.#hello.receipts) throw clientError('APPLIED_UNSUPPORTED')
@@ -237,7 +240,7 @@ export class Client {
     this.#closed = true
     for (const shared of this.#watches.values()) shared.end()
     this.#watches.clear()
-    this.#byId.clear()
+    this.#watchesById.clear()
     if (this.#isDelivering()) await delivered(this.sync, () => this.#isDelivering())
     // Closing waits for the storage to be read, so the counts below are complete.
     await this.#end(false)
@@ -292,8 +295,8 @@ export class Client {
   }
 
   /**
-   * Answers from local storage while offline; undefined if the node must be asked.
-   * @param find receives the watched value of the target's whole glob, if a node has sent one
+   * Answers a read from the device's cache while there is no connection; undefined if the node must be asked.
+   * @param find runs the read; `whole` is the unfiltered list, if a watch has received it
    */
   #readLocally<T>(
     target: string,
@@ -331,7 +334,7 @@ export class Client {
     assertText(pattern)
     const shared = new SharedWatch(++this.#lastId, pattern)
     this.#watches.set(pattern, shared)
-    this.#byId.set(shared.id, shared)
+    this.#watchesById.set(shared.id, shared)
     if (this.#offline === undefined) this.#subscribe(shared)
     else void this.#offline.openWatch(shared)
     return shared
@@ -340,12 +343,12 @@ export class Client {
   #unwatch(shared: SharedWatch): void {
     if (--shared.watches > 0) return
     this.#watches.delete(shared.pattern)
-    this.#byId.delete(shared.id)
+    this.#watchesById.delete(shared.id)
     this.#connection.send(`{"id":${shared.id},"op":"unwatch"}`)
   }
 
   #subscribe({ id, pattern, held }: SharedWatch): void {
-    if (!this.#byId.has(id)) return
+    if (!this.#watchesById.has(id)) return
     const version = held === undefined ? '' : `,"version":"${held.version}"`
     this.#connection.send(`{"id":${id},"op":"watch","path":${JSON.stringify(pattern)}${version}}`)
   }
@@ -362,7 +365,7 @@ export class Client {
     // The connection may have been lost or replaced meanwhile.
     if (this.#hello !== hello) return
     if (!this.sync.state.online) this.sync.change({ online: true })
-    for (const shared of this.#byId.values()) this.#subscribe(shared)
+    for (const shared of this.#watchesById.values()) this.#subscribe(shared)
   }
 
   #lost(reason: ClientError): void {
@@ -370,7 +373,7 @@ export class Client {
     this.#hasTriedConnecting = true
     this.#requests.lost(this.#offline !== undefined)
     this.#offline?.lost()
-    for (const shared of this.#byId.values()) shared.setLive(false)
+    for (const shared of this.#watchesById.values()) shared.setLive(false)
     this.sync.change({ online: false, lastError: reason })
   }
 
@@ -378,7 +381,7 @@ export class Client {
   #refused(reason: ClientError): void {
     this.sync.change({ lastError: reason })
     this.#requests.close(reason)
-    for (const shared of this.#byId.values()) {
+    for (const shared of this.#watchesById.values()) {
       // In offline mode, keep showing cached data and local writes.
       const shows = this.#offline !== undefined && shared.value !== undefined
       if (!shows && shared.failure !== reason) shared.fail(reason)
@@ -386,7 +389,7 @@ export class Client {
   }
 
   #message(id: number, body: string): void {
-    const shared = this.#byId.get(id)
+    const shared = this.#watchesById.get(id)
     const members = membersIn(body)
     const leader = id === 0 ? members.get('leader') : undefined
     if (leader !== undefined) {
@@ -399,7 +402,9 @@ export class Client {
     else if (shared.held !== undefined) shared.setLive(true)
   }
 
-  /** Applies a frame of a watch. If it is out of sequence or invalid, asks for a new snapshot. */
+  /**
+   * Applies a snapshot or patch to a watch. After a patch that is invalid or out of sequence, asks for a new snapshot.
+   */
   #applyFrame(shared: SharedWatch, members: ReadonlyMap<string, string>): void {
     try {
       shared.take(members)

@@ -17,7 +17,7 @@ const CONNECT_TIMEOUT_MS = 10_000
 /** Timeout of the token callback, after which offline mode starts without a token. */
 const TOKEN_WAIT_MS = 2000
 
-/** Idle time before a ping, and the ping's timeout. */
+/** The silence after which the client pings the node, and the time that it then waits for the answer. */
 const IDLE_MS = 25_000
 const PING_TIMEOUT_MS = 8000
 
@@ -42,14 +42,14 @@ export interface Hello {
   readonly leader?: LeaderStanding
   /** True if the node accepts list options. */
   readonly finds?: boolean
-  /** True if the node accepts reports on settings. */
+  /** True if the node accepts reports that a client has applied a setting. */
   readonly receipts?: boolean
   /** The node's clock, in nanoseconds since the Unix epoch. */
   readonly time: bigint
 }
 
 export interface ConnectionUser {
-  /** Called with the token before it is used: empty if there is none, undefined if it is unavailable for now. */
+  /** Called before each connection attempt with its token: empty if there is none, undefined if it can't be had now. */
   identified(token: string | undefined): void
   opened(hello: Hello): void
   message(id: number, body: string): void
@@ -60,7 +60,7 @@ export interface ConnectionUser {
 }
 
 export interface Target {
-  /** `ws://…/_skerry/live` */
+  /** The URL of the node's live socket: `ws://…/_skerry/live`. */
   readonly url: string
   readonly token: (() => string | Promise<string>) | undefined
   readonly WebSocket: SocketClass
@@ -76,14 +76,14 @@ export class Connection {
   readonly #unwatchPage: () => void
   #socket: SocketLike | undefined
   #online = false
-  /** Batches the requests of one tick; undefined if the node does not support that. */
-  #joining: Joining | undefined
-  #tries = 0
+  /** Joins the requests of one event-loop turn into one message; undefined if the node does not support that. */
+  #joiner: Joining | undefined
+  #retries = 0
   #frozen = false
   #closed = false
   #dialing = false
   #cancelTimer: () => void = () => undefined
-  /** Set while the node refuses the token. */
+  /** The authentication error, while the node refuses the token. */
   #refusal: ClientError | undefined
 
   constructor(target: Target, user: ConnectionUser) {
@@ -99,7 +99,7 @@ export class Connection {
   /** Sends a message; returns false if there is no connection. */
   send(text: string): boolean {
     if (!this.#online || this.#socket?.readyState !== OPEN) return false
-    const joining = this.#joining
+    const joining = this.#joiner
     // Flush in a microtask, after the other requests of this tick.
     if (joining?.isEmpty) void Promise.resolve().then(() => joining.flush())
     if (joining === undefined) this.#socket.send(text)
@@ -113,7 +113,7 @@ export class Connection {
   }
 
   close(): void {
-    this.#joining?.flush()
+    this.#joiner?.flush()
     this.#closed = true
     this.#unwatchPage()
     this.#drop()
@@ -196,9 +196,9 @@ export class Connection {
     const hello = JSON.parse(members.get('hello')!) as Omit<Hello, 'time'>
     this.#online = true
     const socket = this.#socket!
-    this.#joining = hello.joins ? new Joining((text) => socket.send(text)) : undefined
+    this.#joiner = hello.joins ? new Joining((text) => socket.send(text)) : undefined
     this.#refusal = undefined
-    this.#tries = 0
+    this.#retries = 0
     this.#user.opened({ ...hello, time: BigInt(members.get('time')!) })
   }
 
@@ -221,7 +221,7 @@ export class Connection {
       this.#ping()
     } else if (globals.navigator?.onLine !== false) {
       // A pending attempt may have begun offline, so reset the backoff in case it fails.
-      this.#tries = 0
+      this.#retries = 0
       if (this.#socket === undefined) void this.#dial()
     }
   }
@@ -235,7 +235,7 @@ export class Connection {
     this.#drop()
     if (this.#closed) return
     if (!this.#frozen) {
-      this.#cancelTimer = after(retryDelayMs(this.#tries++), () => void this.#dial())
+      this.#cancelTimer = after(retryDelayMs(this.#retries++), () => void this.#dial())
     }
     this.#user.lost(this.#refusal ?? clientError('CLIENT_UNREACHED', this.#target.url))
   }
@@ -259,10 +259,7 @@ function retryDelayMs(tries: number): number {
   return (backoffSpanMs(tries) * Number.parseInt(randomHex(8), 16)) / 2 ** 32
 }
 
-/**
- * Listens to the page lifecycle and network events of a browser. Returns a function that stops
- * listening.
- */
+/** Listens to the page lifecycle and network events of a browser. Returns a function that stops listening. */
 function watchLifecycle(frozen: () => void, resumed: () => void): () => void {
   const { document } = globals
   const window = globals.addEventListener === undefined ? undefined : (globals as EventSource)

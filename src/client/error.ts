@@ -7,11 +7,11 @@ export interface Refusal {
   readonly code: string
   readonly status: number
   readonly message: string
-  /** With SKERRY_COMMIT_UNREACHED: the path written; omitted for a delete. */
+  /** The path written, with SKERRY_COMMIT_UNREACHED; omitted for a delete. */
   readonly path?: string
-  /** With SKERRY_COMMIT_UNREACHED: ids of nodes that have the write. */
+  /** The ids of the nodes that have the write, with SKERRY_COMMIT_UNREACHED. */
   readonly committed?: readonly string[]
-  /** With SKERRY_COMMIT_UNREACHED: nodes that have not acknowledged the write. */
+  /** The nodes that have not acknowledged the write, with SKERRY_COMMIT_UNREACHED. */
   readonly missing?: readonly string[]
 }
 

@@ -6,7 +6,10 @@ import { readValue, type Value } from '../core/value.ts'
 import type { Hello } from './connection.ts'
 import { type ClientError, clientError } from './error.ts'
 
-/** @throws SKERRY_CLIENT_OPTION_INVALID */
+/**
+ * Encodes a path or glob and its list options as one string, like a URL with a query.
+ * @throws SKERRY_CLIENT_OPTION_INVALID
+ */
 export function targetFor(pattern: string, options: object | undefined): string {
   try {
     const target = targetOf(pattern, options)
@@ -17,14 +20,14 @@ export function targetFor(pattern: string, options: object | undefined): string 
   throw clientError('CLIENT_OPTION_INVALID', 'path', 'options need a glob')
 }
 
-/** Reads the node's answer for a target. Only a list with options names its source. */
+/** Parses the node's answer to a read. Only a list with options says whether an index or a scan served it. */
 export function answerIn(target: string, json: string): [Value, Source?] {
   if (target === patternOf(target)) return [readValue(target, json)]
   const members = membersIn(json)
   return [readValue(target, members.get('entries')!), JSON.parse(members.get('source')!) as Source]
 }
 
-/** Replaces the error of an older node, which takes list options for an invalid path. */
+/** Converts the error of a node that is too old for list options: it reports them as an invalid path. */
 export function explained(
   error: ClientError,
   target: string,

@@ -8,16 +8,16 @@ import type { Draft, WriteOptions, Written } from './writes.ts'
 /** The port through which a client caches reads and queues writes on its device. */
 export interface OfflineMode {
   /**
-   * Selects the storage for a token.
+   * Selects the storage of the token's user; each user of a device has a separate one.
    * @param token empty without one; undefined if unavailable, which keeps the last user's storage
    */
   identify(token: string | undefined): void
-  /** Starts delivering on a new connection. Watches must wait for it, or they would be cached for the wrong user. */
+  /** Starts delivering queued writes on a new connection. Watches wait for this, since it may switch the storage. */
   opened(hello: Hello): Promise<void>
   lost(): void
   /**
-   * Reads a target from the cache, with pending writes applied; undefined if it is not cached.
-   * @param whole the watched value of the target's whole glob, which is newer than the cache
+   * Reads a path, glob or query from the cache, with pending writes applied; undefined if it is not cached.
+   * @param whole the unfiltered list of a query from an open watch, which is newer than the cache
    */
   read(target: string, whole?: Value): Promise<Value | undefined>
   count(target: string, whole?: Value): Promise<Count | undefined>
@@ -28,7 +28,7 @@ export interface OfflineMode {
   /** Gives a new watch its cached value, then subscribes it. */
   openWatch(shared: SharedWatch): Promise<void>
   write(drafts: readonly Draft[], options: WriteOptions): Promise<Written[]>
-  /** Counts undelivered writes in the storage, since the sync state lags at startup and behind other pages. */
+  /** Counts undelivered writes in the storage itself; the sync state lags at startup, and behind other tabs. */
   unsent(): Promise<number>
   /** Retries or discards the refused writes at a path or glob. */
   decide(what: 'retry' | 'dismiss', pattern: string): Promise<void>
@@ -38,13 +38,13 @@ export interface OfflineMode {
 
 /** The options and parts of a client that its offline mode uses. */
 export interface OfflineUser {
-  /** The name of the device's first storage. */
+  /** The base name of the device's storages; those of further users get a number appended. */
   readonly name: string
   readonly directory: string
   /** True to also deliver the writes of earlier users of this device. */
   readonly device: boolean
   readonly status: SyncStatus
-  /** The open watches, by target. */
+  /** The open watches, by path, glob or query. */
   readonly watches: ReadonlyMap<string, SharedWatch>
   subscribe(shared: SharedWatch): void
   /** Sends a request, given by its JSON members, and resolves with the result as JSON text. */

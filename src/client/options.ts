@@ -23,7 +23,7 @@ export interface ClientOptions {
 }
 
 interface ResolvedClientOptions extends Target {
-  /** Undefined without offline mode. */
+  /** The name of the device's storage; undefined without offline mode. */
   readonly storage: string | undefined
   readonly directory: string
   readonly device: boolean

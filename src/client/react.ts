@@ -18,7 +18,7 @@ export interface Seen<V> {
 
 const NOTHING: Seen<unknown> = Object.freeze({ value: undefined, live: false, failure: undefined })
 
-/** Snapshots for server rendering, from which hydration must also start. */
+/** The state during server-side rendering, from which hydration must also start. */
 const nothing = (): Seen<unknown> => NOTHING
 const unconnected = (): SyncState => UNCONNECTED
 

@@ -6,7 +6,9 @@ import type { Value } from '../core/value.ts'
 import { notify } from './platform.ts'
 import type { Watched } from '../core/watch.ts'
 
-/** Applies local writes to the value of a target. `whole` is the unfiltered list, if known. */
+/**
+ * Applies a client's undelivered writes to the value of a path, glob or query. `whole` is a query's unfiltered list.
+ */
 export type Overlay = (target: string, value: Value, whole?: Value) => Value
 
 /** The shared state of a watched path or glob: the node's value with local writes applied. */
@@ -14,7 +16,7 @@ export class SharedWatch implements Watched<ClientError> {
   readonly id: number
   /** The path or glob, with its options if it has any; see `targetOf`. */
   readonly pattern: string
-  /** The unfiltered list, if known locally. */
+  /** The unfiltered list behind a query, if the device has it. */
   whole: Value | undefined
   /** The number of open watches that share this state. */
   watches = 0
@@ -54,8 +56,8 @@ export class SharedWatch implements Watched<ClientError> {
   }
 
   /**
-   * Applies a frame from the node.
-   * @throws if the frame is out of sequence
+   * Applies a snapshot or patch from the node, given by its JSON members.
+   * @throws if a patch is out of sequence
    */
   take(members: ReadonlyMap<string, string>): void {
     this.#copy.take(members, this.held?.value ?? this.#cached)
@@ -71,7 +73,7 @@ export class SharedWatch implements Watched<ClientError> {
     this.#copy = new Copy(this.pattern)
   }
 
-  /** Drops all data, when the principal changes. */
+  /** Drops all data, after another user has signed in. */
   clear(): void {
     this.#copy = new Copy(this.pattern)
     this.#cached = this.value = undefined
@@ -127,14 +129,14 @@ export class SharedWatch implements Watched<ClientError> {
     return this.#cached === undefined ? this.#blank() : this.#cached
   }
 
-  /** An empty base value, so that local writes show before anything is loaded. */
+  /** Returns an empty list or null to apply local writes to, so that they show before anything is loaded. */
   #blank(): Value | undefined {
     const blank = this.pattern.includes('*') ? [] : null
     return this.#overlaid(blank) === blank ? undefined : blank
   }
 }
 
-/** Finds the watch of the unfiltered glob, for a target with options. */
+/** Finds the watch of the unfiltered glob behind a query; undefined for a plain path or glob. */
 export function wholeOf(
   watches: ReadonlyMap<string, SharedWatch>,
   target: string,

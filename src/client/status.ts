@@ -30,7 +30,7 @@ export interface SyncState {
    * until the page or process ends. Undefined without offline mode, and at first.
    */
   readonly storage: 'lasting' | 'week' | 'memory' | undefined
-  /** Writes that wait to be delivered; 0 without offline mode. */
+  /** The number of writes that wait to be delivered; 0 without offline mode. */
   readonly pending: number
   /**
    * Writes that a node refused, oldest first. They stay on this device until {@link SyncStatus.retry} succeeds, or
@@ -40,7 +40,7 @@ export interface SyncState {
   /** The token's principal and rights, as of the last connection. */
   readonly principal: string | undefined
   readonly rights: Rights | undefined
-  /** Freshness of the node's data; undefined if it has no leader or does not report this. */
+  /** Shows whether the node has all changes of its leader; undefined without a leader, or from an older node. */
   readonly leader: LeaderStanding | undefined
   /** The latest error, such as a failed connection, a full storage or a refused write; undefined after recovery. */
   readonly lastError: ClientError | undefined
@@ -98,9 +98,10 @@ export class SyncStatus {
   }
 }
 
+/** The time that a closing client waits for its pending writes to be delivered. */
 const DELIVERY_MS = 5000
 
-/** Resolves once the outbox is no longer being sent to the node, or after {@link DELIVERY_MS}. */
+/** Resolves once `isDelivering` turns false after a change of the sync state, or after {@link DELIVERY_MS}. */
 export function delivered(sync: SyncStatus, isDelivering: () => boolean): Promise<void> {
   return new Promise((resolve) => {
     const end = (): void => {

@@ -23,7 +23,9 @@ type Covers<Key, P> = Key extends '**'
         ? true
         : false
 
-/** The type of the data at a path; `unknown` for a plain `string`, and `never` if no key covers it. */
+/**
+ * The type of the data at the path `P` in the schema `S`; `unknown` for a plain `string`, `never` for an unknown path.
+ */
 export type DataAt<S, P> = string extends P
   ? unknown
   : P extends keyof S
@@ -31,14 +33,13 @@ export type DataAt<S, P> = string extends P
     : { [Key in keyof S]: Covers<Key, P> extends true ? S[Key] : never }[keyof S]
 
 /**
- * Resolves to the path if a key covers it. Otherwise to the keys, so that the compiler's error
- * lists them.
+ * Resolves to the path `P` if the schema `S` covers it. Otherwise to the keys of `S`, which the compiler then lists.
  */
 export type Known<S, P> = [DataAt<S, P>] extends [never] ? keyof S : P
 
 export type ListAt<S, P> = readonly Entry<DataAt<S, P>>[]
 
-/** The value of a watch. A plain `string` may be a glob or a path. */
+/** The type of a watch's value: a list for a glob, an entry or null for a path, and either for a plain `string`. */
 export type ValueAt<S, P> = string extends P
   ? ListAt<S, P> | Entry | null
   : P extends Glob

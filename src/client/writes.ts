@@ -23,8 +23,8 @@ export interface Written {
   /** The last segment of the path. */
   readonly index: string
   /**
-   * `written`: a node has it, durably. `pending`: it waits on this device for a connection. `overruled`: a node has
-   * a newer version, which stays. `known`: the node had it already.
+   * The outcome. `written`: a node has stored the write durably. `pending`: the write waits on this device for a
+   * connection. `overruled`: a node has a newer version, which stays. `known`: the node had the write already.
    */
   readonly outcome: WriteOutcome
 }
@@ -51,9 +51,12 @@ export interface PendingWrite {
   readonly data?: unknown
   /** The time of the write by the client's hybrid clock, in nanoseconds; unique for this client. */
   readonly stamp: bigint
-  /** The client id to deliver under, if the write was requeued or adopted. */
+  /**
+   * The client id under which the write is delivered, if it was retried after a refusal or taken over from another
+   * user.
+   */
   readonly client?: string
-  /** The id of the original client, if the write was adopted. */
+  /** The id of the client that made the write, if it was taken over from another user of the device. */
   readonly outbox?: string
 }
 
@@ -118,8 +121,8 @@ function jsonText(value: unknown): string {
 }
 
 /**
- * @throws SKERRY_WRITE_TOO_LARGE if the text exceeds a node's message limit, which would end the
- * connection
+ * Refuses a write above a node's message limit, since sending it would end the connection.
+ * @throws SKERRY_WRITE_TOO_LARGE
  */
 export function assertSendable(text: string): void {
   // A character takes at most three bytes, so few texts have to be encoded to be sure.

@@ -2,8 +2,7 @@
 export const MAX_AUTHOR_LENGTH = 256
 
 /**
- * The author of a version. It is no part of the order of versions or of their fingerprints, since older nodes pass
- * versions on without it.
+ * The author of a version. It does not affect the order or hash of versions, since older nodes pass them on without it.
  */
 export interface Author {
   /** The name of the token's holder; left out for a write without a token. */
@@ -14,7 +13,7 @@ export interface Author {
 
 export type AuthorFields = { readonly [name in keyof Author]?: string | undefined }
 
-/** Copies the author's defined fields. Without any, it returns `target` itself. */
+/** Returns a copy of `target` with the author's defined fields, or `target` itself if there are none. */
 export function withAuthor<T extends object>(target: T, { by, via }: AuthorFields): T & Author {
   const named = by === undefined ? target : { ...target, by }
   return via === undefined ? named : { ...named, via }

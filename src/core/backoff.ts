@@ -11,7 +11,7 @@ export function backoffMs(failures: number, chance: number): number {
   return backoffSpanMs(failures - 1) * (0.5 + chance / 2)
 }
 
-/** Doubles the span of an exponential backoff for each retry, up to `maxMs`. */
+/** Computes the upper bound of a retry delay: `firstMs`, doubled for each retry, up to `maxMs`. */
 export function backoffSpanMs(retries: number, firstMs = FIRST_MS, maxMs = MAX_MS): number {
   return Math.min(maxMs, firstMs * 2 ** retries)
 }

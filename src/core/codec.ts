@@ -86,7 +86,10 @@ export function readEntry(value: unknown): Entry {
   return withAuthor(marked, readAuthor(author))
 }
 
-/** Adds packed members, if there are any. They are copied, or the entry would keep a whole frame in memory. */
+/**
+ * Attaches the encoded per-member merge metadata, if any. It is copied, or the entry would keep a whole message in
+ * memory.
+ */
 export function withMembers(entry: Entry, members: unknown): Entry {
   if (members === undefined) return entry
   return { ...entry, members: new Uint8Array(readBytes(members, 'members')) }

@@ -5,7 +5,7 @@ export const COMMIT_LEVELS: readonly CommitLevel[] = ['ONE', 'QUORUM', 'ALL']
 
 /** The client connection of a write. */
 export interface Connection {
-  /** The key for per-client limits. */
+  /** Identifies the client for per-client limits. */
   readonly caller: string
   /** Callbacks to run when the connection closes. */
   readonly ended: Set<() => void>
@@ -13,7 +13,7 @@ export interface Connection {
 
 /** The commit level that a write must reach before it is answered. */
 export interface CommitAsked {
-  /** Undefined for a call within this process. */
+  /** The connection that sent the write; undefined for a call within this process. */
   readonly from?: Connection | undefined
   readonly level: CommitLevel
   readonly timeoutMs: number
@@ -28,10 +28,7 @@ export interface Commitment {
   readonly missing: readonly string[]
 }
 
-/**
- * A reservation in the bounded set of writes that wait for other nodes. It is made before the
- * write.
- */
+/** A slot among the limited number of writes that may wait for other nodes. It is reserved before the write. */
 export interface CommitPlace {
   /**
    * Waits until enough nodes have these changes, or time runs out. Never rejects.
@@ -48,7 +45,7 @@ export interface Committer {
   reserve(asked: CommitAsked): Promise<CommitPlace>
 }
 
-/** The number of acknowledgements that a level needs. At least one, so no level is reached with zero nodes. */
+/** Computes the acknowledgements that a commit level needs from `nodes` nodes; always at least one. */
 export function neededFor(level: CommitLevel, nodes: number): number {
   if (level === 'ONE') return 1
   return level === 'QUORUM' ? Math.floor(nodes / 2) + 1 : Math.max(1, nodes)

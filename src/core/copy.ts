@@ -9,8 +9,7 @@ export interface Snapshot {
 }
 
 /**
- * A subscriber's copy of a path or glob, updated by frames. The version changes only after a frame was applied, so it
- * always matches the value.
+ * A subscriber's copy of a path or glob, updated by snapshots and patches. Version and value always change together.
  */
 export class Copy {
   readonly #pattern: string
@@ -26,9 +25,9 @@ export class Copy {
   }
 
   /**
-   * Applies a frame, given by its JSON members.
+   * Applies a snapshot or patch, given by the JSON members of its message.
    * @param before the previous value; parts unchanged in a snapshot keep their object identity
-   * @throws if the frame is out of sequence or can't be applied; the copy is then unchanged
+   * @throws if a patch is out of sequence or does not fit; the copy is then unchanged
    */
   take(members: ReadonlyMap<string, string>, before = this.#snapshot?.value): void {
     const version = text(members.get('version'))
@@ -74,7 +73,7 @@ function readOperation(pattern: string, json: string): Operation {
   }
 }
 
-/** Parses the value at a pointer into a list of entries. */
+/** Parses the value of a patch operation by its pointer: as an entry, an exact timestamp or plain JSON. */
 function readAt([, member, inner]: readonly string[], json: string): unknown {
   if (member === undefined) return readEntry(json)
   const isTime = inner === undefined && (member === 'created' || member === 'updated')

@@ -1,4 +1,4 @@
-/** Eight lookup tables of 256 checksums. Processing eight bytes at once takes a quarter of the time. */
+/** Eight lookup tables of 256 checksums, to process eight bytes at once; that is four times as fast as one. */
 const TABLE = new Int32Array(8 * 256)
 for (let byte = 0; byte < 256; byte++) {
   let crc = byte

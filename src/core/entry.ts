@@ -18,8 +18,8 @@ export interface Entry extends Author {
   /** The value as JSON text, exactly as received; null in a tombstone. */
   readonly data: string | null
   /**
-   * Marks a write over a deferred version (one stamped too far in the future). The write needs an
-   * even higher stamp, but is visible at once.
+   * Marks a write that replaced a version stamped too far in the future. Its own stamp is even higher, but unlike that
+   * version it is visible at once.
    */
   readonly overrules?: true
   /** Per-member merge metadata, set once members were changed separately. Only `core/members` reads it. */
@@ -67,7 +67,7 @@ export function compare<T extends bigint | string | boolean>(a: T, b: T): number
   return a < b ? -1 : a > b ? 1 : 0
 }
 
-/** A fingerprint of the whole version, path included: 64 hex digits. Digests add these up. */
+/** Hashes a version with its path, to 64 hex digits. The digests of anti-entropy are sums of these hashes. */
 export function fingerprint(entry: Entry, hash: Hash): string {
   const { path, created, updated, origin, data } = entry
   return hash(`${path}\n${created}\n${updated}\n${origin}\n${data ?? ''}`)

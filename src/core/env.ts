@@ -41,14 +41,14 @@ export function randomId(env: Pick<Env, 'random'>): string {
   return id
 }
 
-/** Milliseconds since some fixed moment, sleep of the machine included. */
+/** Reads a monotonic clock in milliseconds that includes the time in which the machine was suspended. */
 export function elapsedMs(env: Pick<Env, 'monotonicMs' | 'sleptMs'>): number {
   return env.monotonicMs() + (env.sleptMs?.() ?? 0)
 }
 
 /**
- * Rethrows an error from a timer, where no caller could catch it, as with a listener's. A server
- * logs it; in any other program it is an uncaught exception.
+ * Rethrows an error from a timer, so that it does not disturb the caller. A server logs it; in any other program it is
+ * an uncaught exception.
  */
 export function throwLater(env: Pick<Env, 'setTimer'>, error: unknown): void {
   env.setTimer(0, () => {

@@ -1,6 +1,4 @@
-/**
- * Names the responding node, so that another server's page is not mistaken for a node's response.
- */
+/** Names the responding node, so that another server's page is not mistaken for a node's response. */
 export const NODE_HEADER = 'x-skerry-node'
 
 /**

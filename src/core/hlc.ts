@@ -32,7 +32,7 @@ export class HybridClock {
     this.#maxDrift = BigInt(maxClockDriftMs) * NS_PER_MS
   }
 
-  /** The highest stamp minted or followed so far; kept durably, so that it survives restarts. */
+  /** The highest stamp issued or observed so far. The store keeps it, so that stamps still rise after a restart. */
   get mark(): bigint {
     return this.#last
   }
@@ -66,14 +66,12 @@ export class HybridClock {
     return stamp > this.horizon()
   }
 
-  /** The highest stamp that is not too far ahead at this moment. */
+  /** Returns the highest stamp that is acceptable now: the corrected wall clock plus the drift limit. */
   horizon(): bigint {
     return this.#now() + this.#correction + this.#maxDrift
   }
 
-  /**
-   * Sets the correction: the leader's clock, or the median of the peers' clocks, minus this one.
-   */
+  /** Sets the clock's offset: the leader's clock, or the median of the peers' clocks, minus this one. */
   correct(offset: bigint): void {
     this.#correction = offset
     this.#applied = this.isBeyondDrift(offset) ? offset : 0n
@@ -84,7 +82,7 @@ export class HybridClock {
     if (mark < this.#last) this.#last = mark
   }
 
-  /** Restores the mark after a failed restamp. */
+  /** Raises the high-water mark again, after the correction of stamps from a fast clock has failed. */
   raise(mark: bigint): void {
     if (mark > this.#last) this.#last = mark
   }

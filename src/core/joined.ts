@@ -5,7 +5,7 @@ export const MAX_JOINED = 100
 
 const MAX_CHARACTERS = 64 * 1024
 
-/** Matches the header. The bound keeps the regular expression from overflowing the stack. */
+/** Matches the lengths that precede joined texts. The bound keeps the match from overflowing the stack. */
 const LENGTHS = /^\d+(?: \d+){1,100}\n/
 
 /** Buffers texts and sends them as one message. */
@@ -39,7 +39,9 @@ export class Joining {
   }
 }
 
-/** Splits a message into its texts. One with more than {@link MAX_JOINED} is returned unsplit, and so is invalid. */
+/**
+ * Splits a joined message into its texts. One with more than {@link MAX_JOINED} is returned whole, and fails to parse.
+ */
 export function separated(message: string): string[] {
   const head = LENGTHS.exec(message)?.[0]
   const lengths = head?.split(' ').map(Number) ?? []

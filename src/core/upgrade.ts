@@ -1,7 +1,7 @@
 /** The error code for a plain HTTP request to a WebSocket path. */
 const PLAIN_REQUEST = 'SKERRY_PATH_RESERVED'
 
-/** The phrase by which {@link isBlocked} recognises a proxy's fault. */
+/** The phrase that marks a handshake blocked by a proxy; {@link isBlocked} looks for it. */
 const BLOCKED = 'a proxy on the way passes no WebSockets on'
 
 /** Limit on the characters read from a response. */

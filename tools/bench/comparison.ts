@@ -7,7 +7,7 @@ import type { BenchFlags } from './flags.ts'
 import { CONNECTIONS, type Figures, Load, SUBSCRIBERS, WRITERS } from './load.ts'
 import { type Side, startBare, startNode } from './side.ts'
 
-/** A route open to every authenticated caller. */
+/** A route that every authenticated caller may use, to test address and token before measuring. */
 const RIGHTS = '/?api=rights'
 
 const MEASUREMENTS = ['writes', 'reads', 'deliveries'] as const

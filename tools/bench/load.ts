@@ -4,7 +4,7 @@ import { WebSocket } from 'ws'
 import { addressAt } from '../../src/core/address.ts'
 import { skerryError } from '../../src/core/errors.ts'
 
-/** Concurrent requests. */
+/** The number of concurrent requests in a measurement. */
 export const CONNECTIONS = 64
 
 export const SUBSCRIBERS = 100
@@ -25,7 +25,7 @@ const CHANGE = /"path":"\/\d+\/data"/g
 export interface Target {
   readonly url: string
   readonly token?: string
-  /** Everything is written below this path. */
+  /** The path below which the benchmark writes its entries. */
   readonly path: string
 }
 
@@ -155,7 +155,7 @@ export class Load {
   }
 
   /**
-   * Waits for a share of the measured time.
+   * Waits for a fraction of the duration of a measurement.
    * @throws SKERRY_BENCH_FAILED after a stop signal
    */
   async #elapsed(share: number): Promise<void> {

@@ -14,7 +14,7 @@ export function addDemo(program: Command, main: string): void {
     })
 }
 
-/** The nodes take the two ports after this one. */
+/** The highest port for the leader, since the other two nodes take the next two ports. */
 const MAX_PORT = 65_533
 
 function portNumber(text: string): number {

@@ -70,7 +70,7 @@ function nameOverruled(screen: Screen, outcomes: readonly Outcome[]): void {
   screen.words('deleted:', codes(plain.filter(({ standing }) => standing.some(isDeletion))))
 }
 
-/** `edited on leader and north, created on south`. */
+/** Describes writes in words: `edited on leader and north, created on south`. */
 function describe(writes: readonly Write[]): string {
   const kinds = [...new Set(writes.map(({ kind }) => kind))]
   return kinds.map((kind) => `${kind} on ${nodesOf(writes, kind)}`).join(', ')

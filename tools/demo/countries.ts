@@ -3,13 +3,13 @@ import { type TCountryCode, continents, countries, getCountryData, languages } f
 export const LIST = 'countries/*'
 
 export interface Country {
-  /** ISO 3166-1 alpha-2. */
+  /** The two-letter country code of ISO 3166-1. */
   readonly code: TCountryCode
   readonly path: string
   readonly data: Readonly<Record<string, unknown>>
 }
 
-/** Every nth country is held back, to be added while the link is cut. */
+/** Every nth country is left out of the initial data, to be added while the link is cut. */
 const HELD_BACK_EACH = 21
 
 const all: readonly Country[] = (Object.keys(countries) as TCountryCode[]).sort().map(country)

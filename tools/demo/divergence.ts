@@ -9,7 +9,7 @@ export interface Trio<T> {
   readonly south: T
 }
 
-/** The uncontested writes of one node. */
+/** The writes of one node during the partition, to paths that no other node writes. */
 interface Plan {
   readonly create: readonly Country[]
   readonly edit: readonly Country[]
@@ -28,7 +28,7 @@ const disputed = {
 
 export const disputedPaths = Object.values(disputed).map(({ path }) => path)
 
-/** No country is in two plans, and none is disputed. */
+/** Each node's writes during the partition. No other node writes the same countries. */
 const plans: Trio<Plan> = {
   leader: {
     create: heldBack.slice(0, 4),

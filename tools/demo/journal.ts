@@ -13,10 +13,7 @@ export interface Write {
 
 export interface Outcome {
   readonly path: string
-  /**
-   * The newest write, if every node shows it; otherwise empty. Simultaneous deletions are all
-   * listed.
-   */
+  /** The winning write of the path, if every node shows it; otherwise empty. Simultaneous deletions are all listed. */
   readonly standing: readonly Write[]
   readonly overruled: readonly Write[]
 }

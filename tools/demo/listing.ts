@@ -9,7 +9,7 @@ export interface ListedEntry {
 
 export interface Listing {
   readonly entries: ReadonlyMap<string, ListedEntry>
-  /** SHA-256 of the answer, byte by byte. */
+  /** The SHA-256 of the node's response, to compare nodes byte by byte. */
   readonly digest: string
 }
 
@@ -39,7 +39,9 @@ function listed({ path, created, updated, data }: WireEntry): ListedEntry {
   return { path, stamp: first > last ? first : last, data }
 }
 
-/** Times are int64: as numbers, `JSON.parse` would round them. No country has members of these names. */
+/**
+ * Quotes the int64 times in a JSON list, since `JSON.parse` would round them. No country has members of these names.
+ */
 function quoteTimes(body: string): string {
   return body.replace(/"(created|updated)":(\d+)/g, '"$1":"$2"')
 }

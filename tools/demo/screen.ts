@@ -81,7 +81,7 @@ export class Screen {
   }
 }
 
-/** `1234.5` → `1.23 s`, `12.34` → `12 ms`. */
+/** Formats milliseconds for people: `1234.5` → `1.23 s`, `12.34` → `12 ms`. */
 export function duration(ms: number): string {
   return ms >= 1000 ? `${(ms / 1000).toFixed(2)} s` : `${Math.max(1, Math.round(ms))} ms`
 }

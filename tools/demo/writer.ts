@@ -14,7 +14,7 @@ export interface Tally {
 
 const NS_PER_MS = 1_000_000n
 
-/** Compression is useless on loopback. */
+/** The header that turns compression off, which only costs time on loopback. */
 const UNCOMPRESSED = { 'accept-encoding': 'identity' }
 
 export class Writer {

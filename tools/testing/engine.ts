@@ -17,7 +17,7 @@ export interface EngineSuiteOptions {
   readonly place: () => Promise<EnginePlace>
 }
 
-/** The conformance suite of the `Engine` port: what the store relies on. */
+/** Registers the conformance tests that every implementation of `Engine` must pass. */
 export function engineSuite({ test, place }: EngineSuiteOptions): void {
   const scenario = (name: string, body: (engine: Engine, place: EnginePlace) => Promise<void>) => {
     test(name, async () => {

@@ -11,9 +11,7 @@ interface Timer {
 }
 
 /**
- * Time and chance for tests: time stands still until {@link VirtualEnv.advance} moves it, and one
- * seed decides every random number.
- *
+ * A virtual clock and seeded randomness for tests. Time passes only by {@link VirtualEnv.advance}.
  * @example
  * const env = new VirtualEnv(1)
  * env.setTimer(1000, () => console.log('due'))
@@ -46,7 +44,7 @@ export class VirtualEnv implements Env {
     return () => this.#timers.delete(timer)
   }
 
-  /** After: mulberry32 by Tommy Ettinger. */
+  /** Returns the next seeded random number, from 0 to below 1. After: mulberry32 by Tommy Ettinger. */
   random(): number {
     this.#state = (this.#state + 0x6d2b79f5) >>> 0
     let mixed = Math.imul(this.#state ^ (this.#state >>> 15), this.#state | 1)

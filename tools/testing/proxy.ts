@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { type AddressInfo, type Server, type Socket, connect, createServer } from 'node:net'
 
 /**
- * Stands between a node and its clients or followers, and can cut the cable: open connections are reset and
+ * A TCP proxy in front of a node, for simulating a partition. After a cut, open connections are reset and
  * new ones refused, while the processes on both ends keep running.
  * @example
  * const line = await LinkProxy.open(office.url)
@@ -41,7 +41,7 @@ export class LinkProxy {
     return this.#refused
   }
 
-  /** Cuts the link and says how many connections that dropped. */
+  /** Cuts the link, and returns the number of dropped connections. */
   cut(): number {
     this.#cut = true
     this.#refused = 0

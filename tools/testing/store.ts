@@ -8,8 +8,8 @@ import { restampingSuite } from './store/restamping.ts'
 import { writesSuite } from './store/writes.ts'
 
 /**
- * The conformance suite of the `Store` port: what state, sync and the rest rely on. It runs in any
- * test framework and passes no time, so it never sleeps.
+ * Registers the conformance tests that every implementation of `Store` must pass. They run in any test framework, on
+ * virtual time.
  *
  * @example
  * import { test } from 'node:test'

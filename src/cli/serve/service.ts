@@ -8,7 +8,7 @@ import { inWords } from './words.ts'
 /** Deadline for shutdown. Acknowledged writes are on disk already. */
 const STOP_LIMIT_MS = 10_000
 
-/** In Kubernetes, requests arrive for a moment after a pod is told to stop. */
+/** The time that a node serves on after SIGTERM in Kubernetes, where requests keep arriving for a moment. */
 const POD_DRAIN_MS = 5000
 
 const NEW_NODE = 'no data was there, so a new node begins; if there should be, is its disk mounted?'

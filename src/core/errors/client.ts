@@ -1,4 +1,4 @@
-/** Errors raised by the client. They are separate to keep the rest of the table out of the browser bundle. */
+/** Errors raised by the client. They are separate to keep all other errors out of the browser bundle. */
 export const clientErrors = {
   OFFLINE: {
     status: 503,

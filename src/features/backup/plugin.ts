@@ -48,7 +48,9 @@ export const backup: Plugin = {
   },
 }
 
-/** A caller that names a data directory must not get the backup of another node. */
+/**
+ * Checks that the data directory named by the caller is this node's, so that nobody gets the backup of another node.
+ */
 async function assertSameData(named: string | undefined, data: string | undefined): Promise<void> {
   if (named === undefined) return
   const [theirs, ours] = await Promise.all([named, data ?? ''].map(realPath))

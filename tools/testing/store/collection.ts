@@ -12,7 +12,9 @@ import {
   version,
 } from './scene.ts'
 
-/** Tests tombstone collection, GC horizons and withheld versions. */
+/**
+ * Tests the garbage collection of tombstones, and the withholding of old versions that might undo a collected delete.
+ */
 export function collectionSuite(options: StoreSuiteOptions): void {
   const test = scenes(options)
   collecting(test)
@@ -25,13 +27,13 @@ export function collectionSuite(options: StoreSuiteOptions): void {
 
 type Test = ReturnType<typeof scenes>
 
-/** A collection rule that waits for these peers on all paths. */
+/** Makes a rule that keeps every tombstone until these peers have acknowledged it. */
 function waitingFor(...peers: string[]): CollectionRule {
   const waitFor = peers.map((peer) => ({ peer, epoch: 'e', keys: ['**'] }))
   return { waitFor, expired: 0n, keys: ['**'], linked: true }
 }
 
-/** A store in which `users/1` was deleted and collected. */
+/** Deletes `users/1` in the store, and garbage-collects its tombstone. */
 async function forgetful(store: Store): Promise<Store> {
   await merge(store, version('users/1', 10, '"old"'))
   await merge(store, version('users/1', 20, null))

@@ -12,7 +12,7 @@ import {
   version,
 } from './scene.ts'
 
-/** The feed of changes, as it happens and afterwards. */
+/** Tests the change feed: its live notifications, and reading it from a position. */
 export function feedSuite(options: StoreSuiteOptions): void {
   const test = scenes(options)
 

@@ -15,7 +15,7 @@ import {
   version,
 } from './scene.ts'
 
-/** Merging by last write wins, and the digests that tell whether two stores hold the same. */
+/** Tests merging by last write wins, and the digests by which two stores are compared. */
 export function mergingSuite(options: StoreSuiteOptions): void {
   const test = scenes(options)
   lastWriteWins(test)
@@ -166,7 +166,7 @@ function digests(test: Test): void {
   })
 }
 
-/** Many versions of few paths, with many ties. */
+/** Generates many versions of few paths, with many equal stamps. */
 function someVersions(count: number): Entry[] {
   const env = new VirtualEnv(7)
   const pick = (below: number) => Math.floor(env.random() * below)

@@ -106,10 +106,10 @@ function restamping(test: Test): void {
   })
 }
 
-/** A collection rule for all paths that waits for no peer. */
+/** A rule that garbage-collects the tombstones of all paths without waiting for any peer. */
 const everywhere = { waitFor: [], expired: 0n, keys: ['**'], linked: true }
 
-/** A restamped version must still beat the versions that it replaced. */
+/** Tests that a version with a corrected stamp still wins over the versions that it replaced. */
 function restampingAbove(test: Test): void {
   test('a delete that is stamped anew stays above what it deleted, though that is far ahead', async (scene) => {
     const [store, other] = [await scene.store(), await scene.store({ nodeId: 'other' })]
@@ -218,7 +218,7 @@ function restampingAbove(test: Test): void {
   })
 }
 
-/** A peer may have merged a version without acknowledging it. */
+/** Tests the correction of stamps when a peer has merged the original version without acknowledging it. */
 function outliving(test: Test): void {
   /** Writes `a` twice with a fast clock and restamps; returns the store and the first version. */
   async function restamped(scene: Scene, data: string | null): Promise<[store: Store, old: Entry]> {

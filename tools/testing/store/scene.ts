@@ -35,7 +35,7 @@ export interface StoreSuiteOptions {
   readonly place: () => Promise<StorePlace>
 }
 
-/** One test's places, stores and time. Whatever it opened is closed and cleared away at its end. */
+/** The fixture of one test: its stores and virtual time. All stores are closed and removed at the end. */
 export class Scene {
   readonly env = new VirtualEnv(1)
   readonly #makePlace: () => Promise<StorePlace>
@@ -58,7 +58,7 @@ export class Scene {
     return place
   }
 
-  /** Opens the store of a place; of a fresh one by default. */
+  /** Opens the store at a location; by default at a new, empty one. */
   async store(options: OpenOptions & { place?: StorePlace; env?: VirtualEnv } = {}) {
     const { place = await this.place(), env = this.env, ...rest } = options
     const store = await place.open(env, { nodeId: 'here', ...rest })
@@ -91,7 +91,7 @@ export function scenes(options: StoreSuiteOptions) {
   }
 }
 
-/** A write that puts `data`, or deletes if it is null, whatever is there. */
+/** Makes an unconditional write of `data`, or a delete if that is null. */
 export function put(path: string, data: string | null): Write {
   return { path, decide: () => data }
 }
@@ -119,7 +119,7 @@ export function said(peer: string, key: string, seq: number, epoch = 'e'): Ackno
   return { peer, key, epoch, seq, ever: seq, ownEpoch: 'own' }
 }
 
-/** The data of a listing, by path. */
+/** Maps the paths of a listing to their data. */
 export function seen({ entries }: Listing): Record<string, string | null> {
   const sorted = [...entries].sort((a, b) => (a.path < b.path ? -1 : 1))
   return Object.fromEntries(sorted.map(({ path, data }) => [path, data]))
@@ -154,7 +154,7 @@ export function nextCommit(store: Store): Promise<Commit> {
   })
 }
 
-/** Every change after `seq`, page by page. */
+/** Reads all changes after the sequence number `seq`, in pages of `limit`. */
 export async function feedAfter(store: Store, seq: number, limit = 3) {
   const changes = []
   for (;;) {
@@ -176,7 +176,7 @@ export function newestOf<Each extends { entry: Entry }>(changes: readonly Each[]
   return [...newest.values()]
 }
 
-/** True of an error with this code. */
+/** Makes a predicate for errors with this code. */
 export function coded(code: string) {
   return (error: unknown): boolean => (error as { code?: unknown }).code === code
 }

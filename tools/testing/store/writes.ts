@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { stampOf } from '../../../src/core/entry.ts'
 import { coded, dataAt, put, scenes, seen, set, type StoreSuiteOptions } from './scene.ts'
 
-/** Local writes and what readers see of them. */
+/** Tests local writes, and their visibility to readers. */
 export function writesSuite(options: StoreSuiteOptions): void {
   const test = scenes(options)
 

@@ -45,7 +45,7 @@ async function backup(dir: string, flags: BackupFlags): Promise<void> {
   }
 }
 
-/** Reads the data directory if it is not in use, else asks the running node. */
+/** Takes a backup from the data directory if that is not in use, otherwise through the running node. */
 async function take(dir: string, flags: BackupFlags, reached: (records: number) => void) {
   const { data, for: version } = flags
   const { restingBackup, writeBackup } = await import('../server/backup.ts')
@@ -69,7 +69,7 @@ async function take(dir: string, flags: BackupFlags, reached: (records: number) 
   return writeBackup(dir, answer.pieces(), reached)
 }
 
-/** Reports lost records. Their keys are unknown, since the damaged files were replaced. */
+/** Warns that the disk has lost records. Their keys are unknown, since the damaged files were replaced. */
 function reportLoss(why: string): void {
   process.stderr.write(`records are missing that the disk has lost: ${why}\n`)
 }

@@ -22,7 +22,7 @@ import { assertVacant, directoryOf, partsOf, STORE, STORES } from './directory.t
 export interface BackupManifest {
   /** The layout of the backup. Format 1 contains only the store. */
   readonly format: 1 | 2
-  /** The node that it was taken from, and the epoch of its store. */
+  /** The id of the backed-up node; `epoch` is that of its store. */
   readonly node: string
   readonly epoch: string
   /** The number of records in all parts. */
@@ -40,7 +40,7 @@ export interface BackupManifest {
 export const MANIFEST_FILE = 'backup.json'
 export const RECORDS_FILE = 'records.msgpack.gz'
 
-/** Level 3 takes less than half the time of gzip's default, for a tenth more bytes. */
+/** The gzip settings. Level 3 takes less than half the time of the default, for a tenth more bytes. */
 const COMPRESSION = { level: 3, chunkSize: 256 * 1024 }
 
 /** The chunk size for compression. Each chunk wakes a worker thread, which costs as much as compressing a small one. */
@@ -50,8 +50,8 @@ const WRITTEN_BYTES = 512 * 1024
 export type BackupProgress = (records: number) => void
 
 /**
- * Writes a backup into `dir`, which must be empty or not there. Its manifest comes last: a directory
- * without one holds no backup.
+ * Writes a backup into `dir`, which must be empty or missing. The manifest is written last, so a directory without one
+ * holds no backup.
  * @param bytes the stream of a running node, or of {@link restingBackup}
  * @throws SKERRY_BACKUP_INVALID if the bytes are cut short, SKERRY_BACKUP_FAILED if the disk fails
  * @example

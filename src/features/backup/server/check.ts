@@ -3,9 +3,9 @@ import { checkSqlite } from '../../../store/sqlite/check.ts'
 import { assertConverted } from '../../../store/conversion/building.ts'
 import { partsOf } from './directory.ts'
 
-/** Damage in a part of a data directory. */
+/** The damage in one database of a data directory. */
 export interface PartFaults {
-  /** `store` for the entries, `events`, `hints`, or `cluster` for the registry. */
+  /** The damaged database: `store` for the entries, `events`, `hints`, or `cluster` for the registry. */
   readonly part: string
   /** Descriptions of the damaged files. */
   readonly files: readonly string[]

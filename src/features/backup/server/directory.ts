@@ -4,18 +4,18 @@ import { messageOf, skerryError, skerryErrorFrom } from '../../../core/errors.ts
 import { BUILDING, holdsData } from '../../../store/conversion/building.ts'
 import { LOCK } from '../../../store/sqlite/files.ts'
 
-/** Parts that lie in a directory of their own, in the order in which they are read. */
+/** The databases that features keep in subdirectories of a data directory, in backup order. */
 const OTHER_PARTS = ['hints', 'events', 'cluster']
 export const STORE = 'store'
 
-/** Parts that hold entries at paths. */
+/** The databases that hold entries by path, rather than raw records. */
 export const STORES = ['cluster', STORE]
 
-/** Names that a directory may have and still count as empty. Some file systems create the last one. */
+/** The names that a directory may contain and still count as empty. Some file systems create `lost+found`. */
 const IGNORED_NAMES = new Set([BUILDING, LOCK, 'lost+found'])
 
 /**
- * Lists the parts of a data directory in backup order, with the store last.
+ * Lists the databases of a data directory in backup order, with the main store last.
  * @throws SKERRY_DATA_DIR_UNREADABLE if there are none
  */
 export async function partsOf(data: string): Promise<[name: string, dir: string][]> {

@@ -16,8 +16,8 @@ export interface Delivery {
 }
 
 /**
- * Splits an outbox into messages. Each write names its unsettled predecessor, so the node learns
- * which stamps will never be sent again.
+ * Splits the pending writes into messages. Each write names the stamp of the previous write still in the outbox, so the
+ * node learns that stamps in between will never be sent again.
  */
 export function* deliveriesOf({ client: own, writes, refused }: Outgoing): Generator<Delivery> {
   const held = new Set(refused.map(({ write }) => write))
@@ -56,13 +56,10 @@ export function byStamp(a: PendingWrite, b: PendingWrite): number {
   return a.stamp < b.stamp ? -1 : 1
 }
 
-/**
- * Timeout of the lock. After it this page delivers too, which is safe since nodes ignore
- * duplicates.
- */
+/** The time that a tab waits for the delivery lock. Then it delivers anyway, since nodes ignore duplicates. */
 const LOCK_TIMEOUT_MS = 10_000
 
-/** Runs a task in one page at a time, where the Web Locks API exists. */
+/** Runs a task in one browser tab at a time, where the Web Locks API exists. */
 export async function exclusively(
   { globals, after }: Platform,
   name: string,

@@ -15,13 +15,11 @@ export { withLiveClock } from './stamps.ts'
 export { selectByPrincipal, selectByToken } from './storage-map.ts'
 export { overlaid, overlayOf } from './overlay.ts'
 
-/** A browser may refuse to open a database while it is still emptying it. */
+/** The attempts to reopen IndexedDB, and their pause: a browser may refuse while it is still clearing the database. */
 const REOPEN_TRIES = 5
 const REOPEN_PAUSE_MS = 200
 
-/**
- * Makes a predicate for the refused writes at a path or glob; a batch matches by any of its paths.
- */
+/** Makes a predicate for the refused writes at a path or glob; a batch matches by any of its paths. */
 export function refusedAt(pattern: string): (refused: RefusedWrite) => boolean {
   return ({ write }) => partsOf(write).some(({ path }) => matches(pattern, path))
 }
@@ -52,10 +50,7 @@ export async function takeOver(
   return writes.length
 }
 
-/**
- * Makes a storage: in IndexedDB, in memory if the browser refuses that, or in a directory under
- * Node.
- */
+/** Makes a storage: in IndexedDB, in memory if the browser refuses that, or in a directory under Node. */
 export function storageOf(name: string, directory: string): Storage {
   let wasOpen = false
   return new Storage(async (begin) => {

@@ -3,7 +3,7 @@ import { lock } from './lock.ts'
 import { type FileHandle, type Files, node } from './node.ts'
 
 /** The log is compacted once it has this size and has doubled since the last compaction. */
-const MIN_REWRITE_BYTES = 1024 * 1024
+const MIN_COMPACT_BYTES = 1024 * 1024
 
 /**
  * Stores tables in an append-only log file. Each transaction adds one line, a checksum and the changed rows as JSON,
@@ -16,12 +16,12 @@ class DiskEngine extends MemoryEngine {
   #file: FileHandle | undefined
   /** Bytes of the log that are synced. */
   #size = 0
-  #rewriteAt = MIN_REWRITE_BYTES
+  #compactAtBytes = MIN_COMPACT_BYTES
   /** Lines waiting for the next sync. */
   #lines = ''
-  #next: Promise<void> | undefined
-  #last: Promise<unknown> = Promise.resolve()
-  /** Resolves once the transactions so far, except repeatable ones, have committed or failed. */
+  #nextSync: Promise<void> | undefined
+  #lastSync: Promise<unknown> = Promise.resolve()
+  /** Resolves once all transactions so far that must be durable have committed or failed. */
   #settled: Promise<unknown> = Promise.resolve()
   #hasFailed = false
   /** True after a failure or close; the rows in memory are then invalid. */
@@ -48,7 +48,7 @@ class DiskEngine extends MemoryEngine {
       await this.#files.copyFile(this.#path, `${this.#path}.damaged-${Date.now()}`)
     }
     if (text === '' || torn !== '' || changes.includes(undefined))
-      await this.#rewrite(this.#snapshot())
+      await this.#compact(this.#snapshot())
     else this.#file = await this.#files.open(this.#path, 'a', 0o600)
     this.#size = (await this.#file!.stat()).size
   }
@@ -77,28 +77,28 @@ class DiskEngine extends MemoryEngine {
 
   async end(): Promise<void> {
     this.isClosed = true
-    await this.#last
+    await this.#lastSync
     await this.#file?.close()
     this.#file = undefined
   }
 
   protected override keep(changes: readonly Change[]): Promise<void> {
     this.#lines += lineOf(changes)
-    if (this.#next === undefined) {
-      this.#next = this.#last.then(() => this.#write())
-      this.#last = this.#next.catch(() => undefined)
+    if (this.#nextSync === undefined) {
+      this.#nextSync = this.#lastSync.then(() => this.#write())
+      this.#lastSync = this.#nextSync.catch(() => undefined)
     }
-    return this.#next
+    return this.#nextSync
   }
 
   async #write(): Promise<void> {
     const lines = this.#lines
     this.#lines = ''
-    this.#next = undefined
+    this.#nextSync = undefined
     if (this.#file === undefined) throw closed()
     const size = this.#size + new TextEncoder().encode(lines).length
     // Take the rows now: later they include transactions that may still fail.
-    const rows = size < this.#rewriteAt ? undefined : this.#snapshot()
+    const rows = size < this.#compactAtBytes ? undefined : this.#snapshot()
     try {
       await this.#file.appendFile(lines)
       await this.#file.datasync()
@@ -109,10 +109,10 @@ class DiskEngine extends MemoryEngine {
     this.#size = size
     if (rows === undefined) return
     try {
-      await this.#rewrite(rows)
+      await this.#compact(rows)
     } catch {
       // A failed compaction only leaves the log longer.
-      this.#rewriteAt = 2 * this.#size
+      this.#compactAtBytes = 2 * this.#size
     }
   }
 
@@ -132,7 +132,7 @@ class DiskEngine extends MemoryEngine {
     )
   }
 
-  async #rewrite(rows: readonly Change[]): Promise<void> {
+  async #compact(rows: readonly Change[]): Promise<void> {
     const path = `${this.#path}.new`
     const file = await this.#files.open(path, 'w', 0o600)
     try {
@@ -149,7 +149,7 @@ class DiskEngine extends MemoryEngine {
     await this.#file?.close()
     this.#file = await this.#files.open(this.#path, 'a', 0o600)
     this.#size = (await this.#file.stat()).size
-    this.#rewriteAt = Math.max(MIN_REWRITE_BYTES, 2 * this.#size)
+    this.#compactAtBytes = Math.max(MIN_COMPACT_BYTES, 2 * this.#size)
     await this.#syncDirectory()
   }
 
@@ -187,7 +187,7 @@ function changesIn(line: string): readonly Change[] | undefined {
   return changes.map(([table, key, row]) => [table, key, row ?? undefined])
 }
 
-/** Prefix that marks a bigint in JSON. A string that begins with it gets a second one. */
+/** The prefix that marks a bigint in JSON. A string that begins with this prefix is escaped by a second one. */
 const ESCAPE = '\0'
 const BIGINT = `${ESCAPE}n`
 

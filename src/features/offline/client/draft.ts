@@ -5,7 +5,10 @@ import type { Draft, PendingWrite } from '../../../client/writes.ts'
 /** The nodes' limit on the writes of one batch. */
 const MAX_BATCH_WRITES = 1000
 
-/** @throws SKERRY_CLIENT_OPTION_INVALID for writes that would hold up the outbox */
+/**
+ * Validates writes before they are queued, since an invalid one would block the outbox.
+ * @throws SKERRY_CLIENT_OPTION_INVALID
+ */
 export function assertDrafts(drafts: readonly Draft[]): void {
   const refuse = (name: string, why: string): never => {
     throw clientError('CLIENT_OPTION_INVALID', name, why)
@@ -18,10 +21,7 @@ export function assertDrafts(drafts: readonly Draft[]): void {
   }
 }
 
-/**
- * Makes one outbox write from drafts, a batch if there are several. Stamps are consecutive from
- * `first`.
- */
+/** Stamps requested writes consecutively from `first`, and returns them as one pending write: a batch if several. */
 export function stamped(drafts: readonly Draft[], first: bigint, client: string): PendingWrite {
   const parts = drafts.map(({ op, path, data }, at) => {
     if (op !== 'push') return { kind: op, path, data }

@@ -3,14 +3,14 @@ export const TABLES = { record: 'key', outbox: 'key', refused: 'key', copies: 'p
 
 export type TableName = keyof typeof TABLES
 
-/** A stored row: a structured clone. */
+/** A row of a table: any object that `structuredClone` can copy. */
 export type Row = object
 
 /** A table within a transaction. Reads may not see the transaction's own writes. */
 export interface Table {
   get(key: string | number): Promise<unknown>
   all(): Promise<unknown[]>
-  /** The keys of `copies`, least recently written first. */
+  /** Lists the keys, least recently written first. Only the table `copies` supports it. */
   keys(): Promise<unknown[]>
   put(row: Row): void
   delete(key: string | number): void
@@ -19,14 +19,14 @@ export interface Table {
 
 export type Step<T> = (tables: Readonly<Record<TableName, Table>>) => Promise<T>
 
-/** The transactional tables under a storage. Pages that open the same name share them. */
+/** The transactional tables that hold a client's cache and outbox. Tabs that open the same name share them. */
 export interface Engine {
   /** True if the data outlives the page or process. */
   readonly lasts: boolean
   /**
    * Runs a transaction; resolves once it is durable.
-   * @param isRepeatable true if a crash may undo it, since it would be redone. Later transactions
-   * are never durable without it.
+   * @param isRepeatable true to skip the wait for the disk, since a lost transaction would be redone. It is still
+   * durable before any later one.
    */
   change<T>(names: readonly TableName[], run: Step<T>, isRepeatable?: boolean): Promise<T>
   read<T>(names: readonly TableName[], run: Step<T>): Promise<T>
@@ -45,21 +45,21 @@ export class MemoryEngine implements Engine {
     refused: new Map(),
     copies: new Map(),
   }
-  #turn: Promise<unknown> = Promise.resolve()
+  #queue: Promise<unknown> = Promise.resolve()
 
   read<T>(names: readonly TableName[], run: Step<T>): Promise<T> {
     return this.change(names, run)
   }
 
   async change<T>(_names: readonly TableName[], run: Step<T>, isRepeatable = false): Promise<T> {
-    const step = this.#turn.then(async () => {
+    const step = this.#queue.then(async () => {
       const changes: Change[] = []
       const result = await run(this.#tables(changes))
       const kept = changes.length > 0 ? this.keep(changes) : undefined
       this.apply(changes)
       return { result, kept }
     })
-    this.#turn = step.catch(() => undefined)
+    this.#queue = step.catch(() => undefined)
     const { result, kept } = await step
     // Later transactions need not wait for the disk, and share its next sync.
     if (isRepeatable) kept?.catch(() => undefined)

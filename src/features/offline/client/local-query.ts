@@ -9,8 +9,7 @@ import { clientError } from '../../../client/error.ts'
 
 /**
  * Runs a query on local entries.
- * @param confirmed entries that the node has matched. They are not tested again, since long numbers
- * are rounded here.
+ * @param confirmed entries that the node has matched. They are not tested again, since the client rounds long numbers.
  * @throws SKERRY_CLIENT_OPTION_INVALID
  */
 export function selected(

@@ -10,8 +10,8 @@ import type { KeptCopy, Storage } from './storage.ts'
 import { counted, selected } from './local-query.ts'
 
 /**
- * Reads a target from local storage, with pending writes applied; undefined if nothing is cached.
- * @param watched the value of a watch of the whole glob, which is newer than any copy
+ * Reads a path, glob or query from the cache, with pending writes applied; undefined if it is not cached.
+ * @param watched the unfiltered list of a query from an open watch, which is newer than the cache
  */
 export async function readLocally(
   storage: Storage,
@@ -33,8 +33,8 @@ export async function readLocally(
 }
 
 /**
- * Reads the cached copy of a target. A query is computed from the cached whole list if that is newer.
- * @param needsWhole false to skip the whole list if the target has its own copy
+ * Reads the cached value of a path, glob or query. A query is run on the cached unfiltered list if that is newer.
+ * @param needsWhole false to skip the unfiltered list if the result of the query is cached
  */
 export async function copiesOf(
   storage: Storage,
@@ -52,7 +52,9 @@ export async function copiesOf(
   }
 }
 
-/** Counts as {@link readLocally} lists; undefined unless the whole list is known. */
+/**
+ * Counts the entries of a query in the cache, with pending writes applied; undefined unless the whole glob is cached.
+ */
 export async function countLocally(
   storage: Storage,
   target: string,
@@ -74,7 +76,7 @@ async function fromList(storage: Storage, path: string): Promise<Entry | null | 
   return (list.value as readonly Entry[]).find((entry) => entry.path === path) ?? null
 }
 
-/** Delay for batching changes, since a copy is written whole each time. */
+/** The delay before changed watches are cached, since each save rewrites a whole value. */
 const KEEP_DELAY_MS = 500
 
 /** Saves the values of watches to local storage, each with its version. */

@@ -1,7 +1,7 @@
 import { isWindows, node } from './node.ts'
 import { after } from '../../../client/platform.ts'
 
-/** Retries for the lock: a restarted program's predecessor may still be exiting. */
+/** The attempts to get the lock, and their pause: after a restart, the previous process may still be exiting. */
 const TRIES = 50
 const PAUSE_MS = 100
 
@@ -49,7 +49,7 @@ export async function lock(path: string): Promise<() => Promise<void>> {
   throw new Error(`another process uses '${path}'; give each a directory of its own`)
 }
 
-/** False if the socket's process has ended. */
+/** Checks whether a process still listens on the socket of a lock. */
 function isHeld(socket: string): Promise<boolean> {
   return new Promise((resolve) => {
     const caller = node('node:net').connect(socket)

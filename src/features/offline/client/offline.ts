@@ -27,17 +27,17 @@ interface OpenStorage {
   readonly copyWriter: CopyWriter
 }
 
-/** The report of refused writes that a node assumes on a new connection. */
+/** The report that says that no write is refused. A node assumes it on each new connection, so it need not be sent. */
 const NONE_REFUSED = '{"count":0,"path":"","code":""}'
 
 const REOPEN_MS = 1000
 
 /**
- * Selects the next storage, as `last`. `before` is the current one, `busy` if it has pending
- * writes.
+ * Selects the storage to use next, and returns the map with its name under `last`. `before` describes the current
+ * storage, which is `busy` if it has pending writes.
  */
 type StorageChoice = (
-  places: StorageMap,
+  storageMap: StorageMap,
   user: StorageUser,
   before: { name: string; busy: boolean },
 ) => StorageMap
@@ -52,16 +52,16 @@ class Offline implements OfflineMode {
   readonly #storages = new Map<string, Storage>()
   #opening: Promise<OpenStorage>
   /** Undefined while the storage is being chosen. */
-  #opened: OpenStorage | undefined
+  #current: OpenStorage | undefined
   #hello: Hello | undefined
-  #losses = 0
-  #reported = NONE_REFUSED
-  #observed = 0n
+  #disconnects = 0
+  #lastReport = NONE_REFUSED
+  #highestStampRead = 0n
   #closed = false
-  /** The key of the latest token. */
+  /** A hash or the JWT subject of the latest token, by which its storage is looked up. */
   #tokenKey: string | undefined
   #identified!: () => void
-  /** True while a temporary storage is in use instead of the principal's own. */
+  /** True while the storage chosen for a still unknown token is being drained, before the switch to its user's own. */
   #isTemporary = false
   #cancelReopen: (() => void) | undefined
 
@@ -88,24 +88,24 @@ class Offline implements OfflineMode {
     const entries: readonly Entry[] = Array.isArray(value) ? value : [value as Entry]
     for (const entry of entries) {
       const stamp = stampOf(entry)
-      if (stamp > this.#observed) this.#observed = stamp
-      this.#opened?.outbox.observe(stamp)
+      if (stamp > this.#highestStampRead) this.#highestStampRead = stamp
+      this.#current?.outbox.observe(stamp)
     }
   }
 
   /** Switches to the storage of the principal that the node names. */
   async opened(greeting: Hello): Promise<void> {
-    const losses = this.#losses
+    const losses = this.#disconnects
     const { selectByPrincipal, withLiveClock } = await this.#module
     const hello = await withLiveClock(greeting, () => this.#user.ask('"op":"ping","path":"time"'))
-    if (losses !== this.#losses) return
+    if (losses !== this.#disconnects) return
     this.#hello = hello
     const { principal: holder } = hello
     // Nodes of release 0.1.0 name no principal.
     if (holder === undefined) await this.#switchStorage()
     else {
-      await this.#switchStorage((places, user, before) => {
-        const next = selectByPrincipal(places, user, { holder, ...before })
+      await this.#switchStorage((storageMap, user, before) => {
+        const next = selectByPrincipal(storageMap, user, { holder, ...before })
         this.#isTemporary = next['last'] !== next[`h${holder}`]
         return next
       })
@@ -116,23 +116,23 @@ class Offline implements OfflineMode {
   async #takeOver(): Promise<void> {
     const { takeOver } = await this.#module
     const { name, storage, outbox } = await this.#opening
-    const places = await this.#updateStorageMap((before) => before)
+    const storageMap = await this.#updateStorageMap((before) => before)
     let taken = 0
-    for (const other of new Set(Object.values(places))) {
+    for (const other of new Set(Object.values(storageMap))) {
       if (other !== name) taken += await takeOver(await this.#storage(other), storage)
     }
     if (taken > 0) await outbox.adopted()
   }
 
-  /** Handles a change of the outbox. Once a temporary storage is drained, switches to the principal's own. */
+  /** Shows the changed outbox in all watches. Once a temporary storage is drained, switches to the user's own. */
   #changed(overlay: Overlay | undefined): void {
     const { watches } = this.#user
     for (const shared of watches.values()) {
       shared.whole = wholeOf(watches, shared.pattern)?.held?.value ?? shared.whole
       shared.setOverlay(overlay)
     }
-    if (this.#opened === undefined) return
-    const { outbox, copyWriter } = this.#opened
+    if (this.#current === undefined) return
+    const { outbox, copyWriter } = this.#current
     copyWriter.note()
     this.#report(outbox)
     if (outbox.writes.length > 0 || !this.#isTemporary || this.#hello === undefined) return
@@ -140,26 +140,23 @@ class Offline implements OfflineMode {
     void this.opened(this.#hello)
   }
 
-  /**
-   * Reports the number of refused writes to the node. Zero is reported only once the outbox is
-   * empty.
-   */
+  /** Reports the number of refused writes to the node. Zero is reported only once the outbox is empty. */
   #report({ writes, refused }: Outbox): void {
     if (this.#hello === undefined || (writes.length > 0 && refused.length === 0)) return
     const { write: { path = '' } = {}, error: { code = '' } = {} } = refused[0] ?? {}
     const report = JSON.stringify({ count: refused.length, path, code })
-    if (report === this.#reported) return
-    this.#reported = report
+    if (report === this.#lastReport) return
+    this.#lastReport = report
     // A lost report is repeated on the next connection.
     this.#user.ask(`"op":"ping","data":${report}`).catch(() => undefined)
   }
 
   lost(): void {
-    this.#reported = NONE_REFUSED
-    this.#losses++
+    this.#lastReport = NONE_REFUSED
+    this.#disconnects++
     this.#hello = undefined
-    this.#opened?.copyWriter.flush()
-    this.#opened?.outbox.lost()
+    this.#current?.copyWriter.flush()
+    this.#current?.outbox.lost()
   }
 
   async read(pattern: string, watched?: Value): Promise<Value | undefined> {
@@ -187,7 +184,7 @@ class Offline implements OfflineMode {
 
   cacheWatch(shared: SharedWatch): void {
     this.#observe(shared.held!.value)
-    this.#opened?.copyWriter.note(shared)
+    this.#current?.copyWriter.note(shared)
   }
 
   async openWatch(shared: SharedWatch): Promise<void> {
@@ -239,7 +236,7 @@ class Offline implements OfflineMode {
     this.#closed = true
     this.#cancelReopen?.()
     try {
-      const { storage, outbox, copyWriter } = this.#opened ?? (await this.#opening)
+      const { storage, outbox, copyWriter } = this.#current ?? (await this.#opening)
       copyWriter.flush()
       outbox.close()
       if (erase) await storage.erase()
@@ -250,7 +247,7 @@ class Offline implements OfflineMode {
     }
   }
 
-  /** Reads from the storage, and again if the principal changed meanwhile. */
+  /** Runs a read on the open storage, and repeats it if the storage was switched meanwhile. */
   async #read<T>(find: (opened: OpenStorage) => Promise<T>): Promise<T> {
     const opening = this.#opening
     const found = await find(await opening)
@@ -259,8 +256,8 @@ class Offline implements OfflineMode {
 
   async #open(): Promise<OpenStorage> {
     const { selectByToken } = await this.#module
-    const places = await this.#updateStorageMap(selectByToken)
-    return this.#openStorage(places['last']!)
+    const storageMap = await this.#updateStorageMap(selectByToken)
+    return this.#openStorage(storageMap['last']!)
   }
 
   async #reopenOnFailure(opening: Promise<OpenStorage>): Promise<void> {
@@ -278,13 +275,13 @@ class Offline implements OfflineMode {
   async #reopen(): Promise<void> {
     this.lost()
     await this.#switchStorage()
-    if (this.#opened !== undefined && !this.#closed) this.#user.reconnect()
+    if (this.#current !== undefined && !this.#closed) this.#user.reconnect()
   }
 
-  /** Switches storage: by default to the token's, or to an unused one. */
+  /** Switches to the storage that `choose` selects; by default to that of the token, or to a new one. */
   async #switchStorage(choose?: StorageChoice): Promise<void> {
     const before = this.#opening.catch(() => undefined)
-    this.#opened = undefined
+    this.#current = undefined
     const now = (this.#opening = before.then(async (current) => {
       const opened = current ?? (await this.#open())
       return this.#openChosen(opened, choose).catch((error: unknown) => {
@@ -312,19 +309,19 @@ class Offline implements OfflineMode {
     const { name, storage, outbox, copyWriter } = opened
     const choose = choice ?? (await this.#module).selectByToken
     const busy = (await storage.outgoing()).writes.length > 0
-    const places = await this.#updateStorageMap((before, user) =>
+    const storageMap = await this.#updateStorageMap((before, user) =>
       choose(before, user, { name, busy }),
     )
-    const next = places['last']!
+    const next = storageMap['last']!
     if (next === name) return opened
     copyWriter.flush()
     outbox.close()
     // Clear an unassigned storage, since the next unknown user gets it.
-    if (!Object.values(places).includes(name)) await storage.forget()
+    if (!Object.values(storageMap).includes(name)) await storage.forget()
     return this.#openStorage(next)
   }
 
-  /** Returns a storage by name. The first storage also records the owners of all. */
+  /** Returns a storage by name, and creates its handle at first use. */
   async #storage(name: string): Promise<Storage> {
     const { storageOf } = await this.#module
     const storage = this.#storages.get(name) ?? storageOf(name, this.#user.directory)
@@ -333,11 +330,11 @@ class Offline implements OfflineMode {
   }
 
   async #updateStorageMap(
-    change: (places: StorageMap, user: StorageUser) => StorageMap,
+    change: (storageMap: StorageMap, user: StorageUser) => StorageMap,
   ): Promise<StorageMap> {
     const user = { base: this.#user.name, key: this.#tokenKey! }
     const storage = await this.#storage(user.base)
-    return storage.updateStorageMap((places) => change(places, user))
+    return storage.updateStorageMap((storageMap) => change(storageMap, user))
   }
 
   async #openStorage(name: string): Promise<OpenStorage> {
@@ -358,9 +355,9 @@ class Offline implements OfflineMode {
   }
 
   #activate(opened: OpenStorage): OpenStorage {
-    this.#opened = opened
+    this.#current = opened
     const { outbox } = opened
-    outbox.observe(this.#observed)
+    outbox.observe(this.#highestStampRead)
     if (this.#hello !== undefined && !this.#closed) void outbox.opened(this.#hello)
     return opened
   }
@@ -371,7 +368,7 @@ class Offline implements OfflineMode {
   }
 }
 
-/** A key for a token that does not reveal it. All tokens of one JWT subject have the same key. */
+/** Derives a lookup key from a token without revealing it. All tokens of one JWT subject have the same key. */
 function tokenKey(token: string): string {
   try {
     const claims = atob(token.split('.')[1]!.replaceAll('-', '+').replaceAll('_', '/'))

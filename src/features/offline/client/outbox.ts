@@ -30,12 +30,11 @@ const FIRST_REQUEUE_MS = 2000
 const MAX_REQUEUE_MS = 3_600_000
 
 /**
- * Timeout for a write's answer, since the connection may be dead unnoticed. The write stays in the
- * outbox.
+ * The time that a write waits for its answer before it is reported as pending; the connection may be dead unnoticed.
  */
 const ANSWER_TIMEOUT_MS = 5000
 
-/** Delay for batching other pages' changes before the outbox is reread. */
+/** The delay before the outbox is reread after another tab has changed it, so that one read covers many changes. */
 const REFRESH_DELAY_MS = 100
 
 export interface OutboxUser {
@@ -45,7 +44,7 @@ export interface OutboxUser {
   ask(members: string): Promise<string>
   /** Reconnects, to get the node's time again. */
   reconnect(): void
-  /** Called when the pending or refused writes change. */
+  /** Called with all pending and refused writes, whenever they change. */
   changed(writes: readonly ShownWrite[]): void
 }
 
@@ -66,16 +65,16 @@ export class Outbox {
   #takesBatches = false
   #delivering = false
   #isDeliveryDue = false
-  /** Failed deliveries since the last success. A new connection does not reset the count. */
+  /** The number of failed deliveries since the last success. A new connection does not reset it. */
   #failures = 0
   #cancelRetry: (() => void) | undefined
   #cancelRefresh: (() => void) | undefined
   #cancelRequeue: (() => void) | undefined
   #requeues = 0
-  /** Number of appends in progress, and outcomes that arrived before their append returned. */
+  /** The number of writes that are being stored. An outcome may arrive before that ends; see `#earlyOutcomes`. */
   #appending = 0
   readonly #earlyOutcomes = new Map<bigint, WriteOutcome | ClientError>()
-  /** Counts appends, to detect one during a read of the storage. */
+  /** Counts stored writes, so that a read of the storage can tell whether one was added meanwhile. */
   #appended = 0
   #closed = false
 
@@ -188,7 +187,7 @@ export class Outbox {
     this.#waiting.clear()
   }
 
-  /** Rereads the outbox, which other pages share. */
+  /** Rereads the outbox from the storage, since other tabs share it. */
   async refresh(): Promise<void> {
     if (this.#closed) return
     // An awaited write that has left the storage was delivered by another page.
@@ -291,7 +290,7 @@ export class Outbox {
     if (this.#cancelRetry === undefined) void this.#deliver()
   }
 
-  /** Delivers until the outbox is empty, in one page at a time. */
+  /** Sends pending writes until the outbox is empty. A lock lets only one tab send at a time. */
   async #deliver(): Promise<void> {
     this.#isDeliveryDue = true
     if (this.#delivering) return
@@ -429,7 +428,10 @@ function isTransient({ status, code }: ClientError): boolean {
   return status >= 500 || status === 429 || status === 408 || code === 'SKERRY_STAMP_AHEAD'
 }
 
-/** True if a retry may succeed after a fix of rights, filters, schemas or the node, or under a new client id. */
+/**
+ * True if a refused write may succeed later: after a fix of rights, filters or schemas, an upgrade of the node, or
+ * under a new client id.
+ */
 function isRetryable({ error: { status, code } }: RefusedWrite): boolean {
   return (
     status === 403 ||

@@ -8,8 +8,8 @@ import type { PendingWrite } from '../../../client/writes.ts'
 import { selected } from './local-query.ts'
 
 /**
- * Splits a batch into its writes, with consecutive stamps up to the batch's own. Any other write is
- * its only part.
+ * Splits a batch into its writes, with consecutive stamps that end at the stamp of the batch. A single write is
+ * returned as a list of one.
  */
 export function partsOf<W extends PendingWrite>(write: W): W[] {
   if (write.kind !== 'batch') return [write]
@@ -31,8 +31,8 @@ export function overlayOf(writes: readonly ShownWrite[]): Overlay | undefined {
 }
 
 /**
- * Applies local writes to a target's value, except over newer versions.
- * @param whole the unfiltered list, if known: a patch may make one of its entries match
+ * Applies undelivered writes to the value of a path, glob or query. Entries newer than a write stay unchanged.
+ * @param whole the unfiltered list of a query, if known: a patch may make one of its entries match
  */
 export function overlaid(
   target: string,
@@ -42,7 +42,7 @@ export function overlaid(
 ): Value {
   const pattern = patternOf(target)
   if (pattern !== target)
-    return overlaidPart(target, value as Entry[], writes, (whole ?? []) as Entry[])
+    return overlaidQuery(target, value as Entry[], writes, (whole ?? []) as Entry[])
   if (isGlob(pattern)) return overlaidList(pattern, value as readonly Entry[], writes)
   let shown = value as Entry | null
   for (const write of writes) {
@@ -51,7 +51,7 @@ export function overlaid(
   return shown
 }
 
-function overlaidPart(
+function overlaidQuery(
   target: string,
   list: readonly Entry[],
   writes: readonly ShownWrite[],
@@ -117,10 +117,7 @@ function written(before: Entry | null, path: string, write: ShownWrite): Entry |
   }
 }
 
-/**
- * Applies a merge patch (RFC 7396, section 2). With `adds`, sums numbers instead, rounded so that
- * 0.1 and 0.2 give 0.3.
- */
+/** Applies a merge patch (RFC 7396). With `adds`, sums numbers instead, rounded so that 0.1 and 0.2 give 0.3. */
 function mergePatched(target: unknown, patch: unknown, adds: boolean): unknown {
   if (adds && typeof target === 'number') return +(target + Number(patch)).toFixed(9)
   if (!isObject(patch)) return patch

@@ -2,7 +2,7 @@ import { after, randomHex } from '../../../client/platform.ts'
 
 // Structural types for the browser APIs in use, so that no DOM types are needed.
 
-interface Locks {
+export interface Locks {
   request<T>(name: string, options: { signal: AbortSignal }, run: () => Promise<T>): Promise<T>
 }
 
@@ -12,7 +12,7 @@ export interface Broadcast {
   close(): void
 }
 
-interface Globals {
+export interface Globals {
   readonly navigator?: {
     readonly locks?: Locks
     readonly vendor?: string
@@ -37,7 +37,7 @@ export function ticks(): bigint {
   return BigInt(Math.round(performance.now() * 1e6))
 }
 
-/** Clocks, randomness and globals of an outbox. The simulator replaces them. */
+/** The clocks, timers, randomness and browser APIs that an outbox uses. The simulator passes its own. */
 export const platform = { globals, wallClock, ticks, after, randomHex }
 
 export type Platform = typeof platform

@@ -5,7 +5,7 @@ import type { PendingWrite } from '../../../client/writes.ts'
 // So each addition counts once, whichever node takes it. The client stores receipts without reading
 // them.
 
-/** Receipts by path and member. */
+/** A node's receipts for a client's additions to numbers, by path and then by member. */
 type Receipts = Readonly<Record<string, object>>
 
 export interface ReceiptRow {
@@ -24,7 +24,7 @@ export async function readReceipts(
   return rows.filter(Boolean) as ReceiptRow[]
 }
 
-/** Saves receipts. Receipts of other members stay, since the answering node may not know them. */
+/** Saves a node's receipts for additions. Stored receipts of other members stay, since that node may not know them. */
 export async function keepReceipts(record: Table, rows: readonly ReceiptRow[]): Promise<void> {
   for (const row of rows) {
     const key = `${row.client} ${row.path}`
@@ -46,7 +46,7 @@ export function receiptsMember(rows: readonly ReceiptRow[]): string {
   return rows.length === 0 ? '' : `,"receipts":${JSON.stringify(receipts)}`
 }
 
-/** Reads the receipts from the element after the results of a delivery. */
+/** Parses the receipts for additions, which follow the results in a node's answer to a delivery. */
 export function receiptsIn(client: string, json = '{}'): ReceiptRow[] {
   const { receipts = {} } = JSON.parse(json) as { receipts?: Receipts }
   return Object.entries(receipts).map(([path, members]) => ({ client, path, members }))

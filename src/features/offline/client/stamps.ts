@@ -8,9 +8,9 @@ import type { ClientRecord } from './storage.ts'
 /** Stamps a client's writes by the device's clock, corrected by the last known offset to the node. */
 export class Stamps {
   #maxDriftMs = DEFAULT_MAX_CLOCK_DRIFT_MS
-  #observed = 0n
-  /** The node's time at monotonic time 0. */
-  #origin = 0n
+  #highestStampRead = 0n
+  /** The node's time when this device's monotonic clock read 0, in nanoseconds. */
+  #nodeTimeAtZero = 0n
   readonly #platform: Platform
 
   constructor(platform: Platform) {
@@ -18,13 +18,13 @@ export class Stamps {
   }
 
   observe(stamp: bigint): void {
-    if (stamp > this.#observed) this.#observed = stamp
+    if (stamp > this.#highestStampRead) this.#highestStampRead = stamp
   }
 
   /** Records the node's time, and returns its offset from the device's clock. */
   syncWith({ time, maxClockDriftMs }: Hello): bigint {
     this.#maxDriftMs = maxClockDriftMs
-    this.#origin = time - this.#platform.ticks()
+    this.#nodeTimeAtZero = time - this.#platform.ticks()
     return time - this.#platform.wallClock()
   }
 
@@ -41,35 +41,35 @@ export class Stamps {
     writes: readonly PendingWrite[],
   ): [ClientRecord, readonly PendingWrite[]] {
     const judge = this.#clock({ ...record, mark: 0n })
-    const sound = writes.filter(({ stamp }) => !judge.isAhead(stamp))
-    if (sound.length === writes.length && !judge.isAhead(record.mark)) return [record, writes]
-    const last = sound.at(-1)?.stamp ?? 0n
+    const valid = writes.filter(({ stamp }) => !judge.isAhead(stamp))
+    if (valid.length === writes.length && !judge.isAhead(record.mark)) return [record, writes]
+    const last = valid.at(-1)?.stamp ?? 0n
     const mark = last > record.delivered ? last : record.delivered
     const clock = this.#clock({ ...record, mark })
     clock.observe(record.mark)
-    const stamped = writes.slice(sound.length).map((write): PendingWrite => {
+    const stamped = writes.slice(valid.length).map((write): PendingWrite => {
       const stamps = partsOf(write).map(() => clock.next())
       return { ...write, stamp: stamps.at(-1)! }
     })
-    return [{ ...record, mark: clock.mark }, [...sound, ...stamped]]
+    return [{ ...record, mark: clock.mark }, [...valid, ...stamped]]
   }
 
   #clock({ mark, offset }: ClientRecord): HybridClock {
     const clock = new HybridClock(() => this.#time(offset), mark, this.#maxDriftMs)
-    clock.observe(this.#observed)
+    clock.observe(this.#highestStampRead)
     return clock
   }
 
   /** Estimates the node's time, even if the device's clock was set back since connecting. */
   #time(offset: bigint): bigint {
     const { wallClock, ticks } = this.#platform
-    const [byClock, byTicks] = [wallClock() + offset, this.#origin + ticks()]
+    const [byClock, byTicks] = [wallClock() + offset, this.#nodeTimeAtZero + ticks()]
     return byClock > byTicks ? byClock : byTicks
   }
 }
 
 /**
- * Returns a hello whose `time` keeps following the node's clock, corrected for latency by one ping.
+ * Returns the node's greeting with a `time` that keeps running with the node's clock. One ping corrects it for latency.
  * @param ping resolves to the node's time, or to `null` from nodes of release 0.1.0
  */
 export async function withLiveClock(hello: Hello, ping: () => Promise<string>): Promise<Hello> {

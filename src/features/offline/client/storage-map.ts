@@ -5,7 +5,7 @@
 export type StorageMap = Readonly<Record<string, string>>
 
 export interface StorageUser {
-  /** The name of the first storage, which release 0.1.0 used for all users. */
+  /** The name of the device's first storage. Release 0.1.0 used it for all users. */
   readonly base: string
   /** The key of the client's token; see `tokenKey`. */
   readonly key: string
@@ -14,44 +14,48 @@ export interface StorageUser {
 /** Limit on the remembered tokens of known principals; the oldest are dropped first. */
 const MAX_TOKENS = 100
 
-/** Sets `last` to the token's storage, or to an unused one for an unknown token. */
-export function selectByToken(places: StorageMap, { base, key }: StorageUser): StorageMap {
-  const name = places[key] ?? unused(places, base)
-  return { ...places, [key]: name, last: name }
+/**
+ * Selects the storage of a token, or a new one for an unknown token. Its name goes under `last` in the returned map.
+ */
+export function selectByToken(storageMap: StorageMap, { base, key }: StorageUser): StorageMap {
+  const name = storageMap[key] ?? unused(storageMap, base)
+  return { ...storageMap, [key]: name, last: name }
 }
 
 /**
- * Sets `last` to the storage of the principal named by a node.
+ * Selects the storage of the principal that a node has named. Its name goes under `last` in the returned map.
  * @param holder the principal; empty if anonymous
  * @param name the token's storage so far
  * @param busy true if that storage has pending writes
  */
 export function selectByPrincipal(
-  places: StorageMap,
+  storageMap: StorageMap,
   { base, key }: StorageUser,
   { holder, name, busy }: { holder: string; name: string; busy: boolean },
 ): StorageMap {
-  const own = places[`h${holder}`]
-  const owned = isOwned(places, name)
-  const next = owned || (own !== undefined && !busy) ? (own ?? unused(places, base)) : name
+  const own = storageMap[`h${holder}`]
+  const owned = isOwned(storageMap, name)
+  const next = owned || (own !== undefined && !busy) ? (own ?? unused(storageMap, base)) : name
   // A node may treat an expired token as anonymous; keep it mapped to its principal.
   const remembered = holder === '' && owned ? {} : { [key]: next }
-  return pruned({ ...places, ...remembered, [`h${holder}`]: own ?? next, last: next })
+  return pruned({ ...storageMap, ...remembered, [`h${holder}`]: own ?? next, last: next })
 }
 
-/** Drops the oldest tokens. Their principals keep their storages. */
-function pruned(places: StorageMap): StorageMap {
-  const tokens = Object.keys(places).filter((key) => key[0] === 't' && isOwned(places, places[key]))
+/** Drops the oldest tokens from the map. Their storages stay, under the names of their principals. */
+function pruned(storageMap: StorageMap): StorageMap {
+  const tokens = Object.keys(storageMap).filter(
+    (key) => key[0] === 't' && isOwned(storageMap, storageMap[key]),
+  )
   const old = new Set(tokens.slice(0, -MAX_TOKENS))
-  return Object.fromEntries(Object.entries(places).filter(([key]) => !old.has(key)))
+  return Object.fromEntries(Object.entries(storageMap).filter(([key]) => !old.has(key)))
 }
 
-function isOwned(places: StorageMap, name: string | undefined): boolean {
-  return Object.entries(places).some(([key, value]) => key[0] === 'h' && value === name)
+function isOwned(storageMap: StorageMap, name: string | undefined): boolean {
+  return Object.entries(storageMap).some(([key, value]) => key[0] === 'h' && value === name)
 }
 
-function unused(places: StorageMap, base: string): string {
-  const names = Object.values(places)
+function unused(storageMap: StorageMap, base: string): string {
+  const names = Object.values(storageMap)
   let name = base
   for (let n = 2; names.includes(name); n++) name = `${base} ${n}`
   return name

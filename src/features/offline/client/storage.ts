@@ -13,10 +13,7 @@ export interface ClientRecord {
   readonly client: string
   /** The highest stamp issued. */
   readonly mark: bigint
-  /**
-   * The highest stamp that a node has confirmed. New stamps stay above it, even if the clock is
-   * corrected.
-   */
+  /** The highest stamp that a node has confirmed. New stamps stay above it, even if the clock is corrected. */
   readonly delivered: bigint
   /** The node's clock minus this device's at the last connection, in nanoseconds. */
   readonly offset: bigint
@@ -37,7 +34,7 @@ export interface Outgoing {
 
 export interface Settlement {
   readonly settled: readonly PendingWrite[]
-  /** The accepted writes, still to be applied to cached copies. */
+  /** The writes that the node accepted. They stay in the outbox until the cached copies include them. */
   readonly written: ReadonlySet<PendingWrite>
   readonly receipts?: readonly ReceiptRow[] | undefined
   readonly refused: readonly RefusedWrite[]
@@ -50,15 +47,15 @@ type OutboxRow = PendingWrite & {
   readonly landed?: true
 }
 
-/** Opens an engine and passes it to `begin`, which fails if it is not writable. */
+/** Opens a storage engine, and passes it to `begin`. That initialises the engine, and fails if it is not writable. */
 export type Connect = (begin: (engine: Engine) => Promise<Engine>) => Promise<Engine>
 
-/** Limit on cached copies; the least recently written is evicted first. */
+/** Limit on the cached paths, globs and queries; the least recently written is evicted first. */
 const MAX_COPIES = 500
 
 /**
- * A client's cached copies and outbox, shared between pages. Each call is one transaction. An engine closed by the
- * browser is reopened; if it was wiped, the pending writes are stored again.
+ * A client's cached values and outbox, shared between browser tabs. Each call is one transaction. A database closed by
+ * the browser is reopened; if it was wiped, the pending writes are stored again.
  */
 export class Storage {
   readonly #connect: Connect
@@ -78,7 +75,7 @@ export class Storage {
     return (await this.#engine()).lasts
   }
 
-  /** Appends the write made by `mint`, and saves the updated client record with it. */
+  /** Appends the write that `mint` makes to the outbox, and saves the updated clock in the same transaction. */
   async append(
     mint: (record: ClientRecord) => [ClientRecord, PendingWrite],
   ): Promise<PendingWrite> {
@@ -122,7 +119,7 @@ export class Storage {
         else outbox.delete(keyOf(write))
       }
       for (const { write, error } of failed) {
-        refused.put({ key: keyOf(write), write: plain(write), error })
+        refused.put({ key: keyOf(write), write: withoutRowFields(write), error })
       }
     }
     // Safe to lose in a crash, since nodes recognise redelivered writes.
@@ -130,8 +127,8 @@ export class Storage {
   }
 
   /**
-   * Moves refused writes back into the outbox under a new client id, since a node accepts each id's
-   * writes only in order and has seen later ones.
+   * Moves refused writes back into the outbox. They get a new client id, since a node accepts the writes of one id only
+   * in stamp order, and has seen later ones.
    */
   requeue(chosen: (refused: RefusedWrite) => boolean, client: string): Promise<number> {
     return this.#change(['outbox', 'refused'], async ({ outbox, refused }) => {
@@ -145,15 +142,15 @@ export class Storage {
   }
 
   /**
-   * Prepares the pending writes for adoption by another storage. They keep the client id, and this
-   * client takes a new one: a later write under the old id would mark them as settled.
+   * Prepares the pending writes for a move into another user's storage. They keep their client id, and this storage
+   * takes the new id `name`: a later write under the old id would make the node skip them.
    */
   release(name: string): Promise<readonly PendingWrite[]> {
     return this.#change(['record', 'outbox'], async ({ record, outbox }) => {
       const before = await recordIn(record)
       const { client } = before
       const rows = ((await outbox.all()) as OutboxRow[]).filter(({ landed }) => !landed)
-      const writes = rows.map((row) => ({ client, outbox: client, ...plain(row) }))
+      const writes = rows.map((row) => ({ client, outbox: client, ...withoutRowFields(row) }))
       if (writes.length > 0) record.put({ ...before, client: name, key: 0 })
       for (const write of writes) outbox.put(rowOf(write))
       return writes
@@ -161,8 +158,8 @@ export class Storage {
   }
 
   /**
-   * Puts released writes into the outbox, all or none. Returns false if a write here has one of
-   * their stamps.
+   * Adds the pending writes of another user's storage to the outbox, all or none. Returns false if one of their stamps
+   * is in use here.
    */
   adopt(writes: readonly PendingWrite[], receipts: readonly ReceiptRow[]): Promise<boolean> {
     return this.#change(['record', 'outbox', 'refused'], async ({ record, outbox, refused }) => {
@@ -180,7 +177,7 @@ export class Storage {
     })
   }
 
-  /** Reads the receipts for the additions among the writes; `client` is the default client id. */
+  /** Reads the stored receipts for those writes that add to numbers. `client` applies to writes without a client id. */
   async receipts(writes: readonly PendingWrite[], client?: string): Promise<ReceiptRow[]> {
     const additions = writes.flatMap(partsOf).filter(({ kind }) => kind === 'add')
     if (additions.length === 0) return []
@@ -203,14 +200,14 @@ export class Storage {
         outbox.all() as Promise<OutboxRow[]>,
         refused.all() as Promise<RefusedRow[]>,
       ])
-      const writes = rows.filter(({ landed }) => !landed).map(plain)
+      const writes = rows.filter(({ landed }) => !landed).map(withoutRowFields)
       return { client, writes, refused: failed.map(({ write, error }) => ({ write, error })) }
     })
     this.#writes = found.writes
     return found
   }
 
-  /** Reads the cached value of a path or glob, with writes delivered since applied. */
+  /** Reads the cached value of a path or glob, and applies the writes that were delivered since it was cached. */
   copy(pattern: string): Promise<KeptCopy | undefined> {
     return this.#read(['copies', 'outbox'], async ({ copies, outbox }) => {
       const [copy, rows] = await Promise.all([copies.get(pattern), outbox.all()])
@@ -222,7 +219,7 @@ export class Storage {
     })
   }
 
-  /** Saves copies, and applies delivered writes to all stored copies. */
+  /** Caches values, and applies delivered writes to all cached values. */
   keepCopies(kept: ReadonlyMap<string, KeptCopy>): Promise<void> {
     const keep: Step<void> = async ({ copies, outbox }) => {
       const [rows, patterns] = await Promise.all([outbox.all(), copies.keys() as Promise<string[]>])
@@ -237,7 +234,7 @@ export class Storage {
       const excess = others.length + kept.size - MAX_COPIES
       for (const pattern of others.splice(0, Math.max(0, excess))) copies.delete(pattern)
       for (const pattern of others) {
-        if (!landed.flatMap(partsOf).some(({ path }) => concerns(path, pattern))) continue
+        if (!landed.flatMap(partsOf).some(({ path }) => mayAffect(path, pattern))) continue
         const copy = (await copies.get(pattern)) as KeptCopy
         const next = withDelivered(pattern, copy, landed)
         if (next !== copy) put(pattern, next)
@@ -247,7 +244,7 @@ export class Storage {
     return this.#change(['copies', 'outbox'], keep, true)
   }
 
-  /** Updates the map of users to storages, which the device's first storage keeps. */
+  /** Updates the map from users to their storages. It is kept in the first storage of the device. */
   async updateStorageMap(change: (places: StorageMap) => StorageMap): Promise<StorageMap> {
     let places: StorageMap | undefined
     try {
@@ -355,21 +352,21 @@ function landedIn(rows: readonly unknown[]): readonly OutboxRow[] {
   return (rows as OutboxRow[]).filter(({ landed }) => landed)
 }
 
-/** Applies delivered writes to a copy. A changed copy loses its version, so a watch can't resume from it. */
+/** Applies delivered writes to a cached value. A changed value loses its version, so a watch can't resume from it. */
 function withDelivered(pattern: string, copy: KeptCopy, landed: readonly OutboxRow[]): KeptCopy {
   const value = overlaid(pattern, copy.value, landed.flatMap(partsOf))
   return value === copy.value ? copy : { ...copy, value, version: undefined }
 }
 
-function concerns(path: string, pattern: string): boolean {
+function mayAffect(path: string, pattern: string): boolean {
   return isGlob(path) || matches(patternOf(pattern), path)
 }
 
 function rowOf(write: PendingWrite): OutboxRow {
-  return { key: keyOf(write), ...plain(write) }
+  return { key: keyOf(write), ...withoutRowFields(write) }
 }
 
-function plain({ kind, path, data, stamp, client, outbox }: PendingWrite): PendingWrite {
+function withoutRowFields({ kind, path, data, stamp, client, outbox }: PendingWrite): PendingWrite {
   return { kind, path, data, stamp, ...(client && { client }), ...(outbox && { outbox }) }
 }
 

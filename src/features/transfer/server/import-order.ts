@@ -25,14 +25,14 @@ interface Import {
  * After a refused request, no later one is merged.
  */
 export class ImportOrder {
-  /** By name, least recently used first. */
+  /** The running imports by name, least recently used first. */
   readonly #imports = new Map<string, Import>()
 
   /**
-   * Runs the work of a request, which awaits `turn` before it merges.
-   * @param place name of the import and number of the request, which counts from 0
+   * Runs one request of an import. `work` awaits `turn` before it merges, which keeps the requests in order.
+   * @param place the name of the import and the number of the request, counted from 0
    * @param response closed if the client goes away
-   * @throws SKERRY_IMPORT_UNORDERED if the request before was not merged here
+   * @throws SKERRY_IMPORT_UNORDERED if the previous request was not merged here
    */
   async run<T>(
     place: string,
@@ -75,7 +75,10 @@ export class ImportOrder {
   }
 }
 
-/** An unknown import must begin at 0; otherwise its earlier requests went to another node or preceded a restart. */
+/**
+ * Starts tracking an import. Its first request must be number 0; otherwise earlier ones went to another node, or
+ * preceded a restart.
+ */
 function newImport(number: number): Import {
   if (number > 0) throw skerryError('IMPORT_UNORDERED')
   const known = { outcomes: new Map<number, Outcome>(), reached: -1 }

@@ -15,13 +15,13 @@ import { ImportOrder } from './import-order.ts'
 import { sendAll } from '../../../server/http/ending.ts'
 import { bodyText } from '../../../server/rest/body.ts'
 
-/** Entries that the export reads at once. */
+/** The number of entries that an export reads from the store at once. */
 const EXPORT_PAGE = 1000
 
 /** The most entries in one request to import. */
 export const MAX_IMPORT_LINES = 10_000
 
-/** Below and above every hash of a path. */
+/** The bounds of all path hashes, which are hexadecimal, for paging by hash. */
 const FIRST_HASH = '0'
 const AFTER_LAST_HASH = 'g'
 
@@ -77,7 +77,7 @@ export function transferRoutes(
   })
 }
 
-/** The entries that a request imports, if the caller may write all of them. */
+/** Parses the entries of an import request, and checks that the caller may write all of them. */
 function* importedBy(
   { query, body, principal }: FastifyRequest<ImportRoute>,
   readOnly: readonly string[],
@@ -93,7 +93,9 @@ function* importedBy(
   return entries
 }
 
-/** Requires the verbs on each requested key. Transfers bypass the filters, so `read` alone is not enough. */
+/**
+ * Requires the given rights on each requested path or glob. Transfers bypass filters, so `read` alone is not enough.
+ */
 function onKeys(...verbs: readonly Verb[]): Access {
   return ({ query }: FastifyRequest) => {
     const { key = EVERYTHING } = query as ImportRoute['Querystring']
@@ -108,7 +110,7 @@ async function countOf(store: Store, key: string): Promise<number> {
   return count
 }
 
-/** Call it after {@link countOf}, whose scan discovers the damage. */
+/** Counts the damaged entries under a path or glob. Call it after {@link countOf}, whose scan discovers the damage. */
 function damagedCount({ disk }: Store, key: string): number {
   return disk?.damage.paths().filter((path) => matches(key, path)).length ?? 0
 }
@@ -135,7 +137,7 @@ function exportLine(entry: Entry): string {
   return `{"path":${pathJson(path)},"created":${created},"updated":${updated},"origin":"${origin}"${authorMembers(entry)},"data":${oneLine(data!)}}\n`
 }
 
-/** Line breaks in JSON occur only between tokens, so spaces can replace them. */
+/** Puts JSON on one line. Line breaks occur only between tokens, so spaces can replace them. */
 function oneLine(data: string): string {
   return /[\r\n]/.test(data) ? data.replace(/[\r\n]/g, ' ') : data
 }
@@ -159,7 +161,7 @@ function* importedEntries(text: string): Steps<Entry[]> {
   return entries
 }
 
-/** A line as `export` writes it. */
+/** Matches a line exactly as `skerry export` writes it. */
 const EXPORTED =
   /^\{"path":"([^"\\]*)","created":(\d+),"updated":(\d+),"origin":"([^"\\]*)","data":(?!\s)(.*\S)\}$/
 
@@ -173,7 +175,7 @@ function importedEntry(line: string): Entry {
   return entry
 }
 
-/** A fast path for lines in the export's form; it halves the time. Undefined for others, such as with more members. */
+/** Parses a line in the exact form of an export, in half the usual time. Undefined for any other line. */
 function exportedEntry(line: string): Entry | undefined {
   const [, path, created, updated, origin, data] = EXPORTED.exec(line) ?? []
   if (data === undefined) return undefined

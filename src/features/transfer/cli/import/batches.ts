@@ -13,8 +13,8 @@ export interface Batch {
 }
 
 /**
- * Limits of one request; a single line may exceed the bytes. Smaller batches take a tenth longer, and larger ones
- * only delay the node's other clients.
+ * Limits of one import request; a single line may exceed the bytes. Smaller batches make an import a tenth slower, and
+ * larger ones delay other clients.
  */
 const BATCH_LINES = 2000
 const BATCH_BYTES = 1024 * 1024
@@ -74,9 +74,7 @@ class Batcher {
   }
 }
 
-/**
- * Reads a file of entries: NDJSON as `export` writes it, or an array as `list --json` prints it.
- */
+/** Reads a file of entries: NDJSON as `export` writes it, or an array as `list --json` prints it. */
 async function* entryLines(file: string): AsyncGenerator<Uint8Array> {
   let array: string[] | undefined
   let isFirst = true

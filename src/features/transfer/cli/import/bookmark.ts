@@ -6,10 +6,7 @@ import { fileFailure } from '../../../../cli/file.ts'
 
 export interface Destination {
   readonly url: string
-  /**
-   * The epoch of the node's data; undefined if unknown. It differs on another node, and after a
-   * loss of data.
-   */
+  /** The epoch of the node's store; undefined if unknown. It differs on another node, and after a loss of data. */
   readonly epoch: string | undefined
   /** The keys to import; undefined means all. */
   readonly key?: readonly string[] | undefined
@@ -85,7 +82,7 @@ function nameOf(file: string): string {
   return `${file}.imported`
 }
 
-/** A missing or unreadable bookmark only restarts the import, since merges are idempotent. */
+/** Reads a saved bookmark. Undefined if it is missing or unreadable, which only restarts the idempotent import. */
 async function readState(name: string): Promise<BookmarkState | undefined> {
   const text = await readFile(name, 'utf8').catch(() => undefined)
   if (text === undefined) return undefined

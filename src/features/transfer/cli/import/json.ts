@@ -27,7 +27,7 @@ export function jsonRows(text: string, file: string): Row[] {
 }
 
 /**
- * Reads the members of a json-server file, each with its name as key; undefined for any other text.
+ * Splits a json-server database, an object of named collections, into its members; undefined for any other JSON.
  * @throws SKERRY_FILE_INVALID naming the line
  */
 export function collectionsIn(text: string, file: string): Row[] | undefined {

@@ -42,7 +42,7 @@ export async function pathRecords(
   })
 }
 
-/** Only an array of objects is a collection, as in json-server. */
+/** True for an array of objects, which json-server treats as a collection. */
 function isCollection(data: string): boolean {
   return jsonKind(data) === 'array' && elementRows(data, 1).every((row) => isRecord(row.data))
 }

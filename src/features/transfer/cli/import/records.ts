@@ -93,7 +93,7 @@ function* batchesOf(records: readonly PathRecord[]): Generator<readonly PathReco
   if (batch.length > 0) yield batch
 }
 
-/** Adds to an error the records that are written, unwritten or uncertain. */
+/** Extends the error of a failed batch with the lines that were written, were not, or may have been. */
 function stoppedAt(
   error: unknown,
   { file, batch, done }: { file: string; batch: readonly PathRecord[]; done: number },

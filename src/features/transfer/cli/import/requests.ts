@@ -12,7 +12,7 @@ interface Merged {
 
 interface Sent {
   readonly batch: Batch
-  /** Undefined if the batch must be sent again, after all earlier batches are merged. */
+  /** The node's pending answer; undefined if the batch must be resent after all earlier ones are merged. */
   readonly answer: Promise<Merged> | undefined
 }
 
@@ -84,8 +84,8 @@ export class ImportRequests {
   }
 
   /**
-   * Resends the requests one by one, since several nodes may share the address, or the node's body
-   * limit is low.
+   * Stops pipelining, and marks all open requests for resending. Several nodes may share the address, or the body limit
+   * may be low.
    */
   #goOneByOne(): void {
     this.#abort.abort()

@@ -5,7 +5,9 @@ import { skerryError } from '../../../../core/errors.ts'
 import { fileFailure } from '../../../../cli/file.ts'
 import { utf8Of } from '../../../../cli/text.ts'
 
-/** Reads are large, since each wakes another thread, which costs more than processing 64 KiB. */
+/**
+ * The size of a file read. It is large, since each read wakes another thread, which costs more than handling 64 KiB.
+ */
 const READ_BYTES = 1024 * 1024
 
 /**
@@ -25,9 +27,7 @@ export async function allBytes(file: string, most: number): Promise<Buffer> {
   return Buffer.concat(pieces)
 }
 
-/**
- * Streams a file as UTF-8. Chunks share a buffer, so use or copy each before asking for the next.
- */
+/** Streams a file as UTF-8. Chunks share a buffer, so use or copy each before asking for the next. */
 export function bytesOf(file: string): AsyncGenerator<Uint8Array> {
   return readable(file, utf8Of)
 }

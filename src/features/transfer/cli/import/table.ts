@@ -16,9 +16,7 @@ const SAMPLE_ROWS = 50
 const TOTAL =
   /^(grand |sub)?-?totale?s?\b|^(gesamt|zwischen)?summe\b|^gesamt\b|^insgesamt\b|^sum\b|^somme\b|^suma\b|^totaal\b|^итого|^合計|^总计|^```$/i
 
-/**
- * Matches a unit such as `EUR`, `(kg)` or `[m²]`; some tables have a row of units under the header.
- */
+/** Matches a unit such as `EUR`, `(kg)` or `[m²]`; some tables have a row of units under the header. */
 const UNIT =
   /^(\(.+\)|\[.+\]|-|%|[€$£¥]|°[CF]|EUR|USD|GBP|CHF|JPY|kg|g|mg|t|lbs?|oz|km|m|cm|mm|m[²³23]|l|ml|h|min|s|ms|pcs|stk|kWh|W|V|A)\.?$/i
 
