@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { appendFile, open, readdir, readFile, symlink, writeFile } from 'node:fs/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { WebSocket } from 'ws'
 import { storageOf } from '../../src/features/offline/client/device.ts'
 import { lock } from '../../src/features/offline/client/lock.ts'
 import { Cutter } from '../browser/cutter.ts'
@@ -32,6 +33,29 @@ test('in Node what waits is on the disk, and goes out when the program is there 
   await expect.poll(() => after.sync.state).toMatchObject({ online: true, pending: 0 })
   const held = await server.state.list('sales/*')
   expect(held.map((entry) => entry.data)).toEqual(['\0', data])
+})
+
+test('a watch waits until the storage is chosen, so that its first value is kept', async () => {
+  const { url, state } = await runningNode()
+  await state.set('box/a', 'of the node')
+  const sent: string[] = []
+  let askTime: (() => void) | undefined
+  class Held extends WebSocket {
+    override send(text: string): void {
+      sent.push(text)
+      // The client chooses its storage after the answer to its first message, which asks for the time.
+      if (sent.length === 1) askTime = () => super.send(text)
+      else super.send(text)
+    }
+  }
+  const client = connected(url, { offline: true, WebSocket: Held })
+  await expect.poll(() => askTime).toBeDefined()
+  await client.set('box/b', 'of the device')
+  const watch = client.watch('box/*')
+  await expect.poll(() => watch.value).toBeDefined()
+  expect(sent.join()).not.toContain('"op":"watch"')
+  askTime!()
+  await expect.poll(() => watch.value).toHaveLength(2)
 })
 
 test('a program starts again after its writes were delivered', async () => {

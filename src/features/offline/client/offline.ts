@@ -200,7 +200,8 @@ class Offline implements OfflineMode {
     } catch (error) {
       this.#failed(error)
     }
-    this.#user.subscribe(shared)
+    // A value that arrives while the storage is being chosen would not be cached. The client subscribes afterwards.
+    if (this.#user.status.state.online) this.#user.subscribe(shared)
   }
 
   async write(drafts: readonly Draft[], { commit }: WriteOptions): Promise<Written[]> {
