@@ -87,9 +87,7 @@ function sorted(path: string, names: readonly string[]): Imports {
  */
 export function loadedWith(path: string): Imports {
   if (!loaded.has(path)) {
-    const ts = compiler()
-    const source = ts.createSourceFile(path, read(path), ts.ScriptTarget.ESNext)
-    loaded.set(path, sorted(path, source.statements.flatMap(loadedName)))
+    loaded.set(path, sorted(path, parsed(path).statements.flatMap(loadedName)))
   }
   return loaded.get(path)!
 }
@@ -115,7 +113,7 @@ function moduleNames(path: string): string[] {
     if (name && ts.isStringLiteralLike(name)) names.push(name.text)
     ts.forEachChild(node, visit)
   }
-  visit(ts.createSourceFile(path, read(path), ts.ScriptTarget.ESNext))
+  visit(parsed(path))
   return names
 }
 
@@ -125,6 +123,14 @@ function moduleNameOf(node: TypeScript.Node): TypeScript.Node | undefined {
   if (ts.isImportTypeNode(node) && ts.isLiteralTypeNode(node.argument)) return node.argument.literal
   const called = ts.isCallExpression(node) && node.expression.kind === ts.SyntaxKind.ImportKeyword
   return called ? node.arguments[0] : undefined
+}
+
+function parsed(path: string): TypeScript.SourceFile {
+  const ts = compiler()
+  return ts.createSourceFile(path, read(path), {
+    languageVersion: ts.ScriptTarget.ESNext,
+    jsDocParsingMode: ts.JSDocParsingMode.ParseNone,
+  })
 }
 
 function fromRoot(path: string): string {
