@@ -163,7 +163,7 @@ test(
     const [data, backup, restored, dataOfPeer] = ['data', 'backup', 'restored', 'peer'].map(
       (name) => join(directory, name),
     ) as [string, string, string, string]
-    const flags = ['--replication-factor=2', '--heartbeat-interval-ms=100', '--lease-ms=400']
+    const flags = ['--replication-factor=2', '--heartbeat-interval-ms=250', '--lease-ms=1000']
     const node = await serve('--data', data, '--id=x', '--cluster=c', ...flags)
     const peer = (url: string) =>
       serve('--data', dataOfPeer, '--id=y', '--cluster=c', `--registry=${url}`, ...flags)

@@ -18,7 +18,7 @@ async function node(options: ServerOptions): Promise<Server> {
 }
 
 test('events that a disk has damaged or lost are told, and come back from other nodes', async () => {
-  const cluster = { heartbeatIntervalMs: 100, leaseMs: 400 }
+  const cluster = { heartbeatIntervalMs: 250, leaseMs: 1_000 }
   const first = await node({ id: 'a', memory: true, cluster })
   const options = {
     ...{ id: 'b', data: await directory(), memory: false },

@@ -12,7 +12,7 @@ import { resolveServerEvents } from '../../src/features/events/server/options.ts
 import { silent } from '../../src/server/log.ts'
 import { failure, runningNode } from './running.ts'
 
-const QUICK = { slots: 64, leaseMs: 400, heartbeatIntervalMs: 100, heartbeatTimeoutMs: 2_000 }
+const QUICK = { slots: 64, leaseMs: 1_000, heartbeatIntervalMs: 250, heartbeatTimeoutMs: 2_000 }
 const PATIENCE = { timeout: 30_000, interval: 20 }
 
 /** Two copies in other zones, so that each event is in all three. */
