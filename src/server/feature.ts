@@ -95,8 +95,9 @@ export interface NodeParts {
   readonly node: FeatureNode
   readonly app: FastifyInstance
   readonly links: Links
-  /** All features in the order of their start; the list grows until the node listens. */
   readonly features: readonly BuiltInFeature[]
+  /** The built-in features and those of the program; the list grows until the node listens. */
+  readonly allFeatures: readonly Feature[]
   /** Waits briefly for up-to-date figures of replication lag. */
   fresh(): Promise<void>
 }

@@ -71,7 +71,9 @@ export class Server {
   readonly #text: State
   readonly #options: ResolvedOptions
   readonly #site: BuiltInFeature['site']
-  readonly #features: BuiltInFeature[] = []
+  readonly #builtIn: readonly BuiltInFeature[]
+  /** The built-in features, and then those of the program. */
+  readonly #features: Feature[] = []
   readonly #streams: Streams
   readonly #env: Env
   readonly #logger: Logger
@@ -97,6 +99,7 @@ export class Server {
     const { store, options, env, accessControl, headers } = context
     const protocol = features.find((feature) => feature.protocol)?.protocol
     this.store = store
+    this.#builtIn = features
     this.#streams = context.streams
     this.#logger = options.logger ?? silent
     this.state = stateOn(store, env, options, {
@@ -151,10 +154,7 @@ export class Server {
     this.app.server.on('upgrade', (request, stream, head) =>
       this.#upgrades.handle(request, stream, head),
     )
-    for (const feature of features) {
-      Object.defineProperties(this, hiddenProperties(feature.members ?? {}))
-      this.use(feature)
-    }
+    for (const feature of features) this.#add(feature, feature.members)
   }
 
   /**
@@ -165,9 +165,17 @@ export class Server {
     const { name } = feature
     const refused = (why: string) => skerryError('OPTION_INVALID', 'feature', name, why)
     if (this.#phase !== 'starting') throw refused('use it before listen()')
-    if (!name || name in this.status() || this.#features.some((other) => other.name === name)) {
+    const others = this.#features.slice(this.#builtIn.length)
+    if (!name || name in this.status() || others.some((other) => other.name === name)) {
       throw refused('give it a name that no other feature and no member of the status has')
     }
+    this.#add(feature)
+    return this
+  }
+
+  #add(feature: Feature, members: object = {}): void {
+    const { name } = feature
+    Object.defineProperties(this, hiddenProperties(members))
     feature.setup?.(this)
     this.#features.push(feature)
     if (feature.leave) this.#closeHooks.add('stopping', () => feature.leave!(), name)
@@ -176,7 +184,6 @@ export class Server {
       declareAccess(scope, OPERATORS)
       feature.routes?.(scope, this)
     })
-    return this
   }
 
   /** The node's id. */
@@ -205,7 +212,7 @@ export class Server {
       leads: this.#links.running,
       ...storeStatus(
         this.store,
-        this.#features.toReversed().flatMap((feature) => feature.damage?.() ?? []),
+        this.#builtIn.toReversed().flatMap((feature) => feature.damage?.() ?? []),
       ),
       space: this.#space.space,
       deferred: this.#links.deferred,
@@ -218,7 +225,7 @@ export class Server {
       fleet: this.#links.fleet,
     } satisfies Partial<NodeStatus>
     const added = this.#features.map((one) => one.status && { [one.name]: one.status() })
-    const fields = this.#features.map((one) => one.statusFields?.(caller))
+    const fields = this.#builtIn.map((one) => one.statusFields?.(caller))
     return Object.assign(own, ...fields, ...added) as NodeStatus
   }
 
@@ -300,12 +307,19 @@ export class Server {
 
   #attach(features: readonly BuiltInFeature[]): void {
     const fresh = () => this.#lag.fresh()
-    const parts = { node: this, app: this.app, links: this.#links, features: this.#features, fresh }
+    const parts = {
+      node: this,
+      app: this.app,
+      links: this.#links,
+      features,
+      allFeatures: this.#features,
+      fresh,
+    }
     for (const feature of features) feature.attach?.(parts)
   }
 
   #refused(code: string, request?: FastifyRequest): void {
-    for (const feature of this.#features) feature.refused?.(code, request)
+    for (const feature of this.#builtIn) feature.refused?.(code, request)
   }
 
   #createLagWatch(log: LinkLog): LagWatch {
@@ -330,7 +344,7 @@ export class Server {
       refused: this.#refusedWrites,
       countRefusal: (code) => this.#refused(code),
       operation: (op) =>
-        this.#features.find((one) => one.socketOperations?.[op])?.socketOperations?.[op],
+        this.#builtIn.find((one) => one.socketOperations?.[op])?.socketOperations?.[op],
       leader: () => standingOf(this.#links.status()),
       counted: (remote) => this.#accessControl.limits.count(remote),
       capacity: this.#accessControl.capacity,

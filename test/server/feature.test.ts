@@ -74,6 +74,13 @@ test('features stop in reverse order with the store open, also behind one that f
   expect(await (await nodeWith([], { data })).state.get('last')).toMatchObject({ data: 1 })
 })
 
+test('a feature may have the name of a built-in one without a status, and members of its own', async () => {
+  const own = { refused: 0, damage: 'none', statusFields: ['paper'] }
+  const { url } = await nodeWith([{ name: 'backup', status: () => 'nightly', ...own }])
+  expect((await fetch(`${url}/nothing`)).status).toBe(404)
+  expect(await (await fetch(`${url}/_skerry/status`)).json()).toMatchObject({ backup: 'nightly' })
+})
+
 test('a feature is refused under a name that is taken, and after the start', async () => {
   for (const names of [['sync'], ['cluster'], [''], ['mine', 'mine']]) {
     await expect(nodeWith(names.map((name) => ({ name })))).rejects.toThrow(/give it a name/)

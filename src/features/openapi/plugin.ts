@@ -9,7 +9,7 @@ export const openapi: Plugin = {
     return {
       name: 'openapi',
       members: { routes },
-      attach: ({ app, features }) => routes.record(app, features),
+      attach: ({ app, allFeatures }) => routes.record(app, allFeatures),
       routes: (app) => routes.serve(app),
     }
   },
