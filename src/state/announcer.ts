@@ -1,8 +1,7 @@
-import { sizeOf } from '../core/entry.ts'
 import type { Env } from '../core/env.ts'
 import { STEP_CHARACTERS, type Steps } from '../core/turns.ts'
 import type { Change } from '../store/entry-store.ts'
-import { Backlog } from './live/backlog.ts'
+import { Backlog, weightOf } from './live/backlog.ts'
 import type { Rules } from './rules/rules.ts'
 
 /** The characters of waiting changes beyond which the hooks run without pauses, so that writers must wait for them. */
@@ -21,8 +20,7 @@ export function announcer(rules: Rules, env: Env): (changes: readonly Change[]) 
     }
   }
   return (changes) => {
-    let weight = 0
-    for (const { entry, before } of changes) weight += sizeOf(entry) + (before ? sizeOf(before) : 0)
+    const weight = weightOf(changes)
     backlog.add(announcing(changes, weight), weight)
   }
 }

@@ -10,7 +10,7 @@ import {
   type WriteOptions,
 } from './writes/commitment.ts'
 import { announcer } from './announcer.ts'
-import { Live, type PatternSubscribers } from './live/live.ts'
+import { Live } from './live/live.ts'
 import type { DeliveryItem, DeliveryResult } from './writes/client-write.ts'
 import { deliver, receiptsOf, writtenPaths } from './writes/delivery.ts'
 import type { StateOptions } from './options.ts'
@@ -42,27 +42,23 @@ export type PatchOptions = WriteOptions & {
 }
 
 /**
- * JSON state by path: what REST and the sockets serve, for use in the same process.
- *
- * Data goes in and comes out as JSON text, the very characters that were written. Every write that
- * resolves is durable on this node.
+ * JSON state by path, with data as JSON text: the very characters that were written. REST and the sockets serve it.
+ * Writes and history follow the rules, and throw the errors, of the same methods of {@link ValueState}; data that is
+ * no JSON is refused with SKERRY_JSON_INVALID. Every write that resolves is durable on this node.
  *
  * @example
  * const { path } = await state.push('users/*', '{"name":"Ada"}')
- * await state.set(path, '{"name":"Ada Lovelace"}')
- * const entry = await state.get(path) // entry.data is the text above
- * for (const { path, data } of await state.list('users/*')) …
+ * await state.patch(path, '[{"op":"add","path":"/born","value":1815}]', { form: 'json-patch' })
+ * const entry = await state.get(path) // entry.data is '{"name":"Ada","born":1815}'
  */
 export class State extends Queries {
   /** Inner parts for built-in features; not meant for programs, and free to change. */
   readonly parts: StateParts
-  readonly #store: EntryStore
   readonly #live: Live
-  readonly #versions: Versions
   readonly #planner: Planner
   readonly #writer: Writer
   readonly #rules: Rules
-  /** The store, or the check of unique members in front of it. */
+  /** The target of writes: the store, or the uniqueness check in front of it. */
   readonly #writable: Pick<EntryStore, 'write' | 'deliver'>
   readonly #evictors: readonly Evictor[]
   #unfollow: () => void = () => undefined
@@ -76,23 +72,16 @@ export class State extends Queries {
     })
     const search = new Search(options, rules)
     super(store, rules, search)
-    this.#store = store
     this.#rules = rules
     const uniqueness = options.indexes?.uniqueness
-    this.#writable = uniqueness ?? store
-    this.#versions = new Versions(env.hash)
-    const parts = { store, env, uniqueness, versions: this.#versions, rules: this.#rules }
+    const writable = (this.#writable = uniqueness ?? store)
+    const parts = { store, env, uniqueness, rules, versions: new Versions(env.hash) }
     this.#planner = new Planner({ ...parts, maxDataCharacters, merge: options.merge })
-    this.parts = { ...parts, search, history: new HistoryReader(parts) }
+    this.parts = { ...parts, search, history: new HistoryReader(store, rules, parts.versions) }
     const { committer = new LoneCommitter(store) } = options
-    this.#writer = new Writer({
-      ...parts,
-      store: this.#writable,
-      planner: this.#planner,
-      committer,
-    })
-    this.#live = new Live(options, this.#rules, search)
-    this.#evictors = this.#rules.terms().map((term) => new Evictor(term, { store, env, report }))
+    this.#writer = new Writer({ ...parts, store: writable, planner: this.#planner, committer })
+    this.#live = new Live(options, rules, search)
+    this.#evictors = rules.terms().map((term) => new Evictor(term, { store, env, report }))
     if (this.#rules.followsChanges || this.#evictors.length > 0) this.#follow(options)
   }
 
@@ -107,13 +96,11 @@ export class State extends Queries {
   }
 
   /** Up to `limit` watched paths and globs, with their subscriber counts. */
-  subscriptions(limit: number): PatternSubscribers[] {
-    const found: PatternSubscribers[] = []
-    for (const subscription of this.#live.subscriptions()) {
-      if (found.length === limit) break
-      found.push(subscription)
-    }
-    return found
+  subscriptions(limit: number): { pattern: string; subscribers: number }[] {
+    const watched = this.#live.views().filter(({ subscriptions }) => subscriptions.size > 0)
+    return watched
+      .slice(0, limit)
+      .map((view) => ({ pattern: view.pattern, subscribers: view.subscriptions.size }))
   }
 
   /** The number of open subscriptions. */
@@ -127,14 +114,14 @@ export class State extends Queries {
   }
 
   /**
-   * True unless the node is static and no filter opens the verb. For a glob, one filter must cover all of it. Reads
-   * and writes check this themselves.
+   * True if reading, writing or deleting is allowed at a path or glob. Only a node with the option `static` refuses:
+   * there, one filter must open the verb for the whole pattern. Reads and writes check this themselves.
    */
   isOpen(pattern: string, verb: StateVerb): boolean {
     return this.#rules.isOpen(pattern, verb)
   }
 
-  /** @throws SKERRY_ROUTE_CLOSED for what {@link State.isOpen} denies */
+  /** @throws SKERRY_ROUTE_CLOSED unless {@link State.isOpen} allows the verb */
   assertOpen(pattern: string, verb: StateVerb): void {
     this.#rules.assertOpen(pattern, verb)
   }
@@ -149,7 +136,7 @@ export class State extends Queries {
   }
 
   /**
-   * Applies the filters to the JSON text `data`, for writes that come with times of their own.
+   * Runs the write filter and the schema on JSON text without storing it, and returns the text to store.
    * @throws SKERRY_ROUTE_CLOSED, SKERRY_FILTER_REFUSED, SKERRY_SCHEMA_VIOLATED
    */
   admitted(path: string, data: string, by?: WriteRequest['by']): string {
@@ -157,7 +144,7 @@ export class State extends Queries {
     return this.#rules.write(path, data, by)
   }
 
-  /** @throws SKERRY_ROUTE_CLOSED, SKERRY_FILTER_REFUSED if a filter keeps the entry */
+  /** @throws SKERRY_ROUTE_CLOSED, SKERRY_FILTER_REFUSED if a filter forbids deleting the entry */
   assertDeletable(path: string, by?: WriteRequest['by']): void {
     this.#rules.assertOpen(path, 'delete')
     this.#rules.delete(path, by)
@@ -165,82 +152,36 @@ export class State extends Queries {
 
   /** The version id of an entry, which is the same on every node. */
   versionOf(entry: Entry): string {
-    return this.#versions.of(storedEntry(entry))
+    return this.parts.versions.of(storedEntry(entry))
   }
 
   /** True if the entry has one of the versions; `*` matches any. */
   isVersion(entry: Entry, versions: string | readonly string[]): boolean {
-    return this.#versions.names(versions, storedEntry(entry))
+    return this.parts.versions.names(versions, storedEntry(entry))
   }
 
-  /**
-   * Creates or overwrites the entry at `path` with the JSON text `data`.
-   * @returns the entry as written
-   * @throws SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED, SKERRY_JSON_INVALID, SKERRY_DATA_TOO_LARGE
-   * @throws SKERRY_PRECONDITION_FAILED, SKERRY_WRITE_FAILED
-   * @throws SKERRY_COMMIT_INVALID, SKERRY_COMMITS_TOO_MANY; CommitError if it missed its commit level
-   * @example
-   * await state.set('users/42', '{}', { ifNoneMatch: '*' }) // only if nothing is there yet
-   * await state.set('users/42', '{}', { commit: 'QUORUM' }) // once more than half of the nodes have it
-   */
+  /** Creates or overwrites the entry at `path` with the JSON text `data`, and returns the written entry. */
   async set(path: string, data: string, options: WriteOptions = {}): Promise<Entry> {
-    const [condition, commit] = split(options)
-    return this.#entry({ ...condition, op: 'set', path, data }, commit)
+    return entryOf(await this.#write({ op: 'set', path, data }, options))
   }
 
-  /**
-   * Creates an entry with the JSON text `data` under a fresh index in place of the glob's `*`. Indexes
-   * are letters and digits, sort by time of creation, and are unique across nodes.
-   * @param glob ends in `*`, such as `users/*`
-   * @returns the entry as written
-   * @throws SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED, SKERRY_JSON_INVALID, SKERRY_DATA_TOO_LARGE, SKERRY_WRITE_FAILED
-   */
+  /** Creates an entry with the JSON text `data` under a fresh id in place of the glob's last `*`. */
   async push(glob: string, data: string, options: CommitOptions = {}): Promise<Entry> {
-    return this.#entry({ op: 'push', path: glob, data }, options)
+    return entryOf(await reached(await this.perform({ op: 'push', path: glob, data }, options)))
   }
 
-  /**
-   * Changes the data at `path` by a patch, in one atomic step: patches of different members made at once all
-   * land. Untouched numbers keep their exact digits.
-   * @param patch JSON text
-   * @returns the entry as written
-   * @throws SKERRY_NOT_FOUND, SKERRY_PATCH_INVALID, SKERRY_PATCH_TEST_FAILED, SKERRY_DATA_TOO_LARGE
-   * @throws SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED, SKERRY_JSON_INVALID, SKERRY_PRECONDITION_FAILED, SKERRY_WRITE_FAILED
-   * @example
-   * await state.patch('users/42', '{"name":"Ada"}')
-   * await state.patch('users/42', '[{"op":"remove","path":"/phone"}]', { form: 'json-patch' })
-   */
+  /** Applies a patch, given as JSON text, in one atomic step. Untouched numbers keep their exact digits. */
   async patch(path: string, patch: string, options: PatchOptions = {}): Promise<Entry> {
-    const [condition, commit] = split(options)
-    return this.#entry({ ...condition, op: 'patch', path, data: patch }, commit)
+    return entryOf(await this.#write({ op: 'patch', path, data: patch }, options))
   }
 
-  /**
-   * Deletes the entry at a path, or all that a glob matches in one atomic step. An entry created while
-   * the delete is under way may stay. With a commit level, all deletes must reach it.
-   * @param options conditions are for a path, not for a glob
-   * @returns how many were deleted
-   * @throws SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED, SKERRY_CONDITION_INVALID, SKERRY_PRECONDITION_FAILED, SKERRY_WRITE_FAILED
-   */
+  /** Deletes the entry at a path, or all matches of a glob in one atomic step. Returns the number deleted. */
   async delete(pattern: string, options: WriteOptions = {}): Promise<number> {
-    const [condition, commit] = split(options)
-    const result = await this.#write({ ...condition, op: 'delete', path: pattern }, commit)
+    const result = await this.#write({ op: 'delete', path: pattern }, options)
     return 'deleted' in result ? result.deleted : 0
   }
 
-  /**
-   * Does several writes in one atomic step on this node: all of them, or none if one is refused. Each sees what
-   * those before it did; a delete by glob takes what was there when the batch began.
-   * @param requests at most 1,000
-   * @returns the result of each, in order
-   * @throws BatchError, with the code of the refused write, and its index in `item`
-   * @throws SKERRY_BATCH_TOO_LARGE, SKERRY_WRITE_FAILED
-   * @example
-   * await state.batch([
-   *   { op: 'patch', path: 'stock/7', data: '{"left":3}', ifMatch: version },
-   *   { op: 'push', path: 'orders/*', data: '{"item":7}' },
-   * ])
-   */
+  /** Performs up to 1,000 writes in one atomic step on this node, and returns their results in order. */
   async batch(
     requests: readonly WriteRequest[],
     options: CommitOptions = {},
@@ -292,24 +233,21 @@ export class State extends Queries {
     return results
   }
 
-  /** The receipts for the additions among delivered items, as JSON: the client sends them with its next ones. */
+  /**
+   * Reads, as JSON, the node's record of a client's additions to the numbers that these writes change. The client sends
+   * the record back with its next additions, so that each counts once on any node.
+   */
   receipts(client: string, items: readonly DeliveryItem[]): Promise<string> {
-    return receiptsOf(this.#store, client, items)
+    return receiptsOf(this.parts.store, client, items)
   }
 
   /**
-   * Watches a path or glob: a snapshot first, then a frame for every change, as subscribers over WebSocket get
-   * them. Each frame carries a version; hex digits, growing.
-   * @param version the last version seen, if the subscriber was here before: no snapshot comes if it is still the newest
+   * Watches a path or glob: a snapshot first, then a frame for every change, as subscribers over WebSocket get them.
+   * Each frame has a version in hex digits, and versions only grow.
+   * @param version the last version of an earlier subscription; no snapshot is sent if it is still the newest
    * @param range a part of a glob's list, as for {@link State.list}
-   * @returns the subscription, to close it
    * @throws SKERRY_PATH_INVALID
-   * @example
-   * const subscription = state.watch('users/*', {
-   *   frame: ({ text }) => console.log(text),
-   *   bufferedBytes: 0,
-   *   ended: (reason) => console.log(reason),
-   * })
+   * @example state.watch('users/*', { frame: ({ text }) => console.log(text), bufferedBytes: 0, ended() {} })
    */
   watch(
     pattern: string,
@@ -319,41 +257,25 @@ export class State extends Queries {
   ): Subscription {
     assertPattern(pattern)
     this.#rules.assertOpen(pattern, 'read')
-    return this.#live.watch(pattern, subscriber, version, queryOf(range))
+    return this.#live.watch(pattern, queryOf(range), subscriber, version)
   }
 
-  /**
-   * A page of the current and earlier versions of a path, newest first; see the option `history`. Read filters apply
-   * to each version, and a hidden path has no history.
-   * @throws SKERRY_PATH_INVALID, SKERRY_RANGE_INVALID, SKERRY_ROUTE_CLOSED, SKERRY_FILTER_REFUSED
-   * @throws SKERRY_HISTORY_UNAVAILABLE if the store keeps none
-   */
+  /** Reads a page of the current and earlier versions of a path, newest first. */
   history(path: string, options: HistoryOptions = {}): Promise<PathVersions> {
     return this.parts.history.read(path, options)
   }
 
-  /**
-   * Writes the data of an earlier version again, as {@link State.set} does: filters, schema and conditions apply.
-   * @throws SKERRY_VERSION_UNKNOWN if it is not kept, or not shown; SKERRY_VERSION_DELETED if it deleted the path
-   * @throws what {@link State.history} and {@link State.set} throw
-   */
+  /** Writes the data of an earlier version again, as {@link State.set} does. */
   async restore(path: string, version: string, options: WriteOptions = {}): Promise<Entry> {
     return this.set(path, await this.versionData(path, version), options)
   }
 
-  /**
-   * The stored JSON text of a version, as {@link State.restore} writes it.
-   * @throws SKERRY_VERSION_UNKNOWN, SKERRY_VERSION_DELETED, and what {@link State.history} throws
-   */
+  /** Reads the stored JSON text of a version. It throws the errors of {@link State.restore}. */
   versionData(path: string, version: string): Promise<string> {
     return this.parts.history.dataOf(path, version)
   }
 
-  /**
-   * Deletes the earlier versions of a path or glob; current versions stay.
-   * @returns how many paths had a history
-   * @throws SKERRY_PATH_INVALID, SKERRY_HISTORY_UNAVAILABLE, SKERRY_WRITE_FAILED
-   */
+  /** Deletes the earlier versions of a path or glob, and returns the number of paths that had any. */
   clearHistory(pattern: string): Promise<number> {
     return this.parts.history.clear(pattern)
   }
@@ -365,12 +287,10 @@ export class State extends Queries {
     this.#live.close()
   }
 
-  async #entry(request: WriteRequest, options: CommitOptions): Promise<Entry> {
-    return ((await this.#write(request, options)) as { entry: Entry }).entry
-  }
-
-  async #write(request: WriteRequest, options: CommitOptions): Promise<WriteResult> {
-    return reached(await this.perform(request, options))
+  /** Performs a write, and waits for its commit level. */
+  async #write(request: WriteRequest, options: WriteOptions): Promise<WriteResult> {
+    const { commit, commitTimeoutMs, from, ...rest } = options
+    return reached(await this.perform({ ...rest, ...request }, { commit, commitTimeoutMs, from }))
   }
 
   #follow({ store, env }: StateOptions): void {
@@ -384,12 +304,6 @@ export class State extends Queries {
   }
 }
 
-/** Separates the commit options from the rest. */
-function split<T extends WriteOptions>({
-  commit,
-  commitTimeoutMs,
-  from,
-  ...condition
-}: T): [Omit<T, keyof CommitOptions>, CommitOptions] {
-  return [condition, { commit, commitTimeoutMs, from }]
+function entryOf(result: WriteResult): Entry {
+  return (result as { entry: Entry }).entry
 }

@@ -2,7 +2,7 @@ import { type Author, withAuthor } from '../core/author.ts'
 import type { Entry } from '../core/entry.ts'
 import { messageOf, type SkerryError, skerryErrorFrom } from '../core/errors.ts'
 import { jsonOf, type StateEntry } from '../core/value.ts'
-import { Watch } from '../core/watch.ts'
+import type { Watch } from '../core/watch.ts'
 import {
   type Count,
   type CountOptions,
@@ -15,11 +15,10 @@ import { withPlace } from '../core/query/target.ts'
 import { ofItem } from './writes/batch.ts'
 import type { CommitOptions, WriteOptions } from './writes/commitment.ts'
 import { valueOf } from './rules/filters.ts'
-import { type ListenerFailed, Mirror } from './live/mirror.ts'
+import { Mirror } from './live/mirror.ts'
 import type { HistoryOptions, PathVersion } from './reads/history-reader.ts'
 import { listName, queryOf, type Range } from './reads/range.ts'
 import type { State } from './state.ts'
-import type { Subscriber, Subscription } from './live/subscription.ts'
 import type { Condition } from './writes/version.ts'
 import type { PatchForm, WriteRequest } from './writes/writing.ts'
 
@@ -31,7 +30,7 @@ export interface VersionedEntry<T = unknown> extends StateEntry<T> {
 
 export type ValuePatchOptions = WriteOptions & ValuePatchForm
 
-export interface ValuePatchForm {
+interface ValuePatchForm {
   /** The format of the patch. Default `merge-patch`, as in `skerry/client`. */
   readonly form?: PatchForm
 }
@@ -64,24 +63,19 @@ export interface ValueVersion<T = unknown>
 /** A page of the versions of a path, newest first. */
 export interface ValueVersions<T = unknown> {
   readonly versions: readonly ValueVersion<T>[]
-  /** The `before` of the next page; absent on the last. */
+  /** The value for the option `before` that reads the next page; absent on the last page. */
   readonly next?: number
 }
 
-type Listener = (value: unknown) => void
-
-interface Opened {
-  readonly mirror: Mirror
-  readonly subscription: Subscription
-}
+type ListenerFailed = (pattern: string, error: unknown) => void
 
 /**
  * JSON state by path, in plain values: the API of `skerry/client`, within the process of the node. Every write that
  * resolves is durable on this node.
  *
  * Values go through `JSON.stringify` and `JSON.parse`, so integers beyond 2^53 are rounded when they are read;
- * {@link ValueState.text} has the exact digits. Type parameters say what you expect: nothing is checked against them,
- * unless the path has a `schema`.
+ * {@link ValueState.text} has the exact digits. Type parameters are not checked at run time; give the path a
+ * `schema` for that.
  *
  * @example
  * interface User { name: string; born?: number }
@@ -94,7 +88,7 @@ export class ValueState {
   /** The same state with data as JSON text: exact to the digit, as it was written. */
   readonly text: State
   readonly #listenerFailed: ListenerFailed
-  readonly #opened = new Map<string, Opened>()
+  readonly #mirrors = new Map<string, Mirror>()
 
   constructor(text: State, listenerFailed: ListenerFailed) {
     this.text = text
@@ -141,7 +135,7 @@ export class ValueState {
   }
 
   /**
-   * The paths of the entries that readers see, in order.
+   * The sorted paths of all entries that no read filter hides.
    * @param glob or `**` for everything, the default
    * @throws SKERRY_PATH_INVALID, SKERRY_ROUTE_CLOSED, SKERRY_FILTER_REFUSED
    */
@@ -170,8 +164,8 @@ export class ValueState {
   }
 
   /**
-   * Creates an entry under a fresh index in the place of the glob's `*`. Indexes are letters and digits, sort by time
-   * of creation, and are unique across nodes.
+   * Creates an entry under a fresh id in place of the glob's `*`. The id, `index` in the entry, has letters and digits,
+   * sorts by time of creation, and is unique across nodes.
    * @returns the entry as written
    * @throws what {@link ValueState.set} throws
    * @example
@@ -186,7 +180,7 @@ export class ValueState {
   }
 
   /**
-   * Changes the data at a path in one atomic step: patches of different members made at once all land. By RFC 7396,
+   * Changes the data at a path in one atomic step: concurrent patches of different members all apply. By RFC 7396,
    * null removes a member; the option `form` has the other forms.
    * @returns the entry as written
    * @throws SKERRY_NOT_FOUND, SKERRY_PATCH_INVALID, SKERRY_PATCH_TEST_FAILED, and what {@link ValueState.set} throws
@@ -220,6 +214,7 @@ export class ValueState {
 
   /**
    * Deletes the entry at a path, or all that a glob matches in one atomic step. A missing entry is no error.
+   * An entry created during the delete may stay. With a commit level, all deletes must reach it.
    * @param options conditions are for a path, not for a glob
    * @returns how many were deleted
    * @throws SKERRY_PATH_INVALID, SKERRY_PATH_RESERVED, SKERRY_CONDITION_INVALID, SKERRY_PRECONDITION_FAILED
@@ -230,7 +225,8 @@ export class ValueState {
   }
 
   /**
-   * Does several writes in one atomic step on this node: all of them, or none if one is refused.
+   * Does several writes in one atomic step on this node: all of them, or none if one is refused. Each write sees the
+   * earlier ones; a delete by glob covers the entries that existed when the batch began.
    * @param writes at most 1,000
    * @returns the result of each, in order
    * @throws BatchError, with the code of the refused write, and its index in `item`
@@ -250,7 +246,7 @@ export class ValueState {
 
   /**
    * The current and earlier versions of a path on this node, newest first; see the option `history`.
-   * Read filters are asked for each version; a path that they hide has no history.
+   * Read filters apply to each version, and a hidden path has no history.
    * @throws SKERRY_PATH_INVALID, SKERRY_RANGE_INVALID, SKERRY_ROUTE_CLOSED, SKERRY_FILTER_REFUSED
    * @throws SKERRY_HISTORY_UNAVAILABLE if the store keeps none
    * @example
@@ -267,7 +263,7 @@ export class ValueState {
   /**
    * Writes the data of an earlier version again, as a new write: filters, schema, conditions and commit levels apply.
    * @returns the entry as written
-   * @throws SKERRY_VERSION_UNKNOWN if it is not kept, or not shown; SKERRY_VERSION_DELETED if it deleted the path
+   * @throws SKERRY_VERSION_UNKNOWN if the version is not kept, or hidden; SKERRY_VERSION_DELETED if it is a delete
    * @throws what {@link ValueState.history} and {@link ValueState.set} throw
    */
   async restore<T = unknown>(
@@ -289,11 +285,11 @@ export class ValueState {
 
   /**
    * Watches a glob or a path: its value now, and whenever it changes; by a listener, as an async iterator, or both.
-   * Values are never changed in place, and what did not change between two of them is the same object. A slow
-   * iterator gets the newest value and costs no memory; a listener runs synchronously after the commit, so
-   * it should be short. Leaving the loop or `close()` ends the watch; so does the end of the node.
-   * @param listener called with each value; what it throws is logged, and harms nothing else
-   * @param failed called with SKERRY_WATCH_FAILED if it can't be shown any more, as when a `read` filter throws
+   * Values are never changed in place, and successive values share their unchanged parts. A slow iterator gets the
+   * newest value and costs no memory. A listener runs synchronously after the commit, so it should be short. The
+   * watch ends by `close()`, by leaving the loop, or with the node.
+   * @param listener called with each value; its errors are only logged
+   * @param failed called with SKERRY_WATCH_FAILED if the watch can't continue, as when a `read` filter throws
    * @throws SKERRY_PATH_INVALID, SKERRY_ROUTE_CLOSED
    * @example
    * const watch = state.watch<User>('users/*', (users) => console.log(users.length))
@@ -319,50 +315,17 @@ export class ValueState {
   ): Watch<readonly StateEntry<T>[], SkerryError>
   watch(pattern: string, ...given: unknown[]): Watch<unknown, SkerryError> {
     const range = rangeOf(typeof given[0] === 'object' ? (given.shift() ?? {}) : {})
-    const [listener, failed] = given as [Listener?, ((error: SkerryError) => void)?]
     const name = listName(pattern, queryOf(range))
-    const { mirror } = this.#opened.get(name) ?? this.#open(name, pattern, range)
-    mirror.watches++
-    const watch = new Watch<unknown, SkerryError>(mirror, () => this.#leave(name, mirror))
-    if (listener !== undefined) this.#subscribe(watch, mirror, listener, failed)
-    return watch
-  }
-
-  /** The listener may be called at once; an error of that call must not prevent the watch. */
-  #subscribe(
-    watch: Watch<unknown, SkerryError>,
-    { pattern }: Mirror,
-    listener: Listener,
-    failed: ((error: SkerryError) => void) | undefined,
-  ): void {
-    try {
-      watch.subscribe(listener, failed)
-    } catch (error) {
-      this.#listenerFailed(pattern, error)
-    }
-  }
-
-  #open(name: string, pattern: string, range: Range): Opened {
-    const mirror = new Mirror(pattern, this.#listenerFailed)
-    const subscriber: Subscriber = {
-      // The mirror never buffers.
-      bufferedBytes: 0,
-      frame: (frame) => mirror.take(frame),
-      ended: (reason) => {
-        this.#opened.delete(name)
-        mirror.end(reason)
-      },
-    }
-    const opened = { mirror, subscription: this.text.watch(pattern, subscriber, undefined, range) }
-    this.#opened.set(name, opened)
-    return opened
-  }
-
-  #leave(name: string, mirror: Mirror): void {
-    const opened = this.#opened.get(name)
-    if (--mirror.watches > 0 || opened?.mirror !== mirror) return
-    this.#opened.delete(name)
-    opened.subscription.close()
+    const mirror =
+      this.#mirrors.get(name) ??
+      new Mirror(
+        pattern,
+        (subscriber) => this.text.watch(pattern, subscriber, undefined, range),
+        (error) => this.#listenerFailed(pattern, error),
+        () => this.#mirrors.delete(name),
+      )
+    if (!mirror.ended) this.#mirrors.set(name, mirror)
+    return mirror.watch(...(given as Parameters<Mirror['watch']>))
   }
 
   #versioned<T>(entry: Entry): VersionedEntry<T> {
@@ -375,24 +338,12 @@ function rangeOf(options: ListOptions): Range {
   return { ...rest, after: after && { ...after, key: keyAt(after, rest.orderBy) } }
 }
 
-function versionValue<T>(found: PathVersion): ValueVersion<T> {
-  const { version, kind, keptAt, entry, writer: origin, members } = found
+function versionValue<T>({ entry, writer: origin, ...version }: PathVersion): ValueVersion<T> {
   const { path, created, updated, data } = entry
-  const value = data === null ? null : (JSON.parse(data) as T)
-  const about = {
-    path,
-    version,
-    kind,
-    keptAt,
-    created,
-    updated,
-    origin,
-    ...(members && { members }),
-  }
-  return { ...withAuthor(about, entry), deleted: data === null, data: value }
+  const about = withAuthor({ path, ...version, created, updated, origin }, entry)
+  return { ...about, deleted: data === null, data: data === null ? null : (JSON.parse(data) as T) }
 }
 
-/** @throws SKERRY_VALUE_INVALID */
 function jsonText(value: unknown): string {
   try {
     return jsonOf(value)
@@ -401,7 +352,6 @@ function jsonText(value: unknown): string {
   }
 }
 
-/** @throws BatchError */
 function requestOf(write: ValueWrite, item: number): WriteRequest {
   if (write.op === 'delete') return write
   try {

@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest'
 import { keyPage } from '../../src/features/dashboard/server/pages/key-page.ts'
-import { FirstKeys } from '../../src/state/reads/keys.ts'
-import type { KeyRange } from '../../src/state/reads/range.ts'
+import { FirstKeys, type KeyRange } from '../../src/state/reads/keys.ts'
 
 test('the first keys are those of the sorted whole, whatever the order in which they come', () => {
   // 7 and 1,000 share no divisor: each path comes once.

@@ -13,11 +13,10 @@ test('a subscriber that was slow once and has caught up stays', () => {
     },
     ended: (reason: string) => void ended.push(reason),
   }
-  const view = {
-    renew: (one: Subscription) => one.renewed([{ text: 'all' }]),
-    ...{ collapsed: () => undefined, leave: () => undefined },
-  }
-  const subscription = new Subscription(view, subscriber, env, () => undefined)
+  const subscription: Subscription = new Subscription(subscriber, env, {
+    needsSnapshot: () => subscription.resume([{ text: 'all' }]),
+    ...{ collapsed: () => undefined, closed: () => undefined },
+  })
   bufferedBytes = 2 * 1024 * 1024
   subscription.deliver({ text: 'patch' })
   bufferedBytes = 0

@@ -16,15 +16,15 @@ test('whoever follows the positions of removals and additions has the list', () 
     fc.property(entries, entries, fc.nat(60), (first, second, gone) => {
       const timeline = new Timeline(first)
       const copy = [...first].sort(newestFirst)
-      expect(timeline.map((entry) => entry)).toEqual(copy)
+      expect(timeline.slice()).toEqual(copy)
 
       const removed = first.slice(0, gone)
       for (const position of timeline.remove(removed)) copy.splice(position, 1)
-      expect(timeline.map((entry) => entry)).toEqual(copy)
+      expect(timeline.slice()).toEqual(copy)
 
       const added = second.filter(({ path }) => timeline.get(path) === undefined)
       for (const { entry, position } of timeline.add(added)) copy.splice(position, 0, entry)
-      expect(timeline.map((entry) => entry)).toEqual(copy)
+      expect(timeline.slice()).toEqual(copy)
       expect(copy).toEqual([...copy].sort(newestFirst))
       for (const [position, entry] of copy.entries()) {
         expect(timeline.position(entry)).toBe(position)
@@ -39,7 +39,7 @@ test('an entry of another version takes the place of the one it replaces', () =>
   const newer = { ...entryOf(2, 2n), updated: 9n }
   timeline.replace(newer)
   expect(timeline.get('p2')).toBe(newer)
-  expect(timeline.map(({ path, updated }) => [path, updated])).toEqual([
+  expect(timeline.slice().map(({ path, updated }) => [path, updated])).toEqual([
     ['p3', 0n],
     ['p2', 9n],
     ['p1', 0n],

@@ -42,51 +42,30 @@ export function isEquality({ operator }: Clause): boolean {
   return operator === 'eq' || operator === 'in'
 }
 
-interface Operator {
-  /** The types of its operands. */
-  readonly takes: readonly string[]
-  readonly test: (operands: readonly Key[]) => Clause['holds']
-}
+/** An operator: the types of operands that it takes, and its test of a member's value against the first operand. */
+type Operator = readonly [takes: readonly string[], test?: (key: Key, operand: Key) => boolean]
 
-const oneOf: Operator = {
-  takes: ['string', 'number', 'bigint', 'boolean', 'null'],
-  test(operands) {
-    const all = new Set(operands)
-    return (key) => all.has(key)
-  },
-}
+const ORDERED = ['string', 'number', 'bigint']
+
+/** `eq` and `in` have no test, since their operands are looked up in a set. */
+const ONE_OF: Operator = [[...ORDERED, 'boolean', 'null']]
 
 function comparison(holds: (sign: number) => boolean): Operator {
-  return {
-    takes: ['string', 'number', 'bigint'],
-    test:
-      ([bound]) =>
-      (key) =>
-        rankOf(key) === rankOf(bound) && holds(compareKeys(key, bound)),
-  }
+  return [ORDERED, (key, bound) => rankOf(key) === rankOf(bound) && holds(compareKeys(key, bound))]
 }
 
 export const OPERATORS: Readonly<Record<keyof Operators, Operator>> = {
-  eq: oneOf,
+  eq: ONE_OF,
   lt: comparison((sign) => sign < 0),
   lte: comparison((sign) => sign <= 0),
   gt: comparison((sign) => sign > 0),
   gte: comparison((sign) => sign >= 0),
-  in: oneOf,
-  startsWith: {
-    takes: ['string'],
-    test:
-      ([start]) =>
-      (key) =>
-        typeof key === 'string' && key.startsWith(start as string),
-  },
-  exists: {
-    takes: ['boolean'],
-    test:
-      ([exists]) =>
-      (key) =>
-        (key !== undefined) === exists,
-  },
+  in: ONE_OF,
+  startsWith: [
+    ['string'],
+    (key, start) => typeof key === 'string' && key.startsWith(start as string),
+  ],
+  exists: [['boolean'], (key, exists) => (key !== undefined) === exists],
 }
 
 /**
@@ -179,7 +158,7 @@ function clauseOf(member: string, word: string, given: unknown, refuse: Refuse):
     refuse(name, word, `use ${Object.keys(OPERATORS).join(', ')}; or a dot for a nested member`)
   }
   const operator = word as keyof Operators
-  const { takes, test } = OPERATORS[operator]
+  const [takes, test] = OPERATORS[operator]
   const values: unknown = operator === 'in' ? given : [given]
   if (!Array.isArray(values) || values.length > MAX_VALUES) {
     refuse(name, given, `'in' takes a list of at most ${MAX_VALUES} values`)
@@ -194,7 +173,9 @@ function clauseOf(member: string, word: string, given: unknown, refuse: Refuse):
     }
     return keyOf(value)
   })
-  return { member, operator, operands, holds: test(operands) }
+  const all = new Set(operands)
+  const holds = (key: Key) => (test ? test(key, operands[0]) : all.has(key))
+  return { member, operator, operands, holds }
 }
 
 function isRecord(value: unknown): value is Record<string, unknown> {

@@ -12,20 +12,9 @@ const SIGNS: Readonly<Record<string, string>> = {
 }
 
 /** Operators of other systems. They are refused: read as the start of a text, they would silently match nothing. */
-const FOREIGN = [
-  'ne',
-  'neq',
-  'not',
-  'nin',
-  'le',
-  'ge',
-  'like',
-  'contains',
-  'endsWith',
-  'startswith',
-]
+const FOREIGN = 'ne|neq|not|nin|le|ge|like|contains|endsWith|startswith'
 
-const WORDS = [...Object.keys(OPERATORS), ...FOREIGN].join('|')
+const WORDS = [...Object.keys(OPERATORS), FOREIGN].join('|')
 const CONDITION = new RegExp(`^([^:<>=!]+)(?::(${WORDS}):|([<>=]=?|:))(.*)$`, 's')
 const LITERAL = /^(true|false|null|-?(0|[1-9]\d*)(\.\d+)?)$/
 const ELEMENT = /\s*"(?:[^"\\]|\\.)*"|[^,]+/g

@@ -1,18 +1,14 @@
+import { sizeOf } from '../../core/entry.ts'
 import type { Env } from '../../core/env.ts'
 import { type Steps, Turns } from '../../core/turns.ts'
-
-interface Job {
-  /** Each iteration runs one step of the job. */
-  readonly steps: Iterable<unknown>
-  readonly weight: number
-}
+import type { Change } from '../../store/entry-store.ts'
 
 /** Runs jobs in order. A job starts synchronously, and yields to the event loop after each time slice. */
 export class Backlog {
-  /** The weight of all unfinished jobs. */
+  /** The size of all unfinished jobs, in the unit of the caller. */
   weight = 0
   readonly #env: Env
-  readonly #jobs: Job[] = []
+  readonly #jobs: { steps: Iterable<unknown>; weight: number }[] = []
 
   constructor(env: Env) {
     this.#env = env
@@ -48,7 +44,14 @@ export class Backlog {
   }
 }
 
-/** A job of one step. */
+/** The characters of the new and the replaced entries of a commit. */
+export function weightOf(changes: readonly Change[]): number {
+  let weight = 0
+  for (const { entry, before } of changes) weight += sizeOf(entry) + (before ? sizeOf(before) : 0)
+  return weight
+}
+
+/** Wraps a function as a job of one step. */
 export function* stepOf(step: () => void): Steps<void> {
   yield step()
 }

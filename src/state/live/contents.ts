@@ -1,32 +1,37 @@
 import { type Entry, entryJson, MISSING_ENTRY_JSON } from '../../core/entry.ts'
 import { EVERYTHING, matches } from '../../core/path.ts'
-import type { Steps, Turns } from '../../core/turns.ts'
-import { entryPatch, operation, removal } from './patch.ts'
+import type { Steps } from '../../core/turns.ts'
 import { Timeline } from '../reads/timeline.ts'
+import { entryPatch, operation, removal } from './patch.ts'
 
-/** The new visible entry at each changed path; undefined if it was removed. */
+/** The target size of one part of a long snapshot. */
+const PART_CHARACTERS = 256 * 1024
+
+/** The JSON overhead of an entry: member names, times and punctuation. */
+const FRAME_CHARACTERS = 90
+
+/** The new visible entry at each changed path; undefined if the entry was removed. */
 export type Changes = ReadonlyMap<string, Entry | undefined>
+
+/** Signals that a live view lacks the entries to apply a change, and must be read from the store again. */
+export class ReloadNeeded extends Error {}
 
 /** The data of a live view. */
 export interface Contents {
-  /** Applies the read filters to changes, before {@link Contents.apply}. Absent without filters. */
-  filtering?(changes: Changes): Steps<Changes>
-  /**
-   * Applies changes, and returns their JSON Patch operations: empty if nothing visible changed, undefined if
-   * subscribers need a snapshot.
-   */
-  apply(changes: Changes): string[] | undefined
-  /** Removes the entries that match the glob. False if nothing visible changed. */
-  delete(glob: string): boolean
-  /** The snapshot as JSON. */
-  json(): string
-  /** The current snapshot as JSON in parts, yielding to the event loop between them. */
-  jsonInTurns(turns: Turns): Promise<string[]>
   /** The approximate length of the snapshot. */
   readonly characters: number
+  /**
+   * Applies at least one change.
+   * @returns the JSON Patch operations: empty if nothing visible changed, undefined if subscribers need a snapshot
+   */
+  apply(changes: Changes): string[] | undefined
+  /** Removes the entries that match the glob. Returns false if nothing visible changed. */
+  delete(glob: string): boolean
+  /** Serializes the data as of the first step. The parts together are one JSON text. */
+  json(): Steps<string[]>
 }
 
-/** One entry, or its absence. */
+/** The data of a watched path: one entry, or none. */
 export class EntryContents implements Contents {
   #entry: Entry | undefined
 
@@ -53,101 +58,80 @@ export class EntryContents implements Contents {
     return true
   }
 
-  json(): string {
-    return this.#entry === undefined ? MISSING_ENTRY_JSON : entryJson(this.#entry)
-  }
-
-  jsonInTurns(): Promise<string[]> {
-    return Promise.resolve([this.json()])
+  *json(): Steps<string[]> {
+    return [this.#entry === undefined ? MISSING_ENTRY_JSON : entryJson(this.#entry)]
   }
 }
 
-/** The target size of one part of a long snapshot. */
-const PART_CHARACTERS = 256 * 1024
-
 /** The entries of a watched list, in order. */
 export class ListContents implements Contents {
-  readonly #timeline: Timeline
-  #characters: number
+  characters = 0
+  protected timeline!: Timeline
 
-  /** @param characters the sum of {@link lengthOf} over all entries */
-  constructor(timeline: Timeline, characters = totalLength(timeline.copy())) {
-    this.#timeline = timeline
-    this.#characters = characters
-  }
-
-  get characters(): number {
-    return this.#characters
+  /** @param characters the sum of {@link lengthOf} over all entries, if already known */
+  constructor(timeline: Timeline, characters?: number) {
+    this.reset(timeline, characters)
   }
 
   apply(changes: Changes): string[] {
+    const { timeline } = this
     const removed: Entry[] = []
     const added: Entry[] = []
     const replaced: { before: Entry; after: Entry }[] = []
     for (const [path, after] of changes) {
-      const before = this.#timeline.get(path)
-      this.#characters += lengthOf(after) - lengthOf(before)
-      if (
-        before !== undefined &&
-        after !== undefined &&
-        this.#timeline.isSamePlace(before, after)
-      ) {
+      const before = timeline.get(path)
+      this.characters += lengthOf(after) - lengthOf(before)
+      if (before && after && timeline.order(before, after) === 0) {
         replaced.push({ before, after })
         continue
       }
       if (before !== undefined) removed.push(before)
       if (after !== undefined) added.push(after)
     }
-    const operations = this.#timeline.remove(removed).map((position) => removal(`/${position}`))
-    for (const { entry, position } of this.#timeline.add(added)) {
+    const operations = timeline.remove(removed).map((position) => removal(`/${position}`))
+    for (const { entry, position } of timeline.add(added)) {
       operations.push(operation('add', `/${position}`, entryJson(entry)))
     }
     for (const { before, after } of replaced) {
-      this.#timeline.replace(after)
-      operations.push(...entryPatch(`/${this.#timeline.position(after)}`, before, after))
+      timeline.replace(after)
+      operations.push(...entryPatch(`/${timeline.position(after)}`, before, after))
     }
     return operations
   }
 
   delete(glob: string): boolean {
-    if (glob === EVERYTHING) {
-      this.#characters = 0
-      return this.#timeline.clear()
-    }
-    const deleted = this.#timeline.drop(({ path }) => matches(glob, path))
-    this.#characters -= totalLength(deleted)
-    return deleted.length > 0
+    const { size } = this.timeline
+    if (glob === EVERYTHING) this.reset(new Timeline([]))
+    else this.characters -= totalLength(this.timeline.drop(glob))
+    return this.timeline.size < size
   }
 
-  json(): string {
-    return `[${this.#timeline.map(entryJson).join(',')}]`
-  }
-
-  async jsonInTurns(turns: Turns): Promise<string[]> {
-    const entries = this.#timeline.copy()
+  *json(): Steps<string[]> {
     const parts: string[] = []
     let part: string[] = []
     let characters = 0
-    for (let at = entries.length - 1; at >= 0; at--) {
-      const json = entryJson(entries[at]!)
+    for (const entry of this.timeline.slice()) {
+      const json = entryJson(entry)
       part.push(json)
       characters += json.length
       if (characters < PART_CHARACTERS) continue
       parts.push(part.join(','))
       part = []
       characters = 0
-      if (turns.isOver) await turns.next()
+      yield
     }
     // Append the remainder to the last part, so that no part is short.
-    if (part.length > 0) parts.push([...parts.splice(-1), ...part].join(','))
+    parts.push([...parts.splice(-1), ...part].join(','))
     return parts.map(
       (text, at) => `${at === 0 ? '[' : ','}${text}${at === parts.length - 1 ? ']' : ''}`,
     )
   }
-}
 
-/** The JSON overhead of an entry: member names, times and punctuation. */
-const FRAME_CHARACTERS = 90
+  protected reset(timeline: Timeline, characters = totalLength(timeline.slice())): void {
+    this.timeline = timeline
+    this.characters = characters
+  }
+}
 
 function totalLength(entries: readonly Entry[]): number {
   return entries.reduce((characters, entry) => characters + lengthOf(entry), 0)

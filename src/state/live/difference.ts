@@ -3,34 +3,28 @@ import { nameIn, nextPart, skipSpace, stringEnd, valueEnd } from '../../core/jso
 /** The largest block of characters compared at once. */
 const CHUNK = 64 * 1024
 
-/** The most members that are compared one by one; more would hold up the event loop. */
+/** The most members of two JSON objects that are compared one by one; more would hold up the event loop. */
 const MAX_COMPARED = 20_000
 
-/** Members by name, as JSON text. */
+/** The members of an object by name, each value as JSON text. */
 type Members = ReadonlyMap<string, string>
-
-/** The members in which two objects may differ. */
-export interface Difference {
-  readonly before: Members
-  readonly after: Members
-}
 
 /**
  * Extracts the members that may differ between two JSON objects. Long objects usually differ in one short range of
  * their text. Extracting only that range takes a tenth of the time.
  * @returns undefined if too many members would have to be compared
  */
-export function differenceOf(before: string, after: string): Difference | undefined {
-  const whole = (): Difference | undefined => {
+export function differenceOf(before: string, after: string): [Members, Members] | undefined {
+  const whole = (): [Members, Members] | undefined => {
     const [one, two] = [before, after].map((text) =>
       membersBetween(text, firstMember(text), Infinity),
     )
-    return one && two && { before: one.members, after: two.members }
+    return one && two && [one.members, two.members]
   }
-  const start = sharedStart(before, after)
+  const start = commonPrefixLength(before, after)
   const from = memberAt(before, start)
   if (from === undefined) return whole()
-  const end = sharedEnd(before, after, Math.min(before.length, after.length) - start)
+  const end = commonSuffixLength(before, after, Math.min(before.length, after.length) - start)
   const one = membersBetween(before, from, before.length - end)
   const two = membersBetween(after, from, after.length - end)
   if (one === undefined || two === undefined) return undefined
@@ -38,11 +32,10 @@ export function differenceOf(before: string, after: string): Difference | undefi
   const names = new Set([...one.members.keys(), ...two.members.keys()])
   const isAligned = before.length - one.end === after.length - two.end
   if (!isAligned || !isOnlyInRange(after, names, [from, two.end])) return whole()
-  return { before: one.members, after: two.members }
+  return [one.members, two.members]
 }
 
-/** The length of the common prefix. */
-function sharedStart(a: string, b: string): number {
+function commonPrefixLength(a: string, b: string): number {
   let at = 0
   for (let step = CHUNK; step >= 1; step = step >> 1) {
     while (at + step <= a.length && a.slice(at, at + step) === b.slice(at, at + step)) at += step
@@ -50,8 +43,7 @@ function sharedStart(a: string, b: string): number {
   return at
 }
 
-/** The length of the common suffix, up to `most`. */
-function sharedEnd(a: string, b: string, most: number): number {
+function commonSuffixLength(a: string, b: string, most: number): number {
   let length = 0
   for (let step = CHUNK; step >= 1; step = step >> 1) {
     while (length + step <= most) {

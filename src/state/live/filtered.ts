@@ -1,85 +1,47 @@
 import type { Entry } from '../../core/entry.ts'
-import type { Steps, Turns } from '../../core/turns.ts'
-import type { Changes, Contents } from './contents.ts'
+import type { Steps } from '../../core/turns.ts'
+import { newestFirst } from '../reads/timeline.ts'
 import { looksLike } from '../rules/filters.ts'
 import type { ReadFilter } from '../rules/read-filter.ts'
-import { newestFirst } from '../reads/timeline.ts'
-import { WindowDrained } from './window.ts'
+import type { Changes } from './contents.ts'
 
-/** Applies the read filters to a view's contents. */
-export class FilteredContents implements Contents {
-  readonly #reader: ReadFilter
-  #inner!: Contents
-  /** The entries before and after filtering; kept only for filters that compare entries. */
+/** Applies the user's read filters to the initial entries of a live view, and to its changes. */
+export class ViewFilter {
+  readonly reader: ReadFilter
+  /** The entries before and after filtering. Only a `readList` filter needs them, since it compares entries. */
   readonly #stored = new Map<string, Entry>()
   #shown = new Map<string, Entry>()
 
-  /** Use {@link FilteredContents.of}. */
   constructor(reader: ReadFilter) {
-    this.#reader = reader
+    this.reader = reader
   }
 
-  /** @param make builds the inner contents from the filtered entries */
-  static *of(
-    reader: ReadFilter,
-    entries: readonly Entry[],
-    make: (shown: readonly Entry[]) => Contents,
-  ): Steps<Contents> {
-    const contents = new FilteredContents(reader)
+  *initial(entries: readonly Entry[]): Steps<Entry[]> {
     const sorted = entries.toSorted(newestFirst)
-    const shown = yield* reader.showingAll(sorted)
-    contents.#inner = make(shown)
-    if (!reader.comparesEntries) return contents
-    for (const entry of sorted) yield void contents.#stored.set(entry.path, entry)
-    contents.#shown = byPath(shown)
-    return contents
-  }
-
-  get characters(): number {
-    return this.#inner.characters
-  }
-
-  *filtering(changes: Changes): Steps<Changes> {
-    if (this.#reader.comparesEntries) return yield* this.#comparing(changes)
-    const shown = new Map<string, Entry | undefined>()
-    for (const [path, after] of changes) {
-      yield void shown.set(path, after && (yield* this.#reader.showing(after)))
-    }
+    const shown = yield* this.reader.showingAll(sorted)
+    if (!this.reader.comparesEntries) return shown
+    for (const entry of sorted) yield void this.#stored.set(entry.path, entry)
+    this.#shown = byPath(shown)
     return shown
   }
 
-  apply(shown: Changes): string[] | undefined {
-    return shown.size === 0 ? [] : this.#inner.apply(shown)
-  }
-
-  /** @throws WindowDrained under a filter that compares entries, which must see the remaining ones again */
-  delete(glob: string): boolean {
-    if (this.#reader.comparesEntries) throw new WindowDrained()
-    return this.#inner.delete(glob)
-  }
-
-  json(): string {
-    return this.#inner.json()
-  }
-
-  jsonInTurns(turns: Turns): Promise<string[]> {
-    return this.#inner.jsonInTurns(turns)
-  }
-
-  /** One change may show or hide other entries, too. */
-  *#comparing(changes: Changes): Steps<Changes> {
+  /** Returns the changes that readers see. Under a `readList` filter, one change may show or hide other entries. */
+  *changes(changes: Changes): Steps<Changes> {
+    const { reader } = this
+    const seen = new Map<string, Entry | undefined>()
     for (const [path, after] of changes) {
-      if (after === undefined) this.#stored.delete(path)
+      if (!reader.comparesEntries)
+        yield void seen.set(path, after && (yield* reader.showing(after)))
+      else if (after === undefined) this.#stored.delete(path)
       else this.#stored.set(path, after)
     }
-    const now = byPath(yield* this.#reader.showingAll([...this.#stored.values()].sort(newestFirst)))
-    const differences = new Map<string, Entry | undefined>()
-    for (const path of this.#shown.keys()) if (!now.has(path)) differences.set(path, undefined)
-    for (const [path, entry] of now) {
-      if (!looksLike(this.#shown.get(path), entry)) differences.set(path, entry)
-    }
+    if (!reader.comparesEntries) return seen
+    const now = byPath(yield* reader.showingAll([...this.#stored.values()].sort(newestFirst)))
+    for (const path of this.#shown.keys()) if (!now.has(path)) seen.set(path, undefined)
+    for (const [path, entry] of now)
+      if (!looksLike(this.#shown.get(path), entry)) seen.set(path, entry)
     this.#shown = now
-    return differences
+    return seen
   }
 }
 

@@ -1,27 +1,26 @@
-import { type Entry, sizeOf } from '../../core/entry.ts'
+import type { Entry } from '../../core/entry.ts'
 import type { CancelTimer, Env } from '../../core/env.ts'
 import { SkerryError, skerryError } from '../../core/errors.ts'
 import { intersect, isGlob, matches } from '../../core/path.ts'
-import { atOnce, type Steps, Turns } from '../../core/turns.ts'
 import type { Query } from '../../core/query/query.ts'
 import { invalidRange } from '../../core/query/words.ts'
-import type { EntryStore } from '../../store/entry-store.ts'
-import type { Commit, Listing } from '../../store/store.ts'
-import { type Contents, EntryContents, lengthOf, ListContents } from './contents.ts'
-import { FilteredContents } from './filtered.ts'
-import { Timeline } from '../reads/timeline.ts'
-import type { Rules } from '../rules/rules.ts'
-import { type EndReason, type Subscriber, Subscription } from './subscription.ts'
-import { View } from './view.ts'
+import { atOnce, type Steps, Turns } from '../../core/turns.ts'
+import type { Commit, EntryStore } from '../../store/entry-store.ts'
 import type { StateOptions } from '../options.ts'
 import { listName } from '../reads/range.ts'
 import { caughtUp, type Search } from '../reads/search.ts'
-import { Backlog, stepOf } from './backlog.ts'
+import { Selection } from '../reads/selection.ts'
+import { Timeline } from '../reads/timeline.ts'
+import type { Rules } from '../rules/rules.ts'
+import { Backlog, stepOf, weightOf } from './backlog.ts'
+import { type Contents, EntryContents, lengthOf, ListContents, ReloadNeeded } from './contents.ts'
+import { ViewFilter } from './filtered.ts'
 import { Router } from './router.ts'
-import { WindowDrained } from './window.ts'
-import { wholeWindow, WindowReader } from './window-reader.ts'
+import { type EndReason, type Subscriber, Subscription } from './subscription.ts'
+import { View } from './view.ts'
+import { admitted, Window } from './window.ts'
 
-/** The time for which an unwatched view is kept, in case its subscriber reconnects. */
+/** The time for which a live view without subscribers is kept, in case a subscriber reconnects. */
 const LINGER_MS = 30_000
 
 /** The most unwatched views kept; the oldest is evicted first. */
@@ -30,53 +29,41 @@ const MAX_LINGERING = 64
 /** The minimum number of spare entries that a view holds beyond its limit. */
 const RESERVE = 32
 
-/** The highest limit of a view, whose entries are sorted in one go. */
+/** The highest `limit` of a watched query, since its visible entries are sorted without a pause. */
 const MAX_LIMIT = 10_000
 
 /** The backlog of changes, in characters, at which query views are reloaded instead. */
 const MAX_BACKLOG = 8 * 1024 * 1024
 
-/** The number of subscribers of a path or glob. */
-export interface PatternSubscribers {
-  readonly pattern: string
-  readonly subscribers: number
-}
-
-interface Listed extends Listing {
-  /** The sum of {@link lengthOf} over all entries. */
-  readonly characters: number
-}
-
 /** The live views of a store: one for each watched pattern and query. */
 export class Live {
+  /** The number of times that a slow subscriber got a snapshot instead of patches. */
+  collapses = 0
   readonly #store: EntryStore
   readonly #env: Env
   readonly #rules: Rules
+  readonly #search: Search
   readonly #maxCharacters: number
   readonly #byPath = new Map<string, View>()
   readonly #byGlob = new Map<string, View>()
-  /** The views with a query or a read filter. They get their commits through the backlog. */
+  /** The views with a query or a read filter. One change may affect thousands, so their commits wait in the backlog. */
   readonly #byQuery = new Map<string, View>()
-  /** Commits queued for query views; one change may affect thousands of views. */
   readonly #backlog: Backlog
   readonly #router = new Router()
-  readonly #windows: WindowReader
+  /** The last load in each queue of {@link #inQueue}. It resolves to the time slice that the queue shares. */
+  readonly #loadQueues = new Map<string, Promise<Turns>>()
+  /** The views without subscribers, each with the timer that drops it. */
   readonly #lingering = new Map<View, CancelTimer>()
   readonly #unwatch: () => void
   readonly #versionSuffix: string
   /** True while commits are skipped, because all query views will be reloaded. */
   #isOverrun = false
   #lastVersion = 0n
-  #collapses = 0
 
-  constructor(
-    { store, env, maxWatchedCharacters = Infinity }: StateOptions,
-    rules: Rules,
-    search: Search,
-  ) {
-    this.#maxCharacters = maxWatchedCharacters
+  constructor({ store, env, maxWatchedCharacters }: StateOptions, rules: Rules, search: Search) {
+    this.#maxCharacters = maxWatchedCharacters ?? Infinity
     this.#backlog = new Backlog(env)
-    this.#windows = new WindowReader(search, env, maxWatchedCharacters)
+    this.#search = search
     this.#store = store
     this.#rules = rules
     this.#env = env
@@ -85,179 +72,169 @@ export class Live {
     this.#unwatch = store.watch((commit) => this.#commit(commit))
   }
 
-  /** The number of open views. */
   get size(): number {
     return this.#byPath.size + this.#byGlob.size + this.#byQuery.size
   }
 
-  /** The number of times that a slow subscriber got a snapshot instead of patches. */
-  get collapses(): number {
-    return this.#collapses
+  views(): View[] {
+    return [...this.#byPath.values(), ...this.#byGlob.values(), ...this.#byQuery.values()]
   }
 
-  /** The subscriber count of each watched view. */
-  *subscriptions(): Iterable<PatternSubscribers> {
-    for (const { pattern, subscribers } of this.#allViews()) {
-      if (subscribers > 0) yield { pattern, subscribers }
-    }
-  }
-
-  /** See `State.watch`. */
-  watch(
-    pattern: string,
-    subscriber: Subscriber,
-    version: string | undefined,
-    query: Query,
-  ): Subscription {
+  watch(pattern: string, query: Query, subscriber: Subscriber, version?: string): Subscription {
     const name = listName(pattern, query)
     if (name !== pattern) assertWatchable(pattern, query)
     const subject = { pattern, name, query: name === pattern ? undefined : query }
-    const view = this.#views(subject).get(name) ?? this.#open(subject)
+    const view = this.#mapOf(subject).get(name) ?? this.#open(subject)
     this.#lingering.get(view)?.()
     this.#lingering.delete(view)
-    const onEnd = (): void => this.#rules.presence('onUnsubscribe', pattern)
-    const subscription = new Subscription(view, subscriber, this.#env, onEnd)
+    const subscription: Subscription = new Subscription(subscriber, this.#env, {
+      needsSnapshot: () => view.sendSnapshot(subscription),
+      collapsed: () => this.collapses++,
+      closed: () => {
+        view.leave(subscription)
+        if (view.subscriptions.size === 0) this.#linger(view)
+        this.#rules.presence('onUnsubscribe', pattern)
+      },
+    })
     this.#rules.presence('onSubscribe', pattern)
     view.join(subscription, version)
     return subscription
   }
 
-  /** Ends every subscription. */
   close(): void {
     this.#unwatch()
-    for (const view of [...this.#allViews()]) this.#end(view, 'stopped')
+    for (const view of this.views()) this.#end(view, 'stopped')
   }
 
-  *#allViews(): Iterable<View> {
-    for (const views of [this.#byPath, this.#byGlob, this.#byQuery]) yield* views.values()
-  }
-
-  #views({ pattern, query }: Pick<View, 'pattern' | 'query'>): Map<string, View> {
+  #mapOf({ pattern, query }: Pick<View, 'pattern' | 'query'>): Map<string, View> {
     if (query !== undefined || this.#rules.reader(pattern)) return this.#byQuery
     return isGlob(pattern) ? this.#byGlob : this.#byPath
   }
 
+  #isOpen(view: View): boolean {
+    return this.#mapOf(view).get(view.name) === view
+  }
+
   #open(subject: Pick<View, 'pattern' | 'name' | 'query'>): View {
     const { pattern, name, query } = subject
-    const view = new View(subject, {
-      nextVersion: () => this.#nextVersion(),
-      turns: () => new Turns(this.#env),
-      abandoned: (abandoned) => this.#linger(abandoned),
-      collapsed: () => this.#collapses++,
-    })
-    this.#views(subject).set(name, view)
+    const view = new View(subject, this.#env, () => this.#nextVersion())
+    this.#mapOf(subject).set(name, view)
     // The router tests stored values, but a read filter may show other values.
     const isFiltered = this.#rules.reader(pattern) !== undefined
     if (query || isFiltered) this.#router.add(view, isFiltered ? undefined : query)
-    // No change is missed: the view follows the feed from now on, and the listing is at least as new.
-    this.#fill(view).catch((error: unknown) => this.#end(view, reasonOf(error)))
+    // No change is missed: the view follows the feed from now on, and the loaded entries are at least as new.
+    void this.#load(view)
     return view
   }
 
-  async #fill(view: View): Promise<void> {
-    await this.#rules.beforeRead(view.pattern)
+  /** Reads the contents of a view from the store. An error ends the view. */
+  async #load(view: View): Promise<void> {
     const { pattern, query } = view
-    if (query === undefined) return this.#fillWhole(view)
-    // A filter that compares entries needs all of them.
-    const needsAll = this.#rules.reader(pattern)?.comparesEntries === true
-    await this.#windows.enqueue(pattern, query, () =>
-      needsAll ? this.#fillWhole(view) : this.#fillWindow(view, query),
-    )
+    try {
+      await this.#rules.beforeRead(pattern)
+      if (query === undefined) return await this.#loadWhole(view)
+      const needsAll = this.#rules.reader(pattern)?.comparesEntries === true
+      const isIndexed = this.#search.indexesFor(pattern)?.serves(pattern, query) === true
+      await this.#inQueue(`${pattern}\n${isIndexed}`, () =>
+        needsAll ? this.#loadWhole(view) : this.#loadWindow(view, query),
+      )
+    } catch (error) {
+      const isLarge = error instanceof SkerryError && error.code === 'SKERRY_WATCH_TOO_LARGE'
+      this.#end(view, isLarge ? 'large' : 'failed')
+    }
   }
 
-  async #fillWindow(view: View, query: Query): Promise<void> {
-    const reader = this.#rules.reader(view.pattern)
+  /**
+   * Runs the loads of a glob one at a time, since a thousand at once would each take a time slice. Indexed queries
+   * have their own queue, so that they don't wait for scans.
+   */
+  #inQueue(queue: string, load: () => Promise<void>): Promise<void> {
+    const before = this.#loadQueues.get(queue) ?? Promise.resolve(new Turns(this.#env))
+    const loaded = before.then(async (turns) => {
+      if (turns.isOver) await turns.next()
+      await load()
+    })
+    const end = (): Promise<Turns> => {
+      if (this.#loadQueues.get(queue) === ended) this.#loadQueues.delete(queue)
+      return before
+    }
+    const ended = loaded.then(end, end)
+    this.#loadQueues.set(queue, ended)
+    return loaded
+  }
+
+  /** Loads the first entries of a query. The read is no snapshot, so the view applies all concurrent changes. */
+  async #loadWindow(view: View, query: Query): Promise<void> {
     for (let reserve = Math.max(RESERVE, query.limit); this.#isOpen(view);) {
-      const window = await this.#windows.read(view.pattern, query, reserve)
+      const capacity = query.limit + reserve
+      const selection = new Selection(query.compare, capacity, this.#maxCharacters)
+      await this.#search.select(view.pattern, query, selection)
+      const entries = selection.entries() ?? tooLarge(view)
+      const turns = new Turns(this.#env)
+      const placed: Entry[] = []
+      await turns.each(entries.reverse(), (entry) => placed.push(admitted(query, entry)!))
+      const held = await Timeline.inTurns(placed, turns, query.compare)
       await caughtUp(this.#store, this.#env)
+      const window = new Window(query, held, capacity, selection.last)
       // Summing the sizes of all views is slow. Skip it for a list far below its share of the limit.
       const isSmall = window.characters < this.#maxCharacters / (16 * this.size)
-      if (
-        !isSmall &&
-        this.#characters - view.characters + window.characters > this.#maxCharacters
-      ) {
-        throw skerryError('WATCH_TOO_LARGE', view.pattern)
-      }
+      if (!isSmall && window.characters > this.#roomFor(view)) tooLarge(view)
       try {
-        const contents = reader ? atOnce(FilteredContents.of(reader, [], () => window)) : window
-        if (await this.#backlog.run(view.fill(0, contents))) return
+        if (await this.#backlog.run(view.fill(0, window, this.#filterOf(view)))) return
       } catch (error) {
-        if (!(error instanceof WindowDrained)) throw error
+        if (!(error instanceof ReloadNeeded)) throw error
         // More entries left the list during the read than the reserve covers.
         reserve *= 2
       }
     }
   }
 
-  #isOpen(view: View): boolean {
-    return this.#views(view).get(view.name) === view
-  }
-
-  async #fillWhole(view: View): Promise<void> {
+  /** Loads all entries of the view's pattern, again if a range delete outdates them meanwhile. */
+  async #loadWhole(view: View): Promise<void> {
     for (let isFilled = false; !isFilled;) {
-      const listing = await this.#list(view)
-      const contents = await this.#contents(view, listing)
-      const filling = view.fill(listing.seq, contents)
-      // A range delete during the listing makes it stale, and it is read again.
-      isFilled =
-        this.#views(view) === this.#byQuery ? await this.#backlog.run(filling) : atOnce(filling)
+      const entries: Entry[] = []
+      let characters = 0
+      // Most lists are short; only a long one needs the sum over all views.
+      let room = this.#maxCharacters / 16
+      const seq = await this.#store.visit(view.pattern, (entry) => {
+        characters += lengthOf(entry)
+        if (characters > room && characters > (room = this.#roomFor(view))) tooLarge(view)
+        entries.push(entry)
+      })
+      const filter = this.#filterOf(view)
+      const turns = new Turns(this.#env)
+      const contents = filter
+        ? await contentsOf(view, await turns.run(filter.initial(entries)), turns)
+        : await contentsOf(view, entries, turns, characters)
+      const filling = view.fill(seq, contents, filter)
+      isFilled = filter || view.query ? await this.#backlog.run(filling) : atOnce(filling)
     }
   }
 
-  /** @throws SKERRY_WATCH_TOO_LARGE as soon as the list exceeds the memory budget */
-  async #list(view: View): Promise<Listed> {
-    const { pattern } = view
-    const entries: Entry[] = []
-    let characters = 0
-    // Most lists are short; only a long one needs the sum over all views.
-    let allowed = this.#maxCharacters / 16
-    const seq = await this.#store.visit(pattern, (entry) => {
-      characters += lengthOf(entry)
-      if (characters > allowed) {
-        allowed = this.#maxCharacters - this.#characters + view.characters
-        if (characters > allowed) throw skerryError('WATCH_TOO_LARGE', pattern)
-      }
-      entries.push(entry)
-    })
-    return { seq, entries, characters }
-  }
-
-  /** The approximate size of all views. */
-  get #characters(): number {
-    let characters = 0
-    for (const view of this.#allViews()) characters += view.characters
-    return characters
-  }
-
-  async #contents({ pattern, query }: View, { entries, characters }: Listed): Promise<Contents> {
+  #filterOf({ pattern }: View): ViewFilter | undefined {
     const reader = this.#rules.reader(pattern)
-    const turns = new Turns(this.#env)
-    if (reader === undefined) {
-      if (!isGlob(pattern)) return new EntryContents(entries[0])
-      return new ListContents(await Timeline.inTurns(entries, turns), characters)
-    }
-    const make = (shown: readonly Entry[]): Contents => {
-      if (!isGlob(pattern)) return new EntryContents(shown[0])
-      return query === undefined ? new ListContents(new Timeline(shown)) : wholeWindow(query, shown)
-    }
-    return turns.run(FilteredContents.of(reader, entries, make))
+    return reader && new ViewFilter(reader)
+  }
+
+  /** The characters that all other views leave of the memory limit. */
+  #roomFor(view: View): number {
+    const used = this.views().reduce((sum, { characters }) => sum + characters, 0)
+    return this.#maxCharacters - used + view.characters
   }
 
   #linger(view: View): void {
     if (!this.#isOpen(view)) return
-    const [longest] = this.#lingering.keys()
-    if (longest !== undefined && this.#lingering.size >= MAX_LINGERING) this.#drop(longest)
-    this.#lingering.set(
-      view,
-      this.#env.setTimer(LINGER_MS, () => this.#drop(view)),
-    )
+    const [oldest] = this.#lingering.keys()
+    if (oldest !== undefined && this.#lingering.size >= MAX_LINGERING) this.#drop(oldest)
+    const cancel = this.#env.setTimer(LINGER_MS, () => this.#drop(view))
+    this.#lingering.set(view, cancel)
   }
 
   #drop(view: View): void {
     this.#lingering.get(view)?.()
     this.#lingering.delete(view)
     this.#router.delete(view)
-    if (this.#isOpen(view)) this.#views(view).delete(view.name)
+    if (this.#isOpen(view)) this.#mapOf(view).delete(view.name)
   }
 
   #commit(commit: Commit): void {
@@ -285,18 +262,14 @@ export class Live {
   #enqueue(commit: Commit): void {
     if (this.#isOverrun) return
     if (this.#backlog.weight <= MAX_BACKLOG) {
-      const weight = commit.changes.reduce(
-        (sum, { entry, before }) => sum + sizeOf(entry) + (before ? sizeOf(before) : 0),
-        0,
-      )
-      return this.#backlog.add(this.#route(commit), weight)
+      return this.#backlog.add(this.#route(commit), weightOf(commit.changes))
     }
     this.#isOverrun = true
-    const refillAll = (): void => {
+    const reloadAll = (): void => {
       this.#isOverrun = false
-      for (const view of this.#byQuery.values()) this.#refill(view)
+      for (const view of this.#byQuery.values()) this.#reload(view)
     }
-    this.#backlog.add(stepOf(refillAll), 0)
+    this.#backlog.add(stepOf(reloadAll), 0)
   }
 
   /** Applies a commit to the query views, yielding after each step. */
@@ -321,20 +294,16 @@ export class Live {
     for (const [view, noted] of touched) yield yield* this.#update(view, view.change(seq, noted))
   }
 
-  #refill(view: View): void {
-    if (view.invalidate())
-      this.#fill(view).catch((error: unknown) => this.#end(view, reasonOf(error)))
+  #reload(view: View): void {
+    if (view.invalidate()) void this.#load(view)
   }
 
   /** Applies the parts of a commit that list no paths: rewinds, range deletes and the announcement of a bulk commit. */
   *#applyWithoutPaths(view: View, { rewound, bulk, deleted = [] }: Commit): Steps<void> {
-    if (rewound || bulk?.patterns.some((glob) => intersect(glob, view.pattern))) this.#refill(view)
+    if (rewound || bulk?.patterns.some((glob) => intersect(glob, view.pattern))) this.#reload(view)
     for (const glob of deleted) {
-      if (intersect(glob, view.pattern) !== undefined)
-        yield* this.#update(
-          view,
-          stepOf(() => view.delete(glob)),
-        )
+      const deleting = stepOf(() => view.delete(glob))
+      if (intersect(glob, view.pattern) !== undefined) yield* this.#update(view, deleting)
     }
   }
 
@@ -343,7 +312,7 @@ export class Live {
       yield* update
       if (view.characters > this.#maxCharacters) this.#end(view, 'large')
     } catch (error) {
-      if (error instanceof WindowDrained) this.#refill(view)
+      if (error instanceof ReloadNeeded) this.#reload(view)
       else this.#end(view, 'failed')
     }
   }
@@ -351,10 +320,10 @@ export class Live {
   /** Ends a view and its subscriptions. A write that made the view fail is unaffected. */
   #end(view: View, reason: EndReason): void {
     this.#drop(view)
-    view.end(reason)
+    for (const subscription of view.subscriptions) subscription.end(reason)
   }
 
-  /** A strictly increasing time in nanoseconds, followed by the hash of this run. */
+  /** Makes a frame's version: a strictly increasing time in nanoseconds, then a hash that is new at each start. */
   #nextVersion(): string {
     const now = this.#env.now()
     this.#lastVersion = now > this.#lastVersion ? now : this.#lastVersion + 1n
@@ -362,21 +331,32 @@ export class Live {
   }
 }
 
-/** The changes of one commit, by view. */
+/** The changed entries of one commit, by live view and path. */
 type Touched = Map<View, Map<string, Entry | undefined>>
 
 function note(touched: Touched, view: View, path: string, after: Entry | undefined): void {
   touched.set(view, (touched.get(view) ?? new Map<string, Entry | undefined>()).set(path, after))
 }
 
-/** @throws SKERRY_RANGE_INVALID */
+/** @throws SKERRY_RANGE_INVALID for options on a single path, or a limit too high for a live view */
 export function assertWatchable(pattern: string, { options: { limit = 0 } }: Query): void {
   if (!isGlob(pattern)) invalidRange('glob', pattern, 'a path takes no options')
   if (limit > MAX_LIMIT) invalidRange('limit', limit, `a watch takes at most ${MAX_LIMIT}`)
 }
 
-function reasonOf(error: unknown): EndReason {
-  return error instanceof SkerryError && error.code === 'SKERRY_WATCH_TOO_LARGE'
-    ? 'large'
-    : 'failed'
+/** @param characters the length of the entries, if already known */
+async function contentsOf(
+  { pattern, query }: View,
+  entries: readonly Entry[],
+  turns: Turns,
+  characters?: number,
+): Promise<Contents> {
+  if (!isGlob(pattern)) return new EntryContents(entries[0])
+  if (!query) return new ListContents(await Timeline.inTurns(entries, turns), characters)
+  const matching = entries.flatMap((entry) => admitted(query, entry) ?? [])
+  return new Window(query, await Timeline.inTurns(matching, turns, query.compare))
+}
+
+function tooLarge({ pattern }: View): never {
+  throw skerryError('WATCH_TOO_LARGE', pattern)
 }

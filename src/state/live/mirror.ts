@@ -2,29 +2,47 @@ import { Copy } from '../../core/copy.ts'
 import { skerryError, type SkerryError } from '../../core/errors.ts'
 import { membersIn } from '../../core/json.ts'
 import type { Value } from '../../core/value.ts'
-import type { Watched } from '../../core/watch.ts'
-import type { EndReason, Frame } from './subscription.ts'
-
-/** Receives the errors of listeners. */
-export type ListenerFailed = (pattern: string, error: unknown) => void
+import { Watch, type Watched } from '../../core/watch.ts'
+import type { Subscriber, Subscription } from './subscription.ts'
 
 /**
- * The current value of a path or glob, shared by its in-process watches. It applies each frame at once and keeps only
- * the newest value, so slow watchers cause no backlog.
+ * The current value of a path or glob, shared by all watches in the node's own process. A mirror applies each frame at
+ * once and keeps only the newest value, so slow watchers cause no backlog.
  */
 export class Mirror implements Watched<SkerryError> {
-  readonly pattern: string
-  watches = 0
+  failure: SkerryError | undefined
+  ended = false
   readonly #copy: Copy
-  readonly #listenerFailed: ListenerFailed
+  readonly #subscription: Subscription
+  readonly #listenerFailed: (error: unknown) => void
+  readonly #onEnd: () => void
   readonly #listeners = new Set<() => void>()
-  #failure: SkerryError | undefined
-  #ended = false
+  #watchCount = 0
 
-  constructor(pattern: string, listenerFailed: ListenerFailed) {
-    this.pattern = pattern
+  /** @param onEnd called when the subscription or the last watch ends */
+  constructor(
+    pattern: string,
+    subscribe: (subscriber: Subscriber) => Subscription,
+    listenerFailed: (error: unknown) => void,
+    onEnd: () => void,
+  ) {
     this.#copy = new Copy(pattern)
     this.#listenerFailed = listenerFailed
+    this.#onEnd = onEnd
+    this.#subscription = subscribe({
+      bufferedBytes: 0,
+      frame: ({ text }) => {
+        this.#copy.take(membersIn(text))
+        this.#notify(this.#listeners)
+      },
+      ended: (reason) => {
+        onEnd()
+        this.ended = true
+        const code = reason === 'large' ? 'WATCH_TOO_LARGE' : 'WATCH_FAILED'
+        if (reason !== 'stopped') this.failure = skerryError(code, pattern)
+        this.#notify(this.#listeners)
+      },
+    })
   }
 
   get value(): Value | undefined {
@@ -32,15 +50,7 @@ export class Mirror implements Watched<SkerryError> {
   }
 
   get live(): boolean {
-    return this.#copy.held !== undefined && !this.#ended
-  }
-
-  get failure(): SkerryError | undefined {
-    return this.#failure
-  }
-
-  get ended(): boolean {
-    return this.#ended
+    return this.#copy.held !== undefined && !this.ended
   }
 
   subscribe(listener: () => void): () => void {
@@ -49,26 +59,25 @@ export class Mirror implements Watched<SkerryError> {
     return () => this.#listeners.delete(own)
   }
 
-  take({ text }: Frame): void {
-    this.#copy.take(membersIn(text))
-    this.#notify()
+  /** Opens a watch. The listener is called at once if the value is known. */
+  watch(listener?: (value: unknown) => void, failed?: (error: SkerryError) => void) {
+    this.#watchCount++
+    const watch = new Watch<unknown, SkerryError>(this, () => {
+      if (--this.#watchCount > 0 || this.ended) return
+      this.#onEnd()
+      this.#subscription.close()
+    })
+    if (listener !== undefined) this.#notify([() => watch.subscribe(listener, failed)])
+    return watch
   }
 
-  /** Ends the updates; any reason but a stop is a failure. */
-  end(reason: EndReason): void {
-    this.#ended = true
-    const code = reason === 'large' ? 'WATCH_TOO_LARGE' : 'WATCH_FAILED'
-    if (reason !== 'stopped') this.#failure = skerryError(code, this.pattern)
-    this.#notify()
-  }
-
-  /** A listener's error affects neither the write nor other listeners. */
-  #notify(): void {
-    for (const listener of [...this.#listeners]) {
+  /** Calls listeners. An error is only reported, so that it affects neither the write nor other listeners. */
+  #notify(listeners: Iterable<() => void>): void {
+    for (const listener of [...listeners]) {
       try {
         listener()
       } catch (error) {
-        this.#listenerFailed(this.pattern, error)
+        this.#listenerFailed(error)
       }
     }
   }

@@ -6,15 +6,10 @@ const MAX_PATCHES = 1000
 /** The most characters of all kept patches together. */
 const MAX_CHARACTERS = 1024 * 1024
 
-interface KeptPatch {
-  /** The version that the patch applies to. */
-  readonly previous: string
-  readonly patch: Frame
-}
-
 /** The latest consecutive patches of a view, for replay to subscribers that reconnect. */
 export class ReplayBuffer {
-  #patches: KeptPatch[] = []
+  /** The patches, oldest first, each with the version that it applies to. */
+  #patches: { previous: string; patch: Frame }[] = []
   #characters = 0
 
   /**
@@ -38,7 +33,6 @@ export class ReplayBuffer {
 
   /**
    * The patches that lead from `version` to now.
-   * @param snapshotCharacters the characters of a snapshot
    * @returns undefined if the version is unknown or too old, or if the patches are longer than a snapshot
    */
   since(version: string, snapshotCharacters: number): Frame[] | undefined {

@@ -5,7 +5,7 @@ import type { Key } from '../../core/query/key.ts'
 import { isEquality, type Query } from '../../core/query/query.ts'
 import type { View } from './view.ts'
 
-/** The views of one glob with an equality condition on one member, by value. */
+/** The watched queries of one glob that test one member for equality, by the value that they look for. */
 interface Table {
   readonly glob: string
   /** Undefined in the table of views without an equality condition. They share the key `undefined`. */
@@ -13,16 +13,13 @@ interface Table {
   readonly views: Map<Key, Set<View>>
 }
 
-interface Route {
-  readonly query: Query | undefined
-  readonly name: string
-  readonly keys: readonly Key[]
-}
-
-/** Routes an entry to the matching query views. All equality conditions on one member cost one look-up together. */
+/** Finds the watched queries that an entry matches. All equality conditions on one member cost one look-up together. */
 export class Router {
   readonly #tables = new Map<string, Table>()
-  readonly #routes = new Map<View, Route>()
+  readonly #routes = new Map<
+    View,
+    { query?: Query | undefined; name: string; keys: readonly Key[] }
+  >()
 
   /** @param query undefined for a view that needs every change of its glob */
   add(view: View, query: Query | undefined): void {

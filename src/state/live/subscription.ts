@@ -27,32 +27,30 @@ export interface Subscriber {
   ended(reason: EndReason): void
 }
 
-/** The methods of a view that its subscriptions call. Importing the class would make a cycle. */
-export interface SubscribedView {
-  /** Sends the subscription a snapshot, at once or soon. */
-  renew(subscription: Subscription): void
+/** The calls from a subscription to the live views. */
+interface SubscriptionEvents {
+  /** Requests a snapshot, which arrives by {@link Subscription.resume}. */
+  needsSnapshot(): void
   /** Counts a slow subscriber's switch from patches to a snapshot. */
   collapsed(): void
-  leave(subscription: Subscription): void
+  closed(): void
 }
 
-/** Connects a subscriber to a view. A slow subscriber costs bounded memory and delays no other. */
+/** Connects a subscriber to a live view. A slow subscriber costs bounded memory and delays no other subscriber. */
 export class Subscription {
-  readonly #view: SubscribedView
   readonly #subscriber: Subscriber
   readonly #env: Env
-  readonly #onEnd: () => void
+  readonly #events: SubscriptionEvents
   /** True while patches are dropped because a snapshot will follow. */
-  #behind = false
+  #awaitsSnapshot = false
   #maxBufferedBytes = MAX_BUFFERED_BYTES
   #closed = false
-  #cancel: CancelTimer = () => undefined
+  #cancelStuckTimer: CancelTimer = () => undefined
 
-  constructor(view: SubscribedView, subscriber: Subscriber, env: Env, onEnd: () => void) {
-    this.#view = view
+  constructor(subscriber: Subscriber, env: Env, events: SubscriptionEvents) {
     this.#subscriber = subscriber
     this.#env = env
-    this.#onEnd = onEnd
+    this.#events = events
   }
 
   /**
@@ -60,11 +58,11 @@ export class Subscription {
    * snapshot later.
    */
   deliver(patch: Frame | undefined): void {
-    if (this.#behind || this.#closed) return
+    if (this.#awaitsSnapshot || this.#closed) return
     const { bufferedBytes } = this.#subscriber
     if (bufferedBytes > (patch === undefined ? MAX_BUFFERED_BYTES : this.#maxBufferedBytes)) {
-      this.#behind = true
-      this.#view.collapsed()
+      this.#awaitsSnapshot = true
+      this.#events.collapsed()
       this.#endIfStuck(bufferedBytes)
     } else if (patch === undefined) {
       this.catchUp()
@@ -76,26 +74,26 @@ export class Subscription {
   /** Requests a snapshot from the view. */
   catchUp(): void {
     if (this.#closed) return
-    this.#behind = true
-    this.#view.renew(this)
+    this.#awaitsSnapshot = true
+    this.#events.needsSnapshot()
   }
 
-  /** Sends a snapshot, and the patches made while it was built. */
-  renewed(frames: readonly Frame[]): void {
+  /** Sends a snapshot and the patches made during its build; further patches then follow as usual. */
+  resume(frames: readonly Frame[]): void {
     if (this.#closed) return
-    this.#behind = false
+    this.#awaitsSnapshot = false
     for (const frame of frames) this.#send(frame)
     // A large snapshot alone must not count as falling behind.
     this.#maxBufferedBytes = this.#subscriber.bufferedBytes + MAX_BUFFERED_BYTES
   }
 
-  /** Called by the subscriber when its buffer has drained. */
+  /** Resumes delivery, by a snapshot if patches were dropped. The subscriber calls this when its buffer has drained. */
   drained(): void {
     // The subscriber has not yet sent all parts of a long frame.
     if (this.#subscriber.bufferedBytes > MAX_BUFFERED_BYTES) return
     this.#maxBufferedBytes = MAX_BUFFERED_BYTES
-    if (!this.#behind) return
-    this.#cancel()
+    if (!this.#awaitsSnapshot) return
+    this.#cancelStuckTimer()
     this.catchUp()
   }
 
@@ -103,9 +101,8 @@ export class Subscription {
   close(): void {
     if (this.#closed) return
     this.#closed = true
-    this.#cancel()
-    this.#view.leave(this)
-    this.#onEnd()
+    this.#cancelStuckTimer()
+    this.#events.closed()
   }
 
   /** Ends the subscription, and notifies the subscriber. */
@@ -115,7 +112,7 @@ export class Subscription {
     this.#subscriber.ended(reason)
   }
 
-  /** An error ends this subscription, and never fails the write. */
+  /** Passes a frame to the subscriber. An error ends this subscription, and never fails the write. */
   #send(frame: Frame): void {
     if (this.#closed) return
     try {
@@ -126,7 +123,7 @@ export class Subscription {
   }
 
   #endIfStuck(bufferedBytes: number): void {
-    this.#cancel = this.#env.setTimer(STUCK_MS, () => {
+    this.#cancelStuckTimer = this.#env.setTimer(STUCK_MS, () => {
       const left = this.#subscriber.bufferedBytes
       if (left < bufferedBytes) this.#endIfStuck(left)
       else this.end('stuck')

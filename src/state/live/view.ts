@@ -1,159 +1,123 @@
 import type { Entry } from '../../core/entry.ts'
+import type { Env } from '../../core/env.ts'
 import { covers, EVERYTHING } from '../../core/path.ts'
-import type { Steps, Turns } from '../../core/turns.ts'
 import type { Query } from '../../core/query/query.ts'
-import type { Changes, Contents } from './contents.ts'
+import { atOnce, type Steps, Turns } from '../../core/turns.ts'
+import { type Changes, type Contents, ReloadNeeded } from './contents.ts'
+import type { ViewFilter } from './filtered.ts'
 import { ReplayBuffer } from './replay.ts'
-import type { EndReason, Frame, SubscribedView, Subscription } from './subscription.ts'
-
-/** The callbacks from a view to its owner. */
-export interface ViewHost {
-  /** Makes a version that is greater than all earlier versions of any view. */
-  nextVersion(): string
-  /** Makes the time slicer for building a long snapshot. */
-  turns(): Turns
-  /** Called when the last subscriber has left. */
-  abandoned(view: View): void
-  /** Called when a subscriber is too slow for patches. */
-  collapsed(): void
-}
+import type { Frame, Subscription } from './subscription.ts'
 
 /** The JSON overhead of a snapshot frame. */
 const SNAPSHOT_CHARACTERS = 62
 
-/** The largest snapshot built without yielding; it takes a few milliseconds. */
+/** The largest snapshot that is built without yielding to the event loop; it takes a few milliseconds. */
 const MAX_AT_ONCE = 1024 * 1024
 
-/** Patches that follow a snapshot. */
-interface PendingPatches {
-  readonly patches: Frame[]
-  characters: number
-}
-
-/** A change that arrived while the listing was being read. */
-interface EarlyChange {
-  readonly seq: number
-  readonly entry: Entry | undefined
-}
-
 /**
- * The live data of a pattern, shared by all its subscribers. A view starts from a listing at a sequence number, and
+ * The live data of a pattern, shared by all its subscribers. A view is loaded from the store at a sequence number, and
  * applies every later commit. Each change becomes one frame for all subscribers. Plain reads don't use views.
  */
-export class View implements SubscribedView {
+export class View {
   readonly pattern: string
   /** Identifies the view by pattern and query. */
   readonly name: string
   /** Undefined if the view has all entries of the pattern. */
   readonly query: Query | undefined
-  readonly #host: ViewHost
-  readonly #subscriptions = new Set<Subscription>()
-  /** Undefined until the first listing has been read. */
+  readonly subscriptions = new Set<Subscription>()
+  readonly #env: Env
+  readonly #nextVersion: () => string
+  /** Undefined until the first load has ended. */
   #contents: Contents | undefined
-  /** True while the listing is being read. */
-  #isListing = true
-  #bufferedChanges = new Map<string, EarlyChange>()
-  /** True if a range delete or rewind has made the pending listing stale. */
-  #isListingStale = false
+  #filter: ViewFilter | undefined
+  /** `stale`: a range delete or a rewound disk has outdated the running load, so the load must be repeated. */
+  #load: 'running' | 'stale' | 'done' = 'running'
+  readonly #changesDuringLoad = new Map<string, { seq: number; entry: Entry | undefined }>()
   readonly #replay = new ReplayBuffer()
   #seq = 0
   #version = ''
   #snapshot: Frame | undefined
   /** Subscriptions that wait while a long snapshot is built. */
   readonly #waiting = new Set<Subscription>()
-  #isRenewing = false
+  #isBuilding = false
   /** The patches since the long snapshot was begun; undefined once a new snapshot would be shorter. */
-  #pending: PendingPatches | undefined
+  #pending: { patches: Frame[]; characters: number } | undefined
 
-  constructor({ pattern, name, query }: Pick<View, 'pattern' | 'name' | 'query'>, host: ViewHost) {
-    this.name = name
-    this.query = query
-    this.pattern = pattern
-    this.#host = host
+  /** @param nextVersion makes a version that is greater than all earlier versions of any view */
+  constructor(
+    subject: Pick<View, 'pattern' | 'name' | 'query'>,
+    env: Env,
+    nextVersion: () => string,
+  ) {
+    this.name = subject.name
+    this.query = subject.query
+    this.pattern = subject.pattern
+    this.#env = env
+    this.#nextVersion = nextVersion
   }
 
-  get subscribers(): number {
-    return this.#subscriptions.size
-  }
-
-  /** The approximate size of the contents. */
+  /** The approximate length of the data as JSON. */
   get characters(): number {
     return this.#contents?.characters ?? 0
   }
 
   /**
-   * Sets the contents as of a sequence number, and applies the changes buffered while they were read.
+   * Ends a load: sets the contents as of a sequence number, and applies the changes that arrived meanwhile.
    * @returns false if the contents are stale and must be read again
    */
-  *fill(seq: number, contents: Contents): Steps<boolean> {
-    if (this.#isListingStale) {
-      this.#isListingStale = false
+  *fill(seq: number, contents: Contents, filter: ViewFilter | undefined): Steps<boolean> {
+    if (this.#load === 'stale') {
+      this.#load = 'running'
       return false
     }
     this.#seq = seq
-    const early = [...this.#bufferedChanges].filter(([, change]) => change.seq >= seq)
-    const changes = new Map(early.map(([path, { entry }]) => [path, entry]))
-    if (changes.size > 0) yield* applying(contents, changes)
-    this.#bufferedChanges.clear()
-    this.#isListing = false
-    const isRefilled = this.#contents !== undefined
+    const later = [...this.#changesDuringLoad].filter(([, change]) => change.seq >= seq)
+    let changes: Changes = new Map(later.map(([path, { entry }]) => [path, entry]))
+    if (filter && changes.size > 0) changes = yield* filter.changes(changes)
+    if (changes.size > 0) contents.apply(changes)
+    this.#changesDuringLoad.clear()
+    this.#load = 'done'
+    const isFirst = this.#contents === undefined
     this.#contents = contents
-    if (isRefilled) {
-      this.#publish(undefined)
-      return true
-    }
-    this.#version = this.#host.nextVersion()
-    for (const subscription of this.#subscriptions) subscription.catchUp()
+    this.#filter = filter
+    if (isFirst) {
+      this.#version = this.#nextVersion()
+      for (const subscription of this.subscriptions) subscription.catchUp()
+    } else this.#publish(undefined)
     return true
   }
 
-  /** Buffers changes until the next `fill`. @returns false if a listing is already being read */
+  /** Buffers all changes until the next {@link fill}. Returns true if the caller must start the load. */
   invalidate(): boolean {
-    this.#bufferedChanges.clear()
-    this.#isListingStale = this.#isListing
-    this.#isListing = true
-    return !this.#isListingStale
+    this.#changesDuringLoad.clear()
+    this.#load = this.#load === 'done' ? 'running' : 'stale'
+    return this.#load === 'running'
   }
 
-  /** Applies a range delete. */
+  /**
+   * Removes the entries of a deleted glob.
+   * @throws ReloadNeeded under a `readList` filter, which must see the remaining entries again
+   */
   delete(glob: string): void {
-    if (this.#isListing) this.invalidate()
+    if (this.#load !== 'done') this.invalidate()
+    else if (this.#filter?.reader.comparesEntries) throw new ReloadNeeded()
     else if (this.#contents!.delete(covers(glob, this.pattern) ? EVERYTHING : glob)) {
       this.#publish(undefined)
     }
   }
 
-  /** Applies a commit's changes within the pattern. */
+  /** Applies a commit's changes. Only read filters pause; the caller must hold back later commits meanwhile. */
   *change(seq: number, changes: Changes): Steps<void> {
-    if (this.#isListing) {
-      for (const [path, entry] of changes) this.#bufferedChanges.set(path, { seq, entry })
+    if (this.#load !== 'done') {
+      for (const [path, entry] of changes) this.#changesDuringLoad.set(path, { seq, entry })
       return
     }
     // An equal number must pass: a deferred version becomes visible without a new sequence number.
     if (seq < this.#seq) return
     this.#seq = seq
-    const operations = yield* applying(this.#contents!, changes)
-    if (operations?.length !== 0) this.#publish(operations)
-  }
-
-  /** Publishes a new version: as a patch of these operations, or without them as a snapshot. */
-  #publish(operations: readonly string[] | undefined): void {
-    const previous = this.#version
-    this.#version = this.#host.nextVersion()
-    this.#snapshot = undefined
-    const patch = this.#patch(operations, previous)
-    if (patch === undefined) this.#replay.clear()
-    else this.#replay.add(previous, patch, this.#snapshotCharacters)
-    this.#addPending(patch)
-    for (const subscription of this.#subscriptions) subscription.deliver(patch)
-  }
-
-  #addPending(patch: Frame | undefined): void {
-    const pending = this.#pending
-    if (pending === undefined) return
-    if (patch !== undefined) pending.patches.push(patch)
-    pending.characters += patch?.text.length ?? Infinity
-    if (pending.characters > this.#snapshotCharacters) this.#pending = undefined
+    const seen = this.#filter ? yield* this.#filter.changes(changes) : changes
+    const operations = seen.size === 0 ? [] : this.#contents!.apply(seen)
+    if (operations?.length !== 0) this.#publish(operations?.join(','))
   }
 
   /**
@@ -162,101 +126,92 @@ export class View implements SubscribedView {
    * @param version the subscriber's version from an earlier subscription; if it is current, nothing is sent
    */
   join(subscription: Subscription, version: string | undefined): void {
-    this.#subscriptions.add(subscription)
+    this.subscriptions.add(subscription)
     if (this.#contents === undefined || version === this.#version) return
-    const missed =
-      version === undefined ? undefined : this.#replay.since(version, this.#snapshotCharacters)
-    if (missed === undefined) subscription.catchUp()
-    else for (const patch of missed) subscription.deliver(patch)
+    const missed = version && this.#replay.since(version, this.characters + SNAPSHOT_CHARACTERS)
+    if (missed) for (const patch of missed) subscription.deliver(patch)
+    else subscription.catchUp()
   }
 
   leave(subscription: Subscription): void {
-    this.#subscriptions.delete(subscription)
+    this.subscriptions.delete(subscription)
     this.#waiting.delete(subscription)
-    if (this.subscribers === 0) this.#host.abandoned(this)
-  }
-
-  collapsed(): void {
-    this.#host.collapsed()
   }
 
   /** Sends the subscription a snapshot, which is built once for all subscribers. */
-  renew(subscription: Subscription): void {
-    const contents = this.#contents!
-    if (this.#snapshot === undefined && contents.characters > MAX_AT_ONCE) {
+  sendSnapshot(subscription: Subscription): void {
+    if (this.#snapshot === undefined && this.characters > MAX_AT_ONCE) {
       this.#waiting.add(subscription)
-      if (!this.#isRenewing) void this.#renewWaiting()
+      if (!this.#isBuilding) void this.#sendLongSnapshot()
       return
     }
     try {
-      this.#snapshot ??= frameOf(this.#version, contents.json())
+      this.#snapshot ??= { text: framed(this.#version, atOnce(this.#contents!.json())).join('') }
     } catch {
       return subscription.end('failed')
     }
-    subscription.renewed([this.#snapshot])
+    subscription.resume([this.#snapshot])
   }
 
   /** Builds a long snapshot in time slices. Patches made meanwhile are sent after it. */
-  async #renewWaiting(): Promise<void> {
-    this.#isRenewing = true
+  async #sendLongSnapshot(): Promise<void> {
+    this.#isBuilding = true
     try {
       let frames: readonly Frame[] | undefined
       while (frames === undefined && this.#waiting.size > 0) {
         const pending = (this.#pending = { patches: [], characters: 0 })
         const version = this.#version
-        const snapshot = longFrame(version, await this.#contents!.jsonInTurns(this.#host.turns()))
+        const parts = await new Turns(this.#env).run(this.#contents!.json())
+        const snapshot = longFrame(framed(version, parts))
         if (version === this.#version) this.#snapshot = snapshot
         if (this.#pending === pending) frames = [snapshot, ...pending.patches]
       }
-      const renewed = [...this.#waiting]
+      const served = [...this.#waiting]
       this.#waiting.clear()
-      for (const subscription of renewed) subscription.renewed(frames!)
+      for (const subscription of served) subscription.resume(frames!)
     } catch {
       for (const subscription of this.#waiting) subscription.end('failed')
     } finally {
       this.#pending = undefined
-      this.#isRenewing = false
+      this.#isBuilding = false
     }
   }
 
-  /** Ends every subscription. */
-  end(reason: EndReason): void {
-    for (const subscription of this.#subscriptions) subscription.end(reason)
-  }
-
-  /** The approximate length of a snapshot frame. */
-  get #snapshotCharacters(): number {
-    return this.#contents!.characters + SNAPSHOT_CHARACTERS
-  }
-
-  /** The patch from the previous version to this one; undefined if a snapshot is shorter. */
-  #patch(operations: readonly string[] | undefined, previous: string): Frame | undefined {
-    const patch = operations?.join(',')
-    if (patch === undefined || patch.length > this.#contents!.characters) return undefined
-    const versions = `"version":"${this.#version}","previous":"${previous}"`
-    return { text: `{"snapshot":false,${versions},"data":[${patch}]}` }
+  /** Sends a new version to all subscribers: as a patch if operations are given and shorter, else as a snapshot. */
+  #publish(operations: string | undefined): void {
+    const previous = this.#version
+    this.#version = this.#nextVersion()
+    this.#snapshot = undefined
+    let patch: Frame | undefined
+    if (operations !== undefined && operations.length <= this.characters) {
+      const versions = `"version":"${this.#version}","previous":"${previous}"`
+      patch = { text: `{"snapshot":false,${versions},"data":[${operations}]}` }
+      const most = this.characters + SNAPSHOT_CHARACTERS
+      this.#replay.add(previous, patch, most)
+      const pending = this.#pending
+      pending?.patches.push(patch)
+      if (pending && (pending.characters += patch.text.length) > most) this.#pending = undefined
+    } else {
+      this.#replay.clear()
+      this.#pending = undefined
+    }
+    for (const subscription of this.subscriptions) subscription.deliver(patch)
   }
 }
 
-/** Applies changes. Only read filters pause, and the backlog keeps other changes from their view meanwhile. */
-function* applying(contents: Contents, changes: Changes): Steps<string[] | undefined> {
-  return contents.apply(contents.filtering ? yield* contents.filtering(changes) : changes)
+/** Wraps the parts of a snapshot's data in the JSON of a frame. */
+function framed(version: string, parts: readonly string[]): string[] {
+  const head = `{"snapshot":true,"version":"${version}","data":`
+  return parts.map(
+    (part, at) => `${at === 0 ? head : ''}${part}${at === parts.length - 1 ? '}' : ''}`,
+  )
 }
 
-function frameOf(version: string, json: string): Frame {
-  return { text: `{"snapshot":true,"version":"${version}","data":${json}}` }
-}
-
-function longFrame(version: string, parts: readonly string[]): Frame {
-  const [head, tail] = frameOf(version, '\n').text.split('\n') as [string, string]
-  const last = parts.length - 1
-  const frames = parts.map((part, at) => {
-    return { text: `${at === 0 ? head : ''}${part}${at === last ? tail : ''}` }
-  })
+function longFrame(texts: readonly string[]): Frame {
   return {
-    parts: frames,
+    parts: texts.map((text) => ({ text })),
     get text() {
-      return frames.map(({ text }) => text).join('')
+      return texts.join('')
     },
   }
 }

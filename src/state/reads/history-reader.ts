@@ -14,7 +14,7 @@ import type { Versions } from '../writes/version.ts'
 export interface HistoryOptions {
   /** The most versions to return, from 1 to 1,000. Default 100. */
   readonly limit?: number
-  /** The `next` of the previous page. Default: start at the newest version. */
+  /** The cursor for paging: `next` of the previous page. Default: start at the newest version. */
   readonly before?: number
 }
 
@@ -31,57 +31,54 @@ export interface PathVersion {
   readonly entry: Entry
   /** The node that accepted the write, or `client.` and digits for an offline client; empty for a pivot peer. */
   readonly writer: string
-  /** The time at which it entered this node's history, in nanoseconds since the epoch; undefined while current. */
+  /** The time at which the version entered this node's history, in nanoseconds since the epoch; undefined while current. */
   readonly keptAt: bigint | undefined
-  /** The members that were changed apart since the entry was last written whole; left out if there are none. */
+  /** The members that were patched or added to since the last write of the whole entry; absent if there are none. */
   readonly members?: readonly MemberChange[]
 }
 
-/** The newest change of a member. */
+/** The newest change of one member of an entry's data. */
 export interface MemberChange extends Author {
   readonly name: string
   readonly change: 'set' | 'added' | 'removed'
   /** Nanoseconds since the epoch. */
   readonly updated: bigint
-  /** As `writer` in {@link PathVersion}. */
+  /** The node or offline client that made the change, in the form of {@link PathVersion.writer}. */
   readonly origin: string
 }
 
 /** A page of a path's versions, in the order in which they entered the history, newest first. */
 export interface PathVersions {
   readonly versions: readonly PathVersion[]
-  /** The `before` of the next page; absent on the last. */
+  /** The value for the option `before` that reads the next page; absent on the last page. */
   readonly next?: number
 }
 
-/** The default and the largest page size. */
 const DEFAULT_PAGE = 100
 const MAX_HISTORY_PAGE = 1000
 
 const VERSION = /^[0-9a-f]{24}$/
 
-export interface HistoryReaderParts {
-  readonly store: EntryStore & HistoryStore
-  readonly rules: Rules
-  readonly versions: Versions
-}
-
 /** Reads earlier versions of paths, through the read filters. */
 export class HistoryReader {
-  readonly #parts: HistoryReaderParts
+  readonly #store: EntryStore & HistoryStore
+  readonly #rules: Rules
+  readonly #versions: Versions
   readonly #clearHooks: ((pattern: string) => Promise<void>)[] = []
 
-  constructor(parts: HistoryReaderParts) {
-    this.#parts = parts
+  constructor(store: EntryStore & HistoryStore, rules: Rules, versions: Versions) {
+    this.#store = store
+    this.#rules = rules
+    this.#versions = versions
   }
 
-  /** See `State.history`. */
   async read(path: string, options: HistoryOptions = {}): Promise<PathVersions> {
     const { limit = DEFAULT_PAGE, before } = options
-    assertOne(path)
+    assertPattern(path)
+    if (isGlob(path)) throw skerryError('PATH_INVALID', path, 'a glob names many; name one of them')
     assertWhole('limit', limit, 1, MAX_HISTORY_PAGE)
     if (before !== undefined) assertWhole('before', before, 0, Number.MAX_SAFE_INTEGER)
-    const { rules, store } = this.#parts
+    const [rules, store] = [this.#rules, this.#store]
     rules.assertOpen(path, 'read')
     if (store.history === undefined) throw skerryError('HISTORY_UNAVAILABLE')
     if (rules.delaysReads) await rules.beforeRead(path)
@@ -114,17 +111,15 @@ export class HistoryReader {
     throw skerryError(deleted ? 'VERSION_DELETED' : 'VERSION_UNKNOWN', path, version)
   }
 
-  /** Registers a callback that clears other copies of earlier values along with the history. */
+  /** Registers a callback for {@link clear}, so that a feature can delete its own copies of earlier values. */
   onClear(clear: (pattern: string) => Promise<void>): void {
     this.#clearHooks.push(clear)
   }
 
-  /** See `State.clearHistory`. */
   async clear(pattern: string): Promise<number> {
     assertPattern(pattern)
-    const { store } = this.#parts
-    if (store.clearHistory === undefined) throw skerryError('HISTORY_UNAVAILABLE')
-    const count = await store.clearHistory(pattern)
+    if (this.#store.clearHistory === undefined) throw skerryError('HISTORY_UNAVAILABLE')
+    const count = await this.#store.clearHistory(pattern)
     for (const clear of this.#clearHooks) await clear(pattern)
     return count
   }
@@ -138,8 +133,7 @@ export class HistoryReader {
     { current, versions }: HistoryPage,
     first: boolean,
   ): Promise<PathVersion[] | undefined> {
-    const { rules } = this.#parts
-    const reader = rules.reader(path)
+    const reader = this.#rules.reader(path)
     const show = async (entry: Entry): Promise<Entry | undefined> =>
       entry.data === null || reader === undefined ? entry : (await reader.all([entry]))[0]
     const present = current && (await show(current))
@@ -155,32 +149,25 @@ export class HistoryReader {
   }
 
   #version(entry: Entry, kind: PathVersion['kind'], keptAt: bigint | undefined): PathVersion {
-    const { versions } = this.#parts
     const stored = storedEntry(entry)
-    const writer = versions.writerOf(stored)
+    const writer = this.#versions.writerOf(stored)
     const members = stored.members === undefined ? [] : this.#members(stored, entry)
-    const version = { version: versions.of(stored), kind, entry, writer, keptAt }
+    const version = { version: this.#versions.of(stored), kind, entry, writer, keptAt }
     return members.length === 0 ? version : { ...version, members }
   }
 
   /** Lists the changes of members, leaving out members that a read filter hides. */
   #members(stored: Entry, shown: Entry): MemberChange[] {
-    const { rules, versions } = this.#parts
     const values = valuesOf(shown.data)
-    const isFiltered = rules.reader(stored.path) !== undefined
+    const isFiltered = this.#rules.reader(stored.path) !== undefined
     return [...versionIn(stored).members].flatMap(([name, member]) => {
       if (shown.data === null || (isFiltered && !values.has(name))) return []
       const { stamp: updated, author } = lastChange(member)!
       const change = member.tallies.size > 0 ? 'added' : values.has(name) ? 'set' : 'removed'
-      const origin = versions.shownOrigin(author.origin)
+      const origin = this.#versions.shownOrigin(author.origin)
       return withAuthor({ name, change, updated, origin } as const, author)
     })
   }
-}
-
-function assertOne(path: string): void {
-  assertPattern(path)
-  if (isGlob(path)) throw skerryError('PATH_INVALID', path, 'a glob names many; name one of them')
 }
 
 function assertWhole(name: string, value: number, least: number, most: number): void {

@@ -1,4 +1,12 @@
-import type { KeyRange } from './range.ts'
+/** The options of a list of paths. */
+export interface KeyRange {
+  /** Only paths that sort after this one. */
+  readonly after?: string
+  /** The most paths to return, from the start of the order. Default: all. */
+  readonly limit?: number
+  /** Filters the paths. It is called once for each, in no particular order. Default: accepts all. */
+  readonly accepts?: (path: string) => boolean
+}
 
 /** Selects the first `limit` paths in order, holding at most twice as many. */
 export class FirstKeys {

@@ -3,13 +3,19 @@ import { skerryError } from '../../core/errors.ts'
 import { assertPattern, EVERYTHING, isGlob, matches, pathFault } from '../../core/path.ts'
 import { fieldsOf } from '../../core/query/fields.ts'
 import { keyOf } from '../../core/query/key.ts'
-import { type Count, type CountOptions, type Found, withSource } from '../../core/query/options.ts'
+import {
+  type Count,
+  type CountOptions,
+  type Found,
+  type Source,
+  withSource,
+} from '../../core/query/options.ts'
 import type { Place, Query } from '../../core/query/query.ts'
 import { Tally } from '../../core/query/tally.ts'
 import { invalidRange } from '../../core/query/words.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
-import { FirstKeys } from './keys.ts'
-import { type KeyRange, type LongPage, type Page, queryOf, type Range } from './range.ts'
+import { FirstKeys, type KeyRange } from './keys.ts'
+import { queryOf, type Range } from './range.ts'
 import type { Rules } from '../rules/rules.ts'
 import type { Search } from './search.ts'
 import { MAX_HELD_CHARACTERS, Selection } from './selection.ts'
@@ -17,6 +23,15 @@ import { MAX_HELD_CHARACTERS, Selection } from './selection.ts'
 /** The size of one piece of a long list; other work runs between pieces. */
 const PIECE_ENTRIES = 500
 const PIECE_CHARACTERS = 256 * 1024
+
+/** A page of a list, of any size. */
+export interface LongPage {
+  /** The entries, streamed in pieces if they are too large for memory. */
+  readonly entries: Entry[] | AsyncGenerator<Entry[]>
+  /** The cursor for the next page, if there is one. */
+  readonly last: Place | undefined
+  readonly source: Source
+}
 
 /** The reads of a state: entries, lists and counts, as the filters show them. */
 export class Queries {
@@ -31,7 +46,7 @@ export class Queries {
   }
 
   /**
-   * The paths of the entries that readers see, in order. A static node lists them only if a filter opens the glob.
+   * The sorted paths of all entries that no read filter hides. A static node lists them only if a filter opens the glob.
    * @param glob or `**` for everything, the default
    * @throws SKERRY_PATH_INVALID, SKERRY_ROUTE_CLOSED, SKERRY_FILTER_REFUSED
    */
@@ -97,11 +112,8 @@ export class Queries {
     return withSource(selection.entries()!, source)
   }
 
-  /**
-   * Like {@link Queries.list}, and reports whether more entries follow. Pass the last entry as `after` to get them.
-   * @throws what {@link Queries.list} throws
-   */
-  async page(glob: string, range: Range): Promise<Page> {
+  /** Like {@link Queries.list}, and reports whether more entries follow. Pass the last entry as `after` to get them. */
+  async page(glob: string, range: Range): Promise<{ entries: Entry[]; hasMore: boolean }> {
     const { selection } = await this.#select(glob, range)
     return { entries: selection.entries()!, hasMore: selection.hasMore }
   }
@@ -115,10 +127,7 @@ export class Queries {
     return { entries, last: selection.last, source }
   }
 
-  /**
-   * Counts the entries of a glob that readers see; on request by group, and with the sum of a member.
-   * @throws what {@link Queries.list} throws
-   */
+  /** Counts the entries of a glob that no read filter hides; on request by group, and with the sum of a member. */
   async count(glob: string, options: CountOptions = {}): Promise<Count> {
     const { where, from, to, groupBy, sum } = options
     const tally = new Tally(options, invalidRange)
@@ -168,7 +177,6 @@ export class Queries {
     return this.#filtered(path, await this.#store.read(path))
   }
 
-  /** Applies the read filters to an entry. */
   #filtered(path: string, entry: Entry | undefined): ReturnType<Queries['read']> {
     if (entry === undefined) return undefined
     const reader = this.#rules.reader(path)

@@ -5,21 +5,24 @@ import type { Fields } from '../../core/query/key.ts'
 import type { Source } from '../../core/query/options.ts'
 import type { Place, Query } from '../../core/query/query.ts'
 import { Turns } from '../../core/turns.ts'
+import type { CreationRange } from '../../store/creation-index.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
 import type { SecondaryIndexes } from '../indexes.ts'
 import type { StateOptions } from '../options.ts'
 import type { Rules } from '../rules/rules.ts'
-import { creationRangeOf } from './range.ts'
 import type { Selection } from './selection.ts'
 import { newestFirst } from './timeline.ts'
 
-/** The largest limit served in creation order; beyond it a full scan is faster. */
+/** The largest page that is read through the index by creation time; for a larger one, a full scan is faster. */
 const MAX_ONE_BY_ONE = 10_000
+
+/** The highest time that the store's index by creation accepts. */
+const LAST_TIME = 2n ** 63n - 1n
 
 /** The longest wait for the commits of other servers that share the store. */
 const CATCH_UP_MS = 1000
 
-/** Finds the entries of a query as readers see them: by an index, in the order of creation, or by a scan. */
+/** Runs queries through the read filters: by a secondary index, by the index of creation times, or by a scan. */
 export class Search {
   readonly #store: EntryStore
   readonly #env: Env
@@ -65,7 +68,7 @@ export class Search {
     return 'scan'
   }
 
-  /** Visits all visible entries. Only a filter that compares entries needs them all in memory. */
+  /** Visits all visible entries. Only a `readList` filter needs them all in memory. */
   async scan(pattern: string, visitor: (entry: Entry) => void): Promise<void> {
     const reader = this.#rules.reader(pattern)
     if (reader?.comparesEntries === true) {
@@ -99,6 +102,16 @@ export class Search {
       if (turns.isOver) await turns.next()
     }
   }
+}
+
+/** The range of creation times that covers the query; it may include extra entries at its ends. */
+function creationRangeOf({ options, clauses, limit, isDescending }: Query): CreationRange {
+  const { from = 0n, to = LAST_TIME, after } = options
+  const first = after !== undefined && !isDescending && after.created > from ? after.created : from
+  const last = after !== undefined && isDescending && after.created < to ? after.created : to
+  const clamp = (time: bigint): bigint => (time < 0n ? 0n : time > LAST_TIME ? LAST_TIME : time)
+  const range = { from: clamp(first), to: clamp(last), reverse: isDescending }
+  return clauses.length === 0 ? { ...range, expected: limit + 1 } : range
 }
 
 /** Waits until the store's listeners have received all commits so far; false on timeout. */

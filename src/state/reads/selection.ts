@@ -9,8 +9,8 @@ export const MAX_HELD_CHARACTERS = 16 * 1024 * 1024
 const ENTRY_OVERHEAD = 200
 
 /**
- * Collects the first entries of a list. Each entry is inserted in order, so no long sort blocks the event loop. Beyond
- * a size limit only places are kept, and the caller reads the entries by their paths.
+ * Collects the first entries of a sorted list. Each entry is inserted in order, so no long sort blocks the event loop.
+ * Beyond a size limit only paths and sort keys are kept, and the caller reads the entries again.
  */
 export class Selection {
   /** True if entries were left out for the limit. */
@@ -18,7 +18,7 @@ export class Selection {
   readonly #order: PlaceOrder
   readonly #limit: number
   readonly #tree: BTree<Place, undefined>
-  /** The entries by place. A slow reader retains only the places, not this map. */
+  /** The entries by sort position. They are kept apart from the tree, so that a slow reader of `places` retains no data. */
   readonly #entries = new Map<Place, Entry>()
   #room: number
 
@@ -44,7 +44,7 @@ export class Selection {
     this.#room -= weightOf(entry)
   }
 
-  /** The last place, if further entries follow. */
+  /** The sort position of the last selected entry, as a cursor; undefined if no further entries follow. */
   get last(): Place | undefined {
     return this.hasMore ? this.#tree.maxKey() : undefined
   }
@@ -55,7 +55,7 @@ export class Selection {
     return this.#tree.keysArray().map((place) => this.#entries.get(place)!)
   }
 
-  /** The places in order; iterable only once. */
+  /** The paths and sort keys in order; iterable only once. */
   places(): Iterable<Place> {
     return this.#tree.keys()
   }

@@ -1,4 +1,5 @@
 import type { Entry } from '../../core/entry.ts'
+import { matches } from '../../core/path.ts'
 import type { Turns } from '../../core/turns.ts'
 import type { Place, PlaceOrder } from '../../core/query/query.ts'
 
@@ -14,20 +15,16 @@ const FEW = 8
 /** The number of entries sorted or merged before the sort may yield to the event loop. */
 const RUN = 1024
 
-/** An entry and its place in the list, 0 for the newest. */
-export interface Positioned {
-  readonly entry: Entry
-  readonly position: number
-}
-
 /** A sorted list of entries, with lookup by path. Live views use its positions for their JSON patches. */
 export class Timeline {
+  readonly order: PlaceOrder
   /** The entries in reverse order, so that inserting the newest entry is an append. */
   #entries: Entry[]
   #byPath: Map<string, Entry>
   readonly #reversed: PlaceOrder
 
   constructor(entries: readonly Entry[], order: PlaceOrder = newestFirst) {
+    this.order = order
     this.#reversed = (a, b) => order(b, a)
     this.#entries = [...entries].sort(this.#reversed)
     this.#byPath = new Map(entries.map((entry) => [entry.path, entry]))
@@ -66,40 +63,16 @@ export class Timeline {
     return this.#byPath.get(path)
   }
 
-  /** Copies all entries, in reverse order. */
-  copy(): Entry[] {
-    return this.#entries.slice()
-  }
-
-  /** Maps the entries in the order of the list. */
-  map<T>(make: (entry: Entry) => T): T[] {
-    const made: T[] = []
-    for (let at = this.#entries.length - 1; at >= 0; at--) made.push(make(this.#entries[at]!))
-    return made
-  }
-
-  /** The entries at the positions from `from` up to `to`, exclusive. */
-  slice(from: number, to: number): Entry[] {
+  /** Copies the entries at the positions from `from` up to `to`, exclusive. */
+  slice(from = 0, to = this.size): Entry[] {
     const { size } = this
     return this.#entries.slice(Math.max(0, size - to), Math.max(0, size - from)).reverse()
   }
 
-  isSamePlace(a: Entry, b: Entry): boolean {
-    return this.#reversed(a, b) === 0
-  }
-
-  /** Drops all entries. False if there were none. */
-  clear(): boolean {
-    const { size } = this
-    this.#entries = []
-    this.#byPath = new Map()
-    return size > 0
-  }
-
-  /** Removes the chosen entries, and returns them. */
-  drop(isChosen: (entry: Entry) => boolean): Entry[] {
+  /** Removes the entries that match the glob, and returns them. */
+  drop(glob: string): Entry[] {
     const [dropped, kept]: [Entry[], Entry[]] = [[], []]
-    for (const entry of this.#entries) (isChosen(entry) ? dropped : kept).push(entry)
+    for (const entry of this.#entries) (matches(glob, entry.path) ? dropped : kept).push(entry)
     this.#entries = kept
     if (kept.length < dropped.length)
       this.#byPath = new Map(kept.map((entry) => [entry.path, entry]))
@@ -107,7 +80,6 @@ export class Timeline {
     return dropped
   }
 
-  /** The position of an entry that is in the list. */
   position(entry: Entry): number {
     return this.#entries.length - 1 - this.#search(entry)
   }
@@ -131,7 +103,7 @@ export class Timeline {
   }
 
   /** Adds entries. Returns their positions lowest first, so that a patch can insert them one after another. */
-  add(entries: readonly Entry[]): Positioned[] {
+  add(entries: readonly Entry[]): { entry: Entry; position: number }[] {
     for (const entry of entries) this.#byPath.set(entry.path, entry)
     if (entries.length <= FEW) {
       for (const entry of entries) this.#entries.splice(this.#search(entry), 0, entry)
@@ -144,7 +116,7 @@ export class Timeline {
       .sort((a, b) => a.position - b.position)
   }
 
-  /** The index of the entry, or its insertion point. */
+  /** Finds the array index of the entry, or its insertion point, by binary search. */
   #search(entry: Entry): number {
     let low = 0
     let high = this.#entries.length
@@ -157,7 +129,6 @@ export class Timeline {
   }
 }
 
-/** Merges two sorted runs. */
 async function merge(a: Entry[], b: Entry[], order: PlaceOrder, turns: Turns): Promise<Entry[]> {
   if (b.length === 0 || order(a.at(-1)!, b[0]!) < 0) return a.concat(b)
   const merged: Entry[] = []

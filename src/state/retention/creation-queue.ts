@@ -1,14 +1,14 @@
 import type { Entry } from '../../core/entry.ts'
+import type { Place } from '../../core/query/query.ts'
 import { BTree } from '../../core/tree.ts'
-import type { Due, ExpiryQueue, Removal } from './expiry-queue.ts'
-import { endOfAge, keepsOldest, type Limit, MAX_REMOVED_PER_STEP } from './limit.ts'
-import type { Visit } from './expiry-scan.ts'
-
-/** An entry's sort key: its time of creation, then its path. */
-interface Rank {
-  readonly path: string
-  readonly created: bigint
-}
+import {
+  type Eviction,
+  expiryByAge,
+  type ExpiryQueue,
+  MAX_EVICTIONS,
+  type Visit,
+} from './expiry-queue.ts'
+import type { Limit } from './limit.ts'
 
 /**
  * Tracks the entries of a count limit in creation order. It scans the store once and then follows changes, so an
@@ -17,12 +17,10 @@ interface Rank {
 export class CreationQueue implements ExpiryQueue {
   readonly #visit: Visit
   readonly #limit: Limit
-  /** Oldest first. */
-  readonly #ranks = new BTree<Rank, undefined>(undefined, oldestFirst)
-  readonly #created = new Map<string, bigint>()
-  #filled = false
-  /** Changes made during the initial scan; otherwise undefined. */
-  #bufferedChanges: Map<string, Entry | undefined> | undefined
+  readonly #oldestFirst = new BTree<Place, undefined>(undefined, oldestFirst)
+  readonly #createdByPath = new Map<string, bigint>()
+  #isFilled = false
+  #changesDuringScan: Map<string, Entry | undefined> | undefined
 
   constructor(visit: Visit, limit: Limit) {
     this.#visit = visit
@@ -30,98 +28,72 @@ export class CreationQueue implements ExpiryQueue {
   }
 
   get size(): number {
-    return this.#created.size
+    return this.#createdByPath.size
   }
 
   get soonest(): bigint | undefined {
-    const { maxAgeMs } = this.#limit
-    const oldest = this.#ranks.minKey()
-    if (maxAgeMs === undefined || oldest === undefined) return undefined
-    return endOfAge(oldest.created, maxAgeMs)
+    const oldest = this.#oldestFirst.minKey()
+    return oldest && expiryByAge(oldest, this.#limit)
   }
 
   changed(path: string, after: Entry | undefined): void {
-    if (this.#bufferedChanges !== undefined) this.#bufferedChanges.set(path, after)
-    else if (this.#filled) this.#track(path, after?.created)
+    if (this.#isFilled) this.#track(path, after?.created)
+    else this.#changesDuringScan?.set(path, after)
   }
 
-  removed({ path, isChosen }: Removal): void {
-    const created = this.#created.get(path)
+  evicted({ path, created }: Eviction): void {
     // The entry may have been created again since the eviction.
-    if (created !== undefined && isChosen({ created } as Entry)) this.#track(path, undefined)
+    if (this.#createdByPath.get(path) === created) this.#track(path, undefined)
   }
 
-  async at(now: bigint, count: number): Promise<Due> {
-    if (!this.#filled) await this.#fill()
-    const expired = this.#expired(now)
-    const excess = Math.max(0, this.size - expired.length - count)
-    const surplus = this.#beyondCount(expired.length, Math.min(excess, MAX_REMOVED_PER_STEP))
-    const more = excess > surplus.length || expired.length === MAX_REMOVED_PER_STEP
-    return { removals: [...expired, ...surplus].map(removalOf), more }
+  async due(now: bigint, count: number) {
+    if (!this.#isFilled) await this.#fill()
+    const expired: Place[] = []
+    for (const place of this.#oldestFirst.keys()) {
+      const expiry = expiryByAge(place, this.#limit)
+      if (expiry === undefined || expiry > now || expired.push(place) === MAX_EVICTIONS) break
+    }
+    const excess = this.size - expired.length - count
+    const surplus = this.#surplus(expired.length, Math.min(excess, MAX_EVICTIONS))
+    const more = excess > surplus.length || expired.length === MAX_EVICTIONS
+    return { evictions: [...expired, ...surplus], more }
   }
 
   async #fill(): Promise<void> {
-    const early = (this.#bufferedChanges = new Map<string, Entry | undefined>())
+    const changes = (this.#changesDuringScan = new Map<string, Entry | undefined>())
     try {
       await this.#visit(({ path, created }) => this.#track(path, created))
-      for (const [path, after] of early) this.#track(path, after?.created)
-      this.#filled = true
+      for (const [path, after] of changes) this.#track(path, after?.created)
+      this.#isFilled = true
     } finally {
-      this.#bufferedChanges = undefined
+      this.#changesDuringScan = undefined
     }
   }
 
   #track(path: string, created: bigint | undefined): void {
-    const before = this.#created.get(path)
+    const before = this.#createdByPath.get(path)
     if (before === created) return
-    if (before !== undefined) this.#ranks.delete({ path, created: before })
-    if (created === undefined) {
-      this.#created.delete(path)
-      return
-    }
-    this.#created.set(path, created)
-    this.#ranks.set({ path, created }, undefined)
+    if (before !== undefined) this.#oldestFirst.delete({ path, created: before })
+    if (created === undefined) return void this.#createdByPath.delete(path)
+    this.#createdByPath.set(path, created)
+    this.#oldestFirst.set({ path, created }, undefined)
   }
 
-  #expired(now: bigint): Rank[] {
-    const { maxAgeMs } = this.#limit
-    const expired: Rank[] = []
-    if (maxAgeMs === undefined) return expired
-    for (const rank of this.#ranks.keys()) {
-      if (expired.length === MAX_REMOVED_PER_STEP || endOfAge(rank.created, maxAgeMs) > now) break
-      expired.push(rank)
+  /** Chooses `count` entries to evict for the count limit, besides the `expired` oldest ones. */
+  #surplus(expired: number, count: number): Place[] {
+    const { keep, order } = this.#limit
+    const keepsOldest = keep === undefined ? order === 'asc' : keep === 'oldest'
+    const surplus: Place[] = []
+    let skipped = keepsOldest ? 0 : expired
+    for (const [place] of this.#oldestFirst[keepsOldest ? 'entriesReversed' : 'entries']()) {
+      if (surplus.length >= count) break
+      if (skipped-- <= 0) surplus.push(place)
     }
-    return expired
-  }
-
-  /** The entries to evict for the count limit, besides the expired ones. */
-  #beyondCount(expired: number, most: number): Rank[] {
-    if (most === 0) return []
-    if (!keepsOldest(this.#limit)) return take(this.#ranks.keys(), expired, most)
-    return take(keysOf(this.#ranks.entriesReversed()), 0, most)
+    return surplus
   }
 }
 
-function removalOf({ path, created }: Rank): Removal {
-  return { path, isChosen: (held) => held.created === created }
-}
-
-function oldestFirst(a: Rank, b: Rank): number {
+function oldestFirst(a: Place, b: Place): number {
   if (a.created !== b.created) return a.created < b.created ? -1 : 1
   return a.path < b.path ? -1 : a.path > b.path ? 1 : 0
-}
-
-function take(ranks: Iterable<Rank>, from: number, most: number): Rank[] {
-  const taken: Rank[] = []
-  let at = 0
-  for (const rank of ranks) {
-    if (at++ < from) continue
-    taken.push(rank)
-    if (taken.length === most) break
-  }
-  return taken
-}
-
-function* keysOf(entries: Iterable<[Rank, undefined]>): Iterable<Rank> {
-  for (const [rank] of entries) yield rank
 }

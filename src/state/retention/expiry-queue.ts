@@ -1,36 +1,52 @@
-import type { Entry } from '../../core/entry.ts'
+import { type Entry, stampOf } from '../../core/entry.ts'
+import { NS_PER_MS } from '../../core/env.ts'
+import type { Limit } from './limit.ts'
 
-/** An entry to evict. */
-export interface Removal {
+/** The most entries that one commit evicts. */
+export const MAX_EVICTIONS = 500
+
+/** Either the `limit` or the `ttlMs` of a filter. */
+export interface Retention {
+  readonly limit?: Limit
+  readonly ttlMs?: number
+}
+
+/** Visits all entries that a retention rule applies to. */
+export type Visit = (visitor: (entry: Entry) => void) => Promise<unknown>
+
+/** An entry to evict. It is spared if the stored entry no longer has the given time of creation or stamp. */
+export interface Eviction {
   readonly path: string
-  /** True if the stored entry is still the one chosen for eviction. */
-  readonly isChosen: (held: Entry) => boolean
+  readonly created?: bigint
+  readonly stamp?: bigint
 }
 
-/** The evictions that are due. */
-export interface Due {
-  /** The evictions for one commit; their number is bounded. */
-  readonly removals: readonly Removal[]
-  /** True if further evictions are already due. */
-  readonly more: boolean
-  /** True if the next call returns other entries, even if none of these was evicted. */
-  readonly advances?: boolean
-}
-
-/** Finds the entries that exceed a filter's limit or TTL. */
+/** Finds the entries that exceed a filter's limit or TTL. Times are nanoseconds since the epoch. */
 export interface ExpiryQueue {
   /** The number of entries; 0 if they are not counted. */
   readonly size: number
-  /** The next expiry in nanoseconds since the epoch, as of the last {@link ExpiryQueue.at}. */
+  /** The time of the next expiry, as of the last {@link ExpiryQueue.due}. */
   readonly soonest: bigint | undefined
-  /** Records a change of the visible entry at a path. */
   changed(path: string, after: Entry | undefined): void
-  /** Records a completed eviction. */
-  removed(removal: Removal): void
+  evicted?(eviction: Eviction): void
   /**
-   * Lists the due evictions.
-   * @param now in nanoseconds since the epoch
+   * Lists the evictions for one commit. `more` says that further ones are due, and `advances` that the next call
+   * returns other entries even if none of these could be evicted.
    * @param count the most entries to keep
    */
-  at(now: bigint, count: number): Promise<Due>
+  due(
+    now: bigint,
+    count: number,
+  ): Promise<{ evictions: Eviction[]; more: boolean; advances?: boolean }>
+}
+
+/** The time at which an entry expires; undefined if it never does. */
+export function expiryOf(entry: Entry, { limit, ttlMs }: Retention): bigint | undefined {
+  return ttlMs === undefined
+    ? expiryByAge(entry, limit!)
+    : stampOf(entry) + BigInt(ttlMs) * NS_PER_MS
+}
+
+export function expiryByAge({ created }: Pick<Entry, 'created'>, { maxAgeMs }: Limit) {
+  return maxAgeMs === undefined ? undefined : created + BigInt(maxAgeMs) * NS_PER_MS
 }

@@ -1,9 +1,12 @@
 import { type Entry, stampOf } from '../../core/entry.ts'
-import type { Due, ExpiryQueue, Removal } from './expiry-queue.ts'
-import { endOf, MAX_REMOVED_PER_STEP, type Retention } from './limit.ts'
-
-/** Visits all entries that a retention rule applies to. */
-export type Visit = (visitor: (entry: Entry) => void) => Promise<void>
+import {
+  type Eviction,
+  expiryOf,
+  type ExpiryQueue,
+  MAX_EVICTIONS,
+  type Retention,
+  type Visit,
+} from './expiry-queue.ts'
 
 /** The most expired entries that one scan collects. They take about 20 MB. */
 const MAX_COLLECTED = 100_000
@@ -11,12 +14,11 @@ const MAX_COLLECTED = 100_000
 /** Finds expired entries by a full scan, and keeps only these in memory until they are evicted. */
 export class ExpiryScan implements ExpiryQueue {
   readonly size = 0
+  soonest: bigint | undefined
   readonly #visit: Visit
   readonly #retention: Retention
-  #soonest: bigint | undefined
-  /** The evictions that are left from the last scan. */
-  #collected: Removal[] = []
-  /** True if the last scan found more than it collected. */
+  #collected: Eviction[] = []
+  /** True if the last scan found more expired entries than it collected. */
   #isCutOff = false
 
   constructor(visit: Visit, retention: Retention) {
@@ -24,51 +26,31 @@ export class ExpiryScan implements ExpiryQueue {
     this.#retention = retention
   }
 
-  get soonest(): bigint | undefined {
-    return this.#soonest
-  }
-
   changed(_path: string, after: Entry | undefined): void {
-    const end = after && endOf(after, this.#retention)
-    if (end !== undefined) this.#expect(end)
+    this.#noteExpiry(after && expiryOf(after, this.#retention))
   }
 
-  removed(): void {
-    // `at` has handed the eviction out already.
-  }
-
-  async at(now: bigint): Promise<Due> {
+  async due(now: bigint) {
     if (this.#collected.length === 0) await this.#scan(now)
-    const removals = this.#collected.splice(-MAX_REMOVED_PER_STEP)
+    const evictions = this.#collected.splice(-MAX_EVICTIONS)
     const advances = this.#collected.length > 0
-    return { removals, more: advances || this.#isCutOff, advances }
+    return { evictions, more: advances || this.#isCutOff, advances }
   }
 
   async #scan(now: bigint): Promise<void> {
-    const collected: Removal[] = []
-    this.#soonest = undefined
+    const collected: Eviction[] = []
+    this.soonest = undefined
     this.#isCutOff = false
     await this.#visit((entry) => {
-      const end = endOf(entry, this.#retention)
-      if (end === undefined) return
-      if (end > now) {
-        this.#expect(end)
-      } else if (collected.length < MAX_COLLECTED) {
-        collected.push(removalOf(entry))
-      } else {
-        this.#isCutOff = true
-      }
+      const expiry = expiryOf(entry, this.#retention)
+      if (expiry === undefined || expiry > now) this.#noteExpiry(expiry)
+      else if (collected.length === MAX_COLLECTED) this.#isCutOff = true
+      else collected.push({ path: entry.path, stamp: stampOf(entry) })
     })
     this.#collected = collected
   }
 
-  #expect(end: bigint): void {
-    if (this.#soonest === undefined || end < this.#soonest) this.#soonest = end
+  #noteExpiry(expiry: bigint | undefined): void {
+    if (expiry !== undefined && expiry <= (this.soonest ?? expiry)) this.soonest = expiry
   }
-}
-
-/** Evicts only this version, so that a later write survives. */
-function removalOf(entry: Entry): Removal {
-  const stamp = stampOf(entry)
-  return { path: entry.path, isChosen: (held) => stampOf(held) === stamp }
 }

@@ -1,16 +1,24 @@
+import { stampOf } from '../../core/entry.ts'
 import { type CancelTimer, type Env, NS_PER_MS } from '../../core/env.ts'
-import type { EntryStore } from '../../store/entry-store.ts'
-import type { Change, Write } from '../../store/store.ts'
-import type { ExpiryQueue, Removal } from './expiry-queue.ts'
+import type { Change, EntryStore, Write } from '../../store/entry-store.ts'
 import type { HookFailure } from '../hooks.ts'
-import { endOf, type Retention } from './limit.ts'
 import { CreationQueue } from './creation-queue.ts'
-import { ExpiryScan, type Visit } from './expiry-scan.ts'
+import {
+  type Eviction,
+  expiryOf,
+  type ExpiryQueue,
+  type Retention,
+  type Visit,
+} from './expiry-queue.ts'
+import { ExpiryScan } from './expiry-scan.ts'
 
-/** The default minimum interval between sweeps. */
+/** The longest delay of Node's timers. */
+const MAX_TIMER_MS = 2 ** 31 - 1
+
+/** The default minimum interval between sweeps for expired entries. */
 const CLEANUP_INTERVAL_MS = 10_000
 
-export interface RetentionContext {
+interface RetentionContext {
   readonly store: EntryStore
   readonly env: Env
   readonly report: (failure: HookFailure) => void
@@ -21,7 +29,7 @@ export interface RetentionRule {
   readonly part: keyof Retention
   readonly pattern: string
   readonly retention: Retention
-  /** True for the paths where this is the most specific rule. */
+  /** True for a path unless the same setting of a more specific filter overrides this rule. */
   readonly holds: (path: string) => boolean
 }
 
@@ -35,37 +43,42 @@ export class Evictor {
   readonly #rule: RetentionRule
   readonly #intervalMs: number
   readonly #queue: ExpiryQueue
-  #cancel: CancelTimer | undefined
+  #cancelTimer: CancelTimer | undefined
   #dueMs = Infinity
-  #busy = false
+  #isSweeping = false
   #sweepRequested = false
   #closed = false
 
   constructor(rule: RetentionRule, context: RetentionContext) {
+    const { limit } = rule.retention
     this.#rule = rule
     this.#context = context
-    this.#intervalMs = rule.retention.limit?.cleanupIntervalMs ?? CLEANUP_INTERVAL_MS
-    this.#queue = queueOf(rule, context.store)
+    this.#intervalMs = limit?.cleanupIntervalMs ?? CLEANUP_INTERVAL_MS
+    const visit: Visit = (visitor) =>
+      context.store.visit(rule.pattern, (entry) => void (rule.holds(entry.path) && visitor(entry)))
+    // A count limit needs an index in memory; for age alone, periodic scans are enough.
+    const isCounted = limit?.count !== undefined || limit?.countOf !== undefined
+    this.#queue = isCounted
+      ? new CreationQueue(visit, limit)
+      : new ExpiryScan(visit, rule.retention)
     this.#sweep()
   }
 
-  /** Called for each change, local or replicated. */
+  /** Tracks a change of an entry, local or replicated, and schedules any sweep that it makes necessary. */
   changed({ entry, before, after }: Change): void {
     if (!this.#rule.holds(entry.path)) return
     this.#queue.changed(entry.path, after)
     if (after === undefined) return
-    const end = endOf(after, this.#rule.retention)
-    if (end !== undefined) this.#scheduleSweep(end)
-    if (before === undefined && this.#queue.size > this.#count()) this.#sweep()
+    this.#scheduleSweep(expiryOf(after, this.#rule.retention))
+    if (before === undefined && this.#queue.size > this.#maxCount()) this.#sweep()
   }
 
   close(): void {
     this.#closed = true
-    this.#cancel?.()
+    this.#cancelTimer?.()
   }
 
-  /** The current count limit. */
-  #count(): number {
+  #maxCount(): number {
     const { count, countOf } = this.#rule.retention.limit ?? {}
     if (countOf === undefined) return count ?? Infinity
     try {
@@ -78,32 +91,33 @@ export class Evictor {
     }
   }
 
-  /** Schedules a sweep for an expiry. It waits at least one interval, so that a sweep covers many entries. */
-  #scheduleSweep(end: bigint): void {
+  /** Schedules a sweep for an expiry, at least one interval from now, so that one sweep evicts many entries. */
+  #scheduleSweep(expiry: bigint | undefined): void {
+    if (expiry === undefined) return
     const { env, store } = this.#context
-    const waitMs = Number((end - store.time()) / NS_PER_MS) + 1
+    const waitMs = Number((expiry - store.time()) / NS_PER_MS) + 1
     this.#setTimer(env.monotonicMs() + Math.max(waitMs, this.#intervalMs))
   }
 
   #setTimer(dueMs: number): void {
     if (this.#closed || dueMs >= this.#dueMs) return
     const { env } = this.#context
-    this.#cancel?.()
+    this.#cancelTimer?.()
     this.#dueMs = dueMs
     const waitMs = Math.min(dueMs - env.monotonicMs(), MAX_TIMER_MS)
-    this.#cancel = env.setTimer(waitMs, () => this.#sweep())
+    this.#cancelTimer = env.setTimer(waitMs, () => this.#sweep())
   }
 
   /** Starts a sweep, or queues another after the running one. */
   #sweep(): void {
     this.#sweepRequested = true
-    if (!this.#busy) void this.#runSweeps()
+    if (!this.#isSweeping) void this.#runSweeps()
   }
 
   async #runSweeps(): Promise<void> {
-    this.#busy = true
+    this.#isSweeping = true
     try {
-      while (this.#sweepRequested && !this.#closed) await this.#step()
+      while (this.#sweepRequested && !this.#closed) await this.#evictDue()
     } catch (error) {
       // The store may close during a sweep. That loses nothing, since the next start sweeps again.
       if (!this.#closed) {
@@ -111,24 +125,27 @@ export class Evictor {
         this.#setTimer(this.#context.env.monotonicMs() + this.#intervalMs)
       }
     } finally {
-      this.#busy = false
+      this.#isSweeping = false
     }
   }
 
-  async #step(): Promise<void> {
+  async #evictDue(): Promise<void> {
     const { store } = this.#context
     this.#sweepRequested = false
-    this.#cancel?.()
+    this.#cancelTimer?.()
     this.#dueMs = Infinity
-    const { removals, more, advances = false } = await this.#queue.at(store.time(), this.#count())
-    const written = removals.length === 0 ? [] : await store.write(removals.map(writeOf))
-    const removed = removals.filter((_, at) => written[at]!.changed)
-    for (const removal of removed) this.#queue.removed(removal)
+    const {
+      evictions,
+      more,
+      advances = false,
+    } = await this.#queue.due(store.time(), this.#maxCount())
+    const written = evictions.length === 0 ? [] : await store.write(evictions.map(writeOf))
+    const removed = evictions.filter((_, at) => written[at]!.changed)
+    for (const eviction of removed) this.#queue.evicted?.(eviction)
     // A deferred version can block an eviction: retry later instead of spinning.
-    if (removed.length < removals.length) this.#scheduleSweep(store.time())
+    if (removed.length < evictions.length) this.#scheduleSweep(store.time())
     this.#sweepRequested ||= more && (advances || removed.length > 0)
-    const { soonest } = this.#queue
-    if (soonest !== undefined) this.#scheduleSweep(soonest)
+    this.#scheduleSweep(this.#queue.soonest)
   }
 
   #failed(error: unknown): void {
@@ -137,23 +154,8 @@ export class Evictor {
   }
 }
 
-/** The longest delay of Node's timers. */
-const MAX_TIMER_MS = 2 ** 31 - 1
-
-function writeOf({ path, isChosen }: Removal): Write {
+function writeOf({ path, created, stamp }: Eviction): Write {
   const decide: Write['decide'] = (held) =>
-    held !== undefined && isChosen(held) ? null : undefined
+    held && (held.created === created || stampOf(held) === stamp) ? null : undefined
   return { path, inferred: true, decide }
-}
-
-/** A count limit needs an index in memory; for age alone, periodic scans are enough. */
-function queueOf({ pattern, retention, holds }: RetentionRule, store: EntryStore): ExpiryQueue {
-  const visit: Visit = async (visitor) => {
-    await store.visit(pattern, (entry) => {
-      if (holds(entry.path)) visitor(entry)
-    })
-  }
-  const { limit } = retention
-  const isCounted = limit?.count !== undefined || limit?.countOf !== undefined
-  return isCounted ? new CreationQueue(visit, limit) : new ExpiryScan(visit, retention)
 }

@@ -2,6 +2,7 @@ import type { Command } from 'commander'
 import { skerryError } from '../../../core/errors.ts'
 import { jsonElements, jsonMembers } from '../../../core/json.ts'
 import { type ChangesFlags, printChanges } from './changes.ts'
+import { count, print } from '../../../cli/output.ts'
 import {
   addRemoteFlags,
   plainPath,
@@ -20,7 +21,7 @@ interface HistoryFlags extends RemoteFlags, ChangesFlags {
 
 const SHOWN_CHARACTERS = 60
 
-/** Each flag with the flags that it excludes. */
+/** The flags that can't be combined: each flag with those that it excludes. */
 const CONFLICTS = [
   ['clear', ['restore', 'before', 'limit', 'origin', 'by', 'since']],
   ['restore', ['before', 'limit', 'origin', 'by', 'since']],
@@ -75,7 +76,8 @@ async function historyOfPath(path: string, flags: HistoryFlags, remote: Remote):
   }
   if (clear === true) {
     const answer = await remote.text('DELETE', target)
-    return print(json === true ? answer : clearedLine(answer))
+    const { cleared } = JSON.parse(answer) as { cleared: number }
+    return print(json === true ? answer : `${count(cleared, 'history', 'histories')} cleared.`)
   }
   const answer = await remote.text('GET', withQuery(target, { limit, before }))
   if (json === true) return print(answer)
@@ -89,13 +91,8 @@ async function historyOfPath(path: string, flags: HistoryFlags, remote: Remote):
     process.stderr.write(`Nothing is known of '${path}'.\n`)
     return
   }
-  print(table([['version', 'kind', 'written', 'by', 'data'], ...rows]).join('\n'))
-  if (next !== undefined) print(`There is more: --before ${next}`)
-}
-
-function clearedLine(answer: string): string {
-  const { cleared } = JSON.parse(answer) as { cleared: number }
-  return cleared === 1 ? '1 history cleared.' : `${cleared} histories cleared.`
+  await print(table([['version', 'kind', 'written', 'by', 'data'], ...rows]).join('\n'))
+  if (next !== undefined) await print(`There is more: --before ${next}`)
 }
 
 function versionRow(text: string): string[] {
@@ -134,8 +131,4 @@ function textsIn(members: ReadonlyMap<string, string>, names: readonly string[])
 function excerptOf(data: string): string {
   const line = data.replace(/\s+/g, ' ')
   return line.length > SHOWN_CHARACTERS ? `${line.slice(0, SHOWN_CHARACTERS - 1)}…` : line
-}
-
-function print(line: string): void {
-  process.stdout.write(`${line}\n`)
 }

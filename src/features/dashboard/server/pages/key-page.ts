@@ -1,4 +1,4 @@
-import type { KeyRange } from '../../../../state/reads/range.ts'
+import type { KeyRange } from '../../../../state/reads/keys.ts'
 
 /** The most paths held in memory while skipping to a deep page. */
 const MAX_HELD = 50_000
