@@ -5,22 +5,22 @@ import type { EntryStore } from '../store/entry-store.ts'
 import type { Selection } from './reads/selection.ts'
 
 /**
- * The port to secondary indexes. An index returns candidates, and the caller tests each against the query. Both
- * look-ups resolve to false, without a visit, if no index can answer; the caller then scans.
+ * The port to secondary indexes. An index only yields candidates, and the caller tests each against the query.
+ * `select` and `each` resolve to false if no index can answer; the caller then scans.
  */
 export interface SecondaryIndexes {
-  /** Undefined if no member is unique. */
+  /** The check of unique members; undefined if no member is unique. */
   readonly uniqueness: Uniqueness | undefined
-  /** True if an index has a member of the query's conditions, or the member that orders its page. */
+  /** True if an index covers a member of the query's conditions, or the sort member of a limited list. */
   serves(glob: string, query: Query): boolean
-  /** Visits candidate entries until the visitor has filled the selection. */
+  /** Visits candidate entries, and stops once no further one can enter the page that `selection` collects. */
   select(
     glob: string,
     query: Query,
     selection: Selection,
     visitor: (entry: Entry) => void,
   ): Promise<boolean>
-  /** Visits all candidates, with at least these members and those of the conditions. */
+  /** Visits all candidates of a query, with the values of `members` and of the members in its conditions. */
   each(
     glob: string,
     query: Query,

@@ -9,22 +9,19 @@ import type { SecondaryIndexes } from './indexes.ts'
 export interface StateOptions {
   readonly store: EntryStore & HistoryStore
   readonly env: Env
-  /** Default: queries scan, and no member is unique. */
+  /** Secondary indexes. Default: queries scan, and no member is unique. */
   readonly indexes?: SecondaryIndexes | undefined
   /** The most characters that the data of one entry may have. Default 10,485,760. */
   readonly maxDataCharacters?: number
-  /**
-   * The most characters of all watched lists together, counting 90 per entry besides path and data. Default: no
-   * limit.
-   */
+  /** The size limit of all watched lists together: paths, data, and 90 characters per entry. Default: no limit. */
   readonly maxWatchedCharacters?: number
   /** Filters and hooks by path or glob. Default none. */
   readonly filters?: Filters
   /** Paths and globs where a patch changes only the members that it names. Default none. */
   readonly merge?: readonly string[] | undefined
-  /** True serves only what a filter opens. Default false. */
+  /** True refuses every read, write and delete that no filter opens. Default false. */
   readonly static?: boolean
-  /** Keys that are written elsewhere, and only read here. Default none. */
+  /** Paths and globs that are replicated from a leader, and can't be written on this node. Default none. */
   readonly readOnly?: readonly string[]
   /** Called for each hook that throws. */
   readonly hookFailed?: (failure: HookFailure) => void

@@ -10,7 +10,7 @@ test('node_modules is not served, and one incomplete folder replaces another', a
   await writeFile(`${dir}/node_modules/a.js`, '')
   const folder = await AppFolder.open(dir, [])
   await writeFile(`${dir}/b.js`, '')
-  await folder.look().then(() => folder.look())
+  await folder.poll().then(() => folder.poll())
   expect([...folder.release.assets.keys()]).toEqual(['b.js', '_skerry/register.js'])
 })
 

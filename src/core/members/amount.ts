@@ -1,6 +1,6 @@
 // Counts are added in decimal and without rounding, so that the order of additions does not matter.
 
-/** The maximum number of digits of a count, both before and after its decimal point. */
+/** The most digits of a counter's value, both before and after the decimal point. */
 export const AMOUNT_DIGITS = 30
 
 /** The number 1 in fixed-point form. */
@@ -8,7 +8,7 @@ export const ONE = 10n ** BigInt(AMOUNT_DIGITS)
 
 const NUMBER = /^(-?\d{1,60})(?:\.(\d{1,60}))?(?:e([+-]?\d{1,2}))?$/i
 
-/** Reads the JSON text of a number; undefined for other values, and for a number that is too long. */
+/** Parses the JSON text of a number as fixed-point; undefined for other values, and for too many digits. */
 export function amountOf(text: string): bigint | undefined {
   const [, whole, fraction = '', exponent = '0'] = NUMBER.exec(text) ?? []
   const zeros = AMOUNT_DIGITS - fraction.length + Number(exponent)
@@ -22,7 +22,7 @@ export function boundedAmountOf(text: string): bigint | undefined {
   return amount !== undefined && amount / ONE / ONE === 0n ? amount : undefined
 }
 
-/** The JSON text of an amount, without exponent or trailing zeros. */
+/** Formats a fixed-point number as JSON, without exponent or trailing zeros. */
 export function amountText(amount: bigint): string {
   if (amount < 0n) return `-${amountText(-amount)}`
   const fraction = `${amount % ONE}`.padStart(AMOUNT_DIGITS, '0').replace(/0+$/, '')

@@ -32,7 +32,7 @@ import { isObject, lastWrite, type Member, valuesOf, type Version } from './vers
 
 const HEX_END = /^(.*)([0-9a-f]{32})$/
 
-/** Packs a version for an entry with that stamp. Equal versions give equal bytes. */
+/** Encodes the per-member merge metadata of an entry with that stamp. Equal versions give equal bytes. */
 export function packMembers(version: Version, stamp: bigint): Uint8Array {
   const { whole, members } = version
   const last = lastWrite(version).author
@@ -93,7 +93,7 @@ function short(value: bigint): bigint | number {
 }
 
 /**
- * Reads the version of an entry that has members.
+ * Decodes the per-member merge metadata of an entry.
  * @throws SKERRY_CODEC_INVALID, SKERRY_JSON_INVALID
  */
 export function unpackMembers(entry: Entry): Version {
@@ -133,7 +133,7 @@ function interleaved(
   return all
 }
 
-/** Reads the parts of a record that are relative to the entry's stamp and list of authors. */
+/** Decodes the parts of merge metadata that are relative to the entry's stamp and its list of authors. */
 class MemberReader {
   readonly #stamp: bigint
   readonly #authors: readonly Signature[]

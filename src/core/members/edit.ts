@@ -28,18 +28,18 @@ export type Edit = ReadonlyMap<string, bigint | undefined>
 /** Changes by member: the amount to add, the JSON text to assign, or undefined for a removal. */
 export type Changes = ReadonlyMap<string, bigint | string | undefined>
 
-/** The author and stamp of changes, and how the author's tallies are kept. */
+/** The writer of member changes: author, stamp, and the settings of the writer's tallies of additions. */
 export interface Editor extends Stamped {
-  /** See {@link Tally.slot}. */
+  /** Selects one of the writer's tallies; see {@link Tally.slot}. */
   readonly slot: number
-  /** Returns the number of earlier steps to keep in the author's tally of a member. */
+  /** Returns the number of earlier additions that keep their own stamps in the writer's tally of a member. */
   readonly steps: (name: string) => number
 }
 
 /** An offline client's own tallies of an entry, by member, as last reported by a node. */
 export type Receipts = ReadonlyMap<string, Pick<Tally, 'serial' | 'steps'>>
 
-/** The slot of a client, which has one tally across all nodes. */
+/** The {@link Tally.slot} of every offline client. It is constant, since a client has one tally across all nodes. */
 export const CLIENT_SLOT = 0
 
 /** The number of tallies per member above which old ones are compacted. */
@@ -48,7 +48,7 @@ const MAX_UNSETTLED_TALLIES = 64
 /** The minimum age of additions that are compacted: 90 days. */
 const SETTLED_AFTER_NS = 90n * 86_400n * 1_000_000_000n
 
-/** Compares the data before and after a write, since filters may change other members than the edit names. */
+/** Derives the member changes of a write from the data before and after it, since filters may change further members. */
 export function changesOf(before: string, after: string, edit: Edit): Changes {
   const [old, values] = [valuesOf(before), valuesOf(after)]
   const changes = new Map<string, bigint | string | undefined>()
@@ -83,7 +83,7 @@ export function floorFor(
   return own === undefined ? (member.assignment ?? whole).stamp : lastStamp(own)
 }
 
-/** Applies changes as a small version that is joined to the held one, so late changes need no rules of their own. */
+/** Applies member changes by merging them into the stored version, so late changes follow the usual merge rules. */
 export function edited(held: Version, changes: Changes, editor: Editor): Version {
   const members = new Map<string, Member>()
   for (const [name, change] of changes) {
@@ -130,7 +130,7 @@ function settlement(version: Version, name: string): Assignment | undefined {
   return { stamp, author: { origin: '' }, text: sumUpTo(version, name, stamp), knew: stamp }
 }
 
-/** True for a sum of old additions, which has no author. */
+/** True for an assignment that was made by compacting old additions, and so has no author. */
 export function isSettlement({ author }: Assignment): boolean {
   return author.origin === ''
 }
@@ -148,7 +148,7 @@ export function sumUpTo(
   return plus(start, sumOf(old))
 }
 
-/** Merges a client's receipts, so that its next addition extends those delivered to other nodes. */
+/** Merges the tallies that a client reports, so that its next addition extends those it delivered to other nodes. */
 export function withReceipts(held: Version, author: Signature, receipts: Receipts): Version {
   const members = new Map<string, Member>()
   for (const [name, receipt] of receipts) {

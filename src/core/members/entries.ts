@@ -9,11 +9,11 @@ import { dataOf, isCounted, join, lastWrite, type Member, type Version } from '.
 // it, and an origin made of the checksum of its members. So digests, ETags and peers that know only whole versions need
 // no rule of their own. Such a peer drops the members; the origin tells its flat copy from a whole write.
 
-/** Limits on the record of changed members. Beyond them a counted entry refuses writes, and another drops the record. */
+/** Limits on an entry's per-member merge metadata. Beyond them, an entry with counters refuses writes; others drop it. */
 export const MAX_CHANGED_MEMBERS = 1024
 export const MAX_MEMBERS_BYTES = 256 * 1024
 
-/** The largest record of a counted entry. The margin is for merges, which can't be refused. */
+/** The largest merge metadata of an entry with counters. It exceeds the write limit, since merges can't be refused. */
 const MAX_COUNTED_BYTES = 4 * MAX_MEMBERS_BYTES
 
 const MERGED_ORIGIN = /^merged\.[0-9a-z]{6}$/
@@ -24,11 +24,11 @@ const NO_MEMBERS: ReadonlyMap<string, Member> = new Map()
 const MAX_UNPACKED = 128
 const MAX_UNPACKED_SIZE = 512 * 1024
 
-/** Recently unpacked entries by origin, oldest first. Links, commits and history each read the same version. */
+/** A cache of decoded merge metadata by origin, oldest first, since links, commits and history decode the same entry. */
 const unpacked = new Map<string, readonly [Entry, Version]>()
 let unpackedSize = 0
 
-/** Splits any entry into its whole write and its changed members. */
+/** Decodes an entry into its last whole write and the members changed since then. */
 export function versionIn(entry: Entry): Version {
   if (entry.members === undefined) {
     const { created, data: text, origin, by, via } = entry
@@ -81,7 +81,7 @@ export function mergedEntry(path: string, version: Version, stamp: bigint): Entr
   return withAuthor(entry, lastWrite(version).author)
 }
 
-/** True for the origin of an entry with members, or of its flat copy. */
+/** True if the origin marks the result of a member-wise merge, with or without its merge metadata. */
 export function isMergedOrigin(origin: string): boolean {
   return MERGED_ORIGIN.test(origin)
 }
@@ -105,7 +105,7 @@ function isFlatCopy(copy: Entry, of: Entry): boolean {
   return copy.origin === of.origin && stampOf(copy) === stampOf(of)
 }
 
-/** False if an entry without members may be a copy of an earlier state of `merged`, which it must not overwrite. */
+/** True if an entry without merge metadata is a real overwrite, and not a stripped copy of an earlier `merged`. */
 function isWholeWrite(entry: Entry, merged: Entry): boolean {
   // Pivot peers drop the origin of a flat copy too.
   if (entry.origin === '' || isMergedOrigin(entry.origin)) return false
@@ -125,12 +125,12 @@ export function wholeStamp(entry: Entry): bigint {
   return entry.members === undefined ? stampOf(entry) : versionIn(entry).whole.stamp
 }
 
-/** The origin of the last whole write. */
+/** The node or client that last wrote the entry as a whole. */
 export function wholeOrigin(entry: Entry): string {
   return entry.members === undefined ? entry.origin : versionIn(entry).whole.author.origin
 }
 
-/** The origin of the write with the entry's stamp; `merged.…` if the stamp comes from a merge. */
+/** The writer whose change has the entry's stamp; the entry's own origin, `merged.…`, if a merge made the stamp. */
 export function stampOrigin(entry: Entry): string {
   if (entry.members === undefined) return entry.origin
   const { stamp, author } = lastWrite(versionIn(entry))

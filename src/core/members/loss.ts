@@ -37,7 +37,7 @@ export function lossOf(entry: Entry, result: Entry): Loss | undefined {
   return members.length > 0 ? { members } : undefined
 }
 
-/** Lists the members of `entry` that lost in a merge; undefined unless this node accepted one of the lost changes. */
+/** Lists the members of `entry` that a merge overwrote; undefined unless this node accepted one of those changes. */
 export function ownLossOf(
   nodeId: string,
   entry: Entry,
@@ -59,7 +59,7 @@ export function ownLossOf(
   return [...new Set([...lost, ...miscounted])]
 }
 
-/** Finds numbers whose additions were replaced though nobody set them, each with the stamp of the replacement. */
+/** Finds counters whose additions a merge lost without an explicit assignment, each with the stamp of the overwrite. */
 function* miscounts(before: Version, after: Version): Generator<[name: string, stamp: bigint]> {
   let carried: ReadonlyMap<string, string> | undefined
   for (const [name, { assignment, tallies }] of before.members) {

@@ -3,8 +3,8 @@ import type { Step } from './tally.ts'
 import { lastWrite, type Member, type Version } from './version.ts'
 
 /**
- * Corrects the stamps above `floor`, which come from one node's wrong clock. The newest becomes `right`, and the
- * others shift equally. Stamps keep their order and stay above the floor, so the data is unchanged.
+ * Corrects a version's stamps after a node's clock was wrong. The newest stamp becomes `right`, and all others above
+ * `floor` shift equally. Stamps keep their order and stay above `floor`, so the merged data is unchanged.
  */
 export function restampedVersion(version: Version, floor: bigint, right: bigint): Version {
   const shift = right - lastWrite(version).stamp

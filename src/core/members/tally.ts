@@ -6,33 +6,31 @@ export interface Signature extends AuthorFields {
   readonly origin: string
 }
 
-/** The sum of one or more additions, under the stamp of the first. */
+/** One or more consecutive additions to a number: the stamp of the first, and their sum. */
 export type Step = readonly [stamp: bigint, amount: bigint]
 
-/** One writer's additions to one member. Only that writer extends it, so a later copy includes all earlier ones. */
+/** One writer's additions to one number. Only that writer extends the tally, so a later copy includes earlier ones. */
 export interface Tally {
   /** The author of the last addition. */
   readonly author: Signature
-  /** Distinguishes the tallies of one origin; see `PeerLedger.tallyScope`. */
+  /** Distinguishes several tallies of one writer, so that a writer that lost data does not reuse an old tally. */
   readonly slot: number
-  /** Orders copies: the stamp of the last addition, before any correction of the clock, plus the number of additions. */
+  /** Orders copies of a tally: the original stamp of the last addition, plus the number of additions. */
   readonly serial: bigint
-  /** The steps, oldest first. Their stamps decide which additions come on top of a concurrent assignment. */
+  /** The additions, oldest first. Their stamps decide which ones apply on top of a concurrent assignment. */
   readonly steps: readonly Step[]
 }
 
-/** The steps kept while the node is linked to a peer, and so learns of assignments quickly. */
+/** The number of separately stamped additions in a tally while the node has a link, and learns of assignments quickly. */
 export const STEPS_IN_TOUCH = 8
 
-/** The steps kept while the node is cut off. */
+/** The number of separately stamped additions in a tally while the node has no link to a peer. */
 export const STEPS_CUT_OFF = 128
 
-/** The steps kept for a client, so that redelivered additions are recognised by their stamps. */
+/** The number of separately stamped additions in a client's tally, so that a repeated delivery is recognised. */
 export const STEPS_UNCONFIRMED = 1024
 
-/**
- * The length of a period: 2^52 ns (52 days). No step spans two periods, so tallies can be split exactly between them.
- */
+/** Time is cut into periods of 2^52 ns (52 days). Additions are summed only within one, so tallies split exactly there. */
 const PERIOD_BITS = 52n
 
 export function periodStart(stamp: bigint): bigint {
@@ -58,14 +56,14 @@ export function above(tally: Tally, floor: bigint): Tally | undefined {
   return steps.length === 0 ? undefined : { ...tally, steps }
 }
 
-/** True if `a` has more additions than `b`, or the same ones after the correction of a fast clock. */
+/** True if copy `a` of a tally has more additions than `b`, or the same ones with stamps corrected downwards. */
 export function isLaterCopy(a: Tally, b: Tally): boolean {
   return a.serial === b.serial ? lastStamp(a) < lastStamp(b) : a.serial > b.serial
 }
 
 /**
- * Adds a step, possibly out of order: a repeated delivery can bring an addition that another node refused.
- * @param most the number of earlier steps to keep
+ * Records an addition in a tally. It may be out of order: a repeated delivery can bring one that another node refused.
+ * @param most the number of earlier additions that keep their own stamps
  */
 export function extended(
   tally: Tally | undefined,
@@ -77,7 +75,7 @@ export function extended(
   return { steps, serial: steps.at(-1)![0] + additions + 1n }
 }
 
-/** Combines adjacent steps until `most` remain, plus one for each earlier period. Older steps are combined first. */
+/** Shortens a tally by summing adjacent additions, old ones first, until `most` remain plus one per earlier period. */
 function thinned(steps: readonly Step[], most: number): readonly Step[] {
   if (steps.length <= most) return steps
   const kept = [...steps]

@@ -12,37 +12,37 @@ export interface Stamped {
   readonly author: Signature
 }
 
-/** A write of all data; null text is a delete. */
+/** A write that replaces all data of an entry; a null `text` is a delete. */
 export interface Whole extends Stamped {
   readonly created: bigint
   readonly text: string | null
 }
 
-/** A value assigned to a member; undefined text removes the member. */
+/** A write of one member of an entry's data; an undefined `text` removes the member. */
 export interface Assignment extends Stamped {
   readonly text: string | undefined
-  /** The stamp of the newest assignment from another origin that the author had seen, or 0. Detects conflicts. */
+  /** The stamp of the newest assignment by another writer that this author had seen, or 0. It detects conflicts. */
   readonly knew: bigint
 }
 
 export interface Member {
   readonly assignment?: Assignment | undefined
-  /** The writers' tallies, by `tallyKey`. */
+  /** The additions to this number, one tally for each writer, by `tallyKey`. */
   readonly tallies: ReadonlyMap<string, Tally>
 }
 
 export interface Version {
   readonly whole: Whole
-  /** The changed members, sorted by name. */
+  /** The members changed since the whole write, sorted by name. */
   readonly members: ReadonlyMap<string, Member>
 }
 
 export const UNCHANGED: Member = { tallies: new Map() }
 
 /**
- * Merges two versions of a path: takes the newest of each part, and drops parts replaced by a wider write. The merge
- * is commutative, associative and idempotent. For equal stamp and origin, `a` wins. Returns `a` itself if `b` adds
- * nothing.
+ * Merges two versions of an entry, as a CRDT: keeps the newest whole write, assignment and tally, and drops changes
+ * older than a write that replaces them. The merge is commutative, associative and idempotent. For equal stamp and
+ * origin, `a` wins. Returns `a` itself if `b` adds nothing.
  */
 export function join(a: Version, b: Version): Version {
   const whole = compareWholes(a.whole, b.whole) >= 0 ? a.whole : b.whole
@@ -77,7 +77,7 @@ function hasSameValues<T>(a: ReadonlyMap<string, T>, b: ReadonlyMap<string, T>):
   return true
 }
 
-/** The data that readers see. Changed members stay in their places, and new ones follow by name. */
+/** Computes the JSON data of a version: the whole write with its members' changes. New members follow by name. */
 export function dataOf({ whole: { text }, members }: Version): string | null {
   if (members.size === 0 || !isObject(text)) return text
   const values = membersIn(text)
@@ -101,7 +101,7 @@ export function valuesOf(text: string | null): Map<string, string> {
   return isObject(text) ? membersIn(text) : new Map<string, string>()
 }
 
-/** True if some member has a tally. */
+/** True if the version has additions to some number. */
 export function isCounted({ members }: Version): boolean {
   return [...members.values()].some(({ tallies }) => tallies.size > 0)
 }
@@ -127,7 +127,7 @@ function compareWrites(a: Stamped, b: Stamped): number {
   return compare(a.stamp, b.stamp) || compare(a.author.origin, b.author.origin)
 }
 
-/** Orders whole writes as `compareVersions` does. */
+/** Orders two writes of a whole entry: by stamp, then a delete last, then by origin. */
 export function compareWholes(a: Whole, b: Whole): number {
   return (
     compare(a.stamp, b.stamp) || compare(a.text === null, b.text === null) || compareWrites(a, b)

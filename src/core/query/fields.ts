@@ -2,7 +2,7 @@ import type { Entry } from '../entry.ts'
 import { nameIn, nextPart, skipSpace, stringEnd, valueEnd } from '../json.ts'
 import { type Fields, type Key, keyOfJson, PATH } from './key.ts'
 
-/** Reads members from the JSON text of an entry, exactly. Each member is read once, when it is first needed. */
+/** Makes a lazy reader of an entry's members. Each member is cut from the JSON text once, so integers stay exact. */
 export function fieldsOf(entry: Pick<Entry, 'path' | 'data'>): Fields {
   const keys = new Map<string, Key>()
   return (member) => {
@@ -43,7 +43,7 @@ export function memberJson(data: string, names: readonly string[]): string | und
   return from === -1 ? undefined : data.slice(from, to)
 }
 
-/** The key of a result of {@link memberJson}. A value that is no JSON counts as missing. */
+/** Converts a member's JSON text to the value that queries compare. Invalid JSON counts as a missing member. */
 export function keyOfMember(json: string | undefined): Key {
   try {
     return json === undefined ? undefined : keyOfJson(json)

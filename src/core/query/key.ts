@@ -1,7 +1,7 @@
-/** The key of every object and array: queries compare only their members. */
+/** The placeholder for any object or array in comparisons; queries can compare only the members inside. */
 export const COMPOSITE = Symbol('composite')
 
-/** The value of a member as queries compare it; undefined if the member is missing. */
+/** The value of a member in the form that queries compare and sort; undefined if the member is missing. */
 export type Key = undefined | null | boolean | number | bigint | string | typeof COMPOSITE
 
 /** The prefix length by which strings are compared. It bounds the size of indexes and cursors. */
@@ -10,13 +10,13 @@ export const MAX_KEY_CHARACTERS = 1024
 /** The member name that refers to an entry's path. */
 export const PATH = '$path'
 
-/** Matches up to eight names, separated by dots. A name can't contain the operators of URL conditions. */
+/** Matches a member name: up to eight parts, separated by dots, without the operator characters of URL conditions. */
 export const MEMBER = /^[^.:<>=!]{1,128}(\.[^.:<>=!]{1,128}){0,7}$/
 
-/** Reads the members of one entry. */
+/** Returns the value of a member of one entry, by a name such as `address.city`. */
 export type Fields = (member: string) => Key
 
-/** The key of a valid JSON text. Integers beyond 2^53 become bigints, so equal keys are also `===`. */
+/** Converts valid JSON text to a comparable value. Integers beyond 2^53 become bigints, so equal values are `===`. */
 export function keyOfJson(json: string): Key {
   if (json[0] === '{' || json[0] === '[') return COMPOSITE
   const value = JSON.parse(json) as Key
@@ -28,7 +28,7 @@ export function keyOfJson(json: string): Key {
   return BigInt(/^-?\d+$/.test(json) ? json : (value as number))
 }
 
-/** The key of a plain value: the same as that of its JSON. */
+/** Converts a plain value to the comparable value that {@link keyOfJson} gives for its JSON. */
 export function keyOf(value: unknown): Key {
   if (typeof value === 'object') return value === null ? null : COMPOSITE
   if (typeof value === 'string') return value.slice(0, MAX_KEY_CHARACTERS)
@@ -41,14 +41,14 @@ function isLong(value: unknown): boolean {
   return Number.isInteger(value) && !Number.isSafeInteger(value)
 }
 
-/** A JSON text that has this key; empty for a missing member. */
+/** Serializes a comparable value as JSON, the inverse of {@link keyOfJson}; empty for a missing member. */
 export function keyJson(key: Key): string {
   if (key === undefined) return ''
   if (key === COMPOSITE) return '{}'
   return typeof key === 'string' ? JSON.stringify(key) : `${key}`.replace('Infinity', '1e999')
 }
 
-/** Ranks the kinds of keys: missing, null, booleans, numbers, texts, objects and arrays. */
+/** Ranks the types of values in sort order: missing, null, booleans, numbers, texts, then objects and arrays. */
 export function rankOf(key: Key): number {
   if (typeof key === 'string') return 4
   if (typeof key === 'number' || typeof key === 'bigint') return 3
@@ -56,7 +56,7 @@ export function rankOf(key: Key): number {
   return key === undefined ? 0 : key === null ? 1 : 5
 }
 
-/** Orders keys of all kinds. Texts are compared by their UTF-16 units. */
+/** Orders values of all types. Texts are compared by their UTF-16 units. */
 export function compareKeys(a: Key, b: Key): number {
   if (typeof a === 'string' && typeof b === 'string') return a < b ? -1 : a === b ? 0 : 1
   if (a === b) return 0

@@ -11,7 +11,7 @@ export interface Operators<V = Operand> {
   /** Equal to one of at most 1,000 values. */
   readonly in?: readonly V[]
   readonly startsWith?: V extends string ? string : never
-  /** A member that is null exists. */
+  /** True matches entries that have the member, even as null; false matches entries without it. */
   readonly exists?: boolean
 }
 
@@ -32,7 +32,7 @@ export type Where<T = unknown> = {
   readonly [Name in Member<T>]?: Compared<T, Name> | Operators<Compared<T, Name>>
 }
 
-/** Chooses entries of a glob. */
+/** The options that select entries of a glob: conditions, and a range of creation times. */
 export interface MatchOptions<T = unknown> {
   readonly where?: Where<T> | undefined
   /** Only entries created at or after this, in nanoseconds since the epoch. */
@@ -41,7 +41,7 @@ export interface MatchOptions<T = unknown> {
   readonly to?: bigint | undefined
 }
 
-/** The entries of a list or watch, and their order. */
+/** The options of a list or watch: conditions, order and paging. */
 export interface ListOptions<T = unknown> extends MatchOptions<T> {
   /** Sorts by this member, then by path. Default: by the time of creation. */
   readonly orderBy?: Member<T> | undefined
@@ -54,7 +54,7 @@ export interface ListOptions<T = unknown> extends MatchOptions<T> {
     { readonly path: string; readonly created: bigint; readonly data?: unknown } | undefined
 }
 
-/** The entries to count, and how to group and sum them. */
+/** The options of a count: conditions, grouping and a sum. */
 export interface CountOptions<T = unknown> extends MatchOptions<T> {
   /** Counts separately for each value of this member; at most 10,000 values. */
   readonly groupBy?: Member<T> | undefined
@@ -62,10 +62,10 @@ export interface CountOptions<T = unknown> extends MatchOptions<T> {
   readonly sum?: Member<T> | undefined
 }
 
-/** The origin of an answer: an index, a scan of the glob's entries, or the copies of a client that is offline. */
+/** The way a query was answered: by an index, by a scan, or from the cache of an offline client. */
 export type Source = 'index' | 'scan' | 'device'
 
-/** A list with its source, in a property that is not enumerable. */
+/** A list of entries. Its non-enumerable property `source` says whether an index, a scan or a cache answered. */
 export type Found<E> = E[] & { readonly source?: Source }
 
 /** A number of entries, and their sum if one was asked for. */
@@ -74,7 +74,7 @@ export interface Total {
   readonly sum?: number
 }
 
-/** The answer to a count. */
+/** The result of a count query. */
 export interface Count extends Total {
   /** The groups of `groupBy`, sorted by value. Entries without the member make a group without `value`. */
   readonly groups?: readonly (Total & { readonly value?: unknown })[]

@@ -3,10 +3,10 @@ import { type Key, keyOf, keyOfJson, PATH } from './key.ts'
 import type { CountOptions } from './options.ts'
 import type { Place, QueryOptions, Refuse } from './query.ts'
 
-/** The longest JSON of options. */
+/** The most characters of a query's options as JSON. */
 const MAX_CHARACTERS = 64 * 1024
 
-/** The nesting depth of the options, reached by the values of `in`. */
+/** The deepest nesting of a query's options; the values of an `in` condition are at this level. */
 const MAX_DEPTH = 4
 
 const NAMES = [
@@ -25,7 +25,7 @@ const NAMES = [
 /** The options of a list, or with `count` those of a count. */
 export type TargetOptions = QueryOptions & CountOptions & { readonly count?: true }
 
-/** Parses the options of a target without validating their values; undefined if it has none. */
+/** Parses the JSON options that follow a glob and a line feed; undefined without any. Their values are not validated. */
 export function optionsIn(target: string, refuse: Refuse): TargetOptions | undefined {
   const at = target.indexOf('\n{')
   if (at === -1) return undefined
@@ -41,7 +41,7 @@ export function optionsIn(target: string, refuse: Refuse): TargetOptions | undef
   return { ...options, from: asTime(from), to: asTime(to), after: place }
 }
 
-/** The sort key of a cursor given as a plain value. */
+/** Converts the sort value of a paging cursor, as a program passes it, to the form that queries compare. */
 export function keyAt({ path, key }: Place, orderBy: string | undefined): Key {
   return orderBy === PATH ? path : keyOf(key)
 }

@@ -12,7 +12,7 @@ import type { ListOptions, Operators } from './options.ts'
 const MAX_CONDITIONS = 16
 const MAX_VALUES = 1000
 
-/** The place of an entry in a list. */
+/** The sort position of an entry in a list. It also serves as a paging cursor. */
 export interface Place {
   readonly path: string
   readonly created: bigint
@@ -22,13 +22,13 @@ export interface Place {
 
 export type PlaceOrder = (a: Place, b: Place) => number
 
-/** The options of a list, with a place for `after`. */
+/** The options of a list, with the cursor `after` reduced to a sort position. */
 export type QueryOptions = Omit<ListOptions, 'after'> & { readonly after?: Place | undefined }
 
-/** Throws the error for a bad option. Nodes and clients each have their own. */
+/** Throws the error for an invalid option. It is a parameter because nodes and clients have different error classes. */
 export type Refuse = (name: string, value: unknown, why: string) => never
 
-/** One operator on one member. */
+/** One condition of a query: an operator applied to one member, such as `stock < 5`. */
 export interface Clause {
   readonly member: string
   readonly operator: keyof Operators
@@ -37,17 +37,17 @@ export interface Clause {
   readonly holds: (key: Key) => boolean
 }
 
-/** True if the operands are the only keys that meet the clause. */
+/** True for `eq` and `in`, whose operands list all values that meet the condition. */
 export function isEquality({ operator }: Clause): boolean {
   return operator === 'eq' || operator === 'in'
 }
 
-/** An operator: the types of operands that it takes, and its test of a member's value against the first operand. */
+/** A query operator: the types of its operands, and its test of a member's value against the operand. */
 type Operator = readonly [takes: readonly string[], test?: (key: Key, operand: Key) => boolean]
 
 const ORDERED = ['string', 'number', 'bigint']
 
-/** `eq` and `in` have no test, since their operands are looked up in a set. */
+/** The operators `eq` and `in`. They need no test function, since their operands are looked up in a set. */
 const ONE_OF: Operator = [[...ORDERED, 'boolean', 'null']]
 
 function comparison(holds: (sign: number) => boolean): Operator {
@@ -69,8 +69,8 @@ export const OPERATORS: Readonly<Record<keyof Operators, Operator>> = {
 }
 
 /**
- * The checked options of a list. It is the one definition of conditions and orders: for scans, indexes, live views and
- * clients that are offline.
+ * The validated options of a list. This class alone defines conditions and sort orders, for scans, indexes, live views
+ * and offline clients.
  */
 export class Query {
   readonly options: QueryOptions
@@ -105,7 +105,7 @@ export class Query {
     return from <= created && created <= to
   }
 
-  /** True if the entry belongs to the list, apart from its limit. */
+  /** True if the entry meets the conditions and sorts after the cursor. The limit is not considered. */
   accepts(entry: Place, fields: Fields): boolean {
     const { after } = this.options
     if (!this.isInPeriod(entry)) return false

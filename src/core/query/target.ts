@@ -5,18 +5,18 @@ import type { CountOptions, ListOptions } from './options.ts'
 // watches and offline copies, and is sent as the path of a request. No valid path contains a line feed, so an older
 // node refuses the request instead of answering with the whole list.
 
-/** @throws TypeError if an option has no form in JSON */
+/** Encodes a pattern and its query options as one text. @throws TypeError if JSON can't express an option */
 export function targetOf(pattern: string, options: ListOptions & CountOptions = {}): string {
   const given = Object.entries(withPlace(options)).filter(([, value]) => value !== undefined)
   return given.length === 0 ? pattern : `${pattern}\n${exactJson(Object.fromEntries(given))}`
 }
 
-/** The path or glob of a target. */
+/** Strips the query options from a result of {@link targetOf}, leaving the path or glob. */
 export function patternOf(target: string): string {
   return target.split('\n{', 1)[0]!
 }
 
-/** Reduces the entry in `after` to its path, time of creation and sort key. */
+/** Reduces the entry in the option `after` to a cursor: its path, time of creation and sort value. */
 export function withPlace(options: ListOptions): ListOptions {
   const { after, orderBy } = options
   if (!after) return options
@@ -35,7 +35,7 @@ export function memberOf(data: unknown, member: string): unknown {
   return data
 }
 
-/** Writes bigints in full, and members in order: equal options give the same text. */
+/** Serializes as JSON with exact bigints and sorted members, so that equal values give the same text. */
 export function exactJson(value: unknown): string {
   if (typeof value === 'bigint') return `${value}`
   if (value === Infinity || value === -Infinity) return `${Math.sign(value)}e999`

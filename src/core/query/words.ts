@@ -3,7 +3,7 @@ import type { Where } from './options.ts'
 import { parseExact } from './parse.ts'
 import { OPERATORS } from './query.ts'
 
-/** The header of a list or count that names its source. */
+/** The response header that says whether an index or a scan answered a list or count. */
 export const SOURCE_HEADER = 'skerry-source'
 
 const SIGNS: Readonly<Record<string, string>> = {
@@ -11,7 +11,7 @@ const SIGNS: Readonly<Record<string, string>> = {
   ...{ '<': 'lt', '<=': 'lte', '>': 'gt', '>=': 'gte' },
 }
 
-/** Operators of other systems. They are refused: read as the start of a text, they would silently match nothing. */
+/** Unsupported operators of other query languages. They are recognised and refused, or `a:ne:5` would match nothing. */
 const FOREIGN = 'ne|neq|not|nin|le|ge|like|contains|endsWith|startswith'
 
 const WORDS = [...Object.keys(OPERATORS), FOREIGN].join('|')
@@ -53,7 +53,7 @@ function operationOf(operator: string, text: string): [operator: string, operand
   return ['in', (text.match(ELEMENT) ?? []).flatMap((element) => readings(element.trim()))]
 }
 
-/** A URL has no types: `5` matches the number and the text, `"5"` only the text. */
+/** Lists the values that an untyped operand may mean: `5` is the number or the text, `"5"` only the text. */
 function readings(text: string): unknown[] {
   if (text.startsWith('"')) return [parseExact('where', text, invalidRange)]
   return LITERAL.test(text) ? [parseExact('where', text, invalidRange), text] : [text]

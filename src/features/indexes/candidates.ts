@@ -3,10 +3,10 @@ import type { Place, Query } from '../../core/query/query.ts'
 import { Selection } from '../../state/reads/selection.ts'
 import type { Row, Rows } from './rows.ts'
 
-/** The places that the first pass sorts beyond a page, since some entries may fail a condition that is not indexed. */
+/** The number of candidates sorted beyond a page's limit, since some may fail a condition on a member without index. */
 const SPARE_PLACES = 64
 
-/** Returns the places of the candidates. They are sorted for a page, so that only its own entries are read. */
+/** Lists the candidates of a query from an index. For a limited list they are sorted, so that few entries are read. */
 export function placesOf(glob: string, query: Query, rows: Rows) {
   const { orderBy } = query.options
   const candidates = rows.candidates(query)
@@ -20,7 +20,7 @@ export function placesOf(glob: string, query: Query, rows: Rows) {
   return { places: candidates.isOrdered ? places() : sorted(query, places), isOrdered: true }
 }
 
-/** Sorts in passes of growing size, as far as the caller reads. Yields undefined during a pass, to allow pauses. */
+/** Sorts lazily, in passes of growing size. Yields undefined during a pass, so that the caller can pause. */
 function* sorted({ compare, limit, options }: Query, places: () => Iterable<Place | undefined>) {
   let { after } = options
   for (let size = 2 * limit + SPARE_PLACES; ; size *= 8) {

@@ -3,7 +3,7 @@ import { COMPOSITE, type Key, keyOfJson } from '../../core/query/key.ts'
 // Encodes keys as unsigned 32-bit words that sort as `compareKeys` does. No encoding is a prefix of another, so a
 // sequence of keys sorts by its first key, then by its second. After: the tuple layer of FoundationDB.
 
-/** The highest byte of a key's first word. Integers beyond 2^53 lie between the other numbers and the infinities. */
+/** The type tags, in sort order; a tag is the first byte of an encoded key. Bigints are the integers beyond 2^53. */
 const MISSING = 0
 const NULL = 1
 const FALSE = 2
@@ -16,7 +16,7 @@ const INFINITY = 8
 const TEXT = 9
 const OBJECT = 10
 
-/** The keys that consist of their tag only. */
+/** The values that are encoded by their type tag alone. */
 const TAGS = new Map<Key, number>([
   [undefined, MISSING],
   [null, NULL],
@@ -28,19 +28,19 @@ const TAGS = new Map<Key, number>([
 ])
 const CONSTANTS = new Map<number, Key>([...TAGS].map(([key, tag]) => [tag, key]))
 
-/** In a text, this byte precedes a UTF-16 unit of two bytes, and 0 marks the end. Any other byte is a unit plus 1. */
+/** The escape byte before a two-byte UTF-16 unit in an encoded text. 0 ends the text; any other byte is a unit plus 1. */
 const WIDE = 255
 
 const SIGN_BIT = 1 << 31
 
-/** Converts between two words and a float or a 64-bit integer. */
+/** A scratch buffer for converting a float or a 64-bit integer to and from two 32-bit words. */
 const pair = new DataView(new ArrayBuffer(8))
 
-/** Builds one record at a time, in a buffer that is reused. */
+/** Encodes one index record at a time into a reused buffer, so that comparing the words gives the order of the keys. */
 export class RecordWriter {
   words = new Int32Array(64)
   length = 0
-  /** The length of the part that identifies the record. */
+  /** The length of the record's key, in words. The rest of the record is its value. */
   keyLength = 0
 
   reset(): this {
@@ -48,7 +48,7 @@ export class RecordWriter {
     return this
   }
 
-  /** Ends the part that identifies the record. */
+  /** Marks the end of the record's key; later parts are its value. */
   endKey(): this {
     this.keyLength = this.length
     return this
@@ -89,7 +89,7 @@ export class RecordWriter {
     return this
   }
 
-  /** Writes the number of hex digits, then the digits; for a negative integer, the complements of both. */
+  /** Encodes a big integer as its number of hex digits, then the digits; both are complemented for a negative one. */
   #bigint(key: bigint): this {
     // The cursor of a program may hold a small integer as a bigint.
     const stored = keyOfJson(`${key}`)
@@ -168,7 +168,7 @@ function byteAt(words: Int32Array, at: number): number {
   return (words[at >> 2]! >>> (24 - 8 * (at & 3))) & 255
 }
 
-/** Makes a float sort as words, or undoes that: inverts all bits of a negative float, and the sign of any other. */
+/** Converts the buffered float to or from its sortable form: inverts all bits if it is negative, else only the sign. */
 function flipFloat(isNegative: boolean): void {
   pair.setInt32(0, pair.getInt32(0) ^ (isNegative ? -1 : SIGN_BIT))
   if (isNegative) pair.setInt32(4, ~pair.getInt32(4))

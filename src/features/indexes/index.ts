@@ -12,16 +12,16 @@ import { IndexSnapshot, type SnapshotOptions } from './snapshots.ts'
 /** The most duplicate values per member, and paths per value, listed in the status. */
 const MAX_NAMED = 10
 
-/** The entries of a scan that are added together. */
+/** The number of scanned entries that are added to an index together. */
 const BATCH = 256
 
-/** Entries that share the value of a unique member. */
+/** A violation of uniqueness: entries that have the same value in a unique member. */
 export interface Duplicate {
   readonly member: string
   readonly paths: readonly string[]
 }
 
-/** An index in the status of a node. */
+/** A secondary index as the status of a node shows it. */
 export interface IndexStatus {
   readonly pattern: string
   readonly members: readonly string[]
@@ -34,9 +34,9 @@ export interface IndexStatus {
   readonly state: 'building' | 'checking' | 'ready' | 'failed' | 'too-large'
   readonly error?: string
   readonly entries: number
-  /** An estimate of its memory. */
+  /** The estimated memory of the index. */
   readonly bytes: number
-  /** The number of duplicate values of unique members, and the first few. */
+  /** The number of values that violate uniqueness. `duplicates` lists the first few. */
   readonly duplicateCount: number
   readonly duplicates: readonly Duplicate[]
 }
@@ -44,33 +44,33 @@ export interface IndexStatus {
 export interface IndexContext {
   readonly store: EntryStore
   readonly env: Env
-  /** Keeps indexes across restarts. Default: queries wait for a scan at each start. */
+  /** Saves indexes across restarts. Default: queries wait for a scan at each start. */
   readonly snapshots?: SnapshotOptions | undefined
 }
 
 export type IndexDefinition = Pick<IndexStatus, 'pattern' | 'members' | 'unique'>
 
 /**
- * An index of some members of a glob's entries. It lies in memory and follows the commits of the store, so it works
- * on every store and adds no page to a write to the disk. The price is a scan at each start. A snapshot answers
+ * A secondary index on some members of a glob's entries. It is kept in memory and follows the commits of the store, so
+ * it works on every store and adds no disk write. The price is a scan at each start; a saved snapshot answers queries
  * during that scan.
  */
 export class Index {
   readonly definition: IndexDefinition
   readonly snapshot: IndexSnapshot | undefined
   state: IndexStatus['state'] = 'building'
-  /** The rows for queries. While the state is `checking`, they may include deleted entries. */
+  /** The rows that queries read. While the state is `checking`, they may include deleted entries. */
   rows!: Rows
   readonly #options: IndexContext
   readonly #hasRoom: () => boolean
-  /** The rows that the scan builds. They become `rows` when the scan ends. */
+  /** The rows that a running scan builds. They replace `rows` when the scan ends. */
   #scanned!: Rows
   #epoch: string
   #error = ''
-  /** The running restore or scan. */
-  #work: Promise<void>
-  /** Paths that commits changed during the restore or scan. Both skip these paths, as they may see older versions. */
-  #changed: Set<string> | undefined
+  /** The running restore from a snapshot, or scan of the store. */
+  #build: Promise<void>
+  /** The paths that commits changed during the restore or scan. These are skipped, since the version read may be older. */
+  #changedDuringBuild: Set<string> | undefined
 
   constructor(definition: IndexDefinition, options: IndexContext, hasRoom: () => boolean) {
     const { store, env, snapshots } = options
@@ -80,24 +80,24 @@ export class Index {
     this.#hasRoom = hasRoom
     this.#epoch = store.epoch
     this.#reset('building')
-    this.#work = this.#restore(this.#scanned)
+    this.#build = this.#restore(this.#scanned)
   }
 
-  /** True if each entry has its row. */
+  /** True if the index has a row for every entry, so that a query misses none. */
   get isUsable(): boolean {
     const hasRows = this.state === 'ready' || this.state === 'checking'
     return hasRows && this.#epoch === this.#options.store.epoch
   }
 
   /**
-   * Waits for the build. Letting each reader scan meanwhile would only delay the build.
-   * @param isExact true to wait until no row is left of a deleted entry
+   * Waits until the index is built, and restarts a failed build. A scan by each reader would only delay the build.
+   * @param isExact true to also wait until the rows of deleted entries are gone
    */
   async built(isExact: boolean): Promise<void> {
     if (this.state === 'failed' || this.#epoch !== this.#options.store.epoch) {
       this.#rebuild('building')
     }
-    while (this.state === 'building' || (isExact && this.state === 'checking')) await this.#work
+    while (this.state === 'building' || (isExact && this.state === 'checking')) await this.#build
   }
 
   /**
@@ -110,7 +110,7 @@ export class Index {
     return (await caughtUp(store, env)) && (isExact ? this.state === 'ready' : this.isUsable)
   }
 
-  /** The paths at which the member has this value. Read them before the next change. */
+  /** The paths of the entries with this value in the member. Consume the result before the index changes. */
   *holders(member: string, key: Key): Iterable<string> {
     for (const path of this.rows.holders(member, key)) {
       if (this.state === 'ready' || this.#options.store.readNow!(path) !== undefined) yield path
@@ -144,11 +144,11 @@ export class Index {
       if (!isLong && skipsSame && before && after && rows.isSame(before, after)) continue
       const old = hasBefore && !isLong ? (before ? rows.rowOf(before) : null) : undefined
       updates.push({ path, row: after && rows.rowOf(after), old })
-      this.#changed?.add(path)
+      this.#changedDuringBuild?.add(path)
     }
     for (const entry of bulk?.written ?? []) {
       if (matches(pattern, entry.path)) updates.push({ path: entry.path, row: rows.rowOf(entry) })
-      this.#changed?.add(entry.path)
+      this.#changedDuringBuild?.add(entry.path)
     }
     this.#scanned.apply(updates)
     if (this.rows !== this.#scanned) this.rows.apply(updates)
@@ -172,25 +172,25 @@ export class Index {
     }
   }
 
-  /** Gives up the running build. Drops the rows for queries too, unless the new state is `checking`. */
+  /** Abandons the running build. The rows for queries are dropped too, unless the new state is `checking`. */
   #reset(state: IndexStatus['state']): void {
     this.state = state
     this.#scanned = new Rows(this.definition.members, this.definition.unique)
     if (state !== 'checking') this.rows = this.#scanned
-    this.#changed = state === 'building' || state === 'checking' ? new Set() : undefined
+    this.#changedDuringBuild = state === 'building' || state === 'checking' ? new Set() : undefined
   }
 
   #rebuild(state: 'building' | 'checking'): void {
     this.#reset(state)
     this.#epoch = this.#options.store.epoch
-    this.#work = this.#scan(this.#scanned)
+    this.#build = this.#scan(this.#scanned)
   }
 
   async #restore(scanned: Rows): Promise<void> {
     const isRestored = await this.snapshot?.restore((rows) => {
       if (this.#scanned !== scanned) return new Set()
       this.rows = rows
-      return (this.#changed = new Set())
+      return (this.#changedDuringBuild = new Set())
     })
     if (this.#scanned !== scanned) return
     this.#rebuild(isRestored && this.#epoch === this.#options.store.epoch ? 'checking' : 'building')
@@ -201,7 +201,7 @@ export class Index {
     const batch: Update[] = []
     const flush = (): void => {
       if (this.#scanned !== rows) throw new Error('this build was given up')
-      rows.apply(batch.splice(0).filter(({ path }) => !this.#changed!.has(path)))
+      rows.apply(batch.splice(0).filter(({ path }) => !this.#changedDuringBuild!.has(path)))
       if (!this.#hasRoom()) this.#reset('too-large')
     }
     const add = (entry: Entry): void => {
@@ -214,7 +214,7 @@ export class Index {
       flush()
       if (this.#scanned !== rows) return
       this.rows = rows
-      this.#changed = undefined
+      this.#changedDuringBuild = undefined
       this.state = 'ready'
       this.snapshot?.refresh()
     } catch (error) {

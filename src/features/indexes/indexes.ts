@@ -94,7 +94,7 @@ export class Indexes implements SecondaryIndexes {
     return true
   }
 
-  /** Answers from the rows alone if one index has all needed members; otherwise reads the candidates. */
+  /** Visits the candidates of a query. If one index has all needed members, no entry is read from the store. */
   async each(
     glob: string,
     query: Query,
@@ -118,7 +118,7 @@ export class Indexes implements SecondaryIndexes {
     return true
   }
 
-  /** Finds an index with a member of the conditions, or with the member that orders a page. */
+  /** Finds an index that narrows the query: one on a member of its conditions, or on the sort member of a limited list. */
   #selective(glob: string, { clauses, options: { orderBy }, limit }: Query): Index | undefined {
     const members = clauses.map(({ member }) => member)
     if (orderBy !== undefined && limit < Infinity) members.push(orderBy)

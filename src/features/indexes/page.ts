@@ -1,15 +1,15 @@
 import { RecordReader, type RecordWriter } from './encoding.ts'
 
-/** A slot has the end of its record in the highest bits, then the length of the key, then the bit `FRESH`. */
+/** The layout of a record's 32-bit slot, from the high bits: end offset of the record, key length, the flag `FRESH`. */
 const END_SHIFT = 12
 const KEY_MASK = 0x7ff
 
-/** Marks a record that replaced no record. Such a record is dropped once it is deleted. */
+/** Flags a record whose key is in no older run. Deleting such a record needs no tombstone. */
 export const FRESH = 1
 
-/** Records in one typed array. A record that consists of its key only is a tombstone. */
+/** A page of index records in one typed array. A record that consists of its key only is a tombstone. */
 export class Page {
-  /** The records lie at the front. Their slots lie at the back, the first slot last. */
+  /** The records fill the array from the front, and one 32-bit slot per record fills it from the back. */
   readonly words: Int32Array
   count: number
 
@@ -31,7 +31,7 @@ export class Page {
     return (this.words[this.words.length - 1 - at]! >> 1) & KEY_MASK
   }
 
-  /** `FRESH` or 0. */
+  /** The flag {@link FRESH} of a record, or 0. */
   freshness(at: number): number {
     return this.words[this.words.length - 1 - at]! & FRESH
   }
@@ -73,7 +73,7 @@ export class Page {
     target.set(words.subarray(words.length - count), offset + this.start(count))
   }
 
-  /** No key is a prefix of another, so two keys differ before either ends. */
+  /** Compares a record's key with a key in an array. No encoded key is a prefix of another, so one length is enough. */
   #compare(at: number, key: Int32Array, from: number, length: number): number {
     const { words } = this
     const start = this.start(at)

@@ -12,7 +12,7 @@ import { type Clause, isEquality, type Place, type Query } from '../../core/quer
 import { type RecordReader, RecordWriter } from './encoding.ts'
 import { RecordTree } from './tree.ts'
 
-/** Sorts above every key that is a text. */
+/** An upper bound for range scans: it sorts after every indexed text. */
 const LAST = '\uffff'.repeat(MAX_KEY_CHARACTERS + 1)
 
 /** A condition that matches more rows than this is not selective. */
@@ -23,25 +23,25 @@ const LOOKUP_COST = 10
 
 const writer = new RecordWriter()
 
-/** An entry in an index. */
+/** An entry as an index stores it: path, time of creation and the indexed values. */
 export interface Row extends Place {
-  /** The keys of the indexed members, by position. A walk may leave out the keys that its query does not name. */
+  /** The values of the indexed members, by position. A range scan may omit members that its query does not name. */
   readonly keys: readonly Key[]
 }
 
-/** The new row of a path. */
+/** A change of one path's row in an index. */
 export interface Update {
   readonly path: string
   /** Undefined if the entry is deleted. */
   readonly row: Row | undefined
-  /** The replaced row, or null for a new path. Default: it is looked up, which takes longer than the rest. */
+  /** The replaced row, or null for a new path. If omitted, the row is looked up, which is the slowest part of an update. */
   readonly old?: Row | null | undefined
 }
 
 /** A range of keys, with inclusive bounds. */
 type Span = readonly [low: Key, high: Key]
 
-/** A walk through the tree of one member. */
+/** A range scan of the tree that is sorted by one member. */
 interface Walk {
   readonly member: string
   readonly spans: readonly Span[]
@@ -51,20 +51,17 @@ interface Walk {
   readonly needsAllKeys?: boolean
 }
 
-/** A snapshot of rows: a superset of the query's result. */
+/** The rows that may match a query, from a snapshot of the index. */
 export interface Candidates {
-  /** Can be iterated repeatedly. */
+  /** The rows; they can be iterated repeatedly. */
   readonly rows: Iterable<Row>
   /** True if the rows come in the order of the query. */
   readonly isOrdered: boolean
 }
 
-/** The rows of an index, sorted by path and by each member. */
+/** The contents of a secondary index: one tree sorted by path, and one sorted by each indexed member. */
 export class Rows {
-  /**
-   * The first tree has the records (path, created, all keys). Then each member has a tree with the records (key, path,
-   * created).
-   */
+  /** The tree of records (path, created, all values), then for each member a tree of records (value, path, created). */
   readonly trees: readonly RecordTree[]
   size = 0
   /** For each unique member, the values that several entries have. */
@@ -79,7 +76,7 @@ export class Rows {
     this.trees = trees ?? [PATH, ...members].map(() => new RecordTree())
   }
 
-  /** The memory of the records. A running merge needs as much again for its runs. */
+  /** The memory of the records. A running compaction needs as much again for its runs. */
   get bytes(): number {
     let words = 0
     for (const tree of this.trees) words += tree.words
@@ -94,7 +91,7 @@ export class Rows {
     return (member) => (member === PATH ? row.path : row.keys[this.#members.indexOf(member)])
   }
 
-  /** A read-only view of the present rows. */
+  /** Makes a read-only snapshot of the rows, without copying them. */
   snapshot(): Rows {
     const trees = this.trees.map((tree) => new RecordTree(tree.runs()))
     return Object.assign(new Rows(this.#members, [], trees), { size: this.size })
@@ -108,7 +105,7 @@ export class Rows {
     }
   }
 
-  /** True if two versions have the same row, as after most overwrites. It parses no value. */
+  /** True if two versions of an entry have the same indexed values, as after most overwrites. No value is parsed. */
   isSame(a: Entry, b: Entry): boolean {
     if (a.created !== b.created) return false
     return this.#names.every((names) => memberJson(a.data!, names) === memberJson(b.data!, names))
@@ -129,14 +126,14 @@ export class Rows {
     }
   }
 
-  /** The paths at which the member has this value. Read them before the next change. */
+  /** The paths of the entries with this value in the member. Consume the result before the rows change. */
   *holders(member: string, key: Key): Iterable<string> {
     for (const { path } of this.#walk({ member, spans: [[key, key]] })) yield path
   }
 
   /**
-   * Uses the most selective member; if none is selective, the member that a page is ordered by.
-   * @param wanted further members whose keys the rows must have
+   * Plans a query: scans the tree of its most selective member or, if none is selective, that of its sort member.
+   * @param wanted further members whose values the rows must have
    */
   candidates(query: Query, wanted: readonly string[] = []): Candidates {
     const { clauses, options, limit, isDescending } = query
@@ -173,7 +170,7 @@ export class Rows {
     })
   }
 
-  /** @param changed collects the values of unique members that were taken or released */
+  /** Replaces a path's row in all trees. `changed` collects the old and new values of unique members. */
   #write(path: string, old: Row | undefined, row: Row | undefined, changed: [string, Key][]): void {
     if (old === row) return
     this.size += Number(row !== undefined) - Number(old !== undefined)
@@ -227,20 +224,20 @@ export class Rows {
     return record && this.#rowIn(path, record)
   }
 
-  /** Decodes a record of the first tree, from behind its path. */
+  /** Decodes a record of the tree by path. The reader must already be past the path. */
   #rowIn(path: string, record: RecordReader): Row {
     return { path, created: record.time(), keys: this.#members.map(() => record.key()) }
   }
 }
 
-/** Decodes a record of the tree of the member at this position. */
+/** Decodes a record (value, path, created). `at` is the position of its member among the indexed members. */
 function memberRowIn(record: RecordReader, at: number): Row {
   const keys: Key[] = []
   keys[at] = record.key()
   return { path: record.text(), created: record.time(), keys }
 }
 
-/** Only texts, numbers and booleans have to be unique. */
+/** True for values that must be unique in a unique member: texts, numbers and booleans. */
 export function isClaimable(key: Key): boolean {
   return key !== undefined && key !== null && key !== COMPOSITE
 }

@@ -4,7 +4,7 @@ import { FRESH, Page } from './page.ts'
 /** The size of a page, unless one record needs more. */
 const PAGE_WORDS = 8192
 
-/** A sorted, immutable sequence of records with distinct keys. */
+/** A run of the LSM tree: a sorted, immutable sequence of records with distinct keys. */
 export class Run {
   readonly pages: readonly Page[]
   readonly count: number = 0
@@ -23,7 +23,7 @@ export class Run {
     }
   }
 
-  /** Sorts the records of a page. Of records with one key, the last counts. */
+  /** Sorts a write buffer into a run. Of several records with one key, the last is kept. */
   static sorted(page: Page): Run {
     const order = Array.from({ length: page.count }, (_, at) => at)
     order.sort((a, b) => page.compare(a, page, b))
@@ -36,7 +36,7 @@ export class Run {
     return builder.finish()
   }
 
-  /** A cursor at the first record from the key on, in its direction. Records that begin with the key are included. */
+  /** Places a cursor at the key, or at the next record in the given direction. The key may be a prefix of records. */
   seek(key: RecordWriter, isDescending: boolean): Cursor {
     const [number, rank] = this.#locate(key, isDescending)
     const cursor = new Cursor(this.pages, number, isDescending ? rank : rank - 1)
@@ -44,7 +44,7 @@ export class Run {
     return cursor
   }
 
-  /** The number of records before the key. Records that begin with the key count only if `isInclusive`. */
+  /** Counts the records before the key. Records with the key as a prefix count only if `isInclusive`. */
   rank(key: RecordWriter, isInclusive: boolean): number {
     const [number, rank] = this.#locate(key, isInclusive)
     return this.#offsets[number]! + rank
@@ -60,41 +60,41 @@ export class Run {
   }
 }
 
-/** A position in a run. */
+/** An iterator over the records of a sorted run, in either direction. */
 export class Cursor {
   /** Undefined once the cursor has left the run. */
   page: Page | undefined
   at: number
   readonly #pages: readonly Page[]
-  #number: number
+  #pageNumber: number
 
   constructor(pages: readonly Page[], number = 0, at = 0) {
     this.#pages = pages
-    this.#number = number
+    this.#pageNumber = number
     this.page = pages[number]
     this.at = at
   }
 
-  /** @returns false at the end of the run */
+  /** Moves one record forwards or backwards. Returns false at the end of the run. */
   move(step: 1 | -1): boolean {
     this.at += step
     if (this.at >= 0 && this.at < this.page!.count) return true
-    this.page = this.#pages[(this.#number += step)]
+    this.page = this.#pages[(this.#pageNumber += step)]
     this.at = step === 1 ? 0 : (this.page?.count ?? 0) - 1
     return this.page !== undefined
   }
 }
 
-/** Reads several runs as one. Of records with one key, it shows the record of the newest run. */
+/** Iterates over several sorted runs as one. For a key in several runs, the newest run's record wins. */
 export class MergedCursor {
   page!: Page
   at = 0
-  /** The freshness of the oldest record with the current key. */
+  /** The flag {@link FRESH} of the oldest record with the current key, or 0. */
   freshness = 0
   #cursors: Cursor[]
   readonly #step: 1 | -1
 
-  /** @param cursors that of the oldest run first */
+  /** @param cursors one for each run, oldest run first */
   constructor(cursors: readonly Cursor[], step: 1 | -1) {
     this.#cursors = cursors.filter((cursor) => !isEnded(cursor))
     this.#step = step
@@ -129,7 +129,7 @@ export class MergedCursor {
   }
 }
 
-/** Merges adjacent runs in steps, so that large runs don't block the event loop. */
+/** A compaction of adjacent runs into one. It works in steps, so that large runs don't block the event loop. */
 export class Merge {
   readonly runs: readonly Run[]
   readonly #cursor: MergedCursor
@@ -144,7 +144,7 @@ export class Merge {
     this.#builder = new RunBuilder(runs.reduce((sum, { words }) => sum + words, 0))
   }
 
-  /** Merges up to this many records. Returns the result once it is complete. */
+  /** Merges up to this many records. Returns the merged run once it is complete. */
   step(records: number): Run | undefined {
     const cursor = this.#cursor
     for (let left = records; left > 0; left--) {
@@ -159,12 +159,12 @@ export class Merge {
 class RunBuilder {
   readonly #pages: Page[] = []
   #page: Page | undefined
-  /** An upper bound of the words that are still to come. */
-  #left: number
+  /** An upper bound of the 32-bit words still to be added, for sizing the next page. */
+  #remainingWords: number
   #tombstones = 0
 
   constructor(words: number) {
-    this.#left = words
+    this.#remainingWords = words
   }
 
   add(source: Page, at: number, freshness: number): void {
@@ -173,9 +173,11 @@ class RunBuilder {
       this.#tombstones++
     }
     if (this.#page?.copy(source, at, freshness) === true) return
-    this.#left -= this.#page?.length ?? 0
+    this.#remainingWords -= this.#page?.length ?? 0
     const needed = source.start(at + 1) - source.start(at) + 1
-    this.#page = new Page(new Int32Array(Math.max(needed, Math.min(this.#left, PAGE_WORDS))))
+    this.#page = new Page(
+      new Int32Array(Math.max(needed, Math.min(this.#remainingWords, PAGE_WORDS))),
+    )
     this.#pages.push(this.#page)
     this.#page.copy(source, at, freshness)
   }
@@ -189,7 +191,7 @@ function isEnded({ page }: Cursor): boolean {
   return page === undefined
 }
 
-/** The number of positions from 0 on that pass a test. No later position may pass it. */
+/** Counts the leading positions that pass a test, by binary search. All later positions must fail the test. */
 function countWhile(length: number, passes: (at: number) => boolean): number {
   let low = 0
   let high = length

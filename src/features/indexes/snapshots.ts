@@ -10,24 +10,24 @@ import { Rows } from './rows.ts'
 import { Run } from './run.ts'
 import { RecordTree } from './tree.ts'
 
-/** Part of a snapshot's name. Raise it when the layout of records, pages or chunks changes. */
+/** The version of the snapshot format, hashed into the file name. Raise it when records, pages or chunks change. */
 const FORMAT = 2
 
-/** The fewest changes of the store that are worth a new snapshot. */
+/** The fewest changes in the store for which a new snapshot of an index is saved. */
 const MIN_CHANGES = 1000
 
-/** A snapshot is outdated once the store's changes exceed this share of its rows: while running, and at a stop. */
+/** A new snapshot is due once the changes since the last exceed this share of the rows: while running, and at a stop. */
 export const LAG_RUNNING = 1 / 25
 const LAG_STOPPING = 1 / 100
 
-/** Beyond this lag, catching up takes longer than a scan. */
+/** A snapshot is ignored once later changes exceed this share of its rows, since a scan is then faster. */
 const LAG_USELESS = 1 / 4
 
-/** The pause after saving, for each row. It keeps saving at about 1 % of the time under any load. */
+/** The pause between snapshots, per row of the index. It keeps saving at about 1 % of the time under any load. */
 const PAUSE_MS_PER_ROW = 0.03
 const MIN_PAUSE_MS = 1000
 
-/** With more deferred versions in the store, no snapshot is saved or restored. */
+/** The most deferred (future-stamped) versions that a snapshot lists. With more, none is saved or restored. */
 const MAX_DEFERRED = 10_000
 
 const CHUNK_PAGES = 64
@@ -40,7 +40,7 @@ export interface SnapshotFiles {
   read(name: string): AsyncIterable<Uint8Array>
   /** Replaces a file atomically. */
   write(name: string, chunks: Iterable<Uint8Array>): Promise<void>
-  /** Deletes all other files. */
+  /** Deletes all snapshot files but the named ones. */
   keepOnly(names: readonly string[]): Promise<void>
 }
 
@@ -48,33 +48,33 @@ export interface SnapshotFiles {
 export interface SnapshotOptions {
   readonly store: Store
   readonly files: SnapshotFiles
-  /** Gets the errors of reading and writing. They cost only time, since an index can be built from the entries. */
+  /** Receives read and write errors. They lose no data, since an index can be rebuilt from the entries. */
   readonly failed: (error: unknown) => void
 }
 
-/** The members of an index that its snapshot reads. Importing the class would make a cycle. */
+/** The part of an index that is saved in a snapshot. Importing the class `Index` would make an import cycle. */
 interface Source {
   readonly definition: { readonly pattern: string; readonly members: readonly string[] }
   readonly rows: Rows
   readonly isUsable: boolean
 }
 
-/** The first chunk of a snapshot. */
+/** The first chunk of a snapshot file: the position in the store's change feed, and sizes. */
 interface Header {
   readonly epoch: string
   readonly run: string
   /** The rows have at least the changes up to this sequence number. */
   readonly seq: number
   readonly size: number
-  /** The words of all pages, to detect a file that is cut off. */
+  /** The total size of all pages in 32-bit words, to detect a truncated file. */
   readonly words: number
-  /** The paths with a deferred version. Such a version becomes visible without a new change in the feed. */
+  /** The paths with a deferred (future-stamped) version, which becomes visible without a new change in the feed. */
   readonly deferred: readonly string[]
 }
 
 /**
- * Saves the rows of an index now and then, and restores them at a start. Restored rows cover every entry, but may
- * include deleted ones: the feed forgets collected tombstones.
+ * Saves an index to a file periodically, and restores it at a start. A restored index has every entry, but may include
+ * deleted ones, since the change feed lacks tombstones that were garbage-collected.
  */
 export class IndexSnapshot {
   readonly name: string
@@ -95,9 +95,9 @@ export class IndexSnapshot {
   }
 
   /**
-   * Loads the rows and catches them up from the feed.
-   * @param attach must apply all further commits to the rows, and returns the growing set of their paths
-   * @returns false if there is no snapshot that fits the store
+   * Loads the saved rows, and applies the later changes from the store's feed.
+   * @param attach gets the loaded rows; it must apply new commits to them, and return a live set of the changed paths
+   * @returns false if no saved snapshot fits the store
    */
   async restore(attach: (rows: Rows) => ReadonlySet<string>): Promise<boolean> {
     try {
@@ -126,7 +126,7 @@ export class IndexSnapshot {
     })
   }
 
-  /** Saves for the last time, unless the snapshot is recent. Call {@link close} first. */
+  /** Saves a last snapshot before a stop, unless the previous one is recent. Call {@link close} first. */
   async finish(): Promise<void> {
     await this.#saving
     if (this.#lags(LAG_STOPPING)) await this.#save()
@@ -214,7 +214,7 @@ function wordsOf(trees: readonly RecordTree[]): number {
   return trees.reduce((sum, { words }) => sum + words, 0)
 }
 
-/** Yields the header, then pages. A page is preceded by its tree, its run, its count of records and its length. */
+/** Serializes an index: the header, then the pages, each after its tree number, run number, record count and length. */
 function* chunksOf(header: Header, { trees }: Rows): Generator<Uint8Array> {
   yield pack([header.epoch, header.run, header.seq, header.size, header.words, header.deferred])
   const pages = trees.flatMap((each, tree) =>
@@ -245,7 +245,7 @@ function readHeader(chunk: Uint8Array): Header {
   }
 }
 
-/** @param pages by tree and run */
+/** Reads the pages of a snapshot's chunk into `pages`, which is indexed by tree and run. */
 function readPages(chunk: Uint8Array, pages: Page[][][]): void {
   const words = new Int32Array(chunk.buffer, chunk.byteOffset, chunk.length / 4)
   for (let at = 0; at < words.length;) {

@@ -2,19 +2,19 @@ import type { RecordReader, RecordWriter } from './encoding.ts'
 import { FRESH, Page } from './page.ts'
 import { Merge, MergedCursor, Run } from './run.ts'
 
-/** The size of the buffer for new records. */
+/** The size of the write buffer, in 32-bit words. */
 const BUFFER_WORDS = 8192
 
 /**
- * A run is merged with all newer runs once they are this many times its size. A higher ratio saves copies, but slows
- * reads. The oldest run has the ratio 1, which bounds the memory of replaced records.
+ * A sorted run is compacted with all newer runs once they are this many times its size. A higher ratio saves copies,
+ * but slows reads. The oldest run has the ratio 1, which bounds the memory of replaced records.
  */
 const SIZE_RATIO = 3
 
-/** Against the oldest run, a tombstone counts as this many records, since reads have to skip it until that merge. */
+/** A tombstone counts as this many records towards a full compaction, since reads must skip it until then. */
 const TOMBSTONE_WEIGHT = 8
 
-/** At a flush, each merge handles this many records per flushed one: about a millisecond for a full buffer. */
+/** The records that each compaction merges per flushed record: about a millisecond of work for a full buffer. */
 const MERGE_SPEED = 24
 const MIN_MERGE_STEP = 1024
 
@@ -23,9 +23,9 @@ const MIN_MERGE_STEP = 1024
  * of a million keys would wait for main memory a dozen times in each write. A read searches each of the few runs.
  */
 export class RecordTree {
-  /** The oldest run comes first. */
+  /** The sorted runs, oldest first. */
   readonly #runs: Run[]
-  /** The unfinished merges, that of the oldest runs first. */
+  /** The unfinished compactions, ordered like their runs. */
   #merges: Merge[] = []
   #buffer: Page | undefined
 
@@ -33,14 +33,14 @@ export class RecordTree {
     this.#runs = [...runs]
   }
 
-  /** The length of all records and slots, including hidden ones. */
+  /** The size of the tree in 32-bit words, including replaced records and tombstones. */
   get words(): number {
     let words = this.#buffer?.length ?? 0
     for (const run of this.#runs) words += run.words
     return words
   }
 
-  /** The runs with all records so far. A tree of these runs is a snapshot. */
+  /** Flushes the write buffer and returns the sorted runs. They are immutable, so a new tree of them is a snapshot. */
   runs(): readonly Run[] {
     this.#flush()
     return this.#runs
@@ -60,7 +60,7 @@ export class RecordTree {
     this.#buffer!.add(record, freshness)
   }
 
-  /** @returns the part of the record behind its key */
+  /** Looks a key up, and returns a reader of the record's value; undefined if there is no such record. */
   get(key: RecordWriter): RecordReader | undefined {
     const runs = this.runs()
     for (let n = runs.length - 1; n >= 0; n--) {
@@ -71,12 +71,12 @@ export class RecordTree {
     return undefined
   }
 
-  /** Like {@link Run.rank}. It counts tombstones and hidden records too, so it serves only for estimates. */
+  /** Estimates the number of records before a key. Tombstones and replaced records are counted too. */
   rank(key: RecordWriter, isInclusive: boolean): number {
     return this.runs().reduce((sum, run) => sum + run.rank(key, isInclusive), 0)
   }
 
-  /** Iterates from a key on, upwards or downwards. Records that begin with the key come first. */
+  /** Iterates over the records from a key on, ascending or descending. The key may be a prefix of records. */
   *from(key: RecordWriter, isDescending: boolean): Generator<RecordReader> {
     const cursors = this.runs().map((run) => run.seek(key, isDescending))
     const cursor = new MergedCursor(cursors, isDescending ? -1 : 1)
@@ -85,7 +85,7 @@ export class RecordTree {
     }
   }
 
-  /** Turns the buffer into a run, and advances the merges. Reads do so too, since writes may have ended. */
+  /** Turns the write buffer into a sorted run, and advances compactions. Reads flush too, since writes may have ended. */
   #flush(): void {
     const count = this.#buffer?.count ?? 0
     if (count > 0) {
@@ -104,7 +104,7 @@ export class RecordTree {
     })
   }
 
-  /** Starts to merge as many of the newest runs as are due, apart from the runs of other merges. */
+  /** Starts a compaction of the newest runs if their sizes call for one. Runs of other compactions are left out. */
   #startMerge(): void {
     const runs = this.#runs
     const lastBusy = this.#merges.at(-1)?.runs.at(-1)

@@ -19,15 +19,18 @@ import { isClaimable } from './rows.ts'
 
 /** A unique value reserved by a pending write. The index shows it only after the commit. */
 interface Claim {
-  /** Glob, member and value. */
+  /** Identifies the value: glob, member and value in one text. */
   readonly name: string
   readonly path: string
 }
 
-/** The claims of one call of the store, by path. Within the call, a path's claims override its row in the index. */
+/**
+ * The unique values claimed by one atomic call of the store, by path. For later writes of the same call, a path's
+ * claims override its row in the index.
+ */
 type Call = Map<string, readonly Claim[]>
 
-/** The state of a write during its `decide`. */
+/** The write whose `decide` callback is running, with the entry that it replaces. */
 interface Decision {
   readonly call: Call
   held?: Entry | undefined
@@ -36,15 +39,15 @@ interface Decision {
 }
 
 /**
- * Enforces unique members. Writes pass through it to the store, and claim their values while they are decided. A
- * released value is free for other calls only after the commit, since that may fail.
+ * Enforces unique members. Writes pass through this class to the store, and reserve their values while the store
+ * decides them. A value that a write gives up becomes free only after the commit, since the commit may fail.
  */
 export class UniqueMembers implements Uniqueness {
   readonly #store: EntryStore
   readonly #env: Env
   readonly #unique: readonly Index[]
-  /** The claims of all calls under way, by name. */
-  readonly #taken = new Map<string, Set<Claim>>()
+  /** The claims of all uncommitted writes, by the name of the claimed value. */
+  readonly #claims = new Map<string, Set<Claim>>()
   #deciding: Decision | undefined
 
   constructor(store: EntryStore, env: Env, unique: readonly Index[]) {
@@ -107,7 +110,7 @@ export class UniqueMembers implements Uniqueness {
     )
   }
 
-  /** Submits once the indexes are current, and resolves once they show the writes. */
+  /** Submits writes once the indexes are up to date, and resolves once the indexes contain those writes. */
   async #submitWhenCurrent<T>(indexes: readonly Index[], submit: () => Promise<T>): Promise<T> {
     // Submitting synchronously preserves the order of concurrent calls.
     if (this.#store.keepsOrder && indexes.every(({ isUsable }) => isUsable)) return submit()
@@ -139,20 +142,19 @@ export class UniqueMembers implements Uniqueness {
 
   #isTaken(call: Call, { name, path }: Claim, holders: Iterable<string>): boolean {
     for (const holder of holders) if (holder !== path && !call.has(holder)) return true
-    for (const claim of this.#taken.get(name) ?? []) if (claim.path !== path) return true
+    for (const claim of this.#claims.get(name) ?? []) if (claim.path !== path) return true
     return false
   }
 
-  /** Replaces the claims that the call has for a path. */
   #setClaims(call: Call, path: string, claims: readonly Claim[]): void {
     for (const claim of call.get(path) ?? []) {
-      const others = this.#taken.get(claim.name)!
+      const others = this.#claims.get(claim.name)!
       others.delete(claim)
-      if (others.size === 0) this.#taken.delete(claim.name)
+      if (others.size === 0) this.#claims.delete(claim.name)
     }
     call.set(path, claims)
     for (const claim of claims) {
-      this.#taken.set(claim.name, (this.#taken.get(claim.name) ?? new Set<Claim>()).add(claim))
+      this.#claims.set(claim.name, (this.#claims.get(claim.name) ?? new Set<Claim>()).add(claim))
     }
   }
 

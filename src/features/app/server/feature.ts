@@ -10,7 +10,7 @@ import { AppFolder, assertOutside } from './folder.ts'
 import type { Release } from './release.ts'
 import { WORKER_PATH } from './scripts.ts'
 
-/** Requests for files are rewritten to this route, since `/*` serves the data and needs a token. */
+/** The internal route for the app's files. Their requests are rewritten to it, since `/*` serves data and needs a token. */
 const FILES_ROUTE = '/_skerry/app/'
 
 const POLL_INTERVAL_MS = 1000
@@ -37,7 +37,7 @@ export async function appFeature({ options, env }: NodeContext): Promise<BuiltIn
   let changed = (): void => undefined
   let logged = ''
   const polling = new PeriodicTask(env, POLL_INTERVAL_MS, async () => {
-    await folder.look()
+    await folder.poll()
     const now = JSON.stringify(status())
     if (now === logged) return
     logged = now
@@ -77,7 +77,7 @@ function secretsOf(options: NodeContext['options']): string[] {
   return paths.filter((path) => path !== undefined)
 }
 
-/** Answers 410 for the service worker, so that browsers drop an app served here earlier. */
+/** The feature on a node without an app: answers 410 for the service worker, so that browsers drop an earlier app. */
 const withoutApp: BuiltInFeature = {
   name: 'app',
   operations,
@@ -112,7 +112,7 @@ function targetOf({ method, url = '', headers }: IncomingMessage, { assets }: Re
   return FILES_ROUTE + url.slice(1)
 }
 
-/** `/help/?v=1` → `help/index.html` */
+/** Maps a request's URL to a file of the app, such as `/help/?v=1` to `help/index.html`. */
 function fileOf(target: string): string {
   const path = unescape(target.split('?', 1)[0]!)
   return (path.endsWith('/') ? `${path}index.html` : path).slice(1)

@@ -4,7 +4,7 @@ import { messageOf } from '../../../core/errors.ts'
 import { type FileListing, listFiles } from './files.ts'
 import { type Release, releaseOf } from './release.ts'
 
-/** The folder of an app. It yields a new release once its files have stopped changing and are complete. */
+/** The folder of a web app. Its files become a new release once they have stopped changing and are complete. */
 export class AppFolder {
   readonly #directory: string
   readonly #secrets: readonly string[]
@@ -20,8 +20,7 @@ export class AppFolder {
   }
 
   /**
-   * Accepts an incomplete folder too, since a node must start after an interrupted copy.
-   *
+   * Reads the folder. An incomplete app is accepted here, since a node must start after an interrupted copy.
    * @param secrets files and directories that must not be inside the folder
    * @throws Error if the folder is unreadable, is too large or contains a secret
    */
@@ -44,7 +43,7 @@ export class AppFolder {
   }
 
   /** Polls the folder, and loads its files once they are unchanged since the previous poll. */
-  async look(): Promise<void> {
+  async poll(): Promise<void> {
     try {
       const listing = await listFiles(this.#directory)
       const { signature } = listing

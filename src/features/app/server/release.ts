@@ -8,14 +8,11 @@ export interface Release {
   /** A hash of the files, equal on every node. */
   readonly version: string
   readonly assets: ReadonlyMap<string, Asset>
-  /**
-   * Names a missing file. Such a release has no service worker, so browsers keep the previous
-   * release.
-   */
+  /** Names a missing file, if any. An incomplete release has no service worker, so browsers keep the previous one. */
   readonly problem: string | undefined
 }
 
-/** @param files contents by path, sorted by path */
+/** Builds a release from the contents of the app's files, which must be sorted by path. */
 export function releaseOf(files: ReadonlyMap<string, Buffer>): Release {
   const version = digestOf([...files].map(([path, bytes]) => [path, hash('sha256', bytes)]))
   // Includes the register script, since a newer node may serve another one with the same files.
@@ -42,9 +39,7 @@ function isPage(path: string): boolean {
   return path.endsWith('.html')
 }
 
-/**
- * The script tag for a page. Its URL is relative, so that it works behind a proxy's path prefix.
- */
+/** Makes the script tag that installs the service worker. Its URL is relative, so that it works behind a proxy. */
 function registerTag(page: string, cache: string): Buffer {
   const root = '../'.repeat(page.split('/').length - 1)
   return Buffer.from(`<script src="${root}${REGISTER_PATH}" data-release="${cache}"></script>\n`)
@@ -54,9 +49,7 @@ const COMMENT = /<!--.*?-->/gs
 const SCRIPT_OR_STYLE =
   /<(?:script|link)\b[^>]*?\s(?:src|href)=["']?([^"'\s>?#]+\.(?:m?js|css))["'\s>?#]/gi
 
-/**
- * Detects the usual sign of a half-copied folder: a page whose script or style sheet is missing.
- */
+/** Detects the usual sign of a half-copied folder: a page whose script or style sheet is missing. */
 function problemOf(files: ReadonlyMap<string, Buffer>): string | undefined {
   if (!files.has('index.html')) return 'index.html is missing'
   for (const [page, bytes] of files) {

@@ -33,10 +33,10 @@ export const REGISTER_SCRIPT = `(async ({ src, dataset: { release } }, workers) 
 `
 
 /**
- * The service worker. Each release has its own cache, and a page is pinned to the newest complete
- * release when it loads. A new worker only fills its cache, and the running worker serves from
- * that. Browsers swap workers only once all pages are closed, which never happens on a till; and
- * `skipWaiting` can stall the next page load in Chromium.
+ * The source of the service worker. Each release has its own cache, and a page is pinned to the newest complete
+ * release when it loads. A new worker only fills its cache, and the running worker serves from that cache. The reason:
+ * browsers swap workers only once all pages are closed, which never happens on a kiosk, and `skipWaiting` can stall
+ * the next page load in Chromium.
  */
 const WORKER = `
 const ROOT = registration.scope

@@ -6,12 +6,12 @@ import { makePrivateFile } from '../../../store/sqlite/files.ts'
 
 const NAME = /^index-[0-9a-f]+(\.new)?$/
 
-/** Each chunk is preceded by its length, and by the CRC-32 of all chunks so far. */
+/** The size of a chunk's header in a snapshot file: its length, and the CRC-32 of all chunks so far. */
 const HEAD_BYTES = 8
 
 const MAX_CHUNK_BYTES = 64 * 1024 * 1024
 
-/** The free space that a snapshot leaves to the store. */
+/** The disk space that must stay free for the store; otherwise no snapshot is written. */
 const MIN_FREE_BYTES = 64 * 1024 * 1024
 
 /** Keeps the snapshots of indexes in a data directory. The files are not synced, since checksums reveal a torn one. */
@@ -69,7 +69,7 @@ export class IndexFiles implements SnapshotFiles {
   }
 }
 
-/** Reads into a buffer of its own, so that its words are aligned. */
+/** Reads bytes into an unpooled buffer, so that the result is aligned for a view as 32-bit words. */
 async function readUpTo(file: FileHandle, length: number): Promise<Buffer> {
   const { buffer, bytesRead } = await file.read(Buffer.allocUnsafeSlow(length), 0, length)
   return buffer.subarray(0, bytesRead)
