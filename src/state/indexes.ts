@@ -2,7 +2,6 @@ import type { Entry } from '../core/entry.ts'
 import type { Fields } from '../core/query/key.ts'
 import type { Place, Query } from '../core/query/query.ts'
 import type { EntryStore } from '../store/entry-store.ts'
-import type { Selection } from './reads/selection.ts'
 
 /**
  * The port to secondary indexes. An index only yields candidates, and the caller tests each against the query.
@@ -13,11 +12,11 @@ export interface SecondaryIndexes {
   readonly uniqueness: Uniqueness | undefined
   /** True if an index covers a member of the query's conditions, or the sort member of a limited list. */
   serves(glob: string, query: Query): boolean
-  /** Visits candidate entries, and stops once no further one can enter the page that `selection` collects. */
+  /** Visits candidate entries, and stops beyond `selection.last`, which the visitor sets once its page is full. */
   select(
     glob: string,
     query: Query,
-    selection: Selection,
+    selection: { readonly last: Place | undefined },
     visitor: (entry: Entry) => void,
   ): Promise<boolean>
   /** Visits all candidates of a query, with the values of `members` and of the members in its conditions. */

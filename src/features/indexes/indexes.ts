@@ -7,7 +7,6 @@ import { type Fields, PATH } from '../../core/query/key.ts'
 import type { Place, Query } from '../../core/query/query.ts'
 import { Turns } from '../../core/turns.ts'
 import type { SecondaryIndexes } from '../../state/indexes.ts'
-import type { Selection } from '../../state/reads/selection.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
 import { matchingRows, placesOf } from './candidates.ts'
 import { Index, type IndexContext, type IndexStatus } from './index.ts'
@@ -81,15 +80,17 @@ export class Indexes implements SecondaryIndexes {
   async select(
     glob: string,
     query: Query,
-    selection: Selection,
+    selection: { readonly last: Place | undefined },
     visitor: (entry: Entry) => void,
   ): Promise<boolean> {
     const index = this.#selective(glob, query)
     if (index === undefined || !(await index.isCurrent())) return false
     const { places, isOrdered } = placesOf(glob, query, index.rows)
     // An entry may have moved since its row was read, so the row's place decides when to stop.
-    const isDone = (next: Place): boolean =>
-      isOrdered && selection.hasMore && query.compare(next, selection.last!) > 0
+    const isDone = (next: Place): boolean => {
+      const { last } = selection
+      return isOrdered && last !== undefined && query.compare(next, last) > 0
+    }
     await this.#read(places, visitor, isDone)
     return true
   }
