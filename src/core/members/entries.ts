@@ -9,7 +9,7 @@ import { dataOf, isCounted, join, lastWrite, type Member, type Version } from '.
 // it, and an origin made of the checksum of its members. So digests, ETags and peers that know only whole versions need
 // no rule of their own. Such a peer drops the members; the origin tells its flat copy from a whole write.
 
-/** Limits on an entry's per-member merge metadata. Beyond them, an entry with counters refuses writes; others drop it. */
+/** Limits on an entry's merge metadata. Beyond them, an entry with counters refuses writes; others drop the metadata. */
 export const MAX_CHANGED_MEMBERS = 1024
 export const MAX_MEMBERS_BYTES = 256 * 1024
 

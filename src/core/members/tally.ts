@@ -21,7 +21,7 @@ export interface Tally {
   readonly steps: readonly Step[]
 }
 
-/** The number of separately stamped additions in a tally while the node has a link, and learns of assignments quickly. */
+/** The number of separately stamped additions in a tally while the node has a link, and learns of writes quickly. */
 export const STEPS_IN_TOUCH = 8
 
 /** The number of separately stamped additions in a tally while the node has no link to a peer. */
@@ -30,7 +30,7 @@ export const STEPS_CUT_OFF = 128
 /** The number of separately stamped additions in a client's tally, so that a repeated delivery is recognised. */
 export const STEPS_UNCONFIRMED = 1024
 
-/** Time is cut into periods of 2^52 ns (52 days). Additions are summed only within one, so tallies split exactly there. */
+/** The size of a period: 2^52 ns, or 52 days. Additions are never summed across periods, so a tally can split there. */
 const PERIOD_BITS = 52n
 
 export function periodStart(stamp: bigint): bigint {

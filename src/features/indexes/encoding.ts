@@ -28,7 +28,7 @@ const TAGS = new Map<Key, number>([
 ])
 const CONSTANTS = new Map<number, Key>([...TAGS].map(([key, tag]) => [tag, key]))
 
-/** The escape byte before a two-byte UTF-16 unit in an encoded text. 0 ends the text; any other byte is a unit plus 1. */
+/** The escape byte before a two-byte UTF-16 unit in an encoded text. 0 ends a text; another byte is a unit plus 1. */
 const WIDE = 255
 
 const SIGN_BIT = 1 << 31

@@ -69,7 +69,7 @@ export class Index {
   #error = ''
   /** The running restore from a snapshot, or scan of the store. */
   #build: Promise<void>
-  /** The paths that commits changed during the restore or scan. These are skipped, since the version read may be older. */
+  /** The paths that commits changed during the restore or scan. Both skip them, as they may read older versions. */
   #changedDuringBuild: Set<string> | undefined
 
   constructor(definition: IndexDefinition, options: IndexContext, hasRoom: () => boolean) {

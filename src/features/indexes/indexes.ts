@@ -119,7 +119,7 @@ export class Indexes implements SecondaryIndexes {
     return true
   }
 
-  /** Finds an index that narrows the query: one on a member of its conditions, or on the sort member of a limited list. */
+  /** Finds an index on a member of the query's conditions, or on the sort member of a limited list. */
   #selective(glob: string, { clauses, options: { orderBy }, limit }: Query): Index | undefined {
     const members = clauses.map(({ member }) => member)
     if (orderBy !== undefined && limit < Infinity) members.push(orderBy)

@@ -34,7 +34,7 @@ export interface Update {
   readonly path: string
   /** Undefined if the entry is deleted. */
   readonly row: Row | undefined
-  /** The replaced row, or null for a new path. If omitted, the row is looked up, which is the slowest part of an update. */
+  /** The replaced row, or null for a new path. If omitted, it is looked up, the slowest part of an update. */
   readonly old?: Row | null | undefined
 }
 

@@ -85,7 +85,7 @@ export class RecordTree {
     }
   }
 
-  /** Turns the write buffer into a sorted run, and advances compactions. Reads flush too, since writes may have ended. */
+  /** Turns the write buffer into a sorted run, and advances compactions. Reads flush too, as writes may cease. */
   #flush(): void {
     const count = this.#buffer?.count ?? 0
     if (count > 0) {

@@ -10,7 +10,7 @@ import { AppFolder, assertOutside } from './folder.ts'
 import type { Release } from './release.ts'
 import { WORKER_PATH } from './scripts.ts'
 
-/** The internal route for the app's files. Their requests are rewritten to it, since `/*` serves data and needs a token. */
+/** The route to which requests for the app's files are rewritten, since `/*` serves data and needs a token. */
 const FILES_ROUTE = '/_skerry/app/'
 
 const POLL_INTERVAL_MS = 1000
