@@ -14,7 +14,7 @@ export const CHAOS = [
 export const COSTLY = [
   // The checkers and tools themselves.
   'sim/events/canary.test.ts',
-  'test/sim/{broken,verdicts}.test.ts',
+  'test/sim/{broken,broken-fleets,verdicts}.test.ts',
   'test/cluster/{worlds,keepers}.test.ts',
   'test/reporter.test.ts',
   // Full sizes.
@@ -24,8 +24,10 @@ export const COSTLY = [
   'test/sync/bytes.test.ts',
   // Rare events in the life of a fleet.
   'test/cli/move.test.ts',
-  'test/faults/disk.test.ts',
+  'test/cluster/together.test.ts',
+  'test/faults/{disk,io-errors}.test.ts',
   'test/operation/troubles.test.ts',
+  'test/redis/store-kinds.test.ts',
   'test/store/{conversion,sqlite-faults}.test.ts',
   // Go peers.
   'test/interop/pivot.test.ts',
@@ -33,6 +35,8 @@ export const COSTLY = [
   // Showcases that start many processes.
   'test/browser/starter.test.ts',
   'test/cli/{bench,demo-endings}.test.ts',
+  'test/cluster/example.test.ts',
+  'test/dashboard/tasks.test.ts',
   'test/events/six-nodes.test.ts',
 ]
 

@@ -2,16 +2,18 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node'
 
 /** Paths of the files that compute longest, in that order. */
 const CALCULATE = [
-  ...['/test/sim/topologies', '/test/sim/upheavals', '/test/sim/deletes', '/test/sim/'],
+  ...['/test/repo/without', '/test/sim/topologies', '/test/sim/upheavals', '/test/sim/deletes'],
+  ...['/test/sim/', '/test/rollouts/simulation'],
   ...['/test/cluster/simulation', '/test/cluster/keepers', '/test/cluster/worlds', '/sim/events/'],
-  ...['/test/repo/without', '/test/store/sqlite', '/test/store/conversion', '/test/released/'],
+  ...['/test/store/sqlite', '/test/store/conversion', '/test/released/'],
 ]
 /** Paths of the files that wait longest for processes, browsers and sockets. */
 const WAIT = [
   ...['/test/cluster/restarts', '/chaos.test', '/test/guides/', '/test/operation/'],
   ...['/test/dashboard/', '/test/events/six-nodes', '/test/events/nodes', '/test/cluster/example'],
   ...['/test/cluster/together', '/test/interop/', '/test/redis/', '/test/budget/', '/test/faults/'],
-  ...['/test/cli/', '/test/browser/', '/test/server/proxy'],
+  ...['/test/backup/', '/test/server/events', '/test/pivot/defects', '/test/pivot/operation'],
+  ...['/test/cli/', '/test/browser/', '/test/offline/', '/test/app/', '/test/server/proxy'],
 ]
 
 /**

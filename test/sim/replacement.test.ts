@@ -1,16 +1,9 @@
 import { expect, test } from 'vitest'
 import { replacementScenario } from '../../sim/replacement/scenario.ts'
-import { expectFoundOut, failures, RUNS } from './seeds.ts'
+import { failures, RUNS } from './seeds.ts'
 
 const LONG = { timeout: 900_000 }
 
 test('a fleet of Go nodes is replaced while all write, and loses nothing', LONG, async () => {
   expect(await failures(replacementScenario(), 8 * RUNS)).toEqual([])
-})
-
-test.each([
-  ['wipe a node', 'acknowledged'],
-  ['stop Go nodes unread', 'go-writes'],
-] as const)("the mistake '%s' breaks the rule '%s'", LONG, async (mistake, rule) => {
-  await expectFoundOut(replacementScenario(mistake), rule)
 })
