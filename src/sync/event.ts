@@ -13,15 +13,8 @@ export type SyncEvent =
       readonly clockOffsetMs: number
     }
   | {
-      /** A linked peer's clock offset exceeds the allowed drift. */
-      readonly type: 'drifted'
-      readonly peer: string
-      /** The peer's clock minus this node's, in milliseconds. */
-      readonly clockOffsetMs: number
-    }
-  | {
-      /** The peer's clock offset is back within the allowed drift. */
-      readonly type: 'steadied'
+      /** A peer's clock offset now exceeds the allowed drift (`drifted`), or is back within it (`steadied`). */
+      readonly type: 'drifted' | 'steadied'
       readonly peer: string
       /** The peer's clock minus this node's, in milliseconds. */
       readonly clockOffsetMs: number
@@ -46,30 +39,21 @@ export type SyncEvent =
       readonly addresses: readonly string[]
     }
   | {
-      /** This node withholds more of the peer's versions, since they may undo a delete. An operator must decide. */
-      readonly type: 'withheld'
+      /**
+       * More versions wait for an operator's decision, since they may undo a delete: the peer's versions at this node
+       * (`withheld`), or this node's versions at the peer (`unaccepted`).
+       */
+      readonly type: 'withheld' | 'unaccepted'
       readonly peer: string
       readonly count: number
     }
   | {
-      /** The peer withholds more of this node's versions, until an operator decides there. */
-      readonly type: 'unaccepted'
+      /** The leader announced its new address (`relocation`), or a follower answered that (`relocation-known`). */
+      readonly type: 'relocation' | 'relocation-known'
       readonly peer: string
-      readonly count: number
-    }
-  | {
-      /** This node's leader announced a move; `refusal` is set if this node won't follow. */
-      readonly type: 'relocation'
-      readonly peer: string
-      /** Undefined if the move was withdrawn. */
+      /** The new address; undefined if the announcement was withdrawn. */
       readonly url: string | undefined
-      readonly refusal: string | undefined
-    }
-  | {
-      /** A follower answered this leader's announced move; `refusal` is set if it won't follow. */
-      readonly type: 'relocation-known'
-      readonly peer: string
-      readonly url: string | undefined
+      /** The follower's reason for not using the new address, if it refuses. */
       readonly refusal: string | undefined
     }
   | {

@@ -111,10 +111,12 @@ export class Sync {
     return {
       ...{ store, env, emit, zlib, traffic: this.fleet.traffic },
       mayPingRarely: this.#tombstoneTtlMs >= 2 * LONGEST_METERED_SILENCE_MS,
-      preferences: (leads) => ({
+      preferences: (leads, isRemote) => ({
         compress: zlib === undefined ? 'never' : compress,
         metered: metered && (leads || leader === undefined),
         first,
+        follows: leads,
+        isRemote,
       }),
       partials: new Partials(env.hash),
       partsFrom: options.partsFrom ?? DEFAULT_PARTS_FROM,
@@ -133,7 +135,10 @@ export class Sync {
         (id) => this.#known.get(id) !== undefined,
       ),
       repairIntervalMs: options.repairIntervalMs ?? DEFAULT_REPAIR_INTERVAL_MS,
-      metSelf: (link) => this.#metSelf(link),
+      metSelf: (link) => {
+        const dialer = this.#links.get(link)
+        if (dialer?.leads === false) dialer.isOwn = true
+      },
       assertFirst: (link) => this.#assertFirst(link),
       greeted: (link) => this.#greeted(link),
       admit: (link, hello) => this.#admit(link, hello),
@@ -275,12 +280,9 @@ export class Sync {
     const expired = this.#options.store.time() - BigInt(this.#tombstoneTtlMs) * NS_PER_MS
     const others = { waitFor: unlinked.waitFor(expired), linked: unlinked.any }
     const rule = this.#known.rule(expired, this.addresses.nodes, others)
-    return { ...rule, isOwed: (path, seq) => this.#isOwed(path, seq) }
-  }
-
-  /** True if an admitted peer may still need the change. */
-  #isOwed(path: string, seq: number): boolean {
-    return [...this.#admitted.values()].some((link) => link.session?.isOwed(path, seq) !== false)
+    const isOwed = (path: string, seq: number) =>
+      [...this.#admitted.values()].some((link) => link.session?.isOwed(path, seq) !== false)
+    return { ...rule, isOwed }
   }
 
   #emit(event: SyncEvent): void {
@@ -302,24 +304,13 @@ export class Sync {
   }
 
   #addDialer({ urls, leads, offer }: DialedNode): void {
-    const host = {
-      env: this.#options.env,
-      transport: this.#options.transport,
-      link: (channel: Channel, dialer: Dialer) => {
-        const link = new Link(this.#host, this.#sealed(channel, true), {
-          dialed: true,
-          leads,
-          offer,
-        })
-        this.#links.set(link, dialer)
-        return link
-      },
-      whenUnlinked: (nodeId: string, callback: () => void) =>
-        this.#admission.whenUnlinked(nodeId, callback),
-      unreached: (dialer: Dialer, reason: string) => {
-        if (!dialer.isOwn) this.#emit({ type: 'unreached', url: dialer.url, reason })
-      },
+    const link = (channel: Channel, dialer: Dialer) => {
+      const made = new Link(this.#host, this.#sealed(channel, true), { dialed: true, leads, offer })
+      this.#links.set(made, dialer)
+      return made
     }
+    const { transport } = this.#options
+    const host = { ...this.context, transport, admission: this.#admission, link }
     this.addresses.add(new Dialer(host, urls, leads))
   }
 
@@ -335,11 +326,6 @@ export class Sync {
     if (dialer === undefined) return this.addresses.seek(nodeId)
     const before = await this.addresses.note(dialer, nodeId)
     if (before !== undefined) await this.fleet.replaced(before, nodeId)
-  }
-
-  #metSelf(link: Link): void {
-    const dialer = this.#links.get(link)
-    if (dialer?.leads === false) dialer.isOwn = true
   }
 
   #assertFirst(link: Link): void {

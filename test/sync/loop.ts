@@ -7,7 +7,6 @@ import { VirtualEnv } from '../../tools/testing/env.ts'
 
 /** One end of a channel inside this process. */
 export class LoopChannel implements Channel {
-  readonly bufferedBytes = 0
   /** Bytes that have arrived, those of a frame that is not whole yet included. */
   receivedBytes: number | undefined
   remoteAddress: string | undefined

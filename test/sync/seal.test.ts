@@ -29,7 +29,6 @@ class Wiretap extends Loop {
           closed: (reason) => listener.closed(reason),
         }),
       send: (frame) => (this.seen.push(frame), channel.send(frame)),
-      bufferedBytes: 0,
       close: (reason) => channel.close(reason),
     }
   }

@@ -44,10 +44,6 @@ export class SocketChannel implements Channel {
     if (this.#socket.readyState === this.#socket.OPEN) this.#socket.send(frame, { binary: true })
   }
 
-  get bufferedBytes(): number {
-    return this.#socket.bufferedAmount
-  }
-
   get receivedBytes(): number | undefined {
     return (this.#stream as Partial<Socket>).bytesRead
   }

@@ -32,20 +32,20 @@ interface WaitingWrite extends CommitAsked {
   readonly cancel: CancelTimer
 }
 
-/** True if the node has these changes or newer ones; `seq` is their highest sequence number. */
-export type Has = (nodeId: string, changes: ReadonlyMap<string, number>, seq: number) => boolean
+/** Tests whether a node has the changes or newer ones of their paths; `seq` is their highest sequence number. */
+type HasChanges = (nodeId: string, changes: ReadonlyMap<string, number>, seq: number) => boolean
 
 /** Tracks writes that wait for their commit level. The owner calls `progressed` after each acknowledgement. */
 export class Commits {
   readonly #env: Env
-  readonly #has: Has
+  readonly #has: HasChanges
   readonly #waiting = new Set<WaitingWrite>()
   #reserved = 0
   /** Reserved slots by caller. */
   readonly #slotsByCaller = new Map<string, number>()
   #stopped = false
 
-  constructor(env: Env, has: Has) {
+  constructor(env: Env, has: HasChanges) {
     this.#env = env
     this.#has = has
   }
@@ -100,8 +100,7 @@ export class Commits {
       this.#waiting.add(waiting)
       for (const group of waiting.groups)
         for (const node of group.nodes) this.#checkNode(group, node)
-      if (this.#stopped || !isReachable(waiting)) this.#finish(waiting)
-      else this.#finishIfReached(waiting)
+      if (this.#stopped || !isReachable(waiting) || isReached(waiting)) this.#finish(waiting)
     })
   }
 
@@ -111,7 +110,7 @@ export class Commits {
       for (const group of waiting.groups) {
         if (group.nodes.includes(nodeId)) this.#checkNode(group, nodeId)
       }
-      this.#finishIfReached(waiting)
+      if (isReached(waiting)) this.#finish(waiting)
     }
   }
 
@@ -123,10 +122,6 @@ export class Commits {
 
   #checkNode({ changes, seq, acknowledgedBy }: CountedGroup, nodeId: string): void {
     if (!acknowledgedBy.has(nodeId) && this.#has(nodeId, changes, seq)) acknowledgedBy.add(nodeId)
-  }
-
-  #finishIfReached(waiting: WaitingWrite): void {
-    if (isReached(waiting)) this.#finish(waiting)
   }
 
   #finish(waiting: WaitingWrite): void {

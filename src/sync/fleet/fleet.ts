@@ -3,7 +3,7 @@ import { type CancelTimer, NS_PER_MS } from '../../core/env.ts'
 import { NODE_ID } from '../../core/entry.ts'
 import { type SkerryError, skerryError } from '../../core/errors.ts'
 import { type NodeReport, type PeerReport, readReport } from '../../core/fleet/report.ts'
-import { type Departure, Departures } from '../peers/departures.ts'
+import { Departures } from '../peers/departures.ts'
 import { Gossip, type OwnFacts } from './gossip.ts'
 import { LinkQuality } from './link-quality.ts'
 import type { KnownPeer } from '../peers/known.ts'
@@ -206,12 +206,15 @@ export class Fleet {
   }
 
   #peerReport(peer: KnownPeer): PeerReport {
-    const { nodeId: id, durable } = peer
+    const { nodeId: id, durable, since } = peer
     const link = this.#context.admitted.get(id)
-    const departure = this.#departures.get(id) ?? {}
+    const { clockOffset, replacedBy } = this.#departures.get(id) ?? {}
+    const endedMs = this.endedMs(id)
     return {
       ...{ id, durable, linked: link !== undefined },
-      ...(link === undefined ? awayOf(departure) : linkedOf(link, peer, departure)),
+      ...(link === undefined
+        ? { sinceMs: endedMs, clockOffsetMs: msOf(clockOffset), replacedBy }
+        : { sinceMs: msOf(since), endedMs, leads: link.leads, clockOffsetMs: link.clockOffsetMs }),
       ...this.#lagFigures(this.positions.lagOf(peer)),
     }
   }
@@ -224,15 +227,6 @@ export class Fleet {
     const behindSinceMs = Math.round(Number(this.#context.env.now() / NS_PER_MS) - seconds * 1000)
     return { missing, behindSinceMs, ...(more && { more }) }
   }
-}
-
-function awayOf({ ended, clockOffset, replacedBy }: Departure): Partial<PeerReport> {
-  return { sinceMs: msOf(ended), clockOffsetMs: msOf(clockOffset), replacedBy }
-}
-
-function linkedOf(link: Link, { since }: KnownPeer, { ended }: Departure): Partial<PeerReport> {
-  const { clockOffsetMs, leads } = link
-  return { sinceMs: msOf(since), endedMs: msOf(ended), leads, clockOffsetMs }
 }
 
 function msOf(ns: bigint | undefined): number | undefined {

@@ -174,7 +174,10 @@ export class Gossip {
       if (link.peer?.reports !== true || !link.open) continue
       const isCheap = !link.wire.terms.metered && others.length < MAX_RELAYED_REPORTS
       const getsAll = !link.restricted && (link.dialed || isCheap)
-      characters += this.#send(link, getsAll ? [own, ...others] : [withoutPeers(own)])
+      characters += this.#send(
+        link,
+        getsAll ? [own, ...others] : [encode({ ...own.report, peers: [] })],
+      )
     }
     this.#nextRoundMs =
       this.#context.env.monotonicMs() + (characters / CHARACTERS_PER_SECOND) * 1000
@@ -216,10 +219,6 @@ export class Gossip {
 
 function encode(report: NodeReport): EncodedReport {
   return { report, text: JSON.stringify(report) }
-}
-
-function withoutPeers({ report }: EncodedReport): EncodedReport {
-  return encode({ ...report, peers: [] })
 }
 
 /** Rounds volatile figures and omits defaults, so that a report rarely changes. */

@@ -1,5 +1,5 @@
 import { NODE_ID } from '../../core/entry.ts'
-import { type SkerryError, skerryError } from '../../core/errors.ts'
+import { skerryError } from '../../core/errors.ts'
 import type { SyncContext } from '../link/context.ts'
 import type { Dialer } from '../link/dialer.ts'
 import type { Link } from '../link/link.ts'
@@ -128,7 +128,8 @@ export class Leadership {
     if (dialer.link !== link) return
     const { stamp, url } = message
     const why = refusalOf(url, dialer.url, addresses.named, this.#trust)
-    const refusal = why === undefined ? undefined : textOf(skerryError('RELOCATION_REFUSED', why))
+    const error = why === undefined ? undefined : skerryError('RELOCATION_REFUSED', why)
+    const refusal = error && `${error.code}: ${error.message}`
     if (stamp !== this.#refusedStamp && (await addresses.isNew(message))) {
       if (refusal === undefined) {
         await addresses.take(message, dialer.url)
@@ -145,10 +146,6 @@ export class Leadership {
     const { url } = this.#announcement.current!
     this.#context.emit({ type: 'relocation-known', peer, url, refusal: answer.refusal })
   }
-}
-
-function textOf({ code, message }: SkerryError): string {
-  return `${code}: ${message}`
 }
 
 function assertAddress(name: string, url: string): void {

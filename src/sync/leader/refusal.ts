@@ -32,7 +32,11 @@ export function refusalOf(
   if (isSecure(from) && !isSecure(to)) return 'the link uses TLS, so the address must too'
   if (sealed || tokenHosts === undefined) return undefined
   const host = hostOf(to)
-  const isNamed = named.some((url) => hostOf(url) === host) || tokenHosts.some(covers(host))
+  const isAllowed = (pattern: string) =>
+    pattern.startsWith('*.') ? host.endsWith(pattern.slice(1)) : host === pattern
+  const isNamed =
+    named.some((url) => hostOf(url) === host) ||
+    tokenHosts.some((pattern) => isAllowed(pattern.toLowerCase()))
   return isNamed ? undefined : `it may not get this node's token: add '${host}' to leaderHost`
 }
 
@@ -42,11 +46,4 @@ function isSecure(url: string): boolean {
 
 function hostOf(url: string): string {
   return /^https?:\/\/(\[[^\]]*\]|[^:/]*)/.exec(httpUrl(url) ?? '')?.[1]?.toLowerCase() ?? ''
-}
-
-function covers(host: string) {
-  return (pattern: string): boolean => {
-    const name = pattern.toLowerCase()
-    return name.startsWith('*.') ? host.endsWith(name.slice(1)) : host === name
-  }
 }

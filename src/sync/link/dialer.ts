@@ -1,6 +1,7 @@
 import type { CancelTimer, Env } from '../../core/env.ts'
 import { messageOf, type SkerryError, skerryError } from '../../core/errors.ts'
 import { backoffMs } from '../../core/backoff.ts'
+import type { SyncEvent } from '../event.ts'
 import type { Link } from './link.ts'
 import type { Channel, Transport } from '../protocol/transport.ts'
 
@@ -18,10 +19,8 @@ export interface DialerHost {
   readonly transport: Transport
   /** Creates the link on a newly opened channel. */
   link(channel: Channel, dialer: Dialer): Link
-  /** Calls back once no link with that node is up; at once if there is none. */
-  whenUnlinked(nodeId: string, callback: () => void): void
-  /** Called when dialing fails for a reason not reported since the last link. */
-  unreached(dialer: Dialer, reason: string): void
+  readonly admission: { whenUnlinked(nodeId: string, callback: () => void): void }
+  emit(event: SyncEvent): void
 }
 
 /** Maintains the link with one node: dials, and redials with jittered backoff. */
@@ -110,7 +109,10 @@ export class Dialer {
     const attempt = this.#attempt
     // The peer may have dialed this node at the same time; one link of the two is enough.
     if (nodeId === undefined) this.#retry(error.message, { attempt })
-    else this.#host.whenUnlinked(nodeId, () => this.#retry(error.message, { attempt, isLost }))
+    else
+      this.#host.admission.whenUnlinked(nodeId, () =>
+        this.#retry(error.message, { attempt, isLost }),
+      )
   }
 
   async #dial(attempt: number): Promise<void> {
@@ -126,7 +128,8 @@ export class Dialer {
     this.lastError = reason
     if (this.#stopped) return
     this.failures++
-    if (reason !== this.#reported.get(this.url)) this.#host.unreached(this, reason)
+    const isNew = reason !== this.#reported.get(this.url)
+    if (isNew && !this.isOwn) this.#host.emit({ type: 'unreached', url: this.url, reason })
     this.#reported.set(this.url, reason)
     this.#urlIndex = isLost ? 0 : (this.#urlIndex + 1) % this.urls.length
     // Back off only after every address was tried.

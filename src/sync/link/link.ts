@@ -31,7 +31,7 @@ export interface LinkHost extends WireHost, SessionHost {
   /** True if this node accepts node reports. */
   readonly reports: boolean
   /** Returns this node's preferred link settings, towards its leader or another node. */
-  preferences(leads: boolean): LinkPreferences
+  preferences(leads: boolean, isRemote: boolean): LinkPreferences
   /** Called when this node has dialed itself. */
   metSelf(link: Link): void
   /** Throws if the peer has another link. Runs synchronously on its hello, so that the peer keeps that link. */
@@ -120,7 +120,7 @@ export class Link {
       message: (message, bytes) => this.#enqueue(message, bytes),
       measured: () => this.#host.measured(this),
       carried: (way, bytes, message) => this.#countTraffic?.(way, bytes, message),
-      tick: (isQuiet) => this.#saveProgress(isQuiet),
+      tick: (isQuiet) => void this.session?.saveProgress(isQuiet).catch(this.close),
       closed: (error) => this.#end(error),
     })
     this.#cancelHandshake = env.setTimer(HANDSHAKE_LIMIT_MS, () =>
@@ -232,15 +232,8 @@ export class Link {
 
   #sendHello(): void {
     const { store, reports } = this.#host
-    const bounded = this.#rights !== undefined
-    this.#greeting = greeting(store, {
-      offer: this.#offer,
-      bounded,
-      reports,
-      follows: this.leads,
-      preferences: this.#host.preferences(this.leads),
-      isRemote: this.#isRemote,
-    })
+    const fields = { offer: this.#offer, bounded: this.restricted, reports }
+    this.#greeting = greeting(store, fields, this.#host.preferences(this.leads, this.#isRemote))
     this.wire.send(this.#greeting)
   }
 
@@ -250,15 +243,11 @@ export class Link {
     return new Sharing(known, offerOf(hello), this.#offer.sends)
   }
 
-  #saveProgress(isQuiet = false): void {
-    this.session?.saveProgress(isQuiet).catch(this.close)
-  }
-
   #end(error: SkerryError): void {
     this.#closed = true
     this.#cancelHandshake()
     // If the save fails, the next handshake recovers the progress.
-    this.#saveProgress()
+    this.session?.saveProgress().catch(this.close)
     this.session?.close(error.message)
     this.#host.ended(this, error)
   }

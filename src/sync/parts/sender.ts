@@ -115,7 +115,10 @@ export class PartSender {
   received({ id, upTo }: PartReceived): void {
     const transfer = this.#transfer
     if (transfer?.id !== id || upTo > transfer.bytes.length) return
-    this.#adapt(upTo)
+    if (this.#timed !== undefined && upTo >= this.#timed.upTo) {
+      this.#window.adapt(this.#env.monotonicMs() - this.#timed.atMs)
+      this.#timed = undefined
+    }
     // The peer may have more from another link, or less if it dropped an abandoned transfer.
     if (upTo < transfer.acknowledged) transfer.sent = upTo
     transfer.acknowledged = upTo
@@ -157,12 +160,5 @@ export class PartSender {
     if (transfer.sent < total) return
     this.#transfer = undefined
     transfer.done()
-  }
-
-  #adapt(upTo: number): void {
-    if (this.#timed === undefined || upTo < this.#timed.upTo) return
-    const tookMs = this.#env.monotonicMs() - this.#timed.atMs
-    this.#timed = undefined
-    this.#window.adapt(tookMs)
   }
 }

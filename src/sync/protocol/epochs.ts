@@ -11,12 +11,6 @@ export function isItsEpoch({ epoch, previousEpochs }: Hello, other: string): boo
   return epoch === other || previousEpochs.includes(other)
 }
 
-/** The checkpoint in the peer's feed; undefined unless it is from the peer's current epoch. */
-function checkpointOf(store: Store, peer: Hello, key: string): Position | undefined {
-  const position = store.checkpoint(peer.nodeId, key)
-  return position?.epoch === peer.epoch ? position : undefined
-}
-
 /** True for this store's current epoch, and for its former epochs that ended without data loss. */
 export function isOwnEpoch({ epoch, formerly }: Store, other: string): boolean {
   return epoch === other || formerly.includes(other)
@@ -72,7 +66,7 @@ function laterEpochSeen(store: Store, peer: Hello, keys: readonly string[]): str
   if (seen === undefined || isItsEpoch(peer, seen.epoch)) return undefined
   const wasThere = keys.some(
     (key) =>
-      checkpointOf(store, peer, key) !== undefined ||
+      store.checkpoint(peer.nodeId, key)?.epoch === peer.epoch ||
       store.acknowledged(peer.nodeId, key)?.epoch === peer.epoch,
   )
   return wasThere ? seen.epoch : undefined

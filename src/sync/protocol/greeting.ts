@@ -2,7 +2,7 @@ import { skerryError } from '../../core/errors.ts'
 import { assertKey } from '../../core/path.ts'
 import { NODE_ID } from '../../core/entry.ts'
 import type { Store } from '../../store/store.ts'
-import { FEATURES, FOLLOWS, type Hello, OLDEST_PROTOCOL, PROTOCOL } from './messages.ts'
+import { FEATURES, type Hello, OLDEST_PROTOCOL, PROTOCOL } from './messages.ts'
 import { type Offer, offerOf, plainKeys } from './sharing.ts'
 import { firstWithin, type LinkPreferences, MAX_FIRST_KEYS, preferredFeatures } from './terms.ts'
 
@@ -15,24 +15,11 @@ const MAX_PREVIOUS_EPOCHS = 10
 /** Limit on the keys in a peer's offer. */
 const MAX_KEYS = 1000
 
-/** The fields of a hello that do not come from the store. */
-export interface GreetingOptions {
-  readonly offer: Offer
-  /** True if the peer's rights limit the offer. */
-  readonly bounded: boolean
-  /** True if this node accepts node reports. */
-  readonly reports: boolean
-  /** True if this node follows the peer. */
-  readonly follows: boolean
-  readonly preferences: LinkPreferences
-  /** True if the peer is on another machine. */
-  readonly isRemote: boolean
-}
-
-/** Builds this node's hello. */
+/** Builds this node's hello from its store, the fields that depend on the link, and the preferred link settings. */
 export function greeting(
   store: Store,
-  { offer, bounded, reports, follows, preferences, isRemote }: GreetingOptions,
+  { offer, bounded, reports }: { offer: Offer; bounded: boolean; reports: boolean },
+  preferences: LinkPreferences,
 ): Hello {
   return {
     kind: 'hello',
@@ -48,11 +35,7 @@ export function greeting(
     previousEpochs: store.formerly,
     parts: true,
     reports,
-    features: [
-      ...FEATURES,
-      ...(follows ? [FOLLOWS] : []),
-      ...preferredFeatures(preferences, isRemote),
-    ],
+    features: [...FEATURES, ...preferredFeatures(preferences)],
     offer,
     bounded,
     first: firstWithin(preferences.first, offer),

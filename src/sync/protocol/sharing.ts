@@ -62,13 +62,14 @@ export function plainKeys({ sends, takes }: Offer): string[] {
   return both.filter((key) => !isSubtree(key))
 }
 
-/** The keys in a node's hello. The first release sends no `offer`. */
-interface Introduced {
-  readonly keys: readonly string[]
-  readonly offer?: Offer | undefined
-}
-
-export function offerOf({ keys, offer }: Introduced): Offer {
+/** Reads the offer from a hello. The first release sends only `keys`. */
+export function offerOf({
+  keys,
+  offer,
+}: {
+  keys: readonly string[]
+  offer?: Offer | undefined
+}): Offer {
   return offer ?? bothWays(keys)
 }
 

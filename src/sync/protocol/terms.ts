@@ -1,5 +1,5 @@
 import { sharedKeys } from '../../core/path.ts'
-import type { Hello } from './messages.ts'
+import { FOLLOWS, type Hello } from './messages.ts'
 import type { Offer } from './sharing.ts'
 
 /** Limit on the `first` keys of one side. Each costs a pass over the backlog. */
@@ -14,6 +14,10 @@ export interface LinkPreferences {
   readonly compress: CompressMode
   readonly metered: boolean
   readonly first: readonly string[]
+  /** True if the peer is this node's leader. */
+  readonly follows: boolean
+  /** True if the peer is on another machine. Behind a proxy, only the dialing side knows that. */
+  readonly isRemote: boolean
 }
 
 /** The agreed settings of a link. Both sides derive the same from the two hellos. */
@@ -27,15 +31,15 @@ export interface LinkTerms {
 /** The terms of a link until both hellos are exchanged. */
 export const PLAIN_TERMS: LinkTerms = { compress: 'never', metered: false, first: [] }
 
-/**
- * Encodes preferred settings as features of a hello.
- * @param isRemote the peer is on another machine; behind a proxy, only the dialing side knows
- */
-export function preferredFeatures(
-  { compress, metered }: LinkPreferences,
-  isRemote: boolean,
-): string[] {
+/** Encodes the preferred settings of a link as names in the `features` of a hello. */
+export function preferredFeatures({
+  compress,
+  metered,
+  follows,
+  isRemote,
+}: LinkPreferences): string[] {
   return [
+    ...(follows ? [FOLLOWS] : []),
     ...(compress === 'never' ? [] : ['deflate']),
     ...(compress === 'always' ? ['deflate-always'] : []),
     ...(metered ? ['metered'] : []),

@@ -11,8 +11,6 @@ export interface Channel {
   listen(listener: ChannelListener): void
   /** Sends a frame; after the channel closed it does nothing. */
   send(frame: Uint8Array): void
-  /** Bytes queued for sending. */
-  readonly bufferedBytes: number
   /** Bytes received, including incomplete frames. If omitted, only whole frames count as signs of life. */
   readonly receivedBytes?: number | undefined
   /** The other end's address and port, if known. */

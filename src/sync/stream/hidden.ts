@@ -13,7 +13,10 @@ export class HiddenChanges {
     for (const path of paths) {
       this.#paths.delete(path)
       this.#paths.set(path, upTo)
-      if (this.#paths.size > MAX_PATHS) this.#dropOldest()
+      if (this.#paths.size <= MAX_PATHS) continue
+      const [oldest, position] = this.#paths.entries().next().value!
+      this.#paths.delete(oldest)
+      this.#floor = Math.max(this.#floor, position)
     }
   }
 
@@ -25,11 +28,5 @@ export class HiddenChanges {
       if (seq !== undefined && seq <= upTo) return true
     }
     return false
-  }
-
-  #dropOldest(): void {
-    const [path, upTo] = this.#paths.entries().next().value!
-    this.#paths.delete(path)
-    this.#floor = Math.max(this.#floor, upTo)
   }
 }

@@ -40,20 +40,16 @@ export class Collector {
 
   async #round(): Promise<void> {
     try {
-      await this.#collect()
+      for (let step = 0; step < MAX_STEPS && !this.#stopped; step++) {
+        const count = await this.#store.collect(await this.#rule())
+        this.collected += count
+        if (count === 0) break
+      }
       this.lastError = undefined
     } catch (error) {
       // Nothing is lost: the tombstones are still there for the next round.
       this.lastError = messageOf(error)
     }
     this.start()
-  }
-
-  async #collect(): Promise<void> {
-    for (let step = 0; step < MAX_STEPS && !this.#stopped; step++) {
-      const gone = await this.#store.collect(await this.#rule())
-      this.collected += gone
-      if (gone === 0) return
-    }
   }
 }

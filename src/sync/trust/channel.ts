@@ -58,10 +58,6 @@ export class SealedChannel implements Channel {
     else this.close('LINK_UNTRUSTED')
   }
 
-  get bufferedBytes(): number {
-    return this.#channel.bufferedBytes
-  }
-
   get receivedBytes(): number | undefined {
     return this.#channel.receivedBytes
   }

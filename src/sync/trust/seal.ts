@@ -41,7 +41,7 @@ export class Opener {
    */
   open(frame: Uint8Array): Uint8Array | undefined {
     if (frame.length < COUNT_BYTES + TAG_BYTES) throw untrusted()
-    const count = countOf(frame)
+    const count = Number(new DataView(frame.buffer, frame.byteOffset).getBigUint64(0))
     if (count < this.#next) return undefined
     const plain = this.#decrypt(frame, count)
     this.#next = count + 1
@@ -70,10 +70,6 @@ function cipherNonce(count: number): Uint8Array {
   const nonce = new Uint8Array(CIPHER_NONCE_BYTES)
   new DataView(nonce.buffer).setBigUint64(CIPHER_NONCE_BYTES - COUNT_BYTES, BigInt(count))
   return nonce
-}
-
-function countOf(frame: Uint8Array): number {
-  return Number(new DataView(frame.buffer, frame.byteOffset).getBigUint64(0))
 }
 
 function untrusted() {
