@@ -1,7 +1,7 @@
-/** The path that a rollout uses for the app served with `--app`. */
+/** The pseudo-path under which nodes report their version of the web app that `--app` serves. */
 export const APP_PATH = '_skerry/app'
 
-/** A program's report on a setting. */
+/** A program's report that it has applied a setting (an entry with configuration), or refuses it. */
 export interface Applied {
   /**
    * The reported version: the later of the entry's `created` and `updated`, or the member `version`
@@ -15,7 +15,7 @@ export interface Applied {
   readonly inUse?: boolean | undefined
 }
 
-/** Returns the path that overrides a setting at one node during a trial. */
+/** Returns the path of the entry that overrides a setting at one node during a trial (a canary release). */
 export function trialPath(path: string, node: string): string {
   return `${path}@${node}`
 }

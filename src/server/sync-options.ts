@@ -17,7 +17,7 @@ interface SyncParts {
   readonly accessControl: AccessControl
   readonly headers: PeerHeaders
   readonly log: LinkLog
-  /** The facts for this node's fleet report. */
+  /** Supplies this node's report on its own health, which is gossiped to all nodes. */
   readonly about: () => OwnFacts
   /** Notified of each measurement of clock offsets. */
   readonly clock: SteadyClock

@@ -5,7 +5,7 @@ import type { Link } from './link/link.ts'
 import type { SyncOptions } from './options.ts'
 import { ClockOffsets } from './clock/offsets.ts'
 
-/** A drifted clock counts as right again below this fraction of the limit, so that the warning does not flap. */
+/** Fraction of the allowed drift below which a clock counts as right again. The gap keeps the warning from flapping. */
 const STEADY_SHARE = 0.5
 
 /** Corrects the store's clock by the peers' clocks, and reports those that drift. */
@@ -32,7 +32,7 @@ export class PeerClocks {
     this.#checkDrift(peer.nodeId, Number(clockOffsetNs / NS_PER_MS))
   }
 
-  /** Restamps local writes made while the clock was ahead. */
+  /** Gives corrected timestamps to unacknowledged local writes that were made while the clock was ahead. */
   async restamp(): Promise<void> {
     // Restamping scans the whole store, so concurrent callers share one run.
     this.#restamping ??= this.#options.store.restamp().finally(() => (this.#restamping = undefined))

@@ -1,6 +1,6 @@
 import type { SkerryError } from '../core/errors.ts'
 
-/** A replication event for operators. Repeats are reported once. */
+/** An event of replication that an operator should see in the log. */
 export type SyncEvent =
   | {
       /** The link has opened, and changes flow in both directions. */
@@ -57,7 +57,10 @@ export type SyncEvent =
       readonly refusal: string | undefined
     }
   | {
-      /** This node began a new epoch, after a rollback of its data or a correction of its clock. */
+      /**
+       * This node gave its change feed a new epoch (identity), after a rollback of its data or a correction of its
+       * clock.
+       */
       readonly type: 'renewed'
       readonly epoch: string
     }

@@ -14,8 +14,8 @@ export const DEFAULT_REPAIR_INTERVAL_MS = 600_000
 export const DEFAULT_COLLECT_INTERVAL_MS = 60_000
 
 /**
- * The minimum of `tombstoneTtlMs`. Tombstones must outlive a silent link, since a peer that resumes on the same link
- * is not checked for staleness.
+ * The minimum of `tombstoneTtlMs`. Tombstones must outlast the timeout of a silent link, since a peer is checked for
+ * missed deletes only when it links again.
  */
 export const MIN_TOMBSTONE_TTL_MS = 60_000
 
@@ -59,13 +59,16 @@ export interface SyncOptions {
    * MIN_TOMBSTONE_TTL_MS}.
    */
   readonly tombstoneTtlMs?: number
-  /** Paths and globs where the leader's state wins over that of a stale peer. Default: an operator decides. */
+  /**
+   * Paths and globs where the leader's data wins over that of a peer that has missed purged deletes. Default: an
+   * operator decides.
+   */
   readonly leaderWins?: readonly string[]
-  /** Data of at least this many characters is sent in parts, beside the stream. Default 131,072. */
+  /**
+   * Entry data of at least this many characters is sent in parts, so that it delays no other change. Default 131,072.
+   */
   readonly partsFrom?: number
-  /** Compresses frames. Default: links are not compressed. */
   readonly zlib?: Zlib
-  /** The compression mode. Default `auto`. */
   readonly compress?: CompressMode
   /**
    * True if the link with the leader is paid by the byte. On a node without a leader, it marks all links. Default
@@ -80,12 +83,11 @@ export interface SyncOptions {
   readonly maxClockDriftMs?: number
   /** Called when one of two concurrent versions overrules the other, once that is durable. */
   readonly onConflict?: (conflict: Conflict) => void
-  /** Supplies this node's report to the fleet. Default: no reports are sent or received. */
+  /** Supplies this node's health report for gossip. Default: no reports are sent or received. */
   readonly about?: () => OwnFacts
   /**
    * Called on each measurement of a peer's clock; returns the local clock's jump since the last call, in nanoseconds.
    */
   readonly onClockMeasured?: () => bigint
-  /** Called with events for operators. */
   readonly onEvent?: (event: SyncEvent) => void
 }

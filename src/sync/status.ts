@@ -27,14 +27,16 @@ export interface LinkStatus {
   readonly unshared: readonly string[]
   /** True if the rights of this node at the peer limit what is shared. */
   readonly bounded?: true
-  /** Sequence numbers of this node's feed not yet acknowledged, over all keys; 0 means caught up. */
+  /**
+   * The distance between the end of this node's change feed and the peer's acknowledged position; 0 means caught up.
+   */
   readonly unacknowledged: number
   /** Shared keys that the repair has not finished. */
   readonly unrepaired: readonly string[]
   readonly repairing: RepairProgress | undefined
   /**
-   * Keys for which the peer treats this node as stale, and withholds old versions that may undo deletes. After a new
-   * epoch, this lasts until the first repair is done and the peer has caught up to that point.
+   * Keys for which this node may have missed deletes that the peer has purged, so the peer withholds its old versions.
+   * After a new epoch, this lasts until the first repair is done and the peer has caught up to that point.
    */
   readonly doubted: readonly string[]
   /** The peer's clock minus this node's, in milliseconds, measured with each ping; undefined before the first pong. */
@@ -59,7 +61,6 @@ export interface LinkStatus {
   readonly unsupportedPaths: { readonly count: number; readonly named: readonly string[] }
 }
 
-/** The progress of a link's repair. */
 export type RepairStatus = Pick<LinkStatus, 'peer' | 'open' | 'unrepaired' | 'repairing'>
 
 /** A dialed address that has no link at the moment. */
@@ -72,22 +73,21 @@ export interface WaitingStatus {
   readonly lastError: string | undefined
 }
 
-/** The status of a known peer, linked or not. */
 export interface PeerStatus {
   readonly peer: string
   readonly linked: boolean
-  /** False if the peer keeps data in memory only; tombstones and commits then don't wait for it. */
+  /** False if the peer keeps data in memory only. Tombstone collection and quorums then don't wait for it. */
   readonly durable: boolean
   /** True if an operator has declared the peer gone. */
   readonly forgotten: boolean
-  /** Time at which the peer last linked or was forgotten, in Unix milliseconds. */
+  /** Time at which the peer last linked or was declared gone, in Unix milliseconds. */
   readonly sinceMs: number
   /** The end of the last link, in Unix milliseconds; undefined if unknown. */
   readonly endedMs: number | undefined
   readonly keys: readonly string[]
-  /** The last measured lag by key; empty if the peer is forgotten, or away and not durable. */
+  /** The last measured lag by key; empty if the peer was declared gone, or is an unlinked in-memory node. */
   readonly lag: readonly KeyLag[]
-  /** Number of the peer's versions withheld here. */
+  /** Number of the peer's versions that wait here for an operator's decision, since they may undo a delete. */
   readonly withheld: number
   /** Number of lost links with the peer in the last 15 minutes; at most 100. */
   readonly recentLosses: number
@@ -108,15 +108,15 @@ export interface SyncStatus {
   readonly traffic: readonly PeerTraffic[]
   /** The leader's addresses; undefined without a leader. */
   readonly leader: LeaderStatus | undefined
-  /** This node's announced move, if any. */
+  /** The new address that this node has announced to its followers, if any. */
   readonly relocation: RelocationStatus | undefined
   /** Tombstones collected since startup, and the error of the last round, if any. */
   readonly collection: { readonly collected: number; readonly lastError: string | undefined }
-  /** Versions that may undo a delete, which wait for an operator to decide. */
+  /** Number of versions that wait for an operator's decision, since they may undo a delete. */
   readonly withheld: number
   /** Node ids claimed by several processes, as from a copied data directory. Only one of them is linked. */
   readonly clones: readonly CloneStatus[]
-  /** Versions overruled by concurrent writes since startup. */
+  /** Number of versions that lost to a concurrent write since startup. */
   readonly conflicts: number
   /** Number of writes that wait for their commit level. */
   readonly waitingCommits: number

@@ -53,7 +53,6 @@ export interface SyncExtension {
  * one link for each peer. Local reads and writes never wait for it.
  */
 export class Sync {
-  /** This node's view of all nodes. */
   readonly fleet: Fleet
   readonly addresses: Addresses
   readonly leadership: Leadership
@@ -64,7 +63,6 @@ export class Sync {
   readonly #tombstoneTtlMs: number
   /** All links, also during their handshake, each with its dialer. */
   readonly #links = new Map<Link, Dialer | undefined>()
-  /** Admitted links by peer id. */
   readonly #admitted = new Map<string, Link>()
   readonly #clocks: PeerClocks
   readonly #host: LinkHost
@@ -73,10 +71,10 @@ export class Sync {
   readonly #collector: Collector
   readonly #commits: Commits
   readonly #admission: Admission
-  /** The last count of withheld versions, by event type and peer. */
+  /** The last count of versions that wait for an operator's decision, by event type and peer. */
   readonly #withheldCounts = new Map<string, number>()
   #conflicts = 0
-  /** The store's epoch at the last check, to detect a new one. */
+  /** The epoch (identity) of the store's change feed at the last check, to detect a new one. */
   #epoch: string
   #stopped = false
 
@@ -153,7 +151,6 @@ export class Sync {
     return extension
   }
 
-  /** Starts dialing, tombstone collection and gossip. */
   start(): void {
     this.#unwatch = this.#options.store.watch(() => {
       // A new epoch may also begin outside a link.
@@ -215,7 +212,6 @@ export class Sync {
     })
   }
 
-  /** The progress of each link's repair. */
   get repairs(): RepairStatus[] {
     return [...this.#links.keys()].map(repairStatus)
   }
@@ -231,9 +227,9 @@ export class Sync {
   }
 
   /**
-   * Declares a node gone on all nodes, so that tombstones and commits no longer wait for it. If it returns, its old
-   * versions that may undo deletes are withheld. A pivot peer (`pivot:host:port`) is forgotten only here, until its
-   * next contact.
+   * Declares a node gone on all nodes, so that tombstones and commits no longer wait for it. If it returns, an operator
+   * decides on its old versions, since they may undo deletes. A pivot peer (`pivot:host:port`) is forgotten only here,
+   * until its next contact.
    * @throws SKERRY_PEER_UNKNOWN if the id is unknown
    * @throws SKERRY_PEER_LINKED if the node is linked: stop it first
    */
@@ -242,8 +238,8 @@ export class Sync {
   }
 
   /**
-   * Reserves a slot for a write that waits for a commit level. The level counts this node and its durable,
-   * unforgotten peers that share the path. Silent peers and unreached addresses count too; pivot peers don't.
+   * Reserves a slot for a write that waits for acknowledgements. The quorum counts this node and the peers that store
+   * the path on disk, reachable or not, and addresses never reached. Pivot peers and nodes declared gone don't count.
    * @throws SKERRY_COMMITS_TOO_MANY if too many writes wait
    */
   async reserve(asked: CommitAsked): Promise<CommitPlace> {
@@ -337,7 +333,7 @@ export class Sync {
     this.#admission.assertFirst(link)
   }
 
-  /** Admits and records a peer, unless it is a clone or the link is a duplicate. */
+  /** Admits and records a peer, unless the link is a duplicate or another process is linked under the same id. */
   async #admit(link: Link, hello: Hello): Promise<KnownPeer | undefined> {
     await this.fleet.load()
     await this.#admission.admit(link, hello, () => this.fleet.positions.begin(hello.nodeId))
@@ -356,7 +352,10 @@ export class Sync {
     return this.#admitted.get(nodeId)?.session?.has(changes, seq) === true
   }
 
-  /** Corrects the clock and restamps after a measurement, since the local clock may have jumped. */
+  /**
+   * Corrects the local clock after a peer's clock was measured, and then the timestamps of writes made while it was
+   * ahead.
+   */
   #measured(link: Link): void {
     if (this.#admitted.get(link.peer?.nodeId ?? '') !== link) return
     this.#clocks.note(link)
@@ -396,7 +395,7 @@ export class Sync {
     dialer?.ended(error)
   }
 
-  /** Closes the links of an earlier epoch, so that they repeat their handshake with the new one. */
+  /** Closes all links if the store's feed has a new epoch (identity), so that they repeat their handshake. */
   #renewed(): void {
     const { epoch } = this.#options.store
     if (epoch === this.#epoch) return

@@ -2,13 +2,16 @@ import type { Env } from '../../core/env.ts'
 import { UNANSWERED_MS } from '../../sync/fleet/fleet.ts'
 import type { Link } from '../../sync/link/link.ts'
 
-/** A link is probed after this silence. Only a metered link stays silent for so long while it works. */
+/** Silence after which a peer is pinged. Only a metered link, which pings rarely, stays silent for so long. */
 const QUIET_MS = 20_000
 
-/** A probe outlasts {@link UNANSWERED_MS}, even if its timer fires early. */
+/** Timeout of a ping. It slightly exceeds the time after which a silent peer is shown as away. */
 const PROBE_MS = UNANSWERED_MS + 100
 
-/** Each peer has a budget of 180 probes, enough for an hour of questions. It regains one every 30 minutes: 0.5 MB a month. */
+/**
+ * Size of each peer's token bucket: enough pings for an hour of polling. One more every 30 minutes costs 0.5 MB a
+ * month.
+ */
 const BUDGET_PROBES = 180
 const REFILL_MS = 1_800_000
 
@@ -26,8 +29,8 @@ export class Probes {
   }
 
   /**
-   * Resolves once the peer has answered or counts as away.
-   * @param isUrgent true to probe regardless of the budget
+   * Pings a quiet peer, and waits for its answer or the timeout.
+   * @param isUrgent true to ping even if the peer's budget of pings is used up
    */
   async probe(link: Link, isUrgent: boolean): Promise<void> {
     if (link.wire.silentMs < QUIET_MS || link.wire.unansweredMs >= UNANSWERED_MS) return

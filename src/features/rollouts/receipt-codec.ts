@@ -2,7 +2,7 @@ import { type Packable, readCount, readText, readTuple } from '../../core/codec.
 import { skerryError } from '../../core/errors.ts'
 import { pathFault } from '../../core/path.ts'
 
-/** Limit on the receipts of one node. */
+/** Limit on the settings that one node reports on. */
 export const MAX_RECEIPTS = 100
 
 export const MAX_VERSION_CHARACTERS = 64

@@ -24,7 +24,7 @@ function labelOf({ data }: Entry): string | undefined {
   return oneLine(String(JSON.parse(member)), MAX_VERSION_CHARACTERS)
 }
 
-/** Resolves the version in a program's report. Only the current version gets an id, so no other counts as applied. */
+/** Resolves the version named in a report. An outdated version gets an empty id, so it never counts as applied. */
 export function namedVersion(entry: Entry, { version }: Applied, hash: Hash): SettingVersion {
   const present = versionOf(entry, hash)
   const name = String(version ?? present.name)
@@ -32,7 +32,10 @@ export function namedVersion(entry: Entry, { version }: Applied, hash: Hash): Se
   return { id: '', name: oneLine(name, MAX_VERSION_CHARACTERS) }
 }
 
-/** @throws SKERRY_REQUEST_INVALID, since a misspelt `error` must not pass for a success */
+/**
+ * Validates a report, and refuses unknown members: a misspelt `error` must not pass for a success.
+ * @throws SKERRY_REQUEST_INVALID
+ */
 export function assertApplied(given: unknown): asserts given is Applied {
   const isObject = typeof given === 'object' && given !== null && !Array.isArray(given)
   const { version = '', error = '', inUse = false, ...others } = (given ?? {}) as Applied
@@ -48,8 +51,8 @@ export function assertApplied(given: unknown): asserts given is Applied {
 }
 
 /**
- * Applies a program's report to a receipt. A repeated report keeps its first time, and a refusal keeps the earlier
- * applied version.
+ * Updates a node's receipt for a setting with a new report. A repeated report keeps the time of the first, and a
+ * refusal keeps the version applied earlier.
  */
 export function amended(
   { path, applied }: Receipt,
@@ -66,7 +69,10 @@ export function amended(
   return { path, applied: { ...version, sinceMs: isSame ? applied.sinceMs : nowMs, inUse } }
 }
 
-/** The state of a version according to a receipt; undefined if the receipt is about other versions. */
+/**
+ * Looks up whether the receipt says that a version is refused, applied or in use; undefined if it is about other
+ * versions.
+ */
 export function stateOf(
   receipt: Receipt | undefined,
   { id }: SettingVersion,
@@ -77,7 +83,7 @@ export function stateOf(
 }
 
 /**
- * Parses a program's report. A stamp as `version` is kept as text, since it exceeds a safe integer.
+ * Parses a program's report. A timestamp in nanoseconds as `version` is kept as text, since it exceeds a safe integer.
  * @throws SKERRY_REQUEST_INVALID
  */
 export function readApplied(json: string): Applied {

@@ -2,7 +2,7 @@ import type { Store } from '../../store/store.ts'
 import { DurableMap } from '../../sync/protocol/records.ts'
 import { readReceipts, type Receipt, receiptTuples } from './receipt-codec.ts'
 
-/** The durable record of the receipts of this node and its peers, by node id. */
+/** The stored receipts (reports on applied settings) of this node and its peers, by node id. */
 export class Receipts extends DurableMap<readonly Receipt[]> {
   constructor(store: Store) {
     super(store, 'applied/', { write: receiptTuples, read: readReceipts })

@@ -1,6 +1,6 @@
 /**
- * The states of a version at a node. The link reports `received`; the node's program reports the
- * later ones.
+ * The states of a setting's version at a node. Replication reports `received`; the node's program reports the later
+ * ones.
  */
 export const ROLLOUT_STATES = ['waiting', 'received', 'refused', 'applied', 'in use'] as const
 export type RolloutState = (typeof ROLLOUT_STATES)[number]
@@ -27,7 +27,7 @@ export interface Trial {
   readonly reason?: string
 }
 
-/** The progress of a setting's present version among the peers of a node. */
+/** The progress of a setting's current version among the peers of a node. */
 export interface Rollout {
   readonly path: string
   /**

@@ -24,7 +24,7 @@ import { Receipts } from './receipts.ts'
 import type { Rollout, RolloutNode } from './rollout.ts'
 import { Trials } from './trials.ts'
 
-/** Age up to which a version counts as being rolled out. Probes for such a version ignore the budget. */
+/** Age up to which a version counts as still being rolled out. Its peers are then pinged without a rate limit. */
 const FRESH_VERSION_NS = 3_600_000n * NS_PER_MS
 
 /**
@@ -69,7 +69,7 @@ export class Rollouts implements SyncExtension {
     })
   }
 
-  /** Reports the version of the page that this node serves; undefined if it serves none. */
+  /** Reports the version of the web app that this node serves; undefined if it serves none. */
   reportApp(name: string | undefined): Promise<void> {
     return this.#enqueue(() =>
       name === undefined
@@ -79,8 +79,8 @@ export class Rollouts implements SyncExtension {
   }
 
   /**
-   * Sends all receipts on a new link. An empty list is sent too, since the peer may have receipts from before a disk
-   * loss here.
+   * Sends all of this node's receipts on a new link. An empty list is sent too, since it clears the receipts that the
+   * peer kept from before this node lost its disk.
    */
   async opened(link: Link): Promise<void> {
     await this.#load()
@@ -93,7 +93,7 @@ export class Rollouts implements SyncExtension {
   }
 
   /**
-   * Starts a trial: the named nodes get the data first, and all nodes get it once those have applied it.
+   * Starts a trial (a canary release): the named nodes get the data first, and all others once those have applied it.
    * @throws SKERRY_NOT_FOUND, SKERRY_REQUEST_INVALID
    */
   beginTrial(path: string, data: string, nodes: readonly string[]): Promise<void> {
@@ -123,7 +123,10 @@ export class Rollouts implements SyncExtension {
     return this.lastKnown()
   }
 
-  /** Like {@link all}, at once and without pings: a metered peer may be shown as linked for minutes after it left. */
+  /**
+   * Lists all rollouts at once, without pinging quiet peers. A peer on a metered link may be shown as linked for
+   * minutes after it left.
+   */
   async lastKnown(): Promise<Rollout[]> {
     await this.#load()
     const all = await Promise.all(this.#reportedPaths.map((path) => this.#rollout(path)))
@@ -137,7 +140,7 @@ export class Rollouts implements SyncExtension {
     return this.#rollout(path)
   }
 
-  /** The first 100 paths with a receipt, except the entries of trials. */
+  /** The first 100 paths that nodes report on, without the temporary entries of trials. */
   get #reportedPaths(): string[] {
     const isOfTrial = (path: string) =>
       path.includes('@') && this.#trials.of(path.slice(0, path.lastIndexOf('@')))
@@ -205,8 +208,8 @@ export class Rollouts implements SyncExtension {
   }
 
   /**
-   * Lists the peers that receive the path from this node, except its leader. For the app, lists the peers that serve
-   * one.
+   * Lists the peers that replicate the path from this node, except its leader. For the web app, lists the peers that
+   * serve one.
    */
   #peersOf(path: string): string[] {
     const { known, admitted } = this.#context
@@ -260,7 +263,7 @@ export class Rollouts implements SyncExtension {
     link.wire.send({ kind: 'receipts', receipts: receiptTuples(receipts) })
   }
 
-  /** Runs changes one at a time. After each, checks whether a trial has passed or failed. */
+  /** Runs changes one at a time. After each, checks whether a trial (a canary release) has passed or failed. */
   #enqueue(change: () => Promise<unknown>): Promise<void> {
     return this.#inTurn(async () => {
       await this.#load()

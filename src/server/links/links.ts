@@ -7,7 +7,7 @@ import type { ReplicationPosition } from '../../sync/peers/lag.ts'
 import type { PeerStatus, RepairStatus, SyncStatus } from '../../sync/status.ts'
 import type { Sync, SyncExtension } from '../../sync/sync.ts'
 
-/** Limit on the deferred versions counted. */
+/** Limit on counting the future-dated versions that the store hides. */
 const MAX_DEFERRED = 1000
 
 /**
@@ -35,7 +35,6 @@ export class Links {
     this.#sync = make()
   }
 
-  /** True if this server runs the links. */
   get running(): boolean {
     return this.#running
   }
@@ -69,22 +68,22 @@ export class Links {
     return this.#sync.addresses.hasSynced()
   }
 
-  /** Signals that this node's fleet report has changed. */
+  /** Signals that this node's report on its own health has changed, so that it is sent to the peers. */
   tell(): void {
     if (this.#running) this.#sync.fleet.gossip.changed()
   }
 
-  /** Signals that somebody is reading the fleet status; see `Fleet.look`. */
+  /** Pings quiet peers, so that a status request shows which of them are still reachable. */
   look(): void {
     if (this.#running) this.#sync.fleet.look()
   }
 
-  /** The number of versions hidden for a future stamp, capped at 1,000. Updated with the lag. */
+  /** The number of future-dated versions that the store hides, capped at 1,000. `measureLag` updates it. */
   get deferred(): number {
     return this.#deferred
   }
 
-  /** Counts deferred versions and, if this server runs the links, measures the lag; see `Sync.measureLag`. */
+  /** Counts the future-dated versions and, if this server runs the links, measures the replication lag of the peers. */
   async measureLag(): Promise<void> {
     this.#deferred = (await this.#store.aside(MAX_DEFERRED)).length
     if (this.#running) await this.#sync.measureLag()
@@ -103,7 +102,7 @@ export class Links {
   }
 
   /**
-   * Forgets a node; see `Sync.forget`.
+   * Declares a node gone, so that tombstones and commits no longer wait for it.
    * @throws SKERRY_LEASE_LOST if no server runs the links at the moment
    */
   async forget(nodeId: string): Promise<void> {
@@ -113,7 +112,7 @@ export class Links {
   }
 
   /**
-   * The addresses and moves of leaders.
+   * The part that manages the leader's addresses, and announces a new address of this node.
    * @throws SKERRY_LEASE_LOST if another server runs the links
    */
   get leadership(): Leadership {
@@ -122,7 +121,7 @@ export class Links {
   }
 
   /**
-   * Adds an extension to the links, and a new one whenever they restart with the lease.
+   * Adds a protocol extension. A new one is made whenever the links restart, as when this server regains the lease.
    * @returns a getter of the current extension, which throws SKERRY_LEASE_LOST if another server runs the links
    */
   extend<T extends SyncExtension>(make: (sync: Sync) => T): () => T {
@@ -141,7 +140,7 @@ export class Links {
   }
 
   /**
-   * Reserves a slot for a write with a commit level; see `Sync.reserve`.
+   * Reserves a slot for a write that waits for acknowledgements from other nodes.
    * @throws SKERRY_LEASE_LOST if another server runs the links, and so gets the acknowledgements
    */
   async reserve(asked: CommitAsked): Promise<CommitPlace> {
@@ -149,7 +148,6 @@ export class Links {
     return this.#sync.reserve(asked)
   }
 
-  /** Closes all links gracefully. */
   async stop(): Promise<void> {
     this.#stopped = true
     this.#unwatch()

@@ -10,7 +10,10 @@ export interface LeaderStanding {
   readonly sinceMs?: number
 }
 
-/** Returns undefined for a node without a leader. With several, it prefers one that is out of step. */
+/**
+ * Derives a node's sync state with its leader; undefined without a leader. Of several leaders, it picks one that is out
+ * of sync.
+ */
 export function standingOf({ links, waiting, peers }: SyncStatus): LeaderStanding | undefined {
   const since = (peer: string | undefined): { sinceMs?: number } => {
     const sinceMs = peers.find((known) => known.peer === peer)?.endedMs

@@ -6,10 +6,10 @@ import type { Dialer } from '../link/dialer.ts'
 import type { Field } from '../protocol/fields.ts'
 import { DurableMap } from '../protocol/records.ts'
 
-/** The name of a note that exists once the first sync has completed. */
+/** The name of the stored flag that marks the first sync as complete. */
 const SYNCED = 'synced'
 
-/** The id of the node found at an address; empty in the record of an older release, which stored no id. */
+/** The stored id of the node found at an address. Older releases stored no id, which is read as ''. */
 const FOUND_NODE: Field<string> = {
   write: (nodeId) => nodeId,
   read: (value) => (typeof value === 'string' ? value : ''),
@@ -22,7 +22,10 @@ export class Addresses {
   /** The node last found at each address. The key is the hash of the address, which may have any characters. */
   readonly #reached: DurableMap<string>
   readonly #dialers: Dialer[] = []
-  /** Ids already searched for. Each is searched once, so that two nodes can't keep triggering each other's dials. */
+  /**
+   * Inbound peers that have already triggered a redial. Each triggers only one, so that two nodes can't keep triggering
+   * each other.
+   */
   readonly #sought = new Set<string>()
   #hasSynced = false
 
@@ -58,7 +61,9 @@ export class Addresses {
     await this.#reached.load((hash) => configured.has(hash))
   })
 
-  /** Dialers of other nodes, except those followed by another protocol. */
+  /**
+   * The dialers that lead to other nodes over native links: not to this node itself, nor to a peer of another protocol.
+   */
   get linked(): readonly Dialer[] {
     const others = this.#dialers.filter((dialer) => !dialer.isOwn)
     // Fast path: tombstone collection asks often, and most nodes have only native links.
@@ -80,8 +85,8 @@ export class Addresses {
   }
 
   /**
-   * Redials the unreached addresses, since an inbound peer may be at one of them. Until then, commit levels count that
-   * peer twice.
+   * Redials the addresses that were never reached, since a new inbound peer may be at one of them. Until that is known,
+   * a quorum counts the peer and the address as two nodes.
    */
   async seek(nodeId: string): Promise<void> {
     if (this.#dialers.length === 0 || this.#sought.has(nodeId)) return

@@ -6,7 +6,6 @@ export interface DialedNode {
   readonly urls: readonly string[]
   /** True for the leader, whose clock is the reference. */
   readonly leads: boolean
-  /** The keys offered to that node. */
   readonly offer: Offer
 }
 

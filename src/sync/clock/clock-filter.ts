@@ -12,7 +12,7 @@ export interface ClockSample {
 /** Number of samples kept: 80 s at one ping every 10 s. */
 const MAX_SAMPLES = 8
 
-/** A longer round trip means queueing, usually in one direction. Such a sample gives only bounds for the offset. */
+/** Round trip above which packets were queued, usually in one direction. Such a sample only bounds the clock offset. */
 const SLOW_ROUND_TRIP_MS = 2000
 
 /** The combined rounding error of two wall clocks that count whole milliseconds. */

@@ -22,8 +22,8 @@ export class ClockOffsets {
   }
 
   /**
-   * The correction for the local clock: the leader's offset, or else the median of all offsets including its own 0,
-   * which ignores a single bad clock.
+   * Computes the correction for the local clock: the leader's offset, or else the median of all offsets. The median
+   * includes 0 for this node, and ignores a single bad clock.
    */
   correction(): bigint {
     const leader = this.#leader === undefined ? undefined : this.#offsets.get(this.#leader)

@@ -5,7 +5,6 @@ import type { Ping, Pong } from '../protocol/messages.ts'
 /** Limit on unanswered pings. Pongs are matched to them by order. */
 const MAX_UNANSWERED = 16
 
-/** The send time of a ping. */
 interface SentPing {
   readonly wallNs: bigint
   readonly atMs: number

@@ -8,18 +8,18 @@ import type { KnownPeers } from '../peers/known.ts'
 /** Limit on the writes that wait for their commit level at once. */
 export const MAX_WAITING_COMMITS = 10_000
 
-/** Limit for one caller, so that it can't starve others. */
+/** Limit on the waiting writes of one caller, so that it can't starve others. */
 export const MAX_WAITING_OF_CALLER = 2_500
 
 /** The changes of one write that replicate to the same set of nodes. */
 export interface CommitGroup {
-  /** The nodes that count towards the commit level. */
+  /** The nodes whose acknowledgements count towards the write's quorum. */
   readonly nodes: readonly string[]
   /** Sequence numbers by path. */
   readonly changes: ReadonlyMap<string, number>
 }
 
-/** A group with the nodes that have acknowledged it. */
+/** The changes of a write for one set of nodes, with the nodes that have acknowledged them. */
 interface CountedGroup extends CommitGroup {
   /** The highest sequence number in the group. */
   readonly seq: number
@@ -35,13 +35,12 @@ interface WaitingWrite extends CommitAsked {
 /** Tests whether a node has the changes or newer ones of their paths; `seq` is their highest sequence number. */
 type HasChanges = (nodeId: string, changes: ReadonlyMap<string, number>, seq: number) => boolean
 
-/** Tracks writes that wait for their commit level. The owner calls `progressed` after each acknowledgement. */
+/** Tracks writes that wait for acknowledgements from other nodes. Call `progressed` after each acknowledgement. */
 export class Commits {
   readonly #env: Env
   readonly #has: HasChanges
   readonly #waiting = new Set<WaitingWrite>()
   #reserved = 0
-  /** Reserved slots by caller. */
   readonly #slotsByCaller = new Map<string, number>()
   #stopped = false
 
@@ -114,7 +113,7 @@ export class Commits {
     }
   }
 
-  /** Resolves all waiting and future writes with their current result. */
+  /** Ends the wait of all current and future writes, with the acknowledgements that they have so far. */
   stop(): void {
     this.#stopped = true
     for (const waiting of this.#waiting) this.#finish(waiting)

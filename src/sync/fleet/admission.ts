@@ -8,7 +8,9 @@ import type { Hello } from '../protocol/messages.ts'
 /** Time for an existing link to answer a ping, before a new link with the same peer id replaces it. */
 const PROBE_MS = 2_000
 
-/** A refused clone redials at least every 30 s, so after this silence it is gone. */
+/**
+ * Time for which a refused process with a duplicate node id stays listed. It redials at least every 30 s while it runs.
+ */
 const REFUSED_FOR_MS = 120_000
 
 /** Limit on the refused processes listed for one node id. */
@@ -28,21 +30,20 @@ export interface CloneStatus {
   readonly holders: readonly CloneHolder[]
 }
 
-/** The refused processes with one node id, by their run. */
+/** The refused processes that claim one node id, by the random id of each process. */
 type Refusals = Map<string, { readonly address: string | undefined; readonly atMs: number }>
 
-/** Keeps one link for each peer, and refuses duplicates and clones. */
+/** Keeps one link for each peer. It refuses duplicate links, and clones: other processes with the same node id. */
 export class Admission {
   readonly #context: SyncContext
   readonly #admitted: Map<string, Link>
   readonly #links: ReadonlyMap<Link, Dialer | undefined>
   readonly #refused = new Map<string, Refusals>()
-  /** Running merges of ended links, by peer id. */
+  /** The unfinished merges of changes received on ended links, by peer id. */
   readonly #merging = new Map<string, Promise<void>>()
   /** Callbacks that wait for the end of a peer's link, by peer id. */
   readonly #waiters = new Map<string, (() => void)[]>()
 
-  /** @param links all links that have not ended, each with its dialer */
   constructor(context: SyncContext, links: ReadonlyMap<Link, Dialer | undefined>) {
     this.#context = context
     this.#admitted = context.admitted
@@ -100,7 +101,7 @@ export class Admission {
     onAdmitted()
   }
 
-  /** Makes the peer's next link wait for the merges of an ended one. */
+  /** Makes the peer's next link wait until the changes received on an ended link are merged. */
   awaitMerges(nodeId: string, link: Link): void {
     const before = this.#merging.get(nodeId)
     const settled = Promise.all([before, link.session?.settled()]).then(() => {
@@ -129,7 +130,9 @@ export class Admission {
     return old.dialed === mineIsLower
   }
 
-  /** Records a refused clone. It keeps dialing, so it is reported only once. */
+  /**
+   * Records a refused process with the id of a linked peer. It keeps dialing, so only its first attempt is reported.
+   */
   #refuseClone(old: Link, link: Link): void {
     const { nodeId: peer, run } = link.peer!
     const refusals = this.#recentRefusals(peer)

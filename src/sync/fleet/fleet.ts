@@ -15,34 +15,33 @@ import type { Forget } from '../protocol/messages.ts'
 import { ReplicationPositions } from './positions.ts'
 
 /**
- * Interval of saving the traffic counts and the current time. After a crash, that time stands in for the end of the
- * links.
+ * Interval of saving the traffic counts and the current time. After a crash, links count as ended at the saved time.
  */
 const SAVE_INTERVAL_MS = 600_000
 
 /** A peer is shown as away when a ping is unanswered for this long. */
 export const UNANSWERED_MS = 4000
 
-/** The state of a peer's disk, by the code with which it ends a link. */
+/** Maps the error code with which a peer closes a link to the state of its disk. */
 const DISK_STATES: ReadonlyMap<string, 'full' | 'failed'> = new Map([
   ['SKERRY_STORE_FULL', 'full'],
   ['SKERRY_REDIS_FULL', 'full'],
   ['SKERRY_STORE_FAILED', 'failed'],
 ])
 
-/** This node's view of all nodes: their health, their links, and the last known state of those away. */
+/** This node's view of all nodes: their health, their links, and the last known state of unreachable ones. */
 export class Fleet {
   readonly quality: LinkQuality
   readonly traffic: Traffic
   readonly gossip: Gossip
   readonly positions: ReplicationPositions
   readonly #context: SyncContext
-  /** False if this node neither sends nor keeps reports. */
+  /** False if this node neither sends nor keeps the health reports of nodes. */
   readonly #isReporting: boolean
   readonly #departures: Departures
   #cancel: CancelTimer = () => undefined
 
-  /** @param about supplies this node's report; undefined turns reports off */
+  /** @param about supplies this node's health report; undefined turns reports off */
   constructor(context: SyncContext, about: (() => OwnFacts) | undefined) {
     const { store, env } = context
     this.#context = context
@@ -54,7 +53,6 @@ export class Fleet {
     this.gossip = new Gossip(context, about, () => this.#peers)
   }
 
-  /** Loads the saved state; does nothing after the first success. */
   readonly load = untilDone(() => this.#load())
 
   start(): void {
@@ -68,14 +66,14 @@ export class Fleet {
     await this.#saveLinkedUntil()
   }
 
-  /** The nodes' reports, this node's first; empty if reporting is off. */
+  /** The health reports of all nodes, this node's first; empty if reporting is off. */
   get reports(): readonly NodeReport[] {
     const [own, ...others] = this.gossip.reports
     if (own === undefined) return []
     return [{ ...own, peers: own.peers.map((peer) => this.#withSilence(peer)) }, ...others]
   }
 
-  /** Pings quiet peers, to freshen the status. */
+  /** Pings quiet peers, so that a status request shows which of them are still reachable. */
   look(): void {
     for (const link of this.#context.admitted.values()) link.wire.look()
   }
@@ -86,14 +84,14 @@ export class Fleet {
     return sinceMs === undefined ? peer : { ...peer, linked: false, sinceMs }
   }
 
-  /** The last sign of life of a linked peer with an overdue pong, in Unix milliseconds; undefined for other nodes. */
+  /** Returns the time of a linked peer's last message, in Unix milliseconds, if its answer to a ping is overdue. */
   silentSinceMs(nodeId: string): number | undefined {
     const link = this.#context.admitted.get(nodeId)
     if (link === undefined || link.wire.unansweredMs < UNANSWERED_MS) return undefined
     return Math.round(Number(this.#context.env.now() / NS_PER_MS) - link.wire.silentMs)
   }
 
-  /** Measures the lag of all peers, and records which linked ones are late. */
+  /** Measures the replication lag of all peers, and records since when each linked peer has been far behind. */
   async measureLag(): Promise<void> {
     await this.positions.survey.measure()
     const { known, admitted } = this.#context
@@ -114,8 +112,8 @@ export class Fleet {
   }
 
   /**
-   * Records the end of an admitted link.
-   * @param error the reason, with the peer's own as its cause
+   * Records the end of a peer's link.
+   * @param error the reason; its `cause` has the peer's error code if the peer closed the link
    */
   ended({ peer, clockOffsetNs }: Link, error: SkerryError): void {
     this.quality.noteEnd(peer!.nodeId, error)
@@ -140,7 +138,10 @@ export class Fleet {
       await this.#departures.update(nodeId, { replacedBy })
   }
 
-  /** @throws SKERRY_PEER_UNKNOWN, SKERRY_PEER_LINKED; see `Sync.forget` */
+  /**
+   * Declares a node gone, here and on all other nodes.
+   * @throws SKERRY_PEER_UNKNOWN, SKERRY_PEER_LINKED
+   */
   async forget(nodeId: string): Promise<void> {
     const { store, known, unlinked, admitted } = this.#context
     if (await unlinked.drop(nodeId)) return
@@ -157,7 +158,9 @@ export class Fleet {
     )
   }
 
-  /** Applies a peer's list of forgotten nodes, except to this node and those linked with it. */
+  /**
+   * Applies a peer's list of nodes that were declared gone. This node and its linked peers are skipped: they are alive.
+   */
   async receiveForgotten({ nodes }: Forget): Promise<void> {
     const { store, admitted } = this.#context
     for (const [nodeId, since] of nodes) {
@@ -166,7 +169,7 @@ export class Fleet {
     }
   }
 
-  /** Marks a node as forgotten and, if that is new, passes it on to all peers. */
+  /** Marks a node as gone and, if that is new, passes it on to all peers. */
   async #forgetEverywhere(nodeId: string, since: bigint): Promise<void> {
     const { known, admitted } = this.#context
     if (!(await known.forget(nodeId, since))) return

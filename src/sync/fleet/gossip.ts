@@ -7,8 +7,8 @@ import type { Link } from '../link/link.ts'
 const MAX_REPORTS = 1000
 
 /**
- * Fleet size up to which inbound peers get all reports. Beyond it they get only this node's, so that a leader's
- * traffic grows linearly with its nodes.
+ * Number of nodes up to which inbound peers get the reports of all nodes. Beyond it they get only this node's report,
+ * so that a leader's traffic grows linearly with its followers.
  */
 export const MAX_RELAYED_REPORTS = 100
 
@@ -24,21 +24,20 @@ const CHARACTERS_PER_SECOND = 50_000
 /** Minimum interval between reports on a metered link: `up` from the dialing node, `down` to it. */
 const METERED_PAUSE_MS = { up: 600_000, down: 3_600_000 }
 
-/** Lag below this is left out of reports, so that they rarely change. */
+/** Replication lag below this is left out of gossiped reports, so that they rarely change. */
 const MIN_REPORTED_LAG_MS = 10_000
 
-/** A node's report of itself, without its links. */
+/** The facts that a node reports on itself, such as version and disk space. */
 export type OwnFacts = Omit<NodeReport, 'id' | 'madeMs' | 'peers'>
 
-/** A report with its wire text. */
 interface EncodedReport {
   readonly report: NodeReport
   readonly text: string
 }
 
 /**
- * Spreads node reports from link to link, so that each node learns of those beyond its peers. Only changed reports
- * are sent, and only to peers that accept them.
+ * Spreads the health reports of nodes by gossip, so that each node also knows nodes that it has no link with. Only
+ * changed reports are sent, and only to peers that accept them.
  */
 export class Gossip {
   readonly #context: SyncContext
@@ -91,7 +90,7 @@ export class Gossip {
     return [this.#report(about()), ...this.#others().map(({ report }) => report)]
   }
 
-  /** A node's latest report as received, if any. */
+  /** Returns a node's latest report as the JSON text that was received. */
   textOf(nodeId: string): string | undefined {
     return this.#reports.get(nodeId)?.text
   }

@@ -6,7 +6,7 @@ import type { KeyLag } from '../peers/lag.ts'
 /** Limit on the link losses remembered for each peer. */
 const MAX_LOSSES = 100
 
-/** A peer is late while it lacks a change of this age. */
+/** Replication lag from which a peer counts as late. */
 const LATE_SECONDS = 30
 
 /** Close codes that do not indicate a network problem. */
@@ -30,8 +30,8 @@ export class LinkQuality {
   }
 
   /**
-   * Records since when a linked peer is late. The age of a change does not show that, since imported and relayed
-   * changes are old on arrival.
+   * Records since when a linked peer has been late. The lag itself can't show that: it is the age of a change, and
+   * imported or relayed changes are already old on arrival.
    */
   noteLag(nodeId: string, lag: readonly KeyLag[]): void {
     if (lag.every(({ seconds }) => seconds < LATE_SECONDS)) this.#lateSinceMs.delete(nodeId)

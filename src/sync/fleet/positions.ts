@@ -9,8 +9,8 @@ interface FinalPositions {
 }
 
 /**
- * Each known peer's acknowledged position in this store's feed, from its current or last link. For a peer not linked
- * since startup it is the saved position, which may lag slightly.
+ * Tracks how far each known peer has acknowledged this store's change feed. For a peer not linked since startup it uses
+ * the saved position, which may be slightly behind.
  */
 export class ReplicationPositions {
   readonly survey: LagSurvey
@@ -44,7 +44,10 @@ export class ReplicationPositions {
     return this.#context.known.all.flatMap((peer) => this.of(peer))
   }
 
-  /** A peer's position for each shared key; none if it is forgotten, or away and not durable. */
+  /**
+   * Lists a peer's acknowledged position for each shared key. The list is empty if the peer was declared gone, or is an
+   * unlinked in-memory node.
+   */
   of(peer: KnownPeer): ReplicationPosition[] {
     const session = this.#context.admitted.get(peer.nodeId)?.session
     if (peer.forgotten || (!peer.durable && session === undefined)) return []

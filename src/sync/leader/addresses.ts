@@ -10,10 +10,9 @@ const NOTE = 'leader'
 /** Limit on the announced addresses kept. */
 const MAX_ANNOUNCED = 8
 
-/** An address announced by the leader. */
 interface AnnouncedAddress {
   readonly url: string
-  /** The leader's id at that address; no other node is followed there. */
+  /** The node id that the leader has at that address; a link with any other node there is refused. */
   readonly node: string
 }
 
@@ -26,7 +25,7 @@ interface SavedAddresses {
   readonly announced: readonly AnnouncedAddress[]
   /** The stamp of the latest announcement; 0 if none. */
   readonly stamp: bigint
-  /** True if the first of `announced` is a move that was not withdrawn. */
+  /** True if the first address in `announced` is the leader's current announcement; false once that is withdrawn. */
   readonly moves: boolean
 }
 
@@ -46,13 +45,11 @@ export class LeaderAddresses {
   readonly #store: Store
   #saved: SavedAddresses
 
-  /** @param configured the addresses in the options */
   constructor(store: Store, configured: readonly string[]) {
     this.#store = store
     this.#saved = { configured, named: configured, announced: [], stamp: 0n, moves: false }
   }
 
-  /** Loads the saved state; does nothing after the first success. */
   readonly load = untilDone(() => this.#load())
 
   /** All addresses, in dialing order. */
@@ -61,7 +58,6 @@ export class LeaderAddresses {
     return [...new Set([...announced.map(({ url }) => url), ...named])]
   }
 
-  /** The addresses set by an operator. */
   get named(): readonly string[] {
     return this.#saved.named
   }
@@ -72,26 +68,26 @@ export class LeaderAddresses {
     return moves ? announced[0]?.url : undefined
   }
 
-  /** The leader id expected at an announced address; undefined if any node is accepted. */
+  /** Returns the node id that the leader announced for an address; undefined if any node is accepted there. */
   nodeAt(url: string): string | undefined {
     const { announced, named } = this.#saved
     return named.includes(url) ? undefined : announced.find((each) => each.url === url)?.node
   }
 
-  /** Replaces all addresses with an operator's. */
+  /** Replaces all of the leader's addresses with those from an operator. */
   async name(urls: readonly string[]): Promise<void> {
     await this.load()
     await this.#save({ ...this.#saved, named: urls, announced: [], moves: false })
   }
 
-  /** True if the announcement is not the one already applied. */
+  /** True if the leader's announcement of a new address has not been applied yet. */
   async isNew({ stamp }: Relocation): Promise<boolean> {
     await this.load()
     return stamp !== this.#saved.stamp
   }
 
   /**
-   * Applies an announcement: its address is tried first from now on.
+   * Applies the leader's announcement of a new address, which is dialed first from now on.
    * @param linked the leader's current address, which is kept
    */
   async take({ stamp, url, node }: Relocation, linked: string): Promise<void> {

@@ -14,7 +14,7 @@ const ANSWERS = `${NOTE}/`
 /** A follower's response after its leader has announced a new address. */
 export interface FollowerStatus {
   readonly node: string
-  /** `unaware`: not linked since the announcement; `outdated`: its version does not support announcements. */
+  /** `unaware`: the follower has not linked since the announcement; `outdated`: its release can't follow a move. */
   readonly state: 'knows' | 'refuses' | 'unaware' | 'outdated'
   /** The reason if the follower refuses. */
   readonly refusal: string | undefined
@@ -30,7 +30,7 @@ export interface RelocationStatus {
   readonly nodes: readonly FollowerStatus[]
 }
 
-/** Announcements and answers are stored in their wire format. */
+/** The stored form of an announcement, which equals its wire format. */
 const MOVE = FORMATS.relocation.body
 const ANSWER = FORMATS['relocation-answer'].body
 
@@ -44,10 +44,8 @@ export class Announcement {
     this.#store = store
   }
 
-  /** Loads the saved state; does nothing after the first success. */
   readonly load = untilDone(() => this.#load())
 
-  /** The latest announcement, if any. */
   get current(): Relocation | undefined {
     return this.#current
   }

@@ -20,14 +20,14 @@ export interface LeaderStatus {
   readonly told: string | undefined
 }
 
-/** Follows a leader that moves, and announces moves of this node. */
+/** Handles changes of a leader's address: follows this node's leader to a new one, and announces this node's own. */
 export class Leadership {
   /** The dialer and the addresses of this node's leader; undefined without a leader. */
   leader: { readonly dialer: Dialer; readonly addresses: LeaderAddresses } | undefined
   readonly #context: SyncContext
   readonly #trust: LeaderTrust
   readonly #announcement: Announcement
-  /** The stamp of a refused announcement, which the leader repeats on every link. */
+  /** The stamp of the last refused announcement. The leader repeats it on every link, but it is reported only once. */
   #refusedStamp: Relocation['stamp'] | undefined
 
   constructor(context: SyncContext, trust: LeaderTrust) {
@@ -36,7 +36,7 @@ export class Leadership {
     this.#announcement = new Announcement(context.store)
   }
 
-  /** Registers the dialer of the leader, which still has the addresses from the options. */
+  /** Registers the dialer of this node's leader. Its addresses must still be those from the options. */
   follow(dialer: Dialer): void {
     this.leader = { dialer, addresses: new LeaderAddresses(this.#context.store, dialer.urls) }
   }
@@ -63,7 +63,6 @@ export class Leadership {
     await this.#publish(url, node)
   }
 
-  /** Withdraws the announced move. */
   async withdraw(): Promise<void> {
     await this.#announcement.load()
     if (this.#announcement.current?.url === undefined) return
@@ -100,7 +99,6 @@ export class Leadership {
     this.#sendAnnouncement(link)
   }
 
-  /** Handles a leader's announcement or a follower's answer. */
   receive(link: Link, message: Relocation | RelocationAnswer): Promise<void> {
     return message.kind === 'relocation'
       ? this.#follow(link, message)

@@ -1,8 +1,11 @@
 import { httpUrl } from '../../core/address.ts'
 
-/** The authentication settings that limit where a node follows its leader. */
+/** The authentication settings that decide whether a node follows its leader to a new address. */
 export interface LeaderTrust {
-  /** True if links are sealed with a secret: no token is sent then, and only holders of the secret can link. */
+  /**
+   * True if links are encrypted with the cluster secret. No token is sent then, and only holders of the secret can
+   * link.
+   */
   readonly sealed: boolean
   /**
    * Hosts that may get this node's token, besides the operator's addresses; `*.example.com` matches subdomains.

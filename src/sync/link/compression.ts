@@ -4,13 +4,16 @@ import type { Message } from '../protocol/messages.ts'
 /** Larger frames are sent uncompressed, since compressing them would block the event loop. */
 export const MAX_DEFLATED_BYTES = 4 * 1024 * 1024
 
-/** Shorter frames save fewer bytes than the compressed frame's header adds. */
+/** Size below which a frame is sent uncompressed, since the header of a compressed frame would outweigh the saving. */
 const MIN_DEFLATED_BYTES = 48
 
 /** Size of the dictionary, the last bytes of the earlier frames. Both sides of a link must use the same size. */
 const DICTIONARY_BYTES = 4096
 
-/** Messages that contain text. The others are short, or consist of hashes. */
+/**
+ * The kinds of messages that are worth compressing, since they contain text. The others are short, or consist of
+ * hashes.
+ */
 const COMPRESSIBLE = new Set<Message['kind']>([
   'changes',
   'entries',
@@ -20,7 +23,7 @@ const COMPRESSIBLE = new Set<Message['kind']>([
   'receipts',
 ])
 
-/** The port to raw DEFLATE (RFC 1951) with a preset dictionary. */
+/** Raw DEFLATE (RFC 1951) with a preset dictionary, as supplied by the platform. */
 export interface Zlib {
   deflate(bytes: Uint8Array, dictionary: Uint8Array): Uint8Array
   /** Throws if the bytes are damaged, or inflate to more than `maxBytes`. */

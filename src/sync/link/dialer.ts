@@ -8,10 +8,12 @@ import type { Channel, Transport } from '../protocol/transport.ts'
 /** A link that lasts this long resets the backoff. */
 const STEADY_MS = 10_000
 
-/** The longest time from one attempt to the next, so that a node is linked within 30 s of its network's return. */
+/** The longest time between two attempts to dial, so that a node is linked within 30 s once its network is back. */
 const MAX_ATTEMPT_INTERVAL_MS = 25_000
 
-/** A failed attempt shortens the next pause by its duration, up to the timeout of a dial. */
+/**
+ * The timeout of a dial. The duration of a failed attempt, up to this limit, counts towards the interval of attempts.
+ */
 const MAX_ATTEMPT_MS = 10_000
 
 export interface DialerHost {
@@ -28,8 +30,8 @@ export class Dialer {
   /** True if the dialed node is the leader, whose clock is the reference. */
   readonly leads: boolean
   /**
-   * True if this node itself answered last, as when all nodes get the same peer list. The address is still dialed,
-   * since a load balancer may route it elsewhere next time.
+   * True if the address led to this node itself, as when all nodes get the same peer list. It is still dialed, since a
+   * load balancer may route it elsewhere next time.
    */
   isOwn = false
   /** The node's addresses, tried in order; a lost link starts again at the first. */
@@ -42,7 +44,6 @@ export class Dialer {
   /** Serial number of the latest attempt; results of earlier ones are ignored. */
   #attempt = 0
   #cancel: CancelTimer = () => undefined
-  /** Index of the current address. */
   #urlIndex = 0
   /** The last reported failure, by address. */
   readonly #reported = new Map<string, string>()
@@ -67,7 +68,7 @@ export class Dialer {
     this.#dial(attempt).catch((error: unknown) => this.#retry(messageOf(error), { attempt }))
   }
 
-  /** Dials now instead of after the pause, unless there is a link or the first attempt is still under way. */
+  /** Skips the backoff and dials now, unless there is a link or the first attempt is still under way. */
   hurry(): void {
     if (this.#stopped || this.link !== undefined || this.failures === 0) return
     this.#cancel()
@@ -91,12 +92,10 @@ export class Dialer {
     this.#cancel()
   }
 
-  /** Resets the reported failures once the link opens. */
   opened(): void {
     this.#reported.clear()
   }
 
-  /** Schedules a redial after the link ends. */
   ended(error: SkerryError): void {
     const nodeId = this.link?.peer?.nodeId
     const isLost = this.link?.open === true
@@ -122,7 +121,9 @@ export class Dialer {
     this.link = this.#host.link(channel, this)
   }
 
-  /** Schedules the next attempt: at the first address after a lost link, else at the next. */
+  /**
+   * Schedules the next dial: of the first address after a lost link, and of the next address after a failed attempt.
+   */
   #retry(reason: string, { attempt, isLost = false }: { attempt: number; isLost?: boolean }): void {
     if (attempt !== this.#attempt) return
     this.lastError = reason

@@ -28,25 +28,25 @@ const MAX_WAITING = 1000
 /** The services and callbacks of a node for its links. */
 export interface LinkHost extends WireHost, SessionHost {
   readonly traffic: Traffic
-  /** True if this node accepts node reports. */
+  /** True if this node accepts the gossiped health reports of nodes. */
   readonly reports: boolean
   /** Returns this node's preferred link settings, towards its leader or another node. */
   preferences(leads: boolean, isRemote: boolean): LinkPreferences
   /** Called when this node has dialed itself. */
   metSelf(link: Link): void
-  /** Throws if the peer has another link. Runs synchronously on its hello, so that the peer keeps that link. */
+  /**
+   * Throws if this node has already dialed the peer at another address. It runs at once on the peer's hello, before the
+   * peer could replace the working link with this one.
+   */
   assertFirst(link: Link): void
-  /** Called after the peer's hello. */
   greeted(link: Link): Promise<void>
   /** Called after each measurement of the peer's clock, even before admission. */
   measured(link: Link): void
-  /** Admits the peer or throws; resolves to its previous record. */
+  /** Admits the peer or throws; resolves to the stored record from its previous link, if any. */
   admit(link: Link, hello: Hello): Promise<KnownPeer | undefined>
-  /** Called when the handshake is complete. */
   opened(link: Link): void
   /** Handles a message from an admitted peer. Its later messages wait for the result. */
   receive(link: Link, message: NodeMessage): Promise<void> | void
-  /** Called once, when the link has ended. */
   ended(link: Link, error: SkerryError): void
 }
 
@@ -64,7 +64,6 @@ export interface LinkOrigin extends TokenHolder {
   readonly dialed: boolean
   /** True if the peer is this node's leader. Default false. */
   readonly leads?: boolean
-  /** The keys that this node offers to share. */
   readonly offer: Offer
 }
 
@@ -79,10 +78,9 @@ export class Link {
   readonly remoteAddress: string | undefined
   /** True if the peer is this node's leader. */
   readonly leads: boolean
-  /** The epoch in this node's hello. */
+  /** The epoch (identity) of this node's change feed when the link began. */
   readonly epoch: string
   readonly wire: Wire
-  /** The peer's hello, once received. */
   peer: Hello | undefined
   /** The replication over this link; undefined until the peer is admitted. */
   session: Session | undefined

@@ -30,7 +30,7 @@ import { Handover } from '../tombstones/handover.ts'
 import { NOTHING_WITHHELD, type WithheldCounts } from '../tombstones/withheld-counts.ts'
 import type { Wire } from './wire.ts'
 
-/** Multiplier of the repair interval on a metered link: 6 hours instead of 10 minutes by default. */
+/** Factor by which repairs are rarer on a metered link: every 6 hours instead of 10 minutes by default. */
 const METERED_REPAIR_FACTOR = 36
 
 /** The services and callbacks of a node for its sessions. */
@@ -42,7 +42,7 @@ export interface SessionHost extends IntakeHost {
   emit(event: SyncEvent): void
   /** Called after each acknowledgement from a peer. */
   acknowledged(nodeId: string): void
-  /** Called when the store begins a new epoch, which ends all links. */
+  /** Called when the store gives its change feed a new epoch (identity), which ends all links. */
   renewed(): void
 }
 
@@ -69,7 +69,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   readonly leads: boolean
   readonly ownEpoch: string
   readonly sharing: Sharing
-  /** The shared keys; messages refer to them by index. */
+  /** The replicated paths and globs; messages refer to them by index. */
   readonly keys: readonly string[]
   readonly first: readonly string[]
   readonly checkpointed: readonly string[]
@@ -77,13 +77,16 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   readonly handover: Handover
   readonly intake: Intake
   readonly repairs: Repairs
-  /** This node's versions that the peer withholds. */
+  /** This node's versions that the peer keeps hidden for an operator's decision, since they may undo a delete. */
   unaccepted = NOTHING_WITHHELD
-  /** The peer's versions that this node withholds, as last reported to the peer. */
+  /** The peer's versions that this node keeps hidden for an operator's decision, as last reported to the peer. */
   #withheld = NOTHING_WITHHELD
   readonly #host: SessionHost
   readonly #handshake: Handshake
-  /** Keys whose repair has exchanged all entries, and has only the GC horizon left to adopt. */
+  /**
+   * Keys whose repair has exchanged all entries. Only the peer's GC horizon (its newest purged tombstone) is left to
+   * adopt.
+   */
   readonly #settling = new Set<string>()
   readonly #hidden = new HiddenChanges()
   #arrival: Arrival | undefined
@@ -115,7 +118,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
 
   readonly fail = (error: unknown): void => this.wire.close(error)
 
-  /** Sequence numbers of this node's feed not yet acknowledged, over all keys. */
+  /** The distance between the end of this node's change feed and the peer's acknowledged position. */
   get unacknowledged(): number {
     return this.store.seq - (this.#outgoing?.acknowledged.latest ?? 0)
   }
@@ -125,7 +128,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     return this.repairs.open.has(key) ? undefined : this.#outgoing?.position(key)
   }
 
-  /** True if the peer may still need the change, by stream or repair. */
+  /** True if the peer has not acknowledged the change yet, and shares its path. */
   isOwed(path: string, seq: number): boolean {
     const { sent } = this.sharing
     return sent.some((key) => matches(key, path) && seq > (this.position(key) ?? 0))
@@ -150,7 +153,10 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     return [...this.repairs.open]
   }
 
-  /** Keys for which the peer treats this node as stale, and withholds versions that may undo deletes. */
+  /**
+   * Keys for which this node may have missed deletes that the peer has purged. The peer withholds old versions under
+   * them.
+   */
   get doubted(): readonly string[] {
     return this.handover.doubted.at(this.#outgoing?.acknowledged.latest ?? 0)
   }
@@ -209,12 +215,15 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     return this.#outgoing?.has(changes, seq) === true && !this.#hidden.hides(changes)
   }
 
-  /** Requests a prompt acknowledgement up to `seq`. */
+  /** Asks the peer to acknowledge this node's changes up to `seq` promptly, for a write that waits for it. */
   ask(seq: number): void {
     this.#outgoing?.ask(seq)
   }
 
-  /** Saves acknowledgements, periodically and at close. With `isQuiet`, sends no frame that only moves the position. */
+  /**
+   * Saves the peer's acknowledgements. Called periodically, and when the link closes.
+   * @param isQuiet true to save traffic: no empty frame is sent just to advance the peer's checkpoint
+   */
   async saveProgress(isQuiet = false): Promise<void> {
     this.#sendHorizons()
     if (!isQuiet) this.#outgoing?.reportProgress()
@@ -232,7 +241,10 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     this.#outgoing?.close()
   }
 
-  /** Starts the outgoing stream from the peer's checkpoints, or a new epoch if they prove a rollback here. */
+  /**
+   * Starts the outgoing stream from the peer's checkpoints. If they prove that this store was rolled back, begins a new
+   * epoch instead, which ends the link.
+   */
   async #resume(resume: Resume): Promise<void> {
     const { store } = this
     const { positions, seen } = resume
@@ -262,7 +274,6 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     this.#beginRepairs()
   }
 
-  /** Starts the incoming stream. */
   #stream({ start, resumed, horizons, doubted }: Stream): void {
     const lengths = [resumed.length, horizons.length, doubted.length]
     if (this.#incoming !== undefined || lengths.some((length) => length !== this.keys.length)) {
@@ -312,8 +323,8 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   }
 
   /**
-   * Resends a version if the peer once had it and now offers an older one, as after collecting a tombstone. The stream
-   * alone would not repeat that version.
+   * Resends a version that the peer had received but has lost, as shown by an older version that it now sends. The
+   * stream alone never repeats a version.
    */
   #resendNewer(merged: Merged | undefined, known: HasSeen, offered: readonly Entry[]): void {
     // Ignore other frames merged with this one: `known` applies only to this frame.
@@ -343,13 +354,16 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     return this.handover.doubted.of(key) && this.#arrival?.had(found, key)
   }
 
-  /** Finishes a key's repair; the first one also adopts the peer's GC horizon. */
+  /**
+   * Finishes a key's repair. After the first one on a link, this node also adopts the peer's GC horizon (the stamp of
+   * its newest purged tombstone).
+   */
   async repaired(key: string): Promise<void> {
     if (this.repairs.open.has(key)) await this.#settleHorizon(key)
     else await this.#incoming?.repaired(key)
   }
 
-  /** Handles a raised GC horizon: the peer collected tombstones that this node may lack. */
+  /** Handles the peer's notice that it has purged tombstones that this node may never have received. */
   async #horizonRaised(raised: HorizonRaised): Promise<void> {
     const key = this.#key(raised)
     if (this.#incoming === undefined) throw skerryError('LINK_PROTOCOL', 'horizon before stream')
@@ -358,7 +372,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     if (!this.repairs.open.has(key) || this.#settling.has(key)) await this.#settleHorizon(key)
   }
 
-  /** Adopts the peer's GC horizon, and reports the sequence number from which merges respect it. */
+  /** Adopts the peer's GC horizon (the stamp of its newest purged tombstone), and confirms that to the peer. */
   async #settleHorizon(key: string): Promise<void> {
     const { store } = this
     this.#settling.add(key)
@@ -375,7 +389,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     await this.#reportWithheld()
   }
 
-  /** Sends a message, preceded by any raised GC horizons, which the peer must apply first. */
+  /** Sends a message. If tombstones were purged since the last one, first notifies the peer of that. */
   send(message: Message): number {
     this.#sendHorizons()
     return this.wire.send(message)
@@ -387,7 +401,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     for (const raised of due) this.wire.send(raised)
   }
 
-  /** Advances the settled position (see `Acknowledged`); true if there are acknowledgements to save. */
+  /** Settles the acknowledgements whose preceding changes from the peer are merged; true if any are unsaved. */
   #settle(): boolean {
     const acknowledged = this.#outgoing?.acknowledged
     if (acknowledged === undefined || this.#incoming === undefined) return false
@@ -400,7 +414,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     await this.#outgoing?.acknowledged.save(this, keys)
   }
 
-  /** Reports the peer's versions that this node withholds, if they have changed: to the operator, and to the peer. */
+  /** Reports a change in the peer's versions that wait here for an operator's decision: to the log, and to the peer. */
   async #reportWithheld(): Promise<void> {
     const { nodeId: peer } = this.peer
     await this.#host.withheldCounts.refresh()

@@ -14,7 +14,7 @@ import { Compression, isWorthDeflating, type Zlib } from './compression.ts'
 /** Interval of pings, and of saving replication progress. */
 export const PING_INTERVAL_MS = 10_000
 
-/** A tick that is nearer than this is skipped, so that a timer firing early does not tick twice. */
+/** A ping interval that ends sooner than this is skipped, so that a timer firing early does not ping twice. */
 const NEXT_PING_MS = 100
 
 /** Silence after which a link is closed. */
@@ -32,7 +32,9 @@ const METERED_PING_MS = 240_000
 /** The longest time until a silent metered link is closed. */
 export const LONGEST_METERED_SILENCE_MS = METERED_PING_MS + PING_INTERVAL_MS + LONGEST_SILENCE_MS
 
-/** Ping intervals between position-only frames on a metered link: 12 minutes. */
+/**
+ * Number of ping intervals between the empty frames that advance the peer's checkpoint on a metered link: 12 minutes.
+ */
 const METERED_PROGRESS_TICKS = 72
 
 /** Received bytes per ping interval above which the peer is sending data, not only pings and acknowledgements. */
@@ -44,14 +46,12 @@ const SLOW_ROUND_TRIP_MS = 10
 /** Limit on immediate retries of an unusable clock measurement. */
 export const MAX_CLOCK_RETRIES = 8
 
-/** Callbacks of a {@link Wire}. */
 export interface WireListener {
   message(message: Message, bytes: number): void
-  /** Called after each measurement of the peer's clock. */
   measured(): void
   /** Called for each frame sent or received, with its size after compression. */
   carried(way: TrafficDirection, bytes: number, message: Message): void
-  /** Called at each ping interval; `isQuiet` if a metered link skips reporting its position. */
+  /** Called at each ping interval. `isQuiet` is true if a metered link should send no progress this time. */
   tick(isQuiet: boolean): void
   /** Called once, whichever side closed the channel. */
   closed(error: SkerryError): void
@@ -65,12 +65,12 @@ export interface WirePeer {
 
 export interface WireHost {
   readonly env: Env
-  /** Partly received transfers, shared by all links of the node. */
+  /** The partly received large values, shared by all links of the node. */
   readonly partials: Partials
   /** Data of at least this many characters is sent in parts. */
   readonly partsFrom: number
   readonly zlib?: Zlib | undefined
-  /** True if tombstones outlive {@link LONGEST_METERED_SILENCE_MS}. Otherwise a metered link pings as others do. */
+  /** True if tombstones are kept long enough for a metered link to stay silent for minutes between pings. */
   readonly mayPingRarely?: boolean
 }
 
@@ -104,7 +104,7 @@ export class Wire {
   #clockRetries = 0
   #ticks = 0
   #lastPingMs: number
-  /** True if this interval's ping was already sent along with a pong. */
+  /** True if this interval's ping was already sent, together with the answer to the peer's ping. */
   #hasPinged = false
   #closed = false
   /** Time of the oldest unanswered ping, if any. */
@@ -157,14 +157,14 @@ export class Wire {
       : this.#env.monotonicMs() - this.#unansweredSinceMs
   }
 
-  /** Pings a quiet peer, to freshen the status. */
+  /** Pings the peer if it has been quiet, so that a status request shows whether it is still reachable. */
   look(): void {
     if (this.terms.metered) return
     if (this.silentMs >= QUIET_BEFORE_PING_MS && this.#unansweredSinceMs === undefined)
       this.#sendPing()
   }
 
-  /** Sends a message; returns its uncompressed size in bytes, including parts sent ahead. */
+  /** Sends a message; returns its uncompressed size in bytes, including large values that were uploaded ahead of it. */
   send(message: Message): number {
     if (this.#closed) return 0
     const number = this.#framesSent++
@@ -247,7 +247,7 @@ export class Wire {
     else this.#listener.message(message, bytes)
   }
 
-  /** Answers a ping. The dialing side adds its own ping, so that a node with many links wakes once for all. */
+  /** Answers a ping. The dialing side sends its own ping along, so that a leader with many links wakes up only once. */
   #answerPing(): void {
     this.send(this.#clock.answer())
     if (!this.#dialed || this.#hasPinged) return
@@ -311,7 +311,10 @@ export class Wire {
     this.#atLastTick = { framesSent: this.#framesSent, channelBytes: this.#channelBytes ?? 0 }
   }
 
-  /** The silence that counts towards the timeout. On a metered link, the usual pause between pings does not count. */
+  /**
+   * The peer's silence that counts towards the timeout. On a metered link, the usual pause between pings does not
+   * count.
+   */
   get #overdueMs(): number {
     if (!this.#pingsRarely) return this.silentMs
     return Math.max(this.unansweredMs, this.silentMs - METERED_PING_MS - PING_INTERVAL_MS)
@@ -326,7 +329,9 @@ export class Wire {
     return isTime || isInLongFrame || this.#awaitsAck
   }
 
-  /** Aligns the ticks of all links, so that the node wakes once for all of them. */
+  /**
+   * Schedules the next ping interval. The intervals of all links are aligned, so that the node wakes up once for all.
+   */
   #scheduleTick(): CancelTimer {
     const restMs = PING_INTERVAL_MS - (this.#env.monotonicMs() % PING_INTERVAL_MS)
     const delayMs = restMs < NEXT_PING_MS ? restMs + PING_INTERVAL_MS : restMs

@@ -3,19 +3,18 @@ import type { Hash } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import type { Part } from '../protocol/messages.ts'
 
-/** Size limit of a packed text sent in parts. */
+/** Limit on the encoded size of a value that is sent in parts. */
 const MAX_TEXT_BYTES = 1024 * 1024 * 1024
 
-/** Limit on the bytes kept of abandoned transfers. The latest transfer is kept regardless of its size. */
+/** Limit on the bytes kept of interrupted transfers, for resuming them. The latest is kept regardless of its size. */
 const MAX_ABANDONED_BYTES = 64 * 1024 * 1024
 
-/** A receiver of texts sent in parts. */
+/** A receiver of large values that arrive in parts. */
 export interface PartListener {
-  /** Called when a text is complete, whichever link brought the last part. */
+  /** Called when a large value is complete, whichever link brought its last part. */
   whole(id: string, text: string, bytes: number): void
 }
 
-/** A partly received text. */
 interface PartialText {
   readonly total: number
   readonly pieces: Uint8Array[]
@@ -24,12 +23,12 @@ interface PartialText {
 }
 
 /**
- * Keeps the received parts of large texts for all links of a node. Parts outlive their link, so none is sent twice.
- * Texts are identified by their hash, so any peer can continue a transfer.
+ * Keeps the received parts of large values for all links of a node. Parts outlive their link, so none is sent twice.
+ * Values are identified by their hash, so any peer can continue a transfer.
  */
 export class Partials {
   readonly #hash: Hash
-  /** Partial texts by hash, the most recently abandoned last. */
+  /** The incomplete values by their hash. An interrupted one moves to the end, so that the oldest are dropped first. */
   readonly #texts = new Map<string, PartialText>()
 
   constructor(hash: Hash) {

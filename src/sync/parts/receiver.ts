@@ -2,14 +2,16 @@ import { skerryError } from '../../core/errors.ts'
 import type { Part, PartReceived } from '../protocol/messages.ts'
 import type { Partials, PartListener } from './partials.ts'
 
-/** Limit on complete texts waiting for their frame: as many as a frame has entries. */
+/** Limit on the uploaded values that wait for the frame with their entries. It equals the entries of one frame. */
 const MAX_COMPLETE_TEXTS = 1000
 
-/** Limit on the bytes of complete texts. The oldest are dropped first, but the newest few are always kept. */
+/**
+ * Limit on the bytes of uploaded values that wait for their frame. The oldest are dropped, but a few are always kept.
+ */
 const MAX_COMPLETE_BYTES = 64 * 1024 * 1024
 const MIN_COMPLETE_TEXTS = 4
 
-/** Receives large data ahead of the frame that refers to it. */
+/** Receives large values in parts, and keeps them until the frame with their entries arrives. */
 export class PartReceiver implements PartListener {
   readonly #partials: Partials
   readonly #completeTexts = new Map<string, { readonly text: string; readonly bytes: number }>()
@@ -39,7 +41,7 @@ export class PartReceiver implements PartListener {
   }
 
   /**
-   * Returns the text that a frame refers to.
+   * Returns the uploaded value that a frame refers to by id.
    * @throws SKERRY_LINK_PROTOCOL if it was not received
    */
   named(id: string): string {
@@ -50,7 +52,7 @@ export class PartReceiver implements PartListener {
     return found.text
   }
 
-  /** Releases the texts of a decoded frame, and returns their size in bytes. */
+  /** Releases the uploaded values after their frame is decoded; returns the bytes that the frame referred to. */
   takeNamed(): number {
     const bytes = this.#referredBytes
     if (bytes > 0) this.#completeTexts.clear()

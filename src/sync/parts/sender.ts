@@ -8,7 +8,7 @@ import { SendWindow } from '../protocol/window.ts'
 /** The default size, in characters, from which entry data is sent in parts. */
 export const DEFAULT_PARTS_FROM = 128 * 1024
 
-/** The smallest data that is sent in parts is split into this many. */
+/** The number of parts of the smallest value that is sent in parts. This determines the size of all parts. */
 const PARTS_IN_SMALLEST = 8
 
 /** Limit on unacknowledged bytes of parts. */
@@ -27,7 +27,6 @@ interface Transfer {
   readonly failed: (error: SkerryError) => void
 }
 
-/** Hash and size of an uploaded text. */
 interface Uploaded {
   readonly id: string
   readonly bytes: number
@@ -36,8 +35,8 @@ interface Uploaded {
 const NONE: ReadonlyMap<string, Uploaded> = new Map()
 
 /**
- * Uploads large data in parts, ahead of its frame, resuming from the bytes that the peer already has. An adaptive
- * window leaves room for other frames.
+ * Uploads large values in parts, ahead of the frame with their entries. An upload resumes from the bytes that the peer
+ * already has. An adaptive window leaves bandwidth for other frames.
  */
 export class PartSender {
   /** Data of at least this many characters is sent in parts. */
@@ -64,8 +63,8 @@ export class PartSender {
   }
 
   /**
-   * Uploads the entries' large data. Frames refer to it, and other uploads wait, until the returned function is
-   * called. Undefined if no data is large.
+   * Uploads the entries' large values; undefined if there are none. Send the entries' frame next, and then call the
+   * returned function. Other uploads wait until then.
    */
   upload(entries: readonly Entry[]): Promise<() => void> | undefined {
     const texts = new Set<string>()
@@ -104,14 +103,13 @@ export class PartSender {
     return uploaded?.id
   }
 
-  /** Returns the size of the uploaded texts that the last frame referred to, and resets it. */
+  /** Returns the bytes of the uploaded values that the last frame referred to, and resets the count. */
   takeReferred(): number {
     const bytes = this.#referred
     this.#referred = 0
     return bytes
   }
 
-  /** Handles the peer's acknowledgement of a part. */
   received({ id, upTo }: PartReceived): void {
     const transfer = this.#transfer
     if (transfer?.id !== id || upTo > transfer.bytes.length) return
@@ -146,7 +144,9 @@ export class PartSender {
     })
   }
 
-  /** Fills the window. The upload ends with the last part sent, since frames keep their order. */
+  /**
+   * Sends parts until the window is full. The upload is done once its last part is sent, since frames keep their order.
+   */
   #fill(transfer: Transfer): void {
     const { id, bytes } = transfer
     const total = bytes.length

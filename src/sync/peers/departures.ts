@@ -3,7 +3,7 @@ import type { Store } from '../../store/store.ts'
 import { nullable, record, stamp, text } from '../protocol/fields.ts'
 import { DurableMap, readNote } from '../protocol/records.ts'
 
-/** The name of the note with the last time at which a link was up. After a crash, links count as ended at that time. */
+/** The name of the stored time at which a link was last up. After a crash, links count as ended at that time. */
 const LINKED_UNTIL = 'linked-until'
 
 /** A node's state at the end of its last link. */
@@ -14,7 +14,7 @@ export interface Departure {
   readonly clockOffset?: bigint | undefined
   /** The node's last report, as received. */
   readonly report?: string | undefined
-  /** The id of another node found at this node's address afterwards. */
+  /** The id of a different node that later answered at the departed node's address. */
   readonly replacedBy?: string | undefined
 }
 

@@ -13,10 +13,10 @@ const MAX_KNOWN_PEERS = 1000
 
 const PREFIX = 'peer/'
 
-/** The record of a past or current peer, or of a node reported as forgotten. */
+/** The stored record of a current or past peer, or of a node that another one reported as gone. */
 export interface KnownPeer {
   readonly nodeId: string
-  /** The peer's epoch on its last link. */
+  /** The epoch (identity) of the peer's change feed on its last link. */
   readonly epoch: string
   /** The keys sent to the peer on its last link. */
   readonly keys: readonly string[]
@@ -24,13 +24,13 @@ export interface KnownPeer {
   readonly receiveOnlyKeys: readonly string[]
   /** True if this node's rights at the peer limited the shared keys. */
   readonly bounded: boolean
-  /** False if the peer keeps data in memory only; tombstones and commits then don't wait for it. */
+  /** False if the peer keeps data in memory only. Tombstone collection and quorums then don't wait for it. */
   readonly durable: boolean
-  /** False if the peer's release accepts only some paths; see {@link isNarrow}. */
+  /** False if the peer's release accepts only paths of ASCII letters, digits, `_`, `.` and `-`. */
   readonly anyPath: boolean
   /** True if the peer follows this node; undefined for releases that don't report it. */
   readonly follows?: boolean | undefined
-  /** Time at which the peer last linked or was forgotten, in nanoseconds. */
+  /** Time at which the peer last linked or was declared gone, in nanoseconds. */
   readonly since: bigint
   /** True if an operator has declared the peer gone. */
   readonly forgotten: boolean
@@ -50,15 +50,14 @@ const PEER = record<Omit<KnownPeer, 'nodeId'>>({
 })
 
 /**
- * The durable record of peers. A tombstone waits for every peer that shares its path, reachable or not, unless that
- * peer is forgotten.
+ * The stored records of all peers. A tombstone is kept until every peer that shares its path has acknowledged it,
+ * reachable or not. Peers that were declared gone don't count.
  */
 export class KnownPeers {
   readonly #store: Store
   readonly #keys: readonly string[]
   readonly #peers: DurableMap<KnownPeer>
 
-  /** @param keys this node's shared keys */
   constructor(store: Store, keys: readonly string[]) {
     this.#store = store
     this.#keys = keys
@@ -68,7 +67,6 @@ export class KnownPeers {
     })
   }
 
-  /** Loads the peers; does nothing after the first success. */
   readonly load = untilDone(() => this.#peers.load())
 
   get all(): readonly KnownPeer[] {
@@ -84,12 +82,15 @@ export class KnownPeers {
     return sharedKeys(this.#keys, keys)
   }
 
-  /** The peers whose acknowledgements count: durable, and not forgotten. */
+  /** The peers whose acknowledgements count: they keep their data on disk, and were not declared gone. */
   get counted(): KnownPeer[] {
     return this.all.filter(({ durable, forgotten }) => durable && !forgotten)
   }
 
-  /** The counted peers with the keys that each should have, including keys blocked by missing rights. */
+  /**
+   * The peers that count towards a quorum, each with its keys. A peer whose rights limit the sharing counts for all
+   * keys.
+   */
   get sharing(): { readonly nodeId: string; readonly keys: readonly string[] }[] {
     return this.counted.map((peer) => {
       return { nodeId: peer.nodeId, keys: peer.bounded ? this.#keys : this.sharedWith(peer) }
@@ -97,8 +98,8 @@ export class KnownPeers {
   }
 
   /**
-   * A predicate for tombstones that can't be collected: a send-only peer never receives the delete, and would offer
-   * the entry again. Undefined without such a peer.
+   * A test for tombstones that must never be purged; undefined if there are none. A peer that only sends a path never
+   * receives its delete, and would bring the entry back.
    */
   get tombstonesThatStay(): CollectionRule['stays'] {
     // In-memory peers count too, since they offer the entry again while they run.
@@ -115,8 +116,8 @@ export class KnownPeers {
   }
 
   /**
-   * Builds the rule for tombstone collection.
-   * @param addresses number of configured nodes; while fewer are known, tombstones wait for the rest
+   * Builds the rule that decides which tombstones may be purged.
+   * @param addresses the number of configured nodes; while fewer are known, tombstones wait for the rest
    * @param others the peers of other protocols
    */
   rule(
@@ -170,14 +171,14 @@ export class KnownPeers {
     this.#peers.set(nodeId, peer)
   }
 
-  /** The forgotten nodes, in the form of a `forget` message. */
+  /** The nodes that an operator has declared gone, each with the time. */
   get forgotten(): Forget['nodes'] {
     return this.all
       .filter(({ forgotten }) => forgotten)
       .map(({ nodeId, since }) => [nodeId, since] as const)
   }
 
-  /** Marks a node as forgotten; false if it already is, or has linked since. */
+  /** Marks a node as gone; false if it already is, or has linked after that time. */
   async forget(nodeId: string, since: bigint): Promise<boolean> {
     const known = this.#peers.get(nodeId)
     if (known !== undefined && (known.forgotten || known.since >= since)) return false
@@ -188,7 +189,9 @@ export class KnownPeers {
     return true
   }
 
-  /** Picks a record to evict at the limit: the oldest in-memory or forgotten peer. */
+  /**
+   * Picks the record to evict when the table of peers is full: the oldest peer that is in-memory or was declared gone.
+   */
   #makeRoom(): string | undefined {
     if (this.#peers.size < MAX_KNOWN_PEERS) return undefined
     const free = this.all.filter(({ durable, forgotten }) => !durable || forgotten)

@@ -12,7 +12,7 @@ const MAX_SCANNED_CHANGES = 100_000
 /** Limit on the characters of paths and data read in one measurement, split evenly among peers and keys. */
 const MAX_SCANNED_CHARACTERS = 64 * 1024 * 1024
 
-/** Limit on the pairs of peer and key measured; others are reported as not counted. */
+/** Limit on the pairs of peer and key whose lag is measured. The lag of further pairs is reported as unknown. */
 const MAX_POSITIONS = 10_000
 
 const PAGE_CHANGES = 256
@@ -39,7 +39,7 @@ export interface KeyLag {
 /** A peer's acknowledged position in a store's feed, for one key. */
 export interface ReplicationPosition {
   readonly store: Store
-  /** The peer's name in the feed; its own changes are not lag. */
+  /** The name under which the feed records the peer's own changes. Those don't count as lag. */
   readonly peer: string
   readonly key: string
   readonly position: number
@@ -60,7 +60,6 @@ interface LagCount {
   readonly oldest: bigint | undefined
 }
 
-/** The remaining scan budget for one peer and key. */
 interface ScanBudget {
   changes: number
   characters: number
@@ -77,7 +76,6 @@ export class LagSurvey {
   #scanning: Promise<void> | undefined
   #nextMs = -Infinity
 
-  /** @param positions returns the positions to measure */
   constructor(env: Env, positions: () => readonly ReplicationPosition[]) {
     this.#env = env
     this.#positions = positions
@@ -99,7 +97,7 @@ export class LagSurvey {
     return this.#scanning
   }
 
-  /** The last measured lag. Zero without `more` means that the peer has certainly caught up. */
+  /** Returns the last measured lag of a peer and key. Zero entries without `more` means that the peer has caught up. */
   of(reached: ReplicationPosition): KeyLag {
     const { store, key, position } = reached
     if (position >= store.seq) return { key, entries: 0, seconds: 0, more: false }

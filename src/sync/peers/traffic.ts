@@ -11,16 +11,13 @@ const DAYS_KEPT = 31
 /** Limit on the keys counted separately for one peer and day. Further ones count as `**`. */
 const MAX_KEYS = 32
 
-/**
- * Labels for bytes without a key. The first covers pings, acknowledgements, reports and digests; the second, transfers
- * in parts.
- */
+/** The label for bytes that belong to no key: pings, acknowledgements, reports and digests. */
 const LINK_ITSELF = '(link)'
 const LARGE_VALUES = '(large values)'
 
 export type TrafficDirection = 'sent' | 'received'
 
-/** The bytes of the frames between this node and a peer: after compression, without seals and network headers. */
+/** The bytes exchanged with a peer, after compression and without the overhead of encryption and network headers. */
 export interface PeerTraffic {
   readonly peer: string
   /** The bytes by key since midnight UTC. */
@@ -79,7 +76,10 @@ export class Traffic {
     })
   }
 
-  /** Returns the counter of one link. It divides a frame among the keys by the size of its entries. */
+  /**
+   * Makes the function that counts one link's frames. A frame's bytes are divided among the keys by the size of its
+   * entries.
+   */
   counter(peer: string, keys: readonly string[]) {
     return (way: TrafficDirection, bytes: number, message?: Message): void => {
       const account = this.#accountOf(peer)
@@ -105,7 +105,6 @@ export class Traffic {
   }
 }
 
-/** The totals of all days, today first. */
 function totalsOf({ today, past = [] }: Account): DayTotals[] {
   return [today.map(({ key, sent, received }) => [key, sent + received] as const), ...past]
 }
@@ -155,7 +154,7 @@ function divide(
   return shares
 }
 
-/** The key to count a path under. `**` is broken down by first segment. */
+/** Picks the key under which a path's traffic is counted. For the key `**`, that is the path's first segment. */
 function keyOf(path: string, keys: readonly string[]): string {
   const key = keys.find((one) => matches(one, path))
   if (key !== EVERYTHING) return key ?? LINK_ITSELF

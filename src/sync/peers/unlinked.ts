@@ -4,7 +4,7 @@ import type { CollectionRule } from '../../store/replication.ts'
 export interface UnlinkedPeers {
   /** Loads the peers; does nothing after the first success. */
   load(): Promise<void>
-  /** True if any peer is recorded; even a dropped one may still have deleted entries. */
+  /** True if any such peer was ever recorded. Even a dropped one may still hold entries that were deleted here. */
   readonly any: boolean
   /** True if the peer at the address currently shares keys. */
   sharesAt(address: string): boolean
@@ -17,7 +17,6 @@ export interface UnlinkedPeers {
   waitFor(expired: bigint): CollectionRule['waitFor']
 }
 
-/** The default, for a node without another protocol. */
 export const NO_UNLINKED_PEERS: UnlinkedPeers = {
   load: () => Promise.resolve(),
   any: false,

@@ -3,7 +3,6 @@ import type { Entry } from '../../core/entry.ts'
 import { isNarrow } from '../../core/path.ts'
 import { type Hello, supports } from './messages.ts'
 
-/** An entry too large for a peer. */
 export interface OversizedEntry {
   readonly path: string
   readonly bytes: number
@@ -12,13 +11,13 @@ export interface OversizedEntry {
 /** The largest frame of a link, in bytes. */
 export const MAX_FRAME_BYTES = 16 * 1024 * 1024
 
-/** The largest data that fits a frame, leaving room for the rest of it. */
+/** The largest entry data that is sent inline, leaving room for the rest of the frame. */
 const MAX_WHOLE_BYTES = MAX_FRAME_BYTES - 1024 * 1024
 
 /** The maximum UTF-8 size of one UTF-16 code unit. */
 const CHARACTER_BYTES = 3
 
-/** Limits on the held-back entries that the status lists and counts. */
+/** Limit on the unsendable entries that the status lists. */
 const NAMED = 10
 const MAX_COUNTED = 10_000
 
@@ -34,7 +33,7 @@ export class EntryCarrier {
   readonly #link: CarrierLink
   readonly #takesParts: boolean
   readonly #takesAnyPath: boolean
-  /** Sizes of the entries held back because they exceed a frame and the peer accepts no parts, by path. */
+  /** The sizes of the entries that exceed a frame, by path. They can't be sent to a peer that accepts no parts. */
   readonly #oversized = new Map<string, number>()
   /** Paths held back because the peer does not accept their characters. */
   readonly #unsupported = new Set<string>()

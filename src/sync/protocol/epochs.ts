@@ -6,19 +6,21 @@ import {
 } from '../../store/store.ts'
 import type { Hello, Resume } from './messages.ts'
 
-/** True for the peer's current epoch, and for its former epochs that ended without data loss. */
+/** True if the peer's feed continues the epoch: it is the current one, or a former one that ended without data loss. */
 export function isItsEpoch({ epoch, previousEpochs }: Hello, other: string): boolean {
   return epoch === other || previousEpochs.includes(other)
 }
 
-/** True for this store's current epoch, and for its former epochs that ended without data loss. */
+/**
+ * True if this store's feed continues the epoch: it is the current one, or a former one that ended without data loss.
+ */
 export function isOwnEpoch({ epoch, formerly }: Store, other: string): boolean {
   return epoch === other || formerly.includes(other)
 }
 
 /**
- * The peer's saved acknowledgement, from its current or a former epoch; undefined if there is none. The position is 0
- * if this store has since lost that history.
+ * Returns the peer's saved acknowledgement; undefined if there is none, or the peer has lost its data since. Its `seq`
+ * is 0 if this store has lost the changes that were acknowledged.
  */
 export function savedAckOf(
   store: Store,
@@ -30,15 +32,15 @@ export function savedAckOf(
   return { epoch: saved.epoch, seq: isOwnEpoch(store, saved.ownEpoch) ? saved.seq : 0 }
 }
 
-/** True if the peer has acknowledged the change under the key, in its current epoch. */
+/** True if the peer has acknowledged the change `seq` under the key, and has not begun a new epoch since. */
 export function hasAcknowledged(store: Store, peer: Hello, key: string, seq: number): boolean {
   const ack = savedAckOf(store, peer, key)
   return ack?.epoch === peer.epoch && ack.seq >= seq
 }
 
 /**
- * Builds the `resume` message from the checkpoints of the peer's feed. The peer detects its own rollback if it lacks
- * one of these positions. Former epochs are included, since it may have ended one after a rollback.
+ * Builds the `resume` message, which tells the peer how far this node has merged its feed. A peer that does not know
+ * one of these positions detects that it was rolled back.
  */
 export function resumeOf(store: Store, peer: Hello, keys: readonly string[]): Resume {
   const known = (key: string): Position | undefined => {
@@ -54,13 +56,15 @@ export function resumeOf(store: Store, peer: Hello, keys: readonly string[]): Re
   return { kind: 'resume', positions, seen: known(HIGH_WATERMARK) }
 }
 
-/** True if the position proves that this store was rolled back. */
+/**
+ * True if a peer's checkpoint proves that this store was rolled back: it names a change that the store no longer has.
+ */
 export function provesRewind(store: Store, position: Position | undefined): boolean {
   if (position === undefined || store.knows(position)) return false
   return isOwnEpoch(store, position.epoch)
 }
 
-/** A later epoch in which the peer was already seen, if any. Only a rollback returns a store to an earlier one. */
+/** Detects a peer that was rolled back to an earlier epoch; returns the later epoch that this node has seen of it. */
 function laterEpochSeen(store: Store, peer: Hello, keys: readonly string[]): string | undefined {
   const seen = store.checkpoint(peer.nodeId, HIGH_WATERMARK)
   if (seen === undefined || isItsEpoch(peer, seen.epoch)) return undefined

@@ -16,7 +16,9 @@ export type Refer = (data: string) => string | undefined
 /** Returns the uploaded entry data that has the id. */
 export type Resolve = (id: string) => string
 
-/** The encoding of a value in a frame or a stored record. `read` throws SKERRY_CODEC_INVALID, and cites `name`. */
+/**
+ * The encoding of a value in a frame or a stored record. `read` throws SKERRY_CODEC_INVALID with `name` in the message.
+ */
 export interface Field<T> {
   readonly write: (value: T, refer?: Refer) => Packable
   readonly read: (value: unknown, name: string, resolve?: Resolve) => T
@@ -37,7 +39,7 @@ export const texts = list(text)
 /** The index of an entry's data in the tuple of the entry. */
 const DATA_INDEX = 4
 
-/** An entry. Data that was uploaded ahead of the frame is replaced by `[id]`. */
+/** The encoding of an entry. Large data that was uploaded ahead of the frame is replaced by `[id]`. */
 export const entry: Field<Entry> = {
   write(value, refer) {
     const tuple = entryTuple(value)
@@ -72,7 +74,7 @@ export function nullable<T>(field: Field<T>): Field<T | undefined> {
   }
 }
 
-/** Omits an undefined field at the end of a record. Before other fields, `filler` is written in its place. */
+/** Makes a field optional: if undefined, it is omitted at the end of a record, and written as `filler` elsewhere. */
 export function optional<T>(field: Field<T>, filler: Packable = null): Field<T | undefined> {
   return {
     isOmissible: true,
@@ -81,7 +83,7 @@ export function optional<T>(field: Field<T>, filler: Packable = null): Field<T |
   }
 }
 
-/** The field of each member of an object. */
+/** The encoding of each member of an object. */
 export type Fields<T> = { readonly [Name in keyof Required<T>]: Field<T[Name]> }
 
 /** Encodes an object as a tuple, in the order of `fields`. New fields are appended: older releases ignore them. */

@@ -57,13 +57,13 @@ const forgottenNode: Field<Forget['nodes'][number]> = {
   },
 }
 
-/** A tuple whose content is validated by the extension that receives it. */
+/** The encoding of a tuple that is passed on unchanged, for a feature to validate. */
 const opaque: Field<Packable> = {
   write: (value) => value,
   read: (value, name) => readTuple(value, name) as Packable,
 }
 
-/** The fields that the hello of every release has. */
+/** The fields of the handshake message that all releases send. */
 const FIRST_HELLO = {
   oldest: count,
   newest: count,
@@ -102,7 +102,7 @@ const hello: Field<Body<'hello'>> = {
   },
 }
 
-/** Encodes an offer without the two-way keys, which the hello already lists. */
+/** Encodes the keys that a node offers, without those in `keys`: the hello lists them separately. */
 function offerTuple({ sends, takes, follows }: Offer, keys: readonly string[]): Packable {
   const further = (offered: readonly string[]) => offered.filter((key) => !keys.includes(key))
   return [further(sends), further(takes), follows]
@@ -178,7 +178,7 @@ export function encodeFrame(frame: number, message: Message, refer?: Refer): Uin
   return pack([frame, KINDS.indexOf(message.kind), ...fields])
 }
 
-/** Marker in the first frame of a sealed link; the number is the version of the seal. */
+/** The marker in the first frame of an encrypted link. The number is the version of the encryption format. */
 export const SEAL_OFFER = 'skerry seal 1'
 
 /** A frame with its number decoded, so that a duplicate can be dropped before its message is read. */

@@ -15,7 +15,7 @@ const MAX_PREVIOUS_EPOCHS = 10
 /** Limit on the keys in a peer's offer. */
 const MAX_KEYS = 1000
 
-/** Builds this node's hello from its store, the fields that depend on the link, and the preferred link settings. */
+/** Builds the hello, the first message that this node sends on a link. */
 export function greeting(
   store: Store,
   { offer, bounded, reports }: { offer: Offer; bounded: boolean; reports: boolean },

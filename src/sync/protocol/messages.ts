@@ -19,7 +19,7 @@ export const OLDEST_PROTOCOL = 1
  */
 export const FEATURES = ['withheld', 'progress', 'had', 'paths', 'copy', 'receipts'] as const
 
-/** The feature that a node lists only to its leader, to receive announcements of a move. */
+/** The protocol extension that a node lists only to its leader, to be told when the leader's address changes. */
 export const FOLLOWS = 'relocation'
 
 /** True if the sender of a hello lists the protocol extension. */
@@ -39,13 +39,13 @@ export interface Hello {
   readonly epoch: string
   readonly run: string
   readonly durable: boolean
-  /** The two-way keys, for older nodes that don't read `offer`. */
+  /** The keys that replicate in both directions, for older nodes that don't read `offer`. */
   readonly keys: readonly string[]
   /** The sender's corrected wall time in nanoseconds, which older nodes rely on. */
   readonly clock: bigint
   /** Receive window: the limit on unacknowledged bytes of changes. */
   readonly window: number
-  /** The sender's former epochs that ended without data loss, newest first. */
+  /** The former epochs (identities) of the sender's change feed that ended without data loss, newest first. */
   readonly previousEpochs: readonly string[]
   /** True if the sender accepts large data in parts; omitted by older nodes. */
   readonly parts?: boolean | undefined
@@ -55,34 +55,41 @@ export interface Hello {
   readonly features?: readonly string[] | undefined
   /** The offered keys with their directions; omitted by older nodes. */
   readonly offer?: Offer | undefined
-  /** True if the receiver's rights limit the offer. */
+  /** True if the sender offers fewer keys than it has, since the receiver's token has limited rights. */
   readonly bounded?: boolean | undefined
   /** Keys to replicate before all others; omitted by older nodes. */
   readonly first?: readonly string[] | undefined
 }
 
-/** The sender's checkpoints in the receiver's feed, one for each shared key, in order. */
+/**
+ * The message that tells how far the sender has merged the receiver's change feed, so that the stream can resume there.
+ */
 export interface Resume {
   readonly kind: 'resume'
-  /** Positions in a former epoch of the receiver can't be resumed from, but can reveal a rollback. */
+  /**
+   * The sender's checkpoint for each shared key. One from a former epoch can't be resumed, but can reveal a rollback.
+   */
   readonly positions: readonly (Position | undefined)[]
-  /** The receiver's high watermark as seen by the sender; omitted by older nodes. */
+  /** The furthest position in the receiver's feed that the sender has seen; omitted by older nodes. */
   readonly seen?: Position | undefined
 }
 
-/** The start of the sender's stream, and which shared keys resume without a repair. */
+/** The message that starts the sender's stream of changes, and says which shared keys resume without a repair. */
 export interface Stream {
   readonly kind: 'stream'
   readonly start: number
   readonly resumed: readonly boolean[]
-  /** The sender's GC horizon for each shared key. */
+  /** The sender's GC horizon (the stamp of its newest purged tombstone) for each shared key. */
   readonly horizons: readonly bigint[]
-  /** A flag for each shared key: true if the sender treats the receiver as a stale peer. */
+  /**
+   * A flag for each shared key: true if the receiver may have missed deletes whose tombstones the sender has purged.
+   */
   readonly doubted: readonly boolean[]
 }
 
 /**
- * The sender's changes after `since` up to `upTo`, without those that the receiver does not share or has sent itself.
+ * A batch of the sender's changes after `since` up to `upTo`. It omits paths that are not shared, and changes that came
+ * from the receiver.
  */
 export interface Changes {
   readonly kind: 'changes'
@@ -90,11 +97,11 @@ export interface Changes {
   readonly upTo: number
   readonly entries: readonly Entry[]
   /**
-   * Indexes in `entries` of the sender's writes from before the link that some peer acknowledged, and so may have
-   * been deleted since. Omitted if there are none.
+   * Indexes in `entries` of the sender's old writes that another node has already acknowledged. Such an entry may have
+   * been deleted elsewhere since. Omitted if there are none.
    */
   readonly heard?: readonly number[] | undefined
-  /** The sequence number reached, if beyond `upTo`: the frame overtakes a large entry or a backlog. */
+  /** The highest sequence number covered, if the frame is sent ahead of earlier changes and so can't advance `upTo`. */
   readonly reached?: number | undefined
 }
 
@@ -104,7 +111,7 @@ export interface Ack {
   readonly upTo: number
   /** The sender's own newest sequence number. */
   readonly seq: number
-  /** Acknowledged paths whose versions are deferred or withheld at the sender. */
+  /** Acknowledged paths whose versions the sender has stored but hides: they are future-dated, or may undo a delete. */
   readonly aside: readonly string[]
 }
 
@@ -122,7 +129,9 @@ export interface Pong {
   readonly time?: bigint | undefined
 }
 
-/** Digests of the children of `parents` in a shared key's hash tree; of the root at level 0. */
+/**
+ * A repair request with the sender's digests of one level of a key's hash tree: the children of `parents`, or the root.
+ */
 export interface Compare {
   readonly kind: 'compare'
   readonly id: number
@@ -142,7 +151,7 @@ export interface Compared {
   readonly differing: readonly (readonly [index: number, count: number])[]
 }
 
-/** Summaries of the sender's versions in a range of path hashes; see `repair/items.ts`. */
+/** A repair request with a short summary of each of the sender's versions in a range of path hashes. */
 export interface Items {
   readonly kind: 'items'
   readonly id: number
@@ -152,7 +161,9 @@ export interface Items {
   readonly items: Uint8Array
 }
 
-/** Requests one page of a full copy, in the order that is cheapest for the receiver. */
+/**
+ * A repair request for one page of all entries under a key. The receiver chooses the order that is cheapest to read.
+ */
 export interface Copy {
   readonly kind: 'copy'
   readonly id: number
@@ -161,7 +172,7 @@ export interface Copy {
   readonly after: string
 }
 
-/** Versions that a repair sends, with the facts by which the receiver judges those of a stale peer. */
+/** The versions that a repair sends, with hints for deciding whether an old one would undo a purged delete. */
 export interface RepairEntries {
   readonly entries: readonly Entry[]
   /** Indexes in `entries` of the sender's own writes that no peer has acknowledged. */
@@ -182,7 +193,7 @@ export interface Entries extends RepairEntries {
   readonly upTo: string
 }
 
-/** Sends the versions that the receiver has listed as `wanted`. */
+/** A repair request with the versions that the receiver has asked for. */
 export interface Push extends RepairEntries {
   readonly kind: 'push'
   readonly id: number
@@ -201,16 +212,22 @@ export interface Repaired {
   readonly key: number
 }
 
-/** Confirms that the sender has adopted the receiver's GC horizon, and checks merges against it from `seq` on. */
+/**
+ * Confirms that the sender has adopted the receiver's GC horizon (the stamp of its newest purged tombstone). The
+ * sender's changes after `seq` can't undo a purged delete.
+ */
 export interface Settled {
   readonly kind: 'settled'
   readonly key: number
   readonly seq: number
-  /** The adopted horizon; omitted by older nodes. */
+  /** The adopted GC horizon; omitted by older nodes. */
   readonly stamp?: bigint | undefined
 }
 
-/** Announces a raised GC horizon. The receiver may lack those deletes, and counts as stale until it adopts it. */
+/**
+ * Announces that the sender has purged tombstones up to `stamp`. The receiver may have missed those deletes, so its old
+ * versions are withheld until it confirms this message.
+ */
 export interface HorizonRaised {
   readonly kind: 'horizon'
   readonly key: number
@@ -223,36 +240,36 @@ export interface Forget {
   readonly nodes: readonly (readonly [nodeId: string, since: bigint])[]
 }
 
-/** A piece of a large text, which a later frame refers to as an entry's data. */
+/** A piece of a large value, uploaded ahead of the frame that has its entry. */
 export interface Part {
   readonly kind: 'part'
-  /** The hash of the text. */
+  /** The hash of the whole value. */
   readonly id: string
-  /** Size of the packed text in bytes. */
+  /** The encoded size of the whole value, in bytes. */
   readonly total: number
   /** Byte offset of this piece. */
   readonly at: number
   readonly bytes: Uint8Array
 }
 
-/** The response to `part`: the bytes of the text received so far, over any link. */
+/** The response to `part`: the number of bytes of the large value that were received so far, over any link. */
 export interface PartReceived {
   readonly kind: 'part-received'
   readonly id: string
   readonly upTo: number
 }
 
-/** Node reports as JSON: the sender's own and relayed ones. */
+/** Gossiped health reports of nodes, as JSON: the sender's own and relayed ones. */
 export interface Reports {
   readonly kind: 'reports'
   readonly reports: readonly string[]
 }
 
-/** The receiver's versions that the sender withholds until an operator decides. */
+/** Counts the receiver's versions that the sender hides until an operator decides, since they may undo a delete. */
 export interface WithheldReport {
   readonly kind: 'withheld'
   readonly count: number
-  /** The first paths. */
+  /** The paths of the first of these versions. */
   readonly named: readonly string[]
 }
 
@@ -269,7 +286,7 @@ export interface Relocation {
   readonly kind: 'relocation'
   /** Time of the announcement by the sender's clock, which also identifies it. */
   readonly stamp: bigint
-  /** Undefined withdraws an earlier announcement. */
+  /** The new address; undefined withdraws an earlier announcement. */
   readonly url: string | undefined
   /** The leader's id at the new address. */
   readonly node: string
@@ -283,14 +300,15 @@ export interface RelocationAnswer {
   readonly refusal: string | undefined
 }
 
-/** All of the sender's own receipts for shared settings. Sent only to peers with the feature `receipts`. */
+/**
+ * Lists the versions of settings that the sender has applied or refused. Sent only to peers that support `receipts`.
+ */
 export interface ReceiptList {
   readonly kind: 'receipts'
-  /** Encoded and validated by the extension that handles them. */
+  /** The encoded receipts, which the rollouts feature validates. */
   readonly receipts: Packable
 }
 
-/** A compressed frame. */
 export interface Deflated {
   readonly kind: 'deflated'
   readonly bytes: Uint8Array
@@ -303,7 +321,7 @@ export interface Bye {
   readonly message: string
 }
 
-/** A message that the node handles, since it is not about the replication over one link. */
+/** A message for the node as a whole, as opposed to the replication over one link. */
 export type NodeMessage = Forget | Reports | Relocation | RelocationAnswer | ReceiptList
 
 const NODE_KINDS: ReadonlySet<Message['kind']> = new Set<NodeMessage['kind']>([

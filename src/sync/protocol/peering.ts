@@ -4,12 +4,12 @@ import type { EntryCarrier } from './carrier.ts'
 import type { Hello, Message } from './messages.ts'
 import type { Sharing } from './sharing.ts'
 
-/** One link after its handshake, as its streams and repairs see it. */
+/** The parts of an open link that its streams and repairs use. */
 export interface Peering {
   readonly store: Store
   readonly env: Env
   readonly peer: Hello
-  /** The epoch of this node's store when the link began. */
+  /** The epoch (identity) of this node's change feed when the link began. */
   readonly ownEpoch: string
   readonly sharing: Sharing
   /** Keys that replicate before all others, highest priority first. */

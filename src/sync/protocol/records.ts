@@ -2,7 +2,7 @@ import { pack, unpack } from '../../core/codec.ts'
 import type { Store } from '../../store/store.ts'
 import { type Field, text } from './fields.ts'
 
-/** A map that is kept in the notes of a store. The name of each note is the prefix, followed by the key. */
+/** A map whose values are stored as notes (metadata records) of a store. A note's name is the prefix and the key. */
 export class DurableMap<T> extends Map<string, T> {
   readonly #store: Store
   readonly #prefix: string
@@ -43,7 +43,7 @@ export class DurableMap<T> extends Map<string, T> {
   }
 }
 
-/** Reads the note with exactly this name; undefined if there is none. */
+/** Reads and decodes one note (metadata record) of a store; undefined if there is none. */
 export async function readNote<T>(
   store: Store,
   name: string,

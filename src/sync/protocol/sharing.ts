@@ -22,7 +22,6 @@ export interface PeerRights {
 /** The direction of a one-way key: from the leader to this node (`pull`), or from this node to the leader (`push`). */
 export type Direction = 'pull' | 'push'
 
-/** The direction of each one-way key. */
 export type Directions = ReadonlyMap<string, Direction>
 
 const NONE: Directions = new Map()
@@ -47,7 +46,7 @@ export function offerToOthers(keys: readonly string[], directions = NONE): Offer
   return { sends: keys, takes, follows: [] }
 }
 
-/** Limits this node's offer to a restricted peer's keys and rights. */
+/** Limits the keys that this node offers to those that the peer also offers, and that its token may read or write. */
 export function offerWithin(own: Offer, theirs: Offer, { read, write }: PeerRights): Offer {
   return {
     sends: sharedKeys(sharedKeys(own.sends, theirs.takes), read),
@@ -56,13 +55,13 @@ export function offerWithin(own: Offer, theirs: Offer, { read, write }: PeerRigh
   }
 }
 
-/** The keys of an offer that version 0.1.0 understands: two-way, and not subtrees. */
+/** Selects the offered keys that version 0.1.0 understands: those that replicate both ways, without subtrees. */
 export function plainKeys({ sends, takes }: Offer): string[] {
   const both = sends === takes ? sends : sharedKeys(sends, takes)
   return both.filter((key) => !isSubtree(key))
 }
 
-/** Reads the offer from a hello. The first release sends only `keys`. */
+/** Reads the keys that a peer offers from its hello. The first release sends only `keys`. */
 export function offerOf({
   keys,
   offer,
@@ -73,7 +72,7 @@ export function offerOf({
   return offer ?? bothWays(keys)
 }
 
-/** The shared keys of a link, as one side sees them. */
+/** The keys (paths and globs) that a link replicates, with the direction of each as seen from this node. */
 export class Sharing {
   /** The shared keys; messages refer to them by index. */
   readonly keys: readonly string[]
@@ -105,7 +104,6 @@ export class Sharing {
     this.#led = theirs.follows
   }
 
-  /** True if this node sends the changes of the path. */
   sends(path: string): boolean {
     return this.sent.some((key) => matches(key, path))
   }

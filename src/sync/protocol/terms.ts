@@ -2,7 +2,7 @@ import { sharedKeys } from '../../core/path.ts'
 import { FOLLOWS, type Hello } from './messages.ts'
 import type { Offer } from './sharing.ts'
 
-/** Limit on the `first` keys of one side. Each costs a pass over the backlog. */
+/** Limit on the priority keys that one side names. Each costs a pass over the backlog. */
 export const MAX_FIRST_KEYS = 16
 
 /** Compression modes. `auto` compresses on metered links, and on slow ones to other machines. */
@@ -20,7 +20,7 @@ export interface LinkPreferences {
   readonly isRemote: boolean
 }
 
-/** The agreed settings of a link. Both sides derive the same from the two hellos. */
+/** The agreed settings of a link. Both sides derive the same ones from the handshake. */
 export interface LinkTerms {
   readonly compress: 'always' | 'if slow' | 'never'
   readonly metered: boolean
@@ -28,7 +28,7 @@ export interface LinkTerms {
   readonly first: readonly string[]
 }
 
-/** The terms of a link until both hellos are exchanged. */
+/** The settings of a link until the handshake has agreed on others. */
 export const PLAIN_TERMS: LinkTerms = { compress: 'never', metered: false, first: [] }
 
 /** Encodes the preferred settings of a link as names in the `features` of a hello. */
@@ -47,7 +47,7 @@ export function preferredFeatures({
   ]
 }
 
-/** Limits the `first` keys to an offer, so that a peer learns no path beyond its rights. */
+/** Limits the priority keys to the offered keys, so that a peer learns no path beyond its rights. */
 export function firstWithin(first: readonly string[], { sends, takes }: Offer): string[] {
   return first.flatMap((key) => sharedKeys([key], [...sends, ...takes])).slice(0, MAX_FIRST_KEYS)
 }

@@ -21,7 +21,7 @@ export interface Channel {
   close(reason: string): void
 }
 
-/** The port to the network: opens channels to other nodes. Accepted ones are handed to `Sync.accept`. */
+/** Opens channels to other nodes over the network. Inbound channels are handed to `Sync.accept` instead. */
 export interface Transport {
   /** Opens a channel to the node at `url`; rejects if nobody answers. */
   dial(url: string): Promise<Channel>

@@ -6,7 +6,10 @@ import type { Peering } from '../protocol/peering.ts'
 // Under a pull-only key, the leader's version wins even over a newer local one, such as one from before the key was
 // one-way. The local version is overwritten; a history keeps it.
 
-/** Writes the leader's streamed versions again if they lost a merge, so that they win. */
+/**
+ * Enforces the leader's versions under pull-only keys: one that lost a merge to a local write is written again, so that
+ * it wins.
+ */
 export async function adoptBeaten(
   { store, peer, sharing }: Peering,
   merged: Merged | undefined,
@@ -17,7 +20,10 @@ export async function adoptBeaten(
   if (writes.length > 0) await store.write(writes)
 }
 
-/** Overwrites local versions with the older ones that the leader sent in a repair. Entries that the leader lacks stay. */
+/**
+ * Enforces the leader's versions under pull-only keys: overwrites newer local versions with those from a repair.
+ * Entries that the leader lacks stay.
+ */
 export async function adoptOlder(
   { store }: Peering,
   local: readonly HashedEntry[],

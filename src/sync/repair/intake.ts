@@ -14,7 +14,6 @@ import type { Precedence, Ruling } from '../tombstones/precedence.ts'
 /** Limit on the refused entries listed in the status; all are counted. */
 const MAX_NAMED = 10
 
-/** An invalid entry from a peer. */
 export interface RefusedEntry {
   readonly path: string
   readonly why: string
@@ -30,7 +29,7 @@ export interface IntakeLink extends Peering {
   readonly checkpointed: readonly string[]
 }
 
-/** The node's part in judging entries. */
+/** The services of a node for judging the entries that its peers send. */
 export interface IntakeHost {
   readonly precedence: Precedence
   /** Called when a merge finds concurrent writes to a path. */
@@ -38,7 +37,7 @@ export interface IntakeHost {
 }
 
 /**
- * Judges the entries that a peer sends. It refuses invalid ones, withholds those that may undo a collected delete, and
+ * Judges the entries that a peer sends. It refuses invalid ones, withholds old ones that may undo a purged delete, and
  * reports conflicts.
  */
 export class Intake {
@@ -115,7 +114,7 @@ export class Intake {
   }
 
   /**
-   * Lists the paths of streamed entries that must be withheld if they would undo a collected delete.
+   * Lists the paths of streamed entries that an operator must decide on if they predate a purged tombstone.
    * @param accepted the frame's valid entries
    */
   toWithhold(message: Changes, accepted: readonly Entry[]): string[] {

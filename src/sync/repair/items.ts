@@ -7,7 +7,7 @@ import type { HashedEntry, SequencedEntry } from '../../store/store.ts'
 
 const ITEM_BYTES = 20
 
-/** The summary of one version. */
+/** The summary of one version, by which a repair compares it with the peer's. */
 export interface Item {
   readonly stamp: bigint
   readonly print: number
@@ -32,7 +32,6 @@ export function packItems(
   return new Uint8Array(view.buffer)
 }
 
-/** Decodes items into a map by path hash. */
 export function unpackItems(bytes: Uint8Array): Map<string, Item> {
   if (bytes.length % ITEM_BYTES !== 0) {
     throw skerryError('CODEC_INVALID', `items should be ${ITEM_BYTES} bytes each`)

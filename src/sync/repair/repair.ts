@@ -24,7 +24,7 @@ import {
 /** A differing tree node with at most this many entries is compared entry by entry. */
 const FEW_ITEMS = 16
 
-/** A range with more entries at the peer is split and fetched in parallel. */
+/** Number of the peer's entries above which a hash range is split, so that the pieces are fetched in parallel. */
 const MANY_ITEMS = 1000
 
 /** Limit on the parent nodes in one `compare` message. */
@@ -68,7 +68,7 @@ export class Repair {
   readonly #link: RepairLink
   readonly #driver: RepairDriver
   readonly #target: RepairTarget
-  /** Excludes tombstones once the streams have carried them, since nodes collect them at different times. */
+  /** The versions to compare. Only the first repair includes tombstones, since nodes purge them at different times. */
   readonly #scope: DigestScope
   #total = 0
 
@@ -107,7 +107,10 @@ export class Repair {
     }
   }
 
-  /** Fetches a full copy into an empty key. The comparison afterwards finds concurrent changes. */
+  /**
+   * Fetches all of the peer's entries under a key that is empty here. The comparison afterwards finds concurrent
+   * changes.
+   */
   async #copy(digest: Digest): Promise<void> {
     const { key, index } = this.#target
     if (!supports(this.#link.peer, 'copy')) return
@@ -131,7 +134,7 @@ export class Repair {
     await Promise.all([counted, ...merging])
   }
 
-  /** The differing children of `parents`, with the peer's entry counts. */
+  /** Compares the children of `parents` in the hash tree; returns those that differ, with the peer's entry counts. */
   async #compare(
     digest: Digest,
     level: number,
@@ -173,15 +176,18 @@ export class Repair {
   }
 
   /**
-   * Reports progress. The count is capped, since entries of this node and writes during the repair are not in the
-   * peer's total.
+   * Reports the progress of the repair. The local count is capped at the peer's total, which omits local and newer
+   * entries.
    */
   #report(digest: Digest, total: number): void {
     const done = Math.min(digest.count(0, 0, this.#scope), total)
     this.#driver.progressed(this.#target.key, done, total)
   }
 
-  /** Sends the versions that the peer wants. Under a pull-only key, adopts the leader's versions instead. */
+  /**
+   * Sends the versions that the peer asked for. Under a key that is only pulled from the leader, adopts the leader's
+   * instead.
+   */
   async #reconcile(here: readonly HashedEntry[], answer: Entries): Promise<void> {
     const link = this.#link
     const { key, index } = this.#target
@@ -202,7 +208,7 @@ export class Repair {
   }
 }
 
-/** Concatenates the digests of the parents' children. At level 0, returns the root's digest. */
+/** Concatenates the digests of the parents' children in the hash tree. At level 0, returns the root's digest. */
 function packSums(
   digest: Digest,
   scope: DigestScope,

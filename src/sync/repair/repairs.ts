@@ -27,7 +27,7 @@ export interface RepairProgress {
 export interface RepairsLink extends RepairLink {
   /** Called when both sides have the same versions under the key. */
   repaired(key: string): Promise<void>
-  /** The connection, for messages that need no GC horizons before them. */
+  /** The connection itself, for sending progress messages directly. */
   readonly wire: { send(message: ProgressReport): number }
 }
 
@@ -39,7 +39,7 @@ interface PendingRequest {
 
 /** Runs the repairs of one link: drives them on the dialing side, and responds on the other. */
 export class Repairs implements RepairDriver {
-  /** Keys whose first repair on this link has not finished. The streams don't carry all their differences. */
+  /** Keys whose first repair on this link has not finished. Until then, the two nodes may differ in older changes. */
   readonly open = new Set<string>()
   /** The progress of the running repair, whichever side drives it. */
   progress: RepairProgress | undefined
@@ -66,7 +66,10 @@ export class Repairs implements RepairDriver {
     return this.#active.size === 0
   }
 
-  /** Repairs the keys, by default the open ones. Then repairs all shared keys periodically, with ±50% jitter. */
+  /**
+   * Repairs the keys, by default those not yet repaired on this link. Then repeats for all keys periodically, with ±50%
+   * jitter.
+   */
   drive(intervalMs: number, keys: readonly string[] = [...this.open]): void {
     const { env, sharing, fail } = this.#link
     this.#repairAll(keys)
@@ -134,7 +137,6 @@ export class Repairs implements RepairDriver {
       .catch(link.fail)
   }
 
-  /** Marks a key as repaired on both sides. */
   async done(key: string): Promise<void> {
     this.#active.delete(key)
     this.#reportedDone = 0

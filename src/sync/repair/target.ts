@@ -16,16 +16,16 @@ export interface RepairLink extends Peering {
   had(found: readonly SequencedEntry[], key: string): Promise<readonly number[] | undefined>
 }
 
-/** A shared key, or a part of it that is repaired ahead of the rest. */
+/** The unit of a repair: a shared key, or a high-priority part of one that is repaired ahead of the rest. */
 export interface RepairTarget {
   readonly key: string
   /** The pattern of the paths to compare: the key itself, or a part of it. */
   readonly paths: string
-  /** The target's number in messages: shared keys by their index, then the parts. */
+  /** The number that identifies the target in messages. The shared keys come first, then their high-priority parts. */
   readonly index: number
 }
 
-/** Lists the targets of a link in the order of their repair: those under the `first` keys, then the others. */
+/** Lists the keys of a link in the order of their repair: the high-priority keys or parts of keys, then the others. */
 export function repairOrder({ sharing: { keys }, first, peer }: Peering): RepairTarget[] {
   // A release without `first` keys repairs whole keys only.
   const takesParts = peer.first !== undefined
@@ -47,7 +47,7 @@ export function settledUnder({ store, peer }: Peering, key: string): IsSettled {
   return ({ seq }) => hasAcknowledged(store, peer, key, seq)
 }
 
-/** Prepares local versions for sending in a repair. */
+/** Prepares local versions for a repair message, with the hints that the peer needs to detect undone deletes. */
 export async function repairEntries(
   link: RepairLink,
   key: string,

@@ -7,8 +7,8 @@ interface Ack {
 }
 
 /**
- * Tracks a peer's acknowledgements. One is settled once everything that the peer sent before it has arrived here.
- * Only then may a tombstone be collected, or an older version in flight could undo the delete.
+ * Tracks a peer's acknowledgements. An acknowledgement is settled once all changes that the peer made before it are
+ * merged here. Only then may a tombstone be purged, or an older version still in flight could undo the delete.
  */
 export class Acknowledged {
   #latest: Ack
@@ -22,7 +22,6 @@ export class Acknowledged {
     this.#settled = start
   }
 
-  /** The highest acknowledged position. */
   get latest(): number {
     return this.#latest.upTo
   }
@@ -38,7 +37,11 @@ export class Acknowledged {
     this.#unsettled ??= this.#latest
   }
 
-  /** Settles acknowledgements once the peer's feed is durable here up to `merged`. No repair may be running. */
+  /**
+   * Settles each acknowledgement whose preceding changes from the peer are merged here. Call it only while no repair
+   * runs.
+   * @param merged the position up to which the peer's feed is durable here
+   */
   settle(merged: number): void {
     if (this.#unsettled === undefined || this.#unsettled.seq > merged) return
     this.#settled = this.#unsettled.upTo

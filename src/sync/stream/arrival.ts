@@ -7,15 +7,14 @@ import { collectedTo } from '../tombstones/stale-peer.ts'
 import { judgeResumption, type Resumption } from './resumption.ts'
 
 /**
- * Size up to which an acknowledged entry certainly reached the peer. A larger one may have been held back from an
- * older release.
+ * Size up to which an acknowledged entry certainly reached the peer. The stream skips larger ones for an older release.
  */
 const MAX_CERTAIN_CHARACTERS = 4 * 1024 * 1024
 
 /** A peer's state for one shared key at the start of a link. */
 export interface KeyArrival extends Resumption {
   readonly key: string
-  /** The peer's checkpoint in this store's feed; undefined if it has none from an epoch that this store continues. */
+  /** The sequence number up to which the peer has merged this store's feed; undefined if it has no valid checkpoint. */
   readonly checkpoint: number | undefined
 }
 
@@ -30,7 +29,7 @@ export class Arrival {
     this.keys = link.sharing.keys.map((key, i) => this.#judge(key, positions[i], isForgotten))
   }
 
-  /** Lowers the saved acknowledgements to the checkpoints, if the peer's disk was rewound. */
+  /** Lowers the saved acknowledgements to the peer's checkpoints, if the peer was restored to an earlier state. */
   async lowerAcknowledgements(): Promise<void> {
     const { store, peer, ownEpoch } = this.#link
     const lowered = this.keys
@@ -46,7 +45,9 @@ export class Arrival {
     return keys.some((key) => seq > (this.#checkpointOf(key) ?? Infinity) && matches(key, path))
   }
 
-  /** Lists the indexes of the entries that the peer has sent or acknowledged; undefined if that is unknown. */
+  /**
+   * Lists the indexes of the entries that the peer once had, since it sent or acknowledged them; undefined if unknown.
+   */
   async had(found: readonly SequencedEntry[], key: string): Promise<number[] | undefined> {
     const { store, peer } = this.#link
     const checkpoint = this.#checkpointOf(key)

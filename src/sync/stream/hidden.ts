@@ -1,11 +1,14 @@
-/** Limit on the hidden paths tracked. */
+/** Limit on the tracked paths that the peer has stored but hides. */
 const MAX_PATHS = 1000
 
-/** Tracks local changes that the peer has stored but deferred or withheld. */
+/**
+ * Tracks local changes that the peer has stored but hides, since they are future-dated or may undo a delete. They don't
+ * count towards a quorum.
+ */
 export class HiddenChanges {
-  /** The acknowledged position at which each path was hidden, most recent last. */
+  /** The acknowledged position at which the peer reported each path as hidden, most recent last. */
   readonly #paths = new Map<string, number>()
-  /** Changes up to this number count as hidden, since their paths may have been evicted. */
+  /** Changes up to this sequence number count as hidden, since their paths may have been dropped from the full map. */
   #floor = 0
 
   /** Records the paths reported as hidden in an acknowledgement up to `upTo`. */

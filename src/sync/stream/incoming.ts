@@ -10,17 +10,16 @@ import type { Peering } from '../protocol/peering.ts'
 export class Incoming {
   readonly #link: Peering
   readonly #repairing: Set<string>
-  /** The last position received. */
   #received: number
   /** The last position merged durably, with its checkpoints. */
   #merged: number
-  /** The peer's high watermark: its highest sequence number seen. */
+  /** The highest sequence number of the peer that this node has seen (its high watermark). */
   #seen: number
   /** Entries that arrived while a merge is under way; the next merge takes them together. */
   #waiting: Entry[] = []
   /**
-   * Functions that find the waiting entries that may undo a delete. They run just before the merge, since GC horizons
-   * may rise until then.
+   * Functions that list the waiting entries that may undo a delete. They run just before the merge, since more
+   * tombstones may be purged until then.
    */
   #doubted: (() => readonly string[])[] = []
   #merging: Promise<Merged | undefined> = Promise.resolve(undefined)
@@ -43,8 +42,8 @@ export class Incoming {
   }
 
   /**
-   * Raises the peer's high watermark, and returns it for saving. The watermark reveals a peer's rollback that loses
-   * repaired entries. No checkpoint covers those entries, and no stream would send them back.
+   * Raises the highest sequence number seen of the peer, and returns it as a checkpoint to save. It reveals a later
+   * rollback of the peer, even if only a repair brought the lost entries.
    */
   saw(seq: number): Checkpoint {
     this.#seen = Math.max(this.#seen, seq)

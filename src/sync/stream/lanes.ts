@@ -8,20 +8,21 @@ export const MAX_FRAME_ENTRIES = 256
 /** Size at which a frame of changes is full, in characters of paths and data. */
 export const MAX_FRAME_CHARACTERS = 256 * 1024
 
-/** The changes of one lane for one frame, with the end of the scanned range. */
+/** The changes under one priority key for one frame, with the end of the scanned range. */
 export interface LanePage extends FeedPage {
   readonly lane: number
 }
 
 /**
- * Priority lanes: for each `first` key, a cursor reads the feed ahead of the stream. Its frames don't move the
- * stream's position, so a broken link loses nothing. The stream later skips the changes already sent.
+ * Sends the changes under priority keys ahead of a backlog. Each key has a lane: a cursor that reads the feed ahead of
+ * the stream. Lanes don't move the stream's position, so a broken link loses nothing. The stream later skips their
+ * changes.
  */
 export class Lanes {
   readonly #store: Store
   readonly #keys: readonly string[]
   readonly #mayOvertake: (change: SequencedEntry) => boolean
-  /** The sent and the acknowledged position of each lane. */
+  /** The position up to which the changes under each priority key were sent. */
   readonly #sent: number[]
   #acknowledged: readonly number[]
 
@@ -55,18 +56,18 @@ export class Lanes {
     this.#acknowledged = this.#acknowledged.with(lane, upTo)
   }
 
-  /** True if a lane has already sent the change. */
+  /** True if the change was already sent ahead of the stream, under a priority key. */
   hasSent(change: SequencedEntry): boolean {
     const lane = this.#laneOf(change.entry.path)
     return lane >= 0 && change.seq <= this.#sent[lane]! && this.#mayOvertake(change)
   }
 
-  /** The highest sequence number that the peer has acknowledged in any lane. */
+  /** The highest sequence number that the peer has acknowledged among the changes sent ahead of the stream. */
   get reached(): number {
     return Math.max(0, ...this.#acknowledged)
   }
 
-  /** A snapshot of the acknowledged lane position for any path. */
+  /** A snapshot that maps a path to the acknowledged position of its priority key; 0 for other paths. */
   get acknowledgedNow(): (path: string) => number {
     const acknowledged = this.#acknowledged
     return (path) => acknowledged[this.#laneOf(path)] ?? 0

@@ -8,11 +8,11 @@ import { type PostponedVersion, PostponedEntries } from './postponed.ts'
 import { SendWindow } from '../protocol/window.ts'
 import { type LanePage, Lanes, MAX_FRAME_CHARACTERS, MAX_FRAME_ENTRIES } from './lanes.ts'
 
-/** Backlog length, in changes, up to which the priority lanes are not used. */
+/** Backlog, in changes, up to which priority keys are not sent ahead of the others. */
 const SHORT_BACKLOG = 16
 
 /**
- * The minimum window of a stream with `first` keys. It is small, since urgent changes can't overtake frames already in
+ * The smallest send window of a stream with priority keys. It is small, since urgent changes can't overtake frames in
  * flight.
  */
 const LEAST_WINDOW_BYTES = 64 * 1024
@@ -23,7 +23,10 @@ const MAX_RESENDS = 1000
 export interface OutgoingLink extends Peering {
   /** Shared keys for which the peer may lack changes from before the stream. */
   readonly unrepaired: readonly string[]
-  /** Shared keys for which the peer treats this node as stale, and so judges changes by their stream position. */
+  /**
+   * Keys for which this node may have missed deletes that the peer has purged. The peer then needs changes in feed
+   * order.
+   */
   readonly doubted: readonly string[]
 }
 
@@ -33,14 +36,14 @@ export type HasSeen = (path: string, seq: number) => boolean
 /** A frame that the peer has yet to acknowledge. */
 interface SentFrame {
   readonly upTo: number
-  /** The position that the frame covers, except for postponed entries. */
+  /** The feed position that the frame covers, except for large entries that are sent later. */
   readonly reached: number
   readonly complete: number
   readonly bytes: number
-  /** The frame's versions that settle a postponed or skipped entry once acknowledged. */
+  /** The frame's versions of paths whose large or unsendable entry the stream had passed over. */
   readonly outstanding: readonly PostponedVersion[]
   readonly ahead: LanePage | undefined
-  /** The send time, if the frame filled the window. Only such frames measure the bandwidth. */
+  /** The send time, if the frame filled the send window. Only such frames measure the bandwidth. */
   readonly filledMs: number | undefined
 }
 
@@ -55,7 +58,7 @@ export class Outgoing {
   readonly #lanes: Lanes
   /** The position from which each shared key is streamed. */
   readonly #floors: ReadonlyMap<string, number>
-  /** The sequence number when the link began; older writes may have been deleted elsewhere. */
+  /** The store's sequence number when the link began. Older writes may have been deleted elsewhere since. */
   readonly seqAtStart: number
   /** The last position read from the feed. */
   #cursor: number
@@ -67,13 +70,13 @@ export class Outgoing {
   /** Paths to resend, since the peer no longer has their newest version. */
   readonly #resends = new Set<string>()
   /**
-   * The last position at which the cursor was at the end of the feed. Only such a position covers every path, since
-   * the feed omits superseded changes.
+   * The last position at which the stream had read the whole feed. Only such a position covers every path, since the
+   * feed omits superseded changes.
    */
   #complete: number
-  /** The value of `#complete` at the last frame sent. */
+  /** The last position at which the whole feed was read, as of the last frame sent. */
   #completeSent: number
-  /** The value of `#complete` at the last frame acknowledged. */
+  /** The last position at which the whole feed was read, as of the last frame acknowledged. */
   #completeAcked: number
   #reachedAcked = 0
   /** Frames not yet acknowledged, oldest first. */
@@ -109,7 +112,7 @@ export class Outgoing {
     return this.#sent
   }
 
-  /** The newest change that the peer has acknowledged, also beyond the stream's position. */
+  /** The highest sequence number that the peer has acknowledged, including changes that were sent out of order. */
   get reached(): number {
     return Math.max(this.#reachedAcked, this.#lanes.reached)
   }
@@ -140,7 +143,10 @@ export class Outgoing {
     this.wake()
   }
 
-  /** Passes acknowledgements to the store at once, since restamping may need them at any moment. */
+  /**
+   * Passes the peer's acknowledgements to the store at once. After a clock correction, the store gives new timestamps
+   * only to unacknowledged writes.
+   */
   recordAcks(): void {
     const { sharing, unrepaired } = this.#link
     const { nodeId: peer, run: peerRun } = this.#link.peer
@@ -186,7 +192,7 @@ export class Outgoing {
     this.#sendRequestedFrame()
   }
 
-  /** Resends the newest versions of paths for which the peer offers older ones than it once had. */
+  /** Resends the newest versions of these paths, since the peer has lost them. */
   resend(paths: readonly string[]): void {
     const sent = paths.filter((path) => this.#link.sharing.sends(path))
     for (const path of sent) if (this.#resends.size < MAX_RESENDS) this.#resends.add(path)
@@ -219,8 +225,8 @@ export class Outgoing {
   }
 
   /**
-   * True if no more changes may overtake large entries: too many are postponed, or the peer treats this node as
-   * stale.
+   * True if the stream must wait for its postponed large entries: there are too many, or the peer needs changes in
+   * order.
    */
   get #mustWait(): boolean {
     return this.#postponed.isFull || (!this.#postponed.isEmpty && this.#link.doubted.length > 0)
@@ -254,7 +260,10 @@ export class Outgoing {
     }
   }
 
-  /** True if `first` keys may overtake the backlog. They can't while the peer judges staleness by stream position. */
+  /**
+   * True if priority keys should be sent ahead of the backlog. That is not allowed while the peer needs changes in
+   * order.
+   */
   get #isOvertaken(): boolean {
     const backlog = this.#store.seq - this.#cursor
     return this.#link.first.length > 0 && backlog > SHORT_BACKLOG && this.#link.doubted.length === 0
@@ -266,7 +275,7 @@ export class Outgoing {
     return isDue && carrier.fits(entry) && !carrier.isLarge(entry)
   }
 
-  /** Sends a frame of `first` keys ahead of the stream; false if the stream should continue instead. */
+  /** Sends a frame of priority keys ahead of the backlog; false if the stream should continue instead. */
   async #sendAhead(): Promise<boolean> {
     const page = await this.#lanes.next(this.#cursor)
     if (!this.#hasWork()) return true
@@ -291,7 +300,10 @@ export class Outgoing {
     if (resend.length > 0 && !this.#closed) this.#send(resend, this.#sent)
   }
 
-  /** Postpones a large entry, or skips one that the peer can't accept; false for any other. */
+  /**
+   * Takes an entry out of the stream if it is large (sent later, in parts) or the peer can't accept it; false
+   * otherwise.
+   */
   #postpones({ entry, seq }: SequencedEntry): boolean {
     const { carrier } = this.#link
     if (!carrier.fits(entry)) {
@@ -384,7 +396,9 @@ export class Outgoing {
     this.#send(placed, upTo, heard, ahead)
   }
 
-  /** True for a local write from before the link that some peer acknowledged: it may have been deleted since. */
+  /**
+   * True for an old local write that some peer has already acknowledged, so it may have been deleted elsewhere since.
+   */
   #wasReplicated({ entry, seq }: SequencedEntry): boolean {
     if (seq > this.seqAtStart || wholeOrigin(entry) !== this.#store.nodeId) return false
     return this.#store.wasAcknowledged(entry.path, seq)

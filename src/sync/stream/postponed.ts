@@ -1,12 +1,11 @@
 import type { SequencedEntry } from '../../store/store.ts'
 
-/** A version, identified by its path and sequence number. */
 export interface PostponedVersion {
   readonly path: string
   readonly seq: number
 }
 
-/** Limit on postponed entries, at which the stream waits. */
+/** Limit on the large entries that later changes may overtake. At the limit, the stream waits. */
 const MAX_POSTPONED = 1000
 
 const NOTHING: ReadonlyMap<string, number> = new Map()
@@ -18,10 +17,13 @@ const NOTHING: ReadonlyMap<string, number> = new Map()
 export class PostponedEntries {
   /** Sequence numbers of the unsent large versions, by path. */
   readonly #due = new Map<string, number>()
-  /** Sequence numbers of the postponed or skipped versions that are unacknowledged, by path. */
+  /**
+   * The sequence numbers of large or unsendable versions that the stream passed over, by path, until they are
+   * acknowledged.
+   */
   readonly #unacknowledged = new Map<string, number>()
 
-  /** True if the stream's position may move. */
+  /** True if no large entry waits to be sent, so the stream's position may advance. */
   get isEmpty(): boolean {
     return this.#due.size === 0
   }
@@ -30,7 +32,6 @@ export class PostponedEntries {
     return this.#due.size >= MAX_POSTPONED
   }
 
-  /** Postpones a version. */
   add(path: string, seq: number): void {
     this.#due.set(path, seq)
     this.#unacknowledged.set(path, seq)
@@ -53,17 +54,16 @@ export class PostponedEntries {
     return next.done === true ? undefined : next.value
   }
 
-  /** True if the path has a postponed version. */
   isDue(path: string): boolean {
     return this.#due.has(path)
   }
 
-  /** Removes a sent or superseded version; a later one of the path stays due. */
+  /** Removes a version from the queue once it is sent or superseded. A newer version of the path stays queued. */
   drop(path: string, seq: number): void {
     if (this.#due.get(path) === seq) this.#due.delete(path)
   }
 
-  /** Selects the versions whose acknowledgement will settle a postponed or skipped one. */
+  /** Selects the versions that replace or equal an unacknowledged one that the stream had passed over. */
   outstandingAmong(versions: readonly SequencedEntry[]): PostponedVersion[] {
     if (this.#unacknowledged.size === 0) return []
     return versions.flatMap(({ entry: { path }, seq }) =>
@@ -71,7 +71,7 @@ export class PostponedEntries {
     )
   }
 
-  /** Records acknowledged versions; a later postponed one of a path stays outstanding. */
+  /** Records acknowledged versions. A newer postponed version of the same path stays unacknowledged. */
   acknowledged(versions: readonly PostponedVersion[]): void {
     for (const { path, seq } of versions)
       if (this.#lacksUpTo(path, seq)) this.#unacknowledged.delete(path)

@@ -2,17 +2,23 @@ import type { Staleness } from '../tombstones/stale-peer.ts'
 
 /** A peer's state for one shared key at the start of a link. All numbers are sequence numbers of this store's feed. */
 export interface ResumptionFacts {
-  /** The peer's checkpoint in this store's feed; undefined if it has none in this history. */
+  /** The position up to which the peer has merged this store's feed; undefined if it has no valid checkpoint. */
   readonly named: number | undefined
-  /** False if the checkpoint's run is too old to verify, so this store may have been rolled back since. */
+  /**
+   * False if the checkpoint is from a start of this node that is too old to verify. A rollback since can't be ruled
+   * out.
+   */
   readonly isRemembered: boolean
   /** The peer's saved acknowledgement, if any. */
   readonly acknowledged: number | undefined
-  /** The peer's epoch at that acknowledgement. */
+  /** Whether the peer gave that acknowledgement in its current epoch or a former one. */
   readonly acknowledgedIn: 'present' | 'former' | undefined
-  /** The epoch of this store's checkpoint in the peer's feed; undefined if the peer does not list that epoch. */
+  /**
+   * Whether this store's checkpoint in the peer's feed is from the peer's current epoch or a former one; else
+   * undefined.
+   */
   readonly mergedOf: 'present' | 'former' | undefined
-  /** The highest sequence number of a collected tombstone. */
+  /** The highest sequence number of a purged tombstone. */
   readonly collected: number
   /** True if an operator has declared the peer gone. */
   readonly isForgotten: boolean
@@ -20,13 +26,13 @@ export interface ResumptionFacts {
 
 /** The decision whether a key's stream can resume. */
 export interface Resumption {
-  /** The reason why the peer is stale, if it is. */
+  /** The reason why the peer may have missed purged deletes; undefined if it has not. */
   readonly staleness: Staleness | undefined
   /** True if the stream resumes at the peer's checkpoint; otherwise a repair is needed. */
   readonly resumes: boolean
 }
 
-/** Decides whether a peer is stale, and whether the stream can resume without a repair. */
+/** Decides whether a peer may have missed purged deletes, and whether the stream can resume without a repair. */
 export function judgeResumption(facts: ResumptionFacts): Resumption {
   const staleness = judgeStaleness(facts)
   // A peer in an unseen epoch may have lost its own writes, which are never streamed back. A stale peer lacks

@@ -3,10 +3,10 @@ import { messageOf } from '../../core/errors.ts'
 import type { CollectionRule } from '../../store/replication.ts'
 import type { Store } from '../../store/store.ts'
 
-/** Limit on the batches of one round; the rest waits for the next. */
+/** Limit on the batches of tombstones purged in one round; the rest waits for the next. */
 const MAX_STEPS = 100
 
-/** Collects unneeded tombstones periodically. */
+/** Purges tombstones that no peer needs any more, periodically. */
 export class Collector {
   /** Number of tombstones collected since startup. */
   collected = 0
@@ -19,7 +19,6 @@ export class Collector {
   #cancel: CancelTimer = () => undefined
   #stopped = false
 
-  /** @param rule returns the current rule for which tombstones may be collected */
   constructor(store: Store, env: Env, intervalMs: number, rule: () => Promise<CollectionRule>) {
     this.#store = store
     this.#env = env

@@ -2,19 +2,22 @@ import type { Horizon, Store } from '../../store/store.ts'
 import type { HorizonRaised } from '../protocol/messages.ts'
 import { collectedTo, type Staleness, StaleKeys, horizonOf } from './stale-peer.ts'
 
-/** Exchanges GC horizons over a link. A side adopts the other's horizon if it may lack tombstones collected there. */
+/**
+ * Exchanges GC horizons (the stamp of the newest purged tombstone of each key) over a link. A node that may have missed
+ * purged deletes adopts the other's horizon.
+ */
 export class Handover {
-  /** Keys for which this node treats the peer as stale. */
+  /** Keys for which the peer may have missed deletes that this node has purged. */
   readonly staleKeys = new StaleKeys()
-  /** Keys for which the peer treats this node as stale. */
+  /** Keys for which this node may have missed deletes that the peer has purged. */
   readonly doubted = new StaleKeys()
   readonly #store: Store
   readonly #keys: readonly string[]
-  /** The horizon sent for adoption, for each shared key; negative if none. */
+  /** The GC horizon that the peer was told to adopt, for each shared key; negative if none. */
   readonly #sentHorizons: bigint[] = []
-  /** The store's horizons at the last check. */
+  /** The store's GC horizons at the last check, to detect that more tombstones were purged. */
   #lastChecked: readonly Horizon[] = []
-  /** The peer's GC horizon for each shared key. */
+  /** The stamp of the peer's newest purged tombstone, for each shared key. */
   #peerHorizons: bigint[] = []
 
   constructor(store: Store, keys: readonly string[]) {
@@ -23,8 +26,8 @@ export class Handover {
   }
 
   /**
-   * Returns the horizons for the `stream` message, and marks the keys for which the peer is stale.
-   * @param keys the peer's state for each shared key; it adopts no horizon for a key that resumes
+   * Marks the keys for which the peer may have missed purged deletes, and returns this node's GC horizon for each key.
+   * @param keys the peer's state for each shared key
    */
   begin(keys: readonly { resumes: boolean; staleness: Staleness | undefined }[]): bigint[] {
     this.#lastChecked = this.#store.horizons()
@@ -36,19 +39,19 @@ export class Handover {
     return horizons
   }
 
-  /** Records the horizons and stale keys of the peer's `stream` message. */
+  /** Records the peer's GC horizons, and the keys for which this node may have missed purged deletes. */
   receive(horizons: readonly bigint[], doubted: readonly boolean[]): void {
     this.#peerHorizons = [...horizons]
     for (const key of this.#keys.filter((_, i) => doubted[i])) this.doubted.begin(key)
   }
 
-  /** Records a raised horizon of the peer. */
+  /** Records that the peer has purged more tombstones, which this node may have missed. */
   raise({ key, stamp }: HorizonRaised): void {
     if (stamp > this.#peerHorizons[key]!) this.#peerHorizons[key] = stamp
     this.doubted.begin(this.#keys[key]!)
   }
 
-  /** Returns the peer's GC horizon for adoption, and prevents sending the same horizon back. */
+  /** Returns the peer's GC horizon for this node to adopt, and marks it so that it is not sent back to the peer. */
   take(key: string): bigint {
     const place = this.#keys.indexOf(key)
     const stamp = this.#peerHorizons[place] ?? 0n
@@ -57,8 +60,8 @@ export class Handover {
   }
 
   /**
-   * Returns the raised GC horizons of the keys for which the peer may lack collected tombstones. The peer counts as
-   * stale until it adopts them.
+   * Lists the notices to send for keys whose tombstones were purged before the peer had them. The peer's old versions
+   * under those keys are withheld until it confirms.
    * @param has returns the peer's position for a key; undefined until the key is repaired
    */
   due(has: (key: string) => number | undefined): HorizonRaised[] {

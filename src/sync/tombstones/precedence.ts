@@ -3,16 +3,15 @@ import { matches } from '../../core/path.ts'
 import { wholeOrigin } from '../../core/members/entries.ts'
 import type { Staleness } from './stale-peer.ts'
 
-/** The decision on an entry that may predate a collected tombstone. */
+/** The decision on a peer's old entry, which may have been deleted here by a tombstone that is now purged. */
 export type Ruling =
   /** Merge the entry as usual. */
   | 'merged'
   /** Withhold the entry until an operator decides. */
   | 'withheld'
-  /** The entry was deleted here: delete it everywhere, as of its own stamp. */
+  /** Delete the entry on all nodes, since it was deleted here. The tombstone gets the entry's own stamp. */
   | 'deleted'
 
-/** The peer that offers the entry. */
 export interface OfferingPeer {
   readonly nodeId: string
   /** True if the peer is this node's leader. */
@@ -23,8 +22,8 @@ export interface OfferingPeer {
 }
 
 /**
- * Decides on the old entries of a stale peer. Under `leaderWins` keys, an entry counts as deleted if the leader once
- * had it, and otherwise as new. Under other keys an operator decides.
+ * Decides on the old entries of a peer that may have missed purged deletes. Under `leaderWins` keys, an entry counts as
+ * deleted if the leader once had it, and otherwise as new. Under other keys an operator decides.
  */
 export class Precedence {
   readonly #keys: readonly string[]

@@ -20,19 +20,22 @@ export function collectedTo(horizons: readonly Horizon[], key: string): number {
 }
 
 /**
- * The reason why a peer may lack collected tombstones: its epoch is `unknown`; it is `fenced`, behind the collected
- * position; or it is `rewound`, behind its own acknowledgements.
+ * The reason why a peer may have missed purged deletes. `unknown`: this node has no record of it. `fenced`: it is
+ * behind the purged tombstones, or was declared gone. `rewound`: it has lost changes that it had acknowledged.
  */
 export type Staleness = 'unknown' | 'fenced' | 'rewound'
 
-/** The keys for which one side of a link is stale, until it has adopted the other's GC horizon. Both sides track this. */
+/**
+ * The keys for which one side of a link may have missed deletes that the other has purged. A key stays listed until
+ * that side has adopted the other's GC horizon.
+ */
 export class StaleKeys {
   readonly #staleKeys = new Map<string, { staleness: Staleness; stamp: bigint; until: number }>()
 
   /**
-   * Marks a key as stale.
-   * @param staleness the reason, which the stale side does not learn
-   * @param stamp the horizon to adopt
+   * Marks a key as one whose purged deletes may have been missed.
+   * @param staleness the reason, which only the purging side knows
+   * @param stamp the GC horizon to adopt
    */
   begin(key: string, staleness: Staleness = 'unknown', stamp = 0n): void {
     this.#staleKeys.set(key, { staleness, stamp, until: Infinity })
@@ -43,8 +46,8 @@ export class StaleKeys {
   }
 
   /**
-   * Ends the staleness for changes after `seq`, unless the horizon has risen again.
-   * @param stamp the adopted horizon; omitted by older nodes, which adopt only the first
+   * Clears the mark of a key for changes after `seq`, unless more tombstones were purged meanwhile.
+   * @param stamp the adopted GC horizon; omitted by older nodes, which adopt only the first
    */
   end(key: string, seq: number, stamp?: bigint): void {
     const staleness = this.#staleKeys.get(key)
@@ -53,8 +56,8 @@ export class StaleKeys {
   }
 
   /**
-   * Finds streamed entries that may undo a delete, each with its stale key. The peer's own unacknowledged writes are
-   * exempt, unless it was rolled back.
+   * Finds the streamed entries that may undo a purged delete, each with its key. The peer's own unacknowledged writes
+   * are exempt, unless the peer was rolled back.
    * @param accepted the frame's valid entries
    */
   paths(
@@ -74,7 +77,7 @@ export class StaleKeys {
     })
   }
 
-  /** The keys that are still stale at position `since`. */
+  /** Lists the keys that are still marked at the stream position `since`, and drops the others. */
   at(since: number): string[] {
     for (const [key, { until }] of this.#staleKeys) if (since >= until) this.#staleKeys.delete(key)
     return [...this.#staleKeys.keys()]

@@ -6,24 +6,24 @@ const MAX_NAMED = 100
 
 const PAGE = 1000
 
-/** Interval of recounting with an unchanged total, since the versions may differ. */
+/** Interval of recounting by peer while the total is unchanged, since the same total may consist of other versions. */
 const RECOUNT_MS = 60_000
 
-/** One peer's versions that a node withholds. */
+/** One peer's versions that a node hides until an operator decides, since they may undo a delete. */
 export interface WithheldFromPeer {
   readonly count: number
-  /** The first paths. */
+  /** The paths of the first of these versions. */
   readonly named: readonly string[]
 }
 
 export const NOTHING_WITHHELD: WithheldFromPeer = { count: 0, named: [] }
 
-/** Counts withheld versions by the peer that offered them. All links share one count. */
+/** Counts the versions that wait for an operator's decision, by the peer that sent them. All links share one count. */
 export class WithheldCounts {
   readonly #store: Store
   readonly #env: Env
   #peers: ReadonlyMap<string, WithheldFromPeer> = new Map()
-  /** The total at the last count. */
+  /** The store's total of withheld versions at the last count. */
   #counted = 0
   #countedAtMs = 0
   #counting: Promise<void> | undefined
@@ -33,7 +33,6 @@ export class WithheldCounts {
     this.#env = env
   }
 
-  /** A peer's withheld versions as last counted. */
   of(peer: string): WithheldFromPeer {
     return this.#store.withheldCount === 0
       ? NOTHING_WITHHELD

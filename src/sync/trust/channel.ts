@@ -12,7 +12,7 @@ const NONCE_BYTES = 32
 /** Limit on the frames queued until the keys are agreed. Until then a link sends only its hello and pings. */
 const MAX_WAITING = 16
 
-/** Limit on the secret ids in an offer. */
+/** Limit on the ids of secrets that a peer may list in its first frame. */
 const MAX_OFFERED = 16
 
 /**
@@ -34,7 +34,6 @@ export class SealedChannel implements Channel {
   #opener: Opener | undefined
   #closed = false
 
-  /** @param dialed whether this node opened the channel */
   constructor(channel: Channel, env: Env, secrets: readonly Secret[], dialed: boolean) {
     this.#channel = channel
     this.#secrets = secrets

@@ -158,7 +158,7 @@ function assertMayReport(principal: Principal, path: string): void {
   }
 }
 
-/** `/_skerry/rollout/settings/till` → `settings/till` */
+/** Extracts the setting's path from a request: `/_skerry/rollout/settings/till` → `settings/till`. */
 function pathOf({ raw }: FastifyRequest): string {
   return targetPath(raw.url!).split('/').slice(2).join('/')
 }
