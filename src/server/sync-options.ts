@@ -30,7 +30,7 @@ export function syncOptions(
   store: Store,
   env: Env,
   options: ResolvedOptions,
-  { accessControl, headers, log, about, clock, conflict: tell }: SyncParts,
+  { accessControl, headers, log, about, clock, conflict: notifyFeatures }: SyncParts,
 ): SyncOptions {
   const { keys, otherLeaders, peers, tombstoneTtlMs, leaderWins, maxClockDriftMs } = options
   const { secrets } = accessControl
@@ -53,7 +53,7 @@ export function syncOptions(
     about,
     onClockMeasured: () => clock.measured(),
     onConflict: (conflict) => {
-      tell(conflict)
+      notifyFeatures(conflict)
       hook(conflict)
     },
     onEvent: (event) => log.tell(event),

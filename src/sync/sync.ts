@@ -118,7 +118,7 @@ export class Sync {
       }),
       partials: new Partials(env.hash),
       partsFrom: options.partsFrom ?? DEFAULT_PARTS_FROM,
-      measured: (link) => this.#measured(link),
+      measured: (link) => this.#correctClock(link),
       acknowledged: (nodeId) => this.#commits.progressed(nodeId),
       conflict: ({ winner, loser, members }) => {
         this.#conflicts++
@@ -138,9 +138,9 @@ export class Sync {
         if (dialer?.leads === false) dialer.isOwn = true
       },
       assertFirst: (link) => this.#assertFirst(link),
-      greeted: (link) => this.#greeted(link),
+      greeted: (link) => this.#recordAddress(link),
       admit: (link, hello) => this.#admit(link, hello),
-      renewed: () => this.#renewed(),
+      renewed: () => this.#closeLinksOfOldEpoch(),
       ended: (link, error) => this.#ended(link, error),
     }
   }
@@ -154,7 +154,7 @@ export class Sync {
   start(): void {
     this.#unwatch = this.#options.store.watch(() => {
       // A new epoch may also begin outside a link.
-      this.#renewed()
+      this.#closeLinksOfOldEpoch()
       for (const link of this.#admitted.values()) link.session?.wake()
     })
     this.addresses.start()
@@ -316,7 +316,7 @@ export class Sync {
   }
 
   /** Records which node answers at a dialed address, even if this link is then dropped as a duplicate. */
-  async #greeted(link: Link): Promise<void> {
+  async #recordAddress(link: Link): Promise<void> {
     const dialer = this.#links.get(link)
     const { nodeId } = link.peer!
     if (dialer === undefined) return this.addresses.seek(nodeId)
@@ -356,12 +356,12 @@ export class Sync {
    * Corrects the local clock after a peer's clock was measured, and then the timestamps of writes made while it was
    * ahead.
    */
-  #measured(link: Link): void {
+  #correctClock(link: Link): void {
     if (this.#admitted.get(link.peer?.nodeId ?? '') !== link) return
     this.#clocks.note(link)
     // Record a completed initial sync while still linked. A disk failure is reported elsewhere.
     this.addresses.hasSynced().catch(() => undefined)
-    const restamped = this.#clocks.restamp().then(() => this.#renewed())
+    const restamped = this.#clocks.restamp().then(() => this.#closeLinksOfOldEpoch())
     restamped.catch(link.close)
   }
 
@@ -396,7 +396,7 @@ export class Sync {
   }
 
   /** Closes all links if the store's feed has a new epoch (identity), so that they repeat their handshake. */
-  #renewed(): void {
+  #closeLinksOfOldEpoch(): void {
     const { epoch } = this.#options.store
     if (epoch === this.#epoch) return
     this.#epoch = epoch

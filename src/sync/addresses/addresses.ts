@@ -20,19 +20,19 @@ export class Addresses {
   readonly #context: SyncContext
   readonly #leadership: Leadership
   /** The node last found at each address. The key is the hash of the address, which may have any characters. */
-  readonly #reached: DurableMap<string>
+  readonly #nodesByAddress: DurableMap<string>
   readonly #dialers: Dialer[] = []
   /**
    * Inbound peers that have already triggered a redial. Each triggers only one, so that two nodes can't keep triggering
    * each other.
    */
-  readonly #sought = new Set<string>()
+  readonly #redialedFor = new Set<string>()
   #hasSynced = false
 
   constructor(context: SyncContext, leadership: Leadership) {
     this.#context = context
     this.#leadership = leadership
-    this.#reached = new DurableMap(context.store, 'reached/', FOUND_NODE)
+    this.#nodesByAddress = new DurableMap(context.store, 'reached/', FOUND_NODE)
   }
 
   add(dialer: Dialer): void {
@@ -58,7 +58,7 @@ export class Addresses {
     await addresses?.load()
     const urls = [...this.#dialers.flatMap((dialer) => dialer.urls), ...(addresses?.urls ?? [])]
     const configured = new Set(urls.map((url) => this.#context.env.hash(url)))
-    await this.#reached.load((hash) => configured.has(hash))
+    await this.#nodesByAddress.load((hash) => configured.has(hash))
   })
 
   /**
@@ -81,7 +81,7 @@ export class Addresses {
   }
 
   #firstReached(urls: readonly string[]): string | undefined {
-    return urls.find((url) => this.#reached.has(this.#context.env.hash(url)))
+    return urls.find((url) => this.#nodesByAddress.has(this.#context.env.hash(url)))
   }
 
   /**
@@ -89,17 +89,17 @@ export class Addresses {
    * a quorum counts the peer and the address as two nodes.
    */
   async seek(nodeId: string): Promise<void> {
-    if (this.#dialers.length === 0 || this.#sought.has(nodeId)) return
+    if (this.#dialers.length === 0 || this.#redialedFor.has(nodeId)) return
     await this.load()
     for (const dialer of this.#unreached) {
-      this.#sought.add(nodeId)
+      this.#redialedFor.add(nodeId)
       dialer.hurry()
     }
   }
 
   /** The id of the node last found at an address. */
   nodeAt(url: string): string | undefined {
-    return this.#reached.get(this.#context.env.hash(url)) || undefined
+    return this.#nodesByAddress.get(this.#context.env.hash(url)) || undefined
   }
 
   /** Number of distinct other nodes at the addresses; an unreached address counts as one. */
@@ -114,7 +114,7 @@ export class Addresses {
     await this.load()
     const before = this.nodeAt(url)
     if (before === nodeId) return undefined
-    await this.#reached.save(this.#context.env.hash(url), nodeId)
+    await this.#nodesByAddress.save(this.#context.env.hash(url), nodeId)
     return before
   }
 

@@ -7,8 +7,8 @@ export class ClockOffsets {
 
   note(nodeId: string, offset: bigint, leads: boolean): void {
     const before = this.#offsets.get(nodeId)
-    if (before !== undefined) this.#sorted.splice(this.#placeOf(before), 1)
-    this.#sorted.splice(this.#placeOf(offset), 0, offset)
+    if (before !== undefined) this.#sorted.splice(this.#indexOf(before), 1)
+    this.#sorted.splice(this.#indexOf(offset), 0, offset)
     this.#offsets.set(nodeId, offset)
     if (leads) this.#leader = nodeId
   }
@@ -36,7 +36,7 @@ export class ClockOffsets {
   }
 
   /** Finds the first index with at least this offset, by binary search. */
-  #placeOf(offset: bigint): number {
+  #indexOf(offset: bigint): number {
     let [from, to] = [0, this.#sorted.length]
     while (from < to) {
       const middle = (from + to) >> 1

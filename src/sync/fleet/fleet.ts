@@ -63,14 +63,14 @@ export class Fleet {
   async stop(): Promise<void> {
     this.gossip.stop()
     this.#cancel()
-    await this.#saveLinkedUntil()
+    await this.#saveUptimeAndTraffic()
   }
 
   /** The health reports of all nodes, this node's first; empty if reporting is off. */
   get reports(): readonly NodeReport[] {
     const [own, ...others] = this.gossip.reports
     if (own === undefined) return []
-    return [{ ...own, peers: own.peers.map((peer) => this.#withSilence(peer)) }, ...others]
+    return [{ ...own, peers: own.peers.map((peer) => this.#unlinkedIfSilent(peer)) }, ...others]
   }
 
   /** Pings quiet peers, so that a status request shows which of them are still reachable. */
@@ -79,7 +79,7 @@ export class Fleet {
   }
 
   /** Shows an unresponsive peer as unlinked, long before its link times out. */
-  #withSilence(peer: PeerReport): PeerReport {
+  #unlinkedIfSilent(peer: PeerReport): PeerReport {
     const sinceMs = this.silentSinceMs(peer.id)
     return sinceMs === undefined ? peer : { ...peer, linked: false, sinceMs }
   }
@@ -182,12 +182,12 @@ export class Fleet {
   #scheduleSave(): void {
     if (!this.#isReporting) return
     this.#cancel = this.#context.env.setTimer(SAVE_INTERVAL_MS, () => {
-      void this.#saveLinkedUntil()
+      void this.#saveUptimeAndTraffic()
       this.#scheduleSave()
     })
   }
 
-  async #saveLinkedUntil(): Promise<void> {
+  async #saveUptimeAndTraffic(): Promise<void> {
     const { admitted, env } = this.#context
     if (!this.#isReporting) return
     const saved = admitted.size > 0 ? [this.#departures.noteLinked(env.now())] : []

@@ -41,18 +41,18 @@ interface EncodedReport {
  */
 export class Gossip {
   readonly #context: SyncContext
-  readonly #about: (() => OwnFacts) | undefined
+  readonly #ownFacts: (() => OwnFacts) | undefined
   readonly #peers: () => readonly PeerReport[]
   readonly #reports = new Map<string, EncodedReport>()
   /** For each link, the time of the newest report that its peer has, by node id. */
   readonly #sentMs = new WeakMap<Link, Map<string, number>>()
-  #own: { readonly body: string; readonly encoded: EncodedReport } | undefined
+  #lastOwnReport: { readonly body: string; readonly encoded: EncodedReport } | undefined
   /** The earliest time at which each metered link may send its next report. */
   readonly #pausedUntilMs = new WeakMap<Link, number>()
   #madeMs = 0
   #cancelRound: CancelTimer = () => undefined
   #cancelRefresh: CancelTimer = () => undefined
-  #isDue = false
+  #isRoundScheduled = false
   /** Earliest monotonic time of the next round. */
   #nextRoundMs = 0
 
@@ -66,12 +66,12 @@ export class Gossip {
     peers: () => readonly PeerReport[],
   ) {
     this.#context = context
-    this.#about = about
+    this.#ownFacts = about
     this.#peers = peers
   }
 
   start(): void {
-    if (this.#about === undefined) return
+    if (this.#ownFacts === undefined) return
     this.#cancelRefresh = this.#context.env.setTimer(FIGURES_INTERVAL_MS, () => {
       this.changed()
       this.start()
@@ -85,9 +85,9 @@ export class Gossip {
 
   /** The reports of all nodes, this node's first. */
   get reports(): readonly NodeReport[] {
-    const about = this.#about
+    const about = this.#ownFacts
     if (about === undefined) return []
-    return [this.#report(about()), ...this.#others().map(({ report }) => report)]
+    return [this.#makeOwnReport(about()), ...this.#others().map(({ report }) => report)]
   }
 
   /** Returns a node's latest report as the JSON text that was received. */
@@ -98,12 +98,12 @@ export class Gossip {
   /** Schedules a round of gossip. */
   changed(): void {
     const { env } = this.#context
-    const about = this.#about
-    if (about === undefined || this.#isDue) return
-    this.#isDue = true
+    const about = this.#ownFacts
+    if (about === undefined || this.#isRoundScheduled) return
+    this.#isRoundScheduled = true
     const delayMs = Math.max(BATCH_DELAY_MS, this.#nextRoundMs - env.monotonicMs())
     this.#cancelRound = env.setTimer(delayMs, () => {
-      this.#isDue = false
+      this.#isRoundScheduled = false
       this.#broadcast(about())
     })
   }
@@ -125,7 +125,7 @@ export class Gossip {
     if (id === this.#context.store.nodeId) {
       // A peer has this node's report from a run with a fast clock. The next report must be dated after it.
       if (madeMs <= this.#madeMs) return
-      this.#own = undefined
+      this.#lastOwnReport = undefined
       this.#madeMs = madeMs
       return this.changed()
     }
@@ -159,14 +159,14 @@ export class Gossip {
     return [...this.#reports.values()]
   }
 
-  #report(facts: OwnFacts): NodeReport {
+  #makeOwnReport(facts: OwnFacts): NodeReport {
     const { env, store } = this.#context
     const madeMs = Number(env.now() / NS_PER_MS)
     return { id: store.nodeId, madeMs, ...facts, peers: this.#peers() }
   }
 
   #broadcast(facts: OwnFacts): void {
-    const own = this.#ownReport(facts)
+    const own = this.#encodeOwnReport(facts)
     const others = this.#others()
     let characters = 0
     for (const link of this.#context.admitted.values()) {
@@ -198,14 +198,14 @@ export class Gossip {
   }
 
   /** This node's report; the previous one is reused if nothing changed. */
-  #ownReport(facts: OwnFacts): EncodedReport {
-    const report = this.#report(facts)
-    const peers = report.peers.map((peer) => coarse(peer, report.madeMs))
+  #encodeOwnReport(facts: OwnFacts): EncodedReport {
+    const report = this.#makeOwnReport(facts)
+    const peers = report.peers.map((peer) => rounded(peer, report.madeMs))
     const body = JSON.stringify({ ...report, madeMs: 0, peers })
-    if (this.#own?.body === body) return this.#own.encoded
+    if (this.#lastOwnReport?.body === body) return this.#lastOwnReport.encoded
     this.#madeMs = Math.max(report.madeMs, this.#madeMs + 1)
     const encoded = encode({ ...report, madeMs: this.#madeMs, peers })
-    this.#own = { body, encoded }
+    this.#lastOwnReport = { body, encoded }
     return encoded
   }
 
@@ -221,7 +221,7 @@ function encode(report: NodeReport): EncodedReport {
 }
 
 /** Rounds volatile figures and omits defaults, so that a report rarely changes. */
-function coarse(peer: PeerReport, nowMs: number): PeerReport {
+function rounded(peer: PeerReport, nowMs: number): PeerReport {
   const { id, linked, sinceMs, durable, leads, replacedBy } = peer
   const { clockOffsetMs = 0, missing = 0, behindSinceMs = nowMs, more } = peer
   const isBehind = missing > 0 && nowMs - behindSinceMs >= MIN_REPORTED_LAG_MS

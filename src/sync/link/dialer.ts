@@ -43,10 +43,10 @@ export class Dialer {
   readonly #host: DialerHost
   /** Serial number of the latest attempt; results of earlier ones are ignored. */
   #attempt = 0
-  #cancel: CancelTimer = () => undefined
+  #cancelTimer: CancelTimer = () => undefined
   #urlIndex = 0
   /** The last reported failure, by address. */
-  readonly #reported = new Map<string, string>()
+  readonly #reportedErrors = new Map<string, string>()
   #dialedAtMs = 0
   #linkedAtMs = 0
   #stopped = false
@@ -71,7 +71,7 @@ export class Dialer {
   /** Skips the backoff and dials now, unless there is a link or the first attempt is still under way. */
   hurry(): void {
     if (this.#stopped || this.link !== undefined || this.failures === 0) return
-    this.#cancel()
+    this.#cancelTimer()
     this.start()
   }
 
@@ -83,17 +83,17 @@ export class Dialer {
     this.#urlIndex = Math.max(linked, 0)
     if (this.#stopped || this.link !== undefined) return
     this.#urlIndex = 0
-    this.#cancel()
+    this.#cancelTimer()
     this.start()
   }
 
   stop(): void {
     this.#stopped = true
-    this.#cancel()
+    this.#cancelTimer()
   }
 
   opened(): void {
-    this.#reported.clear()
+    this.#reportedErrors.clear()
   }
 
   ended(error: SkerryError): void {
@@ -103,7 +103,7 @@ export class Dialer {
     this.link = undefined
     // Don't report these as unreached: an open link's end has its own event, and a duplicate is no loss.
     const isReported = isLost || error.code === 'SKERRY_LINK_REPLACED'
-    if (isReported) this.#reported.set(this.url, error.message)
+    if (isReported) this.#reportedErrors.set(this.url, error.message)
     if (heldMs >= STEADY_MS) this.failures = 0
     const attempt = this.#attempt
     // The peer may have dialed this node at the same time; one link of the two is enough.
@@ -129,13 +129,13 @@ export class Dialer {
     this.lastError = reason
     if (this.#stopped) return
     this.failures++
-    const isNew = reason !== this.#reported.get(this.url)
+    const isNew = reason !== this.#reportedErrors.get(this.url)
     if (isNew && !this.isOwn) this.#host.emit({ type: 'unreached', url: this.url, reason })
-    this.#reported.set(this.url, reason)
+    this.#reportedErrors.set(this.url, reason)
     this.#urlIndex = isLost ? 0 : (this.#urlIndex + 1) % this.urls.length
     // Back off only after every address was tried.
     const delayMs = this.#urlIndex > 0 ? 0 : this.#pauseMs()
-    this.#cancel = this.#host.env.setTimer(delayMs, () => this.start())
+    this.#cancelTimer = this.#host.env.setTimer(delayMs, () => this.start())
   }
 
   #pauseMs(): number {

@@ -88,11 +88,11 @@ export class Link {
   readonly #clock: PeerClock
   readonly #rights: PeerRights | undefined
   #offer: Offer
-  readonly #nodes: readonly string[] | undefined
+  readonly #allowedNodeIds: readonly string[] | undefined
   readonly #queue: { message: Message; bytes: number }[] = []
   readonly #cancelHandshake: CancelTimer
   readonly #isRemote: boolean
-  #greeting: Hello | undefined
+  #ownHello: Hello | undefined
   #countTraffic: ReturnType<Traffic['counter']> | undefined
   #handling = false
   #closed = false
@@ -102,7 +102,7 @@ export class Link {
     channel: Channel,
     { dialed, leads = false, offer, rights, nodes }: LinkOrigin,
   ) {
-    this.#nodes = nodes
+    this.#allowedNodeIds = nodes
     this.#host = host
     this.dialed = dialed
     this.remoteAddress = channel.remoteAddress
@@ -193,7 +193,7 @@ export class Link {
     const { store } = this.#host
     if (hello.nodeId === store.nodeId && hello.run === store.run) this.#host.metSelf(this)
     checkGreeting(hello, store.nodeId)
-    if (this.#nodes?.includes(hello.nodeId) === false) {
+    if (this.#allowedNodeIds?.includes(hello.nodeId) === false) {
       throw skerryError('NODE_ID_FOREIGN', hello.nodeId)
     }
     this.peer = hello
@@ -202,7 +202,7 @@ export class Link {
       this.#offer = offerWithin(this.#offer, offerOf(hello), this.#rights)
       this.#sendHello()
     }
-    const own = this.#greeting!
+    const own = this.#ownHello!
     this.wire.terms = this.dialed ? termsOf(own, hello) : termsOf(hello, own)
     await this.#host.greeted(this)
     // Stamps that are too far ahead can be detected only once the peer's clock is measured.
@@ -231,8 +231,8 @@ export class Link {
   #sendHello(): void {
     const { store, reports } = this.#host
     const fields = { offer: this.#offer, bounded: this.restricted, reports }
-    this.#greeting = greeting(store, fields, this.#host.preferences(this.leads, this.#isRemote))
-    this.wire.send(this.#greeting)
+    this.#ownHello = greeting(store, fields, this.#host.preferences(this.leads, this.#isRemote))
+    this.wire.send(this.#ownHello)
   }
 
   /** Computes the shared keys from the peer's hello. */

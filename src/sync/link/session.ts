@@ -87,7 +87,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
    * Keys whose repair has exchanged all entries. Only the peer's GC horizon (its newest purged tombstone) is left to
    * adopt.
    */
-  readonly #settling = new Set<string>()
+  readonly #adoptingHorizon = new Set<string>()
   readonly #hidden = new HiddenChanges()
   #arrival: Arrival | undefined
   #outgoing: Outgoing | undefined
@@ -165,11 +165,11 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   handle(message: Message, bytes: number): Promise<void> | void {
     switch (message.kind) {
       case 'resume':
-        return this.#resume(message)
+        return this.#startOutgoing(message)
       case 'stream':
-        return this.#stream(message)
+        return this.#startIncoming(message)
       case 'changes':
-        return this.#changes(message, bytes)
+        return this.#mergeChanges(message, bytes)
       case 'ack':
         return this.#acknowledge(message)
       case 'compare':
@@ -182,9 +182,9 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
       case 'pushed':
         return this.repairs.answered(message)
       case 'repaired':
-        return this.repairs.done(this.#key(message))
+        return this.repairs.done(this.#keyOf(message))
       case 'settled':
-        return this.handover.staleKeys.end(this.#key(message), message.seq, message.stamp)
+        return this.handover.staleKeys.end(this.#keyOf(message), message.seq, message.stamp)
       case 'horizon':
         return this.#horizonRaised(message)
       case 'withheld':
@@ -192,7 +192,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
         return this.#host.emit({ type: 'unaccepted', peer: this.peer.nodeId, count: message.count })
       case 'progress':
         this.repairs.progress = {
-          key: this.#key(message),
+          key: this.#keyOf(message),
           done: message.done,
           total: message.total,
         }
@@ -227,7 +227,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   async saveProgress(isQuiet = false): Promise<void> {
     this.#sendHorizons()
     if (!isQuiet) this.#outgoing?.reportProgress()
-    if (this.#settle()) await this.#saveAcknowledged()
+    if (this.#settleAcks()) await this.#saveAcknowledged()
     await this.#reportWithheld()
   }
 
@@ -245,7 +245,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
    * Starts the outgoing stream from the peer's checkpoints. If they prove that this store was rolled back, begins a new
    * epoch instead, which ends the link.
    */
-  async #resume(resume: Resume): Promise<void> {
+  async #startOutgoing(resume: Resume): Promise<void> {
     const { store } = this
     const { positions, seen } = resume
     if (this.#outgoing !== undefined || positions.length !== this.keys.length) {
@@ -274,7 +274,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     this.#beginRepairs()
   }
 
-  #stream({ start, resumed, horizons, doubted }: Stream): void {
+  #startIncoming({ start, resumed, horizons, doubted }: Stream): void {
     const lengths = [resumed.length, horizons.length, doubted.length]
     if (this.#incoming !== undefined || lengths.some((length) => length !== this.keys.length)) {
       throw skerryError('LINK_PROTOCOL', 'stream does not fit the shared keys')
@@ -293,7 +293,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     if (this.#handshake.dialed) this.repairs.drive(this.#host.repairIntervalMs * factor)
   }
 
-  #changes(message: Changes, bytes: number): void {
+  #mergeChanges(message: Changes, bytes: number): void {
     const incoming = this.#incoming
     if (incoming === undefined || !incoming.follows(message)) {
       throw skerryError('LINK_PROTOCOL', 'changes do not follow on those before')
@@ -359,23 +359,23 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
    * its newest purged tombstone).
    */
   async repaired(key: string): Promise<void> {
-    if (this.repairs.open.has(key)) await this.#settleHorizon(key)
+    if (this.repairs.open.has(key)) await this.#adoptHorizon(key)
     else await this.#incoming?.repaired(key)
   }
 
   /** Handles the peer's notice that it has purged tombstones that this node may never have received. */
   async #horizonRaised(raised: HorizonRaised): Promise<void> {
-    const key = this.#key(raised)
+    const key = this.#keyOf(raised)
     if (this.#incoming === undefined) throw skerryError('LINK_PROTOCOL', 'horizon before stream')
     this.handover.raise(raised)
     // Wait for a running repair, whose older entries must not be withheld.
-    if (!this.repairs.open.has(key) || this.#settling.has(key)) await this.#settleHorizon(key)
+    if (!this.repairs.open.has(key) || this.#adoptingHorizon.has(key)) await this.#adoptHorizon(key)
   }
 
   /** Adopts the peer's GC horizon (the stamp of its newest purged tombstone), and confirms that to the peer. */
-  async #settleHorizon(key: string): Promise<void> {
+  async #adoptHorizon(key: string): Promise<void> {
     const { store } = this
-    this.#settling.add(key)
+    this.#adoptingHorizon.add(key)
     const stamp = this.handover.take(key)
     // The peer's deletes don't matter for a key that is only sent to it.
     const isTaken = this.sharing.taken.includes(key)
@@ -402,7 +402,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   }
 
   /** Settles the acknowledgements whose preceding changes from the peer are merged; true if any are unsaved. */
-  #settle(): boolean {
+  #settleAcks(): boolean {
     const acknowledged = this.#outgoing?.acknowledged
     if (acknowledged === undefined || this.#incoming === undefined) return false
     if (this.repairs.idle && this.intake.idle) acknowledged.settle(this.#incoming.merged)
@@ -427,7 +427,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   }
 
   /** @throws SKERRY_LINK_PROTOCOL if there is no such shared key */
-  #key({ key }: { key: number }): string {
+  #keyOf({ key }: { key: number }): string {
     const name = this.keys[key]
     if (name === undefined) throw skerryError('LINK_PROTOCOL', 'there is no such shared key')
     return name

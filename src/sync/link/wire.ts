@@ -15,7 +15,7 @@ import { Compression, isWorthDeflating, type Zlib } from './compression.ts'
 export const PING_INTERVAL_MS = 10_000
 
 /** A ping interval that ends sooner than this is skipped, so that a timer firing early does not ping twice. */
-const NEXT_PING_MS = 100
+const MIN_TICK_DELAY_MS = 100
 
 /** Silence after which a link is closed. */
 export const SILENCE_LIMIT_MS = 30_000
@@ -87,7 +87,7 @@ export class Wire {
   readonly #compression: Compression | undefined
   readonly #mayPingRarely: boolean
   /** True after sending changes or receipts, until any byte arrives from the peer. */
-  #awaitsAck = false
+  #isAwaitingAck = false
   /** The counters at the last ping interval. */
   #atLastTick = { framesSent: 0, channelBytes: 0 }
   readonly #env: Env
@@ -99,7 +99,7 @@ export class Wire {
   #framesReceived = 0
   #lastAliveMs: number
   #cancelTick: CancelTimer
-  readonly #probes: (() => void)[] = []
+  readonly #probeWaiters: (() => void)[] = []
   readonly #clockWaiters: (() => void)[] = []
   #clockRetries = 0
   #ticks = 0
@@ -173,7 +173,7 @@ export class Wire {
       this.compresses && isWorthDeflating(message, frame) && this.#compression?.deflate(frame)
     const sent = bytes ? encodeFrame(number, { kind: 'deflated', bytes }) : frame
     this.bytesSent += sent.length
-    this.#awaitsAck ||= message.kind === 'changes' || message.kind === 'receipts'
+    this.#isAwaitingAck ||= message.kind === 'changes' || message.kind === 'receipts'
     this.#listener.carried('sent', sent.length, message)
     this.#channel.send(sent)
     return frame.length + this.uploads.takeReferred()
@@ -184,7 +184,7 @@ export class Wire {
     return new Promise((resolve) => {
       if (this.#closed) return resolve(false)
       const cancel = this.#env.setTimer(timeoutMs, () => resolve(false))
-      this.#probes.push(() => {
+      this.#probeWaiters.push(() => {
         cancel()
         resolve(!this.#closed)
       })
@@ -298,7 +298,7 @@ export class Wire {
   #noteAlive(): void {
     this.#lastAliveMs = this.#env.monotonicMs()
     this.#unansweredSinceMs = undefined
-    this.#awaitsAck = false
+    this.#isAwaitingAck = false
   }
 
   #tick(): void {
@@ -326,7 +326,7 @@ export class Wire {
     const isInLongFrame =
       framesSent === this.#framesSent && (this.#channelBytes ?? 0) - channelBytes > BUSY_BYTES
     const isTime = this.#env.monotonicMs() - this.#lastPingMs >= METERED_PING_MS
-    return isTime || isInLongFrame || this.#awaitsAck
+    return isTime || isInLongFrame || this.#isAwaitingAck
   }
 
   /**
@@ -334,12 +334,12 @@ export class Wire {
    */
   #scheduleTick(): CancelTimer {
     const restMs = PING_INTERVAL_MS - (this.#env.monotonicMs() % PING_INTERVAL_MS)
-    const delayMs = restMs < NEXT_PING_MS ? restMs + PING_INTERVAL_MS : restMs
+    const delayMs = restMs < MIN_TICK_DELAY_MS ? restMs + PING_INTERVAL_MS : restMs
     return this.#env.setTimer(delayMs, () => this.#tick())
   }
 
   #answerProbes(): void {
-    for (const answer of this.#probes.splice(0)) answer()
+    for (const answer of this.#probeWaiters.splice(0)) answer()
   }
 
   #end(error: SkerryError): void {

@@ -15,7 +15,7 @@ const PARTS_IN_SMALLEST = 8
 const MAX_WINDOW_BYTES = 1024 * 1024
 
 /** Minimum of parts in flight, so that a link with high latency does not idle. */
-const LEAST_PARTS = 2
+const MIN_PARTS_IN_FLIGHT = 2
 
 interface Transfer {
   readonly id: string
@@ -46,12 +46,12 @@ export class PartSender {
   readonly #send: (part: Part) => void
   readonly #window: SendWindow
   /** The part whose round trip is being timed. */
-  #timed: { readonly upTo: number; readonly atMs: number } | undefined
+  #timedPart: { readonly upTo: number; readonly atMs: number } | undefined
   #transfer: Transfer | undefined
   #queue: Promise<unknown> = Promise.resolve()
   /** Uploaded texts that the next frame may refer to by id. */
   #uploaded = NONE
-  #referred = 0
+  #referredBytes = 0
   #closed: SkerryError | undefined
 
   constructor(env: Env, partsFrom: number, send: (part: Part) => void) {
@@ -59,7 +59,7 @@ export class PartSender {
     this.partsFrom = partsFrom
     this.#partBytes = Math.ceil(partsFrom / PARTS_IN_SMALLEST)
     this.#send = send
-    this.#window = new SendWindow(LEAST_PARTS * this.#partBytes, MAX_WINDOW_BYTES)
+    this.#window = new SendWindow(MIN_PARTS_IN_FLIGHT * this.#partBytes, MAX_WINDOW_BYTES)
   }
 
   /**
@@ -99,29 +99,29 @@ export class PartSender {
     // Skip the lookup, which hashes the whole text.
     if (this.#uploaded === NONE) return undefined
     const uploaded = this.#uploaded.get(data)
-    this.#referred += uploaded?.bytes ?? 0
+    this.#referredBytes += uploaded?.bytes ?? 0
     return uploaded?.id
   }
 
   /** Returns the bytes of the uploaded values that the last frame referred to, and resets the count. */
   takeReferred(): number {
-    const bytes = this.#referred
-    this.#referred = 0
+    const bytes = this.#referredBytes
+    this.#referredBytes = 0
     return bytes
   }
 
   received({ id, upTo }: PartReceived): void {
     const transfer = this.#transfer
     if (transfer?.id !== id || upTo > transfer.bytes.length) return
-    if (this.#timed !== undefined && upTo >= this.#timed.upTo) {
-      this.#window.adapt(this.#env.monotonicMs() - this.#timed.atMs)
-      this.#timed = undefined
+    if (this.#timedPart !== undefined && upTo >= this.#timedPart.upTo) {
+      this.#window.adapt(this.#env.monotonicMs() - this.#timedPart.atMs)
+      this.#timedPart = undefined
     }
     // The peer may have more from another link, or less if it dropped an abandoned transfer.
     if (upTo < transfer.acknowledged) transfer.sent = upTo
     transfer.acknowledged = upTo
     transfer.sent = Math.max(transfer.sent, upTo)
-    this.#fill(transfer)
+    this.#fillWindow(transfer)
   }
 
   /** Fails the current and all later uploads. */
@@ -139,22 +139,22 @@ export class PartSender {
       const done = (): void => resolve({ id, bytes: bytes.length })
       const transfer = { id, bytes, sent: 0, acknowledged: 0, done, failed: reject }
       this.#transfer = transfer
-      this.#timed = undefined
-      this.#fill(transfer)
+      this.#timedPart = undefined
+      this.#fillWindow(transfer)
     })
   }
 
   /**
    * Sends parts until the window is full. The upload is done once its last part is sent, since frames keep their order.
    */
-  #fill(transfer: Transfer): void {
+  #fillWindow(transfer: Transfer): void {
     const { id, bytes } = transfer
     const total = bytes.length
     while (transfer.sent < total && transfer.sent - transfer.acknowledged < this.#window.bytes) {
       const at = transfer.sent
       const part = bytes.subarray(at, at + this.#partBytes)
       transfer.sent += part.length
-      this.#timed ??= { upTo: transfer.sent, atMs: this.#env.monotonicMs() }
+      this.#timedPart ??= { upTo: transfer.sent, atMs: this.#env.monotonicMs() }
       this.#send({ kind: 'part', id, total, at, bytes: part })
     }
     if (transfer.sent < total) return

@@ -74,7 +74,7 @@ export class LagSurvey {
   readonly #positions: () => readonly ReplicationPosition[]
   #counts = new Map<string, LagCount>()
   #scanning: Promise<void> | undefined
-  #nextMs = -Infinity
+  #nextScanMs = -Infinity
 
   constructor(env: Env, positions: () => readonly ReplicationPosition[]) {
     this.#env = env
@@ -87,21 +87,21 @@ export class LagSurvey {
    */
   measure(): Promise<void> {
     const beganMs = this.#env.monotonicMs()
-    if (this.#scanning === undefined && beganMs < this.#nextMs) return Promise.resolve()
+    if (this.#scanning === undefined && beganMs < this.#nextScanMs) return Promise.resolve()
     this.#scanning ??= this.#scan().finally(() => {
       const nowMs = this.#env.monotonicMs()
       const pauseMs = Math.min((nowMs - beganMs) * PAUSE_FACTOR, MAX_PAUSE_MS)
-      this.#nextMs = nowMs + Math.max(pauseMs, MIN_PAUSE_MS)
+      this.#nextScanMs = nowMs + Math.max(pauseMs, MIN_PAUSE_MS)
       this.#scanning = undefined
     })
     return this.#scanning
   }
 
   /** Returns the last measured lag of a peer and key. Zero entries without `more` means that the peer has caught up. */
-  of(reached: ReplicationPosition): KeyLag {
-    const { store, key, position } = reached
+  of(replication: ReplicationPosition): KeyLag {
+    const { store, key, position } = replication
     if (position >= store.seq) return { key, entries: 0, seconds: 0, more: false }
-    const found = this.#lastCount(reached)
+    const found = this.#lastCount(replication)
     // The peer has acknowledged every counted change.
     if (found === undefined || found.last <= position) {
       return { key, entries: 0, seconds: 0, more: (found?.upTo ?? 0) < store.seq }
@@ -114,40 +114,40 @@ export class LagSurvey {
     const positions = this.#positions().slice(0, MAX_POSITIONS)
     const before = this.#counts
     this.#counts = new Map()
-    for (const reached of positions) {
-      const known = before.get(nameOf(reached))
-      if (known !== undefined) this.#counts.set(nameOf(reached), known)
+    for (const replication of positions) {
+      const known = before.get(nameOf(replication))
+      if (known !== undefined) this.#counts.set(nameOf(replication), known)
     }
-    const due = positions.filter((reached) => this.#isDue(reached))
+    const due = positions.filter((replication) => this.#needsCount(replication))
     const changes = Math.max(1, Math.floor(MAX_SCANNED_CHANGES / due.length))
     const characters = MAX_SCANNED_CHARACTERS / due.length
-    for (const reached of due) {
+    for (const replication of due) {
       const share = { changes: Math.min(MAX_LAG_CHANGES, changes), characters }
-      this.#counts.set(nameOf(reached), await this.#count(reached, share))
+      this.#counts.set(nameOf(replication), await this.#count(replication, share))
     }
   }
 
   /** The last count, if it is still valid for the peer's position. */
-  #lastCount(reached: ReplicationPosition): LagCount | undefined {
-    const found = this.#counts.get(nameOf(reached))
-    const { store, position } = reached
+  #lastCount(replication: ReplicationPosition): LagCount | undefined {
+    const found = this.#counts.get(nameOf(replication))
+    const { store, position } = replication
     if (found === undefined || found.epoch !== store.epoch) return undefined
     // A lower position means that the peer was rolled back.
     return position < found.position ? undefined : found
   }
 
-  #isDue(reached: ReplicationPosition): boolean {
-    const { store, position } = reached
+  #needsCount(replication: ReplicationPosition): boolean {
+    const { store, position } = replication
     if (position >= store.seq) return false
-    const found = this.#lastCount(reached)
+    const found = this.#lastCount(replication)
     return found === undefined || found.upTo < store.seq || found.position !== position
   }
 
-  async #count(reached: ReplicationPosition, share: ScanBudget): Promise<LagCount> {
-    const { store, peer, key, position } = reached
+  async #count(replication: ReplicationPosition, share: ScanBudget): Promise<LagCount> {
+    const { store, peer, key, position } = replication
     const { epoch, seq } = store
     // Skip the range found free of lag: new changes only get higher numbers.
-    const from = Math.max(position, this.#lastCount(reached)?.start ?? 0)
+    const from = Math.max(position, this.#lastCount(replication)?.start ?? 0)
     let [start, upTo, last, entries] = [from, from, 0, 0]
     let oldest: bigint | undefined
     while (upTo < seq && share.changes > 0 && share.characters > 0) {

@@ -12,13 +12,13 @@ export interface OversizedEntry {
 export const MAX_FRAME_BYTES = 16 * 1024 * 1024
 
 /** The largest entry data that is sent inline, leaving room for the rest of the frame. */
-const MAX_WHOLE_BYTES = MAX_FRAME_BYTES - 1024 * 1024
+const MAX_INLINE_BYTES = MAX_FRAME_BYTES - 1024 * 1024
 
 /** The maximum UTF-8 size of one UTF-16 code unit. */
 const CHARACTER_BYTES = 3
 
 /** Limit on the unsendable entries that the status lists. */
-const NAMED = 10
+const MAX_NAMED = 10
 const MAX_COUNTED = 10_000
 
 export interface CarrierLink {
@@ -46,13 +46,13 @@ export class EntryCarrier {
 
   /** Entries held back as too large for the peer's release. */
   get oversized(): { readonly count: number; readonly named: readonly OversizedEntry[] } {
-    const named = [...this.#oversized].slice(0, NAMED).map(([path, bytes]) => ({ path, bytes }))
+    const named = [...this.#oversized].slice(0, MAX_NAMED).map(([path, bytes]) => ({ path, bytes }))
     return { count: this.#oversized.size, named }
   }
 
   /** Paths held back for characters that the peer's release refuses. */
   get unsupportedPaths(): { readonly count: number; readonly named: readonly string[] } {
-    return { count: this.#unsupported.size, named: [...this.#unsupported].slice(0, NAMED) }
+    return { count: this.#unsupported.size, named: [...this.#unsupported].slice(0, MAX_NAMED) }
   }
 
   /** True if the peer accepts the path. Other paths never count as replicated to it. */
@@ -68,8 +68,8 @@ export class EntryCarrier {
     }
     if (this.#takesParts) return true
     const bytes = data === null ? 0 : data.length * CHARACTER_BYTES
-    const exact = bytes <= MAX_WHOLE_BYTES ? bytes : pack(data).length
-    if (exact <= MAX_WHOLE_BYTES) {
+    const exact = bytes <= MAX_INLINE_BYTES ? bytes : pack(data).length
+    if (exact <= MAX_INLINE_BYTES) {
       this.#oversized.delete(path)
       return true
     }

@@ -7,7 +7,7 @@ import {
 import type { Hello, Resume } from './messages.ts'
 
 /** True if the peer's feed continues the epoch: it is the current one, or a former one that ended without data loss. */
-export function isItsEpoch({ epoch, previousEpochs }: Hello, other: string): boolean {
+export function isPeerEpoch({ epoch, previousEpochs }: Hello, other: string): boolean {
   return epoch === other || previousEpochs.includes(other)
 }
 
@@ -28,7 +28,7 @@ export function savedAckOf(
   key: string,
 ): Pick<Acknowledgement, 'epoch' | 'seq'> | undefined {
   const saved = store.acknowledged(peer.nodeId, key)
-  if (saved === undefined || !isItsEpoch(peer, saved.epoch)) return undefined
+  if (saved === undefined || !isPeerEpoch(peer, saved.epoch)) return undefined
   return { epoch: saved.epoch, seq: isOwnEpoch(store, saved.ownEpoch) ? saved.seq : 0 }
 }
 
@@ -45,7 +45,7 @@ export function hasAcknowledged(store: Store, peer: Hello, key: string, seq: num
 export function resumeOf(store: Store, peer: Hello, keys: readonly string[]): Resume {
   const known = (key: string): Position | undefined => {
     const position = store.checkpoint(peer.nodeId, key)
-    return position !== undefined && isItsEpoch(peer, position.epoch) ? position : undefined
+    return position !== undefined && isPeerEpoch(peer, position.epoch) ? position : undefined
   }
   const later = laterEpochSeen(store, peer, keys)
   const positions = keys.map((key) => {
@@ -67,7 +67,7 @@ export function provesRewind(store: Store, position: Position | undefined): bool
 /** Detects a peer that was rolled back to an earlier epoch; returns the later epoch that this node has seen of it. */
 function laterEpochSeen(store: Store, peer: Hello, keys: readonly string[]): string | undefined {
   const seen = store.checkpoint(peer.nodeId, HIGH_WATERMARK)
-  if (seen === undefined || isItsEpoch(peer, seen.epoch)) return undefined
+  if (seen === undefined || isPeerEpoch(peer, seen.epoch)) return undefined
   const wasThere = keys.some(
     (key) =>
       store.checkpoint(peer.nodeId, key)?.epoch === peer.epoch ||

@@ -82,8 +82,8 @@ export class Sharing {
   readonly taken: readonly string[]
   /** Offered keys that the peer accepts only in part, or not at all. */
   readonly unsent: readonly string[]
-  readonly #followed: readonly string[]
-  readonly #led: readonly string[]
+  readonly #peerWinsKeys: readonly string[]
+  readonly #ownWinsKeys: readonly string[]
 
   /** @param offered the keys that this node would send; by default those of its offer */
   constructor(own: Offer, theirs: Offer, offered = own.sends) {
@@ -100,8 +100,8 @@ export class Sharing {
     this.sent = this.keys.filter((key) => isIn(sent, key))
     this.taken = this.keys.filter((key) => isIn(taken, key))
     this.unsent = offered.filter((key) => !isIn(sent, key))
-    this.#followed = own.follows
-    this.#led = theirs.follows
+    this.#peerWinsKeys = own.follows
+    this.#ownWinsKeys = theirs.follows
   }
 
   sends(path: string): boolean {
@@ -110,17 +110,17 @@ export class Sharing {
 
   /** True if the peer's versions always win under the key. */
   follows(key: string): boolean {
-    return isIn(this.#followed, key)
+    return isIn(this.#peerWinsKeys, key)
   }
 
   /** True if the peer's versions always win at the path. */
   followsAt(path: string): boolean {
-    return this.#followed.some((key) => matches(key, path))
+    return this.#peerWinsKeys.some((key) => matches(key, path))
   }
 
   /** True if this node's versions always win under the key. */
   leads(key: string): boolean {
-    return isIn(this.#led, key)
+    return isIn(this.#ownWinsKeys, key)
   }
 }
 

@@ -101,7 +101,7 @@ export class Repair {
         }
       }
       const concurrency = this.#link.first.length > 0 ? CONCURRENCY_WITH_FIRST_KEYS : CONCURRENCY
-      await eachOf(ranges, concurrency, (range) => this.#exchange(digest, range))
+      await forEachLimited(ranges, concurrency, (range) => this.#exchange(digest, range))
       if (deeper.length === 0) return
       parents = deeper
     }
@@ -188,12 +188,12 @@ export class Repair {
    * Sends the versions that the peer asked for. Under a key that is only pulled from the leader, adopts the leader's
    * instead.
    */
-  async #reconcile(here: readonly HashedEntry[], answer: Entries): Promise<void> {
+  async #reconcile(local: readonly HashedEntry[], answer: Entries): Promise<void> {
     const link = this.#link
     const { key, index } = this.#target
-    if (link.sharing.follows(key)) return adoptOlder(link, here, answer.entries)
+    if (link.sharing.follows(key)) return adoptOlder(link, local, answer.entries)
     const wanted = new Set(answer.wanted)
-    const found = here.filter(({ hash, entry }) => wanted.has(hash) && link.carrier.fits(entry))
+    const found = local.filter(({ hash, entry }) => wanted.has(hash) && link.carrier.fits(entry))
     if (found.length === 0) return
     const sent = await repairEntries(link, key, found)
     const release = await link.carrier.upload(sent.entries)
@@ -230,7 +230,7 @@ export function childrenOf(level: number, parents: readonly number[]): number[] 
 }
 
 /** Runs `work` on each item, at most `limit` at a time; the first failure rejects. */
-async function eachOf<T>(
+async function forEachLimited<T>(
   items: readonly T[],
   limit: number,
   work: (item: T) => Promise<void>,

@@ -1,6 +1,6 @@
 import { matches } from '../../core/path.ts'
 import type { Position, SequencedEntry } from '../../store/store.ts'
-import { isItsEpoch, isOwnEpoch, savedAckOf } from '../protocol/epochs.ts'
+import { isPeerEpoch, isOwnEpoch, savedAckOf } from '../protocol/epochs.ts'
 import { type Resume, supports } from '../protocol/messages.ts'
 import type { Peering } from '../protocol/peering.ts'
 import { collectedTo } from '../tombstones/stale-peer.ts'
@@ -56,7 +56,7 @@ export class Arrival {
     )
     if (checkpoint === undefined || !supports(peer, 'had') || isUncertain) return undefined
     const merged = store.checkpoint(peer.nodeId, key)
-    const keptItsData = merged !== undefined && isItsEpoch(peer, merged.epoch)
+    const keptItsData = merged !== undefined && isPeerEpoch(peer, merged.epoch)
     const indexes: number[] = []
     for (const [index, { entry, seq }] of found.entries()) {
       const sender = seq > checkpoint && keptItsData && (await store.placed(entry.path))?.from
@@ -75,7 +75,7 @@ export class Arrival {
     const ack = savedAckOf(store, peer, key)
     const merged = store.checkpoint(peer.nodeId, key)
     const ageOf = (epoch: string) =>
-      epoch === peer.epoch ? 'present' : isItsEpoch(peer, epoch) ? 'former' : undefined
+      epoch === peer.epoch ? 'present' : isPeerEpoch(peer, epoch) ? 'former' : undefined
     const resumption = judgeResumption({
       named: own?.seq,
       isRemembered: own !== undefined && store.remembers(own),

@@ -9,7 +9,7 @@ export class HiddenChanges {
   /** The acknowledged position at which the peer reported each path as hidden, most recent last. */
   readonly #paths = new Map<string, number>()
   /** Changes up to this sequence number count as hidden, since their paths may have been dropped from the full map. */
-  #floor = 0
+  #hiddenUpTo = 0
 
   /** Records the paths reported as hidden in an acknowledgement up to `upTo`. */
   note(paths: readonly string[], upTo: number): void {
@@ -19,13 +19,13 @@ export class HiddenChanges {
       if (this.#paths.size <= MAX_PATHS) continue
       const [oldest, position] = this.#paths.entries().next().value!
       this.#paths.delete(oldest)
-      this.#floor = Math.max(this.#floor, position)
+      this.#hiddenUpTo = Math.max(this.#hiddenUpTo, position)
     }
   }
 
   /** True if any of the changes may be hidden at the peer. */
   hides(changes: ReadonlyMap<string, number>): boolean {
-    for (const seq of changes.values()) if (seq <= this.#floor) return true
+    for (const seq of changes.values()) if (seq <= this.#hiddenUpTo) return true
     for (const [path, upTo] of this.#paths) {
       const seq = changes.get(path)
       if (seq !== undefined && seq <= upTo) return true

@@ -14,16 +14,16 @@ export class Incoming {
   /** The last position merged durably, with its checkpoints. */
   #merged: number
   /** The highest sequence number of the peer that this node has seen (its high watermark). */
-  #seen: number
+  #highWatermark: number
   /** Entries that arrived while a merge is under way; the next merge takes them together. */
-  #waiting: Entry[] = []
+  #waitingEntries: Entry[] = []
   /**
    * Functions that list the waiting entries that may undo a delete. They run just before the merge, since more
    * tombstones may be purged until then.
    */
-  #doubted: (() => readonly string[])[] = []
+  #withholdChecks: (() => readonly string[])[] = []
   #merging: Promise<Merged | undefined> = Promise.resolve(undefined)
-  #next: Promise<Merged | undefined> | undefined
+  #nextMerge: Promise<Merged | undefined> | undefined
 
   /**
    * @param start the first position of the stream
@@ -34,7 +34,7 @@ export class Incoming {
     this.#repairing = new Set(repairing)
     this.#received = start
     this.#merged = start
-    this.#seen = start
+    this.#highWatermark = start
   }
 
   get merged(): number {
@@ -46,8 +46,8 @@ export class Incoming {
    * rollback of the peer, even if only a repair brought the lost entries.
    */
   saw(seq: number): Checkpoint {
-    this.#seen = Math.max(this.#seen, seq)
-    return this.#checkpoint(HIGH_WATERMARK, this.#seen)
+    this.#highWatermark = Math.max(this.#highWatermark, seq)
+    return this.#checkpoint(HIGH_WATERMARK, this.#highWatermark)
   }
 
   /** True if the frame continues the stream without a gap. */
@@ -66,11 +66,11 @@ export class Incoming {
   ): Promise<Merged | undefined> {
     this.#received = upTo
     // Saved with the merge, so that a rollback of the peer to before these changes is detected.
-    this.#seen = Math.max(this.#seen, reached)
-    this.#waiting.push(...entries)
-    this.#doubted.push(doubted)
-    this.#next ??= this.#mergeAfter(this.#merging)
-    return this.#next
+    this.#highWatermark = Math.max(this.#highWatermark, reached)
+    this.#waitingEntries.push(...entries)
+    this.#withholdChecks.push(doubted)
+    this.#nextMerge ??= this.#mergeAfter(this.#merging)
+    return this.#nextMerge
   }
 
   /**
@@ -79,13 +79,13 @@ export class Incoming {
    */
   async #mergeAfter(before: Promise<unknown>): Promise<Merged | undefined> {
     await before
-    this.#merging = this.#next!
-    this.#next = undefined
-    const entries = this.#waiting
+    this.#merging = this.#nextMerge!
+    this.#nextMerge = undefined
+    const entries = this.#waitingEntries
     const upTo = this.#received
-    const doubted = new Set(this.#doubted.flatMap((paths) => paths()))
-    this.#waiting = []
-    this.#doubted = []
+    const doubted = new Set(this.#withholdChecks.flatMap((paths) => paths()))
+    this.#waitingEntries = []
+    this.#withholdChecks = []
     const checkpoints = this.#checkpoints(upTo)
     // Save the checkpoint before acknowledging: a checkpoint below an acknowledgement means a rollback.
     const { store, peer } = this.#link
@@ -99,7 +99,7 @@ export class Incoming {
 
   /** Resolves once the merges of all received frames have finished or failed. */
   async settled(): Promise<void> {
-    await Promise.allSettled([this.#next ?? this.#merging])
+    await Promise.allSettled([this.#nextMerge ?? this.#merging])
   }
 
   /** Starts checkpointing a key after its repair. */

@@ -15,7 +15,7 @@ const SHORT_BACKLOG = 16
  * The smallest send window of a stream with priority keys. It is small, since urgent changes can't overtake frames in
  * flight.
  */
-const LEAST_WINDOW_BYTES = 64 * 1024
+const MIN_WINDOW_BYTES = 64 * 1024
 
 /** Limit on the paths queued for resending; the next repair covers the rest. */
 const MAX_RESENDS = 1000
@@ -38,7 +38,7 @@ interface SentFrame {
   readonly upTo: number
   /** The feed position that the frame covers, except for large entries that are sent later. */
   readonly reached: number
-  readonly complete: number
+  readonly feedEnd: number
   readonly bytes: number
   /** The frame's versions of paths whose large or unsendable entry the stream had passed over. */
   readonly outstanding: readonly PostponedVersion[]
@@ -57,7 +57,7 @@ export class Outgoing {
   readonly #window: SendWindow
   readonly #lanes: Lanes
   /** The position from which each shared key is streamed. */
-  readonly #floors: ReadonlyMap<string, number>
+  readonly #startsByKey: ReadonlyMap<string, number>
   /** The store's sequence number when the link began. Older writes may have been deleted elsewhere since. */
   readonly seqAtStart: number
   /** The last position read from the feed. */
@@ -73,11 +73,11 @@ export class Outgoing {
    * The last position at which the stream had read the whole feed. Only such a position covers every path, since the
    * feed omits superseded changes.
    */
-  #complete: number
+  #feedEnd: number
   /** The last position at which the whole feed was read, as of the last frame sent. */
-  #completeSent: number
+  #feedEndSent: number
   /** The last position at which the whole feed was read, as of the last frame acknowledged. */
-  #completeAcked: number
+  #feedEndAcked: number
   #reachedAcked = 0
   /** Frames not yet acknowledged, oldest first. */
   #inFlight: SentFrame[] = []
@@ -95,16 +95,16 @@ export class Outgoing {
     const { window } = link.peer
     this.#store = store
     this.#link = link
-    this.#floors = new Map(link.sharing.keys.map((key, i) => [key, floors[i]!]))
+    this.#startsByKey = new Map(link.sharing.keys.map((key, i) => [key, floors[i]!]))
     this.seqAtStart = store.seq
-    this.#window = new SendWindow(link.first.length > 0 ? LEAST_WINDOW_BYTES : window, window)
+    this.#window = new SendWindow(link.first.length > 0 ? MIN_WINDOW_BYTES : window, window)
     this.#lanes = new Lanes(store, link.first, (change) => this.#mayOvertake(change))
     this.#cursor = Math.min(...floors, store.seq)
     this.#sent = this.#cursor
     this.acknowledged = new Acknowledged(this.#cursor)
-    this.#complete = this.#cursor === store.seq ? this.#cursor : 0
-    this.#completeSent = this.#complete
-    this.#completeAcked = this.#complete
+    this.#feedEnd = this.#cursor === store.seq ? this.#cursor : 0
+    this.#feedEndSent = this.#feedEnd
+    this.#feedEndAcked = this.#feedEnd
   }
 
   /** The stream's first position. Valid only until the first frame is sent. */
@@ -128,7 +128,7 @@ export class Outgoing {
     while (this.#inFlight[0] !== undefined && this.#inFlight[0].upTo <= upTo) {
       const frame = this.#inFlight.shift()!
       this.#bytesInFlight -= frame.bytes
-      this.#completeAcked = frame.complete
+      this.#feedEndAcked = frame.feedEnd
       this.#reachedAcked = Math.max(frame.reached, this.#reachedAcked)
       this.#postponed.acknowledged(frame.outstanding)
       if (frame.ahead) this.#lanes.acknowledge(frame.ahead)
@@ -151,7 +151,7 @@ export class Outgoing {
     const { sharing, unrepaired } = this.#link
     const { nodeId: peer, run: peerRun } = this.#link.peer
     sharing.sent.forEach((key) => {
-      const after = unrepaired.includes(key) ? this.#floorOf(key) : 0
+      const after = unrepaired.includes(key) ? this.#startOf(key) : 0
       this.#store.hear({ peer, peerRun, key, after, upTo: this.acknowledged.latest })
     })
   }
@@ -169,7 +169,7 @@ export class Outgoing {
 
   /** The peer's acknowledged position for a shared key. */
   position(key: string): number {
-    return Math.max(this.#floorOf(key), this.acknowledged.latest)
+    return Math.max(this.#startOf(key), this.acknowledged.latest)
   }
 
   /**
@@ -177,7 +177,7 @@ export class Outgoing {
    * @param seq the highest number of the changes
    */
   has(changes: ReadonlyMap<string, number>, seq: number): boolean {
-    if (seq > this.#completeAcked) return false
+    if (seq > this.#feedEndAcked) return false
     // This stream can vouch only for changes that it carried itself.
     for (const [path, number] of changes) {
       if (!this.#link.carrier.takes(path)) return false
@@ -211,7 +211,7 @@ export class Outgoing {
   }
 
   #sendRequestedFrame(): void {
-    if (this.#completeSent >= this.#ackRequested || this.#complete < this.#ackRequested) return
+    if (this.#feedEndSent >= this.#ackRequested || this.#feedEnd < this.#ackRequested) return
     if (this.#inFlight.length === 0) this.#send([], this.#cursor)
   }
 
@@ -249,7 +249,7 @@ export class Outgoing {
       while (this.#hasWork()) {
         if (this.#resends.size > 0) await this.#sendResends()
         if (this.#closed || this.#cursor >= this.#store.seq) continue
-        if (this.#isOvertaken && (await this.#sendAhead())) continue
+        if (this.#sendsPriorityFirst && (await this.#sendPriorityFrame())) continue
         const page = await this.#store.changesAfter(this.#cursor, MAX_FRAME_ENTRIES)
         if (this.#closed) return
         this.#sendPage(page)
@@ -264,7 +264,7 @@ export class Outgoing {
    * True if priority keys should be sent ahead of the backlog. That is not allowed while the peer needs changes in
    * order.
    */
-  get #isOvertaken(): boolean {
+  get #sendsPriorityFirst(): boolean {
     const backlog = this.#store.seq - this.#cursor
     return this.#link.first.length > 0 && backlog > SHORT_BACKLOG && this.#link.doubted.length === 0
   }
@@ -276,10 +276,10 @@ export class Outgoing {
   }
 
   /** Sends a frame of priority keys ahead of the backlog; false if the stream should continue instead. */
-  async #sendAhead(): Promise<boolean> {
+  async #sendPriorityFrame(): Promise<boolean> {
     const page = await this.#lanes.next(this.#cursor)
     if (!this.#hasWork()) return true
-    if (page === undefined || !this.#isOvertaken) return false
+    if (page === undefined || !this.#sendsPriorityFirst) return false
     this.#lanes.sent(page)
     this.#sendVersions(page.changes, this.#sent, page)
     return true
@@ -383,7 +383,7 @@ export class Outgoing {
       characters += sizeOf(entry)
     }
     this.#cursor = end
-    if (end === this.#store.seq) this.#complete = end
+    if (end === this.#store.seq) this.#feedEnd = end
     if (entries.size > 0 || hasSkipped) this.#sendVersions([...entries.values()], end)
   }
 
@@ -405,11 +405,11 @@ export class Outgoing {
   }
 
   #isStreamed(path: string, seq: number): boolean {
-    return this.#link.sharing.sent.some((key) => matches(key, path) && seq > this.#floorOf(key))
+    return this.#link.sharing.sent.some((key) => matches(key, path) && seq > this.#startOf(key))
   }
 
-  #floorOf(key: string): number {
-    return this.#floors.get(key) ?? 0
+  #startOf(key: string): number {
+    return this.#startsByKey.get(key) ?? 0
   }
 
   #send(
@@ -429,10 +429,10 @@ export class Outgoing {
     })
     const outstanding = this.#postponed.outstandingAmong(placed)
     this.#sent = upTo
-    this.#completeSent = this.#complete
+    this.#feedEndSent = this.#feedEnd
     this.#bytesInFlight += bytes
     const filledMs = this.#hasRoom ? undefined : this.#link.env.monotonicMs()
-    const complete = this.#complete
-    this.#inFlight.push({ upTo, reached, complete, bytes, outstanding, ahead, filledMs })
+    const feedEnd = this.#feedEnd
+    this.#inFlight.push({ upTo, reached, feedEnd, bytes, outstanding, ahead, filledMs })
   }
 }

@@ -16,7 +16,7 @@ const NOTHING: ReadonlyMap<string, number> = new Map()
  */
 export class PostponedEntries {
   /** Sequence numbers of the unsent large versions, by path. */
-  readonly #due = new Map<string, number>()
+  readonly #unsent = new Map<string, number>()
   /**
    * The sequence numbers of large or unsendable versions that the stream passed over, by path, until they are
    * acknowledged.
@@ -25,42 +25,42 @@ export class PostponedEntries {
 
   /** True if no large entry waits to be sent, so the stream's position may advance. */
   get isEmpty(): boolean {
-    return this.#due.size === 0
+    return this.#unsent.size === 0
   }
 
   get isFull(): boolean {
-    return this.#due.size >= MAX_POSTPONED
+    return this.#unsent.size >= MAX_POSTPONED
   }
 
   add(path: string, seq: number): void {
-    this.#due.set(path, seq)
+    this.#unsent.set(path, seq)
     this.#unacknowledged.set(path, seq)
   }
 
   /** Skips a version that the peer can't accept. */
   skip(path: string, seq: number): void {
-    this.#due.delete(path)
+    this.#unsent.delete(path)
     this.#unacknowledged.set(path, seq)
   }
 
   /** Cancels a postponed version, since the feed has a newer one. */
   replaced(path: string): void {
-    this.#due.delete(path)
+    this.#unsent.delete(path)
   }
 
   /** The oldest postponed version. */
   get next(): readonly [path: string, seq: number] | undefined {
-    const next = this.#due.entries().next()
+    const next = this.#unsent.entries().next()
     return next.done === true ? undefined : next.value
   }
 
   isDue(path: string): boolean {
-    return this.#due.has(path)
+    return this.#unsent.has(path)
   }
 
   /** Removes a version from the queue once it is sent or superseded. A newer version of the path stays queued. */
   drop(path: string, seq: number): void {
-    if (this.#due.get(path) === seq) this.#due.delete(path)
+    if (this.#unsent.get(path) === seq) this.#unsent.delete(path)
   }
 
   /** Selects the versions that replace or equal an unacknowledged one that the stream had passed over. */

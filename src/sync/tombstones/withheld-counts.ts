@@ -24,7 +24,7 @@ export class WithheldCounts {
   readonly #env: Env
   #peers: ReadonlyMap<string, WithheldFromPeer> = new Map()
   /** The store's total of withheld versions at the last count. */
-  #counted = 0
+  #totalAtLastCount = 0
   #countedAtMs = 0
   #counting: Promise<void> | undefined
 
@@ -43,7 +43,7 @@ export class WithheldCounts {
   async refresh(): Promise<void> {
     const { withheldCount } = this.#store
     const isOld = this.#env.monotonicMs() - this.#countedAtMs >= RECOUNT_MS
-    if (withheldCount === this.#counted && (withheldCount === 0 || !isOld)) return
+    if (withheldCount === this.#totalAtLastCount && (withheldCount === 0 || !isOld)) return
     this.#counting ??= this.#count().finally(() => (this.#counting = undefined))
     await this.#counting
   }
@@ -63,7 +63,7 @@ export class WithheldCounts {
       if (page.length < PAGE) break
     }
     this.#peers = peers
-    this.#counted = withheldCount
+    this.#totalAtLastCount = withheldCount
     this.#countedAtMs = this.#env.monotonicMs()
   }
 }

@@ -79,7 +79,7 @@ export class SealedChannel implements Channel {
     if (this.#closed) return
     try {
       if (this.#opener === undefined) {
-        this.#agree(bytes)
+        this.#agreeOnKeys(bytes)
         return
       }
       const plain = this.#opener.open(bytes)
@@ -91,7 +91,7 @@ export class SealedChannel implements Channel {
     }
   }
 
-  #agree(bytes: Uint8Array): void {
+  #agreeOnKeys(bytes: Uint8Array): void {
     const { nonce, ids } = readOffer(bytes)
     const own = this.#secrets.map(({ id }) => id)
     const secret = sharedSecret(
