@@ -35,7 +35,6 @@ export type SyncEvent =
       /** A second process claims the id of a linked peer: one of them has a copied data directory. */
       readonly type: 'cloned'
       readonly peer: string
-      /** The addresses of both processes, where known. */
       readonly addresses: readonly string[]
     }
   | {

@@ -11,8 +11,6 @@ import type { Secrets } from './trust/secrets.ts'
 
 export const DEFAULT_REPAIR_INTERVAL_MS = 600_000
 
-export const DEFAULT_COLLECT_INTERVAL_MS = 60_000
-
 /**
  * The minimum of `tombstoneTtlMs`. Tombstones must outlast the timeout of a silent link, since a peer is checked for
  * missed deletes only when it links again.

@@ -104,7 +104,6 @@ export interface SyncStatus {
   readonly links: readonly LinkStatus[]
   readonly waiting: readonly WaitingStatus[]
   readonly peers: readonly PeerStatus[]
-  /** The bytes exchanged with each peer. */
   readonly traffic: readonly PeerTraffic[]
   /** The leader's addresses; undefined without a leader. */
   readonly leader: LeaderStatus | undefined

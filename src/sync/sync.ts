@@ -2,10 +2,10 @@ import type { CommitAsked, CommitPlace } from '../core/commitment.ts'
 import { NS_PER_MS } from '../core/env.ts'
 import { type SkerryError, skerryError } from '../core/errors.ts'
 import { assertKey, EVERYTHING } from '../core/path.ts'
-import type { CollectionRule } from '../store/replication.ts'
 import { Addresses } from './addresses/addresses.ts'
 import { type DialedNode, dialedNodes } from './addresses/dialed.ts'
 import { PeerClocks } from './clocks.ts'
+import { Collector } from './collector.ts'
 import { commitGroups, Commits } from './commits/commits.ts'
 import type { SyncEvent } from './event.ts'
 import { Admission } from './fleet/admission.ts'
@@ -16,7 +16,6 @@ import { Dialer } from './link/dialer.ts'
 import { Link, type LinkHost, type TokenHolder } from './link/link.ts'
 import { LONGEST_METERED_SILENCE_MS } from './link/wire.ts'
 import {
-  DEFAULT_COLLECT_INTERVAL_MS,
   DEFAULT_REPAIR_INTERVAL_MS,
   DEFAULT_TOMBSTONE_TTL_MS,
   type SyncOptions,
@@ -35,7 +34,6 @@ import {
   repairStatus,
   type SyncStatus,
 } from './status.ts'
-import { Collector } from './tombstones/collector.ts'
 import { Precedence } from './tombstones/precedence.ts'
 import { WithheldCounts } from './tombstones/withheld-counts.ts'
 import { SealedChannel } from './trust/channel.ts'
@@ -60,7 +58,6 @@ export class Sync {
   readonly #extensions: SyncExtension[] = []
   readonly #options: SyncOptions
   readonly #keys: readonly string[]
-  readonly #tombstoneTtlMs: number
   /** All links, also during their handshake, each with its dialer. */
   readonly #links = new Map<Link, Dialer | undefined>()
   readonly #admitted = new Map<string, Link>()
@@ -82,7 +79,6 @@ export class Sync {
     this.#options = options
     this.#keys = options.keys ?? [EVERYTHING]
     this.#keys.forEach(assertKey)
-    this.#tombstoneTtlMs = options.tombstoneTtlMs ?? DEFAULT_TOMBSTONE_TTL_MS
     const { store, env } = options
     this.#epoch = store.epoch
     this.#known = new KnownPeers(store, this.#keys)
@@ -91,13 +87,13 @@ export class Sync {
     const context = { store, env, known: this.#known, unlinked, admitted: this.#admitted, emit }
     this.context = context
     this.fleet = new Fleet(context, options.about)
-    const { secrets, tokenHosts, collectIntervalMs = DEFAULT_COLLECT_INTERVAL_MS } = options
+    const { secrets, tokenHosts } = options
     this.leadership = new Leadership(context, { sealed: secrets !== undefined, tokenHosts })
     this.addresses = new Addresses(context, this.leadership)
     this.#admission = new Admission(context, this.#links)
     this.#clocks = new PeerClocks(options, emit)
     this.#commits = new Commits(env, (...asked) => this.#isCommittedAt(...asked))
-    this.#collector = new Collector(store, env, collectIntervalMs, () => this.#collectionRule())
+    this.#collector = new Collector(context, this.addresses, options)
     this.#host = this.#linkHost()
     for (const node of dialedNodes(options, this.#keys)) this.#addDialer(node)
   }
@@ -105,10 +101,11 @@ export class Sync {
   #linkHost(): LinkHost {
     const options = this.#options
     const { store, env, emit } = this.context
+    const { tombstoneTtlMs = DEFAULT_TOMBSTONE_TTL_MS } = options
     const { zlib, compress = 'auto', metered = false, first = [], leader } = options
     return {
       ...{ store, env, emit, zlib, traffic: this.fleet.traffic },
-      mayPingRarely: this.#tombstoneTtlMs >= 2 * LONGEST_METERED_SILENCE_MS,
+      mayPingRarely: tombstoneTtlMs >= 2 * LONGEST_METERED_SILENCE_MS,
       preferences: (leads, isRemote) => ({
         compress: zlib === undefined ? 'never' : compress,
         metered: metered && (leads || leader === undefined),
@@ -182,13 +179,12 @@ export class Sync {
         return { url, peer: this.addresses.nodeAt(url), leads, failures, lastError }
       })
     const { nodeId, epoch, run, seq, withheldCount } = store
-    const { collected, lastError } = this.#collector
     return {
       ...{ nodeId, epoch, run, seq, keys: this.#keys, links, waiting },
       peers: this.peers,
       traffic: this.fleet.traffic.status,
       ...this.leadership.status,
-      collection: { collected, lastError },
+      collection: { ...this.#collector.status },
       withheld: withheldCount,
       clones: this.#admission.clones,
       conflicts: this.#conflicts,
@@ -196,7 +192,6 @@ export class Sync {
     }
   }
 
-  /** The status of all known peers, linked or not. */
   get peers(): PeerStatus[] {
     return this.#known.all.map((known) => {
       const { nodeId: peer, durable, forgotten } = known
@@ -266,19 +261,6 @@ export class Sync {
     this.#commits.stop()
     const noted = this.fleet.stop()
     await Promise.all([noted, ...[...this.#links.keys()].map((link) => link.stop())])
-  }
-
-  async #collectionRule(): Promise<CollectionRule> {
-    const { unlinked } = this.context
-    await this.#known.load()
-    await unlinked.load()
-    await this.addresses.load()
-    const expired = this.#options.store.time() - BigInt(this.#tombstoneTtlMs) * NS_PER_MS
-    const others = { waitFor: unlinked.waitFor(expired), linked: unlinked.any }
-    const rule = this.#known.rule(expired, this.addresses.nodes, others)
-    const isOwed = (path: string, seq: number) =>
-      [...this.#admitted.values()].some((link) => link.session?.isOwed(path, seq) !== false)
-    return { ...rule, isOwed }
   }
 
   #emit(event: SyncEvent): void {

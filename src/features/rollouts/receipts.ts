@@ -16,7 +16,6 @@ export class Receipts extends DurableMap<readonly Receipt[]> {
     return this.of(nodeId).find((receipt) => receipt.path === path)
   }
 
-  /** The paths that any node reports on. */
   get paths(): Set<string> {
     return new Set([...this.values()].flat().map(({ path }) => path))
   }

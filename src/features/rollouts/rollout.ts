@@ -13,7 +13,6 @@ export interface RolloutNode {
   /** The version that the node applied last, and the time of that by its own clock. */
   readonly version?: string | undefined
   readonly sinceMs?: number | undefined
-  /** The node's reason for refusing the current version. */
   readonly error?: string | undefined
   readonly linked: boolean
   readonly awaySinceMs?: number | undefined
@@ -23,7 +22,6 @@ export interface RolloutNode {
 export interface Trial {
   readonly nodes: readonly string[]
   readonly state: 'running' | 'passed' | 'taken back'
-  /** The reason for the rollback. */
   readonly reason?: string
 }
 

@@ -43,7 +43,6 @@ export class Links {
     return this.#sync.status()
   }
 
-  /** The status of all known peers, linked or not. */
   get peers(): readonly PeerStatus[] {
     return this.#sync.peers
   }
@@ -53,12 +52,10 @@ export class Links {
     return this.#sync.fleet.positions.all
   }
 
-  /** The progress of each link's repair. */
   get repairs(): readonly RepairStatus[] {
     return this.#sync.repairs
   }
 
-  /** The latest known report of each node. */
   get fleet(): readonly NodeReport[] {
     return this.#sync.fleet.reports
   }
@@ -95,7 +92,6 @@ export class Links {
     else this.#unwatch = this.#store.lead((leads) => (leads ? this.#run() : this.#end()))
   }
 
-  /** Accepts a channel opened by another node. */
   accept(...[channel, holder]: Parameters<Sync['accept']>): void {
     if (this.#running) this.#sync.accept(channel, holder)
     else channel.close('another server of this node runs its links')

@@ -97,7 +97,6 @@ export class Addresses {
     }
   }
 
-  /** The id of the node last found at an address. */
   nodeAt(url: string): string | undefined {
     return this.#nodesByAddress.get(this.#context.env.hash(url)) || undefined
   }

@@ -5,7 +5,6 @@ export interface ClockSample {
   /** The peer's clock minus this node's, in nanoseconds, assuming symmetric latency. */
   readonly offsetNs: bigint
   readonly roundTripMs: number
-  /** Monotonic time of the pong. */
   readonly atMs: number
 }
 
@@ -31,21 +30,17 @@ export const DRIFT_RATE = 0.001
  */
 export class ClockFilter {
   #samples: readonly ClockSample[] = []
-  #offsetNs: bigint | undefined
-
   /** The peer's clock minus this node's, in nanoseconds; undefined before the first answer. */
-  get offsetNs(): bigint | undefined {
-    return this.#offsetNs
-  }
+  offsetNs: bigint | undefined
 
   note(sample: ClockSample): void {
     this.#samples = this.#samples.filter((before) => agree(before, sample))
     if (sample.roundTripMs > SLOW_ROUND_TRIP_MS) {
-      this.#offsetNs = boundedBy(sample, this.#offsetNs ?? 0n)
+      this.offsetNs = boundedBy(sample, this.offsetNs ?? 0n)
       return
     }
     this.#samples = [...this.#samples.slice(1 - MAX_SAMPLES), sample]
-    this.#offsetNs = this.#samples.reduce((best, other) =>
+    this.offsetNs = this.#samples.reduce((best, other) =>
       maxErrorMs(other, sample.atMs) <= maxErrorMs(best, sample.atMs) ? other : best,
     ).offsetNs
   }
@@ -59,7 +54,6 @@ function boundedBy({ offsetNs, roundTripMs }: ClockSample, knownNs: bigint): big
   return allowed ?? (knownNs < least ? least : most)
 }
 
-/** The error bound of a sample at `nowMs`. */
 function maxErrorMs({ roundTripMs, atMs }: ClockSample, nowMs: number): number {
   return roundTripMs / 2 + (nowMs - atMs) * DRIFT_RATE
 }

@@ -35,7 +35,6 @@ export class ClockOffsets {
     return magnitude(lower) <= magnitude(upper) ? lower : upper
   }
 
-  /** Finds the first index with at least this offset, by binary search. */
   #indexOf(offset: bigint): number {
     let [from, to] = [0, this.#sorted.length]
     while (from < to) {

@@ -5,11 +5,6 @@ import type { Ping, Pong } from '../protocol/messages.ts'
 /** Limit on unanswered pings. Pongs are matched to them by order. */
 const MAX_UNANSWERED = 16
 
-interface SentPing {
-  readonly wallNs: bigint
-  readonly atMs: number
-}
-
 export interface ClockReader {
   readonly env: Pick<Env, 'now' | 'monotonicMs'>
   /** True to measure the peer's corrected time, as for a leader, rather than its raw clock. */
@@ -29,7 +24,7 @@ export class PeerClock {
   roundTripMs = 0
   readonly #reader: ClockReader
   readonly #filter = new ClockFilter()
-  readonly #unanswered: SentPing[] = []
+  readonly #unanswered: { readonly wallNs: bigint; readonly atMs: number }[] = []
 
   constructor(reader: ClockReader) {
     this.#reader = reader

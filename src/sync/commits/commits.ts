@@ -15,13 +15,11 @@ export const MAX_WAITING_OF_CALLER = 2_500
 export interface CommitGroup {
   /** The nodes whose acknowledgements count towards the write's quorum. */
   readonly nodes: readonly string[]
-  /** Sequence numbers by path. */
   readonly changes: ReadonlyMap<string, number>
 }
 
 /** The changes of a write for one set of nodes, with the nodes that have acknowledged them. */
 interface CountedGroup extends CommitGroup {
-  /** The highest sequence number in the group. */
   readonly seq: number
   readonly acknowledgedBy: Set<string>
 }

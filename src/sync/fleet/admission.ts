@@ -13,7 +13,6 @@ const PROBE_MS = 2_000
  */
 const REFUSED_FOR_MS = 120_000
 
-/** Limit on the refused processes listed for one node id. */
 const MAX_REFUSED = 10
 
 /** A process that claims a node id. */
@@ -36,17 +35,14 @@ type Refusals = Map<string, { readonly address: string | undefined; readonly atM
 /** Keeps one link for each peer. It refuses duplicate links, and clones: other processes with the same node id. */
 export class Admission {
   readonly #context: SyncContext
-  readonly #admitted: Map<string, Link>
   readonly #links: ReadonlyMap<Link, Dialer | undefined>
   readonly #refused = new Map<string, Refusals>()
   /** The unfinished merges of changes received on ended links, by peer id. */
   readonly #merging = new Map<string, Promise<void>>()
-  /** Callbacks that wait for the end of a peer's link, by peer id. */
   readonly #waiters = new Map<string, (() => void)[]>()
 
   constructor(context: SyncContext, links: ReadonlyMap<Link, Dialer | undefined>) {
     this.#context = context
-    this.#admitted = context.admitted
     this.#links = links
   }
 
@@ -57,7 +53,7 @@ export class Admission {
         this.#refused.delete(peer)
         return []
       }
-      const link = this.#admitted.get(peer)
+      const link = this.#context.admitted.get(peer)
       const admitted = link ? [{ address: this.#addressOf(link), linked: true }] : []
       return {
         peer,
@@ -72,7 +68,7 @@ export class Admission {
    */
   assertFirst(link: Link): void {
     const { nodeId, run } = link.peer!
-    const old = this.#admitted.get(nodeId)
+    const old = this.#context.admitted.get(nodeId)
     if (!link.dialed || old?.dialed !== true || old.peer?.run !== run) return
     if (old.wire.silentMs < PING_INTERVAL_MS + PROBE_MS) throw skerryError('LINK_REPLACED', nodeId)
   }
@@ -83,7 +79,7 @@ export class Admission {
       // Wait for the old link's merges before the new one compares or resumes: changes from a peer are never streamed
       // back to it.
       await this.#merging.get(hello.nodeId)
-      const old = this.#admitted.get(hello.nodeId)
+      const old = this.#context.admitted.get(hello.nodeId)
       if (old === undefined) {
         if (this.#merging.has(hello.nodeId)) continue
         break
@@ -96,7 +92,7 @@ export class Admission {
       old.close(skerryError('LINK_REPLACED', hello.nodeId))
     }
     if (!this.#links.has(link)) throw skerryError('LINK_CLOSED', 'it ended while it was let in')
-    this.#admitted.set(hello.nodeId, link)
+    this.#context.admitted.set(hello.nodeId, link)
     this.#refused.get(hello.nodeId)?.delete(hello.run)
     onAdmitted()
   }
@@ -112,11 +108,10 @@ export class Admission {
 
   /** Calls back once the peer has no admitted link, possibly at once. */
   whenUnlinked(nodeId: string, callback: () => void): void {
-    if (!this.#admitted.has(nodeId)) return callback()
+    if (!this.#context.admitted.has(nodeId)) return callback()
     this.#waiters.set(nodeId, [...(this.#waiters.get(nodeId) ?? []), callback])
   }
 
-  /** Runs the callbacks that wait for the end of a peer's link. */
   unlinked(nodeId: string): void {
     const waiters = this.#waiters.get(nodeId) ?? []
     this.#waiters.delete(nodeId)

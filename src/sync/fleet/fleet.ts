@@ -53,7 +53,18 @@ export class Fleet {
     this.gossip = new Gossip(context, about, () => this.#peers)
   }
 
-  readonly load = untilDone(() => this.#load())
+  readonly load = untilDone(async () => {
+    const { known } = this.#context
+    await known.load()
+    if (this.#isReporting) await this.traffic.load()
+    await this.#departures.load((nodeId) => known.get(nodeId)?.forgotten === false)
+    const peers = known.all.filter(({ forgotten }) => !forgotten)
+    await this.#departures.endAll(peers)
+    for (const { report: text } of this.#departures.values()) {
+      const report = text === undefined ? undefined : readReport(text)
+      if (report !== undefined) this.gossip.keep({ report, text: text! })
+    }
+  })
 
   start(): void {
     this.gossip.start()
@@ -132,7 +143,6 @@ export class Fleet {
     saved.catch(() => undefined)
   }
 
-  /** Records that another node took over a node's address. */
   async replaced(nodeId: string, replacedBy: string): Promise<void> {
     if (this.#isReporting && nodeId !== this.#context.store.nodeId)
       await this.#departures.update(nodeId, { replacedBy })
@@ -193,19 +203,6 @@ export class Fleet {
     const saved = admitted.size > 0 ? [this.#departures.noteLinked(env.now())] : []
     // A disk failure is reported elsewhere.
     await Promise.allSettled([...saved, this.traffic.save()])
-  }
-
-  async #load(): Promise<void> {
-    const { known } = this.#context
-    await known.load()
-    if (this.#isReporting) await this.traffic.load()
-    await this.#departures.load((nodeId) => known.get(nodeId)?.forgotten === false)
-    const peers = known.all.filter(({ forgotten }) => !forgotten)
-    await this.#departures.endAll(peers)
-    for (const { report: text } of this.#departures.values()) {
-      const report = text === undefined ? undefined : readReport(text)
-      if (report !== undefined) this.gossip.keep({ report, text: text! })
-    }
   }
 
   #peerReport(peer: KnownPeer): PeerReport {

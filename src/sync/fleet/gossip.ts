@@ -3,7 +3,6 @@ import { type NodeReport, type PeerReport, readReport } from '../../core/fleet/r
 import type { SyncContext } from '../link/context.ts'
 import type { Link } from '../link/link.ts'
 
-/** Limit on the nodes whose reports are kept. */
 const MAX_REPORTS = 1000
 
 /**
@@ -53,7 +52,6 @@ export class Gossip {
   #cancelRound: CancelTimer = () => undefined
   #cancelRefresh: CancelTimer = () => undefined
   #isRoundScheduled = false
-  /** Earliest monotonic time of the next round. */
   #nextRoundMs = 0
 
   /**
@@ -95,7 +93,6 @@ export class Gossip {
     return this.#reports.get(nodeId)?.text
   }
 
-  /** Schedules a round of gossip. */
   changed(): void {
     const { env } = this.#context
     const about = this.#ownFacts

@@ -3,7 +3,6 @@ import type { SkerryError } from '../../core/errors.ts'
 import { LOSS_WINDOW_MS } from '../../core/fleet/report.ts'
 import type { KeyLag } from '../peers/lag.ts'
 
-/** Limit on the link losses remembered for each peer. */
 const MAX_LOSSES = 100
 
 /** Replication lag from which a peer counts as late. */

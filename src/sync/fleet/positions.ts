@@ -3,11 +3,6 @@ import { type KeyLag, LagSurvey, type ReplicationPosition } from '../peers/lag.t
 import type { SyncContext } from '../link/context.ts'
 import type { Link } from '../link/link.ts'
 
-interface FinalPositions {
-  readonly epoch: string
-  readonly positions: ReadonlyMap<string, number>
-}
-
 /**
  * Tracks how far each known peer has acknowledged this store's change feed. For a peer not linked since startup it uses
  * the saved position, which may be slightly behind.
@@ -15,7 +10,8 @@ interface FinalPositions {
 export class ReplicationPositions {
   readonly survey: LagSurvey
   readonly #context: SyncContext
-  readonly #ofEndedLinks = new Map<string, FinalPositions>()
+  /** The positions by key at the end of each peer's last link, with the peer's epoch then. */
+  readonly #ofEndedLinks = new Map<string, { epoch: string; positions: Map<string, number> }>()
 
   constructor(context: SyncContext) {
     this.#context = context
@@ -27,7 +23,6 @@ export class ReplicationPositions {
     this.#ofEndedLinks.delete(nodeId)
   }
 
-  /** Keeps the positions of an ended link. */
   end({ peer, session }: Link): void {
     const positions = new Map<string, number>()
     for (const key of session?.sharing.sent ?? []) {
@@ -58,7 +53,6 @@ export class ReplicationPositions {
     })
   }
 
-  /** A peer's lag for each shared key, as last measured. */
   lagOf(peer: KnownPeer): KeyLag[] {
     return this.of(peer).map((position) => this.survey.of(position))
   }

@@ -7,7 +7,6 @@ import { readNote } from '../protocol/records.ts'
 
 const NOTE = 'leader'
 
-/** Limit on the announced addresses kept. */
 const MAX_ANNOUNCED = 8
 
 interface AnnouncedAddress {
@@ -17,7 +16,6 @@ interface AnnouncedAddress {
 }
 
 interface SavedAddresses {
-  /** The addresses in the options. */
   readonly configured: readonly string[]
   /** The addresses last set by an operator, in the options or at runtime. */
   readonly named: readonly string[]
@@ -50,9 +48,15 @@ export class LeaderAddresses {
     this.#saved = { configured, named: configured, announced: [], stamp: 0n, moves: false }
   }
 
-  readonly load = untilDone(() => this.#load())
+  readonly load = untilDone(async () => {
+    const saved = await readNote(this.#store, NOTE, SAVED)
+    if (saved === undefined) return
+    const isSame = JSON.stringify(saved.configured) === JSON.stringify(this.#saved.configured)
+    if (isSame) this.#saved = saved
+    // Delete the note, or it would apply again if the old options returned.
+    else await this.#store.saveNotes([{ name: NOTE }])
+  })
 
-  /** All addresses, in dialing order. */
   get urls(): readonly string[] {
     const { announced, named } = this.#saved
     return [...new Set([...announced.map(({ url }) => url), ...named])]
@@ -102,14 +106,5 @@ export class LeaderAddresses {
   async #save(saved: SavedAddresses): Promise<void> {
     await this.#store.saveNotes([{ name: NOTE, value: pack(SAVED.write(saved)) }])
     this.#saved = saved
-  }
-
-  async #load(): Promise<void> {
-    const saved = await readNote(this.#store, NOTE, SAVED)
-    if (saved === undefined) return
-    const isSame = JSON.stringify(saved.configured) === JSON.stringify(this.#saved.configured)
-    if (isSame) this.#saved = saved
-    // Delete the note, or it would apply again if the old options returned.
-    else await this.#store.saveNotes([{ name: NOTE }])
   }
 }

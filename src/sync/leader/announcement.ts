@@ -8,7 +8,6 @@ import type { Relocation, RelocationAnswer } from '../protocol/messages.ts'
 
 const NOTE = 'relocation'
 
-/** Prefix of the notes with followers' answers, by node id. */
 const ANSWERS = `${NOTE}/`
 
 /** A follower's response after its leader has announced a new address. */
@@ -16,7 +15,6 @@ export interface FollowerStatus {
   readonly node: string
   /** `unaware`: the follower has not linked since the announcement; `outdated`: its release can't follow a move. */
   readonly state: 'knows' | 'refuses' | 'unaware' | 'outdated'
-  /** The reason if the follower refuses. */
   readonly refusal: string | undefined
 }
 
@@ -37,18 +35,19 @@ const ANSWER = FORMATS['relocation-answer'].body
 /** The durable record of this leader's announced move and its followers' answers. */
 export class Announcement {
   readonly #store: Store
-  #current: Relocation | undefined
+  current: Relocation | undefined
   readonly #answers = new Map<string, Omit<RelocationAnswer, 'kind'>>()
 
   constructor(store: Store) {
     this.#store = store
   }
 
-  readonly load = untilDone(() => this.#load())
-
-  get current(): Relocation | undefined {
-    return this.#current
-  }
+  readonly load = untilDone(async () => {
+    for (const { name, value } of await this.#store.notes(NOTE)) {
+      if (name === NOTE) this.current = { kind: 'relocation', ...MOVE.read(unpack(value), name) }
+      else this.#answers.set(name.slice(ANSWERS.length), ANSWER.read(unpack(value), name))
+    }
+  })
 
   /** Saves an announcement; an undefined `url` withdraws the move. */
   async announce(url: string | undefined, node: string): Promise<Relocation> {
@@ -58,15 +57,15 @@ export class Announcement {
     const gone = [...this.#answers.keys()].map((id) => ({ name: `${ANSWERS}${id}` }))
     await this.#store.saveNotes([...gone, { name: NOTE, value }])
     this.#answers.clear()
-    this.#current = { kind: 'relocation', stamp, url, node }
-    return this.#current
+    this.current = { kind: 'relocation', stamp, url, node }
+    return this.current
   }
 
   /** Records a follower's answer; false if it is outdated or unchanged. */
   async note(nodeId: string, { stamp, refusal }: RelocationAnswer): Promise<boolean> {
     await this.load()
     const before = this.#answers.get(nodeId)
-    if (stamp !== this.#current?.stamp) return false
+    if (stamp !== this.current?.stamp) return false
     if (before?.stamp === stamp && before.refusal === refusal) return false
     const value = pack(ANSWER.write({ stamp, refusal }))
     await this.#store.saveNotes([{ name: `${ANSWERS}${nodeId}`, value }])
@@ -75,7 +74,7 @@ export class Announcement {
   }
 
   status(peers: readonly KnownPeer[]): RelocationStatus | undefined {
-    const { url, node, stamp } = this.#current ?? {}
+    const { url, node, stamp } = this.current ?? {}
     if (url === undefined) return undefined
     const followers = peers.filter(({ follows, forgotten }) => follows !== false && !forgotten)
     return {
@@ -89,12 +88,5 @@ export class Announcement {
     const refusal = answer?.refusal
     if (answer === undefined) return { node, state: follows ? 'unaware' : 'outdated', refusal }
     return { node, state: refusal === undefined ? 'knows' : 'refuses', refusal }
-  }
-
-  async #load(): Promise<void> {
-    for (const { name, value } of await this.#store.notes(NOTE)) {
-      if (name === NOTE) this.#current = { kind: 'relocation', ...MOVE.read(unpack(value), name) }
-      else this.#answers.set(name.slice(ANSWERS.length), ANSWER.read(unpack(value), name))
-    }
   }
 }

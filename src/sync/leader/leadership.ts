@@ -9,12 +9,10 @@ import { LeaderAddresses } from './addresses.ts'
 import { Announcement, type RelocationStatus } from './announcement.ts'
 import { type LeaderTrust, refusalOf } from './refusal.ts'
 
-/** Limit on the leader addresses that an operator may set. */
 const MAX_LEADER_ADDRESSES = 16
 
 /** The addresses at which a node looks for its leader. */
 export interface LeaderStatus {
-  /** The addresses in dialing order. */
   readonly addresses: readonly string[]
   /** The address of the leader's announced move, if any. */
   readonly told: string | undefined
@@ -41,10 +39,7 @@ export class Leadership {
     this.leader = { dialer, addresses: new LeaderAddresses(this.#context.store, dialer.urls) }
   }
 
-  get status(): {
-    readonly leader: LeaderStatus | undefined
-    readonly relocation: RelocationStatus | undefined
-  } {
+  get status(): { leader: LeaderStatus | undefined; relocation: RelocationStatus | undefined } {
     const { urls: addresses, announced: told } = this.leader?.addresses ?? {}
     const leader = addresses && { addresses, told }
     return { leader, relocation: this.#announcement.status(this.#context.known.all) }
@@ -93,7 +88,6 @@ export class Leadership {
     throw skerryError('LEADER_UNEXPECTED', url, nodeId, expected)
   }
 
-  /** Sends the current announcement to a newly linked follower. */
   async opened(link: Link): Promise<void> {
     await this.#announcement.load()
     this.#sendAnnouncement(link)

@@ -13,6 +13,5 @@ export interface SyncContext {
   readonly unlinked: UnlinkedPeers
   /** The current link with each peer, by its node id. */
   readonly admitted: Map<string, Link>
-  /** Reports an event to the operator. */
   readonly emit: (event: SyncEvent) => void
 }

@@ -19,7 +19,6 @@ const MAX_ATTEMPT_MS = 10_000
 export interface DialerHost {
   readonly env: Env
   readonly transport: Transport
-  /** Creates the link on a newly opened channel. */
   link(channel: Channel, dialer: Dialer): Link
   readonly admission: { whenUnlinked(nodeId: string, callback: () => void): void }
   emit(event: SyncEvent): void
@@ -37,7 +36,6 @@ export class Dialer {
   /** The node's addresses, tried in order; a lost link starts again at the first. */
   urls: readonly string[]
   link: Link | undefined
-  /** Number of consecutive failed attempts. */
   failures = 0
   lastError: string | undefined
   readonly #host: DialerHost
@@ -45,7 +43,6 @@ export class Dialer {
   #attempt = 0
   #cancelTimer: CancelTimer = () => undefined
   #urlIndex = 0
-  /** The last reported failure, by address. */
   readonly #reportedErrors = new Map<string, string>()
   #dialedAtMs = 0
   #linkedAtMs = 0
@@ -57,7 +54,6 @@ export class Dialer {
     this.leads = leads
   }
 
-  /** The address of the current link or attempt. */
   get url(): string {
     return this.urls[this.#urlIndex]!
   }

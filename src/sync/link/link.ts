@@ -74,7 +74,6 @@ export interface LinkOrigin extends TokenHolder {
 export class Link {
   /** True if this node opened the link. */
   readonly dialed: boolean
-  /** The peer's address and port, if known. */
   readonly remoteAddress: string | undefined
   /** True if the peer is this node's leader. */
   readonly leads: boolean
@@ -86,9 +85,8 @@ export class Link {
   session: Session | undefined
   readonly #host: LinkHost
   readonly #clock: PeerClock
-  readonly #rights: PeerRights | undefined
+  readonly #token: TokenHolder
   #offer: Offer
-  readonly #allowedNodeIds: readonly string[] | undefined
   readonly #queue: { message: Message; bytes: number }[] = []
   readonly #cancelHandshake: CancelTimer
   readonly #isRemote: boolean
@@ -97,18 +95,14 @@ export class Link {
   #handling = false
   #closed = false
 
-  constructor(
-    host: LinkHost,
-    channel: Channel,
-    { dialed, leads = false, offer, rights, nodes }: LinkOrigin,
-  ) {
-    this.#allowedNodeIds = nodes
+  constructor(host: LinkHost, channel: Channel, origin: LinkOrigin) {
+    const { dialed, leads = false, offer, rights } = origin
     this.#host = host
     this.dialed = dialed
     this.remoteAddress = channel.remoteAddress
     this.#isRemote = channel.isRemote === true
     this.leads = leads
-    this.#rights = rights
+    this.#token = origin
     this.#offer = offer
     const { env, store } = host
     this.epoch = store.epoch
@@ -135,7 +129,7 @@ export class Link {
 
   /** True if the peer has limited rights: it shares only some keys and can't speak for other nodes. */
   get restricted(): boolean {
-    return this.#rights !== undefined
+    return this.#token.rights !== undefined
   }
 
   /** The peer's clock minus this node's, in nanoseconds; undefined before it was measured. */
@@ -155,7 +149,6 @@ export class Link {
     this.close(skerryError('LINK_CLOSED', 'the node is stopping'))
   }
 
-  /** Ends the link, and sends the reason to the peer. */
   readonly close = (reason: unknown): void => this.wire.close(reason)
 
   #enqueue(message: Message, bytes: number): void {
@@ -180,7 +173,7 @@ export class Link {
 
   #handle(message: Message, bytes: number): Promise<void> | void {
     // A restricted peer must not act for the whole fleet.
-    if (this.#rights !== undefined && FORMATS[message.kind].rights === 'all') return
+    if (this.restricted && FORMATS[message.kind].rights === 'all') return
     if (this.session !== undefined) {
       if (isNodeMessage(message)) return this.#host.receive(this, message)
       return this.session.handle(message, bytes)
@@ -193,13 +186,14 @@ export class Link {
     const { store } = this.#host
     if (hello.nodeId === store.nodeId && hello.run === store.run) this.#host.metSelf(this)
     checkGreeting(hello, store.nodeId)
-    if (this.#allowedNodeIds?.includes(hello.nodeId) === false) {
+    const { nodes, rights } = this.#token
+    if (nodes?.includes(hello.nodeId) === false) {
       throw skerryError('NODE_ID_FOREIGN', hello.nodeId)
     }
     this.peer = hello
     this.#host.assertFirst(this)
-    if (this.#rights !== undefined) {
-      this.#offer = offerWithin(this.#offer, offerOf(hello), this.#rights)
+    if (rights !== undefined) {
+      this.#offer = offerWithin(this.#offer, offerOf(hello), rights)
       this.#sendHello()
     }
     const own = this.#ownHello!
@@ -235,7 +229,6 @@ export class Link {
     this.wire.send(this.#ownHello)
   }
 
-  /** Computes the shared keys from the peer's hello. */
   sharing(hello: Hello): Sharing {
     const known = hello.offer === undefined ? bothWays(plainKeys(this.#offer)) : this.#offer
     return new Sharing(known, offerOf(hello), this.#offer.sends)

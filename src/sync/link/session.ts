@@ -40,7 +40,6 @@ export interface SessionHost extends IntakeHost {
   readonly repairIntervalMs: number
   readonly withheldCounts: WithheldCounts
   emit(event: SyncEvent): void
-  /** Called after each acknowledgement from a peer. */
   acknowledged(nodeId: string): void
   /** Called when the store gives its change feed a new epoch (identity), which ends all links. */
   renewed(): void
@@ -62,6 +61,7 @@ export interface Handshake {
 
 /** Replicates over one link: streams changes in both directions, and repairs the keys without a usable checkpoint. */
 export class Session implements OutgoingLink, IntakeLink, RepairsLink {
+  readonly host: SessionHost
   readonly store: Store
   readonly env: Env
   readonly wire: Wire
@@ -81,7 +81,6 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   unaccepted = NOTHING_WITHHELD
   /** The peer's versions that this node keeps hidden for an operator's decision, as last reported to the peer. */
   #withheld = NOTHING_WITHHELD
-  readonly #host: SessionHost
   readonly #handshake: Handshake
   /**
    * Keys whose repair has exchanged all entries. Only the peer's GC horizon (its newest purged tombstone) is left to
@@ -96,7 +95,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
 
   constructor(host: SessionHost, wire: Wire, handshake: Handshake) {
     const { peer, sharing } = handshake
-    this.#host = host
+    this.host = host
     this.#handshake = handshake
     this.store = host.store
     this.env = host.env
@@ -109,7 +108,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     this.first = wire.terms.first
     this.carrier = new EntryCarrier(wire.uploads, peer)
     this.handover = new Handover(this.store, this.keys)
-    this.intake = new Intake(this, host)
+    this.intake = new Intake(this)
     this.repairs = new Repairs(this)
     const resume = resumeOf(this.store, peer, this.keys)
     this.checkpointed = this.keys.filter((_, i) => resume.positions[i] !== undefined)
@@ -189,7 +188,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
         return this.#horizonRaised(message)
       case 'withheld':
         this.unaccepted = { count: message.count, named: message.named }
-        return this.#host.emit({ type: 'unaccepted', peer: this.peer.nodeId, count: message.count })
+        return this.host.emit({ type: 'unaccepted', peer: this.peer.nodeId, count: message.count })
       case 'progress':
         this.repairs.progress = {
           key: this.#keyOf(message),
@@ -202,7 +201,6 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     }
   }
 
-  /** Signals new changes in the store. */
   wake(): void {
     this.#outgoing?.wake()
   }
@@ -253,7 +251,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     }
     if ([...positions, seen].some((at) => provesRewind(store, at))) {
       await store.renewEpoch()
-      return this.#host.renewed()
+      return this.host.renewed()
     }
     const arrival = new Arrival(this, resume, this.#handshake.forgotten)
     await arrival.lowerAcknowledgements()
@@ -290,7 +288,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     if (!this.open) return
     this.#handshake.opened()
     const factor = this.wire.terms.metered ? METERED_REPAIR_FACTOR : 1
-    if (this.#handshake.dialed) this.repairs.drive(this.#host.repairIntervalMs * factor)
+    if (this.#handshake.dialed) this.repairs.drive(this.host.repairIntervalMs * factor)
   }
 
   #mergeChanges(message: Changes, bytes: number): void {
@@ -340,7 +338,7 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
     if (this.#outgoing === undefined) return
     this.#outgoing.acknowledge(upTo, seq)
     this.#hidden.note(aside, Math.max(upTo, this.#outgoing.reached))
-    this.#host.acknowledged(this.peer.nodeId)
+    this.host.acknowledged(this.peer.nodeId)
   }
 
   merge(received: RepairEntries, key: string): Promise<void> {
@@ -417,12 +415,12 @@ export class Session implements OutgoingLink, IntakeLink, RepairsLink {
   /** Reports a change in the peer's versions that wait here for an operator's decision: to the log, and to the peer. */
   async #reportWithheld(): Promise<void> {
     const { nodeId: peer } = this.peer
-    await this.#host.withheldCounts.refresh()
-    const { count, named } = this.#host.withheldCounts.of(peer)
+    await this.host.withheldCounts.refresh()
+    const { count, named } = this.host.withheldCounts.of(peer)
     const before = this.#withheld
     if (count === before.count && named.every((path, i) => path === before.named[i])) return
     this.#withheld = { count, named }
-    this.#host.emit({ type: 'withheld', peer, count })
+    this.host.emit({ type: 'withheld', peer, count })
     if (supports(this.peer, 'withheld')) this.wire.send({ kind: 'withheld', count, named })
   }
 

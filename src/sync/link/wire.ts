@@ -88,7 +88,6 @@ export class Wire {
   readonly #mayPingRarely: boolean
   /** True after sending changes or receipts, until any byte arrives from the peer. */
   #isAwaitingAck = false
-  /** The counters at the last ping interval. */
   #atLastTick = { framesSent: 0, channelBytes: 0 }
   readonly #env: Env
   readonly #channel: Channel
@@ -201,7 +200,6 @@ export class Wire {
     })
   }
 
-  /** Closes the channel, after sending the reason. */
   close(reason: unknown): void {
     if (this.#closed) return
     const error = asSkerryError(reason)

@@ -55,7 +55,6 @@ export class Partials {
     return text.bytes
   }
 
-  /** Detaches a receiver whose link has ended. */
   leave(listener: PartListener): void {
     for (const [id, text] of [...this.#texts]) {
       if (!text.listeners.delete(listener) || text.listeners.size > 0) continue

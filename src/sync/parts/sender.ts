@@ -11,7 +11,6 @@ export const DEFAULT_PARTS_FROM = 128 * 1024
 /** The number of parts of the smallest value that is sent in parts. This determines the size of all parts. */
 const PARTS_IN_SMALLEST = 8
 
-/** Limit on unacknowledged bytes of parts. */
 const MAX_WINDOW_BYTES = 1024 * 1024
 
 /** Minimum of parts in flight, so that a link with high latency does not idle. */
@@ -21,7 +20,6 @@ interface Transfer {
   readonly id: string
   readonly bytes: Uint8Array
   sent: number
-  /** Bytes acknowledged by the peer. */
   acknowledged: number
   readonly done: () => void
   readonly failed: (error: SkerryError) => void
@@ -124,7 +122,6 @@ export class PartSender {
     this.#fillWindow(transfer)
   }
 
-  /** Fails the current and all later uploads. */
   close(error: SkerryError): void {
     this.#closed = error
     this.#transfer?.failed(error)

@@ -34,7 +34,6 @@ export class Departures extends DurableMap<Departure> {
     this.#store = store
   }
 
-  /** Records that at least one link is up at this time. */
   noteLinked(now: bigint): Promise<void> {
     return this.#store.saveNotes([{ name: LINKED_UNTIL, value: pack([now]) }])
   }

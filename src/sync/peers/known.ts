@@ -8,7 +8,6 @@ import { FOLLOWS, type Forget, type Hello, supports } from '../protocol/messages
 import { DurableMap } from '../protocol/records.ts'
 import type { Sharing } from '../protocol/sharing.ts'
 
-/** Limit on the peers recorded. */
 const MAX_KNOWN_PEERS = 1000
 
 const PREFIX = 'peer/'

@@ -8,7 +8,6 @@ export interface OversizedEntry {
   readonly bytes: number
 }
 
-/** The largest frame of a link, in bytes. */
 export const MAX_FRAME_BYTES = 16 * 1024 * 1024
 
 /** The largest entry data that is sent inline, leaving room for the rest of the frame. */
@@ -35,7 +34,6 @@ export class EntryCarrier {
   readonly #takesAnyPath: boolean
   /** The sizes of the entries that exceed a frame, by path. They can't be sent to a peer that accepts no parts. */
   readonly #oversized = new Map<string, number>()
-  /** Paths held back because the peer does not accept their characters. */
   readonly #unsupported = new Set<string>()
 
   constructor(link: CarrierLink, peer: Pick<Hello, 'parts' | 'features'>) {
@@ -77,7 +75,6 @@ export class EntryCarrier {
     return false
   }
 
-  /** True if the entry's data is sent in parts. */
   isLarge({ data }: Entry): boolean {
     return this.#takesParts && data !== null && data.length >= this.#link.partsFrom
   }

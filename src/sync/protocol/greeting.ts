@@ -9,10 +9,8 @@ import { firstWithin, type LinkPreferences, MAX_FIRST_KEYS, preferredFeatures } 
 /** The receive window: the bytes of changes that a peer may send before they are acknowledged. */
 export const WINDOW_BYTES = 1024 * 1024
 
-/** Limit on the former epochs in a peer's hello. */
 const MAX_PREVIOUS_EPOCHS = 10
 
-/** Limit on the keys in a peer's offer. */
 const MAX_KEYS = 1000
 
 /** Builds the hello, the first message that this node sends on a link. */

@@ -123,7 +123,6 @@ export interface Ping {
 
 export interface Pong {
   readonly kind: 'pong'
-  /** The sender's wall clock. */
   readonly clock: bigint
   /** The sender's time as corrected by its leader or peers; omitted by older nodes. */
   readonly time?: bigint | undefined

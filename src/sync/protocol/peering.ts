@@ -17,6 +17,5 @@ export interface Peering {
   readonly carrier: EntryCarrier
   /** Sends a message; returns its size in bytes. */
   send(message: Message): number
-  /** Closes the link with an error. */
   readonly fail: (error: unknown) => void
 }

@@ -10,21 +10,17 @@ const SLOW_MS = 2000
 export class SendWindow {
   readonly #minBytes: number
   readonly #maxBytes: number
-  #bytes: number
+  bytes: number
 
   constructor(minBytes: number, maxBytes: number) {
     this.#minBytes = Math.min(minBytes, maxBytes)
     this.#maxBytes = maxBytes
-    this.#bytes = this.#minBytes
-  }
-
-  get bytes(): number {
-    return this.#bytes
+    this.bytes = this.#minBytes
   }
 
   /** Adjusts the window by a measured round trip. */
   adapt(tookMs: number): void {
-    if (tookMs < QUICK_MS) this.#bytes = Math.min(this.#bytes * 2, this.#maxBytes)
-    else if (tookMs > SLOW_MS) this.#bytes = Math.max(Math.ceil(this.#bytes / 2), this.#minBytes)
+    if (tookMs < QUICK_MS) this.bytes = Math.min(this.bytes * 2, this.#maxBytes)
+    else if (tookMs > SLOW_MS) this.bytes = Math.max(Math.ceil(this.bytes / 2), this.#minBytes)
   }
 }

@@ -19,6 +19,12 @@ export interface RefusedEntry {
   readonly why: string
 }
 
+export interface IntakeHost {
+  readonly precedence: Precedence
+  /** Called when a merge finds concurrent writes to a path. */
+  conflict(conflict: StoredConflict): void
+}
+
 export interface IntakeLink extends Peering {
   /** True if the peer is this node's leader. */
   readonly leads: boolean
@@ -27,13 +33,7 @@ export interface IntakeLink extends Peering {
   readonly peerHasSeen: HasSeen
   /** The keys for which this node sent the peer a checkpoint. */
   readonly checkpointed: readonly string[]
-}
-
-/** The services of a node for judging the entries that its peers send. */
-export interface IntakeHost {
-  readonly precedence: Precedence
-  /** Called when a merge finds concurrent writes to a path. */
-  conflict(conflict: StoredConflict): void
+  readonly host: IntakeHost
 }
 
 /**
@@ -43,15 +43,13 @@ export interface IntakeHost {
 export class Intake {
   readonly refused = { count: 0, named: [] as RefusedEntry[] }
   readonly #link: IntakeLink
-  readonly #host: IntakeHost
   /** Running merges of repairs. A failed merge is never removed, since its entries are still missing. */
   readonly #merges = new Set<Promise<unknown>>()
   /** Conflicts already reported, since frames that are merged together share one result. */
   readonly #reported = new WeakSet<StoredConflict>()
 
-  constructor(link: IntakeLink, host: IntakeHost) {
+  constructor(link: IntakeLink) {
     this.#link = link
-    this.#host = host
   }
 
   /** True if every merge of a repair has succeeded. */
@@ -137,13 +135,13 @@ export class Intake {
       if (winner.data === loser.data || this.#reported.has(conflict)) continue
       if (paths !== undefined && !paths.has(winner.path)) continue
       this.#reported.add(conflict)
-      this.#host.conflict(conflict)
+      this.#link.host.conflict(conflict)
     }
   }
 
   #rule(entry: Entry, key: string, had: boolean | undefined): Ruling {
     const { peer, leads, handover } = this.#link
     const staleness = handover.staleKeys.of(key)!
-    return this.#host.precedence.rule(entry, { nodeId: peer.nodeId, leads, staleness, had })
+    return this.#link.host.precedence.rule(entry, { nodeId: peer.nodeId, leads, staleness, had })
   }
 }

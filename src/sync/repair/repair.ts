@@ -33,7 +33,6 @@ const MAX_PARENTS = 512
 /** The number of pages of a copy that are merged at the same time. */
 const MERGES_AHEAD = 8
 
-/** Hash ranges exchanged concurrently. */
 const CONCURRENCY = 8
 const CONCURRENCY_WITH_FIRST_KEYS = 2
 

@@ -45,13 +45,11 @@ export class Repairs implements RepairDriver {
   progress: RepairProgress | undefined
   readonly #link: RepairsLink
   readonly #targets: readonly RepairTarget[]
-  /** Keys whose repair is under way. */
   readonly #active = new Set<string>()
   readonly #pending = new Map<number, PendingRequest>()
   #lastRequestId = 0
   /** The next page of a full copy, read before the peer requests it. */
   #prefetched: { paths: string; after: string; page: Promise<Entries> } | undefined
-  /** The value of `done` in the last progress message. */
   #reportedDone = 0
   #cancelTimer: CancelTimer = () => undefined
   #closed = false

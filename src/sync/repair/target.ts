@@ -6,11 +6,9 @@ import type { RepairEntries } from '../protocol/messages.ts'
 import type { Peering } from '../protocol/peering.ts'
 import type { IsSettled } from './items.ts'
 
-/** Limit on the entries of one repair frame. */
 export const MAX_PAGE_ENTRIES = 1000
 
 export interface RepairLink extends Peering {
-  /** Merges the entries that the repair of a key has received. */
   merge(received: RepairEntries, key: string): Promise<void>
   /** Lists the indexes of the entries that the peer once had; undefined if unneeded or unknown. */
   had(found: readonly SequencedEntry[], key: string): Promise<readonly number[] | undefined>

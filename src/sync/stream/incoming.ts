@@ -12,7 +12,7 @@ export class Incoming {
   readonly #repairing: Set<string>
   #received: number
   /** The last position merged durably, with its checkpoints. */
-  #merged: number
+  merged: number
   /** The highest sequence number of the peer that this node has seen (its high watermark). */
   #highWatermark: number
   /** Entries that arrived while a merge is under way; the next merge takes them together. */
@@ -33,12 +33,8 @@ export class Incoming {
     this.#link = link
     this.#repairing = new Set(repairing)
     this.#received = start
-    this.#merged = start
+    this.merged = start
     this.#highWatermark = start
-  }
-
-  get merged(): number {
-    return this.#merged
   }
 
   /**
@@ -93,7 +89,7 @@ export class Incoming {
       entries.length > 0
         ? await store.merge(entries, { peer: peer.nodeId, checkpoints, doubted })
         : await store.saveCheckpoints(checkpoints).then(() => undefined)
-    this.#merged = upTo
+    this.merged = upTo
     return merged
   }
 
@@ -105,7 +101,7 @@ export class Incoming {
   /** Starts checkpointing a key after its repair. */
   async repaired(key: string): Promise<void> {
     this.#repairing.delete(key)
-    await this.#link.store.saveCheckpoints(this.#checkpoints(this.#merged))
+    await this.#link.store.saveCheckpoints(this.#checkpoints(this.merged))
   }
 
   #checkpoints(seq: number): Checkpoint[] {

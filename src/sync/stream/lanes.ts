@@ -2,7 +2,6 @@ import { sizeOf } from '../../core/entry.ts'
 import { matches } from '../../core/path.ts'
 import type { FeedPage, SequencedEntry, Store } from '../../store/store.ts'
 
-/** Limit on the changes in one frame. */
 export const MAX_FRAME_ENTRIES = 256
 
 /** Size at which a frame of changes is full, in characters of paths and data. */

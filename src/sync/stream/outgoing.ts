@@ -79,7 +79,6 @@ export class Outgoing {
   /** The last position at which the whole feed was read, as of the last frame acknowledged. */
   #feedEndAcked: number
   #reachedAcked = 0
-  /** Frames not yet acknowledged, oldest first. */
   #inFlight: SentFrame[] = []
   readonly #postponed = new PostponedEntries()
   #sendingLarge = false
@@ -167,7 +166,6 @@ export class Outgoing {
       (seq <= upTo || seq <= ahead(path)) && seq > (unacknowledged.get(path) ?? 0) && carries(path)
   }
 
-  /** The peer's acknowledged position for a shared key. */
   position(key: string): number {
     return Math.max(this.#startOf(key), this.acknowledged.latest)
   }

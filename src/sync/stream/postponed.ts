@@ -48,10 +48,8 @@ export class PostponedEntries {
     this.#unsent.delete(path)
   }
 
-  /** The oldest postponed version. */
   get next(): readonly [path: string, seq: number] | undefined {
-    const next = this.#unsent.entries().next()
-    return next.done === true ? undefined : next.value
+    return this.#unsent.entries().next().value
   }
 
   isDue(path: string): boolean {
@@ -77,7 +75,6 @@ export class PostponedEntries {
       if (this.#lacksUpTo(path, seq)) this.#unacknowledged.delete(path)
   }
 
-  /** A snapshot of the unacknowledged versions. */
   get unacknowledgedNow(): ReadonlyMap<string, number> {
     return this.#unacknowledged.size === 0 ? NOTHING : new Map(this.#unacknowledged)
   }

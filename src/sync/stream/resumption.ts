@@ -9,7 +9,6 @@ export interface ResumptionFacts {
    * out.
    */
   readonly isRemembered: boolean
-  /** The peer's saved acknowledgement, if any. */
   readonly acknowledged: number | undefined
   /** Whether the peer gave that acknowledgement in its current epoch or a former one. */
   readonly acknowledgedIn: 'present' | 'former' | undefined

@@ -1,7 +1,6 @@
 import type { Env } from '../../core/env.ts'
 import type { Store } from '../../store/store.ts'
 
-/** Limit on the paths listed for one peer; all are counted. */
 const MAX_NAMED = 100
 
 const PAGE = 1000

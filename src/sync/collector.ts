@@ -1,0 +1,68 @@
+import { type CancelTimer, NS_PER_MS } from '../core/env.ts'
+import { messageOf } from '../core/errors.ts'
+import type { CollectionRule } from '../store/replication.ts'
+import type { Addresses } from './addresses/addresses.ts'
+import type { SyncContext } from './link/context.ts'
+import { DEFAULT_TOMBSTONE_TTL_MS, type SyncOptions } from './options.ts'
+
+const DEFAULT_INTERVAL_MS = 60_000
+
+/** Limit on the batches of tombstones purged in one round; the rest waits for the next. */
+const MAX_BATCHES = 100
+
+/** Purges tombstones that no peer needs any more, periodically. */
+export class Collector {
+  /** The number of tombstones purged since startup, and the error of the last round, if any. */
+  readonly status = { collected: 0, lastError: undefined as string | undefined }
+  readonly #context: SyncContext
+  readonly #addresses: Addresses
+  readonly #options: SyncOptions
+  #cancelTimer: CancelTimer = () => undefined
+  #stopped = false
+
+  constructor(context: SyncContext, addresses: Addresses, options: SyncOptions) {
+    this.#context = context
+    this.#addresses = addresses
+    this.#options = options
+  }
+
+  start(): void {
+    if (this.#stopped) return
+    const { env, collectIntervalMs = DEFAULT_INTERVAL_MS } = this.#options
+    const delayMs = collectIntervalMs * (0.5 + env.random())
+    this.#cancelTimer = env.setTimer(delayMs, () => void this.#round())
+  }
+
+  stop(): void {
+    this.#stopped = true
+    this.#cancelTimer()
+  }
+
+  async #round(): Promise<void> {
+    try {
+      for (let batch = 0; batch < MAX_BATCHES && !this.#stopped; batch++) {
+        const count = await this.#context.store.collect(await this.#rule())
+        this.status.collected += count
+        if (count === 0) break
+      }
+      this.status.lastError = undefined
+    } catch (error) {
+      // Nothing is lost: the tombstones are still there for the next round.
+      this.status.lastError = messageOf(error)
+    }
+    this.start()
+  }
+
+  async #rule(): Promise<CollectionRule> {
+    const { store, known, unlinked, admitted } = this.#context
+    const { tombstoneTtlMs = DEFAULT_TOMBSTONE_TTL_MS } = this.#options
+    await known.load()
+    await unlinked.load()
+    await this.#addresses.load()
+    const expired = store.time() - BigInt(tombstoneTtlMs) * NS_PER_MS
+    const others = { waitFor: unlinked.waitFor(expired), linked: unlinked.any }
+    const isOwed = (path: string, seq: number) =>
+      [...admitted.values()].some((link) => link.session?.isOwed(path, seq) !== false)
+    return { ...known.rule(expired, this.#addresses.nodes, others), isOwed }
+  }
+}
