@@ -7,9 +7,13 @@ const offline = () => `{"kind":"delete","path":"many/*","stamp":${Date.now() + 1
 
 /** The ways to delete a glob entry by entry, in one atomic step. */
 const DELETES = {
-  'in a batch': async (node: CappedNode) => {
-    const { text } = await node.send('POST', '_skerry/batch', '[{"op":"delete","path":"many/*"}]')
-    expect(text).toContain(`"deleted":${MAX_MANY}`)
+  'in many batches at once': async (node: CappedNode) => {
+    const batch = () => node.send('POST', '_skerry/batch', '[{"op":"delete","path":"many/*"}]')
+    const [first] = (await Promise.all(Array.from({ length: 8 }, batch)))
+      .map(({ text }) => text)
+      .sort()
+      .slice(-1)
+    expect(first).toContain(`"deleted":${MAX_MANY}`)
   },
   'with a commit level': async (node: CappedNode) => {
     expect((await node.send('DELETE', 'many/*?commit=ONE')).status).toBe(204)

@@ -109,6 +109,12 @@ export class Requests {
       const write = () => this.#offline(this.#pick(['set', 'patch', 'add']), '{"name7":1}')
       return this.#delivery(many(1 + this.#upTo(99), write))
     },
+    'deliver, receipts': () => {
+      const steps = many(12, (at) => `${at + 1}:1`).replaceAll(',', ' ')
+      const receipts = many(this.#upTo(49_000), (at) => `"name${at}":"3 ${steps}"`)
+      const delivery = this.#delivery(this.#offline('add', '{"name7":1}', 'box/c'))
+      return `${delivery.slice(0, -1)},"receipts":{"box/c":{${receipts}}}}`
+    },
     'deliver, glob': () => this.#delivery(this.#offline('delete', '0', this.#pick(GLOBS))),
   }
 

@@ -165,7 +165,8 @@ function performed(
   const options = raw.url!.includes('?') ? commitAskedBy(request) : undefined
   const done = server.capacity.write(
     () => clientOf(principal, request.ip),
-    loadOf(state, asked),
+    // A range delete holds few entries at a time.
+    asked.op === 'delete' && options?.commit === undefined ? { weight: 0 } : loadOf(state, asked),
     (turns) => state.perform(asked, options, turns),
   )
   if (principal === EVERYONE) return done

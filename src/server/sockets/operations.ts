@@ -180,7 +180,10 @@ export async function perform(request: LiveRequest, performer: Performer): Promi
     case 'delete': {
       const commit = commitOf(request, performer)
       const by = writerIn(performer)
-      const remove = () => turnEnd().then(() => state.perform({ op, path, by }, commit))
+      const asked = { op, path, by }
+      const perform = () => state.perform(asked, commit)
+      const remove = () =>
+        isPlain(request) ? turnEnd().then(perform) : writeAll(performer, [asked], perform)
       const done = isGlob(path) ? order.runAlone(remove) : order.run(path, remove, isPlain(request))
       // Await the commit level outside the write queue, so that it blocks no later write.
       return `${((await reached(await done)) as { deleted: number }).deleted}`
@@ -277,7 +280,7 @@ async function deliver(
 ): Promise<string> {
   const { state, principal, capacity } = performer
   const items = await capacity.run(
-    data.length,
+    data.length + (receipts?.length ?? 0),
     readingDelivery(data, writerIn(performer), receipts),
   )
   const refusals = items.map((item) => refusalOf(principal, [item].flat()))

@@ -5,7 +5,7 @@ import { atOnce, type Steps } from '../../core/turns.ts'
 import type { Delivery, Writer } from '../../store/store.ts'
 import { MAX_BATCH_WRITES } from './batch.ts'
 import { CLIENT_ORIGIN } from './version.ts'
-import { readReceipts } from './receipts.ts'
+import { readingReceipts } from './receipts.ts'
 
 /** A client's id: 128 secret bits. */
 export const CLIENT_ID = /^[0-9a-f]{32}$/
@@ -46,7 +46,7 @@ export function* readingDelivery(
   by?: Writer,
   receiptsJson = '{}',
 ): Steps<DeliveryItem[]> {
-  const receipts = readReceipts(receiptsJson)
+  const receipts = yield* readingReceipts(receiptsJson)
   yield* scanningRequest(json)
   const texts = splitElements(json)
   if (texts.length > MAX_DELIVERED) invalid(`a delivery has at most ${MAX_DELIVERED} writes`)

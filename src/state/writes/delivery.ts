@@ -1,5 +1,4 @@
 import { SkerryError, skerryError } from '../../core/errors.ts'
-import { isGlob } from '../../core/path.ts'
 import { joinMembers } from '../../core/json.ts'
 import { STEP_CHARACTERS, type Turns } from '../../core/turns.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
@@ -53,13 +52,11 @@ export async function deliver(
       continue
     }
     const weight = planner.workOf(requestOf(item))
-    // A glob is expanded, and a long patch applied in advance, only after the preceding writes are stored.
-    const goesFirst =
-      isGlob(item.path) || (item.kind === 'patch' && item.data.length > STEP_CHARACTERS)
+    // A long patch is applied in advance, which needs the preceding writes. A glob is too heavy to share a call.
+    const goesFirst = item.kind === 'patch' && item.data.length > STEP_CHARACTERS
     if (goesFirst || characters + weight > MAX_BATCH_CHARACTERS) await flush()
     batch.push(item)
-    // The size of a glob's entries is unknown, so no later write joins it.
-    characters += isGlob(item.path) ? Infinity : weight
+    characters += weight
   }
   await flush()
   return results

@@ -1,6 +1,7 @@
 import type { Entry } from '../../core/entry.ts'
 import { skerryError } from '../../core/errors.ts'
 import { joinMembers } from '../../core/json.ts'
+import type { Steps } from '../../core/turns.ts'
 import { amountText, boundedAmountOf } from '../../core/members/amount.ts'
 import { clientTally, type Receipts } from '../../core/members/edit.ts'
 import { versionIn } from '../../core/members/entries.ts'
@@ -36,11 +37,16 @@ export function receiptsJson(entry: Entry, origin: string): string {
  * Reads the receipts of a delivery from valid JSON, by path.
  * @throws SKERRY_LIVE_MESSAGE_INVALID
  */
-export function readReceipts(json: string): Map<string, Receipts> {
+export function* readingReceipts(json: string): Steps<Map<string, Receipts>> {
   if (json.length > MAX_CHARACTERS) invalid()
-  const each = <T>(text: string, read: (value: string) => T) =>
-    new Map(Array.from(valuesOf(text), ([name, value]) => [name, read(value)]))
-  return each(json, (members) => each(members, readReceipt))
+  const all = new Map<string, Receipts>()
+  for (const [path, members] of valuesOf(json)) {
+    yield
+    const receipts = new Map<string, ReturnType<typeof readReceipt>>()
+    for (const [name, text] of valuesOf(members)) yield void receipts.set(name, readReceipt(text))
+    all.set(path, receipts)
+  }
+  return all
 }
 
 function readReceipt(quoted: string): Pick<Tally, 'serial' | 'steps'> {

@@ -38,6 +38,9 @@ interface Authored {
 /** The most entries that the globs of a batch delete, or one glob of an offline client or with a commit level. */
 const MAX_LISTED_DELETES = 100_000
 
+/** The weight of a glob whose deletes are listed. It counts as a large write, so only one list is held at a time. */
+const LISTED_WEIGHT = 4 * 1024 * 1024
+
 /** One write, as a batch has them. Data and patches are JSON text. */
 export type WriteRequest = Authored &
   (
@@ -123,9 +126,10 @@ export class Planner {
 
   /** The approximate cost in characters: the request's data, and for a patch the stored entry too. */
   weightOf({ op, path, ...request }: WriteRequest): number {
-    const { data } = request as { data?: string }
+    if (op === 'delete') return isGlob(path) ? LISTED_WEIGHT : 0
+    const { data } = request as { data: string }
     const held = op === 'patch' ? this.#heldAt(path) : undefined
-    return (data?.length ?? 0) + (held?.data?.length ?? 0) + membersWeight(held)
+    return data.length + (held?.data?.length ?? 0) + membersWeight(held)
   }
 
   /** Weighs a write by its cost in the commit: the replaced entry is read, and a merging patch is slow for its size. */
