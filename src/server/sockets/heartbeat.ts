@@ -4,49 +4,54 @@ import type { CancelTimer, Env } from '../../core/env.ts'
 /** The ping interval. A socket that was silent for a whole interval is dropped. */
 export const PING_INTERVAL_MS = 30_000
 
-interface Pulse {
-  alive: boolean
-  bufferedBytes: number
-}
-
-/** Pings sockets, and drops those whose other side is gone. */
-export class Heartbeat {
+/** Calls a function for each open socket at an interval. All sockets share one timer, which runs only while one is open. */
+export class Ticker {
   readonly #env: Env
-  readonly #pulses = new Map<WebSocket, Pulse>()
+  readonly #intervalMs: number
+  readonly #ticks = new Set<() => void>()
   #cancel: CancelTimer | undefined
 
-  constructor(env: Env) {
+  constructor(env: Env, intervalMs: number) {
     this.#env = env
+    this.#intervalMs = intervalMs
+  }
+
+  add(socket: WebSocket, tick: () => void): void {
+    this.#ticks.add(tick)
+    socket.once('close', () => {
+      this.#ticks.delete(tick)
+      if (this.#ticks.size > 0) return
+      this.#cancel?.()
+      this.#cancel = undefined
+    })
+    this.#cancel ??= this.#setTimer()
+  }
+
+  #setTimer(): CancelTimer {
+    return this.#env.setTimer(this.#intervalMs, () => {
+      this.#cancel = this.#setTimer()
+      for (const tick of this.#ticks) tick()
+    })
+  }
+}
+
+/** Pings sockets, and drops each one whose other side is gone. */
+export class Heartbeat extends Ticker {
+  constructor(env: Env) {
+    super(env, PING_INTERVAL_MS)
   }
 
   follow(socket: WebSocket): void {
-    const pulse = { alive: true, bufferedBytes: 0 }
-    this.#pulses.set(socket, pulse)
-    const markAlive = (): void => void (pulse.alive = true)
+    let isAlive = true
+    let bufferedBytes = 0
+    const markAlive = (): void => void (isAlive = true)
     socket.on('pong', markAlive).on('message', markAlive)
-    socket.once('close', () => this.#forget(socket))
-    this.#cancel ??= this.#env.setTimer(PING_INTERVAL_MS, () => this.#beat())
-  }
-
-  #forget(socket: WebSocket): void {
-    this.#pulses.delete(socket)
-    if (this.#pulses.size > 0) return
-    this.#cancel?.()
-    this.#cancel = undefined
-  }
-
-  #beat(): void {
-    this.#cancel = this.#env.setTimer(PING_INTERVAL_MS, () => this.#beat())
-    for (const [socket, pulse] of this.#pulses) {
-      const { bufferedAmount } = socket
+    this.add(socket, () => {
       // On a slow connection the ping may still be queued, so a shrinking buffer counts as alive.
-      if (!pulse.alive && bufferedAmount >= pulse.bufferedBytes) {
-        socket.terminate()
-        continue
-      }
-      pulse.alive = false
-      pulse.bufferedBytes = bufferedAmount
+      if (!isAlive && socket.bufferedAmount >= bufferedBytes) return socket.terminate()
+      isAlive = false
+      bufferedBytes = socket.bufferedAmount
       if (socket.readyState === socket.OPEN) socket.ping()
-    }
+    })
   }
 }

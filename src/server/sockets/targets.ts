@@ -2,6 +2,7 @@ import type { Duplex } from 'node:stream'
 import type { WebSocket } from 'ws'
 import type { Env } from '../../core/env.ts'
 import { EVERYTHING, sharedKeys, STATUS_PATH } from '../../core/path.ts'
+import type { EndReason, Subscriber } from '../../state/live/subscription.ts'
 import type { Range } from '../../state/reads/range.ts'
 import type { State } from '../../state/state.ts'
 import type { TokenHolder } from '../../sync/link/link.ts'
@@ -9,11 +10,22 @@ import type { PeerRights } from '../../sync/protocol/sharing.ts'
 import type { Principal, Verb } from '../access/access.ts'
 import type { Links } from '../links/links.ts'
 import { SocketChannel } from './channel.ts'
-import { ClockSockets } from './clock.ts'
-import { Heartbeat } from './heartbeat.ts'
+import { Heartbeat, Ticker } from './heartbeat.ts'
 import type { LiveSockets } from './live.ts'
 import { Outbox } from './outbox.ts'
-import { SocketSubscriber } from './subscriber.ts'
+
+const CLOCK_TICK_MS = 1000
+
+/** A subscriber of the clock with more buffered bytes skips ticks. */
+const MAX_CLOCK_BYTES = 4096
+
+/** The close code and reason for each way that a subscription can end. */
+const CLOSINGS: Record<EndReason, [code: number, reason: string]> = {
+  stuck: [1013, 'too slow; subscribe again'],
+  stopped: [1001, 'the node is stopping'],
+  large: [1009, 'too many entries to watch; watch less, or read pages'],
+  failed: [1011, 'the store could not be read; subscribe again'],
+}
 
 interface TargetParts {
   readonly state: State
@@ -36,37 +48,48 @@ interface SubscriptionRequest {
 export class SocketTargets {
   readonly state: State
   readonly live: LiveSockets
-  readonly #board: State
-  readonly #links: Links
-  readonly #clock: ClockSockets
+  readonly #parts: TargetParts
+  readonly #clock: Ticker
   readonly #heartbeat: Heartbeat
 
-  constructor({ state, board, env, links, live }: TargetParts) {
+  constructor(parts: TargetParts) {
+    const { state, live, env } = (this.#parts = parts)
     this.state = state
     this.live = live
-    this.#board = board
-    this.#links = links
-    this.#clock = new ClockSockets(env)
+    this.#clock = new Ticker(env, CLOCK_TICK_MS)
     this.#heartbeat = new Heartbeat(env)
   }
 
   subscribe(socket: WebSocket, stream: Duplex, request: SubscriptionRequest): void {
     const { pattern, version, range } = request
     this.#heartbeat.follow(socket)
-    const subscriber = new SocketSubscriber(socket, new Outbox(socket, stream))
-    const state = pattern === STATUS_PATH ? this.#board : this.state
+    const outbox = new Outbox(socket, stream)
+    const subscriber: Subscriber = {
+      frame: (frame) => outbox.send(frame),
+      ended: (reason) => socket.close(...CLOSINGS[reason]),
+      get bufferedBytes() {
+        return outbox.bufferedBytes
+      },
+    }
+    const state = pattern === STATUS_PATH ? this.#parts.board : this.state
     const subscription = state.watch(pattern, subscriber, version, range)
     stream.on('drain', () => subscription.drained())
     socket.once('close', () => subscription.close())
   }
 
+  /** Sends the time at once and each second: nanoseconds since the Unix epoch as decimal text. */
   subscribeToClock(socket: WebSocket): void {
     this.#heartbeat.follow(socket)
-    this.#clock.add(socket)
+    const tick = (): void => {
+      if (socket.readyState !== socket.OPEN || socket.bufferedAmount > MAX_CLOCK_BYTES) return
+      socket.send(`${this.#parts.env.now()}`, { binary: true })
+    }
+    tick()
+    this.#clock.add(socket, tick)
   }
 
   link(socket: WebSocket, stream: Duplex, principal: Principal): void {
-    this.#links.accept(new SocketChannel(socket, stream), holderOf(principal))
+    this.#parts.links.accept(new SocketChannel(socket, stream), holderOf(principal))
   }
 }
 
