@@ -94,7 +94,7 @@ export function urlPath(path: string): string {
   return path.split('/').map(encodeURIComponent).join('/')
 }
 
-/** The path or segment as JSON. */
+/** Quotes a path or segment as a JSON string. */
 export function pathJson(path: string): string {
   return path.includes('"') || path.includes('\\') ? JSON.stringify(path) : `"${path}"`
 }
@@ -104,7 +104,7 @@ export function pathFault(path: string): string | undefined {
   return isGlob(path) ? 'it must not hold a *' : faultOf(path)
 }
 
-/** True if the server keeps the path for itself. */
+/** True if the path is reserved for the server's own routes. */
 export function isReserved(path: string): boolean {
   if (path === STATUS_PATH) return true
   const slash = path.indexOf('/')

@@ -3,7 +3,7 @@ import type { State } from '../../state/state.ts'
 import { ClockCache } from '../../store/reads/cache.ts'
 import { etagOf } from './conditions.ts'
 
-/** The size of the cache. */
+/** The size limit of the response cache, in characters. */
 const MAX_CHARACTERS = 8 * 1024 * 1024
 
 /** The serialised response for an entry. */

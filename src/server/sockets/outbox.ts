@@ -7,10 +7,10 @@ import { type Fragment, isWorthDeflating, writeDeflated } from './deflate.ts'
 /** The buffered size at which a socket is flushed before the turn ends. */
 const MAX_CORKED_BYTES = 64 * 1024
 
-/** Each frame goes to many sockets and is encoded once. */
+/** Caches the bytes of each frame, since many sockets send the same one. */
 const encoded = new WeakMap<Frame, Buffer>()
 
-/** Outboxes with frames of this turn of the event loop, which go out at its end. */
+/** The outboxes to flush at the end of this turn of the event loop. */
 let waiting: Outbox[] = []
 
 /**
@@ -20,7 +20,7 @@ let waiting: Outbox[] = []
 export class Outbox {
   readonly #socket: WebSocket
   readonly #stream: Duplex
-  /** Answers of this turn, for a client that takes them joined. */
+  /** Collects this turn's responses into one message, for a client that supports that. */
   readonly #answers = new Joining((text) => this.#write(() => this.#putText(text)))
   readonly #deflates: boolean
   #corked = false
@@ -28,7 +28,7 @@ export class Outbox {
   #queued: [write: () => void, frame: Frame | undefined][] | undefined
   /** The size of the remaining parts and the queued writes. */
   #queuedCharacters = 0
-  /** True if the client has sent joined requests, and so takes joined answers. */
+  /** True if the client has sent joined requests, and so accepts several responses in one message. */
   joins = false
 
   /** @param stream the WebSocket's underlying connection */

@@ -1,6 +1,6 @@
 import { skerryError } from '../../core/errors.ts'
 
-/** The most clients that are named; all are counted. */
+/** The most client reports that the status lists. Its count includes all reports. */
 const MAX_NAMED = 20
 
 /** The longest path or code in a report, in characters. */
@@ -11,10 +11,10 @@ const MAX_REPORT = 16 * MAX_TEXT
 
 /** A client's report of the refused writes that it still keeps. */
 export interface RefusedOnClient {
-  /** The holder of its token; empty if that is not known. */
+  /** The name in the client's token; empty without a token. */
   readonly client: string
   readonly count: number
-  /** The path and the error of the oldest one. */
+  /** The path and the error code of the oldest refused write. */
   readonly path: string
   readonly code: string
 }

@@ -35,7 +35,7 @@ export interface SocketBounds {
   readonly compress: CompressMode
 }
 
-/** A request to upgrade, as Node hands it over. */
+/** The arguments of the HTTP server's `upgrade` event. */
 interface Upgrade {
   readonly request: IncomingMessage
   readonly stream: Duplex
@@ -72,7 +72,7 @@ export class Upgrades {
     return this.#open.size
   }
 
-  /** Takes an `upgrade` of the HTTP server. */
+  /** Handles an `upgrade` event of the HTTP server. */
   handle(request: IncomingMessage, stream: Duplex, head: Buffer): void {
     // The stream has no other error listener until a WebSocket takes it over.
     stream.on('error', () => stream.destroy())

@@ -14,7 +14,7 @@ import { type Kind, type Rule, RuleMatcher, rulesOf } from './rule.ts'
 import type { RetentionRule } from '../retention/retention.ts'
 import { Schema } from './schema.ts'
 
-/** An action on a path or glob. */
+/** An action that a static node's filter can open on a path or glob. */
 export type StateVerb = 'read' | 'write' | 'delete'
 
 /** A summary of a filter, for display. */
@@ -55,7 +55,7 @@ export interface RulesOptions {
   readonly env: Env
   /** True closes everything that no filter opens. */
   readonly isStatic: boolean
-  /** Pull-only keys. */
+  /** Paths and globs that only the leader may change. */
   readonly readOnly: readonly string[]
   /** Called for each hook that throws. */
   readonly report: (failure: HookFailure) => void

@@ -15,11 +15,11 @@ const MAX_DELIVERED = 100
 
 /** A write from a client's outbox. */
 export interface ClientWrite extends Pick<Delivery, 'place' | 'receipts'> {
-  /** A push is a set: its index is made of its stamp. */
+  /** A push arrives as `set`, with a path that the client made from its timestamp. */
   readonly kind: 'set' | 'patch' | 'add' | 'delete'
   /** A glob only for `delete`. */
   readonly path: string
-  /** JSON text; of a patch, RFC 7396. Empty for `delete`. */
+  /** JSON text: the data, or for `patch` a JSON Merge Patch (RFC 7396). Empty for `delete`. */
   readonly data: string
   /** Nanoseconds since the Unix epoch, by the client's own hybrid clock. */
   readonly stamp: bigint

@@ -17,7 +17,7 @@ const DEFAULT_COMMIT_TIMEOUT_MS = 5_000
 
 const MAX_COMMIT_TIMEOUT_MS = 60_000
 
-/** The replication that a write waits for. */
+/** The commit level that a write waits for, and the timeout. */
 export interface CommitOptions {
   /**
    * The nodes on which the write (or a newer version) must be durable: one, more than half, or all. A node counts if
@@ -32,7 +32,7 @@ export interface CommitOptions {
 
 export type WriteOptions = Condition & CommitOptions
 
-/** A write that is durable on this node, and maybe on its way to others. */
+/** The result of a write that is durable on this node, and the wait for its commit level. */
 export interface Performed<T> {
   readonly result: T
   /** Resolves when the commit level is reached or times out, and never rejects. Undefined without a level. */

@@ -26,7 +26,7 @@ interface Prepared {
   readonly failure: () => SkerryError | undefined
 }
 
-/** See `State.deliver`. */
+/** Applies the writes of an offline client in order, and returns the outcome of each item. */
 export async function deliver(
   store: Pick<EntryStore, 'deliver'>,
   planner: Planner,
@@ -71,7 +71,7 @@ export function writtenPaths(
   return written.filter(({ kind }) => kind !== 'delete').map(({ path }) => path)
 }
 
-/** See `State.receipts`. */
+/** Collects the client's tallies of each entry that the items add to, as JSON. */
 export async function receiptsOf(
   store: EntryStore,
   client: string,

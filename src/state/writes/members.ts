@@ -53,7 +53,7 @@ export function applyAddition(data: string, patch: string): string {
   return joinMembers(values)
 }
 
-/** The edit of a merge patch; undefined if it replaces the data, as a very wide one does unless `held` is counted. */
+/** Lists the members that a merge patch sets. Undefined if it replaces the entry: a very wide patch does, without counts. */
 export function mergeEdit(patch: string, held: Entry): Edit | undefined {
   if (!isObject(patch)) return undefined
   const isTooWide = countMembers(patch, MAX_CHANGED_MEMBERS) > MAX_CHANGED_MEMBERS
@@ -61,7 +61,7 @@ export function mergeEdit(patch: string, held: Entry): Edit | undefined {
   return editSetting([...membersIn(patch).keys()])
 }
 
-/** The edit of a JSON Patch that is known to be valid; undefined if it replaces the data. */
+/** Lists the top-level members that a valid JSON Patch sets; undefined if it replaces the entry. */
 export function operationsEdit(patch: string): Edit | undefined {
   const operations = JSON.parse(patch) as readonly { op: string; path: string }[]
   const pointers = operations.filter(({ op }) => op !== 'test').map(({ path }) => path)

@@ -16,7 +16,7 @@ import { endsStep, type Steps } from '../../core/turns.ts'
 /** The deepest nesting of a patch. */
 const MAX_MERGE_DEPTH = 64
 
-/** A value of a patch. */
+/** A parsed value inside a merge patch. */
 interface Patch {
   /** Its JSON text. */
   readonly text: string
@@ -34,11 +34,10 @@ interface Merged<Text = string | undefined> {
 type Merge = (data: string, at: number, patch: Patch, pointer: string) => Steps<Merged>
 
 /**
- * Merges an object into data, as ooo's PATCH does: objects member by member, arrays by index where an
- * object names the indexes, and anything else takes the place of what was there. Nothing is ever removed: null is
- * a value.
+ * Deep-merges an object into data: objects by member, and arrays by index if the patch has an object of indexes. Any
+ * other value replaces the old one. Nothing is removed, so null is a value.
  *
- * Ooo ignores what does not fit; here it is refused.
+ * This is the PATCH of the Go library ooo, except that a mismatched part is refused instead of ignored.
  * @param data valid JSON
  * @param patch valid JSON
  * @throws SKERRY_PATCH_INVALID
@@ -65,7 +64,7 @@ function* mergeValue(data: string, at: number, patch: Patch, pointer: string): S
 
 /**
  * Applies a JSON Merge Patch (RFC 7396): as {@link mergeData}, but null removes a member, arrays are replaced
- * whole, and whatever is not an object takes the place of what was there.
+ * whole, and a patch that is no object replaces the data.
  * @param data valid JSON
  * @param patch valid JSON
  * @throws SKERRY_PATCH_INVALID if the patch reaches too deep

@@ -32,7 +32,7 @@ const COMPARE_COST = 32
 /** The number of array elements moved in the time of reading one character. */
 const ELEMENTS_MOVED = 8
 
-/** A value: its JSON text, or unfolded. */
+/** A JSON value: its text, or the elements or members into which it was split. */
 type Tree = string | Tree[] | Members
 
 /** The members of an object that a patch names. */
@@ -56,10 +56,10 @@ interface PatchOperation {
 }
 
 /**
- * Applies a JSON Patch, all of it or nothing.
+ * Applies a JSON Patch atomically.
  * @param data valid JSON
  * @param patch valid JSON
- * @param maxCharacters how much may be copied in all: copies of copies grow fast
+ * @param maxCharacters the limit on all copied text, since copies of copies grow exponentially
  * @throws SKERRY_PATCH_INVALID, SKERRY_PATCH_TEST_FAILED, SKERRY_DATA_TOO_LARGE
  */
 export function* applyOperations(
@@ -83,14 +83,14 @@ export function* applyOperations(
   return patching.text
 }
 
-/** Data while operations are applied to it. */
+/** Applies the operations of one JSON Patch to an entry's data. */
 class Patching {
   #tree: Tree
   /** Names in the pointers of all operations: other members are never looked for. */
   readonly #names = new Set<string>()
   readonly #maxCharacters: number
   #copied = 0
-  /** Characters that may still be read. */
+  /** The number of characters that the patch may still read. */
   #budget: number
 
   constructor(data: string, operations: readonly PatchOperation[], maxCharacters: number) {
@@ -129,7 +129,7 @@ class Patching {
     }
   }
 
-  /** Adds, replaces or removes. */
+  /** Applies an `add`, `replace` or `remove` operation. */
   *#change({ at, op, pointer }: PatchOperation, value?: Tree): Steps<void> {
     // An entry must have a value.
     if (op === 'remove' && pointer === '') {
@@ -168,7 +168,7 @@ class Patching {
     return text
   }
 
-  /** Unfolds the tree down to the parent of the pointer's target, and returns it. */
+  /** Splits the JSON text down to the parent of the pointer's target, and returns that parent. */
   *#unfold(pointer: string, at: number): Steps<Tree> {
     const names = namesIn(pointer, at)
     if (names.length === 0) return this.#tree
@@ -267,16 +267,16 @@ interface Place {
   readonly start: number
 }
 
-/** A value, and where it ends. */
+/** A value that was split along a pointer, and its end offset in the text. */
 interface Unfolded {
   readonly tree: Tree
   readonly end: number
 }
 
 /**
- * Unfolds a value as far as a pointer leads into it, in one pass.
+ * Splits a value into members and elements along a pointer, in one pass.
  * @param names the rest of the pointer
- * @param all names that are ever looked for
+ * @param all the member names in all pointers of the patch
  */
 function* unfoldAt(
   place: Place,
@@ -295,7 +295,7 @@ function* unfoldMembers(
   [next, ...rest]: readonly string[],
   all: ReadonlySet<string>,
 ): Steps<Unfolded> {
-  // Without a prototype every name is just a name.
+  // Without a prototype, `__proto__` is an ordinary member name.
   const tree = Object.create(null) as Members
   const order: Part[] = []
   let from = skipSpace(text, start + 1)

@@ -12,7 +12,7 @@ import { valuesOf } from '../../core/members/version.ts'
 // with its next addition. A node that lacks the earlier additions then neither loses one nor counts one twice.
 // In JSON: {"stock/lamp":{"left":"<additions> <stamp>:<amount> <stamp>:<amount>"}}
 
-/** Room for the steps of a tally, and for those that it keeps of earlier periods. */
+/** The most additions that one receipt lists: the unconfirmed ones, and as many earlier ones. */
 const MAX_STEPS = 2 * STEPS_UNCONFIRMED
 
 /** The most characters of the receipts of one delivery. */

@@ -14,9 +14,9 @@ const MAX_ORIGINS = 1024
  * `*` matches any.
  */
 export interface Condition {
-  /** The entry must be there, in this version or one of these. */
+  /** The entry must exist, and have one of these versions. */
   readonly ifMatch?: string | readonly string[]
-  /** The entry must not be there in this version or one of these; with `*`, not at all. */
+  /** The entry must have none of these versions; with `*`, it must not exist. */
   readonly ifNoneMatch?: string | readonly string[]
 }
 
@@ -32,7 +32,7 @@ export class Versions {
     this.#hash = hash
   }
 
-  /** 24 hex digits. */
+  /** Returns the entry's version id, of 24 hex digits. */
   of(entry: Entry): string {
     return stampOf(entry).toString(16).padStart(16, '0') + this.#digest(entry)
   }

@@ -29,7 +29,7 @@ export class Writer {
     this.#parts = parts
   }
 
-  /** See `State.perform`. */
+  /** Performs one write, and resolves once it is durable locally. With `turns`, it is planned in time slices. */
   perform(
     request: WriteRequest,
     options: CommitOptions,
@@ -53,12 +53,8 @@ export class Writer {
   }
 
   #carryOut(plan: Plan, asked: CommitAsked | undefined): Promise<Performed<WriteResult>> {
-    if (asked === undefined) return this.#writeHere(plan)
-    return this.#write(asked, plan.writes, (written) => plan.result(written))
-  }
-
-  /** The fast path for writes without a commit level. */
-  #writeHere(plan: Plan): Promise<Performed<WriteResult>> {
+    if (asked !== undefined) return this.#write(asked, plan.writes, (all) => plan.result(all))
+    // Most writes have no commit level, and this path saves them two promises.
     const { store, rules } = this.#parts
     return store.write(plan.writes).then((written) => {
       const result = plan.result(written)

@@ -41,7 +41,7 @@ const MAX_LISTED_DELETES = 100_000
 /** The weight of a glob whose deletes are listed. It counts as a large write, so only one list is held at a time. */
 const LISTED_WEIGHT = 4 * 1024 * 1024
 
-/** One write, as a batch has them. Data and patches are JSON text. */
+/** A single write, or one write of a batch. Data and patches are JSON text. */
 export type WriteRequest = Authored &
   (
     | ({ readonly op: 'set'; readonly path: string; readonly data: string } & Condition)
@@ -88,40 +88,27 @@ export interface PlannerOptions {
   readonly rules: Rules
   readonly uniqueness: Uniqueness | undefined
   readonly maxDataCharacters: number
-  /** As in `StateOptions`. */
+  /** The paths and globs whose patches merge member by member. */
   readonly merge?: readonly string[] | undefined
 }
 
 /** Validates write requests, and turns them into store operations. */
 export class Planner {
-  readonly #store: EntryStore
-  readonly #env: Env
-  readonly #versions: Versions
-  readonly #rules: Rules
-  readonly #uniqueness: Uniqueness | undefined
-  readonly #maxDataCharacters: number
-  readonly #merge: readonly string[]
+  readonly #options: PlannerOptions
   #suffix = { epoch: '', digits: '' }
 
   constructor(options: PlannerOptions) {
-    const { store, env, versions, rules, uniqueness, maxDataCharacters, merge = [] } = options
-    this.#merge = merge
-    this.#store = store
-    this.#env = env
-    this.#versions = versions
-    this.#rules = rules
-    this.#uniqueness = uniqueness
-    this.#maxDataCharacters = maxDataCharacters
+    this.#options = options
   }
 
   /** Makes a time slicer for planning many writes. */
   turns(): Turns {
-    return new Turns(this.#env)
+    return new Turns(this.#options.env)
   }
 
-  /** Counts what the patches of one batch write. */
+  /** Makes the counter for the limits of one batch. */
   rewriting(): Rewriting {
-    return new Rewriting(this.#maxDataCharacters)
+    return new Rewriting(this.#options.maxDataCharacters)
   }
 
   /** The approximate cost in characters: the request's data, and for a patch the stored entry too. */
@@ -141,9 +128,10 @@ export class Planner {
 
   /** The stored entry, if it can be read synchronously. A read error is left for the write to report. */
   #heldAt(path: string): Entry | undefined {
-    if (pathFault(path) !== undefined || this.#store.disk?.reopening !== undefined) return undefined
+    if (pathFault(path) !== undefined || this.#options.store.disk?.reopening !== undefined)
+      return undefined
     try {
-      return this.#store.readNow?.(path)
+      return this.#options.store.readNow?.(path)
     } catch {
       return undefined
     }
@@ -196,7 +184,10 @@ export class Planner {
     }
     const text = request.op === 'patch' ? patched?.text : request.data
     if (text === undefined) return { patched }
-    return { patched, verdict: yield* this.#rules.judging(path, text, request.by, known.verdict) }
+    return {
+      patched,
+      verdict: yield* this.#options.rules.judging(path, text, request.by, known.verdict),
+    }
   }
 
   #planOf(request: DataRequest, planned: Precomputed, batch?: Rewriting): Plan {
@@ -224,13 +215,13 @@ export class Planner {
 
   /**
    * Deletes a glob by the store's range delete. Undefined for other requests, or if the store has none.
-   * @throws what {@link Planner.plan} throws
+   * @throws the errors of {@link Planner.plan}
    */
   deleteAll(request: WriteRequest): Promise<number> | undefined {
     const { op, path, by } = request
     if (op !== 'delete' || !isGlob(path)) return undefined
     this.#assertDeletes(request)
-    return this.#store.deleteAll?.(path, (at) => this.#rules.delete(at, by), by)
+    return this.#options.store.deleteAll?.(path, (at) => this.#options.rules.delete(at, by), by)
   }
 
   #set(request: WriteRequest & { op: 'set' }, known: () => Precomputed): Write {
@@ -284,7 +275,7 @@ export class Planner {
   /** An entry with merged members goes on merging: a whole write would erase additions that are still on their way. */
   #merges({ path, form }: WriteRequest & { op: 'patch' }, held: Entry | undefined): boolean {
     if (form === 'add' || held?.members !== undefined) return true
-    return this.#merge.some((key) => matches(key, path))
+    return this.#options.merge?.some((key) => matches(key, path)) === true
   }
 
   /** Applies a patch. An error is kept for the commit, which checks the conditions first. */
@@ -296,7 +287,7 @@ export class Planner {
       const text =
         form === 'add'
           ? applyAddition(base, data)
-          : yield* patches[form](base, data, this.#maxDataCharacters)
+          : yield* patches[form](base, data, this.#options.maxDataCharacters)
       this.#assertSize(text)
       if (text.length > SHORT) {
         yield
@@ -320,18 +311,22 @@ export class Planner {
     }
     const decide = isUnconditional(request) ? DELETE : checked
     const add = (at: string): void => {
-      if (++count.listedDeletes > MAX_LISTED_DELETES && this.#store.deleteAll !== undefined) {
+      if (
+        ++count.listedDeletes > MAX_LISTED_DELETES &&
+        this.#options.store.deleteAll !== undefined
+      ) {
         throw skerryError('DELETE_TOO_LARGE', path, MAX_LISTED_DELETES)
       }
       // Run the filter before any write: one refusal cancels the delete of the whole glob.
-      this.#rules.delete(at, by)
+      this.#options.rules.delete(at, by)
       writes.push({ path: at, decide, by })
     }
     const plan: Plan = {
       writes,
       result: (written) => ({ deleted: written.filter(({ changed }) => changed).length }),
     }
-    if (isGlob(path)) return this.#store.visit(path, (entry) => add(entry.path)).then(() => plan)
+    if (isGlob(path))
+      return this.#options.store.visit(path, (entry) => add(entry.path)).then(() => plan)
     add(path)
     return plan
   }
@@ -339,7 +334,7 @@ export class Planner {
   #assertDeletes(request: WriteRequest & { op: 'delete' }): void {
     const { path } = request
     assertWritable(path)
-    this.#rules.assertOpen(path, 'delete')
+    this.#options.rules.assertOpen(path, 'delete')
     if (isGlob(path) && !isUnconditional(request)) {
       throw skerryError('CONDITION_INVALID', 'a glob names many; delete one by one')
     }
@@ -352,7 +347,7 @@ export class Planner {
   ): void {
     const { path } = request
     if (isDamaged && !isUnconditional(request)) throw skerryError('ENTRY_DAMAGED', path)
-    this.#versions.assert(path, held, request)
+    this.#options.versions.assert(path, held, request)
   }
 
   /** Applies filters, size limit and uniqueness, and returns the data to store. */
@@ -362,16 +357,16 @@ export class Planner {
     by: Writer | undefined,
     verdict: Verdict | undefined,
   ): string {
-    const admitted = this.#rules.write(path, data, by, verdict)
+    const admitted = this.#options.rules.write(path, data, by, verdict)
     this.#assertSize(admitted)
-    this.#uniqueness?.claim(path, admitted)
+    this.#options.uniqueness?.claim(path, admitted)
     return admitted
   }
 
-  /** Checks all but the syntax of the data. */
+  /** Checks the path, and the size and encoding of the data. The caller checks its syntax. */
   #assertWrites({ op, path, data }: DataRequest): void {
     assertWritable(path)
-    this.#rules.assertOpen(path, 'write')
+    this.#options.rules.assertOpen(path, 'write')
     if (isGlob(path) !== (op === 'push')) throw skerryError('PATH_INVALID', path, WRONG_TARGET[op])
     this.#assertSize(data)
     // Data must survive being encoded as UTF-8.
@@ -381,15 +376,15 @@ export class Planner {
   }
 
   #assertSize(data: string): void {
-    const max = this.#maxDataCharacters
+    const max = this.#options.maxDataCharacters
     if (data.length > max) throw skerryError('DATA_TOO_LARGE', max)
   }
 
   /** Returns eight digits that make push indexes unique across nodes and epochs. */
   #indexSuffix(): string {
-    const { nodeId, epoch } = this.#store
+    const { nodeId, epoch } = this.#options.store
     if (this.#suffix.epoch !== epoch) {
-      this.#suffix = { epoch, digits: this.#env.hash(`${nodeId}\n${epoch}`).slice(0, 8) }
+      this.#suffix = { epoch, digits: this.#options.env.hash(`${nodeId}\n${epoch}`).slice(0, 8) }
     }
     return this.#suffix.digits
   }
@@ -421,5 +416,5 @@ const edits: Record<PatchForm, (patch: string, held: Entry) => Edit | undefined>
 /** Data up to this length can't exceed a limit on complexity. */
 const SHORT = 2 * MAX_DEPTH
 
-/** Characters of a fresh index: 16 of the stamp, 8 of the store. */
+/** The length of a pushed entry's index: 16 digits for the stamp, and 8 for the store. */
 const INDEX_LENGTH = 24

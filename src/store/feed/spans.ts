@@ -1,6 +1,6 @@
 import { readStamp, readTuple, unpack } from '../../core/codec.ts'
 
-/** The stamps above `after`, up to and including `last`. */
+/** A range of timestamps: above `after`, up to and including `last`. */
 export type Span = readonly [after: bigint, last: bigint]
 
 /** Limit on timestamp ranges; the oldest is dropped. A client keeps up to 10,000 refused writes, each leaving a gap. */
