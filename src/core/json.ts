@@ -38,11 +38,11 @@ export function splitMembers(text: string): Map<string, string> {
   return membersIn(text)
 }
 
-/** Splits a valid JSON object into its members, without checking it. */
-export function membersIn(text: string): Map<string, string> {
+/** Splits a valid JSON object into its members, without checking it. Stops after `most` names. */
+export function membersIn(text: string, most = Infinity): Map<string, string> {
   const members = new Map<string, string>()
   let at = skipSpace(text, skipSpace(text, 0) + 1)
-  while (text[at] === '"') {
+  while (text[at] === '"' && members.size < most) {
     const nameEnd = stringEnd(text, at)
     const name = nameIn(text, at, nameEnd)
     const start = valueStart(text, nameEnd)

@@ -169,3 +169,14 @@ test('a filter gets long data once, and unchanged numbers keep their digits', as
   expect(pushed!.data === body.replace(/\}$/, ',"calls":2}')).toBe(true)
   expect(patched!.data === body.replace(/\}$/, ',"calls":3}')).toBe(true)
 })
+
+test('a merging patch is refused beyond the size and width that one step can merge', async () => {
+  const { text } = (await runningNode()).state
+  const refusal = { code: 'SKERRY_DATA_TOO_COMPLEX' }
+  await text.set('long', `{"text":"${'x'.repeat(4 * 1024 * 1024)}"}`)
+  await expect(text.patch('long', '{"n":1}', { form: 'add' })).rejects.toMatchObject(refusal)
+  await text.set('counted', '{}')
+  await text.patch('counted', '{"n":1}', { form: 'add' })
+  const removals = text.patch('counted', WIDE.replaceAll(':1', ':null'), { form: 'merge-patch' })
+  await expect(removals).rejects.toMatchObject(refusal)
+})

@@ -58,7 +58,8 @@ export function mergeEdit(patch: string, held: Entry): Edit | undefined {
   if (!isObject(patch)) return undefined
   const isTooWide = countMembers(patch, MAX_CHANGED_MEMBERS) > MAX_CHANGED_MEMBERS
   if (isTooWide && !isCounted(versionIn(held))) return undefined
-  return editSetting([...membersIn(patch).keys()])
+  // One name beyond the limit is enough for `checkEdit` to refuse the patch.
+  return editSetting([...membersIn(patch, MAX_TOP_MEMBERS + 1).keys()])
 }
 
 /** Lists the top-level members that a valid JSON Patch sets; undefined if it replaces the entry. */
@@ -82,6 +83,7 @@ function editSetting(names: readonly string[]): Edit {
  */
 export function checkEdit(held: Entry, patched: string, edit: Edit): number {
   const members = Math.max(topMembers(held.data!), topMembers(patched))
+  if (edit.size > MAX_TOP_MEMBERS) throw tooManyMembers()
   const version = versionIn(held)
   const newNames = [...edit.keys()].filter((name) => !version.members.has(name))
   const changed = version.members.size + newNames.length
@@ -107,7 +109,11 @@ function topMembers(data: string): number {
   }
   const count = isObject(data) ? countMembers(data, MAX_TOP_MEMBERS) : 0
   if (count <= MAX_TOP_MEMBERS) return count
-  throw skerryError('DATA_TOO_COMPLEX', 'members to merge or add to', MAX_TOP_MEMBERS)
+  throw tooManyMembers()
+}
+
+function tooManyMembers(): Error {
+  return skerryError('DATA_TOO_COMPLEX', 'members to merge or add to', MAX_TOP_MEMBERS)
 }
 
 /** The cost of rewriting an entry's record of members, in characters of data. The record must be unpacked first. */
