@@ -16,15 +16,13 @@ export function members(count: number, prefix = 'm'): string {
   return `{${Array.from({ length: count }, (_, at) => `"${prefix}${at}":1`).join()}}`
 }
 
-/**
- * On a busy machine the collector's threads get no processor, and the main thread does their work. So collections
- * count only in a run by hand, which needs a quiet machine.
- */
+/** A run by hand needs a quiet machine, and counts whole turns. Other runs leave out the effects of a busy one. */
 export const IS_BY_HAND = process.env['BUDGET_REQUESTS'] !== undefined
 
-/** The longest turn of an event loop in milliseconds of the processor, with and without garbage collection. */
+/** The longest turn of an event loop, in milliseconds of the processor. */
 export interface LongestTurn {
   readonly wholeMs: number
+  /** Without shared cores and garbage collection, whose helper threads starve on a busy machine. */
   readonly ownMs: number
 }
 

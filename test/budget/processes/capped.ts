@@ -79,7 +79,10 @@ function report(): void {
     const within = collections.filter(({ startTime }) => startTime >= fromMs && startTime < toMs)
     const collectedMs = within.reduce((sum, { duration }) => sum + duration, 0)
     longest.wholeMs = Math.max(longest.wholeMs, workedMs)
-    longest.ownMs = Math.max(longest.ownMs, workedMs * (1 - collectedMs / (toMs - fromMs)))
+    // A thread that had to wait for a processor also shared its core and caches, which at worst halves its speed.
+    const slowdown = Math.min((toMs - fromMs) / workedMs, 2)
+    const ownMs = (workedMs * (1 - collectedMs / (toMs - fromMs))) / slowdown
+    longest.ownMs = Math.max(longest.ownMs, ownMs)
   }
   process.send!(longest satisfies LongestTurn)
   turns = []
