@@ -12,7 +12,10 @@ interface CommandFile {
 export const commandFiles: readonly CommandFile[] = [
   { names: ['serve'], load: async () => (await import('./serve.ts')).addServe },
   { names: ['demo'], load: async () => (await import('../../tools/demo/command.ts')).addDemo },
-  { names: ['new'], load: async () => (await import('./new.ts')).addNew },
+  {
+    names: ['new'],
+    load: async () => (await import('../features/starters/cli/commands.ts')).addNew,
+  },
   {
     names: ['token'],
     load: async () => (await import('../features/tokens/cli/commands.ts')).addToken,

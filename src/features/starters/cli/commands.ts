@@ -2,8 +2,8 @@ import { Argument, type Command } from 'commander'
 import { cp, mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
-import { skerryError } from '../core/errors.ts'
-import { fileFailure } from './file.ts'
+import { skerryError } from '../../../core/errors.ts'
+import { fileFailure } from '../../../cli/file.ts'
 
 export function addNew(program: Command): void {
   program
