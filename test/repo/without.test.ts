@@ -11,18 +11,21 @@ const LISTS = [
   'src/index.ts',
   'src/assembly/plugins.ts',
   'src/cli/commands.ts',
+  'src/client/plugins.ts',
   'dashboard/views.ts',
 ]
 
 /** Files outside a feature's folder that serve it alone, besides `src/NAME.ts` and `sim/NAME`. */
 const BELONGINGS: Record<string, string[]> = {
   dashboard: ['dashboard'],
+  offline: ['sim/tills'],
   pivot: ['sim/replacement'],
   rollouts: ['sim/rollout.ts'],
 }
 
 /** The lines of the simulator that add a feature to a scenario. */
 const SIMULATED: Record<string, [files: string[], line: RegExp]> = {
+  offline: [['sim/scenarios.ts'], /^.*tillsScenario.*\n/gm],
   pivot: [['sim/scenarios.ts'], /^.*replacementScenario.*\n/gm],
   rollouts: [['sim/scenarios.ts'], /^.*rolloutScenario.*\n/gm],
   indexes: [['sim/scenes/watching.ts', 'sim/audience.ts'], /^.*(with|check)Indexes.*\n/gm],
