@@ -130,7 +130,7 @@ export class Server {
       ...{ accessControl, headers, log, about, clock },
       conflict: (conflict) => features.forEach((feature) => feature.conflict?.(conflict)),
     })
-    const sync = protocol?.adapt(native, () => this.#links.peers) ?? native
+    const sync = protocol?.adapt(native, () => this.#links.sync.peers) ?? native
     this.#links = new Links(
       store,
       () => new Sync(sync),
@@ -221,8 +221,8 @@ export class Server {
       sockets: this.#upgrades.size,
       watched: this.#text.watched,
       refusedWrites: this.#refusedWrites.status(),
-      sync: this.#links.status(),
-      fleet: this.#links.fleet,
+      sync: this.#links.sync.status(),
+      fleet: this.#links.sync.fleet.reports,
     } satisfies Partial<NodeStatus>
     const added = this.#features.map((one) => one.status && { [one.name]: one.status() })
     const fields = this.#builtIn.map((one) => one.statusFields?.(caller))
@@ -328,7 +328,7 @@ export class Server {
       measure: () => this.#links.measureLag().then(() => this.#protocol?.measureLag()),
       measured: () => {
         this.#live.sendLeaderState()
-        log.follow(this.#links.repairs)
+        log.follow(this.#links.sync.repairs)
       },
       failed: (error) => this.#logger.warn({ err: error }, 'what peers lack was not counted'),
     })
@@ -345,7 +345,7 @@ export class Server {
       countRefusal: (code) => this.#refused(code),
       operation: (op) =>
         this.#builtIn.find((one) => one.socketOperations?.[op])?.socketOperations?.[op],
-      leader: () => standingOf(this.#links.status()),
+      leader: () => standingOf(this.#links.sync.status()),
       counted: (remote) => this.#accessControl.limits.count(remote),
       capacity: this.#accessControl.capacity,
     })
@@ -403,7 +403,7 @@ export class Server {
     healthRoutes(app, {
       status: (caller) => this.#status(caller),
       fresh: () => this.#lag.fresh(),
-      isFilled: async () => !this.#options.waitForSync || this.#links.hasSynced(),
+      isFilled: async () => !this.#options.waitForSync || this.#links.sync.addresses.hasSynced(),
     })
     const status = this.#protocol?.board ?? this.#text
     const beforeRead = (pattern: string) => this.#protocol?.beforeRead(pattern)

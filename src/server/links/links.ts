@@ -1,10 +1,7 @@
 import type { CommitAsked, CommitPlace } from '../../core/commitment.ts'
 import { skerryError } from '../../core/errors.ts'
-import type { NodeReport } from '../../core/fleet/report.ts'
 import type { Store } from '../../store/store.ts'
 import type { Leadership } from '../../sync/leader/leadership.ts'
-import type { ReplicationPosition } from '../../sync/peers/lag.ts'
-import type { PeerStatus, RepairStatus, SyncStatus } from '../../sync/status.ts'
 import type { Sync, SyncExtension } from '../../sync/sync.ts'
 
 /** Limit on counting the future-dated versions that the store hides. */
@@ -39,30 +36,9 @@ export class Links {
     return this.#running
   }
 
-  status(): SyncStatus {
-    return this.#sync.status()
-  }
-
-  get peers(): readonly PeerStatus[] {
-    return this.#sync.peers
-  }
-
-  /** Each peer's acknowledged position in this node's feed, by shared key. */
-  get positions(): readonly ReplicationPosition[] {
-    return this.#sync.fleet.positions.all
-  }
-
-  get repairs(): readonly RepairStatus[] {
-    return this.#sync.repairs
-  }
-
-  get fleet(): readonly NodeReport[] {
-    return this.#sync.fleet.reports
-  }
-
-  /** True once the first sync with the leader is complete. */
-  hasSynced(): Promise<boolean> {
-    return this.#sync.addresses.hasSynced()
+  /** The current replication, for reading its status. It is replaced whenever the links stop. */
+  get sync(): Sync {
+    return this.#sync
   }
 
   /** Signals that this node's report on its own health has changed, so that it is sent to the peers. */

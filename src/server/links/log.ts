@@ -15,28 +15,23 @@ export class LinkLog {
 
   tell(event: SyncEvent): void {
     const logger = this.#logger
-    switch (event.type) {
-      case 'linked': {
-        const { peer, url, keys, clockOffsetMs } = event
-        return logger.info({ peer, url, keys, clockOffsetMs }, 'linked')
-      }
-      case 'drifted': {
-        const { peer, clockOffsetMs } = event
+    const { type, ...fields } = event
+    switch (type) {
+      case 'linked':
+        return logger.info(fields, 'linked')
+      case 'drifted':
         return logger.warn(
-          { peer, clockOffsetMs },
+          fields,
           'the clocks of this node and the peer are too far apart: set them right',
         )
-      }
-      case 'steadied': {
-        const { peer, clockOffsetMs } = event
-        return logger.info({ peer, clockOffsetMs }, 'the clocks are together again')
-      }
+      case 'steadied':
+        return logger.info(fields, 'the clocks are together again')
       case 'unlinked': {
         const { peer, url, reason } = event
         return logger.warn({ peer, url, code: reason.code, reason: reason.message }, 'link lost')
       }
       case 'unreached':
-        return logger.warn({ url: event.url, reason: event.reason }, 'no link, tried on')
+        return logger.warn(fields, 'no link, tried on')
       case 'withheld': {
         const { peer, count } = event
         if (count === 0) return logger.info({ peer }, 'nothing of the peer is withheld any more')
@@ -57,7 +52,7 @@ export class LinkLog {
       }
       case 'cloned':
         return logger.error(
-          { peer: event.peer, addresses: event.addresses },
+          fields,
           'somebody else says to be this peer, and is kept out: maybe a copied data directory',
         )
       case 'relocation': {
@@ -79,7 +74,7 @@ export class LinkLog {
         return logger.warn({ peer, url, reason: refusal }, 'the node does not follow this leader')
       }
       case 'renewed':
-        return logger.warn({ epoch: event.epoch }, 'a new epoch has begun')
+        return logger.warn(fields, 'a new epoch has begun')
     }
   }
 

@@ -28,7 +28,15 @@ export function dashboardFeature(
       const status = () => node.status()
       const inspector = new Inspector(state.parts)
       const journal = new Journal({ store, env, logger, status, inspector })
-      source = { state, store, env, inspector, journal, status, positions: () => links.positions }
+      source = {
+        state,
+        store,
+        env,
+        inspector,
+        journal,
+        status,
+        positions: () => links.sync.fleet.positions.all,
+      }
       state.paths = () => inspector.paths()
       state.deletes = (limit, isAsked = () => true) => inspector.deletes(limit, isAsked)
     },
