@@ -165,7 +165,10 @@ export class Server {
     const { name } = feature
     const refused = (why: string) => skerryError('OPTION_INVALID', 'feature', name, why)
     if (this.#phase !== 'starting') throw refused('use it before listen()')
-    const others = this.#features.slice(this.#builtIn.length)
+    // A built-in feature with a member of its name has a status once it is switched on.
+    const others = this.#features.filter(
+      (one, at) => at >= this.#builtIn.length || one.name in this,
+    )
     if (!name || name in this.status() || others.some((other) => other.name === name)) {
       throw refused('give it a name that no other feature and no member of the status has')
     }
