@@ -101,7 +101,8 @@ test(
       : { data: await directory() }
     const node = await CappedNode.start({ memory: false, ...OPTIONS, ...place })
     const watching = await node.socket()
-    for (const [id, path] of ['box/*', 'filtered/*', 'many/*'].entries()) {
+    const others = Array.from({ length: 996 }, (_, at) => `bulk/${at}/*`)
+    for (const [id, path] of ['box/*', 'filtered/*', 'many/*', ...others, 'unique/*'].entries()) {
       watching.send(JSON.stringify({ id, op: 'watch', path }))
     }
     await node.socket('ranked/*')

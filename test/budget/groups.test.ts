@@ -89,6 +89,25 @@ test('after a bulk commit, lists and indexes are whole, and hooks get each chang
   expect(other).toHaveLength(1)
 })
 
+test('each of many watched globs gets its changes, also after others were given up', async () => {
+  const env = new HurriedEnv()
+  const state = new State({ store: await LocalStore.open(new MemoryEngine(), env), env })
+  const frames = new Map<string, number>()
+  const watch = (name: string, glob = name) => {
+    const frame = () => frames.set(name, (frames.get(name) ?? 0) + 1)
+    return state.watch(`${glob}/*`, { frame, bufferedBytes: 0, ended: () => undefined })
+  }
+  const parents = pathsOf(300)
+  const subscriptions = parents.map((parent) => watch(parent))
+  await expect.poll(() => frames.size).toBe(300)
+  for (const subscription of subscriptions.slice(0, 100)) subscription.close()
+  env.advance(60_000)
+  watch('again', 'box/299')
+  expect(state.watched).toBe(200)
+  await state.batch(parents.map((parent) => ({ op: 'set', path: `${parent}/a`, data: '1' })))
+  await expect.poll(() => [...frames.values()].filter((count) => count === 2).length).toBe(201)
+})
+
 /** A store with five entries of 6 MB, of which one request may read three. */
 async function heavyStore() {
   const env = new HurriedEnv()

@@ -32,6 +32,9 @@ const RESERVE = 32
 /** The highest `limit` of a watched query, since its visible entries are sorted without a pause. */
 const MAX_LIMIT = 10_000
 
+/** The most globs that each change is compared with inside its commit. Further ones are compared in time slices. */
+const MAX_DIRECT_GLOBS = 128
+
 /** The backlog of changes, in characters, at which query views are reloaded instead. */
 const MAX_BACKLOG = 8 * 1024 * 1024
 
@@ -46,7 +49,7 @@ export class Live {
   readonly #maxCharacters: number
   readonly #byPath = new Map<string, View>()
   readonly #byGlob = new Map<string, View>()
-  /** The views with a query or a read filter. One change may affect thousands, so their commits wait in the backlog. */
+  /** The views that get their commits through the backlog: with a query or read filter, or of a surplus glob. */
   readonly #byQuery = new Map<string, View>()
   readonly #backlog: Backlog
   readonly #router = new Router()
@@ -108,7 +111,9 @@ export class Live {
 
   #mapOf({ pattern, query }: Pick<View, 'pattern' | 'query'>): Map<string, View> {
     if (query !== undefined || this.#rules.reader(pattern)) return this.#byQuery
-    return isGlob(pattern) ? this.#byGlob : this.#byPath
+    if (!isGlob(pattern)) return this.#byPath
+    const hasRoom = this.#byGlob.size < MAX_DIRECT_GLOBS && !this.#byQuery.has(pattern)
+    return hasRoom || this.#byGlob.has(pattern) ? this.#byGlob : this.#byQuery
   }
 
   #isOpen(view: View): boolean {
@@ -121,7 +126,7 @@ export class Live {
     this.#mapOf(subject).set(name, view)
     // The router tests stored values, but a read filter may show other values.
     const isFiltered = this.#rules.reader(pattern) !== undefined
-    if (query || isFiltered) this.#router.add(view, isFiltered ? undefined : query)
+    if (this.#byQuery.has(view.name)) this.#router.add(view, isFiltered ? undefined : query)
     // No change is missed: the view follows the feed from now on, and the loaded entries are at least as new.
     void this.#load(view)
     return view
