@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { Watcher } from '../../sim/watcher.ts'
 import type { CancelTimer } from '../../src/core/env.ts'
 import { entryJson } from '../../src/core/entry.ts'
@@ -81,6 +81,22 @@ test('a long list is put together anew if most of it is deleted meanwhile', asyn
   await Promise.all(deletes)
   expect(deletes).toHaveLength(2)
   expect(watcher.copy).toEqual(await listed(state, 's/*/*'))
+})
+
+test('a long list that is emptied while it is put together arrives as an empty list', async () => {
+  const { env, state } = await long()
+  const [first, second] = [new Watcher(), new Watcher()]
+  state.watch('s/*/*', first)
+  await first.frames(1)
+  // A change discards the snapshot that the first watcher got.
+  await state.set('s/0/new', '1')
+  vi.spyOn(env, 'setTimer').mockImplementationOnce((_delayMs, resume) => {
+    void Promise.all([0, 1, 2, 3].map((n) => state.delete(`s/${n}/*`))).then(resume)
+    return () => undefined
+  })
+  state.watch('s/*/*', second)
+  await second.frames(1)
+  expect(JSON.parse(second.texts[0]!)).toMatchObject({ snapshot: true, data: [] })
 })
 
 test('who joins while a long list is put together shares it, and who leaves gets nothing', async () => {
