@@ -17,7 +17,6 @@ export interface ListFlags extends MatchFlags {
   readonly limit?: string
 }
 
-/** Adds the flags that choose entries of a glob. */
 export function addMatchFlags(command: Command): Command {
   return command
     .option(
@@ -29,7 +28,6 @@ export function addMatchFlags(command: Command): Command {
     .option('--to <time>', 'created at or before this time, or on this day')
 }
 
-/** Adds the match flags, and the flags that sort and limit a list. */
 export function addListFlags(command: Command): Command {
   return addMatchFlags(command)
     .option('--order-by <member>', 'sort by this member, not by time of creation')

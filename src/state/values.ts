@@ -28,9 +28,7 @@ export interface VersionedEntry<T = unknown> extends StateEntry<T> {
   readonly version: string
 }
 
-export type ValuePatchOptions = WriteOptions & ValuePatchForm
-
-interface ValuePatchForm {
+export type ValuePatchOptions = WriteOptions & {
   /** The format of the patch. Default `merge-patch`, as in `skerry/client`. */
   readonly form?: PatchForm
 }
@@ -40,7 +38,7 @@ export type ValueWrite =
   | ({ readonly op: 'set' | 'add'; readonly path: string; readonly data: unknown } & Condition)
   | { readonly op: 'push'; readonly path: string; readonly data: unknown }
   | ({ readonly op: 'patch'; readonly path: string; readonly data: unknown } & Condition &
-      ValuePatchForm)
+      Pick<ValuePatchOptions, 'form'>)
   | ({ readonly op: 'delete'; readonly path: string } & Condition)
 
 /** The result of one write of a batch: the written entry, or the number deleted. */

@@ -1,8 +1,12 @@
 import { expect, test } from 'vitest'
 import { keyPage } from '../../src/features/dashboard/server/pages/key-page.ts'
-import { FirstKeys, type KeyRange } from '../../src/state/reads/keys.ts'
+import { firstKeys, type KeyRange } from '../../src/state/reads/keys.ts'
 
-test('the first keys are those of the sorted whole, whatever the order in which they come', () => {
+function firstOf(paths: readonly string[], range: KeyRange): Promise<string[]> {
+  return firstKeys((visitor) => paths.forEach((path) => visitor({ path })), range)
+}
+
+test('the first keys are those of the sorted whole, whatever the order in which they come', async () => {
   // 7 and 1,000 share no divisor: each path comes once.
   const paths = Array.from(
     { length: 1000 },
@@ -11,21 +15,15 @@ test('the first keys are those of the sorted whole, whatever the order in which 
   const sorted = paths.toSorted()
   for (const limit of [1, 10, 499, 1000, 2000]) {
     for (const after of ['', 's/000', 's/700', 's/999']) {
-      const first = new FirstKeys({ after, limit })
-      for (const path of paths) first.add(path)
       const from = after === '' ? 0 : sorted.indexOf(after) + 1
-      expect(first.take()).toEqual(sorted.slice(from, from + limit))
+      expect(await firstOf(paths, { after, limit })).toEqual(sorted.slice(from, from + limit))
     }
   }
 })
 
 test('pages of keys are those of the sorted whole, however few are held at once', async () => {
   const paths = Array.from({ length: 100 }, (_, i) => `s/${String((i * 7) % 100).padStart(2, '0')}`)
-  const keysOf = (range: KeyRange) => {
-    const first = new FirstKeys(range)
-    for (const path of paths) first.add(path)
-    return Promise.resolve(first.take())
-  }
+  const keysOf = (range: KeyRange) => firstOf(paths, range)
   const accepts = (path: string) => path !== 's/50'
   const sorted = paths.filter(accepts).toSorted()
   for (const maxHeld of [1, 7, 30, 1000]) {

@@ -3,7 +3,7 @@
 /** The most digits of a counter's value, both before and after the decimal point. */
 export const AMOUNT_DIGITS = 30
 
-/** The number 1 in fixed-point form. */
+/** The number 1 as a fixed-point amount. */
 export const ONE = 10n ** BigInt(AMOUNT_DIGITS)
 
 const NUMBER = /^(-?\d{1,60})(?:\.(\d{1,60}))?(?:e([+-]?\d{1,2}))?$/i

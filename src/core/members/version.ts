@@ -6,7 +6,6 @@ import { above, type Signature, isLaterCopy, lastStamp, sumOf, type Tally } from
 // A version that merges member by member is the last whole write and the members that were changed since. It shows
 // what would be there if all writes had been made in one place, in the order of their stamps.
 
-/** The time and author of a write. */
 export interface Stamped {
   readonly stamp: bigint
   readonly author: Signature
@@ -101,7 +100,6 @@ export function valuesOf(text: string | null): Map<string, string> {
   return isObject(text) ? membersIn(text) : new Map<string, string>()
 }
 
-/** True if the version has additions to some number. */
 export function isCounted({ members }: Version): boolean {
   return [...members.values()].some(({ tallies }) => tallies.size > 0)
 }
@@ -114,7 +112,6 @@ export function lastChange({ assignment, tallies }: Member): Stamped | undefined
   return newestOf(added) ?? assignment
 }
 
-/** The newest write of a version. */
 export function lastWrite({ whole, members }: Version): Stamped {
   return newestOf(Array.from(members.values(), (member) => lastChange(member)!)) ?? whole
 }

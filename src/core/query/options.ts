@@ -74,7 +74,6 @@ export interface Total {
   readonly sum?: number
 }
 
-/** The result of a count query. */
 export interface Count extends Total {
   /** The groups of `groupBy`, sorted by value. Entries without the member make a group without `value`. */
   readonly groups?: readonly (Total & { readonly value?: unknown })[]

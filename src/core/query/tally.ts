@@ -4,7 +4,7 @@ import { assertMember, type Refuse } from './query.ts'
 
 const MAX_GROUPS = 10_000
 
-/** Counts and sums entries, optionally by group. */
+/** Aggregates entries for a count query: their number and a sum, optionally by group. */
 export class Tally {
   readonly #options: CountOptions
   readonly #refuse: Refuse

@@ -5,7 +5,7 @@ import type { Change } from '../../store/entry-store.ts'
 
 /** Runs jobs in order. A job starts synchronously, and yields to the event loop after each time slice. */
 export class Backlog {
-  /** The size of all unfinished jobs, in the unit of the caller. */
+  /** The total size of all unfinished jobs, in characters. */
   weight = 0
   readonly #env: Env
   readonly #jobs: { steps: Iterable<unknown>; weight: number }[] = []
@@ -51,7 +51,6 @@ export function weightOf(changes: readonly Change[]): number {
   return weight
 }
 
-/** Wraps a function as a job of one step. */
 export function* stepOf(step: () => void): Steps<void> {
   yield step()
 }

@@ -16,7 +16,6 @@ export type Changes = ReadonlyMap<string, Entry | undefined>
 /** Signals that a live view lacks the entries to apply a change, and must be read from the store again. */
 export class ReloadNeeded extends Error {}
 
-/** The data of a live view. */
 export interface Contents {
   /** The approximate length of the snapshot. */
   readonly characters: number

@@ -1,6 +1,6 @@
 import { nameIn, nextPart, skipSpace, stringEnd, valueEnd } from '../../core/json.ts'
 
-/** The largest block of characters compared at once. */
+/** The largest block of characters compared at once in the search for a common prefix or suffix. */
 const CHUNK = 64 * 1024
 
 /** The most members of two JSON objects that are compared one by one; more would hold up the event loop. */
@@ -21,10 +21,11 @@ export function differenceOf(before: string, after: string): [Members, Members] 
     )
     return one && two && [one.members, two.members]
   }
-  const start = commonPrefixLength(before, after)
+  const shorter = Math.min(before.length, after.length)
+  const start = commonLength(before, after, shorter)
   const from = memberAt(before, start)
   if (from === undefined) return whole()
-  const end = commonSuffixLength(before, after, Math.min(before.length, after.length) - start)
+  const end = commonLength(before, after, shorter - start, true)
   const one = membersBetween(before, from, before.length - end)
   const two = membersBetween(after, from, after.length - end)
   if (one === undefined || two === undefined) return undefined
@@ -35,27 +36,18 @@ export function differenceOf(before: string, after: string): [Members, Members] 
   return [one.members, two.members]
 }
 
-function commonPrefixLength(a: string, b: string): number {
-  let at = 0
-  for (let step = CHUNK; step >= 1; step = step >> 1) {
-    while (at + step <= a.length && a.slice(at, at + step) === b.slice(at, at + step)) at += step
-  }
-  return at
-}
-
-function commonSuffixLength(a: string, b: string, most: number): number {
+/** Measures the common prefix of two texts up to `most` characters, or with `fromEnd` their common suffix. */
+function commonLength(a: string, b: string, most: number, fromEnd = false): number {
   let length = 0
+  const next = (text: string, step: number): string =>
+    fromEnd ? text.slice(-length - step, text.length - length) : text.slice(length, length + step)
   for (let step = CHUNK; step >= 1; step = step >> 1) {
-    while (length + step <= most) {
-      const [inA, inB] = [a.length - length, b.length - length]
-      if (a.slice(inA - step, inA) !== b.slice(inB - step, inB)) break
-      length += step
-    }
+    while (length + step <= most && next(a, step) === next(b, step)) length += step
   }
   return length
 }
 
-/** The offset of the last member that starts within the common prefix; undefined if there is none. */
+/** Finds the offset of a JSON object's last member that starts before offset `shared`; undefined if there is none. */
 function memberAt(text: string, shared: number): number | undefined {
   let found: number | undefined
   let at = firstMember(text)
@@ -93,7 +85,7 @@ function membersBetween(
   return { members, end: at }
 }
 
-/** True if no member outside of the range has one of the names. */
+/** True if no member of the JSON object has one of the names outside of the range of offsets. */
 function isOnlyInRange(
   text: string,
   names: ReadonlySet<string>,

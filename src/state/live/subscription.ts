@@ -8,16 +8,15 @@ const STUCK_MS = 30_000
 
 /** A message to subscribers. All subscribers get the same object, so it is encoded only once. */
 export interface Frame {
-  /** `{"snapshot":…,"version":…,"data":…}` */
+  /** The frame as JSON: `{"snapshot":…,"version":…,"data":…}`. */
   readonly text: string
-  /** A long text in large pieces, so that the sender can yield between them. */
+  /** The same text in large pieces if it is long, so that the sender can yield between them. */
   readonly parts?: readonly Frame[]
 }
 
 /** The reason why a subscription ended: a stuck subscriber, a stopping node, an error, or too large a list. */
 export type EndReason = 'stuck' | 'stopped' | 'failed' | 'large'
 
-/** The receiver of a subscription's frames. */
 export interface Subscriber {
   /** Sends or buffers a frame. Throwing ends the subscription as failed. */
   frame(frame: Frame): void
@@ -71,7 +70,6 @@ export class Subscription {
     }
   }
 
-  /** Requests a snapshot from the view. */
   catchUp(): void {
     if (this.#closed) return
     this.#awaitsSnapshot = true

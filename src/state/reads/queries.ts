@@ -14,13 +14,13 @@ import type { Place, Query } from '../../core/query/query.ts'
 import { Tally } from '../../core/query/tally.ts'
 import { invalidRange } from '../../core/query/words.ts'
 import type { EntryStore } from '../../store/entry-store.ts'
-import { FirstKeys, type KeyRange } from './keys.ts'
+import { firstKeys, type KeyRange } from './keys.ts'
 import { queryOf, type Range } from './range.ts'
 import type { Rules } from '../rules/rules.ts'
 import type { Search } from './search.ts'
 import { MAX_HELD_CHARACTERS, Selection } from './selection.ts'
 
-/** The size of one piece of a long list; other work runs between pieces. */
+/** The most entries and characters in one piece of a streamed list; other work runs between pieces. */
 const PIECE_ENTRIES = 500
 const PIECE_CHARACTERS = 256 * 1024
 
@@ -46,16 +46,14 @@ export class Queries {
   }
 
   /**
-   * The sorted paths of all entries that no read filter hides. A static node lists them only if a filter opens the glob.
+   * The sorted paths of all entries that no read filter hides. On a static node, a filter must open the glob.
    * @param glob or `**` for everything, the default
    * @throws SKERRY_PATH_INVALID, SKERRY_ROUTE_CLOSED, SKERRY_FILTER_REFUSED
    */
   async keys(glob: string = EVERYTHING, range: KeyRange = {}): Promise<string[]> {
     if (glob !== EVERYTHING) assertPattern(glob)
     this.#rules.assertOpen(glob, 'read')
-    const first = new FirstKeys(range)
-    await this.#search.scan(glob, ({ path }) => first.add(path))
-    return first.take()
+    return firstKeys((visitor) => this.#search.scan(glob, visitor), range)
   }
 
   /**
@@ -161,7 +159,7 @@ export class Queries {
     return this.#withExactCursor(glob, query)
   }
 
-  /** Restores the exact key of a cursor that `JSON.parse` has rounded. Otherwise pages skip or repeat entries. */
+  /** Restores a cursor's sort value if `JSON.parse` has rounded a big integer. Pages would skip or repeat entries. */
   async #withExactCursor(glob: string, query: Query): Promise<Query> {
     const { after, orderBy } = query.options
     if (orderBy === undefined || typeof after?.key !== 'bigint') return query
@@ -186,7 +184,7 @@ export class Queries {
   }
 }
 
-/** Makes the closure in a scope of its own, so that no other closure retains the entry. */
+/** Wraps an entry in a function. It is a separate scope, so that the caller's other closures don't retain the entry. */
 function always(entry: Entry): () => Entry {
   return () => entry
 }

@@ -5,7 +5,7 @@ import { BTree } from '../../core/tree.ts'
 /** The largest list kept in memory, in characters of paths and data. */
 export const MAX_HELD_CHARACTERS = 16 * 1024 * 1024
 
-/** Memory of an entry besides its path and data, in characters. */
+/** The memory of an entry besides its path and data, in characters. */
 const ENTRY_OVERHEAD = 200
 
 /**
@@ -18,7 +18,7 @@ export class Selection {
   readonly #order: PlaceOrder
   readonly #limit: number
   readonly #tree: BTree<Place, undefined>
-  /** The entries by sort position. They are kept apart from the tree, so that a slow reader of `places` retains no data. */
+  /** The entries by sort position. They are outside of the tree, so that a slow reader of `places` retains no data. */
   readonly #entries = new Map<Place, Entry>()
   #room: number
 

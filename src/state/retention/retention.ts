@@ -61,7 +61,7 @@ export class Evictor {
     this.#queue = isCounted
       ? new CreationQueue(visit, limit)
       : new ExpiryScan(visit, rule.retention)
-    this.#sweep()
+    void this.#sweep()
   }
 
   /** Tracks a change of an entry, local or replicated, and schedules any sweep that it makes necessary. */
@@ -70,7 +70,7 @@ export class Evictor {
     this.#queue.changed(entry.path, after)
     if (after === undefined) return
     this.#scheduleSweep(expiryOf(after, this.#rule.retention))
-    if (before === undefined && this.#queue.size > this.#maxCount()) this.#sweep()
+    if (before === undefined && this.#queue.size > this.#maxCount()) void this.#sweep()
   }
 
   close(): void {
@@ -93,37 +93,27 @@ export class Evictor {
 
   /** Schedules a sweep for an expiry, at least one interval from now, so that one sweep evicts many entries. */
   #scheduleSweep(expiry: bigint | undefined): void {
-    if (expiry === undefined) return
+    if (expiry === undefined || this.#closed) return
     const { env, store } = this.#context
-    const waitMs = Number((expiry - store.time()) / NS_PER_MS) + 1
-    this.#setTimer(env.monotonicMs() + Math.max(waitMs, this.#intervalMs))
-  }
-
-  #setTimer(dueMs: number): void {
-    if (this.#closed || dueMs >= this.#dueMs) return
-    const { env } = this.#context
+    const waitMs = Math.max(Number((expiry - store.time()) / NS_PER_MS) + 1, this.#intervalMs)
+    const dueMs = env.monotonicMs() + waitMs
+    if (dueMs >= this.#dueMs) return
     this.#cancelTimer?.()
     this.#dueMs = dueMs
-    const waitMs = Math.min(dueMs - env.monotonicMs(), MAX_TIMER_MS)
-    this.#cancelTimer = env.setTimer(waitMs, () => this.#sweep())
+    this.#cancelTimer = env.setTimer(Math.min(waitMs, MAX_TIMER_MS), () => void this.#sweep())
   }
 
   /** Starts a sweep, or queues another after the running one. */
-  #sweep(): void {
+  async #sweep(): Promise<void> {
     this.#sweepRequested = true
-    if (!this.#isSweeping) void this.#runSweeps()
-  }
-
-  async #runSweeps(): Promise<void> {
+    if (this.#isSweeping) return
     this.#isSweeping = true
     try {
       while (this.#sweepRequested && !this.#closed) await this.#evictDue()
     } catch (error) {
       // The store may close during a sweep. That loses nothing, since the next start sweeps again.
-      if (!this.#closed) {
-        this.#failed(error)
-        this.#setTimer(this.#context.env.monotonicMs() + this.#intervalMs)
-      }
+      if (!this.#closed) this.#failed(error)
+      this.#scheduleSweep(this.#context.store.time())
     } finally {
       this.#isSweeping = false
     }
