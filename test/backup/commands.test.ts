@@ -2,12 +2,17 @@ import { randomBytes } from 'node:crypto'
 import { existsSync, mkdirSync, readdirSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import type { ServerOptions } from '../../src/index.ts'
 import { openDatabase } from '../../src/store/sqlite/driver.ts'
 import { openEngine } from '../../src/store/sqlite.ts'
 import { smallDisk } from '../faults/small-disk.ts'
 import { runningNode } from '../server/running.ts'
 import { scratchDir, serve } from '../cli/command.ts'
 import { run } from '../cli/in-process.ts'
+
+/** A node in this process, for tests that neither kill it nor need another process to hold its directory. */
+const onDisk = (data: string, options: ServerOptions = {}) =>
+  runningNode({ memory: false, data, ...options })
 
 const epochOf = async (url: string): Promise<string> =>
   ((await (await fetch(`${url}/_skerry/status`)).json()) as { epoch: string }).epoch
@@ -35,7 +40,7 @@ test('a backup of a node that serves and writes is whole, and restores to a mome
   const made = await run(['restore', backup, '--data', restored])
   expect(made.code).toBe(0)
 
-  const back = await serve('--data', restored)
+  const back = await onDisk(restored)
   const listed = (await (await fetch(`${back.url}/users/*`)).json()) as { data: string }[]
   expect(listed).toHaveLength(300)
   expect(new Set(listed.map(({ data }) => data)).size).toBeLessThanOrEqual(2)
@@ -59,7 +64,7 @@ test('a node that was restored from a backup is brought up to date by its peer, 
   await node.command.ending()
 
   await run(['restore', backup, '--data', restored])
-  const back = await serve('--data', restored, '--leader', leader.url)
+  const back = await onDisk(restored, { leader: leader.url })
   await expect.poll(async () => listOf(back.url)).toBe(await listOf(leader.url))
   expect(JSON.parse(await listOf(leader.url))).toHaveLength(40)
 })
@@ -67,10 +72,9 @@ test('a node that was restored from a backup is brought up to date by its peer, 
 test('a backup of the data of a node that is stopped', async () => {
   const directory = scratchDir()
   const data = join(directory, 'data')
-  const { url, command } = await serve('--data', data)
-  await write(url, 5, '1')
-  command.kill('SIGTERM')
-  await command.ending()
+  const node = await onDisk(data)
+  await write(node.url, 5, '1')
+  await node.close()
   const { code, stdout } = await run(['backup', join(directory, 'b'), '--data', data])
   expect(code).toBe(0)
   expect(JSON.parse(stdout)).toMatchObject({ event: 'backup', format: 2 })
@@ -149,7 +153,7 @@ test('a node does not hand out its data as the backup of another directory', asy
   const directory = scratchDir()
   const [mine, other] = [join(directory, 'mine'), join(directory, 'other')]
   await serve('--data', mine)
-  const { url } = await runningNode({ memory: false, data: other })
+  const { url } = await onDisk(other)
   const { code, stderr } = await run(['backup', join(directory, 'b'), '--data', mine, '--url', url])
   expect(stderr).toMatch(/^SKERRY_BACKUP_ELSEWHERE: /)
   expect(code).toBe(1)
@@ -222,10 +226,9 @@ async function replica(url: string, key: string): Promise<string> {
 
 test('a backup of a data directory tells that the disk has lost some of it', async () => {
   const [data, backup] = [join(scratchDir(), 'data'), join(scratchDir(), 'backup')]
-  const node = await serve('--data', data)
+  const node = await onDisk(data)
   await write(node.url, 3, '1')
-  node.command.kill('SIGTERM')
-  await node.command.ending()
+  await node.close()
   // As the first start after the damage leaves it.
   const database = openDatabase(join(data, 'data.sqlite'))
   database.exec("INSERT INTO losses VALUES ('the database has gaps', 1)")
