@@ -30,7 +30,7 @@ const SIMULATED: Record<string, [files: string[], line: RegExp]> = {
   offline: [['sim/scenarios.ts'], /^.*tillsScenario.*\n/gm],
   pivot: [['sim/scenarios.ts'], /^.*replacementScenario.*\n/gm],
   rollouts: [['sim/scenarios.ts'], /^.*rolloutScenario.*\n/gm],
-  offline: [['sim/scenarios.ts'], /^.*(tills|season)Scenario.*\n/gim],
+  offline: [['sim/scenarios.ts'], /^.*tillsScenario.*\n/gm],
   indexes: [['sim/scenes/watching.ts', 'sim/audience.ts'], /^.*(with|check)Indexes.*\n/gm],
 }
 
