@@ -35,7 +35,7 @@ const SIMULATED: Record<string, [files: string[], line: RegExp]> = {
 }
 
 /** Tests of whole nodes that use no feature. `WITHOUT_TESTS` names others. */
-const TESTS = process.env['WITHOUT_TESTS'] ?? 'test/server/rest.test test/server/leader.test'
+const TESTS = process.env['WITHOUT_TESTS'] ?? 'test/server/rest.test test/server/link.test'
 
 /** `WITHOUT=each` deletes one feature after the other, and `WITHOUT=NAME` that one. */
 const CASES = process.env['WITHOUT'] === 'each' ? FEATURES : [process.env['WITHOUT'] ?? 'all']

@@ -6,9 +6,9 @@ import { generateKey } from '../../src/events.ts'
 import { keyTimeMs } from '../../src/features/events/log/key.ts'
 import { read } from '../repo/sources.ts'
 import { ManualEnv } from '../state/manual-env.ts'
-import { Client } from './client.ts'
-import { directory } from './directory.ts'
-import { runningNode } from './running.ts'
+import { Client } from '../server/client.ts'
+import { directory } from '../server/directory.ts'
+import { runningNode } from '../server/running.ts'
 
 const PATIENCE = { timeout: 30_000 }
 

@@ -10,7 +10,7 @@ import type { Server, ServerOptions } from '../../src/index.ts'
 import { openEventNode } from '../../src/features/events/server/node.ts'
 import { resolveServerEvents } from '../../src/features/events/server/options.ts'
 import { silent } from '../../src/server/log.ts'
-import { failure, runningNode } from './running.ts'
+import { failure, runningNode } from '../server/running.ts'
 
 const QUICK = { slots: 64, leaseMs: 1_000, heartbeatIntervalMs: 250, heartbeatTimeoutMs: 2_000 }
 const PATIENCE = { timeout: 30_000, interval: 20 }

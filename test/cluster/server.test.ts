@@ -5,10 +5,10 @@ import { expect, onTestFinished, test } from 'vitest'
 import type { Member } from '../../src/cluster.ts'
 import { generateKey } from '../../src/events.ts'
 import { createServer, type Server, type ServerOptions } from '../../src/index.ts'
-import { silentServer } from '../cluster/silent.ts'
+import { silentServer } from './silent.ts'
 import { freePort } from '../free-port.ts'
 import { RedisServer, whyNoRedis } from '../redis-server.ts'
-import { failure, runningNode } from './running.ts'
+import { failure, runningNode } from '../server/running.ts'
 
 /** A cluster that notices at once what takes half a minute by default. */
 const QUICK = { slots: 64, leaseMs: 400, heartbeatIntervalMs: 100, heartbeatTimeoutMs: 2_000 }

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import { Caller, tokenFileOf } from '../rules/caller.ts'
 import { writeFile } from 'node:fs/promises'
-import { directory } from './directory.ts'
-import { failure, runningNode } from './running.ts'
-import { numbered, withhold } from './withheld.ts'
+import { directory } from '../server/directory.ts'
+import { failure, runningNode } from '../server/running.ts'
+import { numbered, withhold } from '../server/withheld.ts'
 
 function post(url: string, body?: string): Promise<Response> {
   return fetch(url, { method: 'POST', ...(body !== undefined && { body }) })

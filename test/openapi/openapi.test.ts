@@ -6,8 +6,8 @@ import { expect, test } from 'vitest'
 import { WebSocket } from 'ws'
 import type { Server, ServerOptions } from '../../src/index.ts'
 import { openapiPath } from '../../src/features/openapi/server/document.ts'
-import { directory } from './directory.ts'
-import { runningNode } from './running.ts'
+import { directory } from '../server/directory.ts'
+import { runningNode } from '../server/running.ts'
 
 interface Document {
   readonly openapi: string

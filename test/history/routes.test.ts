@@ -11,8 +11,8 @@ import { redisStore } from '../../src/redis.ts'
 import { machineEnv } from '../../src/server/machine/env.ts'
 import { LocalStore } from '../../src/store/local.ts'
 import { MemoryEngine } from '../../src/store/memory.ts'
-import { directory } from './directory.ts'
-import { failure, runningNode } from './running.ts'
+import { directory } from '../server/directory.ts'
+import { failure, runningNode } from '../server/running.ts'
 
 interface Version {
   readonly version: string

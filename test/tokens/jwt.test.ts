@@ -12,8 +12,8 @@ import {
 } from 'jose'
 import { beforeAll, expect, onTestFinished, test } from 'vitest'
 import { ManualEnv } from '../state/manual-env.ts'
-import { directory } from './directory.ts'
-import { failure, runningNode } from './running.ts'
+import { directory } from '../server/directory.ts'
+import { failure, runningNode } from '../server/running.ts'
 
 const NOW_SECONDS = 1_767_602_580
 const rights = [{ verbs: ['read', 'write'], paths: ['users/*'] }]

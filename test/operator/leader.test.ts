@@ -3,8 +3,8 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import type { ServerOptions } from '../../src/index.ts'
 import type { Logger } from '../../src/server/log.ts'
-import { directory } from './directory.ts'
-import { failure, runningNode } from './running.ts'
+import { directory } from '../server/directory.ts'
+import { failure, runningNode } from '../server/running.ts'
 import { releasedBuild } from '../released/builds.ts'
 
 /** A file with a secret that nodes share. */

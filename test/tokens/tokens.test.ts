@@ -10,9 +10,9 @@ import { tokenFileSchema } from '../../src/features/tokens/server/tokens.ts'
 import { readSecrets } from '../../src/sync/trust/secrets.ts'
 import { read } from '../repo/sources.ts'
 import { ManualEnv } from '../state/manual-env.ts'
-import { Client, refusal } from './client.ts'
-import { directory } from './directory.ts'
-import { failure, runningNode } from './running.ts'
+import { Client, refusal } from '../server/client.ts'
+import { directory } from '../server/directory.ts'
+import { failure, runningNode } from '../server/running.ts'
 
 const tokens = {
   admin: 'admin-0123456789abcdef',
