@@ -6,10 +6,7 @@ import { isHeldStep } from '../src/store/store-engine.ts'
 import type { NodePlan } from './node.ts'
 import { override, type Overrides } from './override.ts'
 
-/**
- * How long the deliberately broken store saves a replication checkpoint before its data, so that a
- * crash can fall in between.
- */
+/** The delay between saving a replication checkpoint and its data in a broken store, so a crash can fall in between. */
 const AHEAD_MS = 100
 
 /** The storage key prefix of pending range deletes. */

@@ -12,9 +12,7 @@ export interface NetworkOptions {
   readonly delayMs: readonly [low: number, high: number]
   /** The bandwidth of a connection in each direction, in bytes per millisecond. */
   readonly bytesPerMs: number
-  /**
-   * Probability that a frame is lost. The next two fields are those of duplication and reordering.
-   */
+  /** Probabilities that a frame is lost, duplicated or reordered. */
   readonly loss: number
   readonly duplicate: number
   readonly reorder: number

@@ -70,7 +70,7 @@ export class Disk {
   #faultRate = 0
   #faults: readonly DiskFault[] = []
   #hasSyncFailed = false
-  /** The corrupted items, each with the write that would remove it. */
+  /** The corrupt records on this disk, each with the storage operation that deletes it. */
   readonly #damaged = new Map<Item, StoreStep>()
   /**
    * Copies of the disk from before each recent write, oldest first, so that those writes can be

@@ -233,13 +233,16 @@ export class History {
     }
   }
 
-  /** Records that a node has begun to purge tombstones; undefined clears that record. */
+  /**
+   * Records that a node has begun to purge tombstones.
+   * @param remembered the path patterns that the node has ever replicated; undefined clears the record
+   */
   collecting({ name }: Witness, remembered: readonly string[] | undefined): void {
     this.#collecting.set(name, remembered)
   }
 
   /**
-   * Records purged tombstones. `remembered` lists the paths that the node ever replicated.
+   * Records the tombstones that a node has just purged.
    * @param remembered the path patterns that the node has ever replicated
    */
   collected(witness: Witness, remembered: readonly string[]): void {
@@ -298,8 +301,8 @@ export class History {
   }
 
   /**
-   * True if the node has a replicated entry at this path, so its tombstone had to be kept for the
-   * node. Entries from a restored disk don't count.
+   * True if the node has a live, replicated entry at this path, so that peers must keep the path's tombstone for it.
+   * Entries from a restored disk don't count.
    */
   #isHolder(witness: Witness, path: string): boolean {
     const held = witness.disk.record(path)?.entry

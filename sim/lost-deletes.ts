@@ -13,10 +13,7 @@ export class LostDeletes {
     if (isTombstone(entry)) raise(this.#had, `${node} ${entry.path}`, entry)
   }
 
-  /**
-   * Records that a node has lost its newest version of a path with its disk, in case that was a
-   * delete.
-   */
+  /** Records a delete as lost with a node's disk, if the newest version of the path on that disk was a tombstone. */
   lose(node: string, newest: Entry): void {
     const deleted = isTombstone(newest) ? newest : this.#had.get(`${node} ${newest.path}`)
     if (deleted && isCovered(deleted, newest)) raise(this.#lost, newest.path, deleted)

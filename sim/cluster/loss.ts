@@ -26,7 +26,7 @@ export function runLossScenario(seed: number, broken: Broken = {}): Promise<Outc
 /** Deliberate defects, to test the checkers. */
 export interface Broken {
   readonly KeeperClass?: typeof Keeper
-  /** The lease period that a new registry leader waits out. Too short a value is a defect. */
+  /** The time that a new registry leader waits for its predecessor's leases to expire. A test sets it too short. */
   readonly leaseMs?: number
 }
 

@@ -5,7 +5,7 @@ import type { StateOptions } from '../../src/state/options.ts'
 import type { Node } from '../node.ts'
 import type { World } from '../world.ts'
 
-/** The indexed members of simulated nodes with an audience. Queries of other globs scan. */
+/** The indexed members of simulated nodes, by glob. Queries of other globs scan. */
 const INDEXED = { 'users/*': ['n', 'of'], 'log/*': ['n'] }
 
 const byStore = new WeakMap<object, Indexes>()
@@ -17,7 +17,7 @@ export function withIndexes({ store, env, ...options }: StateOptions): StateOpti
   return { ...options, store, env, indexes }
 }
 
-/** Compares the size of each index with the node's entries. A commit that names a wrong replaced version shows here. */
+/** Checks that each ready index has exactly one row for each of the node's entries that match its glob. */
 export function checkIndexes(world: World, node: Node, entries: readonly Entry[]): void {
   for (const { pattern, state, entries: size } of byStore.get(node.store)?.status() ?? []) {
     const { length } = entries.filter(({ path }) => matches(pattern, path))
