@@ -18,8 +18,8 @@ export interface Entry extends Author {
   /** The value as JSON text, exactly as received; null in a tombstone. */
   readonly data: string | null
   /**
-   * Marks a write that replaced a version stamped too far in the future. Its own stamp is even higher, but unlike that
-   * version it is visible at once.
+   * Marks a write that replaced a future-dated version, which readers don't see until its time comes. The write needs
+   * an even higher timestamp to win, so this flag makes it visible at once.
    */
   readonly overrules?: true
   /** Per-member merge metadata, set once members were changed separately. Only `core/members` reads it. */
@@ -73,7 +73,7 @@ export function fingerprint(entry: Entry, hash: Hash): string {
   return hash(`${path}\n${created}\n${updated}\n${origin}\n${data ?? ''}`)
 }
 
-/** Serialises an entry for clients and pivot peers, with exact times. */
+/** Serialises an entry as JSON for clients and for peers of the Go library pivot, without rounding its times. */
 export function entryJson(entry: Entry): string {
   const { path, created, updated, data } = entry
   const index = pathJson(lastSegment(path))

@@ -22,7 +22,7 @@ export class Joining {
     return this.#texts.length === 0
   }
 
-  /** Adds a text, and sends the message early if it is full. */
+  /** Buffers a text, and sends the buffer at once if that reaches its limit of texts or characters. */
   add(text: string): void {
     this.#texts.push(text)
     this.#characters += text.length

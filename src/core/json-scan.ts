@@ -20,7 +20,7 @@ interface JsonCounts {
 }
 
 const NO_BOUNDS: JsonCounts = { members: Infinity, elements: Infinity, depth: Infinity }
-/** Data lies a few levels deep in requests. */
+/** The limits of a request: only on depth, with four extra levels for the envelope around an entry's data. */
 const REQUEST_BOUNDS: JsonCounts = { ...NO_BOUNDS, depth: MAX_DEPTH + 4 }
 const DATA_BOUNDS: JsonCounts = { members: MAX_MEMBERS, elements: MAX_ELEMENTS, depth: MAX_DEPTH }
 
@@ -111,7 +111,7 @@ const CLOSE_ARRAY = 93
 const OPEN_OBJECT = 123
 const CLOSE_OBJECT = 125
 
-/** The escapes of one character; `u` has four digits behind it. */
+/** The characters that may follow a backslash in a JSON string, apart from the `u` of `\uXXXX`. */
 const ESCAPES = new Set(Array.from('"\\/bfnrt', (char) => char.charCodeAt(0)))
 const UNICODE = 117
 
@@ -142,7 +142,7 @@ class JsonScan {
     while (!this.advance(this.#at + STEP_CHARACTERS)) yield
   }
 
-  /** Scans up to the first value that ends behind the offset. Returns true at the end of the text. */
+  /** Continues the scan, and pauses once past the offset `to`. Returns true at the end of the text. */
   advance(to = this.#text.length): boolean {
     const open = this.#open
     const skips = this.#bounds === NO_BOUNDS && this.#tooLarge === undefined

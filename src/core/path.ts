@@ -32,7 +32,7 @@ export const STATUS_PATH = 'pivot/status'
 const PLAIN = /^[A-Za-z0-9][\w-]*(?:\/[\w-]+)*(?<![_-])$/
 const MAX_PLAIN_LENGTH = 2 * MAX_SEGMENTS
 
-/** Paths that Go nodes and nodes of version 0.1.0 take. */
+/** Matches the paths that servers of the Go library pivot and nodes of release 0.1.0 accept. */
 const NARROW = /^[A-Za-z0-9*](?:[A-Za-z0-9_.*/-]*[A-Za-z0-9*])?$/
 
 const UNPRINTABLE = /[\p{Cc}\p{Cs}]/u
@@ -82,8 +82,8 @@ export function isSegment(text: string): boolean {
 }
 
 /**
- * True if Go nodes and nodes of version 0.1.0 take the path too: letters and digits of ASCII, `_`, `.`, `-` and `/`,
- * with a letter or digit at both ends.
+ * True if servers of the Go library pivot and nodes of release 0.1.0 accept the path too: ASCII letters and digits,
+ * `_`, `.`, `-` and `/`, with a letter or digit at both ends.
  */
 export function isNarrow(path: string): boolean {
   return NARROW.test(path)
@@ -148,7 +148,7 @@ export function isSubtree(pattern: string): boolean {
   return pattern.endsWith(SUBTREE)
 }
 
-/** True if the glob, path, `**` or `users/**` covers the path. */
+/** True if the path matches the pattern. `*` matches one segment, and a final `**` any number of them. */
 export function matches(pattern: string, path: string): boolean {
   if (pattern === EVERYTHING || pattern === path) return true
   if (!isGlob(pattern)) return false

@@ -54,7 +54,7 @@ export function jsonOf(value: unknown): string {
   return text
 }
 
-/** The depth limit of the fast check. Checking within `JSON.stringify` takes nearly twice the time. */
+/** The depth up to which {@link isPlain} checks a value. Deeper ones go through a slower `JSON.stringify` replacer. */
 const PLAIN_DEPTH = 32
 
 /** True if JSON can express the whole value as it is. False if that is not certain. */

@@ -3,7 +3,7 @@ import { NODE_ID } from '../entry.ts'
 /** Limit on the JSON text of a node's report on itself and its peers. A leader with 1,000 peers fits. */
 const MAX_REPORT_CHARACTERS = 256 * 1024
 
-/** The period for which a node counts the losses of each link. */
+/** The sliding window in which a node counts the disconnects of each peer. */
 export const LOSS_WINDOW_MS = 900_000
 
 export interface DiskReport {

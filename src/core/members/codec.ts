@@ -119,7 +119,7 @@ export function unpackMembers(entry: Entry): Version {
   return { whole, members }
 }
 
-/** Rebuilds the member order of the whole write from the positions of changed members. */
+/** Restores the original order of an object's members: `placed` ones go to their positions, the rest fill the gaps. */
 function interleaved(
   unchanged: ReadonlyMap<string, string>,
   placed: ReadonlyMap<number, [string, string]>,

@@ -32,14 +32,14 @@ export type Changes = ReadonlyMap<string, bigint | string | undefined>
 export interface Editor extends Stamped {
   /** Selects one of the writer's tallies; see {@link Tally.slot}. */
   readonly slot: number
-  /** Returns the number of earlier additions that keep their own stamps in the writer's tally of a member. */
+  /** Returns how many of the writer's earlier increments of a counter stay separate; the others are summed. */
   readonly steps: (name: string) => number
 }
 
-/** An offline client's own tallies of an entry, by member, as last reported by a node. */
+/** An offline client's own increments of an entry's counters, by member name, as last confirmed by a node. */
 export type Receipts = ReadonlyMap<string, Pick<Tally, 'serial' | 'steps'>>
 
-/** The {@link Tally.slot} of every offline client. It is constant, since a client has one tally across all nodes. */
+/** The counter slot of every offline client. It is constant, so all nodes add a client's increments to one tally. */
 export const CLIENT_SLOT = 0
 
 /** The number of tallies per member above which old ones are compacted. */
@@ -69,8 +69,8 @@ export function isSame(a: string | undefined, b: string | undefined): boolean {
 }
 
 /**
- * The stamp that a change of a member must exceed to take effect. An addition need not exceed those of other writers,
- * so one fast clock does not push all later additions ahead.
+ * Computes the timestamp that a change of a member must exceed to take effect. An increment need not be newer than
+ * other writers' increments, so one fast clock does not push all later timestamps ahead.
  */
 export function floorFor(
   { whole, members }: Version,
@@ -135,7 +135,7 @@ export function isSettlement({ author }: Assignment): boolean {
   return author.origin === ''
 }
 
-/** The value of a changed member with its additions up to `stamp`; undefined if it has none so old. */
+/** Computes a counter's value from its base and its increments up to `stamp`; undefined if it has none that old. */
 export function sumUpTo(
   { whole, members }: Version,
   name: string,
@@ -148,7 +148,7 @@ export function sumUpTo(
   return plus(start, sumOf(old))
 }
 
-/** Merges the tallies that a client reports, so that its next addition extends those it delivered to other nodes. */
+/** Merges in the counter increments that an offline client delivered to other nodes, so its next one adds to them. */
 export function withReceipts(held: Version, author: Signature, receipts: Receipts): Version {
   const members = new Map<string, Member>()
   for (const [name, receipt] of receipts) {

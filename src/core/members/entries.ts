@@ -9,11 +9,11 @@ import { dataOf, isCounted, join, lastWrite, type Member, type Version } from '.
 // it, and an origin made of the checksum of its members. So digests, ETags and peers that know only whole versions need
 // no rule of their own. Such a peer drops the members; the origin tells its flat copy from a whole write.
 
-/** Limits on an entry's merge metadata. Beyond them, an entry with counters refuses writes; others drop the metadata. */
+/** Limits on an entry's merge metadata. Above them it is dropped; if the entry has counters, the write is refused. */
 export const MAX_CHANGED_MEMBERS = 1024
 export const MAX_MEMBERS_BYTES = 256 * 1024
 
-/** The largest merge metadata of an entry with counters. It exceeds the write limit, since merges can't be refused. */
+/** Size limit of merge metadata with counters. It is above the limit for local writes, as a merge can't be refused. */
 const MAX_COUNTED_BYTES = 4 * MAX_MEMBERS_BYTES
 
 const MERGED_ORIGIN = /^merged\.[0-9a-z]{6}$/
@@ -105,7 +105,7 @@ function isFlatCopy(copy: Entry, of: Entry): boolean {
   return copy.origin === of.origin && stampOf(copy) === stampOf(of)
 }
 
-/** True if an entry without merge metadata is a real overwrite, and not a stripped copy of an earlier `merged`. */
+/** True if `entry` is a real overwrite, not an earlier state of `merged` whose merge metadata an old peer dropped. */
 function isWholeWrite(entry: Entry, merged: Entry): boolean {
   // Pivot peers drop the origin of a flat copy too.
   if (entry.origin === '' || isMergedOrigin(entry.origin)) return false
@@ -120,7 +120,7 @@ function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   return true
 }
 
-/** The stamp of the last whole write. Deletes are compared with it, so a member change resurrects nothing. */
+/** The timestamp of the last write that replaced all the data. Deletes compete with it, so a patch can't undo one. */
 export function wholeStamp(entry: Entry): bigint {
   return entry.members === undefined ? stampOf(entry) : versionIn(entry).whole.stamp
 }
@@ -130,7 +130,7 @@ export function wholeOrigin(entry: Entry): string {
   return entry.members === undefined ? entry.origin : versionIn(entry).whole.author.origin
 }
 
-/** The writer whose change has the entry's stamp; the entry's own origin, `merged.…`, if a merge made the stamp. */
+/** The id of the writer that issued the entry's timestamp; a synthetic `merged.…` id if a merge issued it. */
 export function stampOrigin(entry: Entry): string {
   if (entry.members === undefined) return entry.origin
   const { stamp, author } = lastWrite(versionIn(entry))

@@ -59,7 +59,7 @@ export function ownLossOf(
   return [...new Set([...lost, ...miscounted])]
 }
 
-/** Finds counters whose additions a merge lost without an explicit assignment, each with the stamp of the overwrite. */
+/** Finds counters that lost increments in a merge although nobody reset them, each with the overwrite's timestamp. */
 function* miscounts(before: Version, after: Version): Generator<[name: string, stamp: bigint]> {
   let carried: ReadonlyMap<string, string> | undefined
   for (const [name, { assignment, tallies }] of before.members) {
@@ -75,8 +75,8 @@ function* miscounts(before: Version, after: Version): Generator<[name: string, s
 }
 
 /**
- * Finds the values copied unchanged from one whole write to the next, as by a patch on a node without `merge`. A
- * missing member counts as 0. Two equal writes give none, since the second may set all numbers anew.
+ * Finds the members that a concurrent overwrite of the entry only copied unchanged, as a read-modify-write does. A
+ * missing member counts as 0. An overwrite with identical data yields none, since it may be a deliberate reset.
  */
 function carriedOver(before: Version, after: Version): Map<string, string> {
   const carried = new Map<string, string>()

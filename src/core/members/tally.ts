@@ -15,19 +15,19 @@ export interface Tally {
   readonly author: Signature
   /** Distinguishes several tallies of one writer, so that a writer that lost data does not reuse an old tally. */
   readonly slot: number
-  /** Orders copies of a tally: the original stamp of the last addition, plus the number of additions. */
+  /** The tally's version, to pick the later of two copies: the last increment's original timestamp plus the count. */
   readonly serial: bigint
   /** The additions, oldest first. Their stamps decide which ones apply on top of a concurrent assignment. */
   readonly steps: readonly Step[]
 }
 
-/** The number of separately stamped additions in a tally while the node has a link, and learns of writes quickly. */
+/** How many of a writer's increments of a counter keep their own timestamps while replication keeps up. */
 export const STEPS_IN_TOUCH = 8
 
-/** The number of separately stamped additions in a tally while the node has no link to a peer. */
+/** How many of a writer's increments of a counter keep their own timestamps while peers have not acknowledged them. */
 export const STEPS_CUT_OFF = 128
 
-/** The number of separately stamped additions in a client's tally, so that a repeated delivery is recognised. */
+/** How many unconfirmed increments of an offline client keep their own timestamps, by which duplicates are detected. */
 export const STEPS_UNCONFIRMED = 1024
 
 /** The size of a period: 2^52 ns, or 52 days. Additions are never summed across periods, so a tally can split there. */
@@ -56,7 +56,7 @@ export function above(tally: Tally, floor: bigint): Tally | undefined {
   return steps.length === 0 ? undefined : { ...tally, steps }
 }
 
-/** True if copy `a` of a tally has more additions than `b`, or the same ones with stamps corrected downwards. */
+/** True if `a` is a later copy of a writer's increments than `b`: it has more, or timestamps corrected downwards. */
 export function isLaterCopy(a: Tally, b: Tally): boolean {
   return a.serial === b.serial ? lastStamp(a) < lastStamp(b) : a.serial > b.serial
 }
