@@ -8,7 +8,7 @@ interface CommandFile {
   readonly load: () => Promise<Adder>
 }
 
-/** In the order of the help. */
+/** The modules that define the CLI's commands, loaded on demand, in the order in which `--help` lists them. */
 export const commandFiles: readonly CommandFile[] = [
   { names: ['serve'], load: async () => (await import('./serve.ts')).addServe },
   { names: ['demo'], load: async () => (await import('../../tools/demo/command.ts')).addDemo },

@@ -28,7 +28,7 @@ export interface OfflineMode {
   /** Gives a new watch its cached value, then subscribes it. */
   openWatch(shared: SharedWatch): Promise<void>
   write(drafts: readonly Draft[], options: WriteOptions): Promise<Written[]>
-  /** Counts undelivered writes in the storage itself; the sync state lags at startup, and behind other tabs. */
+  /** Counts undelivered writes in the storage. The sync state's count may be stale at startup, or with several tabs. */
   unsent(): Promise<number>
   /** Retries or discards the refused writes at a path or glob. */
   decide(what: 'retry' | 'dismiss', pattern: string): Promise<void>

@@ -3,11 +3,11 @@ import type { Client } from './client.ts'
 import { stampOf } from './entry.ts'
 
 /**
- * Calls `apply` with each version of a setting, one at a time, and reports the outcome to the node.
- * An error thrown by `apply` refuses the version. During a trial on the client's node, `apply` gets
- * the trial's data.
- * @param failed called if reading or reporting fails; that is tried again with the next change or connection
- * @returns a function that ends it
+ * Calls `apply` with each version of a setting (an entry with configuration), one at a time, and reports the outcome to
+ * the node. If `apply` throws, the version is reported as refused. While the client's node takes part in a trial (a
+ * canary release), `apply` gets the trial's data.
+ * @param failed called if reading or reporting fails; both are retried at the next change or connection
+ * @returns a function that stops watching the setting
  * @example
  * applySetting<Till>(client, 'settings/till', (till) => printer.open(till.printer), console.error)
  */
