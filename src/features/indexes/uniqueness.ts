@@ -25,8 +25,8 @@ interface Claim {
 }
 
 /**
- * The unique values claimed by one atomic call of the store, by path. For later writes of the same call, a path's
- * claims override its row in the index.
+ * The unique values reserved so far by one atomic batch of writes, by path. Later writes of the batch are checked
+ * against these rather than the index's outdated rows for those paths.
  */
 type Call = Map<string, readonly Claim[]>
 

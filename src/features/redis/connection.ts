@@ -96,9 +96,9 @@ const NEVER_ABORTED = new AbortController().signal
 setMaxListeners(0, NEVER_ABORTED)
 
 /**
- * Returns TLS options that keep a socket's second error, such as a reset after a corrupt record, from
- * ending the process. ioredis listens only for the first, and hides its sockets for sentinels and
- * subscribers. Node listens for all errors of a socket that was opened with a `signal`.
+ * Adds an abort signal that never fires to the TLS options, which makes Node handle every error of the socket. ioredis
+ * handles only the first, so a second one would crash the process. We can't add a listener ourselves, since ioredis
+ * hides its sockets for sentinels and subscribers.
  */
 function guarded(tls: true | ConnectionOptions): ConnectionOptions & { signal?: AbortSignal } {
   return { signal: NEVER_ABORTED, ...(tls === true ? {} : tls) }

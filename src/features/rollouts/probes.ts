@@ -9,8 +9,8 @@ const QUIET_MS = 20_000
 const PROBE_MS = UNANSWERED_MS + 100
 
 /**
- * Size of each peer's token bucket: enough pings for an hour of polling. One more every 30 minutes costs 0.5 MB a
- * month.
+ * Size of each peer's token bucket for pings: enough for an hour of polling. It refills by one ping every 30 minutes,
+ * which limits the traffic to 0.5 MB a month.
  */
 const BUDGET_PROBES = 180
 const REFILL_MS = 1_800_000

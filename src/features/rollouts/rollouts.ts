@@ -28,8 +28,8 @@ import { Trials } from './trials.ts'
 const FRESH_VERSION_NS = 3_600_000n * NS_PER_MS
 
 /**
- * Tracks which node has applied which version of a setting. A node sends only its own receipts, and none to its
- * followers.
+ * Tracks which node has applied which version of a setting. Each node reports its own state to its leader and other
+ * peers, but not to its followers, and relays no reports.
  */
 export class Rollouts implements SyncExtension {
   readonly #context: SyncContext

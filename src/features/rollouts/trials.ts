@@ -10,13 +10,13 @@ interface Plan {
   readonly trial: Trial
   /** The hash of the data on trial. */
   readonly hash: string
-  /** The id of the setting's version when the trial began. */
+  /** The id of the setting's version when the trial (a canary release) began. */
   readonly base: string
 }
 
 /**
- * Runs trials (canary rollouts): each chosen node gets the new data as a separate entry. The plan is saved before
- * those entries are written and after they are deleted, so a crash leaves none behind.
+ * Runs trials (canary releases): each chosen node gets the new data as a separate entry. A trial is recorded as running
+ * before those entries are written and until they are deleted, so a crash leaves no orphans.
  */
 export class Trials {
   readonly #store: Store
@@ -39,7 +39,7 @@ export class Trials {
     return this.#plans.get(path)?.trial
   }
 
-  /** Begins a trial, and takes back a running trial of the same setting. */
+  /** Begins a trial (a canary release) of new data on some nodes, and cancels a running trial of the same setting. */
   async begin(setting: Entry, data: string, nodes: readonly string[]): Promise<void> {
     const { path } = setting
     await this.takeBack(path, 'another one began')

@@ -33,8 +33,8 @@ const NONE_REFUSED = '{"count":0,"path":"","code":""}'
 const REOPEN_MS = 1000
 
 /**
- * Selects the storage to use next, and returns the map with its name under `last`. `before` describes the current
- * storage, which is `busy` if it has pending writes.
+ * A function that picks the local storage to use next, and returns the map with the key `last` set to that storage's
+ * name. `before` is the current storage; `busy` means that it has pending writes.
  */
 type StorageChoice = (
   storageMap: StorageMap,
@@ -61,7 +61,7 @@ class Offline implements OfflineMode {
   /** A hash or the JWT subject of the latest token, by which its storage is looked up. */
   #tokenKey: string | undefined
   #identified!: () => void
-  /** True while the storage chosen for a still unknown token is being drained, before the switch to its user's own. */
+  /** True while writes queued before the user was identified are delivered. The user's own storage is opened next. */
   #isTemporary = false
   #cancelReopen: (() => void) | undefined
 
@@ -140,7 +140,7 @@ class Offline implements OfflineMode {
     void this.opened(this.#hello)
   }
 
-  /** Reports the number of refused writes to the node. Zero is reported only once the outbox is empty. */
+  /** Reports the number of refused writes to the node. A count of 0 waits until all pending writes are delivered. */
   #report({ writes, refused }: Outbox): void {
     if (this.#hello === undefined || (writes.length > 0 && refused.length === 0)) return
     const { write: { path = '' } = {}, error: { code = '' } = {} } = refused[0] ?? {}

@@ -23,8 +23,9 @@ export function selectByToken(storageMap: StorageMap, { base, key }: StorageUser
 }
 
 /**
- * Selects the storage of the principal that a node has named. Its name goes under `last` in the returned map.
- * @param holder the principal; empty if anonymous
+ * Selects the local storage of the user that a node has authenticated, and returns the map with the key `last` set to
+ * that storage's name.
+ * @param holder the user; empty if anonymous
  * @param name the token's storage so far
  * @param busy true if that storage has pending writes
  */
@@ -41,7 +42,7 @@ export function selectByPrincipal(
   return pruned({ ...storageMap, ...remembered, [`h${holder}`]: own ?? next, last: next })
 }
 
-/** Drops the oldest tokens from the map. Their storages stay, under the names of their principals. */
+/** Drops the oldest tokens from the map. Each one's storage can still be found by the name of its user. */
 function pruned(storageMap: StorageMap): StorageMap {
   const tokens = Object.keys(storageMap).filter(
     (key) => key[0] === 't' && isOwned(storageMap, storageMap[key]),

@@ -143,7 +143,7 @@ export class Storage {
 
   /**
    * Prepares the pending writes for a move into another user's storage. They keep their client id, and this storage
-   * takes the new id `name`: a later write under the old id would make the node skip them.
+   * gets the new client id `name`: a node skips writes older than the last one that it got under the same id.
    */
   release(name: string): Promise<readonly PendingWrite[]> {
     return this.#change(['record', 'outbox'], async ({ record, outbox }) => {

@@ -37,7 +37,7 @@ export interface FollowerHost {
   seen(step: Step): void
   /** Called once all changes up to this feed position have been delivered. */
   reached(point: Point): void
-  /** Called after catching up in bulk, when single changes were skipped. */
+  /** Called after this server has jumped to another feed position without reporting each change to `seen`. */
   missed(): void
   /**
    * Called when pub/sub announces this server's own commit. That may come before the commit's
